@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "broker/broker_impl.h"
 
-/* Directories, shards, metadata, clients: each needs the one before. */
+/* The startup order is directories, shards, metadata, clients. */
 static void check_start(const struct broker *b)
 {
     ASSERT(b->n_up <= b->options.n_shards);
@@ -19,7 +19,8 @@ static void check_start(const struct broker *b)
     ASSERT(IMPLIES(b->was_in_sync, b->ready));
 }
 
-/* Clients find all ports open, or none; but for a start that failed at one. */
+/* All client listeners are open or none is, unless startup failed at one of
+ * them. */
 static void check_listeners(const struct broker *b)
 {
     for (int i = 0; i < CONFIG_LISTENERS_MAX; i++) {
@@ -48,7 +49,8 @@ static void check_shards(const struct broker *b)
     ASSERT(b->n_stopped == n_stopped);
 }
 
-/* A shard closes its connections, then it stops; none before all were up. */
+/* A shard closes its connections and then stops, but only after all have
+ * started. */
 static void check_stop(const struct broker *b)
 {
     bool shards_stop = b->stopping && broker_is_open(b);

@@ -15,7 +15,7 @@ struct visit {
 
 struct reconfiguring {
     struct broker *broker;
-    struct broker_config *old; /* NULL: the one that it was started with */
+    struct broker_config *old; /* NULL: the startup configuration */
     unsigned n_left;
     struct reconfiguring *next;
     struct visit visits[];
@@ -74,7 +74,7 @@ static void arrived(struct env_post *post)
 
 void broker_reconfigure(struct broker *b, struct broker_config *config)
 {
-    /* without shards nobody reads it yet */
+    /* before the shards exist, none has to switch */
     unsigned n = b->shards[0] == NULL ? 0 : b->options.n_shards;
     struct reconfiguring *r = mem_zalloc(sizeof *r + n * sizeof *r->visits);
     r->broker = b;

@@ -1,5 +1,6 @@
-/* What serves clients on top of a broker (net/front.h): the broker opens,
- * closes and frees it with its shards, and knows nothing else of it. */
+/* The interface to the layer that serves clients (net/front.h). The broker
+ * opens, closes and frees that layer with its shards, and knows nothing else
+ * about it. */
 #ifndef BROKER_FRONT_H
 #define BROKER_FRONT_H
 
@@ -19,11 +20,12 @@ struct listener;
 struct tls_slot;
 
 struct broker_front {
-    /* What all shards share; on shard 0's thread, before any of them opens. */
+    /* Creates the state that all shards share. Runs on shard 0, before any
+     * opens. */
     void *(*new_shared)(const struct broker_config *config);
     void (*free_shared)(void *shared);
-    /* Reads what it needs, blocking, while nothing is served; ERR_INVALID with
-     * a sentence: it cannot. */
+    /* Loads its files before serving starts. Blocks. On failure, returns
+     * ERR_INVALID with a message in `why`. */
     enum err (*prepare)(void *shared, struct env *env, char *why,
                         size_t why_size);
     /* The users that a new cluster begins with, as records of the metadata.
@@ -31,8 +33,8 @@ struct broker_front {
     enum err (*bootstrap_users)(const struct broker_config *config,
                                 struct env *env, struct buffer *records,
                                 char *why, size_t why_size);
-    /* What brokers show each other, after `prepare`, and as long as `shared`;
-     * NULL: they talk in plain text. */
+    /* The TLS context for peer connections, or NULL for plaintext. Valid from
+     * `prepare` until `shared` is freed. */
     struct tls_slot *(*peers_show)(void *shared);
     /* Calls back once, perhaps at once, when the listeners may open: what
      * logins need was loaded, or the first attempt has failed or is slow. */
@@ -44,24 +46,24 @@ struct broker_front {
     void (*settings_changed)(struct broker_shard *first);
     /* The configuration was read again (SIGHUP). */
     void (*reconfigured)(void *shared);
-    /* A shard's own part, on its thread: s->clients. */
+    /* Creates s->clients, on the shard's thread. */
     void (*shard_open)(struct broker_shard *s);
     void (*shard_free)(struct broker_shard *s);
     /* The shard's image, or the role of one of its partitions, has changed. */
     void (*shard_changed)(struct broker_shard *s);
-    /* Takes no more requests, answers those under way (at most `ms`), then
-     * calls back: later, once. */
+    /* Stops accepting requests, and finishes those in flight for at most `ms`.
+     * Then calls `closed` once, asynchronously. */
     void (*shard_close)(struct broker_shard *s, uint32_t ms,
                         void (*closed)(void *arg), void *arg);
-    /* Clients are let in at an address; ERR_BUSY: the port is in use. */
+    /* Opens a client listener. ERR_BUSY: the port is in use. */
     enum err (*listen)(struct broker_shard *first, const char *address,
                        const char *name, struct listener **out);
     void (*unlisten)(struct listener *listener);
     /* All of those listeners are open. False: the start fails, with the
      * sentence in `why`. May be NULL. */
     bool (*listening)(struct broker_shard *first, char *why, size_t why_size);
-    /* How long requests to produce took at this shard so far; on its thread.
-     * NULL: nobody counts. */
+    /* This shard's cumulative Produce latencies, or NULL if they are not
+     * measured. Runs on its thread. */
     const struct histogram *(*produced)(const struct broker_shard *s);
 };
 

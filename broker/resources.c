@@ -11,28 +11,28 @@
 
 #define MIB ((int64_t)1 << 20)
 
-/* Of the memory, in eighths: what the broker's buffers come to, and idle
- * connections. The rest is for partitions, sockets and the cache of files, and
- * for the rare large response. */
+/* Eighths of the memory for the broker's buffers, and for idle connections. The
+ * rest is for partitions, sockets, the page cache and the occasional large
+ * response. */
 #define BOUNDS_EIGHTHS 5
 #define CONNECTIONS_EIGHTHS 1
 
-/* Descriptors of a shard besides files of segments: its loop and locks, what
- * works have open for a moment, and connections with other brokers. */
+/* A shard's descriptors other than segments: its event loop and locks, files
+ * that workers open briefly, and peer connections. */
 #define SHARD_DESCRIPTORS 32
 /* The WAL bypass gets this fraction of open.files.max in addition. */
 #define BYPASS_FILES_PART 8
 #define BYPASS_FILES_MIN 32
-/* Those of the process. */
+/* Process-wide descriptors. */
 #define PROCESS_DESCRIPTORS 32
-/* At least so many streams are let in, whatever becomes of files. */
+/* This many connections are always allowed, even if files then run short. */
 #define STREAMS_LEAST 32
 
 /* ---- memory -------------------------------------------------------------- */
 #define PEER_QUEUE_LEAST (8 * MIB)
 
-/* Keys that bound memory, what each needs at least to be of use, and how many
- * of the largest batch it must hold. */
+/* The keys that limit memory, each with its useful minimum, and the number of
+ * maximum-size batches that it must hold. */
 static const struct {
     const char *key;
     int64_t least;
@@ -46,14 +46,14 @@ static const struct {
 };
 enum { N_FITTED = sizeof fitted / sizeof *fitted, STEPS = 16 };
 
-static bool memory_is_there(const struct machine *m,
+static bool memory_suffices(const struct machine *m,
                             const struct broker_config *c, unsigned n_shards)
 {
     return memory_buffers(c, n_shards, memory_peers(c)) <=
            m->memory / 8 * BOUNDS_EIGHTHS;
 }
 
-/* Of the default so many STEPS, but what it needs. */
+/* Sets a key to steps/STEPS of its default, but not below its minimum. */
 static void fit_one(struct broker_config *c, int i, int64_t whole, int steps)
 {
     char text[32], why[256];
@@ -67,7 +67,7 @@ static void fit_one(struct broker_config *c, int i, int64_t whole, int steps)
     enum err e = broker_config_set(c, fitted[i].key, text,
                                    "automatic sizing to the available memory",
                                    NULL, why, sizeof why);
-    ASSERT(e == ERR_OK); /* the default would be allowed, too */
+    ASSERT(e == ERR_OK); /* it is no higher than the default */
 }
 
 #define RESPONSE_LEAST (32 * MIB)
@@ -105,7 +105,7 @@ static void memory_fit(const struct machine *m, struct broker_config *c,
                        ? -1
                        : broker_config_int(c, fitted[i].key);
     }
-    for (int steps = STEPS - 1; steps > 0 && !memory_is_there(m, c, n_shards);
+    for (int steps = STEPS - 1; steps > 0 && !memory_suffices(m, c, n_shards);
          steps--) {
         for (int i = 0; i < N_FITTED; i++) {
             if (whole[i] >= 0) {
@@ -113,7 +113,7 @@ static void memory_fit(const struct machine *m, struct broker_config *c,
             }
         }
     }
-    if (memory_is_there(m, c, n_shards)) {
+    if (memory_suffices(m, c, n_shards)) {
         response_fit(m, c, n_shards);
     } else { /* the operator's limits overcommit the memory anyway */
         log_warn(
@@ -134,7 +134,7 @@ uint32_t resources_bypass_files(const struct broker_config *c)
     return n < ENV_BATCH_MAX ? (uint32_t)n : ENV_BATCH_MAX;
 }
 
-/* All but those of segments and streams. */
+/* All descriptors except those of segments and connections. */
 static uint64_t descriptors_fixed(const struct broker_config *c,
                                   unsigned n_shards)
 {
@@ -150,7 +150,7 @@ static void descriptors_fit(const struct machine *m, struct broker_config *c,
 {
     char text[32], why[256];
     uint64_t most = m->descriptors / 4 / n_shards;
-    most = most < 16 ? 16 : most; /* as the key has it */
+    most = most < 16 ? 16 : most; /* the key's minimum */
     if (broker_config_is_set(c, "open.files.max") ||
         (uint64_t)broker_config_int(c, "open.files.max") <= most) {
         return;
@@ -187,7 +187,7 @@ uint32_t resources_strangers(uint64_t descriptors)
     return n > STREAMS_LEAST ? (uint32_t)n : STREAMS_LEAST;
 }
 
-/* ---- all of it ----------------------------------------------------------- */
+/* ---- shards and the overall fit ------------------------------------------ */
 /* A container may have all processors of a large machine, and little memory. */
 static int64_t shards_that_fit(const struct machine *m,
                                const struct broker_config *c)

@@ -11,24 +11,24 @@ struct machine {
     uint64_t memory, descriptors;
 };
 
-/* As configured (`shards`); else as many as the data has (0: none yet), as long
- * as their memory is there; else half of the processors, or as many as there is
- * memory for. */
+/* The number of shards: `shards` if it is set; else `n_data`, the number in the
+ * existing data (0: none), if memory allows; else half the processors, limited
+ * by memory. */
 unsigned resources_shards(const struct machine *m,
                           const struct broker_config *c, unsigned n_data);
 
-/* Sets those keys that are not set so that what they bound fits. Warns where it
- * does not all the same. */
+/* Lowers the unset keys so that their limits fit the machine. Warns if they
+ * still do not. */
 void resources_fit(const struct machine *m, struct broker_config *c,
                    unsigned n_shards);
 
-/* Connections for which there is room, other brokers' among them. */
+/* The maximum number of connections, including peers. */
 uint64_t resources_streams(const struct machine *m,
                            const struct broker_config *c, unsigned n_shards,
                            const char **why);
 
-/* Of one address at the peer listener, which refuses nobody for lack of room:
- * connections that have not said who they are. */
+/* The limit of unidentified connections per address at the peer listener, to
+ * which the connection limit does not apply. */
 uint32_t resources_strangers(uint64_t descriptors);
 /* How many segments the WAL bypass of a shard may have open at once. */
 uint32_t resources_bypass_files(const struct broker_config *config);

@@ -15,30 +15,32 @@
 #define LIST_NAME "directories"
 #define LIST_MAX ((size_t)LIMIT_DATA_DIRS * 4 * LIMIT_PATH)
 
-/* Key of a replica, and the directories that have something of it; -1: none. */
+/* The directories that hold a replica's files. -1 means none. */
 struct replica_files {
     struct replica_key {
         struct uuid topic;
         replica_id replica;
     } key;
-    int dir;        /* that counts; DATA_DIR_IN_DOUBT */
-    int copy, left; /* partition/storage/relocate.h: incomplete, moved away */
-    char *name;     /* of its own directory, where one of these is */
+    int dir; /* the valid copy, or DATA_DIR_IN_DOUBT */
+    /* an incomplete copy, and a moved-away one
+     * (partition/storage/relocate.h) */
+    int copy, left;
+    char *name; /* its subdirectory, if `copy` or `left` is set */
     UT_hash_handle hh;
 };
 
-/* One of the list in the first directory. */
+/* An entry of the `directories` file in the first data directory. */
 struct listed_dir {
     struct uuid id;
     char *path;
-    bool seen; /* now */
+    bool seen; /* found at this start */
 };
 
 struct data_dirs {
     int n;
     atomic_bool lacks_one, all_open;
     atomic_int n_offline;
-    bool told;                      /* that some are */
+    bool told;                      /* the offline replicas were logged */
     struct replica_files *replicas; /* uthash */
     struct data_dir all[LIMIT_DATA_DIRS];
     int n_listed;
@@ -68,7 +70,8 @@ static enum err list_save(struct env *env, const struct data_dirs *dirs)
     return e;
 }
 
-/* Lines of an id and a path, and the checksum of all before it. */
+/* Each line has an id and a path. The last has the checksum of all before
+ * it. */
 static bool list_parse(struct data_dirs *dirs, char *text)
 {
     char *at = text;
@@ -113,7 +116,7 @@ static void list_load(struct env *env, struct data_dirs *dirs)
     snprintf(path, sizeof path, "%s/" LIST_NAME, dirs->all[0].path);
     enum err e = env_file_read_whole(env, path, LIST_MAX, &data, &size);
     if (e == ERR_NOT_FOUND) {
-        return; /* it has been the only one */
+        return; /* there has only been one directory */
     }
     char *text = mem_zalloc(size + 1);
     if (e == ERR_OK) {
@@ -142,9 +145,9 @@ static struct listed_dir *listed_find(struct data_dirs *dirs,
     return NULL;
 }
 
-/* For another one. Where very many are gone, the oldest gives way that log.dirs
- * does not name. */
-static struct listed_dir *listed_room(struct data_dirs *dirs)
+/* Returns a free entry. If the list is full, reuses the oldest missing
+ * directory, preferring one that log.dirs does not name. */
+static struct listed_dir *listed_allocate(struct data_dirs *dirs)
 {
     struct listed_dir *gone = NULL;
     if (dirs->n_listed < 2 * LIMIT_DATA_DIRS) {
@@ -157,17 +160,17 @@ static struct listed_dir *listed_room(struct data_dirs *dirs)
             gone = one;
         }
     }
-    ASSERT(gone != NULL); /* no more than half of them are there */
+    ASSERT(gone != NULL); /* at most half of the entries are present */
     mem_free(gone->path);
     return gone;
 }
 
-/* Notes it under its present path. False: nothing is new. */
+/* Records the directory under its current path. False if nothing changed. */
 static bool listed_put(struct data_dirs *dirs, const struct data_dir *dir)
 {
     struct listed_dir *one = listed_find(dirs, &dir->id);
     if (one == NULL) {
-        one = listed_room(dirs);
+        one = listed_allocate(dirs);
         *one = (struct listed_dir){.id = dir->id};
     }
     one->seen = true;
@@ -179,7 +182,7 @@ static bool listed_put(struct data_dirs *dirs, const struct data_dir *dir)
     return true;
 }
 
-/* ---- whose a directory is ------------------------------------------------ */
+/* ---- ownership ----------------------------------------------------------- */
 enum err data_dirs_check_first(struct env *env, const struct broker_config *c,
                                char *why, size_t why_size)
 {
@@ -194,7 +197,8 @@ enum err data_dirs_check_first(struct env *env, const struct broker_config *c,
     enum err e =
         identity_look(env, path, node, &first, ignored, sizeof ignored);
     if (e != ERR_NOT_FOUND && (e != ERR_OK || uuid_is_zero(&first.first))) {
-        return ERR_OK; /* it is, or who opens it says what is wrong */
+        /* it is the first, or opening it will report the error */
+        return ERR_OK;
     }
     bool any = false;
     for (int i = 1; config_log_dir(c, i, other); i++) {
@@ -265,7 +269,8 @@ enum err data_dirs_check_others(struct env *env, const struct broker_config *c,
     return ERR_OK;
 }
 
-/* One that was never used, or whose list says that it was. */
+/* Initializes an empty directory, unless the list shows that it was used
+ * before. */
 static enum err open_empty(struct env *env, struct data_dirs *dirs,
                            struct data_dir *dir, const struct identity *first)
 {
@@ -306,8 +311,8 @@ static enum err open_used(struct env *env, struct data_dir *dir,
     return identity_save(env, dir->path, own);
 }
 
-/* ERR_REFUSED and ERR_BUSY have a sentence and end the start; whatever else is
- * told in the log. */
+/* ERR_REFUSED and ERR_BUSY come with a message and abort startup. Other errors
+ * are only logged. */
 static enum err open_one(struct env *env, struct data_dirs *dirs,
                          struct data_dir *dir, const struct identity *first,
                          char *why, size_t why_size)
@@ -383,14 +388,15 @@ static struct replica_files *replica_of(struct data_dirs *dirs,
     return one;
 }
 
-/* Its place in the list: the first directory is before all. */
+/* The directory's index in the list. The first directory ranks before all. */
 static int rank_of(struct data_dirs *dirs, int dir)
 {
     const struct listed_dir *one = listed_find(dirs, &dirs->all[dir].id);
     return one == NULL ? -1 : (int)(one - dirs->listed);
 }
 
-/* Those that are missing go behind all others. False: they were there. */
+/* Moves the missing directories to the end of the list. False if nothing
+ * moved. */
 static bool rank_missing_last(struct data_dirs *dirs)
 {
     struct listed_dir missing[2 * LIMIT_DATA_DIRS];
@@ -438,14 +444,15 @@ static void note_replica(void *arg, const char *name)
     snprintf(path, sizeof path, "%s/%s", l->dirs->all[l->dir].partitions, name);
     enum relocation_state state = relocation_look(l->env, path);
     if (state == RELOCATION_EMPTY) {
-        /* Durably: the replica may get another place now. */
+        /* Removed durably, because the replica may now be placed elsewhere. */
         l->removed = true;
         (void)!env_dir_remove(l->env, path);
         return;
     }
     struct replica_files *one = replica_of(l->dirs, &key);
     if (state == RELOCATION_NONE && one->dir >= 0) {
-        /* It had settled nothing, and began elsewhere while one was missing. */
+        /* The replica had flushed nothing, and was recreated elsewhere while a
+         * directory was missing. */
         bool newer = rank_of(l->dirs, l->dir) < rank_of(l->dirs, one->dir);
         remove_copy(l->env, l->dirs, newer ? one->dir : l->dir, name);
         one->dir = newer ? l->dir : one->dir;
@@ -461,9 +468,9 @@ static void note_replica(void *arg, const char *name)
     }
 }
 
-/* A crash, or a stop, came while it went from one directory to the other. */
-static void judge_copies(struct env *env, struct data_dirs *dirs,
-                         struct replica_files *one)
+/* Resolves a move between directories that a crash or a stop interrupted. */
+static void resolve_interrupted_move(struct env *env, struct data_dirs *dirs,
+                                     struct replica_files *one)
 {
     char path[LIMIT_PATH];
     if (one->dir < 0 && one->copy >= 0 && one->left >= 0) {
@@ -505,7 +512,7 @@ static void list_replicas(struct env *env, struct data_dirs *dirs)
     HASH_ITER(hh, dirs->replicas, one, next)
     {
         if (one->name != NULL) {
-            judge_copies(env, dirs, one);
+            resolve_interrupted_move(env, dirs, one);
         }
         if (one->dir >= 0) {
             atomic_fetch_add(&dirs->all[one->dir].n_replicas, 1);
@@ -604,8 +611,7 @@ int data_dirs_choose(struct data_dirs *dirs, const char *cordoned)
                 least = n;
             }
         }
-        if (least ==
-            INT32_MAX) { /* all are cordoned, and it must be somewhere */
+        if (least == INT32_MAX) { /* all are cordoned, so use the first */
             least = atomic_load(&dirs->all[0].n_replicas);
         }
         if (atomic_compare_exchange_strong(&dirs->all[best].n_replicas, &least,
@@ -615,7 +621,7 @@ int data_dirs_choose(struct data_dirs *dirs, const char *cordoned)
     }
 }
 
-/* ---- all of them --------------------------------------------------------- */
+/* ---- lifecycle and accessors --------------------------------------------- */
 int data_dirs_count(const struct data_dirs *dirs)
 {
     return dirs->n;
@@ -652,8 +658,8 @@ static void add_dir(struct data_dirs *dirs, const char *path)
     atomic_init(&dir->n_replicas, 0);
 }
 
-/* Those that were not there, though the list has them. */
-static void tell_missing(struct data_dirs *dirs)
+/* Logs the listed directories that were not found. */
+static void log_missing(struct data_dirs *dirs)
 {
     for (int i = 0; i < dirs->n_listed; i++) {
         const struct listed_dir *one = &dirs->listed[i];
@@ -691,7 +697,7 @@ enum err data_dirs_open(struct env *env, const struct broker_config *c,
         atomic_store(&dirs->all[i].failed, e != ERR_OK);
         news = (e == ERR_OK && listed_put(dirs, &dirs->all[i])) || news;
     }
-    tell_missing(dirs);
+    log_missing(dirs);
     if (dirs->n > 1 || dirs->lacks_one) {
         list_replicas(env, dirs);
     }

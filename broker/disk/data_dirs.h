@@ -1,15 +1,15 @@
-/* The directories of `log.dirs`: which of them are there, and which has the
- * files of a replica.
+/* The directories of `log.dirs`: which are present, and which holds each
+ * replica.
  *
- * The first has the shards' logs and checkpoints, and the metadata; each has
- * replicas below `partitions`, and a `meta.properties` that says whose it is.
- * In those of the others is the id of the first one: nothing there can be used
- * without its log. The first has a list of the others (`directories`): one that
- * is not there, or is empty because its disk is not mounted, is known by it.
- * Its replicas stay offline then, and are not begun again with nothing.
+ * The first directory has the shards' WALs and checkpoints, and the metadata.
+ * Every directory has replicas under `partitions`, and a `meta.properties` that
+ * identifies its owner. The other directories also record the first one's id,
+ * because their data is unusable without its WAL. The first lists the others in
+ * `directories`, which reveals one that is missing, or empty because its disk
+ * is not mounted. Its replicas then stay offline, and are not recreated empty.
  *
- * Opened before the shards begin and freed after they ended; all else is
- * callable from every shard. */
+ * Open it before the shards start, and free it after they stop. The other
+ * functions may be called on any shard. */
 #ifndef BROKER_DISK_DATA_DIRS_H
 #define BROKER_DISK_DATA_DIRS_H
 
@@ -21,28 +21,28 @@
 
 struct data_dir {
     char *path, *partitions;
-    struct uuid id; /* zero: not known, it never could be read */
+    struct uuid id; /* zero if it could never be read */
     struct disk_space *space;
-    atomic_bool failed;    /* or was not usable at the start: until the next */
-    atomic_int n_replicas; /* counted are those on their way as well */
+    atomic_bool failed; /* also if unusable at startup; lasts until a restart */
+    atomic_int n_replicas; /* includes replicas that are moving here */
 };
 
 struct data_dirs;
 
-/* Is the first directory of `log.dirs` the one that has been it so far? Before
- * anything is written there. ERR_REFUSED and a sentence. */
+/* Checks that the first directory of `log.dirs` has not changed. Call it before
+ * writing there. Returns ERR_REFUSED with a message. */
 MUST_USE enum err data_dirs_check_first(struct env *env,
                                         const struct broker_config *c,
                                         char *why, size_t why_size);
-/* Is one of the others somebody else's, as data_dirs_open would find? Writes
- * nothing. ERR_REFUSED and a sentence. */
+/* Checks that the other directories belong to this broker, as data_dirs_open
+ * does, but writes nothing. Returns ERR_REFUSED with a message. */
 MUST_USE enum err data_dirs_check_others(struct env *env,
                                          const struct broker_config *c,
                                          const struct identity *first,
                                          char *why, size_t why_size);
-/* Opens and locks the others; `first` is the identity of the first. One that
- * cannot be used has failed, and is told of in the log. ERR_REFUSED, ERR_BUSY
- * and a sentence: one is somebody else's. */
+/* Opens and locks the other directories. `first` is the first one's identity.
+ * An unusable directory is logged and marked as failed. Returns ERR_REFUSED or
+ * ERR_BUSY with a message if one belongs to another broker. */
 MUST_USE enum err data_dirs_open(struct env *env, const struct broker_config *c,
                                  const struct identity *first,
                                  unsigned n_shards, struct data_dirs **out,
@@ -51,35 +51,35 @@ void data_dirs_free(struct data_dirs *dirs); /* NULL is fine */
 
 int data_dirs_count(const struct data_dirs *dirs);
 struct data_dir *data_dir(struct data_dirs *dirs, int i);
-/* By its path, as a client writes it; -1: there is none. */
+/* The index of a directory, by its path as a client sends it, or -1. */
 int data_dirs_find(const struct data_dirs *dirs, const char *path, size_t size);
 
-/* Is it still there? Another one, or none, may be mounted since, and files
- * would be made in the wrong place. For workers. ERR_LOST: it is not. */
+/* Checks that the same disk is still mounted, so that no files are created in
+ * the wrong place. Returns ERR_LOST if not. Runs on a worker. */
 MUST_USE enum err data_dir_look(struct env *env, const struct data_dir *dir,
                                 node_id node);
 
-/* Which directory had the files of this replica at the start; -1: none that is
- * there; DATA_DIR_IN_DOUBT: it was on its way, and what would say from where to
- * where is not there. */
+/* The directory that held this replica at startup, or -1 if no present one did.
+ * DATA_DIR_IN_DOUBT: it was being moved, and the directory that would show the
+ * outcome is missing. */
 #define DATA_DIR_IN_DOUBT (-2)
 int data_dirs_of_replica(const struct data_dirs *dirs, const struct uuid *topic,
                          replica_id replica);
-/* One that had replicas was not there: what is nowhere may be in it. */
+/* Whether a directory with replicas is missing. It may hold any replica that
+ * was not found. */
 bool data_dirs_lack_one(const struct data_dirs *dirs);
-/* What the shards opened is all that there was; `n` more replicas are offline
- * from now on, or fewer. */
+/* data_dirs_all_open reports that the shards have opened all their replicas.
+ * data_dirs_offline adds `n`, which may be negative, to the offline count. */
 void data_dirs_all_open(struct data_dirs *dirs);
 void data_dirs_offline(struct data_dirs *dirs, int n);
-/* For a worker, now and then: once all are open and none is offline, nobody
- * needs those that were not there. They are forgotten, and an empty one that is
- * named is a new one at the next start. */
+/* Called periodically on a worker. Forgets the missing directories once all
+ * replicas are open and none is offline. An empty one in log.dirs then counts
+ * as new at the next start. */
 void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs);
-/* One is full, and what has replicas there takes no records. */
+/* Whether any directory is full, so that its replicas reject writes. */
 bool data_dirs_any_full(const struct data_dirs *dirs);
-/* For a replica without files: of those that have not failed and are not
- * cordoned by this list (or NULL) the one with the fewest, and counts it there.
- */
+/* Places a new replica in the directory with the fewest, and counts it there.
+ * Skips failed directories and those in `cordoned`, which may be NULL. */
 int data_dirs_choose(struct data_dirs *dirs, const char *cordoned);
 
 #endif

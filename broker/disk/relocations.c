@@ -13,26 +13,25 @@
 #include "partition/storage/relocate.h"
 #include "metadata/image/topic_history.h"
 
-/* Copied in one piece of a worker's time. */
+/* Bytes copied in one worker job. */
 #define STEP_BYTES ((uint64_t)8 << 20)
-/* So much may be left for the moment in which the replica is closed; one that
- * grows faster than it is copied is closed after so many rounds all the same.
- */
+/* The replica is closed once at most REST_BYTES remain to copy, or after
+ * ROUNDS_MAX rounds if it grows faster than it is copied. */
 #define REST_BYTES ((uint64_t)16 << 20)
 #define ROUNDS_MAX 8
 #define HAND_OVER_MS 5000
 #define POLL_MS 10
 #define SLOW_MS 250
-/* Else a move would never end. */
+/* The minimum rate, so that a move always finishes. */
 #define RATE_LEAST ((uint64_t)64 << 10)
 
 enum stage {
-    WAITING,   /* for those before it */
-    COPYING,   /* while the replica works */
-    LEAVING,   /* hands over, and is closed */
+    WAITING,   /* for earlier moves */
+    COPYING,   /* while the replica stays online */
+    LEAVING,   /* transfers leadership, then closes */
     FINISHING, /* closed: the rest is copied */
     OPENING,
-    CLEANING /* it is open again, or stays where it was */
+    CLEANING /* it was reopened, or the move was cancelled */
 };
 
 struct relocating {
@@ -43,7 +42,7 @@ struct relocating {
     int from, to;
     enum stage stage;
     bool working;  /* a worker has `files` */
-    bool given_up; /* by who asked, or the replica is gone */
+    bool given_up; /* cancelled, or the replica is gone */
     bool begun, handed_over, is_closed;
     int rounds;
     uint64_t step;         /* bytes that the worker copies now */
@@ -55,7 +54,7 @@ struct relocating {
     enum err status;
 };
 
-static void go_on(struct relocating *m);
+static void advance(struct relocating *m);
 
 static struct relocating *find(const struct broker_shard *s,
                                const struct partition_id *id)
@@ -82,7 +81,7 @@ static void count(const struct relocating *m, int dir, int n)
     atomic_fetch_add(&data_dir(m->shard->broker->dirs, dir)->n_replicas, n);
 }
 
-/* ---- the end ------------------------------------------------------------- */
+/* ---- completion ---------------------------------------------------------- */
 static void end(struct relocating *m)
 {
     struct broker_shard *s = m->shard;
@@ -95,7 +94,7 @@ static void end(struct relocating *m)
     }
     mem_free(m);
     if (s->relocating != NULL && !s->closing) {
-        go_on(s->relocating);
+        advance(s->relocating);
     }
 }
 
@@ -130,8 +129,8 @@ static void work_run(struct env_work *work)
     }
 }
 
-/* Which of the two disks says so is not known: who reads or writes there next
- * will hear it, too. */
+/* It is not known which of the two disks failed. The next read or write on it
+ * will get the error too. */
 static void failed(struct relocating *m)
 {
     const char *to = data_dir(m->shard->broker->dirs, m->to)->path;
@@ -147,7 +146,7 @@ static void work_done(struct env_work *work)
     struct relocating *m = work->arg;
     m->working = false;
     if (m->shard->closing) {
-        end(m); /* the next start judges by the marks */
+        end(m); /* the next start resolves it from the marker files */
         return;
     }
     if (m->stage == CLEANING && err_is_shortage(m->status)) {
@@ -170,7 +169,7 @@ static void work_done(struct env_work *work)
         env_timer_start(&m->timer, m->next_step_ms - now);
         return;
     }
-    go_on(m);
+    advance(m);
 }
 
 static void work_begin(struct relocating *m)
@@ -199,7 +198,8 @@ static void plan(struct relocating *m, const struct shard_partition *sp)
     }
     uint64_t left = relocation_plan(m->files, sp->partition);
     if (!disk_space_fits(data_dir(dirs, m->to)->space, left)) {
-        m->status = ERR_NOSPACE; /* others there would take no records */
+        /* filling the disk would block its other replicas */
+        m->status = ERR_NOSPACE;
         failed(m);
         return;
     }
@@ -218,7 +218,7 @@ static void copy(struct relocating *m)
         plan(m, sp);
     }
     if (m->given_up || m->stage == LEAVING) {
-        go_on(m);
+        advance(m);
     } else {
         work_begin(m);
     }
@@ -230,7 +230,7 @@ static void leave(struct relocating *m)
     struct shard_partition *sp = replica_of(m);
     if (sp == NULL) {
         m->given_up = true;
-        go_on(m);
+        advance(m);
         return;
     }
     if (!shard_take_out(s, sp, m->until_ms)) {
@@ -240,7 +240,8 @@ static void leave(struct relocating *m)
     env_timer_start(&m->timer, POLL_MS);
 }
 
-/* All that the replica logged is durable, and nobody has its files. */
+/* Whether all the replica's WAL entries are durable, and its files are
+ * closed. */
 static bool is_free(const struct relocating *m)
 {
     struct raft_host *host = m->shard->host;
@@ -273,7 +274,7 @@ void relocation_closed(struct broker_shard *s, const struct partition_id *id)
     }
 }
 
-static void open_again(struct relocating *m)
+static void reopen(struct relocating *m)
 {
     struct broker_shard *s = m->shard;
     if (!is_free(m) || !s->caught_up) {
@@ -290,7 +291,8 @@ static void open_again(struct relocating *m)
         image_stored_topic(s->image, &m->id.topic);
     if (topic != NULL && m->id.partition < topic->n_partitions) {
         const struct image_partition *ip = &topic->partitions[m->id.partition];
-        if (shard_own_replica(s, &m->id, ip) == 0) { /* others have it now */
+        if (shard_own_replica(s, &m->id, ip) == 0) {
+            /* reassigned to other brokers */
             shard_partition_abandon(s, topic, m->id.partition, m->replica);
         } else {
             shard_partition_open(s, topic, m->id.partition);
@@ -299,7 +301,7 @@ static void open_again(struct relocating *m)
     work_begin(m);
 }
 
-static void go_on(struct relocating *m)
+static void advance(struct relocating *m)
 {
     struct broker_shard *s = m->shard;
     if (m->working || (m->stage == FINISHING && !m->is_closed)) {
@@ -329,7 +331,7 @@ static void go_on(struct relocating *m)
             leave(m);
             break;
         case OPENING:
-            open_again(m);
+            reopen(m);
             break;
         case FINISHING:
             finish(m);
@@ -340,12 +342,12 @@ static void go_on(struct relocating *m)
     }
 }
 
-static void again(struct env_timer *timer)
+static void on_timer(struct env_timer *timer)
 {
-    go_on(timer->arg);
+    advance(timer->arg);
 }
 
-/* ---- from outside -------------------------------------------------------- */
+/* ---- public interface ---------------------------------------------------- */
 enum kafka_error relocation_ask(struct broker_shard *s,
                                 const struct partition_id *id, int dir)
 {
@@ -359,7 +361,7 @@ enum kafka_error relocation_ask(struct broker_shard *s,
         return KAFKA_NONE;
     }
     if (m != NULL && m->stage > COPYING) {
-        return KAFKA_REPLICA_NOT_AVAILABLE; /* for a moment */
+        return KAFKA_REPLICA_NOT_AVAILABLE; /* temporary */
     }
     if (sp == NULL || sp->partition == NULL) {
         return shard_is_offline(s, id) ? KAFKA_KAFKA_STORAGE_ERROR
@@ -370,7 +372,7 @@ enum kafka_error relocation_ask(struct broker_shard *s,
     }
     if (m != NULL) {
         m->given_up = true;
-        go_on(m);
+        advance(m);
     }
     if (sp->dir == dir) {
         return KAFKA_NONE;
@@ -382,9 +384,9 @@ enum kafka_error relocation_ask(struct broker_shard *s,
     m->from = sp->dir;
     m->to = dir;
     count(m, dir, 1);
-    env_timer_init(s->env, &m->timer, again, m);
+    env_timer_init(s->env, &m->timer, on_timer, m);
     DL_APPEND(s->relocating, m);
-    go_on(m);
+    advance(m);
     return KAFKA_NONE;
 }
 

@@ -3,12 +3,18 @@
  * coordinates. For a partition without a leader, each surviving replica reports
  * how long its log is.
  *
- * Bytes, in network order. Request: u8 format 1, u32 n, n times: 16 topic id,
- * i32 partition, i64 offset. Answer: u8 format 1, u32 n, n times: i64 high
- * watermark, i64 timestamp; then n times, which older releases leave out: u64
- * term and u64 index of the log's last entry; then n times, the same: u8 enum
- * majority. Later versions may append to both. One of an older release refuses;
- * then nothing is known of what it leads. */
+ * The format, in network byte order:
+ *
+ *   request   u8 format (1), u32 n
+ *             n x (16-byte topic id, i32 partition, i64 offset)
+ *   response  u8 format (1), u32 n
+ *             n x (i64 high watermark, i64 timestamp)
+ *             n x (u64 term, u64 index) of the log's last entry
+ *             n x u8 enum majority
+ *
+ * Older releases omit the last two arrays, and later ones may append to both
+ * messages. A release without this RPC rejects it, and its partitions stay
+ * unknown. */
 #ifndef BROKER_PEERS_END_OFFSETS_H
 #define BROKER_PEERS_END_OFFSETS_H
 
@@ -20,19 +26,21 @@ struct broker_shard;
 
 struct end {
     struct partition_id id;
-    node_id leader; /* who is asked; -1: nobody */
+    node_id leader; /* the broker to query; -1: none */
     kafka_offset offset;
     /* out */
     kafka_offset high_watermark; /* -1: not known */
-    int64_t timestamp_ms; /* of the first record at or behind `offset`; -1:
-                           * there is none */
-    /* Of its log, whether it leads or not; 0: it does not say. Index 1 of term
-     * 0: it was never made, for a move was taken back. */
+    /* of the first record at or after `offset`; -1: none */
+    int64_t timestamp_ms;
+    /* The last entry of the replica's log, whether it leads or not; 0: unknown.
+     * Index 1 in term 0: the replica was never created, because its move was
+     * cancelled. */
     raft_term_t last_term;
     log_index last;
     enum majority majority; /* UNKNOWN: it does not vote */
 };
-/* The caller's until `cb`, which comes once and never inside the call. */
+/* The caller keeps this alive until `cb`, which is called once and never inside
+ * the call. */
 struct end_offsets_query {
     struct end *ends;
     size_t n;
@@ -48,7 +56,7 @@ struct end_offsets_query {
 void end_offsets_request(struct broker *broker,
                          struct end_offsets_query *asked);
 
-/* The broker's own: it answers others. On shard 0's thread. */
+/* Starts serving these requests. Runs on shard 0. */
 void end_offsets_serve(struct broker_shard *first);
 
 #endif

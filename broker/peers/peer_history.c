@@ -257,7 +257,7 @@ static bool may_announce(const struct peer_history *h)
     return peer_history_is_on_disk(h->b) && h->b->start_check.passed;
 }
 
-static void ask(struct contact *c)
+static void send_request(struct contact *c)
 {
     struct peer_history *h = c->h;
     struct buffer b = {0};
@@ -277,8 +277,8 @@ static void ask(struct contact *c)
     buffer_free(&b);
 }
 
-static void answered(struct rpc_call *call, enum err status,
-                     const uint8_t *body, size_t size)
+static void on_response(struct rpc_call *call, enum err status,
+                        const uint8_t *body, size_t size)
 {
     struct contact *c = call->arg;
     struct peer_history *h = c->h;
@@ -303,7 +303,7 @@ static void answered(struct rpc_call *call, enum err status,
     c->checked = mark;
     c->answered = true;
     if (is_news && mark.id != current_run(h)->id && may_announce(h)) {
-        ask(c);
+        send_request(c);
     }
 }
 
@@ -340,7 +340,7 @@ static void update_contacts(struct peer_history *h)
             c = mem_zalloc(sizeof *c);
             c->h = h;
             c->node = node;
-            c->call = (struct rpc_call){.cb = answered, .arg = c};
+            c->call = (struct rpc_call){.cb = on_response, .arg = c};
             DL_APPEND(h->contacts, c);
         }
     }
@@ -358,7 +358,7 @@ void peer_history_ask(struct broker *b)
     DL_FOREACH(h->contacts, c)
     {
         if (!c->asking) {
-            ask(c);
+            send_request(c);
         }
     }
 }
@@ -461,7 +461,7 @@ void peer_history_peer_changed(struct broker *b, bool up)
     }
 }
 
-/* ---- beginning and end --------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------- */
 static enum err load(struct peer_history *h)
 {
     void *bytes;

@@ -17,8 +17,8 @@
 #define TICK_MS FITNESS_TICK_MS
 #define ASK_TICKS 2
 #define ASK_TIMEOUT_MS 1000
-/* What a broker said counts on when it is gone, until those that lead instead
- * are heard. */
+/* How long a lost broker's report stays valid, so that the new leaders can
+ * report. */
 #define GONE_MS 1000
 #define FORMAT 1
 #define HEAD_BYTES 9
@@ -46,7 +46,7 @@ struct peer_status_exchange {
 struct peer_status_source {
     struct broker_shard *shard;
     struct env_timer timer;
-    uint64_t version; /* of what was told last */
+    uint64_t version; /* of the last report */
     bool told;
 };
 
@@ -117,7 +117,7 @@ static void publish_all(struct peer_status_exchange *desk)
     mem_free(all);
 }
 
-/* ---- our own word -------------------------------------------------------- */
+/* ---- this broker's report ------------------------------------------------ */
 static void own_renew(struct peer_status_exchange *desk)
 {
     struct broker *b = desk->broker;
@@ -168,7 +168,7 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     buffer_free(&b);
 }
 
-/* ---- others' words ------------------------------------------------------- */
+/* ---- other brokers' reports ---------------------------------------------- */
 static struct neighbour *neighbour_find(struct peer_status_exchange *desk,
                                         node_id node)
 {
@@ -182,17 +182,17 @@ static struct neighbour *neighbour_find(struct peer_status_exchange *desk,
     return NULL;
 }
 
-static void neighbour_forget_word(struct neighbour *other)
+static void neighbour_drop_report(struct neighbour *other)
 {
     peer_report_free(&other->word);
     other->spoke = false;
     other->desk->changed = true;
 }
 
-static void desk_turn(struct peer_status_exchange *desk);
+static void exchange_publish(struct peer_status_exchange *desk);
 
-static void answered(struct rpc_call *call, enum err status,
-                     const uint8_t *body, size_t size)
+static void on_response(struct rpc_call *call, enum err status,
+                        const uint8_t *body, size_t size)
 {
     struct neighbour *other = call->arg;
     struct peer_report word;
@@ -205,10 +205,10 @@ static void answered(struct rpc_call *call, enum err status,
         other->word = word;
         other->spoke = other->desk->changed = true;
     }
-    desk_turn(other->desk);
+    exchange_publish(other->desk);
 }
 
-static void ask(struct neighbour *other)
+static void request_report(struct neighbour *other)
 {
     struct buffer b = {0};
     if (other->asking || !other->reached || other->silent) {
@@ -218,7 +218,7 @@ static void ask(struct neighbour *other)
     codec_put_u64(&b, other->spoke ? other->word.version : 0);
     fitness_monitor_write(other->desk->broker->fitness, other->node, &b);
     other->asking = true;
-    other->call.cb = answered;
+    other->call.cb = on_response;
     other->call.arg = other;
     transport_call(other->desk->broker->shards[0]->transport, other->node,
                    RPC_PEER_STATUS, b.data, b.size, ASK_TIMEOUT_MS,
@@ -238,8 +238,8 @@ static void neighbour_reached(struct neighbour *other, bool reached)
     other->gone_ms = env_now_ms(desk->broker->env);
     desk->own_changed = true;
     if (reached) {
-        neighbour_forget_word(other); /* it may be another incarnation's */
-        ask(other);
+        neighbour_drop_report(other); /* it may be from before a restart */
+        request_report(other);
     }
 }
 
@@ -248,13 +248,13 @@ static void neighbour_free(struct neighbour *other)
 {
     struct peer_status_exchange *desk = other->desk;
     transport_cancel(desk->broker->shards[0]->transport, &other->call);
-    neighbour_forget_word(other);
+    neighbour_drop_report(other);
     DL_DELETE(desk->neighbours, other);
     mem_free(other);
 }
 
-/* Those that the metadata name. */
-static void meet_all(struct peer_status_exchange *desk)
+/* Updates the list of neighbours from the metadata. */
+static void update_neighbours(struct peer_status_exchange *desk)
 {
     const struct broker_shard *s = desk->broker->shards[0];
     const struct image_broker *const *brokers = NULL;
@@ -285,7 +285,7 @@ static void meet_all(struct peer_status_exchange *desk)
     }
 }
 
-static void desk_turn(struct peer_status_exchange *desk)
+static void exchange_publish(struct peer_status_exchange *desk)
 {
     if (desk->own_changed) {
         own_renew(desk);
@@ -298,11 +298,11 @@ static void desk_turn(struct peer_status_exchange *desk)
     }
 }
 
-static void desk_tick(struct peer_status_exchange *desk)
+static void exchange_tick(struct peer_status_exchange *desk)
 {
     struct neighbour *other = NULL;
     uint64_t now = env_now_ms(desk->broker->env);
-    meet_all(desk);
+    update_neighbours(desk);
     desk->own_changed =
         desk->own_changed ||
         desk->own.full != data_dirs_any_full(desk->broker->dirs) ||
@@ -313,22 +313,22 @@ static void desk_tick(struct peer_status_exchange *desk)
     DL_FOREACH(desk->neighbours, other)
     {
         if (desk->ticks % ASK_TICKS == 0) {
-            ask(other);
+            request_report(other);
         }
         if (!other->reached && other->spoke &&
             now - other->gone_ms >= GONE_MS) {
-            neighbour_forget_word(other);
+            neighbour_drop_report(other);
         }
     }
-    desk_turn(desk);
+    exchange_publish(desk);
     health_look(desk->broker);
 }
 
 void peer_status_meet(struct broker *b)
 {
     if (b->peer_status != NULL) {
-        meet_all(b->peer_status);
-        desk_turn(b->peer_status);
+        update_neighbours(b->peer_status);
+        exchange_publish(b->peer_status);
     }
 }
 
@@ -338,11 +338,11 @@ void peer_status_peer_changed(struct broker *b, node_id node, bool up)
         b->peer_status == NULL ? NULL : neighbour_find(b->peer_status, node);
     if (other != NULL) {
         neighbour_reached(other, up);
-        desk_turn(b->peer_status);
+        exchange_publish(b->peer_status);
     }
 }
 
-/* ---- every shard tells the first ----------------------------------------- */
+/* ---- each shard's report to shard 0 -------------------------------------- */
 struct part_post {
     struct env_post post;
     struct broker_shard *shard; /* whose part it is */
@@ -373,7 +373,7 @@ static void add_lag(void *arg, const struct partition_id *id,
     }
 }
 
-static void tell(struct peer_status_source *teller)
+static void send_part(struct peer_status_source *teller)
 {
     struct broker_shard *s = teller->shard;
     struct part_post *news = mem_zalloc(sizeof *news);
@@ -388,7 +388,7 @@ static void tell(struct peer_status_source *teller)
     }
 }
 
-static void teller_tick(struct env_timer *timer)
+static void source_tick(struct env_timer *timer)
 {
     struct peer_status_source *teller = timer->arg;
     struct broker_shard *s = teller->shard;
@@ -397,21 +397,22 @@ static void teller_tick(struct env_timer *timer)
     if (!teller->told || teller->version != version) {
         teller->told = true;
         teller->version = version;
-        tell(teller);
+        send_part(teller);
     }
     fitness_sample(s);
     if (s->index == 0) {
-        desk_tick(s->broker->peer_status);
+        exchange_tick(s->broker->peer_status);
     }
     env_timer_start(timer, TICK_MS);
 }
 
-static struct peer_status_exchange *desk_new(struct broker *b)
+static struct peer_status_exchange *exchange_new(struct broker *b)
 {
     struct peer_status_exchange *desk = mem_zalloc(sizeof *desk);
     desk->broker = b;
     desk->parts = mem_zalloc(b->options.n_shards * sizeof *desk->parts);
-    desk->own.version = env_random(b->env) | 1; /* unlike an earlier start's */
+    /* differs from that of an earlier run */
+    desk->own.version = env_random(b->env) | 1;
     desk->own_changed = true;
     return desk;
 }
@@ -423,11 +424,11 @@ void peer_status_start(struct broker_shard *s)
     s->teller = teller;
     if (s->index == 0) {
         s->broker->fitness = fitness_monitor_new(s->broker);
-        s->broker->peer_status = desk_new(s->broker);
+        s->broker->peer_status = exchange_new(s->broker);
         transport_serve(s->transport, RPC_PEER_STATUS, serve,
                         s->broker->peer_status);
     }
-    env_timer_init(s->env, &teller->timer, teller_tick, teller);
+    env_timer_init(s->env, &teller->timer, source_tick, teller);
     env_timer_start(&teller->timer, TICK_MS);
 }
 
@@ -438,7 +439,7 @@ void peer_status_stop(struct broker_shard *s)
     }
 }
 
-static void desk_free(struct peer_status_exchange *desk)
+static void exchange_free(struct peer_status_exchange *desk)
 {
     while (desk->neighbours != NULL) {
         neighbour_free(desk->neighbours);
@@ -459,7 +460,7 @@ void peer_status_free(struct broker_shard *s)
     peer_status_view_unref(s->peer_status);
     s->peer_status = NULL;
     if (s->index == 0 && s->broker->peer_status != NULL) {
-        desk_free(s->broker->peer_status);
+        exchange_free(s->broker->peer_status);
         s->broker->peer_status = NULL;
         fitness_monitor_free(s->broker->fitness);
         s->broker->fitness = NULL;

@@ -29,7 +29,7 @@ struct peer_status_lag {
     struct partition_id id;
     int32_t n;
     node_id nodes[GROUP_REPLICAS_MAX];
-    bool offline; /* in a view: that is what it means */
+    bool offline; /* in a view: the entry means an offline replica */
 };
 
 struct peer_status_nodes {
@@ -37,18 +37,19 @@ struct peer_status_nodes {
     node_id *nodes;
 };
 
-/* What one broker says. */
+/* One broker's report. */
 struct peer_report {
     uint64_t version;
     struct peer_status_nodes reaches;
-    struct peer_status_nodes vague; /* lag in some that are not in `lags` */
-    int n_lags;                     /* at most LIMIT_PEER_STATUS_LAGS */
+    /* brokers that lag in partitions not in `lags` */
+    struct peer_status_nodes vague;
+    int n_lags; /* at most LIMIT_PEER_STATUS_LAGS */
     struct peer_status_lag *lags;
-    bool full; /* its disk: it takes no records of clients */
-    bool slow; /* its producers wait longer than before replicas moved */
+    bool full; /* its disk is full, so it rejects clients' records */
+    bool slow; /* its produce latency has risen since replicas began to move */
     bool busy; /* it has producers */
 };
-void peer_report_free(struct peer_report *word); /* what it points to */
+void peer_report_free(struct peer_report *word); /* frees only the contents */
 void peer_status_nodes_add(struct peer_status_nodes *nodes, node_id node);
 bool peer_status_nodes_have(const struct peer_status_nodes *nodes,
                             node_id node);
@@ -56,15 +57,15 @@ bool peer_status_nodes_have(const struct peer_status_nodes *nodes,
 void peer_report_add(struct peer_report *word, const struct partition_id *id,
                      const node_id *nodes, int n);
 void peer_report_encode(const struct peer_report *word, struct buffer *out);
-/* ERR_INVALID: it makes no sense, *out is empty. */
+/* Returns ERR_INVALID for malformed input, and leaves *out empty. */
 MUST_USE enum err peer_report_decode(const uint8_t *in, size_t size,
                                      struct peer_report *out);
 
 /* A broker as this one sees it. */
 struct peer_status_broker {
     node_id node;
-    bool reached;                   /* by this broker */
-    bool silent;                    /* an older release: gives no word */
+    bool reached; /* by this broker */
+    bool silent;  /* an older release, which sends no reports */
     const struct peer_report *word; /* NULL: none yet, since it came up */
     struct fitness fitness;
 };
@@ -75,40 +76,41 @@ struct peer_status_view *peer_status_view_new(
     const struct peer_status_broker *brokers, int n);
 struct peer_status_view *peer_status_view_ref(struct peer_status_view *view);
 void peer_status_view_unref(struct peer_status_view *view); /* NULL is fine */
-/* A majority of the brokers, this one among them, cannot reach it, and nobody
- * can: it is gone, though its session may not be over yet. */
+/* Whether the broker is down, although its session may not have expired: a
+ * majority of the brokers, including this one, cannot reach it, and none
+ * can. */
 bool peer_status_is_gone(const struct peer_status_view *view, node_id node);
 /* This broker has a connection to it, or is it. */
 bool peer_status_is_reached(const struct peer_status_view *view, node_id node);
-/* Is the replica on `node` in sync, by what the leader says? */
+/* Whether the leader reports the replica on `node` as in sync. */
 bool peer_status_is_in_sync(const struct peer_status_view *view,
                             const struct partition_id *id, node_id leader,
                             node_id node);
 
-/* It said that its replica is in a directory that cannot be used. */
+/* Whether the broker reported its replica's directory as unusable. */
 bool peer_status_is_offline(const struct peer_status_view *view,
                             const struct partition_id *id, node_id node);
 /* All zero if `view` is NULL or does not have the broker. */
 struct fitness peer_status_fitness(const struct peer_status_view *view,
                                    node_id node);
-/* It said that its disk is full. */
+/* Whether the broker reported a full disk. */
 bool peer_status_is_full(const struct peer_status_view *view, node_id node);
 bool peer_status_any_full(const struct peer_status_view *view);
 bool peer_status_any_slow(const struct peer_status_view *view);
 bool peer_status_any_busy(const struct peer_status_view *view);
 
-/* ---- the broker's own ---------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------- */
 struct broker;
 struct broker_shard;
-/* On the shard's thread: it begins to tell the first shard of its partitions,
- * and that one to ask the others. */
+/* Runs on each shard. It starts reporting its partitions to shard 0, which
+ * starts polling the other brokers. */
 void peer_status_start(struct broker_shard *s);
 void peer_status_stop(struct broker_shard *s);
 void peer_status_free(struct broker_shard *s);
-/* On the first shard: those that the metadata name are asked now, not at the
- * next tick. */
+/* On shard 0: picks up new brokers from the metadata now, not at the next
+ * tick. */
 void peer_status_meet(struct broker *b);
-/* On the first shard: a broker came, or is gone. */
+/* On shard 0: a peer went up or down. */
 void peer_status_peer_changed(struct broker *b, node_id node, bool up);
 
 #endif

@@ -12,7 +12,7 @@
 #define FORMAT 1
 #define LAG_BYTES_MIN 21
 
-/* ---- words --------------------------------------------------------------- */
+/* ---- reports ------------------------------------------------------------- */
 bool peer_status_nodes_have(const struct peer_status_nodes *nodes, node_id node)
 {
     for (int i = 0; i < nodes->n; i++) {
@@ -68,7 +68,7 @@ void peer_report_add(struct peer_report *word, const struct partition_id *id,
     }
 }
 
-/* ---- bytes --------------------------------------------------------------- */
+/* ---- encoding ------------------------------------------------------------ */
 static void put_nodes(struct buffer *b, const struct peer_status_nodes *nodes)
 {
     codec_put_u32(b, (uint32_t)nodes->n);
@@ -164,7 +164,8 @@ struct peer_status_view {
     struct peer_status_lag *lags; /* of all, sorted by partition */
 };
 
-/* By somebody who was asked, or may be: an older release is not. */
+/* Whether any reachable broker reaches `node`. One without a report, such as an
+ * older release, is assumed to. */
 static bool anybody_reaches(const struct peer_status_broker *brokers, int n,
                             node_id node)
 {

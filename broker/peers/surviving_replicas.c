@@ -13,7 +13,7 @@ static bool reaches_further(const struct end *a, const struct end *b)
            (a->last_term.v == b->last_term.v && a->last.v > b->last.v);
 }
 
-static void told(struct end_offsets_query *ends)
+static void on_response(struct end_offsets_query *ends)
 {
     struct survivors_query *asked = ends->arg;
     node_id *nodes = asked->nodes;
@@ -54,7 +54,7 @@ static int find(const struct image *image, const struct metadata_move *move,
     const struct image_topic *topic =
         image_topic(image, move->topic, strlen(move->topic));
     if (topic == NULL || move->partition >= topic->n_partitions) {
-        return 0; /* deleted since; the metadata leader says so */
+        return 0; /* deleted meanwhile; the controller reports that */
     }
     *id =
         (struct partition_id){.topic = topic->id, .partition = move->partition};
@@ -78,7 +78,7 @@ void survivors_request(struct broker *b, struct survivors_query *asked)
     asked->ends = (struct end_offsets_query){.ends = ends,
                                              .n = n,
                                              .timeout_ms = asked->timeout_ms,
-                                             .cb = told,
+                                             .cb = on_response,
                                              .arg = asked};
     end_offsets_request(b, &asked->ends);
 }

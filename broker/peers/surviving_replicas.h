@@ -8,8 +8,8 @@
 #include "metadata/metadata.h"
 
 struct survivors_query {
-    /* Those to recover; `nodes` and `n_told` are set: who has told, the one
-     * whose log reaches furthest first. */
+    /* The partitions to recover. The query sets `nodes` and `n_told` to the
+     * brokers that responded, with the most complete log first. */
     struct metadata_move *moves;
     int n;
     uint32_t timeout_ms;
@@ -22,7 +22,7 @@ struct survivors_query {
 };
 /* On shard 0. */
 void survivors_request(struct broker *broker, struct survivors_query *asked);
-/* When nobody reads `moves` any more. */
+/* Call when `moves` is no longer read. */
 void survivors_free(struct survivors_query *asked);
 
 #endif

@@ -12,33 +12,33 @@
 #define FORMAT 1
 enum call_kind { CALL_MARKER = 1, CALL_ASK = 2 };
 
-#define CALL_MS 5000   /* one try */
-#define AGAIN_MS 20    /* between two */
+#define CALL_MS 5000   /* timeout of one attempt */
+#define AGAIN_MS 20    /* delay between attempts */
 #define BEGIN_MS 10000 /* a batch waits for its transaction's coordinator */
 
 struct call;
 
-/* Has a topic been deleted, or has this broker not heard of it yet? The
- * metadata's leader knows. Not the call's, which may end before. */
+/* Syncs with the controller, to distinguish a deleted topic from one that this
+ * broker has not seen yet. It may outlive its call. */
 struct lookup {
     struct shard_task task;
     struct metadata_call call;
     struct call *asks; /* NULL: it has ended */
 };
 
-/* One question on its way. */
+/* One request in flight. */
 struct call {
     struct rpc_call rpc;
     struct env_timer timer; /* until the next try, or the end */
     struct transaction_calls *owner;
-    struct transaction_marker *marker; /* or */
+    struct transaction_marker *marker; /* either this or `ask` is set */
     struct transaction_ask *ask;
     struct uuid topic; /* that it was sent to */
     enum kafka_error error;
     uint64_t deadline_ms;
     bool over, sent;
-    struct lookup *lookup; /* under way, or NULL */
-    bool looked;           /* the image is as new as the question */
+    struct lookup *lookup; /* in flight, or NULL */
+    bool looked;           /* the image was synced after the request began */
     struct call *prev, *next;
 };
 
@@ -48,8 +48,8 @@ struct transaction_calls {
     bool stopped;
 };
 
-/* ---- asking -------------------------------------------------------------- */
-/* INVALID_TXN_STATE is the end of a producer. */
+/* ---- sending requests ---------------------------------------------------- */
+/* Maps an error for the client. INVALID_TXN_STATE is fatal to a producer. */
 static enum kafka_error ask_error(const struct transaction_ask *ask,
                                   enum kafka_error error)
 {
@@ -81,7 +81,7 @@ static void call_end(struct call *c)
     }
 }
 
-static bool may_come_true(enum kafka_error error)
+static bool is_retriable(enum kafka_error error)
 {
     return error == KAFKA_NOT_COORDINATOR ||
            error == KAFKA_COORDINATOR_NOT_AVAILABLE ||
@@ -89,12 +89,12 @@ static bool may_come_true(enum kafka_error error)
            error == KAFKA_CONCURRENT_TRANSACTIONS;
 }
 
-/* Coordinators see to their markers themselves. */
-static void call_answered(struct call *c, enum kafka_error error)
+/* Markers are not retried here, because their coordinator does that. */
+static void call_set_result(struct call *c, enum kafka_error error)
 {
     struct broker_shard *s = c->owner->shard;
     c->error = error;
-    c->over = c->marker != NULL || !may_come_true(error) || c->owner->stopped ||
+    c->over = c->marker != NULL || !is_retriable(error) || c->owner->stopped ||
               env_now_ms(s->env) >= c->deadline_ms;
     env_timer_start(&c->timer, c->over ? 0 : AGAIN_MS);
 }
@@ -111,8 +111,8 @@ static bool marker_continues(struct call *c)
     return marker_next_target(c->owner->shard, c->marker) != NULL;
 }
 
-static void told(struct rpc_call *rpc, enum err status, const uint8_t *body,
-                 size_t size)
+static void on_response(struct rpc_call *rpc, enum err status,
+                        const uint8_t *body, size_t size)
 {
     struct call *c = rpc->arg;
     struct reader r = codec_reader(body, size);
@@ -120,16 +120,16 @@ static void told(struct rpc_call *rpc, enum err status, const uint8_t *body,
     ASSERT(c->sent && c->lookup == NULL);
     c->sent = false;
     if (status != ERR_OK || !codec_ok(&r)) {
-        call_answered(c, KAFKA_NOT_COORDINATOR);
+        call_set_result(c, KAFKA_NOT_COORDINATOR);
         return;
     }
     c->error = (enum kafka_error)(int16_t)error;
     if (c->marker != NULL && marker_continues(c)) {
         env_timer_start(&c->timer, 0);
-    } else if (c->marker != NULL || !may_come_true(c->error)) {
+    } else if (c->marker != NULL || !is_retriable(c->error)) {
         call_end(c);
     } else {
-        call_answered(c, c->error);
+        call_set_result(c, c->error);
     }
 }
 
@@ -153,9 +153,9 @@ static void put_ask(struct buffer *b, const struct transaction_ask *ask)
     codec_put_i32(b, ask->partition);
 }
 
-/* The partition that is asked; NONE, or why nobody can be. */
-static enum kafka_error whom(const struct call *c, struct partition_id *id,
-                             node_id *leader)
+/* Finds the target partition and its leader, or returns why there is none. */
+static enum kafka_error find_target(const struct call *c,
+                                    struct partition_id *id, node_id *leader)
 {
     const struct broker_shard *s = c->owner->shard;
     const char *name =
@@ -218,7 +218,7 @@ static void lookup_back(struct shard_task *task)
     if (c->looked) {
         call_send(c);
     } else {
-        call_answered(c, KAFKA_COORDINATOR_NOT_AVAILABLE);
+        call_set_result(c, KAFKA_COORDINATOR_NOT_AVAILABLE);
     }
 }
 
@@ -238,13 +238,14 @@ static void call_send(struct call *c)
     struct partition_id id;
     node_id leader = -1;
     struct buffer b = {0};
-    enum kafka_error error = whom(c, &id, &leader);
+    enum kafka_error error = find_target(c, &id, &leader);
     if (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && !c->looked) {
-        look_up(c); /* without its marker it would never end there */
+        /* skipping the marker could leave the transaction open forever */
+        look_up(c);
         return;
     }
     if (error != KAFKA_NONE) {
-        call_answered(c, error);
+        call_set_result(c, error);
         return;
     }
     uint8_t partition[4];
@@ -260,7 +261,7 @@ static void call_send(struct call *c)
     }
     c->sent = true;
     c->topic = id.topic;
-    c->rpc = (struct rpc_call){.cb = told, .arg = c};
+    c->rpc = (struct rpc_call){.cb = on_response, .arg = c};
     transport_call(c->owner->shard->transport, leader, RPC_COORDINATOR, b.data,
                    b.size, CALL_MS, &c->rpc);
     buffer_free(&b);
@@ -310,19 +311,18 @@ struct beginning {
     char topic[];
 };
 
-/* From which version of Produce on brokers see to it that the partition is part
- * of the transaction, and clients know an error that only aborts it. */
+/* The Produce versions from which the broker adds the partition to the
+ * transaction, and from which clients know TRANSACTION_ABORTABLE. */
 #define PRODUCE_ADDS 12
 #define PRODUCE_ABORTS 11
 
-static void begin_told(struct transaction_ask *ask)
+static void begin_done(struct transaction_ask *ask)
 {
     struct beginning *b = ask->arg;
     struct partition_begin *begin = b->begin;
-    enum kafka_error error = may_come_true(ask->error)
-                                 ? KAFKA_NOT_ENOUGH_REPLICAS /* every client
-                                                              * repeats it */
-                                 : ask->error;
+    /* every client retries this */
+    enum kafka_error error =
+        is_retriable(ask->error) ? KAFKA_NOT_ENOUGH_REPLICAS : ask->error;
     mem_free(b);
     partition_began(begin, error);
 }
@@ -343,13 +343,13 @@ void transaction_begins(struct broker_shard *s, const char *topic,
         .adds = begin->api_version >= PRODUCE_ADDS,
         .aborts = begin->api_version >= PRODUCE_ABORTS,
         .timeout_ms = BEGIN_MS,
-        .cb = begin_told,
+        .cb = begin_done,
         .arg = b,
     };
     transaction_ask(s, &b->ask);
 }
 
-/* ---- answering ----------------------------------------------------------- */
+/* ---- serving requests ---------------------------------------------------- */
 static void respond(struct rpc_request *request, enum kafka_error error)
 {
     struct buffer b = {0};
@@ -468,7 +468,7 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     }
 }
 
-/* ---- the whole ----------------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------- */
 void transaction_calls_open(struct broker_shard *s)
 {
     s->transaction_calls = mem_zalloc(sizeof *s->transaction_calls);

@@ -1,15 +1,16 @@
-/* What brokers say to each other of transactions (RPC_COORDINATOR, served by
- * the shard that owns the partition named): a coordinator has markers written
- * by the leaders of partitions, and they ask it whether a transaction may reach
- * them.
+/* Transaction requests between brokers (RPC_COORDINATOR), served by the shard
+ * that owns the named partition. A coordinator sends markers to partition
+ * leaders, and a leader checks with the coordinator that a transaction may
+ * write to its partition.
  *
- * Bytes, in network order, behind the partition's id (transport.h): u8 format
- * 1, u8 kind, then
+ * The format is in network byte order. After the partition id (transport.h)
+ * come u8 format (1), u8 kind, and then:
  *   kind 1, marker  i64 producer id, i16 its epoch, i32 coordinator epoch, bool
  *                   commits, bool bumps (coordinator/txn/transactions.h)
  *   kind 2, ask     bool adds, blob transactional id, i64 producer id, i16 its
  *                   epoch, blob topic, i32 partition
- * Answer: u16 error, Kafka's. A blob is a u32 and so many bytes. */
+ * The response is a u16 Kafka error code. A blob is a u32 length and the
+ * bytes. */
 #ifndef BROKER_PEERS_TRANSACTION_CALLS_H
 #define BROKER_PEERS_TRANSACTION_CALLS_H
 
@@ -17,9 +18,9 @@
 
 struct transaction_calls;
 
-/* Is this partition part of the producer's transaction? With `adds` it is made
- * so. The caller's until `cb`, which comes once and never inside the call. What
- * may still come true is waited for, until the time is up. */
+/* Verifies that the partition is in the producer's transaction, or with `adds`,
+ * adds it. Retriable errors are retried until the timeout. The caller keeps
+ * this alive until `cb`, which is called once and never inside the call. */
 struct transaction_ask {
     struct wire_str transactional_id;
     struct producer_identity producer;
@@ -30,9 +31,9 @@ struct transaction_ask {
     uint32_t timeout_ms;
     void (*cb)(struct transaction_ask *ask);
     void *arg;
-    /* out; as transactions_request says, but for what clients are to be told:
-     * INVALID_PRODUCER_EPOCH of a fenced one, and with `aborts`
-     * TRANSACTION_ABORTABLE when the partition is no part of it */
+    /* The result of transactions_request, mapped for clients:
+     * INVALID_PRODUCER_EPOCH for a fenced producer, and with `aborts`,
+     * TRANSACTION_ABORTABLE if the partition is not in the transaction. */
     enum kafka_error error;
 };
 void transaction_ask(struct broker_shard *s, struct transaction_ask *ask);
@@ -43,9 +44,9 @@ void transaction_begins(struct broker_shard *s, const char *topic,
                         int32_t partition, struct partition_begin *begin);
 void transaction_mark(void *shard, struct transaction_marker *marker);
 
-/* Serves others from now on. */
+/* Starts serving other brokers' requests. */
 void transaction_calls_open(struct broker_shard *s);
-/* Whoever waits is answered; nothing is asked any more. */
+/* Fails all pending calls, and sends no more. */
 void transaction_calls_stop(struct broker_shard *s);
 void transaction_calls_free(struct broker_shard *s);
 

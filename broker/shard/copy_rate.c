@@ -7,18 +7,19 @@
 
 #define RATE_MIN (UINT64_C(4) << 20)
 #define RATE_MAX ((uint64_t)LIMIT_CATCHUP_BYTES_PER_S)
-/* Waits that nobody notices slow nothing down. */
+/* Latency below this never slows copying. */
 #define FAST_NS UINT64_C(10000000)
-/* Fewer say nothing of the slowest one in a hundred. */
+/* The minimum number of samples for a 99th percentile. */
 #define REQUESTS_MIN 20
-/* Producers that look for a new leader are not gone. */
+/* Samples for which idle producers still count: they may be finding a new
+ * leader. */
 #define BUSY_LOOKS 6
 
-/* ---- what is decided ----------------------------------------------------- */
-/* Within this time 99 of 100 were answered, as near as the steps tell; 0: too
- * few to say. */
-static uint64_t slowest(const struct histogram *now,
-                        const struct histogram *before)
+/* ---- rate control -------------------------------------------------------- */
+/* The 99th percentile latency between two snapshots, interpolated within its
+ * bucket. 0 if there are too few requests. */
+static uint64_t p99_ns(const struct histogram *now,
+                       const struct histogram *before)
 {
     uint64_t counts[HISTOGRAM_STEPS + 1], all = 0;
     for (int i = 0; i <= HISTOGRAM_STEPS; i++) {
@@ -42,13 +43,14 @@ void copy_rate_init(struct copy_rate *copy_rate)
     *copy_rate = (struct copy_rate){.rate = COPY_RATE_INITIAL};
 }
 
-static uint64_t between(uint64_t rate)
+static uint64_t clamp_rate(uint64_t rate)
 {
     return rate < RATE_MIN ? RATE_MIN : rate > RATE_MAX ? RATE_MAX : rate;
 }
 
-/* One bad moment is not what is usual, nor is a load that is over. */
-static uint64_t usual(uint64_t before, uint64_t ns)
+/* Smooths the baseline. A spike raises it little, and it falls fast when load
+ * ends. */
+static uint64_t update_baseline(uint64_t before, uint64_t ns)
 {
     if (before == 0) {
         return ns;
@@ -60,7 +62,7 @@ void copy_rate_sample(struct copy_rate *copy_rate,
                       const struct histogram *produced,
                       struct copy_rate_peers around)
 {
-    uint64_t ns = slowest(produced, &copy_rate->produced);
+    uint64_t ns = p99_ns(produced, &copy_rate->produced);
     copy_rate->produced = *produced;
     copy_rate->busy =
         ns > 0 ? BUSY_LOOKS : copy_rate->busy - (copy_rate->busy > 0);
@@ -69,7 +71,7 @@ void copy_rate_sample(struct copy_rate *copy_rate,
         copy_rate->slow = false;
         copy_rate->rate = anybody ? RATE_MIN : COPY_RATE_INITIAL;
         if (ns > 0) {
-            copy_rate->usual_ns = usual(copy_rate->usual_ns, ns);
+            copy_rate->usual_ns = update_baseline(copy_rate->usual_ns, ns);
         }
         return;
     }
@@ -77,23 +79,23 @@ void copy_rate_sample(struct copy_rate *copy_rate,
         2 * copy_rate->usual_ns > FAST_NS ? 2 * copy_rate->usual_ns : FAST_NS;
     copy_rate->slow = ns > fine;
     if (copy_rate->slow || around.others_wait) {
-        copy_rate->rate = between(copy_rate->rate / 2);
+        copy_rate->rate = clamp_rate(copy_rate->rate / 2);
     } else if (!anybody) {
-        copy_rate->rate = between(copy_rate->rate * 2);
+        copy_rate->rate = clamp_rate(copy_rate->rate * 2);
     } else if (around.uncommitted) {
-        copy_rate->rate = between(copy_rate->rate + copy_rate->rate / 10);
+        copy_rate->rate = clamp_rate(copy_rate->rate + copy_rate->rate / 10);
     }
 }
 
-/* ---- a shard's own ------------------------------------------------------- */
+/* ---- per-shard state ----------------------------------------------------- */
 struct shard_copy_rate {
     struct broker_shard *shard;
     struct env_timer timer;
     struct copy_rate copy_rate;
 };
 
-static void tell(_Atomic uint64_t *shards, const struct broker_shard *s,
-                 bool is)
+static void set_shard_flag(_Atomic uint64_t *shards,
+                           const struct broker_shard *s, bool is)
 {
     uint64_t bit = UINT64_C(1) << s->index;
     if (is) {
@@ -103,7 +105,7 @@ static void tell(_Atomic uint64_t *shards, const struct broker_shard *s,
     }
 }
 
-static void look(struct env_timer *timer)
+static void on_tick(struct env_timer *timer)
 {
     static const struct histogram none;
     struct shard_copy_rate *p = timer->arg;
@@ -121,8 +123,8 @@ static void look(struct env_timer *timer)
                                         raft_host_newcomers_waited(s->host),
                          .others_produce = peer_status_any_busy(s->peer_status),
                          .others_wait = peer_status_any_slow(s->peer_status)});
-    tell(&b->slow, s, p->copy_rate.slow);
-    tell(&b->busy, s, p->copy_rate.busy > 0);
+    set_shard_flag(&b->slow, s, p->copy_rate.slow);
+    set_shard_flag(&b->busy, s, p->copy_rate.busy > 0);
     if (p->copy_rate.rate != rate) {
         shard_limit_newcomers(s);
     }
@@ -135,7 +137,7 @@ void copy_rate_start(struct broker_shard *s)
     p->shard = s;
     copy_rate_init(&p->copy_rate);
     s->copy_rate = p;
-    env_timer_init(s->env, &p->timer, look, p);
+    env_timer_init(s->env, &p->timer, on_tick, p);
     env_timer_start(&p->timer, COPY_RATE_MS);
 }
 

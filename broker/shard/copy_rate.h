@@ -12,31 +12,31 @@
 #include "raft/limits.h"
 
 #define COPY_RATE_MS 500
-/* While nobody produces. */
+/* The rate while there are no producers. */
 #define COPY_RATE_INITIAL (LIMIT_CATCHUP_BYTES_PER_S / 4)
 
-/* ---- what is decided, pure ----------------------------------------------- */
+/* ---- rate control (pure) ------------------------------------------------- */
 struct copy_rate {
     uint64_t rate;     /* bytes a second */
-    uint64_t usual_ns; /* of 99 in 100, while nothing moved; 0: unknown */
-    struct histogram produced; /* at the last look */
-    unsigned busy; /* looks for which producers count as being there */
+    uint64_t usual_ns; /* baseline p99 latency, without moves; 0: unknown */
+    struct histogram produced; /* at the last sample */
+    unsigned busy; /* remaining samples for which producers count as active */
     bool slow;
 };
-/* How it has been since the last look. */
+/* The conditions since the last sample. */
 struct copy_rate_peers {
-    bool moves;          /* replicas do */
-    bool uncommitted;    /* by the limit, those that come here */
+    bool moves;          /* replicas are moving */
+    bool uncommitted;    /* the rate limit held back incoming replicas */
     bool others_produce; /* at other brokers or shards */
     bool others_wait;
 };
 void copy_rate_init(struct copy_rate *copy_rate);
-/* Every COPY_RATE_MS: `produced` counts all since the start. */
+/* Call every COPY_RATE_MS. `produced` is cumulative. */
 void copy_rate_sample(struct copy_rate *copy_rate,
                       const struct histogram *produced,
                       struct copy_rate_peers around);
 
-/* ---- a shard's own ------------------------------------------------------- */
+/* ---- per-shard state ----------------------------------------------------- */
 struct broker;
 struct broker_shard;
 void copy_rate_start(struct broker_shard *s);
@@ -44,9 +44,9 @@ void copy_rate_stop(struct broker_shard *s);
 void copy_rate_free(struct broker_shard *s);
 /* This shard's share now. */
 uint64_t copy_rate_current(const struct broker_shard *s);
-/* Producers wait at one of its shards. */
+/* Whether producers are delayed on any shard. */
 bool copy_rate_is_slow(const struct broker *b);
-/* One of its shards has some. */
+/* Whether any shard has producers. */
 bool copy_rate_is_busy(const struct broker *b);
 
 #endif

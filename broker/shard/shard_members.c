@@ -1,6 +1,6 @@
-/* Replicas that come and go: what the metadata wants of each partition is told
- * to the replicas here, and what a group has come to, by its leader, to the
- * metadata. */
+/* Replica membership. Passes each partition's desired replicas from the
+ * metadata to its local Raft group, and reports the group's actual members from
+ * its leader back to the metadata. */
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
@@ -16,15 +16,14 @@
 #include "raft/membership/force_recover.h"
 #include "metadata/image/topic_history.h"
 
-/* Groups that change are looked at so often. */
+/* The poll interval for Raft groups whose members are changing. */
 #define LOOK_MS 200
-/* And so often at those without a leader. */
+/* The poll interval for Raft groups without a leader. */
 #define LOOK_UNLED_MS 1000
-/* A majority that is there has somebody lead, whom we hear within this time. */
+/* If a majority is alive, its leader contacts us within this time. */
 #define LISTEN_MS 5000
 
-/* Not what was on a disk that is lost: who began that again, empty, could vote
- * twice. */
+/* Ignores replicas on a lost disk. Recreated empty, one could vote twice. */
 static replica_id replica_on(const struct broker_shard *s,
                              const struct group_replica *replicas, int n,
                              node_id node)
@@ -60,9 +59,9 @@ static replica_id unwanted_on(const struct broker_shard *s,
     return had == member || had == given ? had : 0;
 }
 
-/* The group may have a replica of which the metadata has not heard, or which it
- * does not want any more; perhaps nobody else has what is in it. It stays until
- * a newer configuration without it is recorded. */
+/* The Raft group may have a replica that the metadata does not know or no
+ * longer wants. It may hold the only copy of some data, so it stays until a
+ * newer configuration without it is recorded. */
 replica_id shard_own_replica(const struct broker_shard *s,
                              const struct partition_id *id,
                              const struct image_partition *p)
@@ -104,19 +103,19 @@ bool shard_has_replica(const struct broker_shard *s,
     return false;
 }
 
-/* ---- what is wanted ------------------------------------------------------ */
-/* Its log knows of members that the metadata has not heard of. */
-static bool is_unheard(const struct broker_shard *s,
-                       const struct partition_id *id,
-                       const struct image_partition *p)
+/* ---- desired members ----------------------------------------------------- */
+/* Whether the replica's log has a newer configuration than the metadata. */
+static bool is_unrecorded(const struct broker_shard *s,
+                          const struct partition_id *id,
+                          const struct image_partition *p)
 {
     return raft_host_counts(s->host, id,
                             (raft_term_t){(uint64_t)p->members_term},
                             (log_index){p->members_index}) != 0;
 }
 
-/* The move wants somebody of whom the metadata, as far as they are known here,
- * have not heard that the group has let go of him. */
+/* Whether the move's target has a replica that the Raft group has dropped,
+ * which the local metadata does not show yet. */
 static bool is_outdated(const struct group *group,
                         const struct image_move *move,
                         const struct image_partition *p)
@@ -140,11 +139,11 @@ void shard_partition_want(struct broker_shard *s, struct partition *p,
     const struct image_move *move = image_move(s->image, id);
     if (!s->caught_up || (move == NULL && ip->members_index == 0) ||
         partition_group(p) == NULL) {
-        return; /* not known yet; those it was made with; it is closed */
+        return; /* not caught up, still the original members, or closed */
     }
-    if (move == NULL ? is_unheard(s, id, ip)
+    if (move == NULL ? is_unrecorded(s, id, ip)
                      : is_outdated(partition_group(p), move, ip)) {
-        return; /* its leader tells who they are first */
+        return; /* the leader must report the current members first */
     }
     enum err e = move != NULL ? group_want(partition_group(p), move->target,
                                            move->n_target, move->n_target)
@@ -176,11 +175,11 @@ void shard_partition_members(struct broker_shard *s,
     struct shard_partition *sp = NULL;
     HASH_FIND(hh, s->partitions, &id, sizeof id, sp);
     replica_id self = shard_own_replica(s, &id, ip);
-    /* others have the place of one whose directory has failed */
+    /* a replica in a failed directory was reassigned */
     bool replaced = sp == NULL && self == 0 && shard_is_offline(s, &id);
     if (replaced || (sp != NULL && sp->replica != self)) {
         if (!s->caught_up) {
-            return; /* nothing is given up for what may be long over */
+            return; /* never delete because of metadata that may be stale */
         }
         shard_partition_delete(s, &id);
         sp = NULL;
@@ -214,8 +213,8 @@ void shard_members_caught_up(struct broker_shard *s)
     }
 }
 
-/* As Kafka's tools set it while they move replicas, by who sends, and by who
- * receives; as is set for all that moves; or as producers bear it. */
+/* Applies the copy limit for new replicas: Kafka's leader and follower
+ * throttles, the limit for all moves, or the adaptive rate. */
 void shard_limit_newcomers(struct broker_shard *s)
 {
     const struct image_broker *const *brokers = NULL;
@@ -248,8 +247,8 @@ void shard_limit_newcomers(struct broker_shard *s)
         set > 0);
 }
 
-/* Brokers that are to lead nothing: they are drained, or their disk is full and
- * others may take the records. */
+/* Sets the brokers that should not lead: drained ones, dedicated controllers,
+ * and those with a full disk, whose records another leader may accept. */
 void shard_relieve(struct broker_shard *s)
 {
     const struct image_broker *const *brokers = NULL;
@@ -266,14 +265,14 @@ void shard_relieve(struct broker_shard *s)
     mem_free(nodes);
 }
 
-/* ---- what has come of it ------------------------------------------------- */
+/* ---- reporting actual members -------------------------------------------- */
 struct members_news {
     struct env_post post;
     struct broker *broker;
     struct replica_report report;
 };
 
-static void news_arrived(struct env_post *post)
+static void report_arrived(struct env_post *post)
 {
     struct members_news *news = post->arg;
     if (news->broker->metadata != NULL) {
@@ -282,40 +281,42 @@ static void news_arrived(struct env_post *post)
     mem_free(news);
 }
 
-/* Those wanted are told when the move is over: some may have no vote yet, or
- * others be on their way. All else once. */
-static bool is_to_tell(const struct broker_shard *s, const struct group *group,
-                       const struct image_move *move,
-                       const struct replica_report *report)
+/* The target members are reported only when the move is complete: until then
+ * some may lack a vote, or others may still be changing. Any other list is
+ * reported once. */
+static bool should_report(const struct broker_shard *s,
+                          const struct group *group,
+                          const struct image_move *move,
+                          const struct replica_report *report)
 {
     const struct image_partition *p =
         &image_stored_topic(s->image, &report->id.topic)
              ->partitions[report->id.partition];
     if (move == NULL) {
-        return is_unheard(s, &report->id, p);
+        return is_unrecorded(s, &report->id, p);
     }
     if (replica_lists_equal(move->target, move->n_target, report->replicas,
                             report->n_replicas)) {
         return group_change(group).done;
     }
-    /* to clients nothing changes while a lost replica gets a successor */
+    /* clients see no change while a lost replica is replaced */
     return (!image_is_restoring(s->image, move) ||
             is_outdated(group, move, p)) &&
            (report->term != p->members_term ||
             report->index != p->members_index);
 }
 
-static void tell(const struct broker_shard *s,
-                 const struct replica_report *report)
+static void send_report(const struct broker_shard *s,
+                        const struct replica_report *report)
 {
     struct members_news *news = mem_zalloc(sizeof *news);
-    news->post = (struct env_post){.cb = news_arrived, .arg = news};
+    news->post = (struct env_post){.cb = report_arrived, .arg = news};
     news->broker = s->broker;
     news->report = *report;
     env_post(broker_shard(s->broker, 0)->env, &news->post);
 }
 
-/* False: there is no list that could be told. */
+/* Returns false if there is no member list to report. */
 static bool read_members(const struct shard_partition *sp,
                          struct replica_report *out)
 {
@@ -344,21 +345,22 @@ static void report(struct broker_shard *s, const struct shard_partition *sp,
         return;
     }
     now.term = (int32_t)role.term.v;
-    if (is_to_tell(s, partition_group(sp->partition), move, &now)) {
-        tell(s, &now);
+    if (should_report(s, partition_group(sp->partition), move, &now)) {
+        send_report(s, &now);
     }
 }
 
 /* ---- partitions without a leader ----------------------------------------- */
-/* Metadata that went on from an old copy may not know who could go on there:
- * when no leader does, each replica tells, now and then. True: nobody leads
- * it. */
-static bool tell_unled(const struct broker_shard *s, struct shard_partition *sp)
+/* Metadata that was force-recovered from an old copy may not know a partition's
+ * surviving replicas. So without a leader, each replica reports its members
+ * periodically. Returns true if there is no leader. */
+static bool report_leaderless(const struct broker_shard *s,
+                              struct shard_partition *sp)
 {
     struct replica_report now;
     uint64_t now_ms = env_now_ms(s->env);
     if (image_move(s->image, &sp->id) != NULL) {
-        return false; /* see go_alone */
+        return false; /* see force_recover */
     }
     if (partition_role(sp->partition).leader >= 0) {
         sp->unled_ms = 0;
@@ -370,24 +372,24 @@ static bool tell_unled(const struct broker_shard *s, struct shard_partition *sp)
         read_members(sp, &now)) {
         sp->unled_ms = now_ms;
         now.term = (int32_t)group_seats_term(partition_group(sp->partition)).v;
-        tell(s, &now);
+        send_report(s, &now);
     }
     return true;
 }
 
-static bool tell_all_unled(struct broker_shard *s)
+static bool report_all_leaderless(struct broker_shard *s)
 {
     struct shard_partition *sp, *next;
     bool any = false;
     HASH_ITER(hh, s->partitions, sp, next)
     {
-        any = (sp->partition != NULL && tell_unled(s, sp)) || any;
+        any = (sp->partition != NULL && report_leaderless(s, sp)) || any;
     }
     return any;
 }
 
-/* Metadata that went on from an old copy know nothing of moves that were over
- * when their majority was lost. */
+/* Metadata that was force-recovered from an old copy lacks the moves that
+ * finished between that copy and the loss of its majority. */
 void shard_members_tell(struct shard_partition *sp)
 {
     struct broker_shard *s = sp->shard;
@@ -401,11 +403,12 @@ void shard_members_tell(struct shard_partition *sp)
     }
 }
 
-/* Most replicas are lost, as far as the metadata know, and this one is to go
- * on. The group may have got others since: while one of those leads, what they
- * have acknowledged is given up by nobody. */
-static void go_alone(const struct broker_shard *s, struct shard_partition *sp,
-                     const struct image_move *move)
+/* The metadata says that a majority is lost, and that this replica must recover
+ * the partition. The Raft group may have gained other members since. While one
+ * of them leads, recovery waits, so that nothing they acknowledged is lost. */
+static void force_recover(const struct broker_shard *s,
+                          struct shard_partition *sp,
+                          const struct image_move *move)
 {
     struct group_role role = partition_role(sp->partition);
     uint64_t now_ms = env_now_ms(s->env);
@@ -419,13 +422,13 @@ static void go_alone(const struct broker_shard *s, struct shard_partition *sp,
     }
     sp->unled_ms = sp->unled_ms == 0 ? now_ms : sp->unled_ms;
     if (now_ms - sp->unled_ms >= LISTEN_MS) {
-        /* not open yet: the next time */
+        /* if it is not open yet, the next poll retries */
         partition_force_recover(sp->partition,
                                 (raft_term_t){(uint64_t)move->alone_term});
     }
 }
 
-static void look(struct env_timer *timer)
+static void on_tick(struct env_timer *timer)
 {
     struct broker_shard *s = timer->arg;
     const struct image_move *const *moves = NULL;
@@ -435,20 +438,20 @@ static void look(struct env_timer *timer)
         HASH_FIND(hh, s->partitions, &moves[i]->id, sizeof moves[i]->id, sp);
         if (sp != NULL && sp->partition != NULL &&
             sp->replica == moves[i]->alone && s->caught_up) {
-            go_alone(s, sp, moves[i]);
+            force_recover(s, sp, moves[i]);
         }
         if (sp != NULL && sp->partition != NULL) {
             report(s, sp, moves[i]);
         }
     }
-    if (tell_all_unled(s) || n > 0) {
+    if (report_all_leaderless(s) || n > 0) {
         env_timer_start(timer, n > 0 ? LOOK_MS : LOOK_UNLED_MS);
     }
 }
 
 void shard_members_init(struct broker_shard *s)
 {
-    env_timer_init(s->env, &s->members_timer, look, s);
+    env_timer_init(s->env, &s->members_timer, on_tick, s);
 }
 
 void shard_members_stop(struct broker_shard *s)

@@ -1,6 +1,6 @@
-/* What clients wrote and read of replicas that a shard no longer has, by topic.
- * A topic's counters include it: Prometheus takes a counter that falls for a
- * restart, and all that is left of it for new traffic. */
+/* The client traffic of replicas that have left a shard, by topic. A topic's
+ * counters include it, because Prometheus treats a falling counter as a
+ * restart, and would count its whole remaining value as new traffic. */
 #ifndef BROKER_SHARD_TRAFFIC_H
 #define BROKER_SHARD_TRAFFIC_H
 
