@@ -21,7 +21,7 @@ static const struct route {
     {"/livez", answer_livez},
     {"/readyz", answer_readyz},
     {"/healthz", answer_healthz},
-    {"/v1/status/ready", answer_readyz}, /* as Redpanda's probes ask */
+    {"/v1/status/ready", answer_readyz}, /* for Redpanda's probes */
 };
 #define N_ROUTES (sizeof routes / sizeof routes[0])
 
@@ -105,7 +105,7 @@ struct admin *admin_new(const struct admin_options *options)
         listen_at(a, options->address, "HTTP metrics and health checks",
                   "; to use another address, change `admin.listener`");
     }
-    a->options.address = a->options.socket = NULL; /* they were the caller's */
+    a->options.address = a->options.socket = NULL; /* owned by the caller */
     return a;
 }
 

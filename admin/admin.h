@@ -1,7 +1,6 @@
-/* The admin port of a broker: what operators, probes and monitoring ask over
- * HTTP. It only reads. It has an env, and so a thread, of its own: what it does
- * there keeps no client waiting, and it answers also while the shards cannot.
- */
+/* A broker's admin port: read-only HTTP endpoints for operators, probes and
+ * monitoring. It has its own env and thread, so it never delays clients, and
+ * responds even when the shards cannot. */
 #ifndef ADMIN_ADMIN_H
 #define ADMIN_ADMIN_H
 
@@ -14,20 +13,20 @@ struct admin_options {
     struct env *env; /* its own, not running yet */
     struct broker *broker;
     unsigned n_shards;
-    struct env *const *shards;    /* the broker's */
-    const char *address;          /* "host:port"; "": nobody is let in there */
-    const char *socket;           /* a path, for processes of this machine */
-    const char *version, *commit; /* of this release, for people */
+    struct env *const *shards; /* the broker's */
+    const char *address;       /* "host:port"; "": no TCP listener */
+    const char *socket;        /* path of a Unix socket for local processes */
+    const char *version, *commit; /* of this release */
 };
 
 /* What that socket is called in a broker's data directory. */
 #define ADMIN_SOCKET "admin.socket"
 
-/* Listens. A port that is taken is warned of and changes nothing else. */
+/* Starts listening. A port that is in use only causes a warning. */
 struct admin *admin_new(const struct admin_options *options);
-/* The broker serves: from now on its loops have to turn. From any thread. */
+/* Startup is complete, so /livez now checks the event loops. Thread-safe. */
 void admin_serving(struct admin *admin);
-/* When neither its env nor the broker's run any more. */
+/* Call after its env and the broker's have stopped. */
 void admin_free(struct admin *admin);
 
 #endif

@@ -1,12 +1,12 @@
-/* Metrics under the names of kafka_exporter. That one asks a cluster; here each
- * broker tells what it leads and coordinates, and together they tell all, once.
- */
+/* Metrics under kafka_exporter's names. kafka_exporter queries a whole cluster.
+ * Here each broker reports what it leads and coordinates, so the brokers
+ * together report everything once. */
 #include <stdio.h>
 
 #include "admin/metrics.h"
 #include "admin/page.h"
 
-/* A number as a label; good until the next call. */
+/* Formats a number as a label, valid until the next call. */
 static const char *text_of(int32_t number)
 {
     static _Thread_local char text[16];

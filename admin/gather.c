@@ -1,7 +1,6 @@
-/* /metrics: one set of numbers goes from shard to shard, each adds its own, and
- * comes back. Where there may be many (groups, partitions), a shard adds a few
- * of them and lets its loop turn before it goes on. Who asks meanwhile shares
- * the answer. */
+/* /metrics: one broker_stats is passed from shard to shard, and each adds its
+ * own numbers. Groups and partitions are added a few per event loop iteration.
+ * Concurrent requests share the result. */
 #include "admin/impl.h"
 #include "admin/page.h"
 #include "base/mem.h"
@@ -15,7 +14,8 @@
 #define QUEUES_MS 1000
 #define DISK_MS 100
 
-/* How much room there is on the disk: a disk that hangs holds nobody up. */
+/* The disk space is measured on a worker, so that a hung disk blocks no
+ * scrape. */
 struct disk_look {
     struct env_work work;
     bool under_way;
@@ -23,7 +23,7 @@ struct disk_look {
     uint64_t found_bytes, found_available; /* by the worker */
 };
 
-/* How far a shard has come. */
+/* The progress within the current shard. */
 struct shard_place {
     enum {
         STAGE_GROUPS,
@@ -53,14 +53,15 @@ enum page_kind { PAGE_METRICS, PAGE_EXPORTER };
 
 static void begin_round(struct gathering *g, bool detailed);
 
-/* Two pages are made of the same numbers; one of them needs more. */
-static void tell_metrics(struct waiter *w, bool in_time)
+/* Both pages use the same statistics, but the exporter's needs partition
+ * details. */
+static void respond_with_metrics(struct waiter *w, bool in_time)
 {
     const struct broker_stats *n = w->admin->gathering->n;
     struct page page = {0};
     bool exporter = w->kind == PAGE_EXPORTER;
     if (in_time && exporter && !n->topics.detailed) {
-        return; /* it came too late for this round */
+        return; /* it waits for the next round */
     }
     for (int i = 0; in_time && i < (exporter ? n_exporter_metrics : n_metrics);
          i++) {
@@ -75,7 +76,7 @@ static void tell_metrics(struct waiter *w, bool in_time)
     waiter_end(w);
 }
 
-/* ---- on the admin port's thread again ------------------------------------ */
+/* ---- back on the admin thread -------------------------------------------- */
 static void disk_run(struct env_work *work)
 {
     struct gathering *g = work->arg;
@@ -102,16 +103,16 @@ static void round_done(struct gathering *g)
     g->n->disk_available = g->disk.available;
     env_usage(g->admin->env, &g->n->process);
     g->under_way = g->counted = false;
-    waiters_answer(g->admin, tell_metrics);
+    waiters_answer(g->admin, respond_with_metrics);
     for (struct waiter *w = g->admin->waiters; w != NULL; w = w->next) {
-        if (w->answer == tell_metrics) {
+        if (w->answer == respond_with_metrics) {
             begin_round(g, true);
             return;
         }
     }
 }
 
-static void disk_late(struct env_timer *timer)
+static void disk_timed_out(struct env_timer *timer)
 {
     round_done(timer->arg);
 }
@@ -150,7 +151,7 @@ static void shards_done(struct env_post *post)
     }
 }
 
-/* ---- on the shards' ------------------------------------------------------ */
+/* ---- on the shards ------------------------------------------------------- */
 static void post_to(struct gathering *g, struct env *env,
                     void (*cb)(struct env_post *post))
 {
@@ -192,27 +193,28 @@ static void queues_done(void *arg)
     post_to(g, g->admin->env, shards_done);
 }
 
-/* Where the partitions end that groups have read from: all leaders are asked at
- * once. */
-static void ends_told(struct end_offsets_query *asked)
+/* Called with the end offsets of the groups' partitions, which were requested
+ * from all leaders in parallel. */
+static void ends_received(struct end_offsets_query *asked)
 {
     struct gathering *g = asked->arg;
     queues_query(&g->n->lags.queues, broker_shard(g->admin->options.broker, 0),
                  QUEUES_MS, queues_done, g);
 }
 
-static void ask_ends(struct env_post *post)
+static void request_ends(struct env_post *post)
 {
     struct gathering *g = post->arg;
     g->ends = (struct end_offsets_query){.ends = g->n->lags.ends,
                                          .n = g->n->lags.n,
                                          .timeout_ms = ENDS_MS,
-                                         .cb = ends_told,
+                                         .cb = ends_received,
                                          .arg = g};
     end_offsets_request(g->admin->options.broker, &g->ends);
 }
 
-/* A bit more of the shard's; false: that was all. */
+/* Adds the next part of the shard's statistics. Returns false when it is
+ * done. */
 static bool add_more(struct gathering *g, struct broker_shard *s)
 {
     struct broker_stats *n = g->n;
@@ -242,17 +244,17 @@ static bool add_more(struct gathering *g, struct broker_shard *s)
     return true;
 }
 
-static void go_on(struct env_post *post)
+static void continue_shard(struct env_post *post)
 {
     struct gathering *g = post->arg;
     struct admin *a = g->admin;
     struct broker_shard *s = broker_shard(a->options.broker, g->shard);
     if (add_more(g, s)) {
-        post_to(g, s->env, go_on);
+        post_to(g, s->env, continue_shard);
     } else if (++g->shard < a->options.n_shards) {
         post_to(g, a->options.shards[g->shard], add_shard);
     } else {
-        post_to(g, a->options.shards[0], ask_ends);
+        post_to(g, a->options.shards[0], request_ends);
     }
 }
 
@@ -271,7 +273,7 @@ static void add_shard(struct env_post *post)
     if (s->partitions_of != NULL) {
         partition_shard_add_stats(s->partitions_of, &g->n->partitions);
     }
-    go_on(post);
+    continue_shard(post);
 }
 
 static void begin(struct env_post *post)
@@ -283,7 +285,7 @@ static void begin(struct env_post *post)
         add_cluster(g, broker_shard(broker, 0));
         add_shard(post);
     } else {
-        post_to(g, g->admin->env, shards_done); /* there are none yet */
+        post_to(g, g->admin->env, shards_done); /* no shards yet */
     }
 }
 
@@ -305,7 +307,7 @@ static void begin_round(struct gathering *g, bool detailed)
 static void answer_page(struct admin *a, struct http_exchange *exchange,
                         enum page_kind kind)
 {
-    struct waiter *w = waiter_new(a, exchange, ANSWER_MS, tell_metrics);
+    struct waiter *w = waiter_new(a, exchange, ANSWER_MS, respond_with_metrics);
     w->kind = (int)kind;
     if (!a->gathering->under_way) {
         begin_round(a->gathering, kind == PAGE_EXPORTER);
@@ -330,7 +332,7 @@ struct gathering *gathering_new(struct admin *a)
 {
     struct gathering *g = mem_zalloc(sizeof *g);
     g->admin = a;
-    env_timer_init(a->env, &g->disk_late, disk_late, g);
+    env_timer_init(a->env, &g->disk_late, disk_timed_out, g);
     return g;
 }
 

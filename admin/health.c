@@ -1,14 +1,15 @@
-/* /readyz and /healthz: shard 0 is asked (broker/health.h); all who ask
- * meanwhile share the answer. */
+/* /readyz and /healthz query shard 0 (broker/health.h). Concurrent requests
+ * share the result. */
 #include "admin/impl.h"
 
-/* Probes give up after a second, people later. */
+/* Probes time out after one second. */
 #define ANSWER_MS 900
 
 enum kind { READY, HEALTHY };
 
-/* Ready is, once the start is over, a gate: a broker that fails elsewhere makes
- * nobody unready. Healthy is: it serves. */
+/* Whether a check counts for this endpoint. Readiness is a gate at startup, so
+ * another broker's failure never revokes it. Healthy means that the broker is
+ * serving. */
 static bool decides(int kind, enum health_check_id id)
 {
     return kind == READY ? health_decides_readiness(id)
@@ -16,7 +17,7 @@ static bool decides(int kind, enum health_check_id id)
                                id == HEALTH_IN_SERVICE;
 }
 
-static void answer_health(struct waiter *w, bool in_time)
+static void respond_with_health(struct waiter *w, bool in_time)
 {
     const struct health *h = &w->admin->health.health;
     const char *name = w->kind == READY ? "readyz" : "healthz";
@@ -51,31 +52,31 @@ static void answer_health(struct waiter *w, bool in_time)
     waiter_end(w);
 }
 
-static void told(struct env_post *post)
+static void health_received(struct env_post *post)
 {
     struct admin *a = post->arg;
     a->health.asking = false;
-    waiters_answer(a, answer_health);
+    waiters_answer(a, respond_with_health);
 }
 
 /* On shard 0's thread. */
-static void ask(struct env_post *post)
+static void query_health(struct env_post *post)
 {
     struct admin *a = post->arg;
     broker_health(a->options.broker, &a->health.health);
-    a->health.post = (struct env_post){.cb = told, .arg = a};
+    a->health.post = (struct env_post){.cb = health_received, .arg = a};
     env_post(a->env, &a->health.post);
 }
 
 static void answer_kind(struct admin *a, struct http_exchange *exchange,
                         const struct http_request *request, enum kind kind)
 {
-    struct waiter *w = waiter_new(a, exchange, ANSWER_MS, answer_health);
+    struct waiter *w = waiter_new(a, exchange, ANSWER_MS, respond_with_health);
     w->kind = (int)kind;
     w->verbose = http_request_asks(request, "verbose");
     if (!a->health.asking) {
         a->health.asking = true;
-        a->health.post = (struct env_post){.cb = ask, .arg = a};
+        a->health.post = (struct env_post){.cb = query_health, .arg = a};
         env_post(a->options.shards[0], &a->health.post);
     }
 }

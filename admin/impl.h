@@ -1,4 +1,4 @@
-/* The inside of the admin port. */
+/* Internals of the admin port. */
 #ifndef ADMIN_IMPL_H
 #define ADMIN_IMPL_H
 
@@ -8,15 +8,16 @@
 #include "http/server/server.h"
 #include "admin/stats.h"
 
-/* Somebody who waits for an answer of the shards, but not for ever. */
+/* An HTTP request that waits for the shards, with a timeout. */
 struct waiter {
     struct admin *admin;
     struct waiter *prev, *next;
     struct http_exchange *exchange;
     struct env_timer timer;
-    void (*answer)(struct waiter *waiter, bool in_time); /* ends it */
+    /* must call waiter_end */
+    void (*answer)(struct waiter *waiter, bool in_time);
     bool verbose;
-    int kind; /* of who made it */
+    int kind; /* for the creator's use */
 };
 
 struct loop;
@@ -29,9 +30,9 @@ struct admin {
     atomic_bool serving;
     struct waiter *waiters;
     int64_t started_ms; /* wall clock */
-    struct loop *loops; /* one a shard */
+    struct loop *loops; /* one per shard */
     struct gathering *gathering;
-    /* what shard 0 is asked, once at a time */
+    /* The health query to shard 0. At most one is in flight. */
     struct {
         struct env_post post;
         bool asking;
@@ -44,14 +45,14 @@ struct waiter *waiter_new(struct admin *admin, struct http_exchange *exchange,
                           uint32_t most_ms,
                           void (*answer)(struct waiter *waiter, bool in_time));
 void waiter_end(struct waiter *waiter);
-/* All that wait for the same are answered. */
+/* Responds to all waiters that have this callback. */
 void waiters_answer(struct admin *admin,
                     void (*answer)(struct waiter *waiter, bool in_time));
 void waiters_free(struct admin *admin);
 void text_add(struct buffer *out, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* ---- liveness.c: do the shards' loops turn? ------------------------------ */
+/* ---- liveness.c ---------------------------------------------------------- */
 struct loop *loops_new(struct admin *admin);
 void loops_free(struct loop *loops);
 void answer_livez(struct admin *admin, struct http_exchange *exchange,

@@ -124,7 +124,7 @@ void lags_count(struct lags *l, int64_t now_ms)
         const struct end *end = &l->ends[i];
         struct lag_row *row = l->row_of[i];
         if (end->high_watermark.v < 0) {
-            continue; /* nobody leads it, or the leader does not answer */
+            continue; /* no leader, or it did not respond */
         }
         row->known = true;
         if (end->offset.v < end->high_watermark.v) {

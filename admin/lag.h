@@ -1,6 +1,6 @@
-/* How far behind the groups are that this broker coordinates: for each group
- * and topic in records and by the oldest one that is not read, whoever leads
- * the partitions. */
+/* The lag of the consumer groups that this broker coordinates, per group and
+ * topic: in records, and as the age of the oldest unread record. The partitions
+ * may be led by any broker. */
 #ifndef ADMIN_LAG_H
 #define ADMIN_LAG_H
 
@@ -12,7 +12,7 @@
 struct lag_row { /* a group's topic */
     char *key;   /* group, NUL, topic */
     const char *group, *topic;
-    bool known; /* the leader of some partition has answered */
+    bool known; /* at least one partition's leader responded */
     uint64_t records;
     int64_t oldest_ms; /* timestamp of the oldest unread record; -1: none */
     UT_hash_handle hh;
@@ -29,17 +29,17 @@ struct lags {
     struct lag_row **row_of;
     size_t n;
     uint64_t left_out; /* beyond the limits */
-    int64_t now_ms;    /* wall clock when the leaders had answered */
+    int64_t now_ms;    /* wall clock when the leaders had responded */
     struct queues queues;
-    /* where lags_add goes on */
+    /* Where lags_add resumes. */
     int32_t index; /* partition of __consumer_offsets */
     struct group_stats_cursor place;
 };
-void lags_free(struct lags *lags); /* what it points to */
-/* Adds the next groups and offsets of those that the shard coordinates. True
- * when that was all: then it is another shard's turn. On its thread. */
+void lags_free(struct lags *lags); /* frees only the contents */
+/* Adds the next of the shard's groups and offsets. Returns true when the shard
+ * is done. Runs on its thread. */
 bool lags_add(struct lags *lags, struct broker_shard *s);
-/* What the leaders said of `ends` is counted in the rows. */
+/* Sums the leaders' responses in `ends` into the rows. */
 void lags_count(struct lags *lags, int64_t now_ms);
 
 #endif

@@ -5,7 +5,7 @@
 #include "admin/limits.h"
 #include "base/mem.h"
 
-/* Probes wait a second. */
+/* Probes time out after one second. */
 #define ANSWER_MS 500
 
 struct loop {
@@ -16,10 +16,10 @@ struct loop {
     uint64_t asked_ms;
 };
 
-static void answer_turning(struct waiter *w, bool in_time);
+static void respond_with_liveness(struct waiter *w, bool in_time);
 
-/* Back on our thread. */
-static void came_back(struct env_post *post)
+/* Back on the admin thread. */
+static void on_pong(struct env_post *post)
 {
     struct loop *l = post->arg;
     struct admin *a = l->admin;
@@ -29,18 +29,18 @@ static void came_back(struct env_post *post)
             return;
         }
     }
-    waiters_answer(a, answer_turning);
+    waiters_answer(a, respond_with_liveness);
 }
 
-/* On the shard's. */
-static void turns(struct env_post *post)
+/* On the shard's thread. */
+static void on_ping(struct env_post *post)
 {
     struct loop *l = post->arg;
-    l->post = (struct env_post){.cb = came_back, .arg = l};
+    l->post = (struct env_post){.cb = on_pong, .arg = l};
     env_post(l->admin->env, &l->post);
 }
 
-static void answer_turning(struct waiter *w, bool in_time)
+static void respond_with_liveness(struct waiter *w, bool in_time)
 {
     struct admin *a = w->admin;
     struct buffer body = {0};
@@ -76,11 +76,11 @@ void answer_livez(struct admin *a, struct http_exchange *exchange,
         if (!l->asked) {
             l->asked = true;
             l->asked_ms = env_now_ms(a->env);
-            l->post = (struct env_post){.cb = turns, .arg = l};
+            l->post = (struct env_post){.cb = on_ping, .arg = l};
             env_post(l->shard, &l->post);
         }
     }
-    waiter_new(a, exchange, ANSWER_MS, answer_turning);
+    waiter_new(a, exchange, ANSWER_MS, respond_with_liveness);
 }
 
 struct loop *loops_new(struct admin *a)

@@ -57,7 +57,8 @@ static void demoted(struct page *p, const struct broker_stats *n)
 }
 
 /* ---- clients ------------------------------------------------------------- */
-/* "init_producer_id" is Kafka's InitProducerId; good until the next call. */
+/* Converts "init_producer_id" to "InitProducerId". Valid until the next
+ * call. */
 static const char *api_name(const struct codec_api *api)
 {
     static _Thread_local char name[64];
@@ -356,7 +357,7 @@ static void lag_left_out(struct page *p, const struct broker_stats *n)
 }
 
 /* ---- other brokers ------------------------------------------------------- */
-/* Tells one number of each; its name is good until the next call. */
+/* The peer's id as a label, valid until the next call. */
 static const char *name_of(const struct raft_peer_stats *peer)
 {
     static _Thread_local char name[16];
@@ -448,7 +449,7 @@ static void process_start(struct page *p, const struct broker_stats *n)
 #define COUNTER METRIC_COUNTER
 #define GAUGE METRIC_GAUGE
 #define HISTOGRAM METRIC_HISTOGRAM
-#define EACH NULL /* a line for each broker */
+#define EACH NULL /* one series per broker */
 
 /* clang-format off */
 const struct metric metrics[] = {

@@ -1,6 +1,6 @@
-/* The one table of what is measured: names, types, labels and help of the
- * metrics, and where each gets its values. Pages, dashboard and alerts are made
- * from it. */
+/* The table of metrics: names, types, labels, help texts, and the functions
+ * that supply the values. The metrics pages, the dashboard and the alerts are
+ * built from it. */
 #ifndef ADMIN_METRICS_H
 #define ADMIN_METRICS_H
 
@@ -10,7 +10,7 @@ struct page;
 
 enum metric_type {
     METRIC_COUNTER,  /* only grows, from 0 at the start of the process */
-    METRIC_GAUGE,    /* is as it is */
+    METRIC_GAUGE,    /* a current value */
     METRIC_HISTOGRAM /* of seconds */
 };
 #define METRIC_LABELS_MAX 3
@@ -18,16 +18,17 @@ struct metric {
     const char *name;
     enum metric_type type;
     const char *labels[METRIC_LABELS_MAX]; /* NULL: no more */
-    /* "sum", "max": how those of all brokers become one; NULL: not at all */
+    /* How to aggregate across brokers: "sum", "max", or NULL for not at all. */
     const char *across;
-    const char *panel; /* its title on the dashboard; NULL: it is not there */
+    const char *panel; /* its title on the dashboard; NULL: no panel */
     const char *help;
     void (*tell)(struct page *page, const struct broker_stats *n);
 };
 extern const struct metric metrics[];
 extern const int n_metrics;
-/* The names of kafka_exporter, for dashboards and scalers that know these: of
- * each partition led here and each group coordinated here. */
+/* Metrics with kafka_exporter's names, for dashboards and autoscalers that
+ * expect them. They cover the partitions led and the groups coordinated
+ * here. */
 extern const struct metric exporter_metrics[];
 extern const int n_exporter_metrics;
 

@@ -18,7 +18,7 @@ static void add_text(struct page *p, const char *text)
     add(p, text, strlen(text));
 }
 
-/* Bytes of the character that `p` begins with; 0: it is none. */
+/* The length of the UTF-8 character at `p`, or 0 if it is invalid. */
 static size_t utf8_size(const uint8_t *p, size_t left)
 {
     static const uint32_t least[] = {0, 1, 0x80, 0x800, 0x10000};
@@ -59,7 +59,7 @@ char *page_label(const char *text, size_t n)
     return (char *)buffer_take(&out, &n);
 }
 
-/* What stands between quotes. */
+/* Appends a label value, escaped. */
 static void add_value(struct page *p, const char *value)
 {
     for (; *value != '\0'; value++) {

@@ -6,19 +6,19 @@
 #include "base/buffer.h"
 
 struct page {
-    const struct metric *metric; /* being told */
+    const struct metric *metric; /* the one being written */
     struct buffer text;
 };
-/* Help and type of a metric, then everything that it tells. */
+/* Appends a metric's HELP and TYPE lines, and all its samples. */
 void page_add(struct page *page, const struct metric *metric,
               const struct broker_stats *stats);
 
-/* Text that somebody chose as the value of a label: bytes that are no UTF-8,
- * and NUL, become "\xff". mem_free is the caller's. */
+/* Makes user-chosen text valid as a label value: NUL and invalid UTF-8 become
+ * escapes such as "\xff". Free the result with mem_free. */
 char *page_label(const char *text, size_t n);
 
-/* For a metric's `tell`: its value, with one for each of its labels, in their
- * order. */
+/* For a metric's `tell` callback: appends one sample. The variadic arguments
+ * are its label values, in order. */
 void tell_count(struct page *page, uint64_t value, ...);
 void tell_number(struct page *page, double value, ...);
 void tell_histogram(struct page *page, const struct histogram *value, ...);

@@ -8,7 +8,9 @@
 #include "broker/shard/traffic.h"
 
 #define PARTITIONS_AT_ONCE 1000 /* a millisecond of work */
-#define TOPIC_WORK 2 /* to find one is as much as so many partitions */
+#define TOPIC_WORK                                             \
+    2 /* finding a topic costs as much as this many partitions \
+       */
 
 static struct topic_row *row_get(struct topics *t, const char *name)
 {
@@ -73,7 +75,7 @@ static void traffic_add(struct topic_row *row,
     row->bytes_out += went->bytes_out;
 }
 
-/* ---- a part in each turn ------------------------------------------------- */
+/* ---- incremental walks --------------------------------------------------- */
 const struct image_topic *topics_place_topic(const struct broker_shard *s,
                                              struct topics_place *at)
 {
@@ -102,7 +104,7 @@ static struct partition_traffic past_of(const struct broker_shard *s,
     return past != NULL ? *past : (struct partition_traffic){0};
 }
 
-/* What was counted of a topic that did not come to its end is dropped. */
+/* Starts counting a topic, and discards the counts of an unfinished one. */
 static void topic_begin(struct topics *t, const struct broker_shard *s,
                         const struct image_topic *topic,
                         struct topics_place *at)

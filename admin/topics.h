@@ -1,6 +1,5 @@
-/* What goes through topics, and for who asks for it, every partition led here.
- * Thousands of partitions are looked at a part at a time, also those of one
- * topic. */
+/* Traffic per topic and, on request, details of each partition led here. The
+ * partitions are visited in slices, even within one topic. */
 #ifndef ADMIN_TOPICS_H
 #define ADMIN_TOPICS_H
 
@@ -23,39 +22,39 @@ struct led_partition {
     int32_t partition, n_partitions; /* of the topic */
     int32_t n_replicas, n_in_sync;
     int32_t n_needed; /* fewer than n_replicas while one replaces another */
-    bool preferred;   /* led by the replica that should */
+    bool preferred;   /* the preferred replica leads */
     kafka_offset oldest, newest;
 };
 struct topics {
     struct topic_row *rows; /* uthash, by name */
-    bool detailed;          /* these are wanted, too: */
+    bool detailed;          /* also fill in `led` */
     struct led_partition *led;
     size_t n_led;
     char **names; /* of their topics */
     size_t n_names;
 };
-void topics_free(struct topics *topics); /* what it points to */
+void topics_free(struct topics *topics); /* frees only the contents */
 
-/* Where a walk through all partitions goes on in the next turn; zeroed, at the
- * first. It goes by name, so topics that come and go meanwhile shift no other.
- */
+/* The position of a walk over all partitions; zeroed to start. It is kept by
+ * name, so creating or deleting topics meanwhile does not shift it. */
 struct topics_place {
     char name[TOPIC_NAME_MAX + 1];
     int32_t partition;
     bool ended;
-    /* of the topic that is begun */
+    /* State of the current topic. */
     struct uuid id;
     struct topic_row sum;
-    bool is_here;                  /* it has or had a replica on the shard */
-    struct partition_traffic past; /* traffic.h, at the beginning */
-    size_t n_led;                  /* rows of `led` */
+    bool is_here; /* it has or had a replica on the shard */
+    /* past_traffic_of when the topic was started */
+    struct partition_traffic past;
+    size_t n_led; /* rows of `led` */
     const char *led_name;
 };
 /* The topic at which a walk continues, or NULL after the last one. */
 const struct image_topic *topics_place_topic(const struct broker_shard *s,
                                              struct topics_place *at);
-/* Adds the next of the shard's replicas. True when that was all. On its thread.
- */
+/* Adds the next of the shard's replicas. Returns true when the shard is done.
+ * Runs on its thread. */
 bool topics_add(struct topics *topics, struct broker_shard *s,
                 struct topics_place *at);
 /* The same for partitions of the whole cluster that have no leader. */
