@@ -6,8 +6,8 @@
 /* Bytes of a server.properties: Kafka's own, with all its comments, has 6 KB.
  */
 #define LIMIT_CONFIG_FILE 1048576
-/* Seeds that a first start may name: voters of the metadata group. With more
- * of them a change of the metadata waits for four brokers and more. */
+/* Seeds at the first start, which become the metadata voters. With more, a
+ * metadata change would wait for four or more brokers. */
 #define LIMIT_SEEDS 7
 
 #endif

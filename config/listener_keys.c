@@ -105,16 +105,16 @@ void listener_settings_free(struct listener_setting *list)
     }
 }
 
-/* `name` may have a mechanism behind it. */
+/* `name` may have a mechanism suffix. */
 static bool is_named(const char *name, const char *listener)
 {
     size_t n = strcspn(name, ".");
     return strlen(listener) == n && strncasecmp(name, listener, n) == 0;
 }
 
-static bool is_heard(const struct listener_setting *s,
-                     const struct broker_config *c,
-                     const struct config_listeners *all)
+static bool has_effect(const struct listener_setting *s,
+                       const struct broker_config *c,
+                       const struct config_listeners *all)
 {
     char name[CONFIG_LISTENER_NAME_MAX];
     bool tls = strncmp(s->key->name, "ssl.", 4) == 0;
@@ -126,7 +126,8 @@ static bool is_heard(const struct listener_setting *s,
     bool heard = !(tls || sasl) || s->key->no_op || for_peers ||
                  is_named(s->name, CONFIG_PEER_LISTENER);
     for (int i = 0; config_controller_name(c, i, name); i++) {
-        heard = heard || is_named(s->name, name); /* has rules of its own */
+        /* controller listeners are checked separately */
+        heard = heard || is_named(s->name, name);
     }
     for (int i = 0; i < all->n; i++) {
         const struct config_listener *l = &all->listen[i];
@@ -144,10 +145,10 @@ void listener_settings_unheard(const struct listener_setting *list,
     struct config_listeners all;
     char text[512];
     if (config_listeners_read(c, &all, text, sizeof text) != ERR_OK) {
-        return; /* is told elsewhere */
+        return; /* reported elsewhere */
     }
     for (const struct listener_setting *s = list; s != NULL; s = s->next) {
-        if (!is_heard(s, c, &all)) {
+        if (!has_effect(s, c, &all)) {
             snprintf(text, sizeof text, "%s%s.%s", prefix, s->name,
                      s->key->name);
             each(arg, text);
@@ -155,9 +156,10 @@ void listener_settings_unheard(const struct listener_setting *list,
     }
 }
 
-static void tell(const struct listener_setting *s,
-                 void (*differs)(void *arg, const char *key, bool taken),
-                 void *arg)
+static void report_difference(const struct listener_setting *s,
+                              void (*differs)(void *arg, const char *key,
+                                              bool taken),
+                              void *arg)
 {
     char whole[3 * CONFIG_NAME_MAX];
     snprintf(whole, sizeof whole, "%s%s.%s", prefix, s->name, s->key->name);
@@ -172,12 +174,12 @@ void listener_settings_differ(
         const struct listener_setting *other =
             listener_setting_find(b, s->name, s->key);
         if (other == NULL || strcmp(other->value, s->value) != 0) {
-            tell(s, differs, arg);
+            report_difference(s, differs, arg);
         }
     }
     for (const struct listener_setting *s = b; s != NULL; s = s->next) {
         if (listener_setting_find(a, s->name, s->key) == NULL) {
-            tell(s, differs, arg);
+            report_difference(s, differs, arg);
         }
     }
 }

@@ -5,8 +5,8 @@
 
 #include "base/limits.h"
 
-/* Moves *list behind its next item, without the blanks around it and slashes at
- * its end. False: there is none. */
+/* Consumes the next item, without surrounding spaces or trailing slashes. False
+ * at the end. */
 static bool next_dir(const char **list, const char **item, size_t *size)
 {
     while (**list == ',' || **list == ' ') {
@@ -87,7 +87,7 @@ enum err config_cordon_check(const char *list, const char *dirs, char *why,
     return ERR_OK;
 }
 
-/* Is one of them the other, or in it? */
+/* Whether the paths are equal, or one contains the other. */
 static bool overlap(const char *a, const char *b)
 {
     size_t n = strlen(a), m = strlen(b);

@@ -1,22 +1,24 @@
-/* `log.dirs` as single directories. */
+/* Parses and validates `log.dirs`. */
 #ifndef CONFIG_LOG_DIRS_H
 #define CONFIG_LOG_DIRS_H
 
 #include "base/limits.h"
 #include "config/keys.h"
 
-/* The `i`th, in `out`; false when there are fewer. There is a first one. */
+/* Copies the `i`th directory to `out`. False if there are fewer. The first
+ * always exists. */
 bool config_log_dir(const struct broker_config *c, int i, char out[LIMIT_PATH]);
 /* Is `path` one of this list of directories (`cordoned.log.dirs`), or is the
  * list *, for all? */
 bool config_lists_dir(const char *list, const char *path);
 /* The same for all of these paths, with commas between them. */
 bool config_lists_dirs(const char *list, const char *paths);
-/* ERR_INVALID with a sentence: the list of `cordoned.log.dirs` names a path
- * that is none of `dirs`. */
+/* Returns ERR_INVALID with a message if `cordoned.log.dirs` has a path that is
+ * not in `dirs`. */
 MUST_USE enum err config_cordon_check(const char *list, const char *dirs,
                                       char *why, size_t why_size);
-/* ERR_INVALID with a sentence: too many, too long, one twice or in another. */
+/* Returns ERR_INVALID with a message for too many directories, or one that is
+ * too long, repeated or nested in another. */
 MUST_USE enum err config_log_dirs_check(const struct broker_config *c,
                                         char *why, size_t why_size);
 

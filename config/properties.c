@@ -1,9 +1,8 @@
-/* The parser is our own because the packaged INI reader knows another syntax:
- * it takes `;` for a comment inside values (JAAS lines end with it), `[` for a
- * section, cuts lines at 200 bytes, and knows neither `\` continuations and
- * escapes nor `!` comments nor a blank between key and value. So is the little
- * that is needed of UTF-16: the C library loads it from files that small
- * containers lack. */
+/* This parser exists because the packaged INI library has another syntax. It
+ * treats `;` (which ends JAAS lines) as a comment and `[` as a section, and
+ * truncates lines at 200 bytes. It lacks `\` continuations and escapes, `!`
+ * comments, and a space as the separator. UTF-16 is also decoded here, because
+ * the C library loads it from files that small containers lack. */
 #include "config/properties.h"
 
 #include <ctype.h>
@@ -22,7 +21,7 @@ struct reader {
     int next_line;
     char *logical;
     size_t n;
-    bool blank_behind; /* a backslash at the end, but for blanks */
+    bool blank_behind; /* whitespace follows a trailing backslash */
 };
 
 /* ---- encodings ----------------------------------------------------------- */
@@ -72,10 +71,11 @@ static bool is_utf8(const char *p, size_t n)
 struct encoding {
     size_t unit; /* bytes */
     bool big;    /* the high byte comes first */
-    size_t mark; /* bytes of the mark at the beginning */
+    size_t mark; /* size of the byte-order mark */
 };
 
-/* By the mark; without one, the zeros in the first letters tell. */
+/* Detects the encoding from the byte-order mark, or else from zero bytes in the
+ * first characters. */
 static struct encoding encoding_of(const char *p, size_t n)
 {
     static const struct {
@@ -125,8 +125,8 @@ static uint32_t pair(uint32_t high, uint32_t low)
     return 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00);
 }
 
-/* The text as UTF-8, or as it is if it has bytes for units; mem_free is the
- * caller's. Units that make no character become U+FFFD. */
+/* Converts UTF-16 or UTF-32 to UTF-8, and copies any other text unchanged.
+ * Invalid code units become U+FFFD. Free the result with mem_free. */
 static char *decode(const char *text, size_t size, size_t *n)
 {
     struct encoding e = encoding_of(text, size);
@@ -155,8 +155,8 @@ static char *decode(const char *text, size_t size, size_t *n)
 
 /* ---- lines --------------------------------------------------------------- */
 
-/* The end of the line that begins at `at`: \n, \r or both; where the next one
- * begins. */
+/* Returns the end of the line at `at` (\n, \r or \r\n), and sets *next to the
+ * start of the next. */
 static size_t line_end(const char *text, size_t size, size_t at, size_t *next)
 {
     while (at < size && text[at] != '\n' && text[at] != '\r') {
@@ -167,7 +167,8 @@ static size_t line_end(const char *text, size_t size, size_t at, size_t *next)
     return at;
 }
 
-/* Blanks, and marks that were left where files were put together. */
+/* Counts leading whitespace, and byte-order marks left by concatenating
+ * files. */
 static size_t blanks_before(const char *p, size_t n)
 {
     size_t i = 0;
@@ -215,7 +216,7 @@ static bool reader_next(struct reader *r)
         size_t blanks = blanks_before(p, n);
         p += blanks;
         n -= blanks;
-        /* a lonely \x1a: the end of a file, as DOS marked it */
+        /* a lone \x1a is the DOS end-of-file mark */
         if (!continued &&
             (n == 0 || *p == '#' || *p == '!' || (n == 1 && *p == '\x1a'))) {
             continue;
@@ -262,7 +263,8 @@ static int hex_digit(char ch)
                                     : -1;
 }
 
-/* The unit of \uXXXX at `p`; 0: it is none, and no value has a zero. */
+/* The code unit of the \uXXXX at `p`, or 0 if it is malformed. NUL is not
+ * allowed. */
 static uint32_t unit_escaped(const char *p, size_t n)
 {
     uint32_t unit = 0;
@@ -279,8 +281,8 @@ static uint32_t unit_escaped(const char *p, size_t n)
     return unit;
 }
 
-/* Puts the character that \u escapes at `p` stand for; returns how many bytes
- * they have, 0: malformed. */
+/* Decodes the \u escapes of one character. Returns the bytes consumed, or 0 if
+ * they are malformed. */
 static size_t unicode_unescape(const char *p, size_t n, char *out, size_t *put)
 {
     uint32_t code = unit_escaped(p, n);
@@ -296,8 +298,8 @@ static size_t unicode_unescape(const char *p, size_t n, char *out, size_t *put)
     return taken;
 }
 
-/* Takes escapes out of [from, from + n), in place (the result is never
- * longer), and ends it with NUL. What is wrong, or NULL. */
+/* Unescapes [from, from + n) in place, which never lengthens it, and adds a
+ * NUL. Returns an error message, or NULL. */
 static const char *unescape(char *from, size_t n)
 {
     size_t w = 0;
@@ -335,11 +337,11 @@ static const char *unescape(char *from, size_t n)
     return NULL;
 }
 
-/* ---- what people write --------------------------------------------------- */
+/* ---- common mistakes ----------------------------------------------------- */
 
-/* A file that is not UTF-8 is Latin-1, as Java reads it, unless it has bytes
- * that mean nothing there: those of Windows' and others' code pages. False:
- * such a one. `out` has room for twice as much. */
+/* Text that is not UTF-8 is read as Latin-1, as in Java. Returns false for
+ * bytes that only Windows and other code pages use. `out` must hold 2 * n
+ * bytes. */
 static bool latin1_decode(const char *p, size_t n, char *out, size_t *n_out)
 {
     *n_out = 0;
@@ -353,8 +355,9 @@ static bool latin1_decode(const char *p, size_t n, char *out, size_t *n_out)
     return true;
 }
 
-/* What other kinds of files would take for something else. */
-static const char *doubt_of(const char *key, const char *value)
+/* Returns a warning about syntax that means something else in other file
+ * formats. */
+static const char *warning_for(const char *key, const char *value)
 {
     static const char no_break[] = "\xc2\xa0";
     if (strstr(key, no_break) != NULL || strstr(value, no_break) != NULL) {
@@ -416,7 +419,7 @@ static void read_line(struct reading *g, struct properties_line *line)
         line->problem = unescape(g->value, n - value_at);
     }
     if (line->problem == NULL && line->doubt == NULL) {
-        line->doubt = doubt_of(g->key, g->value);
+        line->doubt = warning_for(g->key, g->value);
     }
     line->key = g->key;
     line->value = g->value;

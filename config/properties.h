@@ -10,9 +10,9 @@
 
 struct properties_line {
     const char *where; /* "server.properties line 7" */
-    /* What is wrong with it, as a sentence; then there is no key. */
+    /* An error message, or NULL. If it is set, there is no key. */
     const char *problem;
-    /* What may not be what was meant; NULL: nothing. */
+    /* A warning about a likely mistake, or NULL. */
     const char *doubt;
     const char *key, *value; /* UTF-8 */
     /* As it was written, with escapes; not terminated. */
@@ -21,8 +21,7 @@ struct properties_line {
     bool continued; /* a backslash joined it with the next line */
 };
 
-/* Calls `each` for every key, and for every line that cannot be read, until it
- * answers false. */
+/* Calls `each` for every key and every invalid line, until it returns false. */
 void properties_read(const char *text, size_t size, const char *source,
                      bool (*each)(void *arg,
                                   const struct properties_line *line),

@@ -30,7 +30,7 @@ static bool is_misspelt_sasl_key(const char *name)
 
 bool config_is_security_key(const char *name)
 {
-    /* most of Kafka's keys of SASL are for clients, and mean nothing here */
+    /* most of Kafka's SASL keys are for clients, and have no effect here */
     const char *sasl = strstr(name, "sasl.");
     return strncmp(name, "ssl.", 4) == 0 ||
            (sasl != NULL && is_misspelt_sasl_key(sasl)) ||
