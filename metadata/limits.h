@@ -3,8 +3,8 @@
 #ifndef METADATA_LIMITS_H
 #define METADATA_LIMITS_H
 
-/* Users that a cluster begins with, and bytes of their file: each password
- * takes some milliseconds of the start. */
+/* The initial users of a cluster, and the size of their file. Each password
+ * adds a few milliseconds to startup. */
 #define LIMIT_BOOTSTRAP_USERS 16
 #define LIMIT_BOOTSTRAP_USERS_FILE ((size_t)64 << 10)
 /* Partitions of one topic: its record stays far below what the log takes in
@@ -15,25 +15,23 @@
 #define LIMIT_DELETED_PARTITIONS LIMIT_TOPIC_PARTITIONS
 /* Configuration overrides of one topic: there are fewer keys than that. */
 #define LIMIT_TOPIC_CONFIGS 256
-/* Groups and clients that something is set for: each broker holds a few
- * hundred bytes of each, and clients of one kind share what is set for the
- * default one. */
+/* Groups and clients with their own settings. Each takes a few hundred bytes on
+ * every broker. Similar clients can share the default entry. */
 #define LIMIT_CONFIG_RESOURCES 20000
-/* ACLs of a cluster: some hundred bytes of each in every shard of a broker. */
+/* ACLs in a cluster. Each takes a few hundred bytes in every shard. */
 #define LIMIT_ACLS 50000
-/* Administrative changes that the metadata remember, and their bytes in each
- * shard of a broker: weeks of what people do; the log has all. */
+/* Audit events in the metadata, and their bytes in each shard. That is weeks of
+ * manual changes; the broker's log has them all. */
 #define LIMIT_AUDIT_EVENTS 5000
 #define LIMIT_AUDIT_BYTES ((size_t)1 << 20)
 /* The share of reported events (metadata/security/audit.h), which applications
  * can cause all day. */
 #define LIMIT_AUDIT_REPORTED 2000
 #define LIMIT_AUDIT_REPORTED_BYTES (LIMIT_AUDIT_BYTES / 2)
-/* Bytes of a text of one: what is longer is cut. */
+/* Bytes of one text in an audit event. Longer texts are truncated. */
 #define LIMIT_AUDIT_TEXT 512
-/* Delegation tokens of a cluster, their bytes in every shard of a broker, and
- * who may renew one. One that has expired is told of for an hour, as in Kafka.
- */
+/* Delegation tokens in a cluster, their bytes in each shard, and renewers per
+ * token. An expired token is still listed for an hour, as in Kafka. */
 #define LIMIT_TOKENS 10000
 #define LIMIT_TOKENS_BYTES ((size_t)16 << 20)
 #define LIMIT_TOKEN_RENEWERS 100
@@ -42,12 +40,12 @@
 #define LIMIT_METADATA_ITEMS 10000
 /* Features that the metadata hold (metadata/image/features.h). */
 #define LIMIT_FEATURES 64
-/* Of a change of more of them, so many are decided on and applied at once: some
- * milliseconds' work. */
+/* A larger change is decided and applied in parts of this many items, each a
+ * few milliseconds of work. */
 #define LIMIT_METADATA_PART 200
-/* Answers of changes remembered so that a change repeated after a lost answer
- * is not done twice: number, bytes of one, bytes of all. A client repeats
- * within seconds, and not many admin requests fall into that time. */
+/* Responses kept so that a retried change is not applied twice: their number,
+ * the size of one, and their total size. Clients retry within seconds, and few
+ * admin requests arrive in that time. */
 #define LIMIT_METADATA_REQUESTS 512
 #define LIMIT_METADATA_ANSWER (256u << 10)
 #define LIMIT_METADATA_ANSWERS (4u << 20)
@@ -59,15 +57,14 @@
 #define LIMIT_METADATA_CALLS 1024
 /* Leadership reports in one heartbeat, and in one entry. */
 #define LIMIT_LEADER_REPORTS 4096
-/* Brokers that joined a cluster after it had formed, those that were removed
- * since too; and members of the metadata's group at a time, with those that
- * formed it. */
+/* Brokers that ever joined after the cluster formed, including removed ones;
+ * and current members of the metadata group, including the founders. */
 #define LIMIT_JOINED 1000
 #define LIMIT_BROKERS 60
 /* Partitions that leave drained brokers at a time. */
 #define LIMIT_DRAIN_MOVES 16
-/* A broker that they are on their way to may be away so long, as for a restart,
- * before others get them. */
+/* How long a move's destination may be down, as for a restart, before another
+ * broker is chosen. */
 #define LIMIT_DRAIN_AWAY_MS 120000
 
 #endif

@@ -7,10 +7,10 @@
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 
-/* ---- the level ----------------------------------------------------------- */
-/* What keeps this broker from a level; false: nothing. */
-static bool holds_back(const struct image_broker *broker, unsigned level,
-                       levels_told_fn told, void *arg, char *why, size_t size)
+/* ---- the feature level --------------------------------------------------- */
+/* Whether this broker prevents the level. If so, `why` has the reason. */
+static bool blocks_level(const struct image_broker *broker, unsigned level,
+                         levels_told_fn told, void *arg, char *why, size_t size)
 {
     struct levels levels = {0};
     switch (told(arg, broker, &levels)) {
@@ -40,7 +40,7 @@ bool features_level_is_supported(const struct image *image, unsigned level,
     why[0] = '\0';
     for (int i = 0; i < n; i++) {
         char one[80];
-        if (holds_back(brokers[i], level, told, arg, one, sizeof one) &&
+        if (blocks_level(brokers[i], level, told, arg, one, sizeof one) &&
             used < why_size) {
             used += (size_t)snprintf(why + used, why_size - used, "%s%s",
                                      used > 0 ? ", " : "", one);
@@ -50,7 +50,7 @@ bool features_level_is_supported(const struct image *image, unsigned level,
 }
 
 /* ---- deciding ------------------------------------------------------------ */
-/* The level that the cluster has when all of the request is done. */
+/* The cluster's feature level after the whole request. */
 static unsigned level_wanted(const struct decide *d,
                              const struct change *change)
 {
@@ -68,7 +68,8 @@ static unsigned level_wanted(const struct decide *d,
     return level;
 }
 
-/* Kafka's words where it has some: tools print them. False: refused. */
+/* Returns false if the update is rejected. Uses Kafka's messages where they
+ * exist, because tools print them. */
 static bool check_one(const struct decide *d,
                       const struct metadata_feature_change *c, unsigned level,
                       struct metadata_topic_result *result)
@@ -131,8 +132,8 @@ static bool check_level(struct decide *d, unsigned level)
     return false;
 }
 
-/* For who only asks. */
-static void tell_rise(struct decide *d, unsigned level)
+/* For a validate-only request: says when the level will be raised. */
+static void describe_upgrade(struct decide *d, unsigned level)
 {
     char when[64] = "";
     long long minutes = (d->rises_ms + 59999) / 60000;
@@ -162,7 +163,7 @@ void decide_features(struct decide *d, const struct change *change)
         return;
     }
     if (change->validate_only) {
-        tell_rise(d, level);
+        describe_upgrade(d, level);
         return;
     }
     if (level > image_level(d->image)) {

@@ -6,17 +6,17 @@
 
 #include "metadata/image/features.h"
 
-/* What a registered broker told of the levels that it supports. */
+/* Whether a registered broker has reported its supported feature levels. */
 enum levels_told {
     LEVELS_TOLD,
-    LEVELS_NOT_TOLD, /* yet, or it is of a release that knows none */
-    LEVELS_DOWN      /* it is not there: nobody knows what it comes back as */
+    LEVELS_NOT_TOLD, /* not yet, or its release predates feature levels */
+    LEVELS_DOWN      /* it is down, and may return with any release */
 };
 typedef enum levels_told (*levels_told_fn)(void *arg,
                                            const struct image_broker *broker,
                                            struct levels *out);
-/* Whether every registered broker supports this level; else `why` says who does
- * not, as a part of a sentence. */
+/* Whether every registered broker supports this level. If not, `why` lists
+ * those that do not, as a clause. */
 bool features_level_is_supported(const struct image *image, unsigned level,
                                  levels_told_fn told, void *arg, char *why,
                                  size_t why_size);

@@ -16,7 +16,8 @@
 /* The same for pinned leaders, if the metadata has changed since. */
 #define PIN_MS 1000
 
-/* A new leader waits as long again: it does not know since when. */
+/* A new controller restarts the wait: it does not know when the broker went
+ * down. */
 static bool broker_dead(void *arg, const struct image_broker *broker)
 {
     struct metadata *m = arg;
@@ -71,14 +72,13 @@ static void pin_leaders(struct metadata *m, struct decide *d)
     }
 }
 
-/* What is done about brokers that are to be empty, and about evenness, without
- * being asked each time. */
+/* The controller's automatic work, such as draining brokers and balancing. */
 static void relocate(struct metadata *m)
 {
     struct maintenance *t = &m->controller.maintenance;
     struct decide d;
-    /* What is reported may end moves, and replicas that no other move may name
-     * again. */
+    /* Wait for reports in flight. They may finish moves, and remove replicas
+     * that no new move may name. */
     if (!t->due || change_queue_in_flight(&m->controller.changes) ||
         reports_in_flight(m)) {
         return;
@@ -111,8 +111,8 @@ static void relocate(struct metadata *m)
     }
     if (d.records.size > 0) {
         decide_audit(&d, NULL);
-        (void)controller_propose(m, &d.records,
-                                 &t->proposed); /* else the next time */
+        /* on failure, the next round retries */
+        (void)controller_propose(m, &d.records, &t->proposed);
     }
     decide_free(&d);
 }
@@ -123,8 +123,9 @@ static bool may_decide(struct metadata *m)
     struct buffer records = {0};
     bool may = quorum_recovery_ids_are_safe(m, &records);
     if (!may) {
-        (void)controller_propose(
-            m, &records, &m->controller.maintenance.proposed); /* or later */
+        /* on failure, retried later */
+        (void)controller_propose(m, &records,
+                                 &m->controller.maintenance.proposed);
     }
     buffer_free(&records);
     return may;

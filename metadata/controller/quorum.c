@@ -1,8 +1,8 @@
-/* Who belongs to the metadata's own group: the brokers that the cluster was
- * formed of and those that joined, but for those that were taken out of it.
- * Each member tells its group so, by its own image; whoever leads takes the
- * steps there. One that was taken out is not heard, until that is taken back:
- * then its replica, whose log it still has, joins again. */
+/* The metadata group consists of the founding brokers and those that joined,
+ * minus those that were removed. Each member derives that list from its own
+ * image and passes it to its Raft group, whose leader makes the changes. A
+ * removed broker is rejected until its removal is revoked. Its replica then
+ * rejoins with the log that it still has. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -14,7 +14,7 @@
 #include "metadata/controller/voters.h"
 
 #define BEHIND_MS 10000
-/* A voter that is silent for so long is exchanged, at the latest. */
+/* A voter that is silent for this long is replaced, if not earlier. */
 #define EXCHANGE_MS 300000
 
 struct candidates {
@@ -24,8 +24,8 @@ struct candidates {
     int n_seats;
 };
 
-/* A broker that is down gets no vote, but keeps the one it has through a
- * restart. Only the leader knows for how long it has been down. */
+/* A broker that is down is not made a voter, but keeps its vote through a
+ * restart. Only the leader knows how long it has been down. */
 static bool is_absent(struct metadata *m, const struct candidates *all,
                       struct group_replica replica)
 {
@@ -68,7 +68,8 @@ static void find_candidates(struct metadata *m, struct candidates *all)
     all->n_seats = group_seats(m->group, &index, all->seats);
     for (int i = 0; i < m->identity.n_members; i++) {
         node_id node = m->identity.members[i].node;
-        if (image_joined(m->image, node) == NULL) { /* else with a new disk */
+        if (image_joined(m->image, node) == NULL) {
+            /* otherwise it rejoined with a new disk */
             add(all, m, (struct group_replica){(replica_id)(i + 1), node},
                 false);
         }
@@ -79,7 +80,8 @@ static void find_candidates(struct metadata *m, struct candidates *all)
     }
 }
 
-/* Nobody came, went, has another disk, or was told not to vote. */
+/* Whether no broker has joined, left, replaced its disk or been barred from
+ * voting. */
 static bool is_as_formed(const struct metadata *m, const struct candidates *all)
 {
     bool same = all->n == m->identity.n_members;
@@ -90,8 +92,8 @@ static bool is_as_formed(const struct metadata *m, const struct candidates *all)
     return same;
 }
 
-/* Voters first, and of them those that are drained last: the first one leads.
- */
+/* Orders undrained voters, drained voters, then observers. The first one
+ * leads. */
 static void put_in_order(const struct candidates *all, struct quorum_wish *w)
 {
     for (int turn = 0; turn < 3; turn++) {
@@ -115,9 +117,10 @@ static bool has_all_votes(const struct metadata *m)
     return n == m->identity.n_members && n_votes == n;
 }
 
-/* False: there is nothing to tell the group. Two that formed a cluster both
- * keep their votes, so that each has all that is committed. */
-static bool find_wish(struct metadata *m, struct quorum_wish *w)
+/* Computes the desired members. False if there is nothing to pass to the Raft
+ * group. Both founders of a two-broker cluster vote, so that each has every
+ * committed entry. */
+static bool find_desired_members(struct metadata *m, struct quorum_wish *w)
 {
     struct candidates all;
     if (m->group == NULL) {
@@ -139,7 +142,7 @@ static bool find_wish(struct metadata *m, struct quorum_wish *w)
     return true;
 }
 
-static void tell(struct metadata *m, const struct quorum_wish *w)
+static void set_desired_members(struct metadata *m, const struct quorum_wish *w)
 {
     m->quorum.told = *w;
     enum err e = group_want(m->group, w->list, w->n, w->n_voters);
@@ -164,8 +167,8 @@ void quorum_run(struct metadata *m)
     }
     m->quorum.wanted = false;
     struct quorum_wish w = {.n = 0};
-    if (find_wish(m, &w)) {
-        tell(m, &w);
+    if (find_desired_members(m, &w)) {
+        set_desired_members(m, &w);
     }
 }
 
@@ -173,7 +176,7 @@ void quorum_review(struct metadata *m)
 {
     const struct quorum_wish *told = &m->quorum.told;
     struct quorum_wish w = {.n = 0};
-    if (!find_wish(m, &w)) {
+    if (!find_desired_members(m, &w)) {
         return;
     }
     bool same = w.n == told->n && w.n_voters == told->n_voters;
@@ -181,7 +184,7 @@ void quorum_review(struct metadata *m)
         same = w.list[i].id == told->list[i].id;
     }
     if (!same) {
-        tell(m, &w);
+        set_desired_members(m, &w);
     }
 }
 
@@ -191,7 +194,7 @@ bool metadata_knows_replica(const struct metadata *m, replica_id replica,
     const struct image_joined *joined = image_joined(m->image, node);
     if (image_version(m->image).v == 0 || m->role.leader < 0 ||
         m->quorum.behind) {
-        return true; /* who leads may have joined since it last heard of any */
+        return true; /* the leader may have joined since our last update */
     }
     return joined != NULL ? joined->replica == replica
                           : (replica >= 1 &&
@@ -199,9 +202,9 @@ bool metadata_knows_replica(const struct metadata *m, replica_id replica,
                              m->identity.members[replica - 1].node == node);
 }
 
-/* No leader has answered for long: a broker that was removed, or had another
- * disk, when this one last heard of it may be a member again, even the leader
- * that would tell so. Once a leader answers, all are judged by what it told. */
+/* After a long time without a controller, our image may be stale. A broker that
+ * it shows as removed, or with another disk, may be a member again or even the
+ * controller. Once a controller responds, all peers are checked again. */
 void quorum_check_behind(struct metadata *m)
 {
     uint64_t heard = heartbeat_last_contact_ms(&m->heartbeat);

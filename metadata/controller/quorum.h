@@ -29,14 +29,14 @@ void quorum_check(const struct metadata *m);
 /* Fills in a DescribeQuorum response. On the controller only. */
 void quorum_describe(struct metadata *m, bool observers,
                      struct metadata_quorum *out);
-/* The leader, from time to time: a voter may have been down for too long. */
+/* Called periodically on the controller, to replace a voter that stays down. */
 void quorum_review(struct metadata *m);
-/* From time to time: may what this broker knows of the others be outdated? */
+/* Called periodically, to update quorum_is_behind. */
 void quorum_check_behind(struct metadata *m);
-/* Ends the refusal of a broker that has just started, or hears no leader: who
- * is refused so goes on asking. */
+/* Appended to a rejection by a broker that has just started or has no
+ * controller. The rejected broker then keeps retrying. */
 #define REFUSAL_UNCONFIRMED " (not confirmed by a controller)"
-/* True: the cluster has nothing to do with this broker any more. */
+/* Whether `node` was removed from the cluster. If so, `why` has the message. */
 bool quorum_refuses(const struct metadata *m, node_id node, char *why,
                     size_t why_size);
 

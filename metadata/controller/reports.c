@@ -26,7 +26,7 @@ void reports_propose(struct metadata *m)
         r->proposed = index;
     }
     if (e != ERR_BUSY && e != ERR_NOT_READY) {
-        buffer_clear(&r->batch); /* what is lost is reported again */
+        buffer_clear(&r->batch); /* dropped reports are sent again */
     }
 }
 
@@ -63,17 +63,17 @@ void reports_add_leader(void *arg, const struct leadership_report *report)
     }
 }
 
-/* A majority that is lost gave it other replicas than this metadata know of
- * (quorum_recovery.h): what its group has is what was wanted. Else a leader
- * went on with what had been taken back. */
-static bool is_of_before(const struct metadata *m,
-                         const struct replica_report *report)
+/* Whether the reported replicas were assigned by a metadata majority that has
+ * since been lost (quorum_recovery.h), and so were intended. Otherwise a leader
+ * continued a move that had been cancelled. */
+static bool predates_recovery(const struct metadata *m,
+                              const struct replica_report *report)
 {
     const struct image_partition *p =
         &image_stored_topic(m->image, &report->id.topic)
              ->partitions[report->id.partition];
     replica_id next = image_next_replica(m->image);
-    int n = 0; /* those that one has, and the other has not */
+    int n = 0; /* replicas in only one of the two lists */
     for (int i = 0; i < report->n_replicas + p->n_replicas; i++) {
         bool ours = i >= report->n_replicas;
         const struct group_replica *r =
@@ -111,7 +111,7 @@ void reports_add_replicas(void *arg, const struct replica_report *report)
                                     .members_term = report->term,
                                     .members_index = report->index};
         memcpy(p.replicas, report->replicas, sizeof p.replicas);
-        if (is_of_before(m, report)) {
+        if (predates_recovery(m, report)) {
             put_as_wanted(m, report);
         }
         record_put_members(reports_batch(&m->controller.reports), &report->id,

@@ -72,7 +72,8 @@ bool sessions_broker_serves(void *arg, const struct image_broker *broker)
            !metadata_is_out_of_service(arg, broker->node);
 }
 
-/* A connection does not tell: it may be that of another with the same id. */
+/* A connection is no evidence: it may belong to another process with the same
+ * id. */
 bool sessions_broker_silent(void *arg, const struct image_broker *broker)
 {
     struct metadata *m = arg;
@@ -216,7 +217,7 @@ void sessions_serve_heartbeat(void *arg, struct rpc_request *request,
     } else {
         set_live(m, broker, true);
     }
-    /* of a level that is not reached yet nothing may be recorded */
+    /* replica reports may be recorded only from LEVEL_MEMBERS on */
     if (!leadership_read(&r, m->image, reports_add_leader, m) ||
         (image_level(m->image) >= LEVEL_MEMBERS && r.left > 0 &&
          !replica_reports_read(&r, m->image, reports_add_replicas, m))) {
@@ -239,7 +240,7 @@ void sessions_tick(struct metadata *m)
     for (int i = 0; i < n; i++) {
         struct session *session = session_of(m, brokers[i]->node);
         if (gap > STALL_MS) {
-            /* We were stopped, and heard nobody for that reason. */
+            /* This process was paused, so the silence does not count. */
             uint64_t heard_ms = session->heard_ms + gap;
             session->heard_ms = heard_ms < now ? heard_ms : now;
         }

@@ -17,19 +17,19 @@ struct named {
 struct split_change {
     struct metadata *m;
     struct metadata_call *user;
-    struct metadata_call call; /* of the part under way */
-    struct change change;      /* the whole; its items are the user's */
+    struct metadata_call call; /* of the part in flight */
+    struct change change;      /* the whole change; the caller owns its items */
     uint64_t deadline_ms;
     uint64_t order; /* as in struct call */
     const void *connection;
-    /* before the first part: its names are gone through, some in each turn */
+    /* The check for duplicate names, done in slices before the first part. */
     int looked;
     struct named *names; /* uthash */
     struct arena names_arena;
     struct env_timer timer; /* the next names, or the next part */
     int sent;
     struct metadata_topic_result *results;
-    struct arena arena; /* has them */
+    struct arena arena; /* holds `results` */
     struct split_change *prev, *next;
 };
 
@@ -104,8 +104,8 @@ static const void *key_of(const struct change *c, int i, size_t *size)
     return name;
 }
 
-/* Looks at the next names. True: one of them was there before. */
-static bool names_twice(struct split_change *p)
+/* Checks the next slice of names. Returns true if it finds a duplicate. */
+static bool find_duplicate_name(struct split_change *p)
 {
     int left = p->change.n - p->looked;
     int n = left < LIMIT_TURN_STEPS ? left : LIMIT_TURN_STEPS;
@@ -126,7 +126,7 @@ static bool names_twice(struct split_change *p)
     return false;
 }
 
-/* ---- part after part ----------------------------------------------------- */
+/* ---- sending the parts --------------------------------------------------- */
 static void part_send(struct split_change *p);
 
 static void parts_finish(struct split_change *p, enum kafka_error error)
@@ -162,8 +162,9 @@ static void part_done(struct metadata_call *call)
     if (p->sent == p->change.n) {
         parts_finish(p, KAFKA_NONE);
     } else {
-        /* A broker that leads alone answers what writes nothing within the
-         * turn: all parts would be done in one. */
+        /* A single-broker controller completes a part without records
+         * immediately. The timer keeps all parts from running in one event loop
+         * iteration. */
         env_timer_start(&p->timer, 0);
     }
 }
@@ -221,12 +222,12 @@ static void part_send(struct split_change *p)
     }
 }
 
-/* The next names or, when all are seen, the next part. What names a topic twice
- * is refused for both: that takes the whole. */
-static void go_on(struct env_timer *timer)
+/* Checks more names, or then sends the next part. A change with a duplicate is
+ * sent unsplit, because both occurrences must be rejected. */
+static void advance(struct env_timer *timer)
 {
     struct split_change *p = timer->arg;
-    if (names_twice(p)) {
+    if (find_duplicate_name(p)) {
         call_whole(p->m, &p->change, time_left(p), p->user);
         split_change_drop(p);
     } else if (p->looked < p->change.n) {
@@ -262,8 +263,8 @@ bool split_change_begin(struct metadata *m, const struct change *change,
     arena_init(&p->arena, 0);
     p->results = arena_alloc(&p->arena, (size_t)change->n * sizeof *p->results);
     arena_init(&p->names_arena, 0);
-    env_timer_init(m->env, &p->timer, go_on, p);
+    env_timer_init(m->env, &p->timer, advance, p);
     DL_APPEND(m->split_changes.list, p);
-    go_on(&p->timer);
+    advance(&p->timer);
     return true;
 }

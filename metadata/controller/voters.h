@@ -1,9 +1,8 @@
-/* Which brokers vote on the metadata. Pure: the same brokers give the same
- * answer.
+/* Chooses the metadata voters. Pure and deterministic.
  *
- * One, three or five vote: an even number needs one more to agree, and can lose
- * no more. The number never follows from who is alive. They are spread over
- * racks; among equals those vote that have been members longest. Dedicated
+ * There are one, three or five: an even number needs a larger majority without
+ * tolerating more failures. The number never depends on which brokers are up.
+ * Voters are spread over racks, and ties go to the oldest members. Dedicated
  * controllers come first; brokers then only fill the number up to three. */
 #ifndef METADATA_CONTROLLER_VOTERS_H
 #define METADATA_CONTROLLER_VOTERS_H
@@ -21,8 +20,8 @@ struct voter_candidate {
     enum voter_setting setting;
     bool dedicated; /* a dedicated controller */
     bool is_new;    /* it joined, and has not registered */
-    bool drained;   /* it votes only where too few others can */
-    bool absent;    /* the same, after those that are drained */
+    bool drained;   /* chosen only if there are too few others */
+    bool absent;    /* the same, and after the drained ones */
     bool chosen;    /* out */
 };
 

@@ -1,4 +1,4 @@
-/* Which of the places where a topic's key can be set decides. */
+/* Resolves a configuration key's effective value from its sources. */
 #ifndef METADATA_IMAGE_CONFIG_EFFECTIVE_H
 #define METADATA_IMAGE_CONFIG_EFFECTIVE_H
 
@@ -12,9 +12,9 @@ const char *config_topic_effective(const struct image *image,
                                    const struct broker_config *broker,
                                    node_id node, const struct config_key *key,
                                    int *source);
-/* Of a broker key that can be changed while the broker runs: dynamic of this
- * broker, of all, static, default. `image` may be NULL. To be asked for when it
- * is needed, or at each change of a broker's configuration. */
+/* The effective value of a dynamic broker key: per-broker dynamic, cluster-wide
+ * dynamic, static, default. `image` may be NULL. Read it at each use, or after
+ * each change to a broker's configuration. */
 const char *config_broker_effective(const struct image *image,
                                     const struct broker_config *broker,
                                     node_id node, const char *name);

@@ -15,11 +15,11 @@ static const struct feature features[] = {
             LEVEL_HISTORY, LEVEL_ROLES, LEVEL_ROUTING, LEVEL_QUEUES,
             LEVEL_LINKS, LEVEL_RECOVERY},
      .rises_only = true},
-    /* 1: groups may have the newer protocol (KIP-848). */
+    /* 1: consumer groups (KIP-848). */
     {.name = FEATURE_GROUPS,
      .max = 1,
      .at = {[LEVEL_GROUPS] = 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}},
-    /* What Kafka 4.3 calls the newest of its metadata. */
+    /* 30 is the newest metadata version of Kafka 4.3. */
     {.name = FEATURE_METADATA,
      .min = 7,
      .max = 30,
@@ -30,7 +30,7 @@ static const struct feature features[] = {
     {.name = FEATURE_SHARE, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1, 1}},
     /* 1: streams groups (KIP-1071). */
     {.name = FEATURE_STREAMS, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1, 1}},
-    /* 2: producers have another epoch after each transaction (KIP-890). */
+    /* 2: producers get a new epoch after each transaction (KIP-890). */
     {.name = "transaction.version",
      .max = 2,
      .at = {0, 0, 0, 0, 0, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2}},

@@ -1,19 +1,20 @@
-/* Features: what Kafka calls the versions of parts of a cluster that its
- * clients and tools ask for, and the cluster's level, which is one of them.
- * Pure queries; metadata/controller/feature_update.h changes them. */
+/* Kafka's versioned features, which clients and tools query. The cluster's
+ * feature level is one of them. Pure queries;
+ * metadata/controller/feature_update.h changes them. */
 #ifndef METADATA_IMAGE_FEATURES_H
 #define METADATA_IMAGE_FEATURES_H
 
 #include "metadata/image/image.h"
 
 #define FEATURE_LEVEL "flotilla.level"
-/* Who raises this one has upgraded the cluster, and raises the level too. */
+/* Raising this feature finalizes an upgrade, so it also raises the feature
+ * level. */
 #define FEATURE_METADATA "metadata.version"
-/* Whether groups may have the newer protocol. */
+/* Enables consumer groups (KIP-848). */
 #define FEATURE_GROUPS "group.version"
 #define FEATURE_SHARE "share.version"
 #define FEATURE_STREAMS "streams.version"
-/* How Kafka's controllers begin when they refuse; the reason follows. */
+/* The prefix of Kafka's error message. The reason follows it. */
 #define FEATURES_REFUSED                                                     \
     "The update failed for all features since the following feature had an " \
     "error: "
@@ -21,16 +22,16 @@
 struct feature {
     const char *name;
     uint16_t min, max;      /* that this release supports */
-    uint16_t at[LEVEL_END]; /* what it is at each level, where it was not set */
+    uint16_t at[LEVEL_END]; /* the default at each feature level */
     bool rises_only;
 };
-/* Those that this release knows; how many. */
+/* Sets *out to this release's features, and returns their number. */
 int features_known(const struct feature **out);
-/* NULL: none is called so. */
+/* Returns NULL for an unknown name. */
 const struct feature *feature_find(const struct feature *features, int n,
                                    const char *name);
-/* The version that the cluster has now; *epoch (may be NULL): since which entry
- * of the metadata's log, 0 where the level gives it. */
+/* The feature's current version. *epoch, unless NULL, gets the index of the
+ * metadata entry that set it, or 0 if it is the feature level's default. */
 uint16_t feature_version(const struct image *image,
                          const struct feature *feature, uint64_t *epoch);
 

@@ -1,5 +1,5 @@
-/* The whole image as records: a snapshot, and what a broker is told that was
- * away. */
+/* Serializes the whole image as records, for snapshots and for brokers that
+ * must catch up. */
 #include <utlist.h>
 
 #include "metadata/image/image_impl.h"
@@ -22,7 +22,8 @@ static void dump_emit(struct dumping *d)
     d->each(d->arg, d->batch.data, d->batch.size);
 }
 
-/* A cluster that never rose has none: its files are as they always were. */
+/* A cluster whose feature level was never raised has none, so its files keep
+ * the old format. */
 static void dump_features(const struct image *image, struct buffer *b)
 {
     for (int i = 0; i < image->n_features; i++) {

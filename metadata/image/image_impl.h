@@ -1,5 +1,5 @@
-/* The inside of the image, shared by its files: image.c (what it is and how it
- * is read), image_apply.c, image_dump.c, image_invariants.c. */
+/* Internals of the image, shared by image.c (structure and queries),
+ * image_apply.c, image_dump.c and image_invariants.c. */
 #ifndef METADATA_IMAGE_IMAGE_IMPL_H
 #define METADATA_IMAGE_IMAGE_IMPL_H
 
@@ -8,8 +8,8 @@
 #include "metadata/image/pending_reassignments.h"
 #include "metadata/image/record.h"
 
-/* A topic with its place in the tables; `topic` first, so that a pointer to
- * one is a pointer to the other. */
+/* A topic with its hash handles. `topic` is first, so the pointers are
+ * convertible. */
 struct topic_node {
     struct image_topic topic;
     bool stale; /* not named yet by the dump being loaded */
@@ -58,12 +58,12 @@ struct image {
     struct tokens tokens;
     struct link_set links;
     struct reassignments moves;
-    bool loading;                /* between the ends of a dump */
+    bool loading;                /* a dump is being loaded */
     struct image_joined *joined; /* by replica */
     int n_joined;
     struct image_feature *features; /* sorted by name */
     int n_features;
-    unsigned level;       /* one of them */
+    unsigned level;       /* the version of FEATURE_LEVEL */
     struct levels levels; /* that this broker supports */
     uint64_t next_replica;
     uint64_t next_producer;
@@ -71,7 +71,7 @@ struct image {
     size_t request_bytes;
 };
 
-/* ---- finding; NULL: it is not there ---- */
+/* ---- lookups, which return NULL if not found ----------------------------- */
 struct broker_node *image_find_broker(const struct image *image, node_id node);
 struct topic_node *image_find_topic(const struct image *image, const char *name,
                                     size_t n);
@@ -79,7 +79,8 @@ struct topic_node *image_find_topic_by_id(const struct image *image,
                                           const struct uuid *id);
 struct node_configs *image_find_configs(const struct image *image,
                                         node_id node);
-/* Place in what is sorted, or where it belongs; *found tells. */
+/* Return the index in a sorted array, or the insertion point if *found is
+ * false. */
 int image_config_place(const struct image_config *configs, int n,
                        struct text name, bool *found);
 int image_resource_place(const struct image *image, enum config_scope scope,
@@ -93,13 +94,13 @@ void image_unindex_topic(struct image *image, struct topic_node *node);
 void image_rename_topic(struct image *image, struct topic_node *node,
                         struct text name, const struct topic_history *history);
 
-/* Forgets what a dump names as a whole: all but topics, brokers and moves. */
+/* Clears what a dump replaces as a whole: all but topics, brokers and moves. */
 void image_clear_lists(struct image *image);
 void image_configs_free(struct image_config *configs, int n);
 void image_topic_free(struct topic_node *node);
 void image_broker_free_texts(struct image_broker *broker);
 
-/* image_invariants.c: what is always true of an image. */
+/* image_invariants.c */
 void image_check(const struct image *image);
 
 #endif

@@ -4,8 +4,9 @@
 #include "metadata/image/image_impl.h"
 #include "metadata/limits.h"
 
-/* Given out, or what no replica can have: damaged bytes say anything. */
-static bool is_given(const struct image *image, replica_id id)
+/* The id was issued, or is the impossible value that corrupt input can
+ * produce. */
+static bool is_issued(const struct image *image, replica_id id)
 {
     return id < image->next_replica || id == UINT64_MAX;
 }
@@ -25,7 +26,7 @@ static void check_partition(const struct image *image,
     ASSERT(p->leader >= -1 && p->leader_epoch >= 0);
     ASSERT(p->members_term >= 0);
     for (int i = 0; i < p->n_replicas; i++) {
-        ASSERT(is_given(image, p->replicas[i].id));
+        ASSERT(is_issued(image, p->replicas[i].id));
         for (int k = 0; k < i; k++) {
             ASSERT(p->replicas[k].node != p->replicas[i].node);
             ASSERT(p->replicas[k].id != p->replicas[i].id);
@@ -67,7 +68,7 @@ static void check_brokers(const struct image *image)
         ASSERT(b->node >= 0 && b->host != NULL && b->peer_address != NULL);
     }
     for (int i = 0; i < image->n_joined; i++) {
-        ASSERT(is_given(image, image->joined[i].replica));
+        ASSERT(is_issued(image, image->joined[i].replica));
         ASSERT(image_joined(image, image->joined[i].node) == &image->joined[i]);
     }
 }
@@ -98,14 +99,14 @@ static void check_settings(const struct image *image)
     }
     for (int i = 0; i < image->n_resources; i++) {
         const struct image_resource *r = &image->resources[i];
-        ASSERT(r->n_configs > 0); /* else it is gone */
+        ASSERT(r->n_configs > 0); /* an empty resource is removed */
         ASSERT(i == 0 || r[-1].scope < r->scope ||
                (r[-1].scope == r->scope && strcmp(r[-1].name, r->name) < 0));
         check_configs(r->configs, r->n_configs);
     }
 }
 
-/* The cluster's level is one of its features, once it rose. */
+/* Once raised, the feature level is also stored as a feature. */
 static void check_features(const struct image *image)
 {
     unsigned level = 0;

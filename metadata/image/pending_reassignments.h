@@ -8,7 +8,7 @@
 #include "metadata/image/image.h"
 
 struct reassignment_node {
-    struct image_move move; /* first: a pointer to one is one to the other */
+    struct image_move move; /* first, so the pointers are convertible */
     bool stale;             /* not named yet by the dump being loaded */
     int at;                 /* in the list */
     UT_hash_handle hh;
@@ -22,7 +22,7 @@ struct reassignments {
 
 struct reassignment_node *reassignments_find(const struct reassignments *moves,
                                              const struct partition_id *id);
-/* In place of the one before, if there was one. */
+/* Inserts the move, or replaces the partition's previous one. */
 void reassignments_put(struct reassignments *moves,
                        const struct image_move *move);
 void reassignments_drop(struct reassignments *moves,

@@ -10,20 +10,20 @@
 
 struct metadata;
 
-/* A change on its way: to the leader, again when it is lost, until its
- * deadline; then until its effect is applied here. */
+/* A change in flight. It is sent to the controller and retried until its
+ * deadline, and then waits to be applied locally. */
 enum call_state { CALL_SENDING, CALL_PAUSED, CALL_APPLYING, CALL_DONE };
 struct call {
     struct call *prev, *next;
     struct metadata *m;
     struct metadata_call *user;      /* NULL: the broker's own registration */
     void (*done)(struct call *call); /* instead of user's */
-    struct rpc_request *joiner;      /* join.c: who asked for it */
+    struct rpc_request *joiner;      /* join.c: the joining broker's request */
     struct buffer body;
     uint64_t order; /* of its request; all parts of a change share it */
     uint64_t deadline_ms;
     enum call_state state;
-    node_id asked; /* to whom it was sent, -1: nobody */
+    node_id asked; /* the broker it was sent to; -1: none */
     bool sent;     /* at least once, so it may be in some leader's log */
     bool writes;   /* it changes something for a client */
     struct rpc_call rpc;
@@ -38,22 +38,23 @@ struct calls {
     uint64_t next_request, next_order;
 };
 
-/* `change` without request id and time-out is encoded at once. */
+/* Encodes `change` at once. Its own request id and timeout are ignored. */
 struct call *call_new(struct metadata *m, const struct change *change,
                       const struct uuid *request, uint32_t timeout_ms);
 struct uuid call_request_id(struct metadata *m);
-/* A user's change as one entry of the log, or its refusal. */
+/* Submits a user's change unsplit, as one log entry, or rejects it. */
 void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
                 struct metadata_call *user);
 void calls_free(struct metadata *m);
 /* Whether the order of two changes can matter. */
 bool changes_may_conflict(enum change_kind a, enum change_kind b);
-/* Something that calls wait for happened: a leader, an entry applied. */
+/* Resume waiting calls after a leader change, or after an entry is applied. */
 void calls_kick(struct metadata *m);
 /* Fails the changes of clients if this broker is out of service. */
 void calls_tick(struct metadata *m);
 void calls_applied(struct metadata *m);
-void calls_finish(struct metadata *m); /* at the end of the turn */
+/* at the end of the event loop iteration */
+void calls_finish(struct metadata *m);
 void call_drop(struct call *call);
 /* A new position in the order of this broker's changes. */
 uint64_t calls_next_order(struct calls *calls);

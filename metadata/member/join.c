@@ -1,15 +1,17 @@
-/* A broker that comes to a cluster which has formed without it.
+/* Adds a broker to an existing cluster.
  *
- * It asks any member that its seeds name; that one has the metadata leader give
- * the newcomer a replica of the metadata (JOINED), which learns first, and
- * votes if it is needed (quorum.c). With the id of that replica the newcomer
- * begins its metadata group and waits for the leader; all else is as at any
- * start. Asked twice, the leader gives the same replica.
+ * The broker sends a request to any member among its seeds. That member has the
+ * controller assign it a metadata replica (JOINED), which catches up first and
+ * votes only if needed (quorum.c). The broker starts its metadata group with
+ * that replica id, waits for the leader, and then starts as usual. A repeated
+ * request gets the same replica.
  *
- * question: u8 format (1), i32 node, uuid directory, text peer address
- * answer: u8 format (1), u64 replica (0: refused; 2^64 - 1: it may ask again,
- * from LEVEL_DISKS on), text why; format 2, with 2^64 - 2, where its node id's
- * broker runs: older releases do not understand that, and ask again */
+ *   request   u8 format (1), i32 node, uuid directory, text peer address
+ *   response  u8 format (1), u64 replica, text reason
+ *
+ * Replica 0 means rejected. From LEVEL_DISKS on, 2^64 - 1 means retry. Format 2
+ * with 2^64 - 2 means that a broker with this node id is running; older
+ * releases cannot parse that, and retry. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -27,8 +29,8 @@
 #define JOIN_FORMAT_TAKEN 2
 #define JOIN_TIMEOUT_MS 5000
 
-/* ---- the leader decides -------------------------------------------------- */
-static void refuse(struct decide *d, const char *why)
+/* ---- the controller's decision ------------------------------------------- */
+static void reject(struct decide *d, const char *why)
 {
     snprintf(d->answer.sentence, sizeof d->answer.sentence, "%s", why);
     d->answer.error = KAFKA_INVALID_REQUEST;
@@ -50,8 +52,8 @@ static bool is_full(const struct image *image)
     return has_too_many_joined(image) || members >= LIMIT_BROKERS;
 }
 
-/* It comes with an empty directory, and what it had before under this id is
- * still counted on: perhaps it was unregistered meanwhile. */
+/* Whether the broker has a new directory while the cluster still relies on its
+ * old one, even if it was unregistered meanwhile. */
 static bool had_another_disk(const struct image *image,
                              const struct image_broker *new)
 {
@@ -73,22 +75,22 @@ void decide_join(struct decide *d, const struct change *change)
         (joined != NULL || !has_too_many_joined(d->image))) {
         decide_replace(d, new);
     } else if (other) {
-        refuse(d,
+        reject(d,
                "its node.id is registered with another data directory: start "
                "it with that directory, or give it an unused node.id");
     } else if (image_level(d->image) < LEVEL_MEMBERS) {
-        refuse(d,
+        reject(d,
                "brokers cannot be added until all brokers are upgraded and the "
                "upgrade is finalized: see `flotilla cluster status`, then run "
                "`flotilla cluster finalize`");
     } else if (joined != NULL) {
         d->answer.first_id = (int64_t)joined->replica;
     } else if (is_full(d->image)) {
-        refuse(d,
+        reject(d,
                "the cluster has reached the maximum number of brokers: remove "
                "one first with `flotilla node remove`");
     } else {
-        /* ids up to LIMIT_SEEDS are of those that formed the cluster */
+        /* ids up to LIMIT_SEEDS belong to the founders */
         replica_id id =
             d->next_replica > LIMIT_SEEDS ? d->next_replica : LIMIT_SEEDS + 1;
         const struct image_joined record = {.node = new->node,
@@ -101,14 +103,14 @@ void decide_join(struct decide *d, const struct change *change)
     }
 }
 
-/* ---- a member is asked --------------------------------------------------- */
+/* ---- serving a request --------------------------------------------------- */
 static uint8_t format_of(replica_id replica)
 {
     return replica == JOIN_TAKEN ? JOIN_FORMAT_TAKEN : JOIN_FORMAT;
 }
 
-static void answer(struct rpc_request *request, replica_id replica,
-                   const char *why)
+static void respond(struct rpc_request *request, replica_id replica,
+                    const char *why)
 {
     struct buffer b = {0};
     codec_put_u8(&b, format_of(replica));
@@ -123,15 +125,15 @@ static void decided(struct call *call)
     ASSERT(call->joiner != NULL);
     const struct change_answer *a = &call->answer;
     if (a->error == KAFKA_NONE && a->first_id > 0) {
-        answer(call->joiner, (replica_id)a->first_id, "");
+        respond(call->joiner, (replica_id)a->first_id, "");
     } else if (a->error == KAFKA_REQUEST_TIMED_OUT) {
         rpc_respond(call->joiner, ERR_NOT_READY, NULL, 0);
     } else {
-        answer(call->joiner,
-               a->error == KAFKA_DUPLICATE_RESOURCE              ? JOIN_LATER
-               : a->error == KAFKA_DUPLICATE_BROKER_REGISTRATION ? JOIN_TAKEN
-                                                                 : 0,
-               a->sentence);
+        respond(call->joiner,
+                a->error == KAFKA_DUPLICATE_RESOURCE              ? JOIN_LATER
+                : a->error == KAFKA_DUPLICATE_BROKER_REGISTRATION ? JOIN_TAKEN
+                                                                  : 0,
+                a->sentence);
     }
 }
 
@@ -160,9 +162,9 @@ void join_serve(void *arg, struct rpc_request *request, node_id from,
     }
     if (transport_peer_level(m->options.transport, from) <
         image_level(m->image)) {
-        answer(request, 0,
-               "the cluster's feature level is newer than this release "
-               "supports: start the broker with a newer release");
+        respond(request, 0,
+                "the cluster's feature level is newer than this release "
+                "supports: start the broker with a newer release");
         return;
     }
     memcpy(address, text.s, text.size);
@@ -174,7 +176,7 @@ void join_serve(void *arg, struct rpc_request *request, node_id from,
     call->joiner = request;
 }
 
-/* ---- the newcomer asks --------------------------------------------------- */
+/* ---- the joining broker -------------------------------------------------- */
 void join_ask(struct metadata *m, const char *seed, struct rpc_call *rpc)
 {
     struct buffer b = {0};

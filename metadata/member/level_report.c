@@ -7,8 +7,8 @@
 #define REPORT_TIMEOUT_MS 1000
 
 /* ---- sending ------------------------------------------------------------- */
-static void report_answered(struct rpc_call *rpc, enum err status,
-                            const uint8_t *body, size_t size)
+static void on_response(struct rpc_call *rpc, enum err status,
+                        const uint8_t *body, size_t size)
 {
     struct metadata *m = rpc->arg;
     ASSERT(m->level_report.state == LEVEL_REPORT_IN_FLIGHT);
@@ -36,7 +36,7 @@ void level_report_send(struct metadata *m)
     codec_put_u16(&b, m->levels.newest);
     codec_put_u64(&b, env_now_ms(m->env) - heartbeat_started_ms(&m->heartbeat));
     m->level_report.state = LEVEL_REPORT_IN_FLIGHT;
-    m->level_report.rpc.cb = report_answered;
+    m->level_report.rpc.cb = on_response;
     m->level_report.rpc.arg = m;
     transport_call(m->options.transport, m->role.leader, RPC_BROKER_LEVELS,
                    b.data, b.size, REPORT_TIMEOUT_MS, &m->level_report.rpc);
@@ -90,8 +90,8 @@ void level_report_serve(void *arg, struct rpc_request *request, node_id from,
 }
 
 /* ---- a new cluster ------------------------------------------------------- */
-/* All who form the cluster say in their hellos what they support: it begins at
- * the newest level that they share. */
+/* A new cluster starts at the highest feature level that all its founders
+ * announce in their hello messages. */
 unsigned levels_at_formation(const struct metadata *m)
 {
     unsigned level = m->levels.newest;

@@ -11,12 +11,12 @@
 #include "metadata/image/record.h"
 #include "raft/membership/force_recover.h"
 
-/* Beyond any term that the others can have had. */
+/* Skips past any term that the lost voters could have reached. */
 #define TERMS_LATER 1000
 /* Beyond the producer ids that follow on from this copy's counter. */
 #define PRODUCERS_LATER 1000000000
 #define TEXT_MAX 32
-/* A majority that is there has somebody lead, whom we hear within this time. */
+/* If a majority is alive, its leader contacts us within this time. */
 #define LISTEN_MS 5000
 
 static char *path_of(const char *dir)
@@ -87,7 +87,7 @@ static void remove_done(struct env_work *work)
     mem_free(r);
 }
 
-/* More than are ever given out in one. */
+/* An era has more replica ids than are ever issued in it. */
 #define ERA_BITS 40
 
 bool replica_was_given(replica_id next, replica_id id)
@@ -174,6 +174,7 @@ void quorum_recovery_step(struct metadata *m)
         }
     } else if (m->quorum_recovery.first_id != 0 &&
                image_next_replica(m->image) >= m->quorum_recovery.first_id) {
-        file_remove(m); /* else the leader is about to see to that */
+        /* otherwise the controller has yet to advance the ids */
+        file_remove(m);
     }
 }

@@ -56,8 +56,8 @@ static bool same_members(const struct replica_report *report,
     return n == report->n_replicas && n == p->n_replicas;
 }
 
-/* Does it tell anything? Of a partition whose replicas are to change, that they
- * are those wanted now; else that they are others than recorded. */
+/* Whether the report is new information: its members differ from the recorded
+ * ones, or are the target of the partition's move. */
 static bool is_news(const struct image *image,
                     const struct replica_report *report)
 {

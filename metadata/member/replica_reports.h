@@ -27,11 +27,11 @@ bool replica_reports_add(struct replica_reports *m, const struct image *image,
  * and still not recorded) as one blob; forgets what is recorded. */
 void replica_reports_write(struct replica_reports *m, const struct image *image,
                            uint64_t now_ms, struct buffer *out);
-/* Another metadata leader: all are due again. */
+/* After a controller change, all reports are due again. */
 void replica_reports_repeat(struct replica_reports *m);
 
-/* The other side: calls `each` for what the image does not have. False:
- * malformed. */
+/* On the controller: calls `each` for every report that the image lacks. False
+ * if the input is malformed. */
 bool replica_reports_read(struct reader *r, const struct image *image,
                           void (*each)(void *arg,
                                        const struct replica_report *report),

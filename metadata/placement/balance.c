@@ -19,8 +19,9 @@ bool image_is_balancing(const struct image *image)
     return value != NULL && strcmp(value, "once") == 0;
 }
 
-/* Those that cannot go on now are waited for by nobody. */
-static int under_way(const struct decide *d)
+/* Counts the moves that can make progress. Stalled ones do not hold up
+ * others. */
+static int count_active_moves(const struct decide *d)
 {
     const struct image_move *const *moves;
     int n = image_moves(d->image, &moves), count = 0;
@@ -33,7 +34,7 @@ static int under_way(const struct decide *d)
     return count;
 }
 
-/* How many moves began. */
+/* Returns the number of moves started. */
 static int balance_topic(struct decide *d, const struct image_topic *topic,
                          int room)
 {
@@ -70,7 +71,7 @@ void decide_balance(struct decide *d)
         return;
     }
     decide_load_brokers(d);
-    int busy = under_way(d);
+    int busy = count_active_moves(d);
     for (int i = 0; i < n && busy + begun < LIMIT_DRAIN_MOVES; i++) {
         begun += balance_topic(d, topics[i], LIMIT_DRAIN_MOVES - busy - begun);
     }

@@ -1,7 +1,6 @@
-/* Replicas and preferred leaders are made even over the brokers, once, when
- * that is asked for: `cluster.balance`, a key of all brokers, says so until it
- * is done; or again and again, as `cluster.upkeep` has it (replica_policy.h).
- */
+/* Balances replicas and preferred leaders across brokers. The cluster-wide key
+ * `cluster.balance` requests one run, and stays set until that is done.
+ * `cluster.upkeep` can make it continuous (replica_policy.h). */
 #ifndef METADATA_PLACEMENT_BALANCE_H
 #define METADATA_PLACEMENT_BALANCE_H
 
@@ -11,9 +10,9 @@ extern const char BALANCE_KEY[];
 bool image_is_balancing(const struct image *image);
 
 struct decide;
-/* Of the metadata leader, whenever something may have changed: the moves that
- * begin now, LIMIT_DRAIN_MOVES of them under way at most; when none is left,
- * the key is taken back. Not while brokers are drained. Pure. */
+/* Called on the controller after any change. Starts moves, with at most
+ * LIMIT_DRAIN_MOVES in progress, and deletes the key when none remain. Does not
+ * run while brokers are being drained. Pure. */
 void decide_balance(struct decide *d);
 
 #endif

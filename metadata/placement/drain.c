@@ -17,7 +17,7 @@ const char DRAIN_KEY[] = "broker.drain";
 const char DRAIN_UNTIL_KEY[] = "broker.drain.until.ms";
 const char CORDON_KEY[] = "cordoned.log.dirs";
 
-/* ---- what is set --------------------------------------------------------- */
+/* ---- settings ------------------------------------------------------------ */
 static const char *const names[] = {"none", "leaders", "replicas", "remove"};
 
 enum drain drain_read(const char *value)
@@ -106,8 +106,8 @@ static const struct image_partition *partition_of(const struct decide *d,
     return &topic->partitions[move->id.partition];
 }
 
-/* Those that stand still take nobody's place. */
-static int under_way(const struct decide *d)
+/* Stalled moves do not count against the limit. */
+static int count_active_moves(const struct decide *d)
 {
     const struct image_move *const *moves;
     int n = image_moves(d->image, &moves), count = 0;
@@ -119,9 +119,9 @@ static int under_way(const struct decide *d)
     return count;
 }
 
-/* Whether anything of the topic is, or is to be, on a broker that it leaves. */
-static bool is_concerned(const struct decide *d,
-                         const struct image_topic *topic)
+/* Whether the topic has a current or target replica on a broker being
+ * emptied. */
+static bool is_affected(const struct decide *d, const struct image_topic *topic)
 {
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         const struct partition_id id = {.topic = topic->id, .partition = i};
@@ -151,9 +151,9 @@ static bool stays_away(const struct decide *d, const struct image_broker *b)
     return !b->live && (d->awaited == NULL || !d->awaited(d->usable_arg, b));
 }
 
-/* Of those wanted, a bit for each that nobody can wait for: on a broker that is
- * not known any more, or on its way to one that stays away. What the partition
- * had before may come back. */
+/* A bit for each target replica that is not worth waiting for: its broker is
+ * unregistered, or is a new destination that stays down. An original replica
+ * may still return. */
 static unsigned lost_of(const struct decide *d, const struct image_move *move,
                         const struct image_partition *wanted)
 {
@@ -168,7 +168,8 @@ static unsigned lost_of(const struct decide *d, const struct image_move *move,
     return lost;
 }
 
-/* `room`: how many may begin; `changes`: how many may be decided now. */
+/* `room`: moves that may start. `changes`: moves that may be decided in this
+ * round. */
 struct drain_bounds {
     int room, changes;
 };
@@ -200,7 +201,7 @@ static void drain_topic(struct decide *d, const struct image_topic *topic,
     mem_free(wanted);
 }
 
-/* Consumers wait for the offsets of their groups: internal topics are first. */
+/* Internal topics go first, because consumers depend on their offsets. */
 static void drain_topics(struct decide *d, struct drain_bounds bounds)
 {
     const struct image_topic *const *topics;
@@ -208,21 +209,21 @@ static void drain_topics(struct decide *d, struct drain_bounds bounds)
     for (int pass = 0; pass < 2; pass++) {
         for (int i = 0; i < n && bounds.changes > 0; i++) {
             if (topics[i]->internal == (pass == 0) &&
-                is_concerned(d, topics[i])) {
+                is_affected(d, topics[i])) {
                 drain_topic(d, topics[i], &bounds);
             }
         }
     }
 }
 
-/* ---- brokers that are done with ------------------------------------------ */
+/* ---- finished drains ----------------------------------------------------- */
 static bool has_replicas(const struct decide *d, node_id node)
 {
     const struct image_move *const *moves;
     int n = image_moves(d->image, &moves);
     for (int i = 0; i < d->n_brokers; i++) {
         if (d->brokers[i].node == node && d->brokers[i].replicas > 0) {
-            return true; /* or is to have some */
+            return true; /* includes planned replicas */
         }
     }
     for (int i = 0; i < n; i++) {
@@ -249,8 +250,8 @@ static void forget_brokers(struct decide *d)
     }
 }
 
-/* True: there was one. */
-static bool end_those_over(struct decide *d)
+/* Ends the drains whose time has expired. Returns whether there were any. */
+static bool end_expired_drains(struct decide *d)
 {
     const struct image_broker *const *brokers;
     int n = image_brokers(d->image, &brokers);
@@ -273,14 +274,15 @@ static bool end_those_over(struct decide *d)
 
 void decide_drains(struct decide *d)
 {
-    if (end_those_over(d) || !any_leaves(d)) {
+    if (end_expired_drains(d) || !any_leaves(d)) {
         return;
     }
     decide_load_brokers(d);
     decide_count_deleted(d);
     forget_brokers(d);
     if (image_level(d->image) >= LEVEL_MEMBERS && !d->paused) {
-        drain_topics(d, (struct drain_bounds){LIMIT_DRAIN_MOVES - under_way(d),
-                                              LIMIT_DRAIN_MOVES});
+        drain_topics(
+            d, (struct drain_bounds){LIMIT_DRAIN_MOVES - count_active_moves(d),
+                                     LIMIT_DRAIN_MOVES});
     }
 }

@@ -22,12 +22,12 @@ static bool names(const struct metadata_move *move, int n, node_id node)
     return false;
 }
 
-/* False: `result` says why these brokers cannot have it. */
-static bool nodes_are_fine(const struct decide *d,
-                           const struct image_partition *p,
-                           const struct image_move *now,
-                           const struct metadata_move *move,
-                           struct metadata_topic_result *result)
+/* Validates the target brokers. On false, `result` has the reason. */
+static bool nodes_are_valid(const struct decide *d,
+                            const struct image_partition *p,
+                            const struct image_move *now,
+                            const struct metadata_move *move,
+                            struct metadata_topic_result *result)
 {
     int n_new = 0;
     if (move->n_nodes == 0) {
@@ -79,7 +79,7 @@ static bool nodes_are_fine(const struct decide *d,
     return true;
 }
 
-/* 0: it has none, or had it on a disk that is lost. */
+/* The id of the broker's replica, or 0 if it has none or its disk is lost. */
 static replica_id kept_on(const struct decide *d,
                           const struct group_replica *replicas, int n,
                           node_id node)
@@ -117,9 +117,10 @@ replica_id decide_replica_on(struct decide *d, const struct image_partition *p,
     return id != 0 ? id : d->next_replica++;
 }
 
-/* Notes what was wanted and is not any more; of too many the oldest are
- * forgotten. */
-static void keep_given(struct image_move *next, const struct image_move *now)
+/* Remembers the replicas that were targets and no longer are. The oldest are
+ * dropped if there are too many. */
+static void keep_former_targets(struct image_move *next,
+                                const struct image_move *now)
 {
     struct group_replica all[2 * GROUP_REPLICAS_MAX];
     int n = 0;
@@ -147,11 +148,11 @@ static bool same_nodes(const struct group_replica *a, int n,
     return n == m;
 }
 
-/* To the brokers it had. One that has lost its replica already gets another:
- * what it had is void. */
-static void move_back(struct decide *d, const struct image_partition *p,
-                      const struct image_move *now,
-                      struct metadata_topic_result *result)
+/* Cancels a move. An original broker whose replica was already removed gets a
+ * new one, because its old data is invalid. */
+static void cancel_move(struct decide *d, const struct image_partition *p,
+                        const struct image_move *now,
+                        struct metadata_topic_result *result)
 {
     if (now == NULL) {
         decide_refuse(result, KAFKA_NO_REASSIGNMENT_IN_PROGRESS,
@@ -169,14 +170,14 @@ static void move_back(struct decide *d, const struct image_partition *p,
     }
     struct image_move back = *now;
     if (same_nodes(now->target, now->n_target, now->origin, now->n_origin)) {
-        return; /* it does already */
+        return; /* already cancelled */
     }
     back.n_target = now->n_origin;
     for (int i = 0; i < now->n_origin; i++) {
         back.target[i].node = now->origin[i].node;
         back.target[i].id = decide_replica_on(d, p, now, now->origin[i].node);
     }
-    keep_given(&back, now);
+    keep_former_targets(&back, now);
     record_put_move(decide_records(d), &back);
 }
 
@@ -195,10 +196,10 @@ void decide_move(struct decide *d, const struct image_topic *topic,
         return;
     }
     if (move->n_nodes < 0) {
-        move_back(d, p, now, result);
+        cancel_move(d, p, now, result);
         return;
     }
-    if (!nodes_are_fine(d, p, now, move, result)) {
+    if (!nodes_are_valid(d, p, now, move, result)) {
         return;
     }
     for (int i = 0; i < move->n_nodes; i++) {
@@ -225,11 +226,11 @@ void decide_move(struct decide *d, const struct image_topic *topic,
            sizeof next.origin);
     next.alone = now != NULL ? now->alone : 0;
     next.alone_term = now != NULL ? now->alone_term : 0;
-    keep_given(&next, now);
+    keep_former_targets(&next, now);
     record_put_move(decide_records(d), &next);
 }
 
-/* ---- moves that nobody asked for one by one ------------------------------ */
+/* ---- automatic moves ----------------------------------------------------- */
 bool decide_can_move(const struct decide *d, const struct image_partition *p)
 {
     int n = 0;
@@ -275,7 +276,7 @@ void decide_move_to(struct decide *d, const struct image_topic *topic,
     decide_move(d, topic, &move, &result);
 }
 
-/* ---- those that somebody did --------------------------------------------- */
+/* ---- requested moves ----------------------------------------------------- */
 void decide_moves(struct decide *d, const struct change *change)
 {
     for (int i = 0; i < change->n; i++) {

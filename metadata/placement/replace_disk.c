@@ -93,20 +93,20 @@ bool image_is_restoring(const struct image *image,
     return lost;
 }
 
-/* ---- may it have a new disk? --------------------------------------------- */
-static void wait_for(struct decide *d, const char *format, ...)
+/* ---- admitting a new disk ------------------------------------------------ */
+static void reject_retriably(struct decide *d, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-static void wait_for(struct decide *d, const char *format, ...)
+static void reject_retriably(struct decide *d, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
     vsnprintf(d->answer.sentence, sizeof d->answer.sentence, format, args);
     va_end(args);
-    d->answer.error = KAFKA_DUPLICATE_RESOURCE; /* it may ask again */
+    d->answer.error = KAFKA_DUPLICATE_RESOURCE; /* the broker may retry */
 }
 
 /* Partitions that have no majority without the broker, which is down. */
-static int n_needing(const struct decide *d, node_id node)
+static int count_dependent_partitions(const struct decide *d, node_id node)
 {
     const struct image_topic *const *topics;
     int n = image_topics(d->image, &topics), count = 0;
@@ -126,9 +126,10 @@ static const char *replacing(const struct decide *d, node_id node)
     return set != NULL ? set : d->replaces_disks ? "auto" : "ask";
 }
 
-/* Just now, and to this controller: each new one grants a dead broker another
- * session. */
-static bool has_spoken(const struct decide *d, const struct image_broker *b)
+/* Whether the broker has recently contacted this controller. A live session is
+ * not enough, because each new controller grants dead brokers a new one. */
+static bool has_recent_contact(const struct decide *d,
+                               const struct image_broker *b)
 {
     struct levels levels;
     if (d->silent != NULL && d->silent(d->usable_arg, b)) {
@@ -143,25 +144,27 @@ static bool may_replace(struct decide *d, const struct image_broker *known)
     char directory[UUID_TEXT_SIZE];
     uuid_format(&known->directory, directory);
     const char *set = replacing(d, known->node);
-    if (known->live && !has_spoken(d, known)) {
-        wait_for(d,
-                 "broker %d was running with another data directory (%s) a "
-                 "moment ago",
-                 known->node, directory);
+    if (known->live && !has_recent_contact(d, known)) {
+        reject_retriably(
+            d,
+            "broker %d was running with another data directory (%s) a "
+            "moment ago",
+            known->node, directory);
         return false;
     }
     if (known->live) {
-        wait_for(d,
-                 "broker %d is running with another data directory (%s): each "
-                 "broker needs a unique node.id",
-                 known->node, directory);
+        reject_retriably(
+            d,
+            "broker %d is running with another data directory (%s): each "
+            "broker needs a unique node.id",
+            known->node, directory);
         d->answer.error = KAFKA_DUPLICATE_BROKER_REGISTRATION;
         return false;
     }
     if (strcmp(set, "once") == 0) {
         return true;
     }
-    int needing = n_needing(d, known->node);
+    int needing = count_dependent_partitions(d, known->node);
     if (strcmp(set, "auto") == 0 && needing == 0) {
         return true;
     }
@@ -170,25 +173,29 @@ static bool may_replace(struct decide *d, const struct image_broker *known)
         snprintf(lost, sizeof lost, ", and %d partitions depend on it",
                  needing);
     }
-    wait_for(d,
-             "broker %d is registered with another data directory (%s)%s: "
-             "start it with that directory or, if its disk is lost, run "
-             "`flotilla node replace-disk %d`",
-             known->node, directory, lost, known->node);
+    reject_retriably(
+        d,
+        "broker %d is registered with another data directory (%s)%s: "
+        "start it with that directory or, if its disk is lost, run "
+        "`flotilla node replace-disk %d`",
+        known->node, directory, lost, known->node);
     return false;
 }
 
-/* Who unregistered it has given up its disk, but for what nobody else has. */
+/* Unregistering a broker abandons its disk, unless partitions still depend on
+ * it. */
 static bool may_return(struct decide *d, node_id node)
 {
-    int needing =
-        strcmp(replacing(d, node), "once") == 0 ? 0 : n_needing(d, node);
+    int needing = strcmp(replacing(d, node), "once") == 0
+                      ? 0
+                      : count_dependent_partitions(d, node);
     if (needing > 0) {
-        wait_for(d,
-                 "broker %d was unregistered, and %d partitions depend on its "
-                 "replicas: start it with its data directory or, if its disk "
-                 "is lost, run `flotilla node replace-disk %d`",
-                 node, needing, node);
+        reject_retriably(
+            d,
+            "broker %d was unregistered, and %d partitions depend on its "
+            "replicas: start it with its data directory or, if its disk "
+            "is lost, run `flotilla node replace-disk %d`",
+            node, needing, node);
     }
     return needing == 0;
 }
@@ -235,8 +242,9 @@ void replace_is_over(const struct image *image, node_id node,
 }
 
 /* ---- new replicas -------------------------------------------------------- */
-/* Those on brokers that are there again; who is drained gets none. */
-static bool is_to_restore(const struct decide *d,
+/* Whether a lost replica's broker is up again, and its replicas are not
+ * drained. */
+static bool needs_restore(const struct decide *d,
                           const struct image_partition *wanted)
 {
     for (int k = 0; k < wanted->n_replicas; k++) {
@@ -250,7 +258,7 @@ static bool is_to_restore(const struct decide *d,
     return false;
 }
 
-static int under_way(const struct decide *d)
+static int count_active_moves(const struct decide *d)
 {
     const struct image_move *const *moves;
     int n = image_moves(d->image, &moves), count = 0;
@@ -270,8 +278,9 @@ static int restore_topic(struct decide *d, const struct image_topic *topic,
     int n = 0;
     for (int32_t i = 0; i < topic->n_partitions && n < room; i++) {
         const struct partition_id id = {.topic = topic->id, .partition = i};
-        /* While it moves, not all on its list vote: it may have a majority. */
-        if (is_to_restore(d, &wanted[i]) &&
+        /* During a move not all listed replicas vote, so it may still have a
+         * majority. */
+        if (needs_restore(d, &wanted[i]) &&
             (image_move(d->image, &id) != NULL ||
              decide_can_move(d, &topic->partitions[i]))) {
             decide_move_to(d, topic, i, &wanted[i]);
@@ -294,7 +303,7 @@ static bool any_replaced(const struct image *image)
     return false;
 }
 
-/* Consumers wait for the offsets of their groups: internal topics are first. */
+/* Internal topics go first, because consumers depend on their offsets. */
 void decide_restore(struct decide *d)
 {
     const struct image_topic *const *topics;
@@ -303,7 +312,7 @@ void decide_restore(struct decide *d)
         !any_replaced(d->image)) {
         return;
     }
-    int room = LIMIT_DRAIN_MOVES - under_way(d);
+    int room = LIMIT_DRAIN_MOVES - count_active_moves(d);
     for (int pass = 0; pass < 2; pass++) {
         for (int i = 0; i < n && room > 0; i++) {
             if (topics[i]->internal == (pass == 0)) {

@@ -10,34 +10,32 @@
 
 extern const char REPLACE_KEY[];
 
-/* What was on a disk that was given up: who has this replica's id never gets it
- * back, for ids only grow, and the one of the broker's newest disk is greater.
- */
+/* Whether the replica was on a replaced disk. That is permanent: ids only grow,
+ * and the id assigned with the broker's newest disk is higher. */
 bool image_is_lost(const struct image *image,
                    const struct group_replica *replica);
 
-/* The partition's replica on this broker is one of those. */
+/* Whether the partition's replica on this broker is lost. */
 bool image_has_lost(const struct image *image, const struct partition_id *id,
                     node_id node);
-/* Some partition has a replica on this broker, or may have got one there: also
- * when the broker was unregistered since. */
+/* Whether any partition has, or may have, a replica on this broker, even if it
+ * was unregistered. */
 bool image_has_replica_on(const struct image *image, node_id node);
-/* It only gets new replicas for lost ones: no brokers change. */
+/* Whether the move only replaces lost replicas, on the same brokers. */
 bool image_is_restoring(const struct image *image,
                         const struct image_move *move);
 
 struct decide;
-/* A broker that the cluster knows, or knew, asks to be let in with an empty
+/* Decides whether a current or former broker may join with an empty
  * directory. */
 void decide_replace(struct decide *d, const struct image_broker *new);
 struct buffer;
-/* The broker is there with its disk: nobody else comes in its place any more,
- * though that was allowed once. */
+/* The broker is back with a disk, so a one-time permission to replace it
+ * ends. */
 void replace_is_over(const struct image *image, node_id node,
                      struct buffer *records);
-/* Of the metadata leader, whenever something may have changed: new replicas
- * for those that were lost, where their partition still has a majority. Pure.
- */
+/* Called on the controller after any change. Replaces lost replicas in
+ * partitions that still have a majority. Pure. */
 void decide_restore(struct decide *d);
 
 #endif

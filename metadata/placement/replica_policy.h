@@ -11,14 +11,14 @@ extern const char UPKEEP_KEY[], DEAD_AFTER_KEY[], PAUSED_KEY[];
 struct replica_policy {
     enum {
         UPKEEP_NONE,
-        UPKEEP_REPAIR, /* replicas of a broker that is dead are made anew */
+        UPKEEP_REPAIR, /* a dead broker's replicas are recreated elsewhere */
         UPKEEP_AUTO    /* and brokers that joined get their share */
     } upkeep;
-    uint64_t dead_after_ms; /* so long without a word is dead */
+    uint64_t dead_after_ms; /* silence after which a broker is dead */
     bool paused;            /* no move begins, and nothing is copied */
 };
-/* `config` of this broker, or NULL: what no key of the image says is the
- * default. */
+/* `config` is this broker's. If it is NULL, keys that the image lacks get their
+ * defaults. */
 struct replica_policy replica_policy_read(const struct image *image,
                                           const struct broker_config *config,
                                           node_id node);

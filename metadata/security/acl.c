@@ -22,7 +22,7 @@ static bool network_has(const struct acl_network *network,
     return config_network_has(&network->address, network->bits, address);
 }
 
-/* ---- words --------------------------------------------------------------- */
+/* ---- names --------------------------------------------------------------- */
 const struct acl_word acl_operations[] = {
     {"all", ACL_ALL},
     {"read", ACL_READ},
@@ -66,7 +66,7 @@ bool acl_is_whole(const struct acl *acl)
 }
 
 /* ---- the set ------------------------------------------------------------- */
-/* Which ACLs: those of a kind and pattern with this name. */
+/* The ACLs with one resource type, pattern type and name. */
 struct section {
     uint8_t resource, pattern;
     struct wire_str name;
@@ -185,7 +185,7 @@ void acls_check(const struct acls *acls)
 }
 
 /* ---- the decision -------------------------------------------------------- */
-/* A question on its way through the ACLs. */
+/* The state of one authorization check. */
 struct asking {
     const struct acls *acls;
     const struct acl_question *q;
@@ -195,8 +195,8 @@ struct asking {
     bool denied;
 };
 
-static struct asking asking_begin(const struct acls *acls,
-                                  const struct acl_question *q)
+static struct asking check_begin(const struct acls *acls,
+                                 const struct acl_question *q)
 {
     struct acl_network own;
     struct asking a = {.acls = acls, .q = q};
@@ -225,8 +225,8 @@ static bool is_of_client(const struct asking *a, const struct acl *acl)
     return is_of_host(a, acl) && is_of_user(acl, a->q->user);
 }
 
-/* Who may do some things may also know of the resource, or its configuration;
- * who may not do them may still. */
+/* Allowing some operations implies Describe or DescribeConfigs. Denying them
+ * implies nothing. */
 static bool is_of_operation(const struct acl *acl, enum acl_operation operation)
 {
     uint8_t of = acl->operation;
@@ -256,7 +256,7 @@ static void weigh(struct asking *a, const struct acl *acl)
     }
 }
 
-/* The first behind all of the section and those in front of it. */
+/* The index after the section's last ACL. */
 static int section_end(const struct acls *acls, const struct section *s)
 {
     int low = 0, high = acls->n;
@@ -336,8 +336,8 @@ static int32_t common(const char *a, struct wire_str b)
     return n;
 }
 
-/* The last ACL that is not behind the name is of a prefix of it, or tells how
- * long other prefixes are at most. */
+/* The last ACL that sorts at or before the name either is a prefix of it, or
+ * bounds the length of any other matching prefix. */
 static void weigh_prefixed(struct asking *a)
 {
     struct section s = {(uint8_t)a->q->resource, ACL_PREFIXED, a->q->name};
@@ -395,7 +395,7 @@ static void weigh_former_names(struct asking *a)
 {
     struct wire_str name = a->q->name;
     while (!a->denied && strip_diverged(&name)) {
-        struct asking former = asking_begin(a->acls, a->q);
+        struct asking former = check_begin(a->acls, a->q);
         weigh_literal(&former, name);
         if (name.n == DIVERGED_STEM_MAX) {
             weigh_longer_names(&former, ACL_LITERAL, name);
@@ -410,7 +410,7 @@ static void weigh_former_names(struct asking *a)
 struct acl_decision acls_decide(const struct acls *acls,
                                 const struct acl_question *q)
 {
-    struct asking a = asking_begin(acls, q);
+    struct asking a = check_begin(acls, q);
     if (acls->n > 0 && q->name.n >= 0) {
         weigh_literal(&a, q->name);
         weigh_prefixed(&a);
@@ -428,8 +428,8 @@ struct acl_decision acls_decide(const struct acls *acls,
     return a.out;
 }
 
-/* ---- any resource of a kind ---------------------------------------------- */
-/* As Kafka has it, implied operations do not count here. */
+/* ---- any resource of a type ---------------------------------------------- */
+/* As in Kafka, implied operations do not count here. */
 static bool counts(const struct asking *a, const struct acl *acl,
                    enum acl_permission permission)
 {
@@ -443,7 +443,7 @@ static bool is_all(const struct acl *acl)
     return acl->pattern == ACL_LITERAL && strcmp(acl->name, "*") == 0;
 }
 
-/* Is everything that `allow` is about denied by another? */
+/* Whether deny ACLs cover everything that `allow` covers. */
 static bool is_overruled(const struct asking *a, const struct acl *allow)
 {
     ASSERT(allow->permission == ACL_ALLOW && !a->denied);
@@ -460,7 +460,7 @@ static bool is_overruled(const struct asking *a, const struct acl *allow)
 
 bool acls_allow_any(const struct acls *acls, const struct acl_question *q)
 {
-    const struct asking a = asking_begin(acls, q);
+    const struct asking a = check_begin(acls, q);
     bool all = false;
     for (int i = 0; i < acls->n; i++) {
         if (is_all(&acls->list[i]) && counts(&a, &acls->list[i], ACL_DENY)) {
@@ -477,17 +477,17 @@ bool acls_allow_any(const struct acls *acls, const struct acl_question *q)
 }
 
 /* ---- filters ------------------------------------------------------------- */
-static bool takes_text(struct wire_str wanted, const char *text)
+static bool matches_text(struct wire_str wanted, const char *text)
 {
     return wanted.n < 0 || wire_str_is(wanted, text);
 }
 
-static bool takes_name(const struct acl_filter *f, const struct acl *acl)
+static bool matches_name(const struct acl_filter *f, const struct acl *acl)
 {
     bool covers =
         is_all(acl) || (acl->pattern == ACL_PREFIXED &&
                         acl->name[common(acl->name, f->name)] == '\0');
-    return takes_text(f->name, acl->name) ||
+    return matches_text(f->name, acl->name) ||
            (f->pattern == ACL_MATCH && covers);
 }
 
@@ -500,6 +500,6 @@ bool acl_filter_takes(const struct acl_filter *f, const struct acl *acl)
             f->operation == acl->operation) &&
            (f->permission == ACL_PERMISSION_ANY ||
             f->permission == acl->permission) &&
-           takes_text(f->principal, acl->principal) &&
-           takes_text(f->host, acl->host) && takes_name(f, acl);
+           matches_text(f->principal, acl->principal) &&
+           matches_text(f->host, acl->host) && matches_name(f, acl);
 }

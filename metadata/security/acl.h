@@ -1,5 +1,5 @@
-/* ACLs: who may do what, as Kafka's StandardAuthorizer has it. What the image
- * holds of them, and the decision by them, pure. */
+/* ACLs, with the semantics of Kafka's StandardAuthorizer: the set in the image,
+ * and authorization decisions. Pure. */
 #ifndef METADATA_SECURITY_ACL_H
 #define METADATA_SECURITY_ACL_H
 
@@ -9,7 +9,7 @@
 
 /* Kafka's numbers, on the wire and in records. */
 enum acl_resource {
-    ACL_RESOURCE_ANY = 1, /* of filters alone, as the other ANYs */
+    ACL_RESOURCE_ANY = 1, /* only in filters, like the other ANY values */
     ACL_TOPIC = 2,
     ACL_GROUP = 3,
     ACL_CLUSTER = 4,
@@ -19,7 +19,7 @@ enum acl_resource {
 };
 enum acl_pattern {
     ACL_PATTERN_ANY = 1,
-    ACL_MATCH = 2, /* of filters: all patterns that the name matches */
+    ACL_MATCH = 2, /* in filters: all patterns that match the name */
     ACL_LITERAL = 3,
     ACL_PREFIXED = 4
 };
@@ -42,14 +42,15 @@ enum acl_operation {
 };
 enum acl_permission { ACL_PERMISSION_ANY = 1, ACL_DENY = 2, ACL_ALLOW = 3 };
 
-/* Longest name, principal and host that one may have. */
+/* Maximum length of an ACL's name, principal and host. */
 #define ACL_TEXT_MAX 1024
 /* The only resource of ACL_CLUSTER. */
 #define ACL_CLUSTER_NAME "kafka-cluster"
 
-/* The addresses that a host stands for: those that begin with as many bits. */
+/* The addresses that an ACL's host matches: those with the same first `bits`
+ * bits. */
 struct acl_network {
-    struct in6_addr address; /* of IPv4 as IPv6 has it */
+    struct in6_addr address; /* IPv4 is mapped to IPv6 */
     unsigned bits;
 };
 /* "10.0.0.1", "10.0.0.0/8", "::1", "fd00::/8". False: neither an address nor a
@@ -61,30 +62,31 @@ struct acl {
     char *name;      /* "*" with LITERAL: all of the kind */
     char *principal; /* "User:alice"; "User:*": everybody */
     char *host;      /* an address or a network; "*": any */
-    /* What `host` says, once it is in a set. */
-    bool any_host, no_host; /* no_host: what no client's address can be */
+    /* Parsed from `host` when the ACL is added to a set. */
+    bool any_host, no_host; /* no_host: matches no client address */
     struct acl_network network;
 };
 
-/* What people call them, "describe-configs"; ends with a text that is NULL. */
+/* Names for users, such as "describe-configs". A NULL text ends a table. */
 struct acl_word {
     const char *text;
     int8_t number;
 };
 extern const struct acl_word acl_operations[], acl_resources[];
-/* Of a number; "unknown": it has none. */
+/* The name of a number, or "unknown". */
 const char *acl_word(const struct acl_word *words, int number);
 
-/* Its numbers are those of an ACL, not of a filter or of nothing. */
+/* Whether all its enum values are valid in an ACL, not only in a filter. */
 bool acl_is_whole(const struct acl *acl);
 
-/* A set of them, each once, sorted by kind, pattern, name, then the rest. */
+/* A set of unique ACLs, sorted by resource type, pattern type, name, then the
+ * rest. */
 struct acls {
     struct acl *list;
     int n, capacity;
 };
 void acls_clear(struct acls *acls);
-/* What is always true of them. */
+/* Asserts the set's invariants. */
 void acls_check(const struct acls *acls);
 /* Copies the texts; false: it was there, or there are too many. */
 bool acls_add(struct acls *acls, const struct acl *acl);
@@ -92,19 +94,19 @@ bool acls_add(struct acls *acls, const struct acl *acl);
 bool acls_remove(struct acls *acls, const struct acl *acl);
 bool acls_have(const struct acls *acls, const struct acl *acl);
 
-/* May somebody do it? */
+/* An authorization request. */
 struct acl_question {
     struct wire_str user; /* without "User:" */
     const char *host;     /* its address */
     enum acl_operation operation;
     enum acl_resource resource;
     struct wire_str name;
-    bool allow_without; /* where no ACL is about the resource */
+    bool allow_without; /* the result if the resource has no ACL */
 };
 struct acl_decision {
     bool allowed;
     const struct acl *by; /* the one that decided; NULL: none did */
-    bool about;           /* some ACL is about the resource */
+    bool about;           /* the resource has at least one ACL */
 };
 /* A link sets a topic aside as NAME.diverged-N, with NAME cut to this length.
  * The ACLs that deny access to NAME also deny access to that topic. */
@@ -112,11 +114,12 @@ struct acl_decision {
 #define DIVERGED_STEM_MAX 229
 struct acl_decision acls_decide(const struct acls *acls,
                                 const struct acl_question *q);
-/* May somebody do it to any resource of the kind? `name` is not looked at. */
+/* Whether the operation is allowed on at least one resource of the type.
+ * Ignores `name`. */
 bool acls_allow_any(const struct acls *acls, const struct acl_question *q);
 
-/* As requests have it: 0 or a null name, principal, host is not asked for, ANY
- * neither. */
+/* A filter from a request. 0, ANY and null strings leave a field
+ * unspecified. */
 struct acl_filter {
     int8_t resource, pattern, operation, permission;
     struct wire_str name, principal, host;

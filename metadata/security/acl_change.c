@@ -1,9 +1,10 @@
-/* ACLs that come and go: what the leader decides, with Kafka's words. */
+/* The controller's decisions on creating and deleting ACLs, with Kafka's
+ * messages. */
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 
-/* False: refused. */
+/* Returns false if the ACL is rejected. */
 static bool check_texts(const struct acl *acl,
                         struct metadata_topic_result *result)
 {

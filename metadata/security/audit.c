@@ -27,7 +27,7 @@ static size_t text_bytes(const char *text)
     return text == NULL ? 0 : strlen(text) + 1;
 }
 
-/* Into the memory behind the event. */
+/* Copies a text into the memory after the event. */
 static const char *text_keep(char **to, const char *text)
 {
     size_t n = text_bytes(text);
@@ -76,8 +76,8 @@ static bool repeats(const struct audit_texts *a, const struct audit_texts *b)
            b->user != NULL && strcmp(a->user, b->user) == 0;
 }
 
-/* Kafka Streams trims its topics twice a minute: that shall push out neither
- * other changes, nor what somebody did once. */
+/* Evicts the most repeated events first. Kafka Streams trims its topics twice a
+ * minute, which must not push out other changes or one-time actions. */
 static void add_reported(struct audit *audit, struct audit_event *event)
 {
     struct audit_event *e;

@@ -1,6 +1,6 @@
-/* Who changed the cluster, and how: what the metadata keep of the newest
- * administrative changes, each from the entry that made it. Secrets are never
- * in it.
+/* The audit log: the latest administrative changes and their users. Each event
+ * is stored in the metadata entry that made the change. It never contains
+ * secrets.
  *
  * A reported event describes an action that bypasses the controller, such as
  * deleting records. The broker that performed it reports it afterwards
@@ -27,26 +27,26 @@ enum audit_action {
 };
 extern const char *const audit_action_names[AUDIT_ACTION_COUNT];
 
-/* All texts; they live and end together. */
+/* The strings of an event, which share one lifetime. */
 struct audit_texts {
     const char *user;     /* without "User:"; NULL: no user, a broker did it */
-    const char *address;  /* where that came from; NULL: from inside */
+    const char *address;  /* the client's; NULL: internal */
     const char *action;   /* "create", "delete", "set", ... */
     const char *resource; /* "topic:orders", "broker:3", "acl", ... */
-    const char *detail;   /* "retention.ms=1000"; "": there is nothing to say */
+    const char *detail;   /* "retention.ms=1000", or "" */
 };
 struct audit_event {
     struct audit_event *prev, *next;
     uint64_t index; /* of the entry that made the change */
-    int64_t at_ms;  /* wall clock of the leader who decided */
+    int64_t at_ms;  /* the controller's wall clock */
     struct audit_texts texts;
     size_t bytes;
     /* NULL unless it is a reported event */
     struct audit_event *prev_reported, *next_reported;
-    int n_repeated; /* newer ones of its user, action and resource */
+    int n_repeated; /* later events with the same user, action and resource */
 };
 
-/* The newest, oldest first; all zero has none. */
+/* The latest events, oldest first. A zeroed struct is empty. */
 struct audit {
     struct audit_event *list;
     int n;
@@ -55,22 +55,23 @@ struct audit {
     int n_reported;
     size_t reported_bytes;
 };
-/* Copies the texts; the oldest go beyond LIMIT_AUDIT_EVENTS or _BYTES. Beyond
- * the share of reported events, the oldest of what is repeated most does. */
+/* Copies the texts. Evicts the oldest events beyond LIMIT_AUDIT_EVENTS or
+ * LIMIT_AUDIT_BYTES. When reported events exceed their share, evicts the oldest
+ * of the most repeated. */
 void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
                const struct audit_texts *texts);
 void audit_drop_oldest(struct audit *audit);
 void audit_clear(struct audit *audit);
-/* A text that was cut at LIMIT_AUDIT_TEXT in the middle of a character ends
- * before it. */
+/* Drops the last UTF-8 character if truncation at LIMIT_AUDIT_TEXT may have cut
+ * it. */
 void audit_trim_partial_character(char *text);
 
 /* One line of the log; `what` comes before the action. */
 void audit_log_one(const char *what, const struct audit_texts *texts);
 /* The same for each event of this entry. */
 void audit_log(const struct audit *audit, uint64_t index);
-/* A text out of anybody's hands as a line of the log may have it, in quotes:
- * what would end them, or the line, is escaped. */
+/* Quotes untrusted text for a log line. Escapes anything that would end the
+ * quotes or the line. */
 #define AUDIT_QUOTED 200
 void audit_quote(const char *text, size_t size, char out[AUDIT_QUOTED]);
 

@@ -1,5 +1,5 @@
-/* What is told of a change: an event for each record that carries it out, so
- * that what changed nothing is not there, and nothing is missing. */
+/* Derives a change's audit events from its records. So a request without effect
+ * has no event, and no change is missed. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -10,9 +10,9 @@
 
 struct telling {
     const struct decide *d;
-    const struct change *change; /* NULL: the cluster does it by itself */
+    const struct change *change; /* NULL: an automatic change */
     struct buffer out;
-    /* of the event at hand */
+    /* The current event. */
     const char *action;
     char resource[LIMIT_AUDIT_TEXT + 1], detail[LIMIT_AUDIT_TEXT + 1];
 };
@@ -40,8 +40,8 @@ static void put(struct telling *t)
 #define DETAIL(t, ...) snprintf((t)->detail, sizeof(t)->detail, __VA_ARGS__)
 #define TEXT(text) (int)(text).size, (text).s
 
-/* Appends to the detail, as far as there is room. */
-static void more(struct telling *t, const char *text, size_t size)
+/* Appends to the detail, and truncates what does not fit. */
+static void append_detail(struct telling *t, const char *text, size_t size)
 {
     size_t n = strlen(t->detail), room = sizeof t->detail - 1 - n;
     memcpy(t->detail + n, text, size < room ? size : room);
@@ -49,8 +49,8 @@ static void more(struct telling *t, const char *text, size_t size)
 }
 
 /* ---- settings ------------------------------------------------------------ */
-/* A value that nobody knows the kind of may be a password. */
-static bool is_open(enum config_scope scope, struct text name)
+/* Whether the value may be shown. An unknown key could be a password. */
+static bool is_public(enum config_scope scope, struct text name)
 {
     char key[256];
     snprintf(key, sizeof key, "%.*s", TEXT(name));
@@ -95,26 +95,26 @@ static bool repeats_setting(const struct image *image, const struct record *r)
            memcmp(before, value.s, value.size) == 0;
 }
 
-static void tell_setting(struct telling *t, enum config_scope scope,
-                         struct text name, struct text value)
+static void describe_setting(struct telling *t, enum config_scope scope,
+                             struct text name, struct text value)
 {
     t->action = value.s == NULL ? "unset" : "set";
     DETAIL(t, "%.*s", TEXT(name));
     if (value.s != NULL) {
-        bool open = is_open(scope, name);
-        more(t, "=", 1);
-        more(t, open ? value.s : "[hidden]", open ? value.size : 8);
+        bool open = is_public(scope, name);
+        append_detail(t, "=", 1);
+        append_detail(t, open ? value.s : "[hidden]", open ? value.size : 8);
     }
     put(t);
 }
 
-static void tell_resource(struct telling *t, const struct record *r)
+static void describe_resource(struct telling *t, const struct record *r)
 {
     enum config_scope scope = r->u.config.scope;
     if (scope != CONFIG_USER) {
         RESOURCE(t, "%s:%.*s", scope == CONFIG_GROUP ? "group" : "quota",
                  TEXT(r->u.config.resource));
-        tell_setting(t, scope, r->u.config.name, r->u.config.value);
+        describe_setting(t, scope, r->u.config.name, r->u.config.value);
     } else if (r->u.config.resource.size > 0) { /* else CONFIG_SECRET */
         t->action = r->u.config.value.s == NULL ? "unset" : "set";
         RESOURCE(t, "user:%.*s", TEXT(r->u.config.resource));
@@ -131,7 +131,7 @@ static bool name_topic(struct telling *t, const struct uuid *id)
     return topic != NULL;
 }
 
-static void tell_topic(struct telling *t, const struct record *r)
+static void describe_topic(struct telling *t, const struct record *r)
 {
     t->action = "create";
     RESOURCE(t, "topic:%.*s", TEXT(r->u.topic.name));
@@ -139,15 +139,15 @@ static void tell_topic(struct telling *t, const struct record *r)
            r->u.topic.partitions[0].n_replicas);
     for (int i = 0; i < r->u.topic.n_configs; i++) {
         const struct record_config *c = &r->u.topic.configs[i];
-        more(t, " ", 1);
-        more(t, c->name.s, c->name.size);
-        more(t, "=", 1);
-        more(t, c->value.s, c->value.size);
+        append_detail(t, " ", 1);
+        append_detail(t, c->name.s, c->name.size);
+        append_detail(t, "=", 1);
+        append_detail(t, c->value.s, c->value.size);
     }
     put(t);
 }
 
-static void tell_removal(struct telling *t, const struct uuid *id)
+static void describe_removal(struct telling *t, const struct uuid *id)
 {
     const struct image_topic *topic = image_stored_topic(t->d->image, id);
     t->action = topic != NULL && topic_is_deleted(topic) ? "purge" : "delete";
@@ -155,7 +155,7 @@ static void tell_removal(struct telling *t, const struct uuid *id)
     put(t);
 }
 
-static void tell_history(struct telling *t, const struct record_topic *r)
+static void describe_history(struct telling *t, const struct record_topic *r)
 {
     bool was_live = image_topic_by_id(t->d->image, &r->id) != NULL;
     (void)name_topic(t, &r->id);
@@ -167,11 +167,11 @@ static void tell_history(struct telling *t, const struct record_topic *r)
     put(t);
 }
 
-static void tell_replicas(struct telling *t, const struct record *r)
+static void describe_replicas(struct telling *t, const struct record *r)
 {
     const struct image_move *move = &r->u.move;
     if (t->change == NULL || !name_topic(t, &move->id.topic)) {
-        return; /* a step of what somebody asked for before */
+        return; /* a step of an earlier request */
     }
     size_t n = strlen(t->resource);
     snprintf(t->resource + n, sizeof t->resource - n, "/%d",
@@ -182,13 +182,13 @@ static void tell_replicas(struct telling *t, const struct record *r)
         char node[16];
         int size = snprintf(node, sizeof node, "%s%d", i == 0 ? "" : ",",
                             move->target[i].node);
-        more(t, node, (size_t)size);
+        append_detail(t, node, (size_t)size);
     }
     put(t);
 }
 
 /* ---- the rest ------------------------------------------------------------ */
-static void tell_acl(struct telling *t, const struct record *r)
+static void describe_acl(struct telling *t, const struct record *r)
 {
     bool cluster = r->u.acl.resource == ACL_CLUSTER;
     t->action = r->u.acl.there ? "add-acl" : "remove-acl";
@@ -202,7 +202,7 @@ static void tell_acl(struct telling *t, const struct record *r)
     put(t);
 }
 
-static void tell_token(struct telling *t, const struct token *token)
+static void describe_token(struct telling *t, const struct token *token)
 {
     bool known = tokens_find(image_tokens(t->d->image), token->id) != NULL;
     t->action = known ? "renew" : "create";
@@ -211,7 +211,7 @@ static void tell_token(struct telling *t, const struct token *token)
     put(t);
 }
 
-static void tell_broker(struct telling *t, node_id node, const char *action)
+static void describe_broker(struct telling *t, node_id node, const char *action)
 {
     t->action = action;
     RESOURCE(t, "broker:%d", node);
@@ -219,19 +219,19 @@ static void tell_broker(struct telling *t, node_id node, const char *action)
     put(t);
 }
 
-static void tell(struct telling *t, const struct record *r)
+static void describe_record(struct telling *t, const struct record *r)
 {
     t->detail[0] = '\0';
     switch (r->type) {
         case RECORD_TOPIC:
         case RECORD_TOPIC_MEMBERS:
-            tell_topic(t, r);
+            describe_topic(t, r);
             break;
         case RECORD_TOPIC_DELETED:
-            tell_removal(t, &r->u.topic.id);
+            describe_removal(t, &r->u.topic.id);
             break;
         case RECORD_TOPIC_HISTORY:
-            tell_history(t, &r->u.topic);
+            describe_history(t, &r->u.topic);
             break;
         case RECORD_PARTITIONS:
             t->action = "add-partitions";
@@ -242,19 +242,21 @@ static void tell(struct telling *t, const struct record *r)
             break;
         case RECORD_TOPIC_CONFIG:
             (void)name_topic(t, &r->u.config.topic);
-            tell_setting(t, CONFIG_TOPIC, r->u.config.name, r->u.config.value);
+            describe_setting(t, CONFIG_TOPIC, r->u.config.name,
+                             r->u.config.value);
             break;
         case RECORD_BROKER_CONFIG:
             RESOURCE(t, r->u.config.node < 0 ? "brokers" : "broker:%d",
                      r->u.config.node);
-            tell_setting(t, CONFIG_BROKER, r->u.config.name, r->u.config.value);
+            describe_setting(t, CONFIG_BROKER, r->u.config.name,
+                             r->u.config.value);
             break;
         case RECORD_CONFIG:
         case RECORD_CREDENTIAL:
-            tell_resource(t, r);
+            describe_resource(t, r);
             break;
         case RECORD_ACL:
-            tell_acl(t, r);
+            describe_acl(t, r);
             break;
         case RECORD_FEATURE:
             t->action = "set";
@@ -264,27 +266,27 @@ static void tell(struct telling *t, const struct record *r)
             break;
         case RECORD_MOVE:
         case RECORD_ALONE:
-            tell_replicas(t, r);
+            describe_replicas(t, r);
             break;
-        case RECORD_BROKER: /* each start of one that is known is no change */
+        case RECORD_BROKER: /* the restart of a known broker is not a change */
             if (image_broker(t->d->image, r->u.broker.node) == NULL) {
-                tell_broker(t, r->u.broker.node, "register");
+                describe_broker(t, r->u.broker.node, "register");
             }
             break;
         case RECORD_BROKER_GONE:
-            tell_broker(t, r->u.broker.node, "unregister");
+            describe_broker(t, r->u.broker.node, "unregister");
             break;
         case RECORD_JOINED:
-            tell_broker(t, r->u.joined.node, "join");
+            describe_broker(t, r->u.joined.node, "join");
             break;
         case RECORD_REPLACED:
-            tell_broker(t, r->u.joined.node, "replace-disk");
+            describe_broker(t, r->u.joined.node, "replace-disk");
             break;
         case RECORD_TOKEN:
-            tell_token(t, &r->u.token);
+            describe_token(t, &r->u.token);
             break;
         case RECORD_TOKEN_GONE:
-            if (t->change != NULL) { /* else it had ended */
+            if (t->change != NULL) { /* otherwise it expired on its own */
                 t->action = "expire";
                 RESOURCE(t, "token:%s", r->u.token.id);
                 put(t);
@@ -306,7 +308,7 @@ static void tell(struct telling *t, const struct record *r)
         case RECORD_TOPIC_WITH_HISTORY:
         case RECORD_DUMP_BEGIN:
         case RECORD_DUMP_END:
-            break; /* nobody's wish */
+            break; /* not an administrative change */
     }
 }
 
@@ -325,7 +327,7 @@ void decide_audit(struct decide *d, const struct change *change)
         e = record_next(&r, &record);
         ASSERT(e == ERR_OK); /* they were just written */
         if (!repeats_setting(d->image, &record)) {
-            tell(&t, &record);
+            describe_record(&t, &record);
         }
         record_free(&record);
     }

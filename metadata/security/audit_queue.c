@@ -19,7 +19,7 @@ struct audit_queue {
     struct env_timer pause;
 };
 
-static void answered(struct call *call)
+static void on_response(struct call *call)
 {
     struct audit_queue *q = call->m->audit_queue;
     const struct change_answer *a = &call->answer;
@@ -53,7 +53,7 @@ static void send_some(struct env_timer *timer)
     }
     if (change.n > 0) {
         q->calling = true;
-        call_new(q->m, &change, &q->request, TIMEOUT_MS)->done = answered;
+        call_new(q->m, &change, &q->request, TIMEOUT_MS)->done = on_response;
     }
 }
 

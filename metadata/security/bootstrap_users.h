@@ -7,9 +7,9 @@
 #include "base/env/env.h"
 #include "config/keys.h"
 
-/* Their credentials as a batch of the metadata, into an empty buffer; none
- * where the key is not set. Blocking, for a start. ERR_INVALID with a sentence,
- * which quotes nothing of the file: then there are no records. */
+/* Writes their credentials into an empty buffer as a metadata batch, or nothing
+ * if the key is not set. Blocks; for startup. On failure, returns ERR_INVALID
+ * without records, and a message that quotes nothing from the file. */
 MUST_USE enum err bootstrap_users_read(const struct broker_config *config,
                                        struct env *env, struct buffer *records,
                                        char *why, size_t why_size);

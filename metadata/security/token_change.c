@@ -1,5 +1,5 @@
-/* Delegation tokens that come, are renewed and go: what the leader decides, by
- * its clock, with Kafka's codes. */
+/* The controller's decisions on creating, renewing and expiring delegation
+ * tokens. They use its clock, and Kafka's error codes. */
 #include "base/assert.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
@@ -10,18 +10,19 @@ static int64_t sooner(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* Where that is beyond all times: the last one. */
+/* The time `ms` from now, saturating at INT64_MAX. */
 static int64_t later(const struct decide *d, int64_t ms)
 {
     return ms < INT64_MAX - d->wall_ms ? d->wall_ms + ms : INT64_MAX;
 }
 
-/* A copy of the record with another end. */
+/* Writes the token with a new expiry time, and returns that time. */
 static int64_t put_end(struct decide *d, const struct token *token,
                        int64_t expires_ms)
 {
-    ASSERT(image_level(d->image) >= LEVEL_AUDIT); /* all know its record */
-    struct token changed = *token;                /* which is only read */
+    /* every broker can read the record */
+    ASSERT(image_level(d->image) >= LEVEL_AUDIT);
+    struct token changed = *token; /* a shallow copy */
     changed.expires_ms = sooner(expires_ms, token->max_ms);
     record_put_token(decide_records(d), &changed);
     return changed.expires_ms;
@@ -97,7 +98,8 @@ void decide_tokens(struct decide *d, const struct change *c)
     }
 }
 
-/* They are told of a while after they ended. */
+/* Deletes tokens some time after they expire. Until then they are still
+ * listed. */
 void decide_old_tokens(struct decide *d)
 {
     const struct tokens *tokens = image_tokens(d->image);
