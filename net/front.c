@@ -78,7 +78,7 @@ struct shared {
     void (*loaded)(void *arg); /* of await_credentials */
     void *loaded_arg;
     struct config_listeners listeners;
-    struct sasl_rules *sasl[CONFIG_LISTENERS_MAX]; /* of each, or NULL */
+    struct sasl_rules *sasl[CONFIG_LISTENERS_MAX]; /* per listener, or NULL */
     struct principal_rules *principals[CONFIG_LISTENERS_MAX]; /* the same */
 };
 
@@ -102,7 +102,7 @@ struct certificates *front_certificates(const struct broker *b)
     return ((struct shared *)broker_front_shared(b))->certificates;
 }
 
-/* Its place in `listeners`; -1: there is none of that name. */
+/* The listener's index in `listeners`, or -1. */
 static int listener_at(const struct shared *shared, const char *name)
 {
     int i = shared->listeners.n - 1;
@@ -140,11 +140,12 @@ const struct principal_rules *front_principals(const struct broker *b,
     return i < 0 ? NULL : shared->principals[i];
 }
 
-/* Who logs in is known by that, whatever certificate comes with it. */
+/* On a SASL listener the login names the user, whatever the certificate
+ * says. */
 static struct principal_rules *principals_new(const struct broker_config *c,
                                               const struct config_listener *l)
 {
-    char why[512]; /* was checked (config_security_check) */
+    char why[512]; /* config_security_check has validated the rules */
     struct config_tls tls;
     config_tls_read(c, l, &tls);
     return l->tls && !l->sasl
@@ -159,7 +160,7 @@ const struct net_stats *front_stats(const struct broker_shard *s)
 
 static const struct histogram *front_produced(const struct broker_shard *s)
 {
-    /* what was never asked for is made then */
+    /* creates the entry if there was no Produce request yet */
     struct net_stats *numbers = (struct net_stats *)(uintptr_t)front_stats(s);
     return &net_stats_of(numbers, API_PRODUCE)->seconds;
 }
@@ -173,7 +174,7 @@ static void *front_new_shared(const struct broker_config *config)
     shared->authorizer = authorizer_new(config);
     shared->jwks = jwks_new(config);
     shared->kerberos = kerberos_new(config);
-    char why[512]; /* the broker tells it */
+    char why[512]; /* the broker reports this error */
     if (config_listeners_read(config, &shared->listeners, why, sizeof why) !=
         ERR_OK) {
         shared->listeners.n = 0;
@@ -308,7 +309,7 @@ static void front_shard_free(struct broker_shard *s)
     mem_free(s->clients);
 }
 
-/* What of a shard is not closed yet. */
+/* Counts the parts of a shard that are still closing. */
 struct closing {
     unsigned n_left;
     void (*closed)(void *arg);

@@ -1,5 +1,5 @@
-/* The Kafka wire as a broker's front: what of it belongs to each shard, and to
- * all of them. */
+/* The Kafka protocol layer as a broker's front (broker/front.h), with its
+ * per-shard and shared state. */
 #ifndef NET_FRONT_H
 #define NET_FRONT_H
 
@@ -9,16 +9,16 @@
 /* To be given to broker_start. */
 extern const struct broker_front net_front;
 
-/* A shard's: s->clients. */
+/* Per-shard state: s->clients. */
 struct shard_clients {
     struct connections *connections;
     struct router *router;
     struct link_sync *link_sync; /* NULL except on shard 0 */
-    struct env_tls *tls;         /* NULL: no listener speaks it */
+    struct env_tls *tls;         /* NULL: no listener uses TLS */
     struct fetch_sessions *fetch_sessions;
     struct share_sessions *share_sessions;
     struct usage *usage;     /* net/usage/usage.h */
-    struct login *logins;    /* that take long, one after the other */
+    struct login *logins;    /* the queue of slow logins */
     struct rest_shard *rest; /* of http/front.h; NULL: no HTTP listener */
     /* of REST Proxy consumers; empty except on shard 0 */
     struct instance_copies *instances;
@@ -27,20 +27,21 @@ struct shard_clients {
     struct producer_id_wait *producer_id_waits;
 };
 
-/* What its connections counted. */
+/* The statistics of the shard's connections. */
 const struct net_stats *front_stats(const struct broker_shard *s);
 
-/* All shards'. */
+/* Shared by all shards. */
 struct throttle *front_throttle(const struct broker *b);
-/* NULL: everybody may do everything. */
+/* NULL if no authorizer is configured. */
 const struct authorizer *front_authorizer(const struct broker *b);
 struct admission *front_admission(const struct broker *b);
-/* Its place in `listeners`, from 1 on; 0: there is none of that name. */
+/* The listener's position in `listeners`, from 1, or 0 if it is unknown. */
 int front_listener_number(const struct broker *b, const char *listener);
 bool front_is_gateway(const struct broker *b, const char *listener);
 struct certificates *front_certificates(const struct broker *b);
-/* How certificates name the clients of this listener
- * (auth/principal/principal.h); NULL: they do not. */
+/* The listener's rules for mapping certificates to users
+ * (auth/principal/principal.h), or NULL if certificates do not name its
+ * users. */
 const struct principal_rules *front_principals(const struct broker *b,
                                                const char *listener);
 /* NULL: clients of this listener need not log in. */

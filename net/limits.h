@@ -9,27 +9,27 @@
 /* Acknowledgement types in one request: a few milliseconds of work. */
 #define LIMIT_SHARE_ACK_TYPES 500000
 
-/* Connections beyond connection_creation_rate that are kept waiting, so that
- * who opened them does not come again at once; more are closed as they come.
- * Those that wait for max.connection.creation.rate count as well, and wait so
- * long at most: their clients give up by then. */
+/* Connections over connection_creation_rate whose close is delayed, so that
+ * their clients do not reconnect at once. Any more are closed immediately.
+ * Those that wait for max.connection.creation.rate count too, and wait at most
+ * LIMIT_LATE_MS, by when their clients have timed out. */
 #define LIMIT_LATE_CLOSES 1000
 #define LIMIT_LATE_MS 10000
-/* How long who is refused by SASL waits for that: Kafka's
- * connection.failed.authentication.delay.ms. Nobody tries many passwords. */
+/* The delay of a SASL failure response, which slows password guessing. It is
+ * Kafka's connection.failed.authentication.delay.ms. */
 #define LIMIT_REFUSAL_MS 100
-/* Time from a connection to the end of its login, whatever it says meanwhile: a
- * busy client takes a second. */
+/* Total time from connecting to the end of authentication. A busy client needs
+ * about a second. */
 #define LIMIT_LOGIN_MS 30000
-/* Bytes of a request of who is not let in yet: Kafka's
- * sasl.server.max.receive.size is as large; a token of Kerberos has a tenth. */
+/* Request size before authentication, like Kafka's
+ * sasl.server.max.receive.size. A Kerberos token is about a tenth of this. */
 #define LIMIT_SASL_REQUEST ((size_t)64 << 10)
-/* Bytes read from a client at once; one piece of memory for all connections of
- * a shard. What 10 Gbit/s brings in 50 us. */
+/* Bytes per read from a client, into one buffer that a shard's connections
+ * share. At 10 Gbit/s they arrive in 50 us. */
 #define LIMIT_READ_PIECE ((size_t)64 << 10)
-/* First memory for a request of which only the beginning has arrived; it grows
- * fourfold as bytes come, so that clients that announce much and send little
- * hold little: ten thousand of them 160 MiB. */
+/* The initial buffer for a partly received request. It grows fourfold as bytes
+ * arrive, so clients that announce much and send little hold little memory: 160
+ * MiB for 10,000 of them. */
 #define LIMIT_FRAME_FIRST ((size_t)16 << 10)
 /* The same, and what is read at once, when memory is scarce: a heartbeat, a
  * fetch and a small produce request fit. */
@@ -46,33 +46,35 @@
 /* Requests of one connection that are worked on at a time; clients keep 5 to
  * 100 in flight. */
 #define LIMIT_REQUESTS_IN_FLIGHT 128
-/* Bytes of answers that a connection has not taken yet, beyond which no
- * further request of it is begun. One answer may be longer. */
+/* Unsent response bytes above which a connection's next request is not started.
+ * A single response may be larger. */
 #define LIMIT_CONNECTION_OUTPUT ((size_t)1 << 20)
-/* While others wait for memory, a request of which less than so much came for
- * so long, or an answer of which less than so much was taken, loses its
- * connection: 256 kbit/s is what every client can do. */
+/* While other requests wait for memory, a connection is closed if its request
+ * or response advances by fewer bytes in this time. Any client can do 256
+ * kbit/s. */
 #define LIMIT_FRAME_PROGRESS ((size_t)64 << 10)
 #define LIMIT_FRAME_STALL_MS 2000
-/* A connection that has taken so much of its answers reads them: it is more
- * than the kernel's buffers hold for one that does not. */
+/* A connection that has accepted this many response bytes is really reading,
+ * because the kernel's buffers hold less. */
 #define LIMIT_TAKER_BYTES ((uint64_t)4 << 20)
-/* Offsets of one request that a coordinator commits or deletes in one turn,
- * some 5 ms. */
+/* Offsets of one request that a coordinator commits or deletes per event loop
+ * iteration, in about 5 ms. */
 #define LIMIT_TURN_OFFSETS 2000
-/* Bytes answered in one turn of the loop, beyond which requests that may be
- * answered with much wait for the next: some 10 ms of work. */
+/* Response bytes per event loop iteration, about 10 ms of work. Beyond it,
+ * requests that may have large responses wait for the next iteration. */
 #define LIMIT_TURN_ANSWERS ((size_t)1 << 20)
 /* Connections of one shard; beyond it new ones are closed at once. Each costs
  * about 1 KiB here and as much in the loop. */
 #define LIMIT_CONNECTIONS 100000
-/* While a broker has no descriptors or memory for more connections, those that
- * were silent for so long give way; clients that want them again come back. */
+/* While a broker lacks descriptors or memory for new connections, it closes
+ * those that were idle for this long. Their clients reconnect when they need
+ * to. */
 #define LIMIT_CONNECTION_IDLE_MS 10000
-/* Log lines about clients' mistakes, a second and shard; others are counted. */
+/* Log lines about client errors, per second and shard. The rest are only
+ * counted. */
 #define LIMIT_CLIENT_LOG_LINES 5
-/* Clients with quotas whose rates a broker knows, some 400 bytes each at the
- * usual windows; beyond it the longest silent ones are forgotten. */
+/* Clients whose rates a broker tracks for quotas, about 400 bytes each with the
+ * usual windows. Beyond it, the longest idle are forgotten. */
 #define LIMIT_QUOTA_CLIENTS 20000
 
 /* Bytes of one client's requests that a broker has forwarded to another without

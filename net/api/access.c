@@ -16,7 +16,7 @@
 #define GROUP_OPERATIONS 3400
 #define CLUSTER_OPERATIONS 8096
 
-/* The one place to ask the authorizer: may this client do it? */
+/* Queries the authorizer for this request's client. */
 static bool is_allowed(const struct request *rq, enum access op,
                        enum acl_resource type, struct wire_str name)
 {
@@ -32,9 +32,9 @@ static bool is_allowed(const struct request *rq, enum access op,
            authorizer_allows(authorizer, acls, &q);
 }
 
-/* Who is not let change something is told of in the log. */
-static void tell_denied(const struct request *rq, enum access op,
-                        enum acl_resource type, struct wire_str name)
+/* Logs a denied attempt to change something. */
+static void log_denied(const struct request *rq, enum access op,
+                       enum acl_resource type, struct wire_str name)
 {
     char user[AUDIT_QUOTED], what[AUDIT_QUOTED];
     struct wire_str by = rq->client->principal;
@@ -54,15 +54,16 @@ static void tell_denied(const struct request *rq, enum access op,
              what, user, rq->client->host);
 }
 
-/* The same of what a request asks for itself; `error`: what it is told. */
-static enum kafka_error ask(const struct request *rq, enum access op,
-                            enum acl_resource type, struct wire_str name,
-                            enum kafka_error error)
+/* Authorizes an operation that the request names. Logs a denial, and returns
+ * `error`. */
+static enum kafka_error authorize(const struct request *rq, enum access op,
+                                  enum acl_resource type, struct wire_str name,
+                                  enum kafka_error error)
 {
     if (is_allowed(rq, op, type, name)) {
         return KAFKA_NONE;
     }
-    tell_denied(rq, op, type, name);
+    log_denied(rq, op, type, name);
     return error;
 }
 
@@ -70,7 +71,7 @@ static enum kafka_error ask(const struct request *rq, enum access op,
 enum kafka_error access_topic_name(const struct request *rq, enum access op,
                                    struct wire_str name)
 {
-    return ask(rq, op, ACL_TOPIC, name, KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    return authorize(rq, op, ACL_TOPIC, name, KAFKA_TOPIC_AUTHORIZATION_FAILED);
 }
 
 enum kafka_error access_topic(const struct request *rq, enum access op,
@@ -190,7 +191,8 @@ bool access_sees_topic(const void *authorizer, const struct image *image,
 enum kafka_error access_group(const struct request *rq, enum access op,
                               struct wire_str group)
 {
-    return ask(rq, op, ACL_GROUP, group, KAFKA_GROUP_AUTHORIZATION_FAILED);
+    return authorize(rq, op, ACL_GROUP, group,
+                     KAFKA_GROUP_AUTHORIZATION_FAILED);
 }
 
 const struct image_topic *access_offsets_topic(const struct request *rq)
@@ -217,7 +219,8 @@ const struct image_topic *access_transactions_topic(const struct request *rq)
 enum kafka_error access_cluster(const struct request *rq, enum access op)
 {
     struct wire_str name = WIRE_STR(ACL_CLUSTER_NAME);
-    return ask(rq, op, ACL_CLUSTER, name, KAFKA_CLUSTER_AUTHORIZATION_FAILED);
+    return authorize(rq, op, ACL_CLUSTER, name,
+                     KAFKA_CLUSTER_AUTHORIZATION_FAILED);
 }
 
 enum kafka_error access_producer(const struct request *rq)
@@ -295,7 +298,7 @@ int access_resources(const struct request *rq, enum config_scope scope,
 {
     int n = image_resources(rq->shard->image, scope, all);
     if (scope == CONFIG_USER && n > 0 && (*all)[0].name[0] == '\0') {
-        ++*all; /* what is no user's (CONFIG_SECRET) */
+        ++*all; /* skip the CONFIG_SECRET entry, which is not a user */
         n--;
     }
     return n;
@@ -317,8 +320,8 @@ static const char *config_of(const struct image_resource *of, const char *name)
     return i == of->n_configs ? NULL : of->configs[i].value;
 }
 
-/* How near a name is to a seed: FNV-1a, mixed. */
-static uint64_t nearness(uint64_t seed, const char *name)
+/* A name's rendezvous hash score for a seed: FNV-1a with extra mixing. */
+static uint64_t rendezvous_score(uint64_t seed, const char *name)
 {
     uint64_t h = seed;
     for (const char *at = name; *at != '\0'; at++) {
@@ -337,7 +340,7 @@ const char *access_credential_like(const struct request *rq,
     int n = image_resources(rq->shard->image, CONFIG_USER, &all);
     for (int i = 0; i < n; i++) {
         const char *text = config_of(&all[i], mechanism);
-        uint64_t near = text == NULL ? 0 : nearness(seed, all[i].name);
+        uint64_t near = text == NULL ? 0 : rendezvous_score(seed, all[i].name);
         if (text != NULL && (nearest == NULL || near > most)) {
             nearest = text;
             most = near;
@@ -354,13 +357,13 @@ struct wire_str access_secret(const struct request *rq)
     if (secret != NULL) {
         return wire_str_of(secret);
     }
-    /* Nobody has a credential: there is none whom a salt could tell apart. */
+    /* No user has a credential, so a predictable salt reveals nothing. */
     const struct uuid *id = image_cluster_id(image);
     return (struct wire_str){(const char *)id->b, sizeof id->b};
 }
 
-/* ---- told to clients ----------------------------------------------------- */
-/* Of `known`, a bit each, those that are allowed. */
+/* ---- authorized operations ----------------------------------------------- */
+/* The allowed subset of the operations in the bit field `known`. */
 static int32_t operations(const struct request *rq, enum acl_resource type,
                           struct wire_str name, int32_t known)
 {

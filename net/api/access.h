@@ -1,8 +1,8 @@
-/* What a client may do, asked in one place: a handler finds topics, groups and
- * what belongs to the cluster by these functions alone (tests/lint/access.sh),
- * which take the request, and with it the client, and the operation, by Kafka's
- * names: an API asks here for the operation on the resource that it asks for
- * there. Without an authorizer (net/api/authorizer.h) everything is allowed. */
+/* Authorization, in one place. Handlers reach topics, groups and cluster state
+ * only through these functions (tests/lint/access.sh). They take the request,
+ * which identifies the client, and the operation. Each API checks the same
+ * operation on the same resource as in Kafka. Without an authorizer
+ * (net/api/authorizer.h) everything is allowed. */
 #ifndef NET_API_ACCESS_H
 #define NET_API_ACCESS_H
 
@@ -11,7 +11,7 @@
 
 /* Kafka's numbers. */
 enum access {
-    ACCESS_GRANTED = 0, /* was asked for before, or what was covers it */
+    ACCESS_GRANTED = 0, /* an earlier check covers it */
     ACCESS_READ = 3,
     ACCESS_WRITE = 4,
     ACCESS_CREATE = 5,
@@ -33,24 +33,25 @@ enum access {
 enum kafka_error access_topic(const struct request *rq, enum access op,
                               struct wire_str name, const struct uuid *id,
                               const struct image_topic **topic);
-/* The same with one of its partitions: also UNKNOWN_TOPIC_OR_PARTITION when it
- * has no such. */
+/* The same for a partition. Also UNKNOWN_TOPIC_OR_PARTITION if it does not
+ * exist. */
 enum kafka_error access_partition(const struct request *rq, enum access op,
                                   struct wire_str name, const struct uuid *id,
                                   int32_t partition,
                                   const struct image_topic **topic);
-/* Where the controller decides whether there is such a topic: NONE or
- * TOPIC_AUTHORIZATION_FAILED. */
+/* Checks only the name, for requests in which the controller looks up the
+ * topic. NONE or TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_topic_name(const struct request *rq, enum access op,
                                    struct wire_str name);
-/* May a topic of this name be made? It takes CREATE on the cluster or on the
- * topic. NONE or TOPIC_AUTHORIZATION_FAILED. */
+/* Creating a topic needs CREATE on the cluster or on the topic. NONE or
+ * TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_create_topic(const struct request *rq,
                                      struct wire_str name);
 /* DELETE on the cluster lets it delete any topic. */
 bool access_deletes_any_topic(const struct request *rq);
-/* All topics that the client may do this to, sorted by name; how many. The list
- * lives as long as the request, its topics for this turn. */
+/* Lists the topics on which `op` is allowed, sorted by name, and returns their
+ * number. The list lives as long as the request, but the topics only for this
+ * event loop iteration. */
 int access_topics(struct request *rq, enum access op,
                   const struct image_topic *const **topics);
 /* As access_topic by id, but also finds a deleted topic that is kept. */
@@ -63,9 +64,9 @@ bool access_is_deleted(const struct broker_shard *s, const struct uuid *topic);
 int access_deleted_topics(struct request *rq,
                           const struct image_topic *const **topics);
 
-/* The same of any user and image, on any thread: for whoever decides for
- * clients that do not ask at the moment. `authorizer`: front_authorizer's, not
- * NULL. */
+/* Whether a user may describe a topic, for decisions outside that user's
+ * requests. Runs on any thread. `authorizer` comes from front_authorizer, and
+ * is not NULL. */
 bool access_sees_topic(const void *authorizer, const struct image *image,
                        struct wire_str user, struct wire_str host,
                        struct wire_str topic);
@@ -74,19 +75,19 @@ bool access_sees_topic(const void *authorizer, const struct image *image,
 /* NONE or GROUP_AUTHORIZATION_FAILED. */
 enum kafka_error access_group(const struct request *rq, enum access op,
                               struct wire_str group);
-/* The topic that groups are coordinated by; NULL: it is not made yet. */
+/* __consumer_offsets, or NULL if it does not exist yet. */
 const struct image_topic *access_offsets_topic(const struct request *rq);
 
 /* ---- transactions -------------------------------------------------------- */
 /* NONE or TRANSACTIONAL_ID_AUTHORIZATION_FAILED. */
 enum kafka_error access_transactional_id(const struct request *rq,
                                          enum access op, struct wire_str id);
-/* The topic that transactions are coordinated by; NULL: it is not made yet. */
+/* __transaction_state, or NULL if it does not exist yet. */
 const struct image_topic *access_transactions_topic(const struct request *rq);
 
 /* ---- the cluster --------------------------------------------------------- */
-/* NONE or CLUSTER_AUTHORIZATION_FAILED. Who may do this to the cluster finds
- * its topics by ACCESS_GRANTED. */
+/* NONE or CLUSTER_AUTHORIZATION_FAILED. After this check, a handler looks up
+ * topics with ACCESS_GRANTED. */
 enum kafka_error access_cluster(const struct request *rq, enum access op);
 
 /* A producer id: IDEMPOTENT_WRITE on the cluster, or WRITE on any topic. The
@@ -94,7 +95,8 @@ enum kafka_error access_cluster(const struct request *rq, enum access op);
 enum kafka_error access_producer(const struct request *rq);
 
 /* ---- ACLs ---------------------------------------------------------------- */
-/* NULL: there is no authorizer. Who asks has been allowed to see them. */
+/* NULL if there is no authorizer. The caller must have authorized the
+ * client. */
 const struct acls *access_acls(const struct request *rq);
 
 /* ---- delegation tokens --------------------------------------------------- */
@@ -105,14 +107,14 @@ enum kafka_error access_tokens_of(struct request *rq, enum access op,
                                   struct wire_str user);
 enum kafka_error access_token(const struct request *rq, struct wire_str id);
 
-/* Who changed the cluster. Who asks has been allowed to see the cluster and its
- * configuration. */
+/* The audit log. The caller must have checked that the client may describe the
+ * cluster and its configuration. */
 const struct audit *access_audit(const struct request *rq);
 
 /* ---- configuration ------------------------------------------------------- */
-/* What is set for a broker (-1: for all of them), a group, clients; NULL:
- * nothing. Who asks has been allowed to see the resource, or one that has this
- * for its default. */
+/* The dynamic settings of a broker (-1: all brokers), a group or a client; NULL
+ * if unset. The caller must have authorized the client for that resource, or
+ * for one that inherits the value. */
 const char *access_broker_config(const struct request *rq, node_id node,
                                  const char *key);
 int access_broker_configs(const struct request *rq, node_id node,
@@ -120,25 +122,26 @@ int access_broker_configs(const struct request *rq, node_id node,
 const char *access_resource_config(const struct request *rq,
                                    enum config_scope scope, const char *name,
                                    const char *key);
-/* All groups or clients that something is set for, sorted by name; how many. */
+/* Lists the groups or clients that have settings, sorted by name. Returns their
+ * number. */
 int access_resources(const struct request *rq, enum config_scope scope,
                      const struct image_resource **all);
 
-/* What is kept of a user's password for a mechanism; NULL: nothing. Who asks is
- * about to log in, and nobody yet. */
+/* A user's stored credential for a mechanism, or NULL. Used during
+ * authentication, so it checks no permission. */
 const char *access_credential(const struct request *rq, const char *user,
                               const char *mechanism);
-/* The credential of some other user; NULL: nobody has one. For the same `seed`
- * the same, until that user goes or one comes who is nearer to it. */
+/* Some real user's credential, or NULL if there is none. A `seed` selects the
+ * same user until that one is deleted or a new one scores higher. */
 const char *access_credential_like(const struct request *rq,
                                    const char *mechanism, uint64_t seed);
-/* Bytes that are the same on all brokers, never change once any user has a
- * credential, and are told to nobody. */
+/* A secret that all brokers share and never reveal. It does not change once any
+ * user has a credential. */
 struct wire_str access_secret(const struct request *rq);
 
-/* ---- told to clients ----------------------------------------------------- */
-/* What the client may do to it: a bit for each operation. Of the cluster only
- * to who may know of it. */
+/* ---- authorized operations ----------------------------------------------- */
+/* The client's allowed operations as a bit field. The cluster's are reported
+ * only if the client may describe it. */
 int32_t access_topic_operations(const struct request *rq,
                                 struct wire_str topic);
 int32_t access_group_operations(const struct request *rq,

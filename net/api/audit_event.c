@@ -8,9 +8,10 @@
 #include "net/wire/connection.h"
 #include "net/front.h"
 
-/* Partitions of some topics come back from their shards in any order. */
+/* Recent events searched for a match, because shards return partitions in any
+ * order. */
 #define LOOK_BACK 32
-/* Ends a detail that had no room for more. */
+/* Marks a truncated detail. */
 #define MORE " ..."
 
 struct request_audit_event {
@@ -20,7 +21,7 @@ struct request_audit_event {
     char resource[LIMIT_AUDIT_TEXT + 1], detail[LIMIT_AUDIT_TEXT + 1];
 };
 
-/* NULL: there are as many as an audit keeps. */
+/* Returns NULL once the request has LIMIT_AUDIT_REPORTED events. */
 static struct request_audit_event *find_or_add(struct request *rq,
                                                struct request_audit *audit,
                                                enum audit_action action,
@@ -76,7 +77,7 @@ static struct audit_texts texts_of(const struct request_audit *audit,
                                 .detail = d->detail};
 }
 
-static void tell(struct api_metadata_step *step, struct metadata *m)
+static void report_events(struct api_metadata_step *step, struct metadata *m)
 {
     const struct request_audit *audit = (const struct request_audit *)step;
     int64_t now_ms = env_wall_ms(step->task.to->env);
@@ -88,8 +89,9 @@ static void tell(struct api_metadata_step *step, struct metadata *m)
     api_metadata_done(&step->call);
 }
 
-/* The log has them even if this broker ends before the metadata do. */
-static void told(struct api_metadata_step *step)
+/* Also logs the events, in case this broker stops before the metadata records
+ * them. */
+static void events_reported(struct api_metadata_step *step)
 {
     const struct request_audit *audit = (const struct request_audit *)step;
     for (const struct request_audit_event *d = audit->list; d != NULL;
@@ -113,7 +115,7 @@ void audit_event_respond(struct request *rq, struct request_audit *audit,
     rq->abandoned = NULL; /* the handler has done its part */
     audit->message = message;
     audit->response = response;
-    audit->step.then = tell;
-    audit->step.back = told;
+    audit->step.then = report_events;
+    audit->step.back = events_reported;
     api_metadata_begin(rq, &audit->step);
 }

@@ -22,8 +22,8 @@ void audit_event_add(struct request *rq, struct request_audit *audit,
                      enum audit_action action, enum acl_resource type,
                      struct wire_str name, const char *format, ...)
     __attribute__((format(printf, 6, 7)));
-/* As request_respond, once shard 0 has taken them: the metadata's leader is not
- * waited for. `response` lives as long as the request. */
+/* As request_respond, after shard 0 has queued the events. It does not wait for
+ * the controller. `response` must live as long as the request. */
 void audit_event_respond(struct request *rq, struct request_audit *audit,
                          const struct codec_message *message,
                          const void *response);

@@ -64,8 +64,8 @@ bool authorizer_allows(const struct authorizer *a, const struct acls *acls,
            acls_decide(acls, q).allowed;
 }
 
-/* Kafka asks for a name that nobody has first, which lets super users pass, and
- * everybody where no ACL is needed. */
+/* Like Kafka, first checks a dummy name. That admits super users, and everyone
+ * if resources without ACLs are open. */
 bool authorizer_allows_any(const struct authorizer *a, const struct acls *acls,
                            struct acl_question *q)
 {

@@ -4,7 +4,7 @@
 #include "net/quota/throttle.h"
 #include "raft/limits.h"
 
-static void go_on(struct api_walk *walk)
+static void run_piece(struct api_walk *walk)
 {
     ASSERT(request_is_active(walk->rq) && !env_timer_running(&walk->timer));
     walk->fresh = true;
@@ -31,10 +31,11 @@ static void go_on(struct api_walk *walk)
 static void next_piece(struct env_timer *timer)
 {
     struct api_walk *walk = timer->arg;
-    struct request *rq = walk->rq; /* there until the end of the turn */
-    ASSERT(rq->in_pieces);         /* later requests have waited */
+    /* valid until the end of this event loop iteration */
+    struct request *rq = walk->rq;
+    ASSERT(rq->in_pieces); /* later requests have waited */
     throttle_begin(rq);
-    go_on(walk);
+    run_piece(walk);
     throttle_end(rq);
 }
 
@@ -63,5 +64,5 @@ void api_walk_begin(struct api_walk *walk, struct request *rq,
     walk->step = step;
     walk->done = done;
     env_timer_init(rq->shard->env, &walk->timer, next_piece, walk);
-    go_on(walk);
+    run_piece(walk);
 }

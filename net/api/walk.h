@@ -1,7 +1,6 @@
-/* Long work on one request in pieces, between which the loop does other work:
- * nobody waits longer than for a piece, whatever somebody asks for. Requests
- * behind it on the same connection are not begun before its last piece, or what
- * they say of the same partitions could pass it. */
+/* Splits long work on one request into pieces, so that no request blocks the
+ * event loop for more than one piece. Later requests on the connection wait for
+ * the last piece, or they could overtake it on the same partitions. */
 #ifndef NET_API_WALK_H
 #define NET_API_WALK_H
 
@@ -13,13 +12,13 @@
 
 struct api_walk {
     struct request *rq;
-    /* Does the next step. How much work it was, 1 for a few microseconds; 0:
-     * there was none left; or API_WALK_PAUSED. */
+    /* Does the next step, and returns its cost in units of a few microseconds,
+     * 0 if no work was left, or API_WALK_PAUSED. */
     int (*step)(struct api_walk *walk);
     /* After the last step. */
     void (*done)(struct api_walk *walk);
-    /* The loop turned since the last step: what was read of the metadata has to
-     * be read again. True for the first one too. */
+    /* Set for the first step, and whenever the event loop has run since the
+     * last one. The step must then read the metadata again. */
     bool fresh;
     struct env_timer timer; /* private */
 };

@@ -34,7 +34,7 @@ static void finish(struct shard_task *task)
     step->back(step);
 }
 
-/* ---- requests that come late --------------------------------------------- */
+/* ---- delayed requests ---------------------------------------------------- */
 static void abandoned(struct request *rq)
 {
     struct transaction_step *step = rq->handler_data;
@@ -53,15 +53,15 @@ static void turn_over(struct env_deferred *d)
     struct transaction_step *step = d->arg;
     ASSERT(request_is_active(step->rq) && step->rq->n_tasks == 0);
     if (atomic_load_explicit(&step->req.gone, memory_order_relaxed)) {
-        step->req.error = KAFKA_REQUEST_TIMED_OUT; /* nobody reads it */
+        step->req.error = KAFKA_REQUEST_TIMED_OUT; /* the client is gone */
         step->back(step);
         return;
     }
     request_task_begin(step->rq, &step->task, step->owner);
 }
 
-/* In the next turn of the loop all has been read that had come with the
- * request: its end, too, if its client had closed the connection. */
+/* By the next event loop iteration, everything that arrived with the request
+ * has been read, including a close of the connection. */
 static void turn_begun(struct env_post *post)
 {
     struct transaction_step *step = post->arg;

@@ -8,20 +8,22 @@
 struct transaction_step {
     struct shard_task task;
     struct request *rq;
-    struct transaction_request req; /* filled but for `index`, `cb`, `arg` */
-    void (*back)(struct transaction_step *step); /* at home; req.error */
+    /* the caller sets all but `index`, `cb` and `arg` */
+    struct transaction_request req;
+    /* Called on the request's shard, with the result in req.error. */
+    void (*back)(struct transaction_step *step);
     /* private */
     struct broker_shard *owner;
     struct env_post post;
     struct env_deferred turn;
 };
-/* For what changes the state of a producer, before it is run: a request whose
- * connection is closed by then does nothing. It was delayed, its client has
- * given it up and asked anew, and would be fenced by itself (as it is by
- * Kafka). The step is the request's handler_data from now on. */
+/* Call before running a request that changes a producer's state. The request
+ * then has no effect if its connection has closed. Its client has timed out and
+ * retried, and the delayed request would fence it, as it does in Kafka. Sets
+ * the request's handler_data to `step`. */
 void transaction_api_guard(struct request *rq, struct transaction_step *step);
-/* Asks whether the client may do `op` to its id, and the coordinator; at once
- * `back` when there is an error. */
+/* Authorizes `op` on the transactional id, and sends the request to the
+ * coordinator. On an error, calls `back` at once. */
 void transaction_api_run(struct request *rq, struct transaction_step *step,
                          enum access op);
 /* The partition of __transaction_state that an id belongs to, and its shard.
@@ -29,8 +31,8 @@ void transaction_api_run(struct request *rq, struct transaction_step *step,
 enum kafka_error transaction_api_locate(const struct request *rq,
                                         struct wire_str id, int32_t *index,
                                         struct broker_shard **owner);
-/* As clients know it: before `version` a producer that was fenced is told of an
- * invalid epoch. */
+/* Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for requests before
+ * `version`. */
 int16_t transaction_api_error(const struct request *rq, enum kafka_error error,
                               int16_t version);
 

@@ -1,5 +1,5 @@
-/* Only shard 0 makes and frees places, and only it raises their numbers; the
- * shard of a connection lowers them. So a place at zero is nobody's, and no
+/* Only shard 0 creates and frees address entries, and increments their counts.
+ * A connection's shard decrements them. So an entry at zero is unused, and no
  * lock is needed. */
 #include "net/wire/admission.h"
 
@@ -15,9 +15,9 @@
 #include "config/listeners.h"
 
 #define HOST_SIZE 64
-/* Between two lines about one limit. */
+/* Minimum interval between warnings about one limit. */
 #define TELL_MS 30000
-/* Empty places that are kept at least: most clients come again. */
+/* Unused entries that may be kept, because most clients reconnect. */
 #define PLACES_KEPT 64
 
 struct admission_place {
@@ -66,8 +66,8 @@ void admission_free(struct admission *a)
     mem_free(a);
 }
 
-/* Each time as many as there are connections may have become empty, so that an
- * entry costs little. */
+/* Frees unused entries only once they outnumber the connections, which
+ * amortizes the scan. */
 static void sweep(struct admission *a, unsigned n)
 {
     struct address *place, *next;
@@ -110,9 +110,9 @@ static int64_t limit_of(const struct admission_limits *limits, const char *host)
     return limits->per_address;
 }
 
-/* Counts one; now and then it is told, with those before. */
-static void refuse(struct refusals *r, uint64_t now_ms, const char *key,
-                   int64_t limit, const char *host)
+/* Counts a rejection, and periodically logs the count. */
+static void count_rejection(struct refusals *r, uint64_t now_ms,
+                            const char *key, int64_t limit, const char *host)
 {
     r->n++;
     if (r->told_ms != 0 && now_ms - r->told_ms < TELL_MS) {
@@ -133,21 +133,23 @@ struct admission_place *admission_enter(struct admission *a,
 {
     unsigned n = atomic_load(&a->n);
     if (n >= limits->all) {
-        refuse(&a->all, now_ms, "max.connections", limits->all, host);
+        count_rejection(&a->all, now_ms, "max.connections", limits->all, host);
         return NULL;
     }
     int by = limits->listener;
     ASSERT(by >= 0 && by <= CONFIG_LISTENERS_MAX);
     if (by > 0 && atomic_load(&a->by_listener[by]) >= limits->per_listener) {
-        refuse(&a->per_listener, now_ms, "listener.name.NAME.max.connections",
-               limits->per_listener, host);
+        count_rejection(&a->per_listener, now_ms,
+                        "listener.name.NAME.max.connections",
+                        limits->per_listener, host);
         return NULL;
     }
     sweep(a, n);
     struct address *place = place_of(a, host);
     int64_t most = limit_of(limits, host);
     if (atomic_load(&place->n) >= most) {
-        refuse(&a->per_address, now_ms, "max.connections.per.ip", most, host);
+        count_rejection(&a->per_address, now_ms, "max.connections.per.ip", most,
+                        host);
         return NULL;
     }
     atomic_fetch_add(&place->n, 1);
@@ -163,7 +165,8 @@ void admission_leave(struct admission_place *place)
     atomic_fetch_sub(&a->by_listener[place - address->by_listener], 1);
     unsigned before = atomic_fetch_sub(&a->n, 1);
     ASSERT(before > 0);
-    before = atomic_fetch_sub(&address->n, 1); /* nor is it ours from here */
+    /* shard 0 may free it from here on */
+    before = atomic_fetch_sub(&address->n, 1);
     ASSERT(before > 0);
 }
 
@@ -176,7 +179,7 @@ unsigned admission_places(const struct admission *a)
 #define NS_PER_MS UINT64_C(1000000)
 #define NS_PER_S (1000 * NS_PER_MS)
 
-/* Each connection uses up its part of a second. */
+/* Each connection consumes 1/rate of a second. */
 static uint64_t used_with_one(const struct admission_pace *pace, int64_t rate,
                               uint64_t now_ms)
 {

@@ -1,6 +1,7 @@
-/* How many connections of clients this broker lets in: max.connections, and
- * max.connections.per.ip with its overrides; and how fast. Entered on shard 0,
- * where all connections come in; left on any. */
+/* Limits the number of client connections (max.connections, and
+ * max.connections.per.ip with its overrides) and their creation rate.
+ * Connections are admitted on shard 0, which accepts them all, and released on
+ * any shard. */
 #ifndef NET_WIRE_ADMISSION_H
 #define NET_WIRE_ADMISSION_H
 
@@ -10,20 +11,20 @@
 
 struct admission_limits {
     int64_t all, per_address;
-    const char *overrides; /* "10.0.0.7:100,::1:5": of these addresses */
-    /* Number of the listener that it comes by, from 1 on, and that one's limit;
-     * 0: it has none. */
+    const char *overrides; /* per address: "10.0.0.7:100,::1:5" */
+    /* The connection's listener, numbered from 1, and its limit. 0: no such
+     * limit. */
     int listener;
     int64_t per_listener;
 };
 
-/* An address that connections come from, by one listener. */
+/* A client address on one listener. */
 struct admission_place;
 
 struct admission *admission_new(void);
 void admission_free(struct admission *a); /* all have left */
-/* NULL: it is not let in, which the log says now and then. `host` without
- * port. */
+/* Returns NULL if the connection is rejected, which is logged periodically.
+ * `host` has no port. */
 struct admission_place *admission_enter(struct admission *a,
                                         const struct admission_limits *limits,
                                         const char *host, uint64_t now_ms);
@@ -31,18 +32,18 @@ void admission_leave(struct admission_place *place);
 /* Addresses that are remembered. */
 unsigned admission_places(const struct admission *a);
 
-/* The turns of connections under a rate; all zero at first. */
+/* A rate limiter for new connections. Zero it to start. */
 struct admission_pace {
     uint64_t used_until_ns;
 };
-/* How long one more has to wait; a second's worth passes at once. `rate` below
- * 1, or INT32_MAX: no limit. */
+/* How long the next connection must wait. A burst of one second's worth does
+ * not. A `rate` below 1, or INT32_MAX, means no limit. */
 uint64_t admission_wait_ms(const struct admission_pace *pace, int64_t rate,
                            uint64_t now_ms);
-/* It is let in, now or after its wait. */
+/* Counts a connection that is admitted, now or after its wait. */
 void admission_count(struct admission_pace *pace, int64_t rate,
                      uint64_t now_ms);
-/* That of all listeners together. */
+/* The limiter that all listeners share. */
 struct admission_pace *admission_pace(struct admission *a);
 
 #endif

@@ -18,7 +18,8 @@ static void check_frame(const struct connection *c)
         ASSERT(c->all->holder != c);
         return;
     }
-    ASSERT(c->frame_have < c->frame_size); /* else it is a request */
+    /* a complete frame becomes a request */
+    ASSERT(c->frame_have < c->frame_size);
     ASSERT(c->frame_have <= c->frame_room && c->frame_room <= c->frame_size);
     ASSERT(c->frame_room <= c->all->memory);
 }

@@ -5,23 +5,24 @@
 #include "base/codec/codec.h"
 #include "base/histogram.h"
 
-/* Kafka's codes are -1 to 133 as yet; what is beyond counts as unknown. */
+/* Kafka's error codes run from -1 to 133 so far. Codes outside the table count
+ * as unknown. */
 #define STATS_ERRORS 160
 #define STATS_ERROR_FIRST (-1)
 
 struct api_stats {
-    struct histogram seconds; /* from the whole request to its answer */
+    struct histogram seconds; /* from the complete request to its response */
     uint64_t n_errors;
-    uint32_t errors[STATS_ERRORS]; /* by code, from the first on */
+    uint32_t errors[STATS_ERRORS]; /* by code, from STATS_ERROR_FIRST */
 };
 struct net_stats {
     uint64_t connections, opened;
     uint64_t bytes_in, bytes_out;
-    uint64_t memory, memory_max; /* of requests and their answers */
+    uint64_t memory, memory_max; /* of requests and responses */
     uint64_t throttled, throttled_ms;
     uint64_t failed_logins;
-    uint64_t faults;          /* connections closed for what clients did */
-    struct api_stats *apis[]; /* as codec_apis; NULL: never asked for */
+    uint64_t faults;          /* connections closed for client errors */
+    struct api_stats *apis[]; /* indexed like codec_apis; NULL: never used */
 };
 struct net_stats *net_stats_new(void);
 void net_stats_free(struct net_stats *numbers);
@@ -30,7 +31,7 @@ void net_stats_sum(struct net_stats *numbers, const struct net_stats *more);
 
 /* NULL: there is no such API. */
 struct api_stats *net_stats_of(struct net_stats *numbers, int16_t api_key);
-/* The error codes in an answer. */
+/* Counts the error codes in a response. */
 void api_stats_errors(struct api_stats *numbers,
                       const struct codec_message *message, const void *in,
                       int version);

@@ -1,6 +1,6 @@
-/* AddRaftVoter and RemoveRaftVoter. Both set VOTER_KEY for a broker, so that it
- * is remembered, and answer when the metadata's group has committed what
- * follows from that (metadata/controller/voters.h). */
+/* AddRaftVoter and RemoveRaftVoter. Both store the choice in the broker's
+ * VOTER_KEY, and respond when the metadata group has committed the resulting
+ * change (metadata/controller/voters.h). */
 #include "metadata/placement/drain.h"
 #include "metadata/controller/voters.h"
 #include "net/api/api.h"
@@ -8,17 +8,17 @@
 #include "schema/remove_raft_voter.h"
 
 #define POLL_MS 50
-#define REMOVE_WAIT_MS 25000 /* the request has no time-out of its own */
+#define REMOVE_WAIT_MS 25000 /* the request has no timeout field */
 
 struct voter_call {
     struct request *rq;
     bool adds;
-    bool waits; /* until the vote is given or taken */
+    bool waits; /* until the change is committed */
     node_id node;
     struct uuid directory;
     enum { VOTER_CHECKING, VOTER_SETTING, VOTER_WAITING } state;
     uint64_t deadline_ms;
-    uint32_t left_ms; /* for the step that is under way */
+    uint32_t left_ms; /* for the step in progress */
     struct image_config setting;
     struct metadata_config_change change;
     struct env_timer timer;
@@ -45,9 +45,9 @@ static void respond(struct voter_call *call, enum kafka_error error,
     respond_with(call, (int16_t)error, wire_str_of(message));
 }
 
-/* ---- what is refused ----------------------------------------------------- */
-/* The broker's place in the quorum last told; -1: it has none, or another
- * directory. */
+/* ---- validation ---------------------------------------------------------- */
+/* The broker's index in the last quorum description, or -1 if it is absent or
+ * has another directory id. */
 static int place_of(const struct voter_call *call)
 {
     const struct metadata_quorum *q = &call->step.call.quorum;
@@ -85,8 +85,8 @@ static enum kafka_error check_add(const struct voter_call *call,
     return *why == NULL ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
 }
 
-/* One that has just lost its vote to a broker that was added may be removed,
- * too: that is how Kafka's operators exchange two. */
+/* A broker that just lost its vote to an added voter may be removed too,
+ * because Kafka operators swap voters in that order. */
 static enum kafka_error check_remove(const struct voter_call *call,
                                      const char **why)
 {

@@ -1,11 +1,11 @@
-/* UpdateFeatures: all that a request names, or nothing. */
+/* UpdateFeatures. It applies all of a request's updates, or none. */
 #include <stdio.h>
 
 #include "metadata/image/features.h"
 #include "net/api/api.h"
 #include "schema/update_features.h"
 
-#define WAIT_MS 60000 /* for a request that names no time */
+#define WAIT_MS 60000 /* for a request without a timeout */
 
 struct features_call {
     struct update_features_request in;
@@ -13,8 +13,8 @@ struct features_call {
     struct api_metadata_step step;
 };
 
-/* The first that was refused; -1: none. */
-static int refused_of(const struct api_metadata_step *step)
+/* The index of the first rejected update, or -1. */
+static int first_rejected(const struct api_metadata_step *step)
 {
     for (int i = 0; i < step->n_results; i++) {
         if (step->results[i].error != KAFKA_NONE) {
@@ -44,7 +44,7 @@ static void features_back(struct api_metadata_step *step)
     struct features_call *call = rq->handler_data;
     struct update_features_response out;
     update_features_response_init(&out);
-    int refused = refused_of(step);
+    int refused = first_rejected(step);
     out.error_code = (int16_t)(refused < 0 ? step->call.error
                                            : step->results[refused].error);
     out.error_message = reason_of(step, refused);
@@ -78,7 +78,7 @@ static enum feature_how how_of(
     return (enum feature_how)how;
 }
 
-static void check_ways(struct features_call *call)
+static void check_upgrade_types(struct features_call *call)
 {
     struct metadata_call *to = &call->step.call;
     for (int i = 0; i < call->in.n_feature_updates; i++) {
@@ -114,7 +114,7 @@ void api_update_features(struct request *rq)
     call->step.back = features_back;
     call->step.call.error = access_cluster(rq, ACCESS_ALTER);
     if (call->step.call.error == KAFKA_NONE) {
-        check_ways(call);
+        check_upgrade_types(call);
     }
     if (call->step.call.error != KAFKA_NONE) {
         call->step.rq = rq;

@@ -88,8 +88,8 @@ static void start(struct group_step *step, struct coordinator *c)
     coordinator_consumer_describe(c, &call->describe);
 }
 
-/* Names of the topics, which the coordinator knows by their ids; what is gone
- * is left out. False: the client may not see one of them. */
+/* Fills in topic names from their ids, and omits deleted topics. False if the
+ * client may not describe one of them. */
 static bool name_topics(struct request *rq, assignment *a)
 {
     int n = 0;
@@ -110,7 +110,7 @@ static bool name_topics(struct request *rq, assignment *a)
     return true;
 }
 
-/* Nothing but its name and why. */
+/* Leaves only the group id and the error. */
 static void hide(struct consumer_group_describe_response_group *group)
 {
     *group = (struct consumer_group_describe_response_group){

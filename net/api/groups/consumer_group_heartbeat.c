@@ -1,4 +1,4 @@
-/* ConsumerGroupHeartbeat: groups of the newer protocol (KIP-848). */
+/* ConsumerGroupHeartbeat (KIP-848). */
 #include "coordinator/consumer/assign.h"
 #include "coordinator/consumer/topic_pattern.h"
 #include "metadata/image/features.h"
@@ -77,7 +77,7 @@ static void respond(struct group_step *step)
                     &call->out);
 }
 
-/* The assignment, a topic after the other. */
+/* Fills in the assignment, grouped by topic. */
 static void fill_assignment(struct heartbeat_call *call)
 {
     typedef struct consumer_group_heartbeat_response_topic_partitions topic;
@@ -103,7 +103,7 @@ static void fill_assignment(struct heartbeat_call *call)
     call->out.assignment = out;
 }
 
-static void heard(struct coordinator_consumer_heartbeat *beat)
+static void heartbeat_done(struct coordinator_consumer_heartbeat *beat)
 {
     struct heartbeat_call *call = beat->arg;
     if (beat->error == KAFKA_NONE) {
@@ -142,8 +142,8 @@ static void take_owned(struct request *rq, struct heartbeat_call *call)
     }
 }
 
-/* The group first, as in Kafka; who subscribes to a topic must be allowed to
- * see it. */
+/* Checks the group first, as Kafka does, and then Describe on each subscribed
+ * topic. */
 static enum kafka_error check_access(
     const struct request *rq, const struct consumer_group_heartbeat_request *in)
 {
@@ -182,7 +182,7 @@ void api_consumer_group_heartbeat(struct request *rq)
         .rebalance_timeout_ms = in->rebalance_timeout_ms,
         .n_topics = in->n_subscribed_topic_names,
         .topics = in->subscribed_topic_names,
-        .cb = heard,
+        .cb = heartbeat_done,
         .arg = call,
     };
     if (front_authorizer(rq->shard->broker) != NULL) {

@@ -1,7 +1,7 @@
-/* ExplainGroup, our own: how a group gets on. Its coordinator knows when
- * members were heard of and offsets committed; then the leaders of its
- * partitions are asked where these end, and how old the first unread record is.
- */
+/* ExplainGroup, a Flotilla API, reports a consumer group's progress. The
+ * coordinator supplies the times of heartbeats and commits. The partition
+ * leaders then supply the end offsets, and the age of the first unread
+ * record. */
 #include "broker/peers/end_offsets.h"
 #include "net/route/group_api.h"
 #include "schema/explain_group.h"
@@ -19,14 +19,14 @@ struct explain_call {
     int32_t index;
     enum kafka_error error;
     int members_room, offsets_room;
-    struct shard_task task; /* to shard 0, who asks the leaders */
+    struct shard_task task; /* to shard 0, which queries the leaders */
     struct end_offsets_query asked;
 };
 
 /* ---- at the coordinator's shard ------------------------------------------ */
-/* Room for one more, in the step's memory. */
-static void *more(struct explain_call *call, void *have, int n, int *room,
-                  size_t size)
+/* Grows an array in the step's memory, to hold one more element. */
+static void *grow_array(struct explain_call *call, void *have, int n, int *room,
+                        size_t size)
 {
     if (n < *room) {
         return have;
@@ -43,8 +43,8 @@ static void add_member(void *arg, struct wire_str id, int64_t silent_ms)
 {
     struct explain_call *call = arg;
     struct explain_group_response *out = &call->out;
-    out->members = more(call, out->members, out->n_members, &call->members_room,
-                        sizeof *out->members);
+    out->members = grow_array(call, out->members, out->n_members,
+                              &call->members_room, sizeof *out->members);
     out->members[out->n_members++] = (member){
         .member_id = group_api_keep(&call->step, id), .silent_ms = silent_ms};
 }
@@ -53,8 +53,8 @@ static void add_offset(void *arg, const struct coordinator_explained *e)
 {
     struct explain_call *call = arg;
     struct explain_group_response *out = &call->out;
-    out->offsets = more(call, out->offsets, out->n_offsets, &call->offsets_room,
-                        sizeof *out->offsets);
+    out->offsets = grow_array(call, out->offsets, out->n_offsets,
+                              &call->offsets_room, sizeof *out->offsets);
     out->offsets[out->n_offsets++] =
         (offset){.topic = group_api_keep(&call->step, e->topic),
                  .partition = e->partition,
@@ -78,7 +78,7 @@ static void start(struct group_step *step, struct coordinator *c)
     group_api_read_done(step);
 }
 
-/* ---- the partitions' ends ------------------------------------------------ */
+/* ---- end offsets --------------------------------------------------------- */
 static void ends_done(struct end_offsets_query *asked)
 {
     struct explain_call *call = asked->arg;

@@ -1,6 +1,7 @@
 /* Delegation tokens (KIP-48). A token's secret is the HMAC of its id with
- * delegation.token.secret.key, which all brokers have; only who made a token is
- * told it, and who may see the token. Who came by one makes no others. */
+ * delegation.token.secret.key, which all brokers share. It is returned only to
+ * the token's creator and to users that may describe it. A client that logged
+ * in with a token cannot create tokens. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -17,7 +18,7 @@
 #define SECRET_SIZE 64 /* HMAC-SHA-512 */
 #define ITERATIONS SCRAM_ITERATIONS_MIN
 
-/* NULL: there are no delegation tokens. */
+/* NULL if delegation tokens are disabled. */
 static const char *secret_key(const struct request *rq)
 {
     const char *key = broker_config_get(broker_static_config(rq->shard->broker),
@@ -30,8 +31,8 @@ static void secret_of(const char *key, const char *id, uint8_t *out)
     digest_hmac(DIGEST_SHA512, key, strlen(key), id, strlen(id), out);
 }
 
-/* In front of a token's credentials: a hash of its secret, which tells whether
- * the brokers' key is still the one that it was made with. */
+/* A token's credentials are prefixed with a hash of its secret. That shows
+ * whether the brokers' key has changed since the token was created. */
 #define STAMP "key="
 #define STAMP_HASH 32
 #define STAMP_SIZE (sizeof STAMP + BASE64_SIZE(STAMP_HASH))
@@ -54,15 +55,15 @@ const char *api_token_credential(const struct request *rq, const char *id,
         return NULL;
     }
     if (strncmp(kept, STAMP, strlen(STAMP)) != 0) {
-        return kept; /* older than stamps */
+        return kept; /* created before stamps existed */
     }
     stamp_of(key, id, stamp);
     size_t n = strlen(stamp);
     return strncmp(kept, stamp, n) == 0 ? kept + n : NULL;
 }
 
-/* Somebody who proved it himself. */
-static bool may_ask(const struct request *rq)
+/* Whether the client authenticated, and not with a delegation token. */
+static bool may_manage_tokens(const struct request *rq)
 {
     const struct sasl *sasl = rq->client->sasl;
     if (rq->client->forwarded) {
@@ -73,7 +74,7 @@ static bool may_ask(const struct request *rq)
                : !wire_str_equal(rq->client->principal, CLIENT_ANONYMOUS);
 }
 
-/* The bytes that a client shows are the secret of which one? */
+/* The id of the token with this secret, or NULL. */
 static const char *find_id(struct request *rq, struct wire_bytes shown)
 {
     const struct tokens *tokens = access_tokens(rq);
@@ -115,7 +116,8 @@ static void change_begin(struct request *rq, struct token_call *call)
     api_metadata_begin(rq, &call->step);
 }
 
-/* As long as wanted, at most `most`; below 0 (or 0): as long as that. */
+/* The requested period, capped by the key `most`. Zero or less selects that
+ * maximum. */
 static int64_t period(const struct request *rq, int64_t wanted,
                       const char *most)
 {
@@ -168,7 +170,7 @@ static enum kafka_error create_check(struct request *rq,
 {
     const struct create_delegation_token_request *in = &call->in;
     bool own = wire_str_equal(call->owner, rq->client->principal);
-    if (!may_ask(rq)) {
+    if (!may_manage_tokens(rq)) {
         return KAFKA_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED;
     }
     if (!own &&
@@ -191,7 +193,7 @@ static enum kafka_error create_check(struct request *rq,
                                     : KAFKA_NONE;
 }
 
-/* What it opens by SCRAM: its secret in base64 is the password. */
+/* The token's SCRAM credential. The password is its secret in base64. */
 static char *credential_text(struct request *rq, const char *id,
                              enum scram_mechanism m)
 {
@@ -249,7 +251,7 @@ void api_create_delegation_token(struct request *rq)
 }
 
 /* ---- renew, expire ------------------------------------------------------- */
-/* The same but for their names. */
+/* The two responses have the same fields. */
 static void end_respond(struct request *rq, enum kafka_error error)
 {
     struct token_call *call = rq->handler_data;
@@ -276,7 +278,7 @@ static void end_change(struct request *rq, struct token_call *call,
     static char none[] = "";
     struct token *t = &call->change.token;
     enum kafka_error e =
-        !may_ask(rq)             ? KAFKA_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
+        !may_manage_tokens(rq)   ? KAFKA_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
         : secret_key(rq) == NULL ? KAFKA_DELEGATION_TOKEN_AUTH_DISABLED
                                  : KAFKA_NONE;
     const char *id = e == KAFKA_NONE ? find_id(rq, secret) : NULL;
@@ -319,7 +321,7 @@ void api_expire_delegation_token(struct request *rq)
 }
 
 /* ---- describe ------------------------------------------------------------ */
-/* Whose tokens are asked for, sorted; `n` below 0: everybody's. */
+/* The owners in the request, sorted. A negative `n` selects all. */
 struct asked_for {
     const char **names;
     int n;
@@ -330,7 +332,7 @@ static int name_order(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static struct asked_for asked_read(
+static struct asked_for read_owners(
     struct request *rq, const struct describe_delegation_token_request *in)
 {
     if (in->n_owners < 0) {
@@ -353,7 +355,7 @@ static bool is_named(const struct asked_for *of, const char *user)
                    name_order) != NULL;
 }
 
-/* As token_is_for has it, for any of them. */
+/* Whether token_is_for holds for any of those users. */
 static bool is_wanted(const struct asked_for *of, const struct token *t)
 {
     bool wanted =
@@ -364,8 +366,8 @@ static bool is_wanted(const struct asked_for *of, const struct token *t)
     return wanted;
 }
 
-static void tell(struct request *rq, const struct token *t,
-                 struct describe_delegation_token_response_token *to)
+static void describe_token(struct request *rq, const struct token *t,
+                           struct describe_delegation_token_response_token *to)
 {
     uint8_t *secret = api_alloc(rq, SECRET_SIZE, 1);
     secret_of(secret_key(rq), t->id, secret);
@@ -397,11 +399,11 @@ void api_describe_delegation_token(struct request *rq)
     describe_delegation_token_response_init(&out);
     const struct tokens *tokens = access_tokens(rq);
     const char *user = api_cstr(rq, rq->client->principal);
-    const struct asked_for of = asked_read(rq, &in);
-    out.error_code = !may_ask(rq) ? KAFKA_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
-                     : secret_key(rq) == NULL
-                         ? KAFKA_DELEGATION_TOKEN_AUTH_DISABLED
-                         : KAFKA_NONE;
+    const struct asked_for of = read_owners(rq, &in);
+    out.error_code =
+        !may_manage_tokens(rq)   ? KAFKA_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED
+        : secret_key(rq) == NULL ? KAFKA_DELEGATION_TOKEN_AUTH_DISABLED
+                                 : KAFKA_NONE;
     int n = out.error_code == KAFKA_NONE ? tokens->n : 0;
     out.tokens = api_alloc(rq, (size_t)n, sizeof *out.tokens);
     for (int i = 0; i < n; i++) {
@@ -411,7 +413,7 @@ void api_describe_delegation_token(struct request *rq)
              access_token(rq, wire_str_of(t->id)) == KAFKA_NONE ||
              access_tokens_of(rq, ACCESS_DESCRIBE_TOKENS,
                               wire_str_of(t->owner)) == KAFKA_NONE)) {
-            tell(rq, t, &out.tokens[out.n_tokens++]);
+            describe_token(rq, t, &out.tokens[out.n_tokens++]);
         }
     }
     request_respond(rq, &describe_delegation_token_response_message, &out);

@@ -1,11 +1,11 @@
-/* DescribeAudit, which Kafka does not have: who changed the cluster since. */
+/* DescribeAudit, a Flotilla API, returns the audit log of cluster changes. */
 #include <utlist.h>
 
 #include "net/api/api.h"
 #include "schema/describe_audit.h"
 
-static void tell(struct request *rq, int64_t since_ms,
-                 struct describe_audit_response *out)
+static void fill_events(struct request *rq, int64_t since_ms,
+                        struct describe_audit_response *out)
 {
     const struct audit *audit = access_audit(rq);
     const struct audit_event *e;
@@ -47,7 +47,7 @@ void api_describe_audit(struct request *rq)
     }
     out.error_code = (int16_t)e;
     if (e == KAFKA_NONE) {
-        tell(rq, in.since_ms, &out);
+        fill_events(rq, in.since_ms, &out);
     }
     request_respond(rq, &describe_audit_response_message, &out);
 }

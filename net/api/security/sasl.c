@@ -50,9 +50,10 @@ void api_sasl_handshake(struct request *rq)
 }
 
 /* ---- authentication ------------------------------------------------------ */
-/* Of who does not exist; made in any case, so that it takes the same time. */
-static void pretend(const struct request *rq, enum scram_mechanism m,
-                    const char *user, struct scram_credential *out)
+/* The fake credential for an unknown user. It is computed for every user, so
+ * that the timing is the same. */
+static void fake_credential(const struct request *rq, enum scram_mechanism m,
+                            const char *user, struct scram_credential *out)
 {
     struct wire_str secret = access_secret(rq);
     struct scram_credential real;
@@ -71,7 +72,7 @@ static void find(void *arg, enum scram_mechanism m, const char *user,
     const struct request *rq = arg;
     const char *text = access_credential(rq, user, scram_name(m));
     struct scram_credential real;
-    pretend(rq, m, user, out);
+    fake_credential(rq, m, user, out);
     if (text != NULL && scram_credential_read(&real, m, text)) {
         *out = real;
     }
@@ -113,7 +114,7 @@ static bool is_token(void *arg, enum scram_mechanism m, const char *name)
            tokens_find(access_tokens(rq), name) != NULL;
 }
 
-/* Expired ones are there for a while, and let nobody in. */
+/* Expired tokens stay stored for a while, but do not authenticate. */
 static void find_token(void *arg, enum scram_mechanism m, const char *id,
                        struct scram_credential *out,
                        char owner[SCRAM_USER_MAX + 1], int64_t *expires_ms)
@@ -121,7 +122,7 @@ static void find_token(void *arg, enum scram_mechanism m, const char *id,
     const struct request *rq = arg;
     const struct token *t = tokens_find(access_tokens(rq), id);
     struct scram_credential real;
-    pretend(rq, m, id, out);
+    fake_credential(rq, m, id, out);
     owner[0] = '\0';
     if (t == NULL || t->expires_ms <= env_wall_ms(rq->shard->env)) {
         return;
@@ -145,15 +146,14 @@ static struct sasl_world world_of(struct request *rq)
                                .wall_ms = env_wall_ms(rq->shard->env)};
 }
 
-/* What a client is told that is not let in waits a moment, so that nobody tries
- * many passwords. */
+/* A failure response is delayed, to slow down password guessing. */
 struct refusal {
     struct request *rq;
     struct env_timer timer;
     struct sasl_authenticate_response out;
 };
 
-static void refuse_now(struct env_timer *timer)
+static void reject_now(struct env_timer *timer)
 {
     struct refusal *r = timer->arg;
     if (r->rq->raw) {
@@ -164,7 +164,7 @@ static void refuse_now(struct env_timer *timer)
     request_respond(r->rq, &sasl_authenticate_response_message, &r->out);
 }
 
-static void refuse(struct request *rq, enum kafka_error error, const char *why)
+static void reject(struct request *rq, enum kafka_error error, const char *why)
 {
     struct refusal *r = api_alloc(rq, 1, sizeof *r);
     connections_count_failed_login(rq->shard->clients->connections);
@@ -172,14 +172,15 @@ static void refuse(struct request *rq, enum kafka_error error, const char *why)
     sasl_authenticate_response_init(&r->out);
     r->out.error_code = (int16_t)error;
     r->out.error_message = api_copy(rq, why);
-    env_timer_init(rq->shard->env, &r->timer, refuse_now, r);
+    env_timer_init(rq->shard->env, &r->timer, reject_now, r);
     env_timer_start(&r->timer, LIMIT_REFUSAL_MS);
 }
 
-/* The message alone, and the answer alone. Kafka has none to the last message
- * of Kerberos, and clients take what comes for that to their next request. */
-static void answer_raw(struct request *rq, enum sasl_state state,
-                       const struct buffer *answer)
+/* Responds without Kafka headers. Like Kafka, sends nothing after the last
+ * GSSAPI message, because clients would read it as the response to their next
+ * request. */
+static void respond_raw(struct request *rq, enum sasl_state state,
+                        const struct buffer *answer)
 {
     struct wire_writer w;
     if (state == SASL_DONE &&
@@ -193,9 +194,9 @@ static void answer_raw(struct request *rq, enum sasl_state state,
     request_respond_raw(rq, &w);
 }
 
-/* What a message has come to is told. */
-static void answer(struct request *rq, enum sasl_state state,
-                   const struct buffer *said)
+/* Sends the result of one step of the exchange. */
+static void respond(struct request *rq, enum sasl_state state,
+                    const struct buffer *said)
 {
     const struct sasl *sasl = rq->client->sasl;
     struct sasl_authenticate_response out;
@@ -208,14 +209,14 @@ static void answer(struct request *rq, enum sasl_state state,
     }
     if (state == SASL_REFUSED) {
         sasl_error_message(sasl, why, sizeof why);
-        refuse(rq,
+        reject(rq,
                sasl->mechanism == NULL ? KAFKA_ILLEGAL_SASL_STATE
                                        : KAFKA_SASL_AUTHENTICATION_FAILED,
                why);
         return;
     }
     if (rq->raw) {
-        answer_raw(rq, state, said);
+        respond_raw(rq, state, said);
         return;
     }
     sasl_authenticate_response_init(&out);
@@ -230,18 +231,19 @@ static void answer(struct request *rq, enum sasl_state state,
     request_respond(rq, &sasl_authenticate_response_message, &out);
 }
 
-/* ---- messages that take long --------------------------------------------- */
-/* One after the other on each shard, so that whoever tries many leaves the
- * threads to those who read files; and addresses take turns, so that he keeps
- * nobody waiting who comes from elsewhere. */
+/* ---- slow steps ---------------------------------------------------------- */
+/* Each shard runs one slow login at a time, so that a flood leaves worker
+ * threads for file I/O. Addresses are served round-robin, so that one cannot
+ * starve the others. */
 struct login {
     struct env_work work;
     struct request *rq;
     const void *message;
     size_t size;
     struct buffer answer;
-    bool gone;     /* its client is */
-    uint64_t turn; /* the list is sorted by it; an address has each once */
+    bool gone; /* the client disconnected */
+    /* its round, which sorts the list; one login per address in each */
+    uint64_t turn;
     struct login *next;
 };
 
@@ -255,7 +257,7 @@ static void work(struct env_work *w)
     }
 }
 
-static void worked(struct env_work *w)
+static void work_done(struct env_work *w)
 {
     struct login *l = w->arg;
     struct request *rq = l->rq;
@@ -269,7 +271,7 @@ static void worked(struct env_work *w)
     if (l->gone) {
         request_close(rq, refused);
     } else {
-        answer(rq, sasl_work_done(rq->client->sasl, &world), &said);
+        respond(rq, sasl_work_done(rq->client->sasl, &world), &said);
     }
     buffer_free(&said);
     begin_next(shard);
@@ -285,11 +287,12 @@ static void begin_next(struct broker_shard *shard)
 static void abandoned(struct request *rq)
 {
     struct login *l = rq->handler_data;
-    l->gone = l != rq->shard->clients->logins; /* else a thread has it */
+    l->gone = l != rq->shard->clients->logins; /* a worker is using the first */
 }
 
-/* Behind all of its address, and behind the first, which a thread has. */
-static void line_up(struct login **at, struct login *l)
+/* Queues a login after all from its address, and after the one that is
+ * running. */
+static void enqueue_login(struct login **at, struct login *l)
 {
     l->turn = *at == NULL ? 0 : (*at)->turn + 1;
     for (const struct login *other = *at; other != NULL; other = other->next) {
@@ -308,20 +311,20 @@ static void work_later(struct request *rq, const void *message, size_t size)
 {
     struct login **first = &rq->shard->clients->logins;
     struct login *l = api_alloc(rq, 1, sizeof *l);
-    *l = (struct login){.work = {.run = work, .done = worked, .arg = l},
+    *l = (struct login){.work = {.run = work, .done = work_done, .arg = l},
                         .rq = rq,
                         .message = message,
                         .size = size};
     rq->handler_data = l;
     rq->abandoned = abandoned;
-    request_in_pieces(rq, true); /* what comes behind it waits */
-    line_up(first, l);
+    request_in_pieces(rq, true); /* later requests wait */
+    enqueue_login(first, l);
     if (*first == l) {
         begin_next(rq->shard);
     }
 }
 
-/* ---- any ----------------------------------------------------------------- */
+/* ---- all mechanisms ------------------------------------------------------ */
 void api_sasl_authenticate(struct request *rq)
 {
     struct sasl *sasl = rq->client->sasl;
@@ -354,7 +357,7 @@ void api_sasl_authenticate(struct request *rq)
     if (state == SASL_WORKS) {
         work_later(rq, message, size);
     } else {
-        answer(rq, state, &said);
+        respond(rq, state, &said);
     }
     buffer_free(&said);
 }

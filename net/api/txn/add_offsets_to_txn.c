@@ -1,5 +1,5 @@
-/* AddOffsetsToTxn: the group's partition of __consumer_offsets comes to the
- * transaction, which may be before there is such a topic. */
+/* AddOffsetsToTxn adds the group's partition of __consumer_offsets to the
+ * transaction. That topic may not exist yet. */
 #include "net/route/transaction_api.h"
 #include "schema/add_offsets_to_txn.h"
 

@@ -1,5 +1,5 @@
-/* AddPartitionsToTxn: clients name one transaction; from version 4 on brokers
- * name several, and may ask whether the partitions are part of it already. */
+/* AddPartitionsToTxn. Clients send one transaction. From version 4, brokers
+ * send several, and may only verify that the partitions were added. */
 #include "net/route/transaction_api.h"
 #include "schema/add_partitions_to_txn.h"
 
@@ -15,7 +15,7 @@ struct adding {
     const struct add_partitions_to_txn_request_add_partitions_to_txn_topic
         *topics;
     int n_topics;
-    enum kafka_error *errors; /* of each partition, before it is asked */
+    enum kafka_error *errors; /* per partition, from the local checks */
     bool refused;
 };
 
@@ -25,7 +25,7 @@ struct add_call {
     int n, outstanding;
 };
 
-/* What came of one partition: the others are not tried when one is refused. */
+/* One partition's result. If any is rejected, the others are not attempted. */
 static enum kafka_error outcome(const struct adding *a, int i)
 {
     const struct transaction_request *req = &a->step.req;
@@ -92,7 +92,8 @@ static void added(struct transaction_step *step)
     }
 }
 
-/* On transactional id and topics: brokers have checked them before. */
+/* The operation to authorize on the transactional id and the topics. A broker
+ * has already done that for its client. */
 static enum access operation(const struct request *rq)
 {
     return rq->api_version < BATCH_VERSION ? ACCESS_WRITE : ACCESS_GRANTED;

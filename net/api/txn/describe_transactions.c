@@ -3,8 +3,8 @@
 #include "net/route/transaction_api.h"
 #include "schema/describe_transactions.h"
 
-/* Ids in a turn of the loop. One of this shard comes back within the call that
- * sends it, so that is also how deep the stack gets. */
+/* Ids per event loop iteration. An id of this shard completes within the call
+ * that sends it, so this also bounds the stack depth. */
 #define TURN_IDS 64
 
 struct describe_call {
@@ -93,7 +93,7 @@ static void next(struct describe_call *call, struct request *rq)
     request_respond(rq, &describe_transactions_response_message, &call->out);
 }
 
-/* Who may know of a transaction need not know of its topics. */
+/* Omits the topics that the client may not describe. */
 static void conceal(
     struct request *rq,
     struct describe_transactions_response_transaction_state *out)

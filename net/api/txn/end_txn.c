@@ -2,7 +2,7 @@
 #include "schema/end_txn.h"
 
 #define FENCED_VERSION 2
-/* From this version on clients go on as the producer that the answer names. */
+/* From this version, clients continue with the id and epoch in the response. */
 #define BUMPS_VERSION 5
 
 static void ended(struct transaction_step *step)
@@ -47,7 +47,7 @@ void api_end_txn(struct request *rq)
     step->back = ended;
     step->rq = rq;
     rq->handler_data = step;
-    if (!step->req.bumps) { /* else a late one is known by its epoch */
+    if (!step->req.bumps) { /* otherwise its epoch exposes a delayed request */
         transaction_api_guard(rq, step);
     }
     if (step->req.bumps && in.producer_epoch >= TRANSACTION_EPOCH_LAST) {

@@ -31,7 +31,7 @@ static bool is_state(struct wire_str name)
             return true;
         }
     }
-    /* Kafka's others, which no transaction has here. */
+    /* Kafka's other states, which never occur here. */
     return wire_str_is(name, "Dead") || wire_str_is(name, "PrepareEpochFence");
 }
 

@@ -1,13 +1,13 @@
-/* TxnOffsetCommit: offsets that count when the producer's transaction commits.
- * Its coordinator is asked first whether the group's partition is part of that;
- * newer clients leave it to us to make it so. */
+/* TxnOffsetCommit: offsets that take effect when the producer's transaction
+ * commits. The transaction coordinator first verifies that the group's
+ * partition is in the transaction, or adds it for newer clients. */
 #include "broker/peers/transaction_calls.h"
 #include "net/api/compatible_error.h"
 #include "net/route/group_api.h"
 #include "schema/txn_offset_commit.h"
 
 #define ADDS_VERSION 5
-#define ABORTS_VERSION 4 /* clients know an error that only aborts */
+#define ABORTS_VERSION 4 /* clients know TRANSACTION_ABORTABLE */
 #define ASK_MS 5000
 
 struct commit_call {
@@ -18,7 +18,7 @@ struct commit_call {
     struct group_pieces pieces;
     struct coordinator_commit commit; /* of one piece */
     struct transaction_ask ask;
-    bool refused; /* for transactional id or group, whatever the topics */
+    bool refused; /* denied for the transactional id or the group */
 };
 
 static void respond(struct group_step *step)
@@ -114,7 +114,7 @@ static void piece_ended(struct group_step *step)
     }
 }
 
-static void asked(struct transaction_ask *ask)
+static void verified(struct transaction_ask *ask)
 {
     struct commit_call *call = ask->arg;
     if (ask->error != KAFKA_NONE) {
@@ -177,7 +177,7 @@ void api_txn_offset_commit(struct request *rq)
         .adds = rq->api_version >= ADDS_VERSION,
         .aborts = call->commit.aborts,
         .timeout_ms = ASK_MS,
-        .cb = asked,
+        .cb = verified,
         .arg = call,
     };
     transaction_ask(rq->shard, &call->ask);

@@ -1,13 +1,12 @@
-/* WriteTxnMarkers: an administrator ends a transaction that hangs, partition by
- * partition, at their leaders. (Brokers among themselves: see
- * broker/peers/transaction_calls.h.) */
+/* WriteTxnMarkers lets an administrator end a hanging transaction at each
+ * partition's leader. Brokers use broker/peers/transaction_calls.h instead. */
 #include <inttypes.h>
 
 #include "net/api/audit_event.h"
 #include "net/route/partition_api.h"
 #include "schema/write_txn_markers.h"
 
-/* From this version on producers that bump their epoch are told apart. */
+/* The version from which producers bump their epoch after each transaction. */
 #define BUMPS 2
 
 struct marker_part {
@@ -17,7 +16,7 @@ struct marker_part {
     struct write_txn_markers_response_partition *out;
 };
 
-/* One topic of one marker: the request's lists, as one. */
+/* One topic of one marker, in the flattened request. */
 struct marker_topic {
     const struct write_txn_markers_request_marker *marker;
     const struct write_txn_markers_request_topic *in;
@@ -30,8 +29,8 @@ struct markers_call {
     struct write_txn_markers_response out;
     struct marker_topic *topics;
     struct request_audit audit;
-    enum kafka_error refused; /* all of it; NONE: it is not */
-    /* the topic gone through */
+    enum kafka_error refused; /* an error for the whole request, or NONE */
+    /* The current topic. */
     const struct image_topic *topic;
     enum kafka_error error;
 };
@@ -127,7 +126,7 @@ static void part_next(struct partition_fan *fan, int t, int p)
 
 static const struct partition_list list = {topic_begin, part_next};
 
-/* All topics of all markers; how many. */
+/* Flattens the topics of all markers, and returns their number. */
 static int fill(struct markers_call *call, struct request *rq)
 {
     const struct write_txn_markers_request *in = &call->in;
@@ -163,7 +162,7 @@ void api_write_txn_markers(struct request *rq)
     }
     write_txn_markers_response_init(&call->out);
     call->refused = access_cluster(rq, ACCESS_CLUSTER_ACTION);
-    if (call->refused != KAFKA_NONE) { /* administrators end hanging ones */
+    if (call->refused != KAFKA_NONE) { /* Alter is enough for administrators */
         call->refused = access_cluster(rq, ACCESS_ALTER);
     }
     int n = fill(call, rq);
