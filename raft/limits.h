@@ -3,84 +3,83 @@
 #ifndef RAFT_LIMITS_H
 #define RAFT_LIMITS_H
 
-/* One of them, but the first, where nothing ends for so long has failed. */
+/* A disk other than the WAL's has failed if it completes nothing for this
+ * long. */
 #define LIMIT_DISK_HANGS_MS 30000
-/* Bytes of one chunk of the log buffer, hence of an ordinary flush: larger
- * writes are no faster, and a group's next record waits for this one. */
+/* The size of a log buffer chunk, and so of an ordinary WAL flush. Larger
+ * writes are no faster, and delay the next record. */
 #define LIMIT_LOG_CHUNK_BYTES ((uint32_t)1 << 20)
 /* Bytes of queued flushes that one round of the WAL bypass covers. Every record
  * in a round waits for all of it. */
 #define LIMIT_WAL_ROUND_BYTES ((uint32_t)8 << 20)
 /* Free chunks kept for the next use; more go back to the system slowly. */
 #define LIMIT_LOG_CHUNKS_FREE 4
-/* Bytes of the log buffer that stay filled, as the cache for peers and fetches
- * at the tail; beyond it only what is not settled lies there. */
+/* Bytes that the log buffer keeps as a cache for peers and tail fetches. Beyond
+ * it, the buffer holds only entries that are not flushed to segments. */
 #define LIMIT_LOG_BUFFER_LOW ((uint64_t)16 << 20)
-/* Bytes of the first log file, filled with zeros before the broker serves. */
+/* The size of the first WAL file, which is zero-filled before the broker
+ * serves. */
 #define LIMIT_WAL_FIRST_FILE_BYTES ((uint64_t)4 << 20)
-/* A shard's leaders tell followers of commits by messages of their own at most
- * this often; under load appends tell them anyway, and each such message costs
- * a system call here and a wake-up there. */
+/* Minimum interval between a shard's separate commit announcements to
+ * followers. Under load, appends carry the commit index anyway, and each
+ * message costs a system call here and a wake-up there. */
 #define LIMIT_RAFT_TELL_MS 5
-/* The log falls idle: its last flush is attested this many ms later. */
+/* When the WAL goes idle, its last flush is attested after this delay. */
 #define LIMIT_WAL_ATTEST_MS 100
 /* A checkpoint file: about 300 bytes for each of 100,000 groups, and blobs. */
 #define LIMIT_CHECKPOINT_BYTES ((size_t)256 << 20)
-/* Bytes of one block of copied bytes queued for a peer: some hundred small
- * messages, the usual turn. */
+/* The size of a block of copied messages queued for a peer. It holds a few
+ * hundred small ones, a typical event loop iteration's worth. */
 #define LIMIT_PEER_BLOCK 16384
-/* Receive buffer of a peer connection: at first, and what it grows to by
- * doubling while reads fill it. A frame that is larger gets its size. */
+/* The initial and the maximum receive buffer of a peer connection. It doubles
+ * while reads fill it. A larger frame gets a buffer of its own size. */
 #define LIMIT_PEER_BUFFER_FIRST 16384
 #define LIMIT_PEER_BUFFER (256 << 10)
 /* Peers a broker knows, seeds included: larger clusters are not planned. */
 #define LIMIT_PEERS 512
-/* Incoming peer connections: of so many peers, two lanes each, from a few
- * shards, and strangers. */
+/* Incoming peer connections: two lanes from a few shards of each of LIMIT_PEERS
+ * peers, plus unidentified connections. */
 #define LIMIT_PEER_INCOMING 4096
-/* Of these, from one address and without having said who they are; and of the
- * handshakes below half: one machine does not keep the brokers of others out,
- * and all brokers of a cluster may be on one. */
+/* Unidentified connections from one address, which may also use half of the
+ * handshakes below. So one machine cannot lock out the others, yet a whole
+ * cluster can run on one. */
 #define LIMIT_PEER_STRANGERS 1024
-/* Handshakes of TLS under way with brokers, and with whoever says to be one: so
- * much as all brokers begin when one is back, and some MiB of memory. */
+/* TLS handshakes in progress with brokers or alleged brokers. Enough for all
+ * peers to reconnect after a restart; they take a few MiB. */
 #define LIMIT_PEER_HANDSHAKES 512
-/* Requests of one connection that wait for their answer: beyond it they are
- * answered ERR_BUSY at once. */
+/* Pending requests per connection. Any more get ERR_BUSY at once. */
 #define LIMIT_RPC_PENDING 1024
-/* Groups of a shard that receive at a time: many small ones are quickly done,
- * and settled in one round. */
+/* Raft groups per shard that receive a transfer at once. Many small ones finish
+ * quickly, and are flushed in one round. */
 #define LIMIT_CATCHUP_TRANSFERS 64
-/* Ranges of 1 MiB that a shard has under way for them, and that it reads at a
- * time for others: memory. */
+/* Ranges of 1 MiB that a shard has in flight for those transfers, and that it
+ * reads for other brokers at once. Both bound memory. */
 #define LIMIT_CATCHUP_FETCHES 16
 #define LIMIT_CATCHUP_READS 32
-/* Received by a shard: leaves the disks and the network of a busy cluster room
- * for what is being written. A higher limit of moves takes its place. */
+/* The rate at which a shard receives transfers. It leaves disk and network
+ * capacity for producers. A higher limit for replica moves overrides it. */
 #define LIMIT_CATCHUP_BYTES_PER_S ((uint64_t)128 << 20)
-/* One request's share of a turn of the loop: steps of work (a partition found
- * and asked, some microseconds) and structs of its answer written. 1 to 3 ms:
- * others wait no longer, and a hundred thousand partitions take a hundred
- * turns.
- */
+/* One request's share of an event loop iteration: steps of work (one partition
+ * each, a few microseconds) and response structs encoded. That takes 1 to 3 ms,
+ * so 100,000 partitions need 100 iterations. */
 #define LIMIT_TURN_STEPS 1000
 #define LIMIT_TURN_STRUCTS 8000
-/* The same until the cluster has LEVEL_LARGE (base/feature_level.h). */
+/* The maximum entry size before LEVEL_LARGE (base/feature_level.h). */
 #define LIMIT_ENTRY_BYTES_BEFORE ((uint32_t)8 << 20)
-/* Entries and bytes of payload in one append message (one entry may be larger
- * than the latter): what a peer must keep while it writes, and the grain of
- * flow control. */
+/* Entries and payload bytes in one append message; a single entry may be
+ * larger. This is what a peer buffers while it writes, and the unit of flow
+ * control. */
 #define LIMIT_RAFT_APPEND_ENTRIES 256
 #define LIMIT_RAFT_APPEND_BYTES ((uint64_t)1 << 20)
-/* Sent to one follower of one group and not acknowledged: covers bandwidth
- * times delay of a local network; a slow follower gets no more. */
+/* Unacknowledged data per follower and Raft group. It covers a LAN's
+ * bandwidth-delay product, and a slow follower gets no more. */
 #define LIMIT_RAFT_WINDOW_BYTES ((uint64_t)4 << 20)
 #define LIMIT_RAFT_WINDOW_ENTRIES 2048
-/* Entries of one group in memory: libraft's arrays never shrink. Appending
- * waits for settling when that many are not settled. */
+/* Entries of one Raft group in memory; libraft's arrays never shrink. Appends
+ * wait when this many are not flushed to segments. */
 #define LIMIT_RAFT_ENTRIES 8192
-/* Payload of one group that its leader has not committed: a follower must be
- * able to take it whatever else it follows. */
+/* Uncommitted payload per Raft group. A follower must be able to accept it,
+ * whatever other groups it follows. */
 #define LIMIT_RAFT_UNCOMMITTED_BYTES ((uint64_t)1 << 20)
 /* On a long link, this bound and a follower's window grow with the round trip:
  * enough for 250 MiB/s up to 64 ms. A quarter of the default peer.queue.bytes.
@@ -93,14 +92,14 @@
 #define LIMIT_RAFT_HELD_BYTES ((size_t)4 << 20)
 /* Messages of a group that wait for its term and vote to be durable. */
 #define LIMIT_RAFT_GATED 64
-/* Messages kept for groups that are about to be made here: their number, bytes
- * of one (a vote's request is small) and how long. */
+/* Messages kept for Raft groups that are about to be created here: their
+ * number, the size of one (a vote request is small), and their lifetime. */
 #define LIMIT_RAFT_EARLY 4096
 #define LIMIT_RAFT_EARLY_BYTES 256
 #define LIMIT_RAFT_EARLY_MS 1000
-/* Leaderships on the way back to preferred replicas at a time, per shard, and
- * so in each tick: each refuses appends for as long as an election takes, some
- * milliseconds, and the elections of a turn share their syncs. */
+/* Concurrent transfers to preferred leaders per shard, and so per tick. Each
+ * blocks appends for the few milliseconds of an election. Elections in one
+ * event loop iteration share their fsyncs. */
 #define LIMIT_RAFT_HANDOVERS 32
 
 #endif

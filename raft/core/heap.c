@@ -8,7 +8,7 @@
 static void *heap_malloc(void *data, size_t size)
 {
     (void)data;
-    return mem_zalloc(size); /* what is not set is at least the same */
+    return mem_zalloc(size); /* keeps unset bytes deterministic */
 }
 
 static void heap_free(void *data, void *p)

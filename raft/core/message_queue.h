@@ -7,8 +7,8 @@
 
 #include "raft/group.h"
 
-/* A delayed message: one that may not reach the core yet (guards), or one that
- * may not leave before the term and vote it depends on are durable. */
+/* A delayed message: an incoming one that a guard keeps from libraft, or an
+ * outgoing one that waits for its term and vote to be durable. */
 struct queued_message {
     struct queued_message *next;
     node_id node;

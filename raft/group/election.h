@@ -9,7 +9,8 @@
 
 #include "raft/group.h"
 
-/* A leader this young greets replicas that have not answered it yet. */
+/* For this long, a new leader pings replicas that have not responded at every
+ * tick. */
 #define GROUP_GREET_MS 3000
 
 struct group_election {
@@ -57,15 +58,15 @@ void election_on_release(struct raft_host *host);
 /* Without a leader, campaigns after `ms` (and a little more for replicas that
  * are less preferred), and again soon when that fails. */
 void group_campaign_in(struct group *group, uint64_t ms);
-/* After an append: a follower that was in haste to elect has a leader, and
- * waits for a whole election time-out again. The core would keep the short one,
- * and take a leader for dead that has nothing to tell. */
+/* Called after an append. Restores the full election timeout of a follower that
+ * had a short one. libraft would keep the short one, and mistake an idle leader
+ * for dead. */
 void group_has_leader(struct group *group);
-/* The leader's broker is gone: elect soon, by preference. */
+/* The leader's broker is down: campaigns soon, in order of preference. */
 void group_leader_gone(struct group *group);
-/* A broker is there again: where its vote was missing, elect soon. */
+/* A broker is back: campaigns soon if its vote was missing. */
 void group_peer_back(struct group *group, node_id node);
-/* Somebody elects where our replica knows no leader. */
+/* Another broker is campaigning in a Raft group whose leader we do not know. */
 void raft_host_elects(struct raft_host *host);
 void election_check_invariants(const struct group *group);
 

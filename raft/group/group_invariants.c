@@ -8,10 +8,10 @@
 #include "raft/core/guard.h"
 #include "raft/limits.h"
 
-/* ---- one group ----------------------------------------------------------- */
+/* ---- one Raft group ------------------------------------------------------ */
 
-/* An entry is appended, durable, applied and settled in this order, and the
- * core knows of no more than the log holds. */
+/* An entry is appended, durable, applied and flushed to segments, in this
+ * order. libraft knows no entry that the log lacks. */
 static void check_indexes(const struct group *g)
 {
     const struct raft *r = &g->raft;
@@ -58,7 +58,7 @@ static void check_place(const struct group *g)
     ASSERT(g->uncommitted <= host->uncommitted);
 }
 
-/* ---- one group, whole ---------------------------------------------------- */
+/* ---- one Raft group, thorough checks ------------------------------------- */
 
 static void check_peers(const struct group *g)
 {
@@ -79,7 +79,7 @@ static void check_peers(const struct group *g)
     }
 }
 
-/* The window says what the core's log says, and what is durable. */
+/* The entry table agrees with libraft's log and with the durable position. */
 static void check_window(const struct group *g)
 {
     const struct entry_slot *before = NULL;

@@ -15,12 +15,12 @@ struct group_reads {
     struct group_read *head, **tail;
 };
 
-/* Answers the reads that a majority has confirmed. */
+/* Completes the reads that a majority has confirmed. */
 void group_answer_reads(struct group *group);
-/* Answers all reads with `status`. */
+/* Completes all reads with `status`. */
 void group_fail_reads(struct group *group, enum err status);
-/* As leader: asks the others to confirm the reads that came since the newest
- * round. */
+/* On the leader: starts a round to confirm the reads that arrived since the
+ * last. */
 void group_begin_round(struct group *group);
 void reads_check_invariants(const struct group *group);
 

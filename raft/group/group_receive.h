@@ -11,12 +11,12 @@
 #include "raft/core/message_queue.h"
 #include "raft/group.h"
 
-/* What the core is being given. */
+/* The kind of message that is being passed to libraft. */
 enum delivery {
     DELIVERS_NO_APPEND,
     DELIVERS_APPEND,
-    DELIVERS_QUIET, /* an append whose success needs no answer */
-    DELIVERS_REST   /* one after which the replica rests */
+    DELIVERS_QUIET, /* an append whose success needs no response */
+    DELIVERS_REST   /* an append that quiesces the replica */
 };
 
 struct group_receiver {
@@ -33,7 +33,7 @@ struct group_receiver {
 
 void group_receive(struct group *group, node_id from, const uint8_t *body,
                    size_t size);
-/* What was held and may reach the core now does; true when anything did. */
+/* Delivers the held messages that are now allowed. True if there were any. */
 bool group_receive_held(struct group *group);
 void receiver_drop_held(struct group *group);
 void receiver_check_invariants(const struct group *group);

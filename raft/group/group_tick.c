@@ -5,9 +5,9 @@
 
 #include "base/assert.h"
 
-/* A replica that was not there yet when the leadership began (a group being
- * created, a broker just starting) need not wait for a heartbeat: while the
- * leader is young it greets, at every tick, whom it has not heard. */
+/* A new leader sends a heartbeat at every tick to replicas that have not
+ * responded. So one that appears late (a new Raft group, a starting broker)
+ * need not wait. */
 static void greet_tick(struct group *g)
 {
     struct raft *r = &g->raft;
@@ -22,8 +22,8 @@ static void greet_tick(struct group *g)
     }
 }
 
-/* Where nothing is to be told, heartbeats may be rare: thousands of idle groups
- * cost little, and brokers watch each other anyway. */
+/* Slows an idle Raft group's heartbeats, so that thousands of them cost little.
+ * Brokers detect each other's failures separately. */
 static bool pace_heartbeats(struct group *g)
 {
     const struct raft_host_options *o = &g->host->options;
@@ -55,8 +55,8 @@ bool group_is_restless(const struct group *g)
     return false;
 }
 
-/* A voter gives up a silent leader by campaigning, or when it is asked for its
- * vote. Neither happens to a learner. */
+/* A voter drops a silent leader when it campaigns or gets a vote request. A
+ * learner does neither, so it needs this timeout. */
 static void forget_silent_leader(struct group *g)
 {
     struct raft *r = &g->raft;
@@ -80,7 +80,7 @@ void group_tick(struct group *g)
     if (g->raft.state == RAFT_LEADER &&
         group_should_depose(g, g->host->options.node))
         leader_transfer_resign(g);
-    /* a follower only looks whether its leader is silent for long */
+    /* a follower only checks its election timeout */
     slow = g->raft.state == RAFT_FOLLOWER && proof_log_is_intact(&g->proof);
     if (g->raft.state == RAFT_LEADER)
         slow = pace_heartbeats(g) && g->role.ready;

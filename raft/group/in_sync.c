@@ -3,13 +3,14 @@
 #include "base/assert.h"
 #include "raft/group/group_impl.h"
 
-/* A follower that is this far behind the high watermark has reached it: under
- * load it moves on while the answer travels. */
+/* A follower this close to the high watermark counts as having reached it.
+ * Under load, the watermark advances while the response is in flight. */
 #define NEAR_MS 1000
-/* Who led goes on telling what it knew, until the next leader is heard of. */
+/* A former leader keeps reporting its last ISR, until the next leader can
+ * report. */
 #define PARTING_MS 1000
 
-/* Kafka's default; tests do not say. */
+/* Kafka's default, for tests that do not set it. */
 #define LAG_MS 30000
 
 static uint64_t lag_ms(const struct group *g)
@@ -45,8 +46,8 @@ void in_sync_acked(struct group *g, struct group_peer *peer, uint64_t index)
     peer->in_sync.goal_ms = now;
 }
 
-/* Nothing was in the log when this leadership began, but what the creation
- * says: a replica that is not there yet lacks nothing. */
+/* If the log had only its creation entry when this term began, a replica that
+ * has not responded yet lacks nothing. */
 static bool lacks_nothing(const struct group *g, const struct group_peer *peer)
 {
     return peer->heard_ms == 0 && peer->in_sync.goal <= 1 &&

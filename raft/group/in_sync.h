@@ -68,13 +68,14 @@ static inline void in_sync_on_caught_up(struct peer_in_sync *peer,
 
 /* The follower's match index was updated. */
 void in_sync_on_match(struct group *group, struct group_peer *peer);
-/* A replica answered this leader that it has everything up to `index`. */
+/* A follower acknowledged everything up to `index`. */
 void in_sync_acked(struct group *group, struct group_peer *peer,
                    uint64_t index);
-/* It has to show it again. */
+/* Removes the follower from the ISR until it catches up again. */
 void in_sync_lost(struct group *group, struct group_peer *peer);
 bool in_sync_is(const struct group *group, const struct group_peer *peer);
-/* Time passed, or a broker is gone: who lags is noted for the host. */
+/* Recomputes the lagging replicas, after time has passed or a broker went
+ * down. */
 void in_sync_look(struct group *group);
 /* The broker is gone: its replicas have to catch up again. */
 void in_sync_peer_down(struct group *group, node_id node);

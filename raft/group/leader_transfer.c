@@ -5,7 +5,8 @@
 #include "raft/limits.h"
 #include "raft/group/long_link.h"
 
-/* The preferred replica is fit for this long before it gets the leadership. */
+/* The preferred replica must be eligible for this long before it gets
+ * leadership. */
 #define PREFERRED_MS 3000
 /* A demoted leader transfers at once, and after a failure accepts records for
  * this long before it tries again. */
@@ -77,9 +78,10 @@ enum err group_transfer(struct group *g, node_id target)
     return ERR_OK;
 }
 
-/* Sends TimeoutNow when the target has everything, and again until the
- * leadership is gone or the time is over (the core would do it once). Nothing
- * is appended meanwhile, so one that goes down is not waited for. */
+/* Sends TimeoutNow once the target has caught up, and repeats it until
+ * leadership moves or the transfer times out; libraft would send it only once.
+ * Appends are blocked meanwhile, so the transfer ends at once if the target
+ * goes down. */
 static void transfer_tick(struct group *g)
 {
     struct group_peer *to = group_peer(g, g->leader_transfer.to);
@@ -112,8 +114,8 @@ static bool may_take_over(const struct group *g, const struct group_peer *to)
            group_demotion(g, to->node) < DEMOTION_ISOLATED;
 }
 
-/* Who is to lead instead of this replica; NULL: nobody. On a broker that is to
- * lead nothing, whoever can is better. */
+/* The replica that should lead instead, or NULL. On a drained broker, any
+ * eligible replica is better. */
 static struct group_peer *better_leader(struct group *g)
 {
     struct group_peer *first = group_peer(g, group_preferred(g)->id);
@@ -150,7 +152,7 @@ static bool is_due(const struct group *g, const struct group_peer *to)
     return group_now(g) - t->preferred_since_ms >= PREFERRED_MS;
 }
 
-/* The first replica leads when it can. */
+/* Returns leadership to the preferred replica when it is eligible. */
 static void preferred_tick(struct group *g)
 {
     struct group_peer *to = better_leader(g);
@@ -169,7 +171,7 @@ static void preferred_tick(struct group *g)
         return;
     g->leader_transfer.preferred_since_ms = now;
     if (group_transfer(g, to->node) != ERR_OK)
-        return; /* later then */
+        return; /* retried later */
 }
 
 void leader_transfer_resign(struct group *g)

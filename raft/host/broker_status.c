@@ -50,7 +50,7 @@ void raft_host_relieve(struct raft_host *host, const node_id *nodes, int n)
             rest_wake(host->groups[i]); /* another one may be preferred now */
 }
 
-/* Led by that broker, or never led and to be led by it first. */
+/* Whether that broker leads, or is the preferred leader while there is none. */
 static bool follows(const struct group *g, node_id node)
 {
     const struct raft_member *first = group_preferred(g);

@@ -34,7 +34,7 @@ struct disk_space *group_space(const struct group *group)
                                : group->host->options.space;
 }
 
-/* A group in the state in which recovery finds it. */
+/* Copies a Raft group into the state in which recovery would find it. */
 static struct group *as_found(struct group *g)
 {
     struct group *found = group_new(g->host, &g->creation);
@@ -75,9 +75,9 @@ bool raft_host_may_open(struct raft_host *host, const struct partition_id *id)
            g->found_position <= host->durable;
 }
 
-/* What lies apart from the log may be where the group's files are taken from:
- * it is logged whole. On other disks than the log's nothing does. False: there
- * is no room just now. */
+/* Logs in full the entries that may have bypassed the WAL, because their
+ * segment files may be moved away. Only replicas on the WAL's disk bypass it.
+ * Returns false if the WAL has no space now. */
 static bool log_whole(struct group *g)
 {
     struct wal *wal = g->host->wal;
@@ -126,10 +126,11 @@ void group_shelve(struct group *g)
 bool raft_host_shelve(struct raft_host *host, struct group *g)
 {
     ASSERT(g->host == host && g->in_core == 0);
+    /* it is already being closed */
     if (g->life != GROUP_OPEN || host->life >= HOST_CLOSING)
-        return true; /* it is closed by whoever does that */
-    /* A round on a dead disk may never end: it has the old group, and what it
-     * settles counts for nobody. */
+        return true;
+    /* A flush round on a dead disk may never end. It keeps the old Raft group,
+     * and its result is ignored. */
     if ((flush_in_progress(&g->flush) && !settle_is_held(g)) || !log_whole(g))
         return false;
     group_shelve(g);

@@ -6,8 +6,8 @@
 #include "raft/group/group_impl.h"
 #include "raft/limits.h"
 
-/* A message for a group that is not here yet: its creation is on its way to
- * this broker, and the one who heard of it first already campaigns. */
+/* A message for a Raft group that this broker has not created yet. A broker
+ * that learned of the group earlier may already be campaigning. */
 struct early_message {
     struct early_message *next;
     struct partition_id group;

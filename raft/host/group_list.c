@@ -67,7 +67,7 @@ void group_list_free_all(struct raft_host *host)
     }
 }
 
-/* Everybody in a list knows it, and nobody else thinks so. */
+/* Asserts that the list agrees with every Raft group's `listed` bit. */
 void group_list_check(const struct raft_host *host, enum host_list which)
 {
     const struct group_list *list = &host->lists[which];

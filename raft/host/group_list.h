@@ -8,14 +8,14 @@
 
 #include "raft/group.h"
 
-/* Of a host's groups these are looked at without the others. */
+/* The subsets of a host's Raft groups that can be visited separately. */
 enum host_list {
     LIST_ACTIVE,  /* ticked at every tick */
-    LIST_UNTOLD,  /* leaders whose followers are to hear of a commit */
+    LIST_UNTOLD,  /* leaders with a commit to announce */
     LIST_LAGGING, /* leaders with replicas that are not in sync */
     LIST_SERVING, /* leaders with a follower behind, or a reader */
-    LIST_DIRTY,   /* something applied is not settled */
-    LIST_DUE,     /* and is enough, or the log wants it to be */
+    LIST_DIRTY,   /* applied entries are not flushed to segments */
+    LIST_DUE,     /* there is enough to flush, or the WAL requires it */
     HOST_LISTS
 };
 

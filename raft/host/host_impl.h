@@ -28,8 +28,8 @@
 #include "raft/recovery/catchup_impl.h"
 #include "raft/recovery/rollback.h"
 
-/* What a host needs of log and transport: the real ones (host.c), or a test's.
- */
+/* The WAL and transport operations that a host uses. host.c has the real ones,
+ * and tests can substitute their own. */
 struct raft_backend {
     bool (*reserve)(void *arg, uint64_t bytes, uint32_t records);
     void (*unreserve)(void *arg, uint64_t bytes, uint32_t records);
@@ -49,11 +49,11 @@ struct raft_backend {
                  const struct transport_piece *pieces, int n_pieces);
 };
 
-/* Only goes on, never back. */
+/* The state only advances. */
 enum raft_host_life {
     HOST_RUNNING,
-    HOST_STOPPING, /* settles what it can */
-    HOST_CLOSING,  /* its groups are closed, the log takes nothing any more */
+    HOST_STOPPING, /* flushes what it can to segments */
+    HOST_CLOSING,  /* its Raft groups are closed, and the WAL accepts nothing */
     HOST_FREEING
 };
 
@@ -69,8 +69,8 @@ struct raft_host {
     void *backend_arg;
     struct wal *wal;
     uint64_t durable;            /* the WAL's position */
-    uint32_t entry_bytes_max;    /* payload of one entry that the log takes */
-    struct raft_disk *disks;     /* besides that of the log */
+    uint32_t entry_bytes_max;    /* the largest payload that the WAL accepts */
+    struct raft_disk *disks;     /* other than the WAL's */
     struct levels levels;        /* that this broker supports */
     unsigned level, level_saved; /* the cluster's; that of the checkpoint */
 
@@ -79,8 +79,8 @@ struct raft_host {
     struct group **groups;
     uint32_t n_groups, groups_size;
     struct group_list lists[HOST_LISTS];
-    struct group *dead;            /* closed; freed at the end of a turn */
-    uint64_t uncommitted;          /* bytes, of all groups */
+    struct group *dead;   /* closed; freed at the end of the loop iteration */
+    uint64_t uncommitted; /* bytes, of all groups */
     uint64_t n_elections, n_terms; /* stats.h */
 
     /* modules */
@@ -104,19 +104,19 @@ struct raft_host {
         head[MESSAGE_HEAD_MAX + LIMIT_RAFT_APPEND_ENTRIES * MESSAGE_ENTRY_SIZE];
 };
 
-/* A host over another backend than log and transport: for tests. */
+/* Creates a host with a custom backend, for tests. */
 struct raft_host *raft_host_new_over(const struct raft_host_options *options,
                                      const struct raft_backend *backend,
                                      void *arg);
-/* Not while work for the end of the turn is queued. */
+/* No work may be queued for the end of the event loop iteration. */
 void raft_host_free(struct raft_host *host);
 void raft_host_receive(struct raft_host *host, node_id from,
                        const struct partition_id *id, const uint8_t *body,
                        size_t size);
-/* Closes a group and takes it out; it is freed at the end of a turn. */
+/* Closes a Raft group, and removes it as raft_host_remove does. */
 void raft_host_close_group(struct raft_host *host, struct group *group);
 void raft_host_add(struct raft_host *host, struct group *group);
-/* Takes it out; it is freed at the end of a turn. */
+/* Removes a Raft group. It is freed at the end of an event loop iteration. */
 void raft_host_remove(struct raft_host *host, struct group *group);
 void raft_host_close_all(struct raft_host *host);
 /* Frees the closed Raft groups that nothing uses any more. */

@@ -4,10 +4,10 @@
 #include "raft/group/group_impl.h"
 #include "raft/limits.h"
 
-/* Every group is ticked once in this many ticks; those that are electing or
- * handing over, at every tick. */
+/* Each Raft group runs once in this many ticks, or at every tick during an
+ * election or a leadership transfer. */
 #define TICK_PHASES 5u
-/* Resting groups are looked at once in this many laps: half a minute. */
+/* Quiesced Raft groups are checked once in this many laps, about every 30 s. */
 #define REST_LAPS 128u
 
 /* ---- turns --------------------------------------------------------------- */
@@ -31,7 +31,7 @@ void group_want_turn(struct group *g)
     raft_host_want_turn(host);
 }
 
-/* ---- telling followers of commits ---------------------------------------- */
+/* ---- announcing commits to followers ------------------------------------- */
 
 bool raft_host_may_tell(struct raft_host *host, struct group *g)
 {
@@ -48,15 +48,15 @@ bool raft_host_may_tell(struct raft_host *host, struct group *g)
     return false;
 }
 
-static bool stays_untold(struct group *g)
+static bool schedule_announcement(struct group *g)
 {
-    group_want_turn(g); /* which tells them */
+    group_want_turn(g); /* which announces the commit */
     return false;
 }
 
-static void tell_due(struct env_timer *timer)
+static void announcement_due(struct env_timer *timer)
 {
-    group_list_sift(timer->arg, LIST_UNTOLD, stays_untold);
+    group_list_sift(timer->arg, LIST_UNTOLD, schedule_announcement);
 }
 
 static void host_turn(struct env_deferred *d)
@@ -104,8 +104,9 @@ static bool stays_active(struct group *g)
     return false;
 }
 
-/* The lap is this group's: half of the slow ones, and few of those that rest,
- * without a look at the others. */
+/* Ticks a Raft group if its pace selects this lap: every other lap if it is
+ * slow, and rarely if it is quiesced. A skipped group's memory is not
+ * touched. */
 static void tick_slot(struct raft_host *host, uint32_t i)
 {
     uint32_t turn = i / TICK_PHASES + host->scheduler.lap;
@@ -121,8 +122,8 @@ static void tick_slot(struct raft_host *host, uint32_t i)
         group_tick(host->groups[i]);
 }
 
-/* Without a place to log terms and votes the groups stand still, like those of
- * a process that is paused: elections that go on would fill the memory. */
+/* Without WAL space for terms and votes, the Raft groups freeze as in a paused
+ * process. Continued elections would exhaust memory. */
 bool scheduler_is_stalled(const struct raft_host *host)
 {
     return host->wal != NULL && wal_waits_for_space(host->wal);
@@ -194,7 +195,8 @@ void scheduler_init(struct raft_host *host)
     host->scheduler.turn_tail = &host->scheduler.turn_head;
     host->scheduler.turn = (struct env_deferred){.cb = host_turn, .arg = host};
     env_timer_init(host->env, &host->scheduler.ticker, ticker_fired, host);
-    env_timer_init(host->env, &host->scheduler.tell.timer, tell_due, host);
+    env_timer_init(host->env, &host->scheduler.tell.timer, announcement_due,
+                   host);
 }
 
 void scheduler_start_ticks(struct raft_host *host)

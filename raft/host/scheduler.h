@@ -46,7 +46,8 @@ void scheduler_resize(struct raft_host *host);
 void scheduler_move_slot(struct raft_host *host, uint32_t from, uint32_t to);
 
 void raft_host_tick(struct raft_host *host);
-/* Ticked at every tick for `ms` from now, as long as it is restless. */
+/* Ticks the Raft group at every tick for `ms`, while group_is_restless
+ * holds. */
 void group_activate(struct group *group, uint64_t ms);
 /* Whether the time given to group_activate is still running. */
 bool scheduler_is_active(const struct group *group);
@@ -55,10 +56,10 @@ void scheduler_set_pace(struct group *group, enum group_pace pace);
 /* The WAL waits for disk space: no ticks or messages reach the Raft groups. */
 bool scheduler_is_stalled(const struct raft_host *host);
 
-/* Work for the end of this turn. */
+/* Request work at the end of this event loop iteration. */
 void raft_host_want_turn(struct raft_host *host);
 void group_want_turn(struct group *group);
-/* May `g`, a leader, tell its followers of a commit now? If not, it gets a turn
+/* Whether the leader `g` may announce a commit now. If not, it is scheduled for
  * when it may. */
 bool raft_host_may_tell(struct raft_host *host, struct group *g);
 

@@ -15,16 +15,15 @@ struct raft_disk;
 struct settle_round;
 struct settle_checkpoint;
 
-/* Jobs of a settle round that run at a time: the log's writes come between
- * theirs. */
+/* Concurrent jobs of a flush round. The limit lets WAL writes run between
+ * them. */
 #define SETTLE_RUNNING_MAX 4
 
-/* Rounds of settling on one disk follow each other; those of another do not
- * wait for them. */
+/* Each disk runs its flush rounds in sequence, independently of other disks. */
 struct settle_lane {
-    struct settle_round *round; /* under way, or NULL */
-    uint64_t next_ms;           /* no other begins before */
-    enum err lacks;             /* what the last one was short of */
+    struct settle_round *round; /* in progress, or NULL */
+    uint64_t next_ms;           /* earliest start of the next round */
+    enum err lacks;             /* the resource shortage of the last round */
     uint8_t *scratch; /* SETTLE_RUNNING_MAX pieces of SETTLE_SCRATCH */
     bool scratch_huge;
     bool scratch_used[SETTLE_RUNNING_MAX];
@@ -67,33 +66,33 @@ void flush_for_wal(struct group *group);
 void flush_found_checkpoint(struct raft_host *host, uint64_t seq);
 void flush_check_invariants(const struct group *group);
 
-/* Something of the group was applied. */
+/* Notes that the Raft group has applied entries. */
 void settle_mark(struct group *group);
 /* Begins a round when one is due. */
 void settle_poll(struct raft_host *host);
-/* Every tick: who became due by time. */
+/* Called at every tick, to find the Raft groups that are due by age. */
 void settle_tick(struct raft_host *host);
-/* The log became durable further: goes on with a round that waits for it. */
+/* The WAL's durable position advanced: resumes a round that waits for it. */
 void settle_durable(struct raft_host *host);
-/* Is the group due? Called now and then for each. */
+/* Checks whether the Raft group is due. Called periodically for each. */
 void settle_check(struct group *group);
-/* True while a round is under way, on any disk. */
+/* Whether a round is in progress on any disk. */
 bool settle_busy(const struct raft_host *host);
 /* The same on the group's disk. */
 bool settle_is_under_way(const struct group *group);
-/* Of one that is being settled: the round is at a dead disk, and may never end.
- * One that has only the checkpoint before it ends soon. */
+/* For a Raft group in a round: whether the round is stuck on a dead disk, and
+ * may never end. A round with only its checkpoint left is not. */
 bool settle_is_held(const struct group *group);
-/* Its disk is so slow that the group must take no more records: they would fill
- * the log buffer. */
+/* Whether its disk is so slow that the Raft group must stop accepting records,
+ * which would fill the log buffer. */
 bool settle_is_late(const struct group *group);
-/* A disk that the host did not know. */
+/* Sets up flushing for a new disk. */
 void settle_lane_add(struct raft_disk *disk);
 void settle_free(struct raft_host *host);
-/* Writes the checkpoint that was read again (blocking, before serving): the one
- * read may be in the page cache only, left by a process whose sync failed. */
+/* Rewrites the recovered checkpoint before serving. Blocks. The one that was
+ * read may exist only in the page cache, if the last process's fsync failed. */
 MUST_USE enum err settle_checkpoint_again(struct raft_host *host);
-/* Begins a round now, whatever is due. */
+/* Begins a round now, even if nothing is due. */
 void settle_now(struct raft_host *host);
 
 #endif

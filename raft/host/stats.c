@@ -20,7 +20,8 @@ static struct raft_peer_stats *peer_get(struct raft_stats *sum, node_id node)
     return &sum->peers[sum->n_peers++];
 }
 
-/* The connections of all shards together; up: by any of them. */
+/* Sums the peer connections over shards. A peer is up if any shard reaches
+ * it. */
 static void add_peers(const struct transport *t, struct raft_stats *sum)
 {
     struct transport_peer_stats *stats = mem_alloc(LIMIT_PEERS * sizeof *stats);
@@ -39,7 +40,8 @@ static void add_peers(const struct transport *t, struct raft_stats *sum)
     mem_free(stats);
 }
 
-/* As configured, or less on a small disk; a log keeps the files that it has. */
+/* The WAL's size limit: as configured, or less on a small disk, but at least
+ * the size of its existing files. */
 static uint64_t log_bytes_max(const struct raft_host *host, uint64_t has)
 {
     uint64_t share = disk_space_log_share(host->options.space);
@@ -48,8 +50,8 @@ static uint64_t log_bytes_max(const struct raft_host *host, uint64_t has)
     return has > most ? has : most;
 }
 
-/* Fewer replicas are in sync than it is to have: while one copies to take the
- * place of another that is still there, nothing is missing. */
+/* Whether fewer replicas are in sync than desired. A new replica that is still
+ * copying does not count as missing while the one that it replaces exists. */
 static bool is_under_replicated(const struct group *g)
 {
     int in_sync = g->members.n;
@@ -116,7 +118,7 @@ uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
         for (int i = 0; i < g->n_peers; i++) {
             const struct group_peer *peer = &g->peers[i];
             struct raft_peer_stats *p = peer_get(sum, peer->node);
-            /* of one not heard yet: what came since this leadership began */
+            /* before its first response, count only the entries of this term */
             uint64_t has = peer->heard_ms == 0 ? in_sync_target(&peer->in_sync)
                                                : peer->match;
             if (p != NULL && has < last) {

@@ -9,8 +9,8 @@
 #include "raft/limits.h"
 
 struct raft_stats {
-    uint64_t groups, leaders;  /* now; leaders: of those with other members */
-    uint64_t elections, terms; /* won here; entered by groups here */
+    uint64_t groups, leaders;  /* `leaders` counts those with other members */
+    uint64_t elections, terms; /* elections won, and terms entered, here */
     uint64_t lagging;          /* led here, with a replica not in sync */
     /* the write-ahead log */
     struct histogram flush; /* from the write's beginning until it is durable */
@@ -27,10 +27,10 @@ struct raft_stats {
         uint32_t rtt_us;
     } peers[LIMIT_PEERS];
 };
-/* Adds this shard's, but for `leaders` and the peers' `lag`. */
+/* Adds this shard's statistics, except `leaders` and the peers' `lag`. */
 void raft_host_stats(const struct raft_host *host, struct raft_stats *sum);
-/* And these, from a few groups after the other, since there may be many: those
- * from `at` on. Gives where to go on; 0: that was all. */
+/* Adds those two for a slice of the Raft groups, starting at `at`. Returns the
+ * next `at`, or 0 when it is done. */
 uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
                        struct raft_stats *sum);
 

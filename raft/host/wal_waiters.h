@@ -32,7 +32,7 @@ void raft_host_wake_at(struct raft_host *host, struct group *group,
                        uint64_t position);
 /* The log is durable up to this position. */
 void raft_host_durable(struct raft_host *host, uint64_t position);
-/* Calls back who waits for room. */
+/* Calls back the proposers that wait for space. */
 void raft_host_room(struct raft_host *host);
 /* The Raft group leaves its host. */
 void wal_waiters_forget(struct raft_host *host, const struct group *group);

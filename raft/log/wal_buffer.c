@@ -4,11 +4,10 @@
 #include "raft/limits.h"
 #include "raft/log/wal_internal.h"
 
-/* The owner would not let go of settled entries: asked again after this. Nor
- * is more than one chunk looked through for what to move out of it in so much
- * time. */
+/* The retry delay after the owner declines to release flushed entries. Also, at
+ * most one chunk per interval is scanned for entries to move out. */
 #define EVICT_AGAIN_MS 10
-/* Free chunks beyond those that are kept are looked at in this time. */
+/* The interval at which surplus free chunks are released. */
 #define TRIM_MS 1000
 
 /* ---- eviction ------------------------------------------------------------ */
@@ -23,7 +22,7 @@ static void chunk_released(void *arg)
     }
 }
 
-/* Gives back chunks that the load does not need any more, slowly. */
+/* Gradually frees chunks that the load no longer needs. */
 static void trim_due(struct env_timer *timer)
 {
     struct wal *wal = timer->arg;
@@ -34,7 +33,7 @@ static void trim_due(struct env_timer *timer)
     }
 }
 
-static bool chunk_is_settled(const struct log_chunk *chunk)
+static bool chunk_is_flushed(const struct log_chunk *chunk)
 {
     for (uint32_t k = chunk->pins.done; k < chunk->pins.n; k++) {
         const struct wal_pin *pin = &chunk->pins.v[k];
@@ -45,8 +44,9 @@ static bool chunk_is_settled(const struct log_chunk *chunk)
     return true;
 }
 
-/* The owner lets go of all entries in a settled chunk? */
-static bool chunk_let_go(struct wal *wal, struct log_chunk *chunk)
+/* Asks the owner to release a flushed chunk's entries. True if it released
+ * all. */
+static bool chunk_release_entries(struct wal *wal, struct log_chunk *chunk)
 {
     struct wal_pins *pins = &chunk->pins;
     for (; pins->done < pins->n; pins->done++) {
@@ -61,17 +61,17 @@ static bool chunk_let_go(struct wal *wal, struct log_chunk *chunk)
     return true;
 }
 
-/* Drops the oldest chunk whose entries are all settled and that the owner lets
- * go of; a group that does not settle shall hold only its own chunks. */
+/* Drops the oldest chunk whose entries are all flushed and released. So a Raft
+ * group that cannot flush pins only its own chunks. */
 static bool evict_one(struct wal *wal)
 {
     struct log_chunk *before = NULL;
     if (!wal->buffer.evict_due) {
-        return false; /* nothing was settled since it was tried */
+        return false; /* nothing was flushed since the last attempt */
     }
     struct log_chunk *chunk = wal->buffer.chunks->oldest;
     for (; chunk != wal->buffer.chunks->newest; chunk = chunk->next) {
-        if (chunk_is_settled(chunk) && chunk_let_go(wal, chunk)) {
+        if (chunk_is_flushed(chunk) && chunk_release_entries(wal, chunk)) {
             log_buffer_drop(wal->buffer.chunks, before);
             return true;
         }
@@ -90,7 +90,8 @@ uint32_t wal_buffer_rest(const struct wal *wal)
     return chunk->size - (uint32_t)wal_align(chunk->fill, WAL_BLOCK);
 }
 
-/* What must still be allocated for `need` more, as it counts; 0: they fit. */
+/* The accounted size of the allocation that `need` more bytes require; 0: they
+ * fit. */
 static uint64_t buffer_extra(const struct wal *wal, uint64_t need)
 {
     if (need <= wal_buffer_rest(wal)) {
@@ -100,7 +101,7 @@ static uint64_t buffer_extra(const struct wal *wal, uint64_t need)
                    wal->buffer.chunks->counts_max);
 }
 
-/* A record lies in one flush, however large. */
+/* A record never spans two flushes, however large it is. */
 uint64_t wal_record_bytes(const struct wal *wal, uint64_t bytes,
                           uint64_t records)
 {
@@ -227,7 +228,7 @@ void wal_buffer_check(const struct wal *wal)
         n_free++;
         ASSERT(c->refs == 0 && c->lent == 0);
     }
-    /* evicted chunks live as long as somebody reads them */
+    /* evicted chunks live until their readers are done */
     ASSERT(bytes <= buffer->bytes_live);
     ASSERT(buffer->bytes_lent <= buffer->bytes_live);
     ASSERT(buffer->bytes_count <= buffer->bytes_live);

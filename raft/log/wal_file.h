@@ -19,12 +19,12 @@ enum wal_file_state {
 struct wal_file {
     uint32_t number;
     uint64_t bytes; /* usable, whole blocks */
-    uint64_t made;  /* that it surely has on disk; it may have grown */
+    uint64_t made;  /* its known size on disk; it may have grown since */
     uint64_t generation;
     uint64_t reclaimed; /* from bypassed entries, in this generation */
     enum wal_file_state state;
     struct env_file *file;
-    struct wal_pins pins; /* unsettled entries */
+    struct wal_pins pins; /* entries not yet flushed to segments */
 };
 
 struct wal_files {
@@ -137,24 +137,24 @@ void wal_file_path(const char *dir, uint32_t number, char out[512]);
 struct wal_file *wal_file_add(struct wal *wal, struct env_file *file,
                               uint64_t bytes);
 void wal_file_use(struct wal *wal, struct wal_file *file, uint64_t generation);
-/* Closes the last one, which holds nothing. */
+/* Closes the last file, which must be empty. */
 void wal_file_drop_last(struct wal *wal);
 void wal_files_close(struct wal *wal);
 struct wal_file *wal_file_current(const struct wal *wal);
 /* Where ordinary flushes must end: two blocks stay for attestations. */
 uint64_t wal_file_limit(const struct wal_file *file);
 uint32_t wal_files_free(const struct wal *wal);
-/* Begins a new file with room for `bytes` behind the repeated state. False:
- * there is none. */
+/* Starts a new file with space for `bytes` after the repeated state. False if
+ * no such file is free. */
 bool wal_file_switch(struct wal *wal, uint64_t bytes);
-/* Files at the old end that hold nothing any more retire. */
+/* Retires the oldest files whose entries are no longer needed. */
 void wal_files_retire(struct wal *wal);
 /* A durable flush said that generations below `oldest` are not needed. */
 void wal_files_free_below(struct wal *wal, uint64_t oldest);
 bool wal_file_is_settled(struct wal_file *file);
 void wal_meta_path(const char *dir, char out[512]);
-/* What wal.meta says when file `number` (0: none) has `bytes`; mem_free is the
- * caller's. */
+/* Builds the contents of wal.meta as if file `number` (0: none) had `bytes`.
+ * Free the result with mem_free. */
 uint8_t *wal_meta_make(const struct wal *wal, uint32_t number, uint64_t bytes,
                        size_t *size);
 enum err wal_meta_write(struct wal *wal);

@@ -4,8 +4,8 @@
 #include "raft/limits.h"
 #include "raft/log/wal_internal.h"
 
-/* Of a file, for terms, votes and no-ops. */
-static uint64_t kept_of(uint64_t file_bytes)
+/* The part of a file that is reserved for terms, votes and no-ops. */
+static uint64_t reserve_of(uint64_t file_bytes)
 {
     return wal_min(file_bytes / 8, LIMIT_LOG_CHUNK_BYTES);
 }
@@ -13,7 +13,7 @@ static uint64_t kept_of(uint64_t file_bytes)
 static bool file_has_room(const struct wal *wal, uint64_t need)
 {
     const struct wal_file *file = wal_file_current(wal);
-    uint64_t kept = kept_of(file->bytes);
+    uint64_t kept = reserve_of(file->bytes);
     if (wal_file_end(wal) + need + kept <= wal_file_limit(file)) {
         return true;
     }
@@ -45,7 +45,7 @@ bool wal_reserve(struct wal *wal, uint64_t bytes, uint32_t records)
         wal->reserved.room_wanted = true;
         wal_files_need_oldest(&wal->files);
         need += wal_files_begin_bytes(&wal->files) +
-                kept_of(wal->options.file_bytes) + 2 * WAL_BLOCK;
+                reserve_of(wal->options.file_bytes) + 2 * WAL_BLOCK;
         wal_fill_request(wal, need);
         wal_turn_defer(wal);
         return false;

@@ -8,28 +8,27 @@
 #include "raft/limits.h"
 #include "raft/log/wal_internal.h"
 
-/* Written at once; with what is written each pause this makes 25 MB/s. */
+/* One piece is written after each pause, which makes 25 MB/s. */
 #define FILL_PIECE ((uint64_t)256 << 10)
 #define FILL_PAUSE_MS 10
-/* The same when the log waits for it. */
+/* The piece size when the WAL is waiting for the file. */
 #define FILL_PIECE_WANTED ((uint64_t)1 << 20)
-/* A new log gets its second file so long after it was opened, or when it was
- * used to this point. */
+/* A new WAL gets its second file after this time, or after this many bytes. */
 #define FILL_AFTER_MS 1000
 #define FILL_AFTER_BYTES ((uint64_t)256 << 10)
-/* With no space on the device another file is tried again after this. Nor is
- * one made longer earlier: who waited for it uses it first, also who is only
- * told by others to try again. */
+/* The retry delay when the device is full. No file is extended within this time
+ * either, so that waiting writers can use it first, including those that learn
+ * only indirectly that they may retry. */
 #define FILL_COOLDOWN_MS 1000
 
-/* A file being made, or made longer, by a worker, piece by piece. */
+/* A file that a worker creates or extends, piece by piece. */
 struct wal_fill {
     struct env_work work;
     struct wal *wal;
     char path[512];
     char meta_path[512];
     char dir[512];
-    uint64_t from, at, bytes; /* filled until now, and in the end */
+    uint64_t from, at, bytes; /* start, current position and final size */
     uint64_t logged;          /* bytes written to the WAL when it began */
     struct wal_file *extends; /* NULL: a new one */
     struct env_file *file;
@@ -53,8 +52,8 @@ static enum err fill_zeros(struct env_file *file, uint64_t from, uint64_t bytes)
     return env_file_pwritev(file, &iov, 1, from, false);
 }
 
-/* What a file of this name holds is none of the log's: it would count once the
- * file is named. */
+/* Truncates any existing file. Its old contents would be read as part of the
+ * WAL once wal.meta lists it. */
 static enum err file_make(struct env *env, const char *path,
                           struct env_file **out)
 {
@@ -107,8 +106,8 @@ static enum err fill_step(struct env *env, struct wal_fill *fill)
     return e;
 }
 
-/* After a failure that is no shortage wal.meta may name the file already: it
- * stays for the next start. */
+/* After a failure other than a resource shortage, wal.meta may already list the
+ * file, so it is kept for the next start. */
 static void fill_run(struct env_work *work)
 {
     struct wal_fill *fill = work->arg;
@@ -119,7 +118,7 @@ static void fill_run(struct env_work *work)
     }
 }
 
-/* ---- what it came to ----------------------------------------------------- */
+/* ---- results ------------------------------------------------------------- */
 static void fill_free(struct wal_fill *fill)
 {
     mem_free(fill->meta);
@@ -146,8 +145,8 @@ static void fill_failed(struct wal *wal, struct wal_fill *fill)
         env_fatal(wal->env, "cannot create WAL file %s: %s", fill->path,
                   err_text(fill->status));
     }
-    /* Room comes by recycling, or when space does; tried again and again, told
-     * once. */
+    /* Recycling a file or freeing disk space resolves this. It is retried, but
+     * logged only once. */
     if (!wal->zero_fill.no_space_logged) {
         log_warn("wal",
                  "cannot create another WAL file: %s; existing files are "
@@ -161,8 +160,8 @@ static void fill_failed(struct wal *wal, struct wal_fill *fill)
     wal_relog_set_wanted(&wal->relog, wal_files_free(wal) == 0);
 }
 
-/* Done, failed, or not to be gone on with: what is there of a new file is
- * nobody's, as after a crash. */
+/* Ends a finished, failed or cancelled job. A partly written new file is left
+ * unused, as after a crash. */
 static void fill_end(struct wal *wal)
 {
     struct wal_fill *fill = wal->zero_fill.job;
@@ -192,8 +191,8 @@ void wal_fill_drop(struct wal *wal)
     fill_end(wal);
 }
 
-/* ---- how fast ------------------------------------------------------------ */
-/* The log is about to need it. */
+/* ---- pacing -------------------------------------------------------------- */
+/* Whether the WAL is about to need the file. */
 static bool is_wanted(const struct wal *wal)
 {
     const struct wal_file *current = wal_file_current(wal);
@@ -203,7 +202,7 @@ static bool is_wanted(const struct wal *wal)
                 current->bytes - current->bytes / 4);
 }
 
-/* It would not be done in time if the log goes on like that. */
+/* Whether the file would be late at the WAL's current write rate. */
 static bool is_behind(const struct wal *wal)
 {
     const struct wal_fill *fill = wal->zero_fill.job;
@@ -265,9 +264,9 @@ static void fill_done(struct env_work *work)
     }
 }
 
-/* ---- when ---------------------------------------------------------------- */
-/* A log cannot do without a second file; more, if that leaves enough for what
- * they are settled into. */
+/* ---- scheduling ---------------------------------------------------------- */
+/* A WAL always needs two files. More are allowed if enough space remains for
+ * segments. */
 static bool fill_fits(const struct wal *wal, uint64_t more)
 {
     return wal_files_count(&wal->files) < 2 ||
@@ -308,8 +307,8 @@ static bool fill_needed(const struct wal *wal)
     return true;
 }
 
-/* One that did not get its size, when it is free and not needed soon, or too
- * small for what waits. */
+/* Finds a free, undersized file to extend: one that is not needed soon, or is
+ * too small for a waiting append. */
 static struct wal_file *fill_extends(const struct wal *wal)
 {
     uint64_t full = wal->options.file_bytes,
@@ -333,7 +332,7 @@ static struct wal_file *fill_extends(const struct wal *wal)
     return NULL;
 }
 
-/* A small disk has no room for a second file of full size, which is needed. */
+/* The second file is required, so it is made smaller if the disk is small. */
 static uint64_t fill_size(const struct wal *wal)
 {
     uint64_t bytes = wal->options.file_bytes;
@@ -436,8 +435,8 @@ bool wal_fill_is_extending(const struct wal *wal, const struct wal_file *file)
     return wal->zero_fill.job != NULL && wal->zero_fill.job->extends == file;
 }
 
-/* ---- the first one ------------------------------------------------------- */
-/* Blocking, before anything is served; so it is small. */
+/* ---- the first file ------------------------------------------------------ */
+/* This blocks startup, so the file is small. */
 enum err wal_file_make_first(struct wal *wal)
 {
     uint64_t half = wal_align(wal->options.file_bytes / 2, WAL_BLOCK);

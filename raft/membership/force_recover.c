@@ -111,8 +111,8 @@ enum err group_force_recover(struct group *g, raft_term_t term)
     if (g->raft.current_term >= term.v || other == 0)
         return ERR_OK; /* done before, or not needed */
     if (g->host->level_saved < LEVEL_MEMBERS) {
-        /* The cluster may never have come to it. From here on this broker does
-         * not go back to a release that could not read its log. */
+        /* The cluster may never have reached this level. Saving it prevents a
+         * rollback to a release that cannot read the log. */
         raft_host_set_level(g->host, LEVEL_MEMBERS);
         return ERR_NOT_READY;
     }

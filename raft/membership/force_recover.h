@@ -27,20 +27,20 @@ bool force_recover_contradicts(struct group *group,
                                const struct message *message,
                                const struct message_entry *entries);
 
-/* Who asked for votes within the last seconds with a log that reaches further
- * than this one: that replica should go on instead. -1: nobody. */
+/* The broker that recently requested votes with a longer log than ours, and so
+ * is the better survivor; or -1. */
 node_id group_who_has_more(const struct group *group);
-/* A replica went on alone that lacked what is committed here: the two do not
- * fit together any more. */
+/* Whether another replica was force-recovered without entries that are
+ * committed here, so that the two logs have diverged. */
 bool group_is_contradicted(const struct group *group);
 
-/* Those whose votes this replica needs to be elected, by the newest list in its
- * log; 0: it has no vote there. */
+/* Lists the voters of the newest configuration in the log, and returns their
+ * number. Returns 0 if this replica is not among them. */
 int group_electors(const struct group *group,
                    struct group_replica out[GROUP_MEMBERS_MAX]);
 
-/* Of the entry that made the members which group_seats has: the least term in
- * which a leader can have told them. */
+/* The term of the configuration that group_seats returns. No leader can have
+ * reported it in an earlier term. */
 raft_term_t group_seats_term(const struct group *group);
 
 #endif

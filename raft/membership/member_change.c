@@ -13,16 +13,16 @@
 #include "raft/membership/next_step.h"
 #include "raft/group/rest.h"
 
-/* Who does not answer within this time is dead. */
+/* A replica that does not respond within this time counts as dead. */
 #define ANSWER_MS 1000
-/* Between two looks at what is waited for; who waits for long looks less often:
- * thousands of groups may wait for one broker. */
+/* The poll interval of a waiting change. It grows with the wait, because
+ * thousands of Raft groups may wait for one broker. */
 #define AGAIN_MS 250
 #define AGAIN_MS_MAX 2000
 
-/* ---- what is wanted ------------------------------------------------------ */
+/* ---- the desired members ------------------------------------------------- */
 
-/* A step may need room for one more. */
+/* The list must leave space for one extra member during a step. */
 static bool is_list_sane(const struct group_replica *list, int n, int n_voters)
 {
     if (n_voters <= 0 || n_voters > n || n_voters > GROUP_REPLICAS_MAX ||
@@ -68,9 +68,9 @@ bool group_has_dropped(const struct group *g, replica_id id, log_index as_of)
     return g->members.index > as_of.v && members_rank(g, id) == g->members.n;
 }
 
-/* Who was let go by another leader, whom newer wishes had reached, is deleted:
- * by an older wish it would come back empty, under an id that had promised
- * something. */
+/* Drops the desired list if another leader, with a newer list, removed one of
+ * its members. That replica is deleted, and adding it again would bring it back
+ * empty, under an id that has made promises. */
 void member_change_follow(struct group *g, const struct raft_member *had, int n)
 {
     for (int i = 0; i < n && g->change.n > 0; i++) {
@@ -136,8 +136,8 @@ raft_term_t group_seats_term(const struct group *g)
 
 /* ---- G13 ----------------------------------------------------------------- */
 
-/* One change at a time, and none before an entry of the own term is committed:
- * else two majorities could come to be that do not know of each other. */
+/* Allows one change at a time, and none before an entry of the current term is
+ * committed. Otherwise two disjoint majorities could form. */
 static enum group_wait may_change(const struct group *g)
 {
     if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER)
@@ -164,8 +164,9 @@ enum err member_change_append(struct group *g, const struct raft_member *list,
         return wait == GROUP_WAIT_LEADER ? ERR_NOT_READY : ERR_BUSY;
     rest_wake(g);
     members_configuration(list, n, &c);
-    /* As the core's own raft_add and raft_assign do, which know no order and no
-     * learners to begin with, and promote only who has the very last entry. */
+    /* This mirrors libraft's raft_add and raft_assign. Those cannot order
+     * members or add a learner directly, and promote only a replica with the
+     * very last entry. */
     g->in_core++;
     rv = logAppendConfiguration(&r->log, r->current_term, &c);
     ASSERT(rv == 0);
@@ -185,9 +186,9 @@ enum err member_change_append(struct group *g, const struct raft_member *list,
 
 /* ---- steps --------------------------------------------------------------- */
 
-/* Who answered a while ago may be dead by now, and a configuration that needs
- * it would stop the group: each is asked anew before each step. */
-static void ask_all(struct group *g)
+/* Polls all replicas before each step. One that responded earlier may have
+ * died, and a configuration that needs it would block the Raft group. */
+static void poll_all(struct group *g)
 {
     rest_wake(g);
     g->change.round = reads_next_round(&g->reads);
@@ -196,26 +197,26 @@ static void ask_all(struct group *g)
         io_send_empty(g, &g->peers[i], false);
 }
 
-static bool answered(const struct group *g, const struct group_peer *peer)
+static bool has_responded(const struct group *g, const struct group_peer *peer)
 {
     return peer->ack_round >= g->change.round &&
            !raft_host_is_down(g->host, peer->node);
 }
 
-/* All that live have answered. */
-static bool all_answered(const struct group *g)
+/* Whether all live replicas have responded. */
+static bool all_responded(const struct group *g)
 {
     if (group_now(g) - g->change.asked_ms >= ANSWER_MS)
         return true;
     for (int i = 0; i < g->n_peers; i++)
-        if (!answered(g, &g->peers[i]) &&
+        if (!has_responded(g, &g->peers[i]) &&
             !raft_host_is_down(g->host, g->peers[i].node))
             return false;
     return true;
 }
 
-static struct step_member seen(const struct group *g,
-                               const struct raft_member *m)
+static struct step_member member_status(const struct group *g,
+                                        const struct raft_member *m)
 {
     const struct group_peer *peer =
         group_peer((struct group *)(uintptr_t)g, m->id);
@@ -225,7 +226,7 @@ static struct step_member seen(const struct group *g,
         s.lives = s.ready = s.knows = true; /* the leader itself */
         return s;
     }
-    s.lives = answered(g, peer);
+    s.lives = has_responded(g, peer);
     s.ready = !catchup_is_behind(&peer->catchup) && in_sync_is(g, peer) &&
               entry_table_bytes(&g->table, peer->match, group_last(g)) <=
                   LIMIT_RAFT_APPEND_BYTES;
@@ -233,8 +234,8 @@ static struct step_member seen(const struct group *g,
     return s;
 }
 
-static void take(struct group *g, const struct step *step,
-                 const struct step_member *members)
+static void apply_step(struct group *g, const struct step *step,
+                       const struct step_member *members)
 {
     struct raft_member after[GROUP_MEMBERS_MAX];
     const struct member_change *p = &g->change;
@@ -244,8 +245,8 @@ static void take(struct group *g, const struct step *step,
         UNREACHABLE("the membership change was checked before this step");
 }
 
-/* The limit holds back files only: a log that is all in memory would get
- * through. */
+/* The rate limit throttles only file transfers, so a log that is all in memory
+ * would be copied despite a pause. */
 static bool is_paused(const struct group *g)
 {
     return catchup_newcomers_paused(&g->host->catchup) &&
@@ -256,7 +257,7 @@ static struct step decide(const struct group *g,
                           struct step_member members[GROUP_MEMBERS_MAX])
 {
     for (int i = 0; i < g->members.n; i++)
-        members[i] = seen(g, &g->members.list[i]);
+        members[i] = member_status(g, &g->members.list[i]);
     struct step step =
         next_step(members, g->members.n, g->creation.self, g->change.list,
                   g->change.n, g->change.n_voters);
@@ -298,7 +299,7 @@ static void act(struct group *g)
         case STEP_DEMOTE:
         case STEP_REMOVE:
         case STEP_ORDER:
-            take(g, &step, members);
+            apply_step(g, &step, members);
     }
 }
 
@@ -310,7 +311,7 @@ static bool wait_is_over(const struct group *g)
     int rank = members_rank(g, g->change.now.who);
     if (rank == g->members.n)
         return false;
-    struct step_member s = seen(g, &g->members.list[rank]);
+    struct step_member s = member_status(g, &g->members.list[rank]);
     return s.ready && s.knows;
 }
 
@@ -332,8 +333,8 @@ void member_change_step(struct group *g)
         return;
     }
     if (p->round == 0)
-        ask_all(g);
-    if (!all_answered(g))
+        poll_all(g);
+    if (!all_responded(g))
         return;
     act(g);
     p->round = 0;

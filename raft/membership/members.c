@@ -16,7 +16,7 @@ _Static_assert(MEMBER_LEARNER == RAFT_STANDBY && MEMBER_VOTER == RAFT_VOTER &&
                    MEMBER_SPARE == RAFT_SPARE,
                "roles are libraft's");
 
-/* ---- bytes --------------------------------------------------------------- */
+/* ---- encoding ------------------------------------------------------------ */
 
 static size_t address_write(char *out, replica_id id, node_id node)
 {
@@ -62,8 +62,8 @@ uint8_t *members_alone(const struct raft_member *self, uint32_t *size)
     return encode(self, 1, size);
 }
 
-/* The node of an address; -1: it names none. False: it is not this replica's
- * address in the one way we write it. */
+/* Parses the node id in an address; -1 if it has none. False unless it is this
+ * replica's address in canonical form. */
 static bool address_read(const char *address, uint64_t id, node_id *node)
 {
     char same[ADDRESS_MAX];
@@ -275,7 +275,7 @@ void members_peer_init(const struct group *g, struct group_peer *peer)
     };
 }
 
-/* Notes who loses its vote by the newest entry. */
+/* Marks the peers that the newest configuration demotes. */
 static void peers_unvoted(struct group *g)
 {
     struct group_config before;
@@ -284,8 +284,9 @@ static void peers_unvoted(struct group *g)
 
     for (int i = 0; i < g->n_peers; i++)
         g->peers[i].unvoted = 0;
+    /* that entry is already flushed */
     if (g->members.index <= g->config.index)
-        return; /* it is settled */
+        return;
     group_config_at(g, g->members.index - 1, &before);
     n = members_read(g, &before, list);
     for (int i = 0; i < n; i++) {

@@ -1,13 +1,12 @@
-/* Who belongs to a group: the newest configuration in its log, whether
- * committed or not, as one list. Peers, the order in which replicas are
- * preferred as leaders, and who counts for a majority all come from it.
+/* A Raft group's members: the newest configuration in its log, committed or
+ * not. It defines the peers, the order of preferred leaders, and the voters.
  *
- * A configuration is an entry in libraft's own encoding; the address of a
- * server is "REPLICA@NODE". Entry 1 of a topic's first replicas is made from
- * their creation record and has "REPLICA" alone: the record tells the nodes. A
- * replica that joins later begins with nobody in its list (MEMBERS_NOBODY), so
- * it neither votes nor campaigns until its leader's entries or state say that
- * it may. Runs on the shard's thread. */
+ * A configuration is an entry in libraft's encoding, in which a server's
+ * address is "REPLICA@NODE". Entry 1 of a topic's initial replicas is derived
+ * from their creation record, and has only "REPLICA"; the record has the nodes.
+ * A replica that joins later starts with an empty list (MEMBERS_NOBODY), so it
+ * neither votes nor campaigns until its leader's entries or state make it a
+ * voter. Runs on the shard's thread. */
 #ifndef RAFT_MEMBERSHIP_MEMBERS_H
 #define RAFT_MEMBERSHIP_MEMBERS_H
 
@@ -31,7 +30,7 @@ struct raft_member {
 #define GROUP_GUESTS_MAX 4
 
 struct raft_members {
-    uint64_t index, term;     /* of the entry that says so */
+    uint64_t index, term;     /* of the configuration entry */
     struct raft_member *list; /* the most preferred leader first */
     int n;
     /* Senders that joined while this replica was down, and are not in its list
@@ -49,44 +48,47 @@ uint8_t *members_alone(const struct raft_member *self, uint32_t *size);
  * raft_configuration_close. */
 bool members_decode(const uint8_t *data, size_t size,
                     struct raft_configuration *out);
-/* The members that a configuration of this group's log names; how many. */
+/* Decodes the members of a configuration in the log, and returns their
+ * number. */
 struct group_config;
 int members_read(const struct group *group, const struct group_config *config,
                  struct raft_member out[GROUP_MEMBERS_MAX]);
-/* A configuration of this group's log as the core gets it: with the nodes of
- * all, so that those it logs later have them. The caller frees it. */
+/* Encodes a configuration for libraft with every node id filled in, so that
+ * later configurations have them too. The caller frees it. */
 uint8_t *members_for_core(const struct group *group, const uint8_t *data,
                           uint32_t *size);
-/* The same as libraft has it; closed by raft_configuration_close. */
+/* Builds libraft's struct from a list. Free it with
+ * raft_configuration_close. */
 void members_configuration(const struct raft_member *list, int n,
                            struct raft_configuration *out);
-/* Is this the list of a replica that has heard of nobody yet? */
+/* Whether this is the empty configuration of a joining replica. */
 bool members_is_nobody(const uint8_t *data, size_t size);
 
-/* The log's newest configuration may be another one: reads it, and makes the
- * group's peers anew, keeping what is known of those that stay. */
+/* Reloads the newest configuration if it has changed, and rebuilds the peers.
+ * Those that remain keep their state. */
 void members_follow(struct group *group);
 void members_free(struct group *group);
-/* Has the core the same list? Where it has not, it gets this one, unless the
- * group leads or campaigns. The role of `any_role` (or 0) is not compared. */
+/* members_are_in_core compares the list with libraft's, ignoring the role of
+ * `any_role` (0: none). members_to_core gives libraft the list if they differ,
+ * and is only for followers. */
 bool members_are_in_core(const struct group *group, replica_id any_role);
 void members_to_core(struct group *group);
-/* What is known of another replica when this one begins to lead. */
+/* Resets a peer's state when this replica becomes leader. */
 struct group_peer;
 void members_peer_init(const struct group *group, struct group_peer *peer);
-/* Position in the order of preference; members.n when it is none. */
+/* The position in the order of preference, or members.n for a non-member. */
 int members_rank(const struct group *group, replica_id id);
 const struct raft_member *members_find(const struct group *group,
                                        replica_id id);
-/* Where a member or a guest is; -1: it is neither. */
+/* The broker of a member or a guest, or -1. */
 node_id group_node_of(const struct group *group, replica_id id);
-/* The metadata says where a replica is that our list does not know, or whose
- * node it does not know. */
+/* Records a replica's broker, from the metadata, if our list lacks the replica
+ * or its node id. */
 void members_learn(struct group *group, replica_id id, node_id node);
 /* Is this replica the only one that votes? */
 bool members_only_self_votes(const struct group *group);
-/* Can no other replica give it what it lacks? (One that joins has heard of
- * nobody yet, but somebody knows of it.) */
+/* Whether no other replica can supply missing entries. False for a joining
+ * replica, whose list is empty but which has a leader. */
 bool members_is_alone(const struct group *group);
 
 #endif

@@ -7,15 +7,15 @@ struct view {
     int n;
     replica_id leader;
     const struct group_replica *wanted;
-    int n_wanted, n_voters; /* the first of them are to vote */
+    int n_wanted, n_voters; /* the first `n_voters` should vote */
     int voters;
-    int fit;          /* voters that live and have everything */
-    bool newcomers;   /* somebody wanted has no vote yet */
-    bool replacement; /* and could have it now */
-    struct step wait; /* the first reason that was met; STEP_NONE: none */
+    int fit;          /* voters that are alive and caught up */
+    bool newcomers;   /* a desired voter has no vote yet */
+    bool replacement; /* and could be promoted now */
+    struct step wait; /* the first reason to wait; STEP_NONE: none */
 };
 
-/* ---- looking ------------------------------------------------------------- */
+/* ---- the current state --------------------------------------------------- */
 
 static const struct group_replica *wanted_find(const struct view *v,
                                                replica_id id)
@@ -62,7 +62,7 @@ static bool is_majority(int some, int all)
     return some > all / 2;
 }
 
-static void look(struct view *v)
+static void summarize(struct view *v)
 {
     for (int i = 0; i < v->n; i++) {
         v->voters += votes(&v->members[i]);
@@ -78,7 +78,7 @@ static void look(struct view *v)
     }
 }
 
-/* More vote than are wanted, so that one may go before another comes. */
+/* There are more voters than desired, so one may leave before another joins. */
 static bool too_many(const struct view *v)
 {
     return v->voters > v->n_voters;
@@ -96,7 +96,7 @@ static void wait_for(struct view *v, enum group_wait why, replica_id who)
         v->wait = (struct step){.kind = STEP_WAIT, .who = who, .why = why};
 }
 
-/* A voter that keeps the others from being a majority. */
+/* Waits for an unfit voter that is needed for a majority. */
 static void wait_for_majority(struct view *v)
 {
     for (int i = 0; i < v->n; i++)
@@ -109,8 +109,8 @@ static void wait_for_majority(struct view *v)
 
 /* ---- the steps, in the order in which they are tried --------------------- */
 
-/* Who has no vote any more, or never got one. One that lost it a moment ago
- * hears of that first, else it would go on asking for votes. */
+/* Removes an unwanted learner. A demoted one must learn of its demotion first,
+ * or it would keep requesting votes. */
 static bool remove_learner(struct view *v, struct step *out)
 {
     for (int i = 0; i < v->n; i++) {
@@ -125,8 +125,8 @@ static bool remove_learner(struct view *v, struct step *out)
     return false;
 }
 
-/* Its broker is to have another replica: what this one had is lost. As it never
- * comes back, whoever must agree is no fewer without it. */
+/* The replica is lost if its broker is to get a different one. It never
+ * returns, so removing it costs no usable vote. */
 static bool is_lost(const struct view *v, const struct step_member *s)
 {
     for (int i = 0; i < v->n_wanted; i++)
@@ -163,7 +163,8 @@ static bool demote(struct view *v, struct step *out)
     return false;
 }
 
-/* A broker has one replica of a group: the one that is there goes first. */
+/* A broker holds one replica of a Raft group, so the existing one must leave
+ * first. */
 static bool is_taken(struct view *v, const struct group_replica *newcomer)
 {
     for (int i = 0; i < v->n; i++)
@@ -174,8 +175,7 @@ static bool is_taken(struct view *v, const struct group_replica *newcomer)
     return false;
 }
 
-/* One after the other, where they are to vote; the next one too when those
- * before are dead. */
+/* Adds future voters one at a time, but does not wait for a dead one. */
 static bool add_learner(struct view *v, struct step *out)
 {
     const struct group_replica *next = NULL;
@@ -210,8 +210,8 @@ static bool promote(struct view *v, struct step *out)
     return false;
 }
 
-/* The next leader takes the vote of this one. */
-static bool hand_over(struct view *v, struct step *out)
+/* Transfers leadership, so that the next leader can demote this replica. */
+static bool transfer_leadership(struct view *v, struct step *out)
 {
     if (shall_vote(v, v->leader) || !too_many(v))
         return false;
@@ -250,14 +250,15 @@ struct step next_step(const struct step_member *members, int n,
     struct step out = {0};
 
     ASSERT(n > 0 && n_voters > 0 && n_voters <= n_wanted);
-    look(&v);
+    summarize(&v);
     ASSERT(votes(member_find(&v, leader)));
     if (!is_majority(v.fit, v.voters)) {
         wait_for_majority(&v);
         return v.wait;
     }
     if (remove_learner(&v, &out) || remove_dead(&v, &out) || demote(&v, &out) ||
-        add_learner(&v, &out) || promote(&v, &out) || hand_over(&v, &out))
+        add_learner(&v, &out) || promote(&v, &out) ||
+        transfer_leadership(&v, &out))
         return out;
     if (v.wait.kind != STEP_NONE)
         return v.wait;
@@ -267,7 +268,7 @@ struct step next_step(const struct step_member *members, int n,
     return out;
 }
 
-/* ---- what a step makes of the members ------------------------------------ */
+/* ---- applying a step ----------------------------------------------------- */
 
 static bool member_after(const struct step *step, const struct step_member *s,
                          struct raft_member *out)

@@ -21,19 +21,19 @@
 
 struct step_member {
     struct raft_member m;
-    bool lives; /* it answered a moment ago */
-    bool ready; /* it has everything but what came in a moment ago */
+    bool lives; /* it responded recently */
+    bool ready; /* it lacks only the very latest entries */
     bool knows; /* the newest configuration is in its log */
 };
 
 enum step_kind {
-    STEP_NONE, /* they are what is wanted */
+    STEP_NONE, /* the members are as desired */
     STEP_WAIT, /* for `why` */
     STEP_ADD,  /* as a learner */
     STEP_PROMOTE,
     STEP_DEMOTE,
     STEP_REMOVE,
-    STEP_ORDER, /* only who is preferred as leader changes */
+    STEP_ORDER, /* changes only the leader preference */
     STEP_HAND_OVER
 };
 
@@ -43,16 +43,16 @@ struct step {
     enum group_wait why;
 };
 
-/* `members` are those of the newest configuration, which is committed; the
- * leader is one of them and votes. `wanted` has at least one replica, each
- * once, the most preferred leader first; the first `n_voters` are to vote, the
- * others stay learners. */
+/* `members` is the newest configuration, which must be committed and have the
+ * leader as a voter. `wanted` has one or more distinct replicas, with the
+ * preferred leader first. Its first `n_voters` become voters, and the rest stay
+ * learners. */
 struct step next_step(const struct step_member *members, int n,
                       replica_id leader, const struct group_replica *wanted,
                       int n_wanted, int n_voters);
 
-/* The members after a step that changes them; how many. Those wanted come
- * first, in their order. */
+/* Lists the members after a step that changes them, and returns their number.
+ * The desired ones come first, in order. */
 int step_members(const struct step *step, const struct step_member *members,
                  int n, const struct group_replica *wanted, int n_wanted,
                  struct raft_member out[GROUP_MEMBERS_MAX]);

@@ -8,7 +8,7 @@
 #include "base/log/log.h"
 #include "raft/limits.h"
 
-#define STRANGER_MS 3000 /* an accepted connection without hello */
+#define STRANGER_MS 3000 /* timeout for an accepted connection's hello */
 
 static void incoming_free(struct incoming *in)
 {
@@ -48,12 +48,13 @@ static struct incoming *incoming_new(struct transport *t,
     return in;
 }
 
-static void incoming_shaken(struct transport *t, struct env_stream *stream)
+static void incoming_handshake_done(struct transport *t,
+                                    struct env_stream *stream)
 {
     incoming_new(t, stream);
 }
 
-/* Does its address have too many already that say nothing of themselves? */
+/* Whether its address already has too many unidentified connections. */
 static bool is_one_too_many(const struct transport *t,
                             const struct env_stream *stream)
 {
@@ -78,34 +79,36 @@ void incoming_accept(void *arg, struct env_stream *stream)
         is_one_too_many(t, stream))
         env_stream_close(stream);
     else if (t->tls != NULL)
-        tls_accept(t, stream, incoming_shaken);
+        tls_accept(t, stream, incoming_handshake_done);
     else
         incoming_new(t, stream);
 }
 
-/* Nothing came for some pings: a newer connection takes its place. (One that is
- * in use may be there for a moment beside that of a seed, before the peer finds
- * that they lead to the same broker, and closes one of them.) */
+/* A connection that has missed several pings may be replaced by a newer one. An
+ * active one is kept: it may briefly coexist with a seed connection, until the
+ * peer sees that both lead to the same broker and closes one. */
 static bool is_quiet(const struct incoming *in)
 {
     return env_now_ms(in->t->env) - peer_conn_heard_ms(in->conn) >
            2 * (uint64_t)in->t->options.ping_ms;
 }
 
-/* A running broker answers us, and this is another with its node id. */
+/* Whether the hello is from a second process with a connected broker's node
+ * id. */
 static bool is_twin(const struct peer *peer, const struct peer_hello *hello)
 {
     return peer->links[LANE_MAIN].state == LINK_UP &&
            !uuid_equal(&peer->directory, &hello->directory);
 }
 
-/* It was started again, perhaps on another machine: nobody answers any more on
- * connections from before, and nobody may be there to say so. */
+/* Closes our connections to a peer that has restarted, perhaps on another
+ * machine. They are dead, and no reset may ever arrive. */
 static void peer_check_restarted(struct peer *peer,
                                  const struct peer_hello *hello)
 {
+    /* we connect to another of its shards */
     if (hello->shard != peer->t->options.shard % hello->n_shards)
-        return; /* another shard of it answers us */
+        return;
     for (int i = 0; i < LANE_COUNT; i++) {
         struct link *link = &peer->links[i];
         if (link->state != LINK_UP || link->incarnation == hello->incarnation)
@@ -115,7 +118,8 @@ static void peer_check_restarted(struct peer *peer,
     }
 }
 
-/* The hello was accepted: this is the peer's, on its final shard. */
+/* Attaches a connection to its peer, on its final shard, once the hello is
+ * accepted. */
 static void incoming_adopt(struct incoming *in, const struct peer_hello *hello)
 {
     ASSERT(in->peer == NULL);
@@ -157,7 +161,7 @@ static void incoming_adopt(struct incoming *in, const struct peer_hello *hello)
 static void incoming_claim(struct incoming *in, const struct peer_hello *hello,
                            uint64_t arrived_ns);
 
-/* A connection on its way to the shard that it is for. */
+/* A connection that is moving to its shard. */
 struct handing_on {
     struct transport *to;
     struct peer_hello hello;
@@ -168,7 +172,7 @@ static void incoming_handed_on(void *arg, struct env_stream *stream)
     struct handing_on *h = arg;
     if (stream != NULL && h->to->freed)
         env_stream_close(stream);
-    else if (stream != NULL) /* else it was lost: the peer dials again */
+    else if (stream != NULL) /* if it was lost, the peer reconnects */
         incoming_claim(incoming_new(h->to, stream), &h->hello,
                        env_now_ns(h->to->env));
     mem_free(h);
@@ -189,7 +193,7 @@ static void incoming_hand_on(struct incoming *in, struct transport *to,
         env_stream_move(stream, to->env, incoming_handed_on, h);
 }
 
-static void incoming_refuse(struct incoming *in, enum peer_lane lane,
+static void incoming_reject(struct incoming *in, enum peer_lane lane,
                             const char *why)
 {
     struct peer_hello answer;
@@ -200,7 +204,7 @@ static void incoming_refuse(struct incoming *in, enum peer_lane lane,
     incoming_close(in, true);
 }
 
-/* Who does not show that it is a broker hears why, and nothing of this one. */
+/* An unauthenticated sender gets the reason, but no details of this broker. */
 static void incoming_distrust(struct incoming *in,
                               const struct peer_hello *hello, const char *why)
 {
@@ -248,7 +252,7 @@ static void incoming_claim(struct incoming *in, const struct peer_hello *hello,
                      "connected broker node=%d address=%s connected=%s",
                      hello->node, hello->address,
                      peer_find(t, hello->node)->address);
-            incoming_refuse(in, hello->lane, why);
+            incoming_reject(in, hello->lane, why);
             return;
         case CLAIM_FREE:
             if (to == t)
@@ -301,7 +305,7 @@ static void incoming_hello(struct incoming *in, const struct peer_frame *frame,
         log_info("transport",
                  "rejected a peer connection node=%d reason=\"%s\"", hello.node,
                  why);
-        incoming_refuse(in, hello.lane, why);
+        incoming_reject(in, hello.lane, why);
         return;
     }
     if (hello_is_self(t, &hello)) { /* a seed that is ourselves */
@@ -312,7 +316,7 @@ static void incoming_hello(struct incoming *in, const struct peer_frame *frame,
         return;
     }
     if (peer_find(t, hello.node) == NULL && t->n_peers >= LIMIT_PEERS) {
-        incoming_refuse(in, hello.lane,
+        incoming_reject(in, hello.lane,
                         "the limit on the number of peers is reached");
         return;
     }

@@ -8,17 +8,17 @@
 #include "base/log/log.h"
 #include "raft/limits.h"
 
-#define DIAL_MS 1000 /* connect and hello */
+#define DIAL_MS 1000 /* timeout for connecting and the hello */
 #define BACKOFF_FIRST_MS 50
 #define BACKOFF_MAX_MS 1000
-#define LOG_AGAIN_MS 10000    /* the same sentence about the same peer */
-#define SEED_AGAIN_MS 3600000 /* about a seed that nobody needs */
+#define LOG_AGAIN_MS 10000    /* between identical messages about a peer */
+#define SEED_AGAIN_MS 3600000 /* the same for a seed that is not needed */
 
 static void link_dial(struct link *link);
 
-/* A seed without a broker, perhaps of one that was removed, is no news for who
- * has found others. */
-static uint64_t note_again_ms(const struct peer *peer)
+/* Once other peers are up, an unreachable seed is logged rarely. It may belong
+ * to a removed broker. */
+static uint64_t log_interval_ms(const struct peer *peer)
 {
     const struct peer *other;
     if (peer->node >= 0)
@@ -38,7 +38,7 @@ static void peer_note(struct peer *peer, const char *why)
     memcpy(peer->why, text, sizeof text);
     peer->refused = false;
     if (same && peer->logged_ms != 0 &&
-        now - peer->logged_ms < note_again_ms(peer))
+        now - peer->logged_ms < log_interval_ms(peer))
         return;
     peer->logged_ms = now == 0 ? 1 : now;
     log_warn("transport",
@@ -53,8 +53,8 @@ static void link_count(struct link *link)
     stats->bytes_received += peer_conn_bytes_received(link->conn);
 }
 
-/* The other address that is known comes next. */
-static void peer_turn_to_spare(struct peer *peer)
+/* Switches to the peer's other known address. */
+static void peer_switch_to_spare(struct peer *peer)
 {
     char address[LIMIT_ADDRESS];
     if (peer->spare[0] == 0)
@@ -65,7 +65,7 @@ static void peer_turn_to_spare(struct peer *peer)
     peer->spare_first = false;
 }
 
-/* Without a connection from here on; dialled again later. */
+/* Forgets the connection, and schedules a new attempt. */
 static void link_reset(struct link *link)
 {
     link->conn = NULL;
@@ -85,11 +85,11 @@ static void link_down(struct link *link, const char *why)
     if (was_up)
         link->backoff_ms = 0;
     if (link->lane == LANE_MAIN && (!was_up || link->peer->spare_first))
-        peer_turn_to_spare(link->peer);
+        peer_switch_to_spare(link->peer);
     link_reset(link);
 }
 
-/* TLS did not work out, and is not required: at once again without it. */
+/* TLS failed and is optional, so retries at once in plaintext. */
 static void link_to_plain(struct link *link, const char *why)
 {
     uint32_t backoff_ms = link->backoff_ms;
@@ -112,7 +112,7 @@ void link_close(struct link *link, const char *why)
     link_down(link, why);
 }
 
-/* The other side has given a clear no. */
+/* The peer explicitly rejected the connection. */
 static void link_refused(struct link *link, const char *why)
 {
     struct peer *peer = link->peer;
@@ -152,7 +152,7 @@ static void link_lost(struct peer_conn *conn, void *arg, bool refused,
     }
 }
 
-static void link_say_hello(struct link *link)
+static void link_send_hello(struct link *link)
 {
     struct peer_hello hello;
     hello_for_peer(link->peer, link->lane, &hello);
@@ -167,7 +167,7 @@ static void link_opened(struct peer_conn *conn, void *arg)
     if (!security_link_opened(link, why, sizeof why))
         link_refused(link, why);
     else if (!link->logging_in)
-        link_say_hello(link);
+        link_send_hello(link);
 }
 
 /* The node advertises another address than the one that was dialled. */
@@ -189,7 +189,7 @@ static void link_logs_in(struct link *link, const struct peer_frame *frame,
              NULL) /* not absent: it may accept the other class's secret */
         link_close(link, why);
     else if (!link->logging_in)
-        link_say_hello(link);
+        link_send_hello(link);
 }
 
 void peer_hurry(struct peer *peer)
@@ -203,7 +203,8 @@ void peer_hurry(struct peer *peer)
     }
 }
 
-/* Who a seed is has become known. False: the peer is gone, it is another's. */
+/* Records a seed's node id. Returns false, and frees `peer`, if that node is
+ * this broker or is already known. */
 static bool seed_known(struct peer *peer, node_id node)
 {
     struct transport *t = peer->t;
@@ -257,8 +258,9 @@ static void link_accepted(struct link *link, const struct peer_hello *hello)
     peer_check_up(peer);
 }
 
-static void link_answered(struct link *link, const struct peer_frame *frame,
-                          const uint8_t *body)
+static void link_hello_received(struct link *link,
+                                const struct peer_frame *frame,
+                                const uint8_t *body)
 {
     struct peer *peer = link->peer;
     struct peer_hello hello;
@@ -336,7 +338,7 @@ static void link_frame(struct peer_conn *conn, void *arg,
     if (link->logging_in)
         link_logs_in(link, frame, body);
     else if (frame->kind == PEER_HELLO_ACK && !up)
-        link_answered(link, frame, body);
+        link_hello_received(link, frame, body);
     else if (frame->kind == PEER_PONG && up)
         link_ponged(link, frame->id);
     else if (frame->kind == PEER_RPC_RESPONSE && up)
@@ -351,7 +353,7 @@ static const struct peer_conn_ops link_ops = {
     .lost = link_lost,
 };
 
-/* What the main lane has found out holds for the other. */
+/* If the main lane fell back to plaintext, the other lane does too. */
 static bool is_plain_peer(const struct link *link)
 {
     const struct link *main = &link->peer->links[LANE_MAIN];
@@ -421,8 +423,9 @@ void peer_move(struct peer *peer, const char *address)
     }
 }
 
-/* Nothing came back on this connection for long, though the peer may live:
- * pongs queue behind what we send, so this is no matter of milliseconds. */
+/* Whether this connection has been silent for too long, even if the peer is
+ * alive. The timeout is long, because pongs queue behind the data that we
+ * send. */
 static bool link_is_dead(struct link *link, uint64_t now, uint64_t heard)
 {
     uint64_t sent = peer_conn_bytes_sent(link->conn);

@@ -47,7 +47,7 @@ static void check_peers(const struct transport *t)
     ASSERT(t->n_peers == n && HASH_COUNT(t->known) <= n);
     DL_FOREACH(t->seeds, seed)
     {
-        /* once it is known who it is, it is that peer */
+        /* an identified seed has no separate peer */
         ASSERT(IMPLIES(seed->peer != NULL, seed->node < 0));
         ASSERT(IMPLIES(seed->peer != NULL, seed->peer->node < 0));
     }

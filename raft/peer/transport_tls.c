@@ -1,12 +1,12 @@
-/* TLS between brokers: who must show what.
+/* Certificate checks between brokers.
  *
- * Who dials wants a certificate for the host that it dials
- * (base/tls/env_tls.h). Who is dialled goes by the hello: the certificate must
- * be that of a server, for the host where the broker answers us, or, when it
- * does not, for one where it is said to be. So a client's certificate makes
- * nobody a broker, and no broker takes the place of another that runs. Whoever
- * fails hears why in plain words, also in plain text, since his log is where
- * people look. */
+ * The connecting side requires a certificate for the host that it connects to
+ * (base/tls/env_tls.h). The accepting side checks the broker named in the
+ * hello. It needs a server certificate for the host at which we are connected
+ * to that broker, or without such a connection, for one of its reported hosts.
+ * So a client's certificate cannot pass as a broker's, and no broker can
+ * replace a running one. A rejected broker is sent the reason, even over
+ * plaintext, because operators look in its log. */
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
@@ -40,7 +40,7 @@ void tls_end(struct transport *t)
         env_tls_close(t->tls, streams_closed, t->tls);
 }
 
-/* ---- complaints ---------------------------------------------------------- */
+/* ---- warnings ------------------------------------------------------------ */
 
 void tls_complain(struct transport *t, const char *what, const char *who,
                   const char *why)
@@ -57,7 +57,7 @@ void tls_complain(struct transport *t, const char *what, const char *who,
             place = c;
     }
     if (place == NULL)
-        return; /* enough was said for now */
+        return; /* rate limit reached */
     *place = (struct complaint){crc, now == 0 ? 1 : now};
     log_warn("transport", "%s address=%s reason=\"%s\"", what, who, why);
 }
@@ -99,7 +99,7 @@ static void accepted(void *arg, struct env_stream *stream, const char *why)
     mem_free(a);
 }
 
-static int shaking_with(const struct transport *t, const char *host)
+static int count_handshakes_from(const struct transport *t, const char *host)
 {
     const struct accepting *a;
     int n = 0;
@@ -115,7 +115,7 @@ void tls_accept(struct transport *t, struct env_stream *stream,
 {
     char host[LIMIT_ADDRESS];
     transport_host_of(env_stream_peer(stream), host);
-    uint32_t n = (uint32_t)shaking_with(t, host);
+    uint32_t n = (uint32_t)count_handshakes_from(t, host);
     if (env_tls_handshake_count(t->tls) >= LIMIT_PEER_HANDSHAKES ||
         n >= LIMIT_PEER_HANDSHAKES / 2 || n >= t->options.strangers_max) {
         env_stream_close(stream);
@@ -131,7 +131,7 @@ void tls_accept(struct transport *t, struct env_stream *stream,
     tls_context_free(context);
 }
 
-/* ---- who it is ----------------------------------------------------------- */
+/* ---- identity checks ----------------------------------------------------- */
 
 static bool is_at(const struct env_stream *stream, const char *address)
 {
@@ -140,10 +140,10 @@ static bool is_at(const struct env_stream *stream, const char *address)
     return host[0] != '\0' && env_tls_is_host(stream, host);
 }
 
-static bool is_believed(const struct transport *t,
-                        const struct env_stream *stream,
-                        const struct peer_hello *hello, char *why,
-                        size_t why_size)
+static bool is_trusted(const struct transport *t,
+                       const struct env_stream *stream,
+                       const struct peer_hello *hello, char *why,
+                       size_t why_size)
 {
     const struct peer *peer = peer_find(t, hello->node);
     const struct link *main = peer == NULL ? NULL : &peer->links[LANE_MAIN];
@@ -172,7 +172,7 @@ bool tls_judge(struct transport *t, const struct env_stream *stream,
         return !required;
     }
     if (t->options.security.any_host ||
-        is_believed(t, stream, hello, why, why_size))
+        is_trusted(t, stream, hello, why, why_size))
         return true;
     if (!required)
         tls_complain(t, "peer.tls=required would reject this peer",

@@ -58,7 +58,7 @@ void raft_host_rolled_back(struct raft_host *host,
                            const struct partition_filter *behind)
 {
     host->rollback.to_mark = *behind;
-    /* from the end: the last one takes the place of one that is deleted */
+    /* backwards, because a deletion moves the last Raft group into its slot */
     for (uint32_t i = host->n_groups; i-- > 0;)
         if (i < host->n_groups &&
             partition_filter_has(behind, &host->groups[i]->creation.id))

@@ -68,7 +68,7 @@ enum err wal_bypass_replay(struct replay *replay, struct wal_file *file,
         wal_group_bypassed(wal_group_get(replay->wal, &frame->group),
                            (log_index){frame->index}, position);
     } else if (e == ERR_CORRUPT) {
-        /* Truncated since then, deleted with its group, or damaged. */
+        /* Truncated since then, deleted with its Raft group, or corrupt. */
         log_info("wal",
                  "WAL recovery skips entry %llu, which is no longer in %s: it "
                  "was truncated or deleted, or is corrupt",
