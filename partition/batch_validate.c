@@ -6,16 +6,16 @@
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 
-/* ---- what the topic wants ------------------------------------------------ */
+/* ---- topic settings ------------------------------------------------------ */
 static enum batch_codec codec_of(const struct partition_produce *req)
 {
     return (enum batch_codec)batch_codec_claimed(req->batch, req->size);
 }
 
-/* Has the batch to be stored in another form than it came in? What lz4 blocks
- * say of those before them is not read by every client. */
-static bool wants_packing(const struct partition_produce *req,
-                          enum batch_codec codec)
+/* Whether the batch must be recompressed: the topic has another codec, or the
+ * batch has linked LZ4 blocks, which some clients cannot read. */
+static bool needs_recompression(const struct partition_produce *req,
+                                enum batch_codec codec)
 {
     return (req->packs && req->codec != codec) ||
            (codec == CODEC_LZ4 &&
@@ -41,10 +41,10 @@ static struct batch_limits limits_of(const struct partition *p,
     };
 }
 
-/* ---- at once ------------------------------------------------------------- */
-/* Bytes that may still be unpacked in this turn of the loop, or in those of the
- * same millisecond. */
-static size_t turn_budget(struct partition_shard *shard)
+/* ---- on the shard's thread ----------------------------------------------- */
+/* Bytes that the shard may still decompress in this millisecond of loop
+ * time. */
+static size_t inline_budget(struct partition_shard *shard)
 {
     uint64_t now_ms = env_now_ms(shard->options.env);
     if (shard->validation.budget_ms != now_ms) {
@@ -62,11 +62,11 @@ static bool validate_inline(struct partition *p, struct partition_produce *req)
     struct partition_shard *shard = p->shard;
     enum batch_codec codec = codec_of(req);
     size_t plain_max = LIMIT_BATCH_CHECKED;
-    if (wants_packing(req, codec)) {
+    if (needs_recompression(req, codec)) {
         return false;
     }
     if (codec != CODEC_NONE) {
-        plain_max = turn_budget(shard);
+        plain_max = inline_budget(shard);
         if (req->size > plain_max / 2) {
             return false;
         }
@@ -79,14 +79,15 @@ static bool validate_inline(struct partition *p, struct partition_produce *req)
 }
 
 /* ---- on a worker --------------------------------------------------------- */
-static void refuse_packed(struct partition_produce *req, const char *message)
+static void reject_recompressed(struct partition_produce *req,
+                                const char *message)
 {
     req->verdict.error = KAFKA_MESSAGE_TOO_LARGE;
     req->verdict.message = message;
     buffer_free(&req->packed);
 }
 
-static void pack(struct partition_produce *req, enum batch_codec codec)
+static void recompress(struct partition_produce *req, enum batch_codec codec)
 {
     int level = compress_level(codec);
     if (req->packs) {
@@ -96,13 +97,13 @@ static void pack(struct partition_produce *req, enum batch_codec codec)
     enum err status =
         batch_repack(req->batch, req->size, codec, level, &req->packed);
     if (status != ERR_OK) {
-        refuse_packed(
+        reject_recompressed(
             req,
             "The decompressed records are too large to recompress with the "
             "topic's compression.type; send smaller batches");
     } else if (req->packed.size > (size_t)req->limits.max_message_bytes ||
                req->packed.size > (size_t)req->limits.segment_bytes) {
-        refuse_packed(
+        reject_recompressed(
             req,
             "After recompression with the topic's compression.type, the record "
             "batch is larger than max.message.bytes or segment.bytes; send "
@@ -119,12 +120,12 @@ static void validate_run(struct env_work *work)
                                   LIMIT_BATCH_CHECKED, &window, &req->verdict);
     ASSERT(decided); /* there is no larger bound */
     buffer_free(&window);
-    if (req->verdict.error == KAFKA_NONE && wants_packing(req, codec)) {
-        pack(req, codec);
+    if (req->verdict.error == KAFKA_NONE && needs_recompression(req, codec)) {
+        recompress(req, codec);
     }
 }
 
-/* What was decided is told in the order in which the batches came. */
+/* Passes on validated batches in order of arrival. */
 static void queue_drain(struct partition *p)
 {
     while (!list_empty(&p->validation.queue)) {
@@ -138,8 +139,9 @@ static void queue_drain(struct partition *p)
     }
 }
 
-/* Memory of what was packed: it is there beside the request itself. */
-static void count_packed(struct partition_produce *req)
+/* Accounts for the recompressed copy, which takes memory in addition to the
+ * request. */
+static void count_recompressed(struct partition_produce *req)
 {
     struct partition_shard *shard = req->partition->shard;
     if (shard->validation.packed_bytes + req->packed.capacity >
@@ -159,12 +161,12 @@ static void validate_done(struct env_work *work)
     ASSERT(req->on_worker && !req->checked);
     req->checked = true;
     req->on_worker = false;
-    count_packed(req);
+    count_recompressed(req);
     queue_drain(p);
     partition_unref(p);
 }
 
-/* ---- from outside -------------------------------------------------------- */
+/* ---- public interface ---------------------------------------------------- */
 void validate_begin(struct partition *p, struct partition_produce *req)
 {
     ASSERT(!req->keeps && req->link.next == NULL);

@@ -20,7 +20,7 @@ static inline void link_add(struct partition_link *before,
     link->prev->next = link;
     before->prev = link;
 }
-/* Twice is fine, and so is a link that is all zero. */
+/* Idempotent, and safe on a zeroed link. */
 static inline void link_remove(struct partition_link *link)
 {
     if (link->next != NULL) {

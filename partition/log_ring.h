@@ -8,9 +8,9 @@
 #include "partition/partition.h"
 #include "partition/storage/segment.h"
 
-/* An entry in the log buffer: from the first not yet evicted to the last
- * appended. Where its payload lies is asked of the group when it is needed
- * (ring_view): the log may move entries while the loop turns. */
+/* An entry in the log buffer. Its payload's address is looked up when needed
+ * (ring_view), because the WAL may move entries between event loop
+ * iterations. */
 struct log_entry {
     raft_term_t term;
     enum entry_type type;
@@ -19,7 +19,7 @@ struct log_entry {
     kafka_offset base_offset; /* not a batch: the next offset */
     int64_t max_timestamp;    /* not a batch: -1 */
     uint64_t bytes;           /* of all batches before this entry */
-    /* what else of a batch's header its producer's state needs */
+    /* The other batch header fields that producer state needs. */
     int64_t producer_id;
     int32_t base_sequence;
     int16_t producer_epoch, attributes;

@@ -4,7 +4,7 @@
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 
-/* ---- its place in the log ------------------------------------------------ */
+/* ---- log positions ------------------------------------------------------- */
 static void check_offsets(const struct partition *p)
 {
     kafka_offset stable = partition_last_stable(p);
@@ -20,7 +20,7 @@ static void check_offsets(const struct partition *p)
         IMPLIES(p->led_term.v != 0, p->leader_epoch == (int32_t)p->led_term.v));
 }
 
-/* What is not settled is in memory. */
+/* Every entry that is not flushed to segments is in memory. */
 static void check_ring(const struct partition *p)
 {
     const struct log_ring *ring = &p->ring;
@@ -39,7 +39,8 @@ static void check_ring(const struct partition *p)
 static void check_life(const struct partition *p)
 {
     bool closed = partition_is_closed(p);
-    /* what is under way holds it, and so does the turn that ends */
+    /* each job in progress holds a reference, as does the end-of-iteration
+     * callback */
     uint32_t held = 1u + !closed + flush_is_running(&p->flush) +
                     segments_removals(&p->segments) +
                     compaction_is_running(&p->compaction) +
@@ -54,7 +55,7 @@ static void check_life(const struct partition *p)
                    (p->led_term.v != 0) == group_role(p->group).is_leader));
 }
 
-/* ---- the same, whole ----------------------------------------------------- */
+/* ---- thorough checks ----------------------------------------------------- */
 static void check_entries(const struct partition *p)
 {
     for (uint32_t i = 0; i < ring_count(&p->ring); i++) {

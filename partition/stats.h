@@ -8,7 +8,7 @@ struct partition_shard_stats {
     uint64_t read_bytes, read_bytes_max; /* memory of fetches from files */
     uint64_t corruptions_found, corruptions_repaired; /* in segments */
 };
-/* What clients wrote and read of one partition since it was opened here. */
+/* A partition's client traffic since it was opened on this broker. */
 struct partition_traffic {
     uint64_t records_in, bytes_in, bytes_out;
     uint64_t records_out; /* counted in offsets */
@@ -27,13 +27,13 @@ struct partition_waits {
     int64_t commit_ms, wal_space_ms;
 };
 struct partition_waits partition_waits(const struct partition *p);
-/* For how long this replica has known its oldest open transaction; 0: none. */
+/* How long this replica has known of its oldest open transaction; 0: none. */
 uint64_t partition_open_transaction_ms(const struct partition *p);
 /* It has a corrupt segment that is not repaired yet. */
 bool partition_awaits_repair(const struct partition *p);
 /* Uncompacted bytes, if the topic's settings call for a compaction; else 0. */
 uint64_t partition_compaction_backlog(const struct partition *p);
-/* Adds this shard's. */
+/* Adds this shard's counters to `sum`. */
 void partition_shard_add_stats(const struct partition_shard *shard,
                                struct partition_shard_stats *sum);
 

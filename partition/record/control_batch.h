@@ -1,6 +1,5 @@
-/* Control batches: what a transaction's coordinator writes into a partition to
- * end it there (a marker). One record, never compressed: its key says whether
- * it commits, its value who wrote it.
+/* Control batches are the markers with which a coordinator ends a transaction
+ * in a partition. Each has one uncompressed record:
  *
  *   key    i16 version 0, i16 type: 0 abort, 1 commit
  *   value  i16 version 0, i32 coordinator epoch
@@ -14,18 +13,18 @@
 enum control_type { CONTROL_NONE, CONTROL_ABORT, CONTROL_COMMIT };
 
 struct control_batch {
-    enum control_type type; /* NONE: no marker, but records of clients */
+    enum control_type type; /* NONE: an ordinary batch */
     int32_t coordinator_epoch;
 };
 
-/* Makes the batch; it lives in the builder, which is empty before. */
+/* Builds the batch in `b`, which must be empty and owns the result. */
 void control_batch_make(struct batch_builder *b, int64_t producer_id,
                         int16_t producer_epoch,
                         const struct control_batch *marker,
                         int64_t timestamp_ms, const uint8_t **batch,
                         size_t *size);
-/* What a batch says of transactions: NONE when it is no control batch.
- * ERR_INVALID: it is one that is not understood. */
+/* Parses a marker. The type is CONTROL_NONE for an ordinary batch. Returns
+ * ERR_INVALID for an unrecognized control batch. */
 MUST_USE enum err control_batch_read(const uint8_t *batch, size_t size,
                                      const struct batch_header *header,
                                      struct control_batch *out);

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "partition/repair/catchup_internal.h"
 
-/* Bytes that are checked after one write, at most. */
+/* The maximum number of bytes verified after one write. */
 #define CHECK_MAX ((uint64_t)8 * CATCHUP_RANGE_MAX)
 
 bool transfer_next(void *sm, struct catchup_range *out)
@@ -74,16 +74,16 @@ struct transfer_write {
     struct partition *partition;
     char path[LIMIT_PATH];
     bool syncs;
-    /* What is checked of its file: it shall not push out of memory what
-     * consumers read. */
+    /* The verified range to evict from the page cache, so that it does not
+     * displace what consumers read. */
     uint64_t cold_from, cold_bytes;
-    /* What is checked after it, as in struct transfer_part; 0 bytes: nothing.
-     */
+    /* What to verify after the write, as in struct transfer_part; 0 bytes:
+     * nothing. */
     struct segment_view view;
     uint64_t checked, checked_slot;
 };
 
-/* The first log of which more is there than was checked. */
+/* Selects the first log file with received but unverified data. */
 static void verify_begin(struct partition_transfer *t, struct transfer_write *w)
 {
     for (size_t i = 0; i < t->n_parts && !t->checking; i++) {
@@ -120,7 +120,8 @@ static void verify_end(struct partition_transfer *t,
 {
     struct transfer_part *log = transfer_part_numbered(
         t, transfer_file_number(w->view.segment.base.v, TRANSFER_LOG));
-    ASSERT(t->checking && log != NULL); /* no manifest comes amid writes */
+    /* the manifest never changes during a write */
+    ASSERT(t->checking && log != NULL);
     t->checking = false;
     if (status == ERR_OK) {
         log->checked = w->checked;
@@ -150,8 +151,8 @@ static enum err transfer_write_run(struct catchup_job *job)
         }
     }
     if (status == ERR_OK) {
-        /* At the pace of the transfer: left to one sync at the end, whole
-         * segments would keep the disk from the log at once. */
+        /* Fsync as the transfer proceeds. One fsync of whole segments at the
+         * end would keep the disk from the WAL. */
         status = env_file_pwritev(file, &iov, 1, job->range.offset, false);
         if (status == ERR_OK && w->syncs) {
             status = transfer_sync(file);
@@ -194,7 +195,7 @@ enum err transfer_write_begin(void *sm, struct catchup_job *job)
     return ERR_OK;
 }
 
-/* Takes over late ranges that the others have reached. */
+/* Advances `done` over out-of-order ranges that are now contiguous. */
 static void part_reach(struct partition_transfer *t, struct transfer_part *part)
 {
     for (size_t i = 0; i < t->n_late;) {

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 
-/* Behind all others in the order of names: it goes last with its directory. */
+/* Sorts after all other names, so it is deleted last with its directory. */
 #define MOVED_AWAY "~moved-away"
 #define INCOMPLETE "~incomplete"
 #define PIECE ((size_t)1 << 20)
@@ -107,7 +107,7 @@ static enum err copy_open(const struct relocation *r, const char *name,
     return e;
 }
 
-/* Bytes from `at` to `end`, or less where the file has no more. */
+/* Copies the bytes from `at` to `end`, or to the end of the file. */
 static enum err copy_bytes(struct relocation *r, const struct copy *c,
                            uint64_t at, uint64_t end)
 {
@@ -174,7 +174,7 @@ enum err relocation_copy(struct relocation *r, uint64_t most)
     return ERR_OK;
 }
 
-/* ---- marks --------------------------------------------------------------- */
+/* ---- marker files -------------------------------------------------------- */
 static enum err mark(struct env *env, const char *dir, const char *name)
 {
     char path[LIMIT_PATH];
@@ -182,7 +182,7 @@ static enum err mark(struct env *env, const char *dir, const char *name)
     return env_file_write_whole(env, path, "", 0);
 }
 
-/* One that could not be synced may be there all the same. */
+/* Removes a marker, which may exist even though its fsync failed. */
 static void unmark(struct env *env, const char *dir, const char *name)
 {
     char path[LIMIT_PATH];
@@ -191,10 +191,10 @@ static void unmark(struct env *env, const char *dir, const char *name)
     (void)!env_dir_sync(env, dir);
 }
 
-static void look_at(void *arg, const char *name)
+static void note_file(void *arg, const char *name)
 {
     enum relocation_state *state = arg;
-    if (strcmp(name, MOVED_AWAY) == 0) { /* behind all others */
+    if (strcmp(name, MOVED_AWAY) == 0) { /* listed last */
         *state = RELOCATION_MOVED_AWAY;
     } else if (strcmp(name, INCOMPLETE) == 0) {
         *state = RELOCATION_INCOMPLETE;
@@ -206,7 +206,7 @@ static void look_at(void *arg, const char *name)
 enum relocation_state relocation_look(struct env *env, const char *dir)
 {
     enum relocation_state state = RELOCATION_EMPTY;
-    enum err e = env_dir_list(env, dir, look_at, &state);
+    enum err e = env_dir_list(env, dir, note_file, &state);
     return e == ERR_OK ? state : RELOCATION_INCOMPLETE;
 }
 
@@ -218,7 +218,7 @@ enum err relocation_complete(struct env *env, const char *dir)
     return e == ERR_OK || e == ERR_NOT_FOUND ? env_dir_sync(env, dir) : e;
 }
 
-/* ---- from beginning to end ----------------------------------------------- */
+/* ---- the steps of a move ------------------------------------------------- */
 static enum err remove_dir(struct env *env, const char *dir)
 {
     enum err e = env_dir_remove(env, dir);
@@ -239,7 +239,8 @@ struct finishing {
     enum err status;
 };
 
-/* What was copied earlier of a file may have been cut since. */
+/* Copies the rest of a file, which may have been truncated since its first
+ * part. */
 static void finish_one(void *arg, const char *name)
 {
     struct finishing *f = arg;
@@ -261,7 +262,7 @@ static void finish_one(void *arg, const char *name)
     if (e == ERR_OK) {
         e = copy_bytes(f->r, &c, done, size);
     }
-    if (e == ERR_OK) { /* retention may go by it */
+    if (e == ERR_OK) { /* retention may use the modification time */
         e = env_file_time(c.from, &ms);
     }
     if (e == ERR_OK) {
@@ -278,7 +279,7 @@ enum err relocation_finish(struct relocation *r)
 {
     struct finishing f = {.r = r};
     enum err e = env_dir_list(r->env, r->from, finish_one, &f);
-    bool empty = e == ERR_NOT_FOUND; /* nothing was ever settled */
+    bool empty = e == ERR_NOT_FOUND; /* nothing was ever flushed */
     e = e == ERR_OK || empty ? f.status : e;
     if (e == ERR_OK) {
         e = env_dir_sync(r->env, r->to);
@@ -301,8 +302,8 @@ enum err relocation_finish(struct relocation *r)
 enum err relocation_clean(struct relocation *r)
 {
     enum err e = ERR_OK;
-    if (r->counts &&
-        !r->is_told) { /* the old one says what the copy does not */
+    if (r->counts && !r->is_told) {
+        /* only the old directory's marker shows that the copy is valid */
         e = relocation_complete(r->env, r->to);
     }
     return e == ERR_OK ? remove_dir(r->env, r->counts ? r->from : r->to) : e;

@@ -1,23 +1,23 @@
-/* The files of a replica go to another directory: most of them are copied while
- * the replica works, the rest while it is closed.
+/* Moves a replica's files to another directory. Most data is copied while the
+ * replica is online, and the rest while it is closed.
  *
- * What counts is told by marks, files of no content. A copy is `~incomplete`
- * until it has everything; then the old directory gets `~moved-away`, which is
- * the moment from which the copy counts, and the first mark goes. So whatever a
- * crash leaves, and whichever of the two disks is missing at the next start,
- * one directory counts at most.
+ * Empty marker files show which copy is valid. The new directory has
+ * `~incomplete` until it is complete. Then the old one gets `~moved-away`,
+ * which commits the move, and the first marker is deleted. So at most one
+ * directory is valid after any crash, even if either disk is missing at the
+ * next start.
  *
- * But for the first and the last two functions, all is for workers. */
+ * All but the first and the last two functions run on workers. */
 #ifndef PARTITION_STORAGE_RELOCATE_H
 #define PARTITION_STORAGE_RELOCATE_H
 
 #include "partition/partition.h"
 
-/* A file, and so many bytes from its beginning that never change. */
+/* A file, and the length of its immutable prefix. */
 struct stable_file {
     char name[64];
     uint64_t bytes;
-    kafka_offset end; /* behind what is in the replica's files up to this one */
+    kafka_offset end; /* the end offset of the files up to this one */
 };
 
 struct relocation {
@@ -27,36 +27,38 @@ struct relocation {
     size_t n_files, at;
     struct stable_file *done; /* copied so far, sorted by name */
     size_t n_done;
-    /* Also for the shard, while a worker copies: */
+    /* The shard also reads these while a worker copies: */
     _Atomic uint64_t bytes;  /* copied so far */
-    _Atomic int64_t reached; /* the offset before which the copy has all */
-    bool counts;             /* the copy does, and `from` does not any more */
-    bool is_told;            /* by the marks, without the old one */
+    _Atomic int64_t reached; /* the copy is complete below this offset */
+    bool counts;             /* the copy is valid, and `from` no longer is */
+    bool is_told;            /* the copy's own markers show that */
 };
 
-/* On the shard: what of the replica can be copied while it works. Gives how
- * many bytes of that are not. */
+/* On the shard: lists what can be copied while the replica is online. Returns
+ * the bytes of that still to copy. */
 uint64_t relocation_plan(struct relocation *r, const struct partition *p);
-/* Removes what an earlier one left there, and begins. */
+/* Removes the remains of an earlier move, and creates the destination. */
 MUST_USE enum err relocation_begin(struct relocation *r);
-/* Copies at most so much of the plan; `at` is `n_files` when all is copied. */
+/* Copies at most `most` bytes of the plan. `at` equals `n_files` when it is
+ * done. */
 MUST_USE enum err relocation_copy(struct relocation *r, uint64_t most);
-/* Nobody uses the files: copies all that is missing and makes the copy count.
- * An error after that moment is one of the new directory (`counts` is set). */
+/* With the replica closed, copies the rest and commits the move. If `counts` is
+ * set, an error concerns the new directory. */
 MUST_USE enum err relocation_finish(struct relocation *r);
-/* Removes the one that does not count. */
+/* Removes the invalid directory. */
 MUST_USE enum err relocation_clean(struct relocation *r);
 void relocation_free(struct relocation *r);
 
 enum relocation_state {
-    RELOCATION_NONE,       /* no copy, or it is whole */
-    RELOCATION_EMPTY,      /* of no use: just made, or nearly removed */
-    RELOCATION_INCOMPLETE, /* counts only if the other one has moved away */
+    RELOCATION_NONE,       /* the original, or a complete copy */
+    RELOCATION_EMPTY,      /* just created, or almost removed */
+    RELOCATION_INCOMPLETE, /* valid only if the other is marked as moved */
     RELOCATION_MOVED_AWAY
 };
-/* What the marks in a replica's directory say. An unreadable one counts not. */
+/* Reads the markers in a replica's directory. An unreadable one is
+ * incomplete. */
 enum relocation_state relocation_look(struct env *env, const char *dir);
-/* The other one has moved away: from now on nothing else needs to be known. */
+/* Marks the copy as complete, so that it is valid without the old directory. */
 MUST_USE enum err relocation_complete(struct env *env, const char *dir);
 
 #endif

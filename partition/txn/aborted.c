@@ -27,7 +27,7 @@ void aborted_add(struct aborted_list *list,
     list->items[list->from + list->count++] = *transaction;
 }
 
-/* The first one with its marker at or behind `offset`. */
+/* The index of the first transaction whose marker is at or after `offset`. */
 static uint32_t place_of(const struct aborted_list *list, kafka_offset offset)
 {
     uint32_t low = list->from, high = list->from + list->count;
@@ -93,8 +93,9 @@ void aborted_sort(struct aborted_list *list)
 }
 
 /* ---- in files ------------------------------------------------------------ */
-/* Follows the chain of one segment back to the beginning of what is asked. */
-static enum err look_back(struct aborted_search *s)
+/* Follows a segment's chain of abort markers back to the start of the
+ * search. */
+static enum err scan_segment(struct aborted_search *s)
 {
     ASSERT(s->view.segment.slots > 1);
     struct side_entry e;
@@ -121,7 +122,7 @@ static enum err look_back(struct aborted_search *s)
     return status;
 }
 
-static void look_run(struct env_work *work)
+static void search_run(struct env_work *work)
 {
     struct aborted_search *s = work->arg;
     struct side_head head;
@@ -132,15 +133,16 @@ static void look_run(struct env_work *work)
     }
     if (s->status == ERR_OK && s->view.segment.base.v > s->from.v &&
         head.stable.v >= s->upto.v) {
-        s->over = true; /* all that began before `upto` had ended before */
+        /* all that began before `upto` ended before this segment */
+        s->over = true;
     } else if (s->status == ERR_OK && s->view.segment.slots > 1) {
-        s->status = look_back(s);
+        s->status = scan_segment(s);
     }
 }
 
-static void look_done(struct env_work *work);
+static void search_done(struct env_work *work);
 
-/* Markers behind this one are in memory. */
+/* Markers from this offset on are in memory. */
 static kafka_offset memory_from(const struct partition *p)
 {
     return ring_count(&p->ring) > 0 ? ring_at(&p->ring, 0)->base_offset
@@ -159,15 +161,16 @@ static bool is_in_files(const struct partition *p, kafka_offset offset)
            partition_segment_at(p, at).compaction != 0;
 }
 
-/* The next segment, unless memory has the rest; true: it is over. */
-static bool look_on(struct aborted_search *s)
+/* Searches the next segment, or memory if that has the rest. True when
+ * finished. */
+static bool search_next(struct aborted_search *s)
 {
     struct partition *p = s->partition;
     ASSERT(s->from.v <= s->looked.v);
     if (!s->over && !partition_is_closed(p) && is_in_files(p, s->looked)) {
         size_t at = partition_segment_find(p, s->looked);
         partition_view_take(p, at, &s->view);
-        partition_work(p->env, &s->work, look_run, look_done, s);
+        partition_work(p->env, &s->work, search_run, search_done, s);
         return false;
     }
     if (!s->over) {
@@ -177,7 +180,7 @@ static bool look_on(struct aborted_search *s)
     return true;
 }
 
-static void look_done(struct env_work *work)
+static void search_done(struct env_work *work)
 {
     struct aborted_search *s = work->arg;
     struct partition *p = s->partition;
@@ -188,7 +191,7 @@ static void look_done(struct env_work *work)
     } else {
         s->over = true;
     }
-    if (look_on(s)) {
+    if (search_next(s)) {
         s->cb(s);
         partition_unref(p);
     }
@@ -201,7 +204,7 @@ bool aborted_search(struct aborted_search *s)
     s->over = false;
     s->found = (struct aborted_list){0};
     partition_ref(s->partition);
-    if (!look_on(s)) {
+    if (!search_next(s)) {
         return false;
     }
     partition_unref(s->partition);

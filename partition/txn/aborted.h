@@ -1,8 +1,8 @@
-/* Aborted transactions of one partition, as Fetch tells them to consumers of
- * read_committed: their markers are in memory as long as the log buffer has
- * them, and behind that in the side files, where those of one segment are a
- * chain from its last slot back (side.h). Runs on the shard's thread; a
- * worker searches the files. */
+/* A partition's aborted transactions, which Fetch returns to read_committed
+ * consumers. They are in memory while their markers are in the log buffer.
+ * Older ones are in the segment indexes, chained backwards from each index's
+ * last slot (side.h). Runs on the shard's thread; a worker searches the
+ * files. */
 #ifndef PARTITION_TXN_ABORTED_H
 #define PARTITION_TXN_ABORTED_H
 
@@ -31,14 +31,14 @@ const struct aborted_transaction *aborted_at(const struct aborted_list *list,
 /* Forgets those with a marker before `offset`. */
 void aborted_forget(struct aborted_list *list, kafka_offset offset);
 void aborted_free(struct aborted_list *list);
-/* Adds to `out` those that may have batches in [from, upto): they began before
- * its end and were aborted at or behind its beginning. */
+/* Adds to `out` the transactions that may have batches in [from, upto): they
+ * began before `upto`, and were aborted at or after `from`. */
 void aborted_find(const struct aborted_list *list, kafka_offset from,
                   kafka_offset upto, struct aborted_list *out);
-/* By where they began, as clients want them. */
+/* Sorts by first offset, as clients expect. */
 void aborted_sort(struct aborted_list *list);
 
-/* Looks for the same in the files, then in memory. */
+/* The same search in the segment indexes, and then in memory. */
 struct aborted_search {
     struct partition *partition;
     kafka_offset from, upto;
@@ -48,12 +48,12 @@ struct aborted_search {
     struct aborted_list found;
     enum err status;
     /* private */
-    kafka_offset looked; /* markers before this offset were looked at */
+    kafka_offset looked; /* markers before this offset are done */
     bool over;
     struct segment_view view;
     struct env_work work;
 };
-/* True: it is over at once, no file had to be looked at. */
+/* Returns true if it finished at once, without reading a file. */
 MUST_USE bool aborted_search(struct aborted_search *search);
 
 #endif

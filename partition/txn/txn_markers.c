@@ -11,14 +11,14 @@ struct hold {
     int64_t producer_id;
     struct partition_link waiting; /* requests, in order of arrival */
     struct partition_produce *passing;
-    bool again;   /* to be tried at the end of the turn */
-    bool asks;    /* the coordinator has to agree first */
-    bool asking;  /* it is being asked */
-    bool stale;   /* since then there was a marker */
-    bool allowed; /* it has agreed */
+    bool again;   /* retry at the end of the event loop iteration */
+    bool asks;    /* needs the coordinator's verification */
+    bool asking;  /* that request is in flight */
+    bool stale;   /* a marker arrived after the request */
+    bool allowed; /* the coordinator has agreed */
     struct partition_begin begin;
     char *transactional_id;
-    struct env_timer timer; /* until the first one's time is up */
+    struct env_timer timer; /* the first request's timeout */
 };
 
 static struct hold *hold_of(const struct partition *p, int64_t producer_id)
@@ -38,7 +38,7 @@ static struct partition_produce *hold_first(const struct hold *d)
     return LINK_OF(struct partition_produce, link, d->waiting.next);
 }
 
-static void hold_late(struct env_timer *timer);
+static void hold_timed_out(struct env_timer *timer);
 
 static struct hold *hold_new(struct partition *p, int64_t producer_id)
 {
@@ -47,7 +47,7 @@ static struct hold *hold_new(struct partition *p, int64_t producer_id)
     d->partition = p;
     d->producer_id = producer_id;
     link_init(&d->waiting);
-    env_timer_init(p->env, &d->timer, hold_late, d);
+    env_timer_init(p->env, &d->timer, hold_timed_out, d);
     env_timer_start(&d->timer, LIMIT_PRODUCE_HELD_MS);
     link_add(&p->holds.producers, &d->link);
     return d;
@@ -70,7 +70,7 @@ static void hold_take(struct partition_produce *req)
     req->partition->holds.n_requests--;
 }
 
-static void hold_late(struct env_timer *timer)
+static void hold_timed_out(struct env_timer *timer)
 {
     struct hold *d = timer->arg;
     struct partition *p = d->partition;
@@ -86,13 +86,13 @@ static void hold_late(struct env_timer *timer)
                           "Timed out: the producer's previous transaction has "
                           "not completed in this partition, or the transaction "
                           "coordinator is not responding");
-        partition_turn_later(p); /* which frees it when nobody is left */
+        partition_turn_later(p); /* which frees the hold if it is empty */
     }
     env_timer_start(&d->timer, left_ms);
 }
 
 /* ---- the coordinator ----------------------------------------------------- */
-static void hold_ask(struct hold *d)
+static void hold_verify(struct hold *d)
 {
     struct partition *p = d->partition;
     const struct partition_produce *req = hold_first(d);
@@ -118,8 +118,8 @@ static void hold_ask(struct hold *d)
     p->ops.begins(p->arg, p, &d->begin);
 }
 
-/* Its requests in order, as far as they get. */
-static void hold_go(struct hold *d)
+/* Retries the held requests in order, until one has to wait again. */
+static void hold_resume(struct hold *d)
 {
     ASSERT(!d->asking && d->passing == NULL);
     struct partition *p = d->partition;
@@ -137,13 +137,13 @@ static void hold_go(struct hold *d)
     if (list_empty(&d->waiting)) {
         hold_free(d);
     } else if (d->asks) {
-        hold_ask(d);
+        hold_verify(d);
     }
 }
 
-/* Whether the coordinator was asked for such a one. */
-static bool is_asked_for(const struct partition_begin *begin,
-                         const struct partition_produce *req)
+/* Whether the request has the epoch and transactional id that were verified. */
+static bool matches_verification(const struct partition_begin *begin,
+                                 const struct partition_produce *req)
 {
     uint32_t size = begin->transactional_id_size;
     return req->verdict.header.producer_epoch == begin->producer_epoch &&
@@ -152,9 +152,9 @@ static bool is_asked_for(const struct partition_begin *begin,
             memcmp(req->transactional_id, begin->transactional_id, size) == 0);
 }
 
-/* Those that `begin` stands for; NULL: all. What is final is no reason for
- * others to come again. */
-static void hold_refuse(struct hold *d, enum kafka_error error,
+/* Fails the requests that match `begin`, or all if it is NULL. Only a retriable
+ * error also makes later requests retry. */
+static void hold_reject(struct hold *d, enum kafka_error error,
                         const struct partition_begin *begin)
 {
     bool passes = error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
@@ -164,8 +164,8 @@ static void hold_refuse(struct hold *d, enum kafka_error error,
         struct partition_produce *req =
             LINK_OF(struct partition_produce, link, l);
         next = l->next;
-        if (begin != NULL && !is_asked_for(begin, req)) {
-            continue; /* who has taken that one's place asks for itself */
+        if (begin != NULL && !matches_verification(begin, req)) {
+            continue; /* a newer producer needs its own verification */
         }
         hold_take(req);
         if (passes) {
@@ -183,10 +183,10 @@ void partition_began(struct partition_begin *begin, enum kafka_error error)
     ASSERT(d != NULL && d->asking && begin == &d->begin);
     d->asking = false;
     if (!d->stale && error != KAFKA_NONE) {
-        hold_refuse(d, error, &d->begin);
+        hold_reject(d, error, &d->begin);
     }
     d->allowed = !d->stale && error == KAFKA_NONE;
-    hold_go(d);
+    hold_resume(d);
     partition_unref(p);
 }
 
@@ -195,9 +195,9 @@ void partition_began(struct partition_begin *begin, enum kafka_error error)
     "Too many produce requests are waiting for transactions to complete; " \
     "retry later"
 
-/* All that the producer has waiting here, who has waited longest, for another
- * one. False: nobody but that one has waited for long. */
-static bool hold_make_room(struct partition *p, const struct hold *but)
+/* Rejects all held requests of the producer that has waited longest, other than
+ * `but`. False if none has waited long enough. */
+static bool hold_evict_oldest(struct partition *p, const struct hold *but)
 {
     struct hold *oldest = NULL;
     uint64_t now_ms = env_now_ms(p->env);
@@ -226,7 +226,7 @@ bool hold_batch(struct partition *p, struct partition_produce *req,
     bool transactional = (h->attributes & BATCH_TRANSACTIONAL) != 0;
     if (req->own || (!transactional && list_empty(&p->holds.producers) &&
                      error != KAFKA_CONCURRENT_TRANSACTIONS)) {
-        return false; /* a coordinator's others would wait with it */
+        return false; /* holding a coordinator's write would block its others */
     }
     struct hold *d = hold_of(p, h->producer_id);
     bool queued = d != NULL && d->passing != req;
@@ -238,7 +238,8 @@ bool hold_batch(struct partition *p, struct partition_produce *req,
     if (!queued && !asks && error != KAFKA_CONCURRENT_TRANSACTIONS) {
         return false;
     }
-    if (p->holds.n_requests == LIMIT_PRODUCE_WAITING && !hold_make_room(p, d)) {
+    if (p->holds.n_requests == LIMIT_PRODUCE_WAITING &&
+        !hold_evict_oldest(p, d)) {
         produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT, TOO_MANY);
         return true;
     }
@@ -251,7 +252,7 @@ bool hold_batch(struct partition *p, struct partition_produce *req,
     if (!queued) {
         d->asks = asks;
         if (first && asks) {
-            hold_ask(d);
+            hold_verify(d);
         }
     }
     return true;
@@ -275,7 +276,7 @@ void hold_turn(struct partition *p)
         struct hold *d = LINK_OF(struct hold, link, l);
         next = l->next;
         if ((d->again || list_empty(&d->waiting)) && !d->asking) {
-            hold_go(d);
+            hold_resume(d);
         }
     }
 }
@@ -286,7 +287,7 @@ void hold_fail(struct partition *p, enum kafka_error error)
          l != &p->holds.producers; l = next) {
         struct hold *d = LINK_OF(struct hold, link, l);
         next = l->next;
-        hold_refuse(d, error, NULL);
+        hold_reject(d, error, NULL);
         if (!d->asking) {
             hold_free(d);
         }
