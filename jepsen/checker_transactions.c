@@ -1,7 +1,7 @@
-/* Transactions are atomic and isolated: readers of committed data see all
- * records of one or none, all of them if its commit was acknowledged, and no
- * transaction sees what depends on itself. Aborted reads (G1a) are judged with
- * the values. */
+/* Checks that transactions are atomic and isolated. read_committed consumers
+ * see all of a transaction's records or none, and all if its commit was
+ * acknowledged. No transaction reads data that depends on itself. Aborted reads
+ * (G1a) are checked with the values. */
 #include "base/mem.h"
 #include "jepsen/checker_impl.h"
 
@@ -10,7 +10,7 @@ struct witnesses {
     const struct check__mop *read, *missed;
 };
 
-/* Would somebody have read this send, were it committed? */
+/* Whether a consumer would have read this send if it were committed. */
 static bool is_passed(const struct checker *c, const struct check__mop *m)
 {
     return c->config.drained ||
@@ -77,7 +77,7 @@ static void cycle_found(struct checker *c, uint32_t reader,
     check__found(c, f);
 }
 
-/* Follows the next read of `op`; gives the operation to go on with. */
+/* Follows the next read of `op`, and returns the operation to visit next. */
 static uint32_t search_step(struct checker *c, struct visit *visits,
                             uint32_t op)
 {

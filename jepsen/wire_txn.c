@@ -15,7 +15,8 @@
 
 #define FIND_COORDINATOR_VERSION 4
 #define INIT_VERSION 4
-/* Of the other requests, by the generation. */
+/* Versions of the other requests, for producers that keep or bump their
+ * epoch. */
 #define KEEPS_VERSION 3
 #define BUMPS_VERSION 5
 #define KEY_TYPE_TRANSACTION 1
@@ -48,10 +49,10 @@ static struct wire_broker *find_coordinator(struct wire_txn *t)
     return wire_client_broker(c, r.coordinators[0].node_id);
 }
 
-/* Asks the coordinator. A connection begins with ApiVersions, as clients' do.
- */
-static bool ask(struct wire_txn *t, int16_t api, int version,
-                const void *request, void *response)
+/* Sends a request to the coordinator. Like a real client, begins each
+ * connection with ApiVersions. */
+static bool call_coordinator(struct wire_txn *t, int16_t api, int version,
+                             const void *request, void *response)
 {
     struct api_versions_request hello = {0};
     struct api_versions_response versions;
@@ -68,7 +69,7 @@ static bool ask(struct wire_txn *t, int16_t api, int version,
                      response) == WIRE_ANSWERED;
 }
 
-static void become(struct wire_txn *t, int64_t producer_id, int16_t epoch)
+static void set_identity(struct wire_txn *t, int64_t producer_id, int16_t epoch)
 {
     t->producer_id = producer_id;
     t->epoch = epoch;
@@ -84,10 +85,11 @@ bool wire_txn_begin_anew(struct wire_txn *t)
     request.transactional_id = wire_str_of(t->id);
     request.transaction_timeout_ms = TXN_TIMEOUT_MS;
     t->coordinator = NULL;
-    if (!ask(t, API_INIT_PRODUCER_ID, INIT_VERSION, &request, &r) ||
+    if (!call_coordinator(t, API_INIT_PRODUCER_ID, INIT_VERSION, &request,
+                          &r) ||
         r.error_code != KAFKA_NONE)
         return false;
-    become(t, r.producer_id, r.producer_epoch);
+    set_identity(t, r.producer_id, r.producer_epoch);
     return true;
 }
 
@@ -107,7 +109,8 @@ static bool add_partition(struct wire_txn *t, int64_t key)
 
     key_topic(key, name, &partition);
     topic.name = wire_str_of(name);
-    return ask(t, API_ADD_PARTITIONS_TO_TXN, KEEPS_VERSION, &request, &r) &&
+    return call_coordinator(t, API_ADD_PARTITIONS_TO_TXN, KEEPS_VERSION,
+                            &request, &r) &&
            r.n_results_by_topic_v3_and_below == 1 &&
            r.results_by_topic_v3_and_below->n_results_by_partition == 1 &&
            r.results_by_topic_v3_and_below->results_by_partition
@@ -136,7 +139,8 @@ static bool add_group(struct wire_txn *t, struct wire_str group)
         .group_id = group};
     struct add_offsets_to_txn_response r;
 
-    return ask(t, API_ADD_OFFSETS_TO_TXN, KEEPS_VERSION, &request, &r) &&
+    return call_coordinator(t, API_ADD_OFFSETS_TO_TXN, KEEPS_VERSION, &request,
+                            &r) &&
            r.error_code == KAFKA_NONE;
 }
 
@@ -201,10 +205,10 @@ bool wire_txn_end(struct wire_txn *t, bool commits)
     if (prng_chance(t->prng, 1, DELAY_ONE_IN))
         delay(t, &request);
     for (int i = 0; i < END_TRIES; i++) {
-        if (ask(t, API_END_TXN, version_of(t), &request, &r) &&
+        if (call_coordinator(t, API_END_TXN, version_of(t), &request, &r) &&
             r.error_code == KAFKA_NONE) {
             if (t->bumps)
-                become(t, r.producer_id, r.producer_epoch);
+                set_identity(t, r.producer_id, r.producer_epoch);
             return true;
         }
         t->coordinator = NULL;

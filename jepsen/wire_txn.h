@@ -1,6 +1,6 @@
-/* A transactional producer's side of the coordinator's protocol, in both
- * generations, on the wire client. One thread's. After any call that gives
- * false the producer must begin anew, which aborts what it left open. */
+/* The producer's side of the transaction protocol, before and after KIP-890, on
+ * the wire client. Not thread-safe. After any call returns false, the producer
+ * must be initialized again, which aborts its open transaction. */
 #ifndef JEPSEN_WIRE_TXN_H
 #define JEPSEN_WIRE_TXN_H
 
@@ -27,7 +27,7 @@ struct wire_txn {
         int64_t key;
         int32_t next;
     } sequences[WIRE_TXN_KEYS];
-    bool has_delayed; /* an EndTxn, on a connection that was given up */
+    bool has_delayed; /* an EndTxn, on an abandoned connection */
     struct end_txn_request delayed;
     struct wire_broker delayed_by;
 };
@@ -39,10 +39,10 @@ bool wire_txn_add(struct wire_txn *t, int64_t key, struct batch_producer *out);
 /* Commits an offset of `group`, whose coordinator is `b`, as part of it. */
 bool wire_txn_offset(struct wire_txn *t, struct wire_broker *b,
                      struct wire_str group, int64_t key, int64_t offset);
-/* EndTxn, with a few tries; false: the outcome is unknown. At times the first
- * try is held back as a network would, and its connection stays open. */
+/* EndTxn, with a few retries. False if the outcome is unknown. Sometimes the
+ * first attempt is delayed, as by a network, and its connection stays open. */
 bool wire_txn_end(struct wire_txn *t, bool commits);
-/* Lets what was held back arrive. */
+/* Delivers the delayed EndTxn. */
 void wire_txn_deliver_delayed(struct wire_txn *t);
 
 #endif

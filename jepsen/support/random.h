@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/prng.h"
 
-/* Evenly in 0 .. bound-1; bound > 0. */
+/* Uniform in 0 .. bound-1; bound > 0. */
 static inline uint64_t prng_below(struct prng *p, uint64_t bound)
 {
     ASSERT(bound > 0);
@@ -18,7 +18,7 @@ static inline uint64_t prng_below(struct prng *p, uint64_t bound)
     }
 }
 
-/* Evenly in low .. high, both included. */
+/* Uniform in low .. high, inclusive. */
 static inline uint64_t prng_between(struct prng *p, uint64_t low, uint64_t high)
 {
     ASSERT(low <= high && high - low < UINT64_MAX);
