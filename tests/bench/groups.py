@@ -1,4 +1,4 @@
-"""Loads of transactions and groups."""
+"""Transaction and consumer group workloads."""
 import json
 import os
 import sys
@@ -16,7 +16,7 @@ COMMIT, FETCH = ("offset_commit", 8), ("offset_fetch", 7)
 
 
 def java(driver, source, *args):
-    """The last line of a program beside this file."""
+    """Runs a Java program from this folder and parses its last line as JSON."""
     out = harness.run(["java", "-Xmx1g", "-Xss256k", "-cp",
                        driver.jars + "/*", os.path.join(HERE, source)] +
                       [str(a) for a in args], timeout=1800)
@@ -44,8 +44,8 @@ def java_hash(text):
 
 
 class Takeover:
-    """A broker coordinates groups with PARTITIONS offsets each and is killed:
-    how long until all of them are told again."""
+    """Kills a broker that coordinates groups with PARTITIONS offsets each, and measures
+    the time until all offsets can be fetched again."""
 
     def __init__(self, cluster, topic, count):
         self.cluster, self.topic, self.count = cluster, topic, count
@@ -53,7 +53,7 @@ class Takeover:
         self.open = {}
 
     def ask(self, address, name, version, values):
-        """None: it does not answer."""
+        """Returns the response, or None if the request fails."""
         try:
             if address not in self.open:
                 host, port = address.rsplit(":", 1)
@@ -68,7 +68,7 @@ class Takeover:
         return self.cluster.bootstrap.split(",")
 
     def coordinator(self, group):
-        """The address; None: there is none now."""
+        """Returns the coordinator's address, or None if there is none."""
         for address in self.addresses():
             told = self.ask(address, "find_coordinator", 3, {
                 "key": group, "key_type": 0})

@@ -118,7 +118,8 @@ class Story:
             self.slow_seconds(LATENCY_AIM * calm / 1000)
 
     def slow_seconds(self, limit):
-        """When the records were sent that waited longer: to be looked up in the logs."""
+        """Prints when the records slower than `limit` were sent, for comparison with
+        the logs."""
         slow, to_wall = {}, time.time() - time.monotonic()
         for _, _, partition, _, sent, answered in self.load.written:
             if answered - sent > limit:
@@ -130,7 +131,8 @@ class Story:
 
     # ---- an empty directory ----
     def wipe(self):
-        """While broker 2 is down, too, the vote of the empty one would make a majority."""
+        """Checks that an erased broker does not vote: with broker 2 down, its vote
+        would form a majority."""
         c = self.cluster
         c.end(3)
         shutil.rmtree(c.path(3, "data"))

@@ -30,8 +30,8 @@ IDLE_S = 10  # after the first record
 LOAD_S = 20
 LOAD_RATE = 5000  # records of 1 KiB a second
 
-# What Kafka's image has: its own options of the virtual machine, and an archive of
-# loaded classes, which halves the time of a start.
+# Matches Kafka's official image: the same JVM options, and a class data archive,
+# which halves the startup time.
 KAFKA = "kafka-from-jars"
 KAFKA_PROPERTIES = """process.roles=broker,controller
 node.id=1
@@ -61,7 +61,7 @@ exec $java -Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 \\
 
 # ---- Kafka's image -----------------------------------------------------------
 def debian_with_java(folder):
-    """Of Debian only what Java and a shell need."""
+    """Builds a minimal Debian root with Java and a shell."""
     arch = run(["dpkg", "--print-architecture"]).decode().strip()
     root = os.path.join(folder, "root")
     run([os.path.join(ROOT, "make", "sysroot.sh"), arch, root, "openjdk-17-jre-headless", "dash",
@@ -70,7 +70,8 @@ def debian_with_java(folder):
 
 
 def kafka_image(folder):
-    """Leaves it there as `docker save` writes it, packed."""
+    """Builds the image and writes it to `folder` as a compressed `docker save`
+    archive."""
     base = os.path.join(once("debian-java", debian_with_java), "root.tar")
     docker("import", base, NAME + "-java", timeout=300)
     with tempfile.TemporaryDirectory() as d:
@@ -107,9 +108,9 @@ def kafka_image(folder):
 
 # ---- one broker --------------------------------------------------------------
 class Broker:
-    """A new container, and a producer that was there before it. On the host's own
-    network: a published port takes connections before the broker does, and holds
-    them until a lost packet is sent again."""
+    """A new container, with a producer that starts before it. Uses the host network,
+    because a published port accepts connections before the broker does and stalls them
+    until a retransmission."""
 
     def __init__(self, image, command=()):
         self.producer = ck.Producer({
@@ -133,12 +134,12 @@ class Broker:
             expect(time.monotonic() < end, "no record is acknowledged")
             self.producer.poll(0.1)
         started = docker("inspect", "-f", "{{.State.StartedAt}}", NAME).decode().strip()
-        # nanoseconds are more than Python reads
+        # Python cannot parse nanoseconds.
         begun = datetime.fromisoformat(started[:26].rstrip("Z") + "+00:00").timestamp()
         return self.acknowledged - begun
 
     def memory(self):
-        """MB that the container has and could not give back, as its kernel counts."""
+        """Returns the container's anonymous memory in MB, from its cgroup."""
         container = docker("inspect", "-f", "{{.Id}}", NAME).decode().strip()
         for path in (
             "/sys/fs/cgroup/system.slice/docker-%s.scope/memory.stat" % container,
@@ -152,7 +153,7 @@ class Broker:
         raise SystemExit("no control group of container " + container)
 
     def load(self, tool):
-        """The most it had while this went on."""
+        """Runs the load and returns the peak memory use."""
         client = subprocess.Popen(
             [tool, "bench", "produce", "load", "-n", str(LOAD_S * LOAD_RATE), "-s", "1024",
              "--rate", str(LOAD_RATE), "-b", "localhost:9092"], stdout=subprocess.DEVNULL,
@@ -184,7 +185,7 @@ def measure(image, archive, tool, rounds):
     return [os.path.getsize(archive) / 1e6, statistics.median(starts), *memory]
 
 
-ROWS = (  # figure, its unit, what is aimed at
+ROWS = (  # metric, format, target
     ("compressed", "%.1f MB", "under 15 MB"),
     ("start to the first acknowledged record", "%.2f s", "under 0.3 s"),
     ("memory, idle", "%.0f MB", "under 32 MB"),

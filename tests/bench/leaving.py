@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Consumers in groups that share a topic. When all is settled, one of each group
-leaves: how long until the others have its partitions. They leave at random times:
-members that came together beat together, and would have just been heard, or be about
-to be. They are librdkafka's: a thousand of Java's leave two cores no time for brokers.
+"""Measures rebalance time in groups that share a topic. Once the groups are stable, one
+member of each leaves, and the time until the others own its partitions is measured.
+Members leave at random times, because members that joined together heartbeat in step.
+Uses librdkafka: a thousand Java consumers would starve the brokers on two cores.
 
     leaving.py BUILD BOOTSTRAP TOPIC PARTITIONS PROTOCOL GROUPS MEMBERS"""
 import json
@@ -41,7 +41,7 @@ class Group:
         self.has.get(consumer, set()).difference_update(p.partition for p in partitions)
 
     def poll(self):
-        """Whether its members have all partitions, and each its share of them."""
+        """Returns whether all partitions are assigned, and evenly."""
         for consumer in self.has:
             consumer.poll(0)
         counts = [len(partitions) for partitions in self.has.values()]

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""What it costs to move partitions. One topic goes from one broker to another, as
-fast as it may, beside a synced `cp` of the same files on the same disk, and the time
-left that was told at half way beside what it took; then back, under load and with a
-limit. Then the latency of a paced producer with acks=all, while nothing changes and
-while a broker is drained and comes back, with the limit that is set by itself.
-Prints one table: aim and seen.
+"""Measures the cost of moving partitions. One topic moves to another broker at full
+speed. The time is compared with a synced `cp` of the same files on the same disk, and
+with the estimate reported halfway. The topic then moves back, throttled and under load.
+Finally, the latency of a paced acks=all producer is measured in steady state, and while
+a broker is drained and returns under the automatic throttle. Prints a table of targets
+and results.
 
   tests/bench/moves.py [--mb 5000] [--seconds 60] [--rate 2000] [--build build]
                        [--port 29092] [--parts copy,latency]"""
@@ -33,7 +33,7 @@ FIRST = 2  # seconds that a producer needs to get going
 
 
 class Paced(threading.Thread):
-    """So many records a second, each with its own latency."""
+    """Produces at a fixed rate and records the latency of each record."""
 
     def __init__(self, bootstrap, topic, rate):
         super().__init__(daemon=True)
@@ -98,11 +98,12 @@ class Moves:
                 for name in names if name.startswith("moved-")]
 
     def moved(self, to):
-        """Until nothing moves any more; what was told on the way."""
+        """Moves the topic and waits. Returns the duration and the progress reports."""
         begun, told, done = time.monotonic(), [], threading.Event()
 
         def watch():
-            """Apart, because a look takes a second and would add to the time."""
+            """Runs in a thread, because a poll takes a second and would skew the
+            time."""
             while not done.wait(0.05):
                 told.extend((time.monotonic() - begun, row["bytes"], row["seconds"])
                             for row in self.plans() if row["plan"] == "moves")
@@ -115,7 +116,7 @@ class Moves:
         return took, told
 
     def copied(self):
-        """Seconds of a synced cp of the same bytes, and how many they are."""
+        """Returns the duration of a synced cp of the same files, and their size."""
         target = os.path.join(self.cluster.data, "copy")
         os.mkdir(target)
         os.sync()
@@ -156,7 +157,7 @@ class Moves:
             self.table.add("time left, told at half way", "it was over before")
 
     def limited(self, size):
-        """Back again under load, with a limit at which that takes --seconds."""
+        """Moves the topic back under load, throttled so that it takes --seconds."""
         limit = size // self.options.seconds
         self.call("plan limit %d" % limit)
         self.call("topic create beside -p 12 -r 3")

@@ -11,7 +11,8 @@ VALUE = b"x" * 1000
 
 
 def produce(load, who):
-    """(who, number, partition, offset, sent, answered) of each; offset None: it failed."""
+    """Returns (who, number, partition, offset, sent, answered) for each record. The
+    offset is None if delivery failed."""
     producer = ck.Producer({"bootstrap.servers": load.bootstrap, "acks": "all", "linger.ms": 0,
                             "enable.idempotence": True, "log_level": 0})
     answers, sent, begun = [], 0, time.monotonic()
@@ -33,7 +34,7 @@ def produce(load, who):
 
 
 def consume(load, _):
-    """(who, number, partition, offset) of each, as they came."""
+    """Returns (who, number, partition, offset) for each record, in arrival order."""
     consumer = ck.Consumer({"bootstrap.servers": load.bootstrap, "group.id": "readers",
                             "auto.offset.reset": "earliest", "log_level": 0})
     consumer.subscribe([TOPIC])
@@ -107,8 +108,8 @@ class Load:
         return 1000 * took[len(took) * 99 // 100]
 
     def silence(self, begin, end):
-        """The longest time without an acknowledgement of one partition, of those that
-        overlap this time; and when it began."""
+        """Returns the length and start of the longest gap between acknowledgements on
+        one partition that overlaps the interval."""
         last, longest = {}, (0.0, begin)
         for _, _, partition, _, _, when in sorted(self.written, key=lambda w: w[5]):
             before = last.get(partition, when)

@@ -1,6 +1,6 @@
-/* CPU time of TLS for a GB that is sent and received: ours and its cipher
- * alone, without a network; and over loopback plain text, ours, and the
- * kernel's (kTLS) where it has one. All take turns in each round. */
+/* Measures the CPU time of TLS per GB sent and received. Without a network: our
+ * TLS, and its cipher alone. Over loopback: plaintext, our TLS, and kTLS if the
+ * kernel has it. The variants alternate in each round. */
 #include <errno.h>
 #include <linux/tls.h>
 #include <netinet/in.h>
@@ -19,13 +19,13 @@
 #include "base/tls/tls_session.h"
 
 #define RECORD (16 << 10)
-#define RECORDS 2000 /* of a turn */
+#define RECORDS 2000 /* per variant and round */
 #define ROUNDS 11
 
 static uint8_t plain[RECORD], other[RECORD], came[2 * RECORD];
 static struct tls_session *sender, *receiver;
 static EVP_CIPHER_CTX *cipher;
-static int sockets[2], kernel_sockets[2]; /* who sends, who receives */
+static int sockets[2], kernel_sockets[2]; /* sender, receiver */
 
 /* ---- in memory ----------------------------------------------------------- */
 static void shake(struct tls_session *from, struct tls_session *to)
@@ -107,7 +107,8 @@ static void connect_pair(int pair[2])
     close(listener);
 }
 
-/* With a key of zeros, which is as fast as any. False: errno says why. */
+/* Enables kTLS with an all-zero key, which is as fast as any. False with errno
+ * on failure. */
 static bool give_to_kernel(int fd, int direction)
 {
     struct tls12_crypto_info_aes_gcm_128 key = {

@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""Defects that are planted on purpose (mutants.txt, planted.txt), and where in
-the sources they go. A defect is the text that stands there and what takes its
-place. The text is found by its tokens, in the file it names or, when it has
-moved, in any other: new line breaks, comments and folders do not matter. Run as
-a program it checks that every defect can still be planted, in a second; the last
-line is "N passed, M failed"."""
+"""Parses the planted defects (mutants.txt, planted.txt) and locates them in the
+sources. A defect consists of the original text and its replacement. The text is matched
+by tokens, in the named file or else in any other, so changes to line breaks, comments
+and folders do not matter. Run as a program, it quickly checks that every defect still
+applies. The last line is "N passed, M failed"."""
 from __future__ import annotations
 
 import os
@@ -53,13 +52,13 @@ def defect_named(name: str, path: str) -> Defect:
 
 
 def tokens(text: str) -> list[tuple[str, int, int]]:
-    """Each with where it begins and ends; without comments."""
+    """Returns each token with its start and end offsets, skipping comments."""
     return [(m.group(), m.start(), m.end()) for m in TOKEN.finditer(text)
             if not m.group().startswith("/*")]
 
 
 def places(text: str, old: str) -> list[tuple[int, int]]:
-    """Where in a source the tokens of `old` stand."""
+    """Returns the ranges of `text` that match the tokens of `old`."""
     want = [token for token, _, _ in tokens(old)]
     have = tokens(text)
     words = [token for token, _, _ in have]
@@ -70,7 +69,7 @@ def places(text: str, old: str) -> list[tuple[int, int]]:
 
 
 def sources(tree: str) -> list[str]:
-    """Of the program itself, from the root."""
+    """Returns the product's C files, relative to the root."""
     found = []
     for folder, folders, names in os.walk(tree):
         folders[:] = [f for f in folders if not f.startswith((".", "build"))
@@ -81,7 +80,7 @@ def sources(tree: str) -> list[str]:
 
 
 def locate(tree: str, defect: Defect) -> tuple[str, str] | str:
-    """The file and its text with the defect in it; or why it cannot be."""
+    """Returns the file and its text with the defect applied, or an error message."""
     named = defect.fields["file"]
     found = []
     for candidates in ([named], sources(tree)):

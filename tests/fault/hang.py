@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""One of a broker's two data directories hangs under load: a file system in a file
-is frozen, so that whoever writes there waits and no error comes. Partitions in the
-other directory must not notice; after a while the directory is given up, and when it
-works again and the broker is restarted, all that was acknowledged is there. Needs
-root, for the loop device.
+"""Hangs one of a broker's two data directories under load by freezing a loopback file
+system, so that writes block without an error. Partitions in the other directory must be
+unaffected. The hung directory is eventually marked as failed. After it is thawed and
+the broker restarts, all acknowledged records must be present. Needs root for the loop
+device.
 
     tests/fault/hang.py [--build build] [--port 29092]
 The last line is "N passed, M failed"."""
@@ -25,7 +25,7 @@ TOPIC = "held"
 PARTITIONS = 8
 LINE = 20000  # bytes
 LINES = 200
-HANG_S = 25  # less than it takes to give the directory up
+HANG_S = 25  # shorter than the timeout that fails the directory
 WAIT_S = 3  # for an answer, beside other work on the machine
 
 
@@ -52,7 +52,7 @@ class Disk:
 
 
 class Writer(threading.Thread):
-    """Writes to one partition until it is told to end, one call after the other."""
+    """Writes to one partition, one call at a time, until stopped."""
 
     def __init__(self, cluster, partition):
         super().__init__(daemon=True)

@@ -18,7 +18,7 @@ import messages
 from harness import Cluster, Report, comes_to, expect, run, until
 from suite_wire import batch
 
-TOLD_EVERY = 1.2  # seconds: a broker tells of turns once a second
+TOLD_EVERY = 1.2  # seconds: a broker logs stalls once a second
 LED_MOST, OFFSETS_MOST = 20000, 100000  # that a scrape tells (admin/limits.h)
 LONG = re.compile(r"event loop stalled.* shard=(\d+) ms=(\d+) "
                   r"work_ms=(\d+) turns=(\d+)")
@@ -33,13 +33,13 @@ class Turns:
         self.cluster = Cluster(args.build, 1, args.port, defines=[
             "num.partitions=1", "shards=2", "auto.create.topics.enable=false",
             "offsets.topic.num.partitions=4"])
-        self.admin = f"127.0.0.1:{self.cluster.port + 2}"  # behind the peers'
+        self.admin = f"127.0.0.1:{self.cluster.port + 2}"  # follows the peer port
         self.cluster.defines.append(f"admin.listener={self.admin}")
         self.topics = [f"wide-{i}" for i in range(args.topics)]
         self.n = args.partitions // args.topics
 
     def told(self):
-        """Long turns that the broker told of since the last call."""
+        """Returns the event loop stalls logged since the last call."""
         with open(self.cluster.path(1, "broker.log")) as log:
             log.seek(self.read)
             text = log.read()
@@ -93,7 +93,8 @@ class Turns:
         return [{key: t, to: list(range(self.n))} for t in self.topics]
 
     def of_all(self, topics, field, holds):
-        """Each partition is answered, without an error, and so."""
+        """Checks that every partition has an error-free result that satisfies
+        `holds`."""
         parts = [p for t in topics for p in t[field]]
         wrong = [p for p in parts if p["error_code"] != 0 or not holds(p)]
         expect(len(parts) == self.n * len(self.topics) and not wrong,
@@ -300,8 +301,8 @@ class Turns:
                    for p in t["partitions"])
 
     def scrapes(self):
-        """With as many offsets as are told of, all in one partition of
-        __consumer_offsets: Java's hash of these names is the same."""
+        """Scrapes with the maximum number of exported offsets, all in one partition of
+        __consumer_offsets: these names have the same Java hash."""
         if self.args.case not in "scrape":
             return
         groups = ["AaAaAa", "AaAaBB", "AaBBAa", "AaBBBB", "BBAaAa"]

@@ -1,7 +1,8 @@
-/* What is read before a client is known. Input: u8 what: 0 a connection of TLS,
- * 1 messages of SASL, 2 a store of certificates, 3 a line of JAAS, 4 what a
- * token says, 5 a set of keys, 6 an answer of HTTP; u8 kind (of mechanism or
- * store); then, for 0 and 1, pieces: u16 size and bytes. */
+/* Fuzzes what is parsed before a client is authenticated. The input begins with
+ * a u8 target: 0 a TLS connection, 1 SASL messages, 2 a keystore, 3 a JAAS
+ * line, 4 a token's claims, 5 a key set, 6 an HTTP response. Then comes a u8
+ * kind of mechanism or store, and for targets 0 and 1, pieces of a u16 size and
+ * bytes. */
 #include <openssl/ssl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -104,7 +105,7 @@ static void make_rules(void)
 static void done(void *arg, const char *user)
 {
     (void)arg;
-    FUZZ_CHECK(strcmp(user, "a") == 0); /* nobody else has a password */
+    FUZZ_CHECK(strcmp(user, "a") == 0); /* the only user with a password */
     let_in = true;
 }
 
@@ -146,7 +147,7 @@ static void read_sasl(struct fuzz_in *in, uint64_t kind)
 }
 
 /* ---- tokens -------------------------------------------------------------- */
-/* Signed as they should be: what they say is to be looked at. */
+/* Signs the claims correctly, so that they are parsed. */
 static void read_claims(const struct fuzz_in *in, uint64_t kind)
 {
     static char sub[] = "sub", scope[] = "scope", one[] = "a, b";
@@ -289,7 +290,7 @@ static void piece(struct buffer *b, const void *p, size_t size)
     buffer_append(b, p, size);
 }
 
-/* What a client says first. */
+/* A ClientHello. */
 static void seed_hello(struct buffer *b, const char *name, int version)
 {
     char *data;

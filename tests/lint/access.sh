@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # usage: access.sh [ROOT]
-# Handlers find topics, groups and what belongs to the cluster through
-# net/api/access.h, which is told the request and the operation: none reads them
-# from the metadata, or a coordinator of groups from its shard, past it. No
-# output and 0 when all is well; else a line for each wrong read, and 1.
+# Handlers must look up topics, groups and cluster resources through net/api/access.h,
+# which authorizes the request's operation. They must not read the metadata or the
+# shard's group coordinator directly. Prints a line for each violation and exits 1, or
+# prints nothing and exits 0.
 set -u
 cd "${1:-.}" || exit 2
 

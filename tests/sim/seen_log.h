@@ -1,6 +1,6 @@
-/* Every entry that the log of any replica of a group ever had. An entry, by
- * index and term, has the same ones before it in every log (log matching), so
- * from the last entry of a log all of it is known. */
+/* Every entry that any replica of a Raft group ever had. By log matching, an
+ * index and term determine all earlier entries, so a log's last entry
+ * identifies the whole log. */
 #ifndef TESTS_SIM_SEEN_LOG_H
 #define TESTS_SIM_SEEN_LOG_H
 
@@ -21,14 +21,14 @@ enum seen { SEEN_NEW, SEEN_BEFORE, SEEN_OTHERWISE };
 enum seen seen_log_add(struct seen_log *log, uint64_t index, uint64_t term,
                        uint64_t before, uint64_t print);
 
-/* What a replica had on its disk: all up to an entry. */
+/* A replica's log on disk, identified by its last entry. */
 struct seen_disk {
     replica_id id;
     uint64_t last, last_term;
 };
 
-/* This very entry was on the disk of this replica. Another one that its broker
- * has now has another id, and nothing of what is lost. */
+/* Whether this exact entry was on the replica's disk. A later replica on the
+ * same broker has another id, and none of the lost entries. */
 bool seen_log_was_on(const struct seen_log *log, const struct seen_disk *disk,
                      replica_id id, uint64_t index, uint64_t term);
 

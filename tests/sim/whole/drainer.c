@@ -1,9 +1,8 @@
-/* Who drains a broker, of its leaderships or of all, or takes it out of the
- * cluster, and after a while takes that back, whatever else is going on. One at
- * a time, so that others have room for what it had. Now and then nothing may
- * move for a while. One that is to be removed is
- * stopped when it has nothing any more, or is dead from the beginning, or runs
- * on. */
+/* A client that drains a broker's leadership or replicas, or removes the
+ * broker, and later undoes that, regardless of faults. It drains one broker at
+ * a time, so that the others can take its replicas, and sometimes pauses all
+ * moves. A broker being removed is stopped once it is empty, is dead from the
+ * start, or keeps running. */
 #include <stdio.h>
 
 #include "jepsen/support/random.h"
@@ -20,15 +19,17 @@ enum request { DRAINS, PAUSES, RESUMES };
 struct drainer {
     struct client client;
     struct env_timer timer;
-    int at;                        /* broker; -1: none */
-    enum drain want;               /* of it; NONE: taken back */
-    enum request request;          /* the newest one */
-    uint64_t back_ns[BROKERS_MAX]; /* all know by then that it may come back */
-    bool stops;                    /* it, once it has nothing */
-    bool empty;                    /* it was seen to have nothing */
-    int n_drains;                  /* so far, of more than leaderships */
-    bool was_unknown;              /* it, to the cluster, when that was asked */
-    bool asked, sure;              /* sure: it was answered */
+    int at;               /* broker; -1: none */
+    enum drain want;      /* NONE: undrained */
+    enum request request; /* the newest one */
+    /* by then all brokers know that it may rejoin */
+    uint64_t back_ns[BROKERS_MAX];
+    bool stops;   /* stop the broker once it is empty */
+    bool empty;   /* the broker was seen empty */
+    int n_drains; /* replica drains so far */
+    /* the broker was unregistered at the time of the request */
+    bool was_unknown;
+    bool asked, sure; /* sure: a response arrived */
 };
 
 static void again(struct drainer *d)
@@ -57,11 +58,11 @@ static void done(void *arg, const struct answer *answer)
     d->asked = false;
     if (answer->fate == FATE_ANSWERED) {
         int16_t e = in->responses[0].error_code;
-        /* done already, by a request whose answer was lost: the broker is not
-         * registered yet, and nothing is set for it any more */
+        /* an earlier request, whose response was lost, already succeeded: the
+         * broker is not registered yet, and has no settings left */
         bool twice = e == KAFKA_INVALID_REQUEST && d->want == DRAIN_NONE &&
                      d->request == DRAINS;
-        /* removed by such a request, or not back yet from the time before */
+        /* removed by such a request, or not yet back from its last removal */
         bool gone = e == KAFKA_INVALID_REQUEST && d->request == DRAINS &&
                     (d->was_unknown || is_unknown(d));
         d->sure = e == KAFKA_NONE || twice || gone;
@@ -82,8 +83,8 @@ static void done(void *arg, const struct answer *answer)
 /* ---- changes ------------------------------------------------------------- */
 #define LOOK_NS (250 * SIM_MS)
 
-/* These three are events of their own: a node is not ended or started from
- * within another. */
+/* These three run as separate events, because one simulated node must not stop
+ * or start another. */
 static void kill_for_good(void *arg)
 {
     struct whole_broker *b = arg;
@@ -115,8 +116,8 @@ static void look(void *arg)
     }
 }
 
-/* Others must be able to have what it had: of three brokers only leaderships
- * go. As soon as more can go, more does. */
+/* With three brokers only leadership is drained, because the replicas have no
+ * destination. Replicas are drained as soon as there is a spare broker. */
 static void choose(struct drainer *d)
 {
     struct world *w = d->client.world;
@@ -140,7 +141,8 @@ static void choose(struct drainer *d)
     }
 }
 
-/* It starts before that is asked for: the metadata may need its vote. */
+/* Starts the broker before undraining it, because the metadata may need its
+ * vote. */
 static void take_back(struct drainer *d)
 {
     struct world *w = d->client.world;
@@ -183,7 +185,7 @@ static void ask(struct drainer *d)
                API_INCREMENTAL_ALTER_CONFIGS, &q, done, d);
 }
 
-/* What was asked last is done. */
+/* Chooses the next request after one has completed. */
 static void next(struct drainer *d)
 {
     struct world *w = d->client.world;
@@ -201,8 +203,8 @@ static void next(struct drainer *d)
     }
 }
 
-/* A request that it had given up may have come behind what took it back. True:
- * one has, and is to be taken back once more. */
+/* An abandoned request may arrive after the one that undid it. Returns true if
+ * that happened, so that it must be undone again. */
 static bool find_leftover(struct drainer *d)
 {
     const struct world *w = d->client.world;
@@ -229,7 +231,7 @@ static void tick(struct env_timer *timer)
     if (d->sure) {
         next(d);
     } else if (w->brokers[d->at].held && prng_chance(&d->client.prng, 1, 4)) {
-        /* nothing may be decided without it */
+        /* the metadata may have no majority without it */
         sim_at(w->sim, sim_now_ns(w->sim), release, &w->brokers[d->at]);
     }
     d->sure = false;
@@ -242,7 +244,7 @@ bool drainer_has(const struct world *w, int at)
                                   sim_now_ns(w->sim) < w->drainer->back_ns[at]);
 }
 
-/* ---- beginning and end --------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------- */
 static void boot(struct env *env, void *arg)
 {
     struct client *c = arg;

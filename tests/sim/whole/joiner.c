@@ -1,5 +1,5 @@
-/* Who starts new brokers while faults go on: each with an empty disk and the
- * seeds of the cluster, as the manual says, at one of the faults of a storm. */
+/* Starts new brokers during a storm, at one of its faults. Each has an empty
+ * disk and the cluster's seeds, as the manual describes. */
 #include "jepsen/support/random.h"
 #include "tests/sim/whole/impl.h"
 

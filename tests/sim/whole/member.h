@@ -1,4 +1,4 @@
-/* What members of groups share, whichever protocol they speak. */
+/* State shared by consumer group members of both protocols. */
 #ifndef TESTS_SIM_WHOLE_MEMBER_H
 #define TESTS_SIM_WHOLE_MEMBER_H
 
@@ -9,7 +9,7 @@
 enum member_state {
     MEMBER_JOINS,
     MEMBER_SYNCS,
-    MEMBER_ASKS, /* where the group stands */
+    MEMBER_ASKS, /* fetching the group's offsets */
     MEMBER_READS,
     MEMBER_AWAY, /* until back_ns */
 };
@@ -22,15 +22,16 @@ struct member {
     bool is_static;
     enum group_protocol protocol;
     char group_id[16], instance[16], id[ID_MAX];
-    int64_t incarnations; /* ids that were asked for */
+    int64_t incarnations; /* member ids requested so far */
     enum member_state state;
     bool asking;        /* one request at a time */
-    bool late;          /* a commit of the generation before is to be sent */
+    bool late;          /* send a commit with the previous generation */
     int coordinator;    /* broker; -1: not known */
     int32_t generation; /* or member epoch */
     uint32_t session_ms, rebalance_ms;
     uint64_t back_ns, beat_ns, commit_ns, mood_ns;
-    uint64_t plan; /* as leader: number of the plan to be sent, 0: none */
+    /* as leader: the number of the assignment to send; 0: none */
+    uint64_t plan;
     struct group_plan planned;
     int64_t keys[GROUPS_MAX * GROUP_CONSUMERS_MAX * 8];
     char ids[GROUPS_MAX * GROUP_CONSUMERS_MAX * 8][ID_MAX];
@@ -40,10 +41,12 @@ struct member {
     struct env_timer timer;
     struct {                         /* of PROTOCOL_CONSUMER */
         bool assigned[PARTS_MAX];    /* what `mine` is to become */
-        bool tells_all, tells_owned; /* its next heartbeat */
-        bool lost;   /* one of this id was not answered, and may come late */
-        int told_by; /* who answered the last one well; -1: nobody */
-        /* From this epoch on it is assigned without a doubt; 0: it is not. */
+        bool tells_all, tells_owned; /* what its next heartbeat includes */
+        /* a heartbeat of this id got no response, and may arrive late */
+        bool lost;
+        int told_by; /* the broker of the last successful response; -1: none */
+        /* The epoch since which each partition is certainly assigned; 0: it is
+         * not. */
         int32_t since[PARTS_MAX];
     } beat;
 };
@@ -57,7 +60,7 @@ bool member_answered(struct member *m, const struct answer *a);
 void member_ask(struct member *m, int16_t api, const void *q, answer_cb cb);
 /* False: there is nothing to commit. */
 bool member_commit(struct member *m);
-/* The end of the request by which it leaves. */
+/* Called when its leave request completes. */
 void member_left(void *arg, const struct answer *a);
 
 /* ---- member_classic.c ---------------------------------------------------- */

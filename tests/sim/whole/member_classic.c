@@ -1,5 +1,5 @@
-/* A member that speaks the classic protocol: it joins, plans when it leads,
- * syncs and beats. */
+/* A classic protocol member: it joins, assigns if it is the leader, syncs and
+ * sends heartbeats. */
 #include <stdio.h>
 #include <string.h>
 
@@ -58,7 +58,7 @@ static int64_t subscription_key(struct member *m, struct wire_bytes in)
     return key;
 }
 
-/* As the leader: who is to read what. */
+/* Computes the assignment, as the group's leader. */
 static void make_plan(struct member *m, const struct join_group_response *in)
 {
     const struct world *w = m->coord.world;
@@ -259,7 +259,7 @@ static void beat_done(void *arg, const struct answer *a)
     }
     const struct heartbeat_response *in = a->response;
     enum kafka_error e = (enum kafka_error)in->error_code;
-    /* before it goes, it commits what it has read */
+    /* commit before rejoining */
     if (e == KAFKA_REBALANCE_IN_PROGRESS && m->state == MEMBER_READS &&
         prng_chance(&m->coord.prng, 1, 2) && member_commit(m)) {
         return;

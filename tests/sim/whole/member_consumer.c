@@ -1,7 +1,6 @@
-/* A member that speaks the consumer protocol (KIP-848): heartbeats alone, which
- * say only what has changed. It takes its time to give partitions up, and reads
- * and commits them meanwhile: nobody else may have them until it has said so.
- */
+/* A consumer protocol member (KIP-848). It sends only heartbeats, with the
+ * fields that changed. It revokes partitions slowly, and reads and commits them
+ * meanwhile: no other member may own them until it reports the revocation. */
 #include <stdio.h>
 #include <string.h>
 
@@ -41,7 +40,7 @@ static void take_assignment(
     group_assigned(w, m->group, m->generation, member_key(m), m->beat.assigned);
 }
 
-/* `unbroken`: it was told all that happened since the heartbeat before. */
+/* `unbroken`: it has missed no change since the previous heartbeat. */
 static void note_since(struct member *m, bool unbroken)
 {
     for (int i = 0; i < PARTS_MAX; i++) {
@@ -72,7 +71,7 @@ static void beat_done(void *arg, const struct answer *a)
     const struct consumer_group_heartbeat_response *in = a->response;
     enum kafka_error e = (enum kafka_error)in->error_code;
     if (e == KAFKA_UNRELEASED_INSTANCE_ID && m->is_static) {
-        return; /* until the session of who it was has ended */
+        return; /* until its predecessor's session expires */
     }
     if (!member_take_error(m, e)) {
         return;
@@ -83,7 +82,8 @@ static void beat_done(void *arg, const struct answer *a)
                  m->coord.name, in->member_epoch, m->generation,
                  in->assignment == NULL ? "without" : "with");
     }
-    /* A heartbeat that it has given up may come late, and be told the news. */
+    /* An abandoned heartbeat may arrive late, and consume the new
+     * assignment. */
     m->beat.tells_all = prng_chance(&m->coord.prng, 1, 16);
     m->beat.tells_owned = false;
     if (m->state == MEMBER_READS && in->member_epoch > m->generation) {

@@ -1,6 +1,6 @@
-/* Who gives partitions to other brokers, more or fewer of them, and now and
- * then takes that back, whatever else is going on. What must hold meanwhile is
- * checked by everybody else; that each move ends, at the end. */
+/* A client that reassigns partitions, changes their replica counts, and
+ * sometimes cancels a move, regardless of faults. The other clients check the
+ * invariants meanwhile. The final check verifies that every move finished. */
 #include <stdio.h>
 
 #include "jepsen/support/random.h"
@@ -18,8 +18,8 @@ struct mover {
     bool same; /* the next one is of that partition, at once */
 };
 
-/* In calm and in storms alike: a move takes its time. But now and then somebody
- * changes his mind, before it is done or in that moment. */
+/* Usually leaves a move time to finish, in storms too. Sometimes changes it
+ * before it finishes, or just as it does. */
 static void again(struct mover *m)
 {
     struct prng *rng = &m->client.prng;
@@ -56,8 +56,8 @@ static void done(void *arg, const struct answer *answer)
     again(m);
 }
 
-/* A few brokers in any order; where a disk rots or is lost, three at least;
- * where brokers are drained, not all of them. */
+/* Picks random brokers: at least three if a disk may be corrupted or lost, and
+ * not all of them if brokers are drained. */
 static int draw_nodes(struct mover *m, int32_t out[BROKERS_MAX])
 {
     const struct plan *p = &m->client.world->plan;

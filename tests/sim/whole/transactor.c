@@ -1,13 +1,12 @@
-/* Who writes in transactions, and who reads what they committed: each commits
- * or aborts one after the other, whatever else happens, and sometimes leaves
- * one open and begins anew. A reader of read_committed must see every record of
- * a committed transaction once, and none of an aborted one; of one whose end is
- * not known, all or nothing.
+/* Transactional producers and their read_committed consumers. A producer
+ * commits or aborts one transaction after another, and sometimes restarts with
+ * one left open. A consumer must see each record of a committed transaction
+ * once, none of an aborted one, and all or none if the outcome is unknown.
  *
- * Half of them bump their epoch at every end, as newer clients do; the others
- * name their partitions first. Some sleep until a transaction's time is up, and
- * now and then a batch of the epoch before comes, as of a process that does not
- * know that it was replaced. */
+ * Half of the producers bump their epoch after each transaction, as newer
+ * clients do. The others add their partitions explicitly. Some sleep until a
+ * transaction times out. Sometimes a zombie sends a batch with the previous
+ * epoch. */
 #include "tests/sim/whole/transactor.h"
 
 #include <stdio.h>
@@ -27,7 +26,9 @@
 #define TIMEOUT_MS 30000
 #define SLEEPER_TIMEOUT_MS 4000
 #define RECORDS_MAX 8 /* of a batch: a transaction's fit into 64 bits */
-#define GONE_MAX 256  /* producers whose records do not count now */
+#define GONE_MAX                                                \
+    256 /* producers whose records are being skipped as aborted \
+         */
 
 struct txn_reader {
     struct client client;
@@ -35,11 +36,12 @@ struct txn_reader {
     struct txn_reading reading;
     struct txn_log logs[TXN_PARTITIONS];
     bool in_flight[TXN_PARTITIONS];
-    uint64_t end_ns[TXN_PARTITIONS]; /* it was at the end when it asked then */
-    bool last; /* the reading that counts in the end: from files too */
+    /* when it last sent a fetch that found the log end */
+    uint64_t end_ns[TXN_PARTITIONS];
+    bool last; /* the final pass, which also reads from files */
 };
 
-/* ---- what is true -------------------------------------------------------- */
+/* ---- invariants ---------------------------------------------------------- */
 static struct deal *newest(struct transactor *t)
 {
     return &t->deals[t->n_deals - 1];
@@ -135,8 +137,8 @@ bool transactor_error_passes(enum kafka_error e)
            e == KAFKA_CONCURRENT_TRANSACTIONS || e == KAFKA_REQUEST_TIMED_OUT;
 }
 
-/* Its time is up, or it has begun anew elsewhere. Never INVALID_TXN_STATE: of
- * that programs die. */
+/* The transaction timed out, or a newer producer took over. INVALID_TXN_STATE
+ * is never acceptable, because it is fatal to applications. */
 static bool is_fenced(enum kafka_error e)
 {
     return e == KAFKA_PRODUCER_FENCED || e == KAFKA_INVALID_PRODUCER_EPOCH ||
@@ -154,7 +156,7 @@ void transactor_failed(struct transactor *t, enum kafka_error e)
     } else if (is_fenced(e) &&
                (ms >= t->timeout_ms || clocks || t->n_lost_begins > 0)) {
         t->n_lost_begins -= ms < t->timeout_ms && t->n_lost_begins > 0;
-        /* Its end may have come through before, and been answered to nobody. */
+        /* An earlier EndTxn may have succeeded, with its response lost. */
         resolve(t, t->end_sent && t->commits ? UNKNOWN : ABORTED);
         to_step(t, INIT);
     } else {
@@ -343,7 +345,7 @@ static enum kafka_error produce_error(const struct answer *a)
     return (enum kafka_error)in->responses[0].partition_responses[0].error_code;
 }
 
-/* The broker has seen the newer epoch: it must say so, if it says anything. */
+/* The broker has seen the newer epoch, so any response must report that. */
 static void zombie_produced(void *arg, const struct answer *a)
 {
     struct transactor *t = arg;
@@ -380,7 +382,7 @@ static void produced(void *arg, const struct answer *a)
         transactor_failed(t, e);
     } else if (e == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER) {
         sim_fail(t->client.world->sim, "x%d: a sequence is refused", t->at);
-    } else { /* all others pass */
+    } else { /* all other errors are retriable */
         t->doubt = true;
         client_refresh(&t->client);
         again(t, pause);
@@ -494,7 +496,7 @@ static void ended(void *arg, const struct answer *a)
     t->step = t->doubt && !t->bumps ? INIT : NEXT;
     struct prng *rng = &t->client.prng;
     bool busy = nemesis_load(t->client.world);
-    /* At once: the markers of this one are on their way. */
+    /* Sometimes at once, while the last transaction's markers are in flight. */
     again(t, prng_chance(rng, 1, 2) ? 0 : prng_below(rng, busy ? 200 : 20000));
 }
 
@@ -720,7 +722,7 @@ static bool has_read_all(const struct txn_reader *r)
     return true;
 }
 
-/* From the beginning again: what is in files by now must be told the same. */
+/* Rereads from the start: records now in segments must give the same result. */
 static void read_anew(struct txn_reader *r)
 {
     struct world *w = r->client.world;

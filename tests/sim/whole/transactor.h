@@ -1,4 +1,4 @@
-/* What the parts of a client that writes in transactions share. */
+/* State shared by the parts of the transactional client. */
 #ifndef TESTS_SIM_WHOLE_TRANSACTOR_H
 #define TESTS_SIM_WHOLE_TRANSACTOR_H
 
@@ -16,7 +16,7 @@ enum step {
     NEXT,
     ADD,
     PRODUCE,
-    ZOMBIE,      /* a batch of the epoch before */
+    ZOMBIE,      /* a batch with the previous epoch */
     LATE_MARKER, /* the previous transaction's marker comes again */
     ADD_OFFSET,
     COMMIT_OFFSET,
@@ -60,25 +60,26 @@ struct transactor {
     struct deal *deals;
     int n_deals;
     uint64_t began_ns;
-    /* the one under way */
+    /* The current transaction. */
     struct {
         int part, n, first;
     } batches[BATCHES_MAX];
     int n_batches, at_batch;
     int written_at; /* the broker that acknowledged the newest batch */
     bool commits, end_sent;
-    /* A request was not answered. With the older protocol it may come late and
-     * hit the next transaction, if that has the same epoch: it gets another. */
+    /* A request got no response. With the older protocol it could arrive late
+     * and affect the next transaction of the same epoch, so that one gets a new
+     * epoch. */
     bool doubt;
-    /* InitProducerId that were not answered: each may come late, after one that
-     * was, and fence who that made. Connections have no order among them. */
+    /* InitProducerId requests without a response. Connections are not ordered,
+     * so each may arrive after a successful one and fence its producer. */
     int n_lost_begins;
     uint64_t idle_ns;
     struct {
-        struct client admin; /* who may write to internal topics */
+        struct client admin; /* a client that may write to internal topics */
         int n_ids, n_aged;
-        /* InitProducerId that may have taken an epoch: all of this id without
-         * an answer, and those with an error since the last success. */
+        /* InitProducerId requests that may have used an epoch: all for this id
+         * without a response, and those that failed since the last success. */
         int n_lost, n_failed;
     } epochs;
     struct {
@@ -91,23 +92,24 @@ struct transactor {
 
 /* ---- transactor.c -------------------------------------------------------- */
 void transactor_go(struct transactor *t, enum step step, uint64_t after_ms);
-/* Its step once more, when the transaction's coordinator is found. */
+/* Finds the transaction coordinator again, and then repeats the step. */
 void transactor_find_again(struct transactor *t);
 bool transactor_error_passes(enum kafka_error e);
-/* An error in a transaction: it passes, fences, or is a violation. */
+/* Handles an error in a transaction: retriable, fencing, or a violation. */
 void transactor_failed(struct transactor *t, enum kafka_error e);
 /* How a transaction ended has become known. */
 void transactor_learn(struct transactor *t, int number, enum outcome outcome);
-/* The broker that an answer to FindCoordinator names; -1: none. */
+/* The broker in a FindCoordinator response, or -1. */
 int transactor_found(const struct answer *a);
 void transactor_find(struct transactor *t, int8_t key_type, const char *key,
                      answer_cb cb);
 
 /* ---- txn_epochs.c -------------------------------------------------------- */
-/* True: it goes on with another id, whose epochs are nearly used up. */
+/* Returns true if it switches to another id, whose epochs are nearly used
+ * up. */
 bool txn_epochs_maybe_age(struct transactor *t);
 void txn_epochs_age(struct transactor *t);
-/* It is told to go on as this one: by InitProducerId, by EndTxn. */
+/* Record the next identity from an InitProducerId or an EndTxn response. */
 void txn_epochs_begun(struct transactor *t, struct producer_identity next);
 void txn_epochs_ended(struct transactor *t, struct producer_identity next);
 

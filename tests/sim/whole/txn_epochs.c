@@ -1,6 +1,6 @@
-/* The epochs of a transactor: which one may follow which, and how it gets to
- * their end within a seed. It writes the record of an id that has had nearly
- * all of them, as an administrator may, and goes on with that id. */
+/* Checks the sequence of a transactor's epochs, and reaches epoch exhaustion
+ * within one seed. For that it writes, as an administrator may, the record of
+ * an id with few epochs left, and continues with that id. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,19 +11,19 @@
 #include "tests/sim/whole/transactor.h"
 
 #define AGED_MAX 6 /* each has two producer ids, of TXN_PRODUCERS_MAX */
-#define OWN_IDS (INT64_C(1) << 40) /* producer ids that no broker gives */
+#define OWN_IDS (INT64_C(1) << 40) /* producer ids that no broker issues */
 
-/* ---- what is true -------------------------------------------------------- */
-/* At least one epoch later and at most so many; another id only behind the last
+/* ---- invariants ---------------------------------------------------------- */
+/* The epoch must advance by 1 to `most`. The id changes only after the last
  * epoch. */
-static void go_on_as(struct transactor *t, struct producer_identity next,
-                     int most)
+static void adopt_identity(struct transactor *t, struct producer_identity next,
+                           int most)
 {
     struct producer_identity was = t->producer;
     int taken = next.id == was.id
                     ? next.epoch - was.epoch
                     : TRANSACTION_EPOCH_LAST + 1 - was.epoch + next.epoch;
-    int least = next.id == was.id ? 1 : 0; /* a fence may have had the step */
+    int least = next.id == was.id ? 1 : 0; /* fencing may have used that step */
     if (next.id < 0 || next.epoch < 0 || next.epoch > TRANSACTION_EPOCH_LAST ||
         (was.id >= 0 && (taken < least || taken > most))) {
         sim_fail(t->client.world->sim,
@@ -37,14 +37,14 @@ static void go_on_as(struct transactor *t, struct producer_identity next,
 
 void txn_epochs_begun(struct transactor *t, struct producer_identity next)
 {
-    /* One ends what was open, one is its own. */
-    go_on_as(t, next, 2 + t->epochs.n_lost + t->epochs.n_failed);
+    /* One epoch aborts the open transaction, and one is the producer's own. */
+    adopt_identity(t, next, 2 + t->epochs.n_lost + t->epochs.n_failed);
     t->epochs.n_failed = 0;
 }
 
 void txn_epochs_ended(struct transactor *t, struct producer_identity next)
 {
-    go_on_as(t, next, 1);
+    adopt_identity(t, next, 1);
 }
 
 /* ---- near the end -------------------------------------------------------- */

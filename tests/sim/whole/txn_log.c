@@ -1,6 +1,6 @@
-/* What is true of the batches of a partition that is written in transactions: a
- * producer's epoch never goes back, its sequences have neither gap nor repeat,
- * and a transaction has its marker before the next epoch writes. */
+/* Invariants of a partition with transactions: a producer's epoch never
+ * decreases, its sequences have no gaps or duplicates, and a transaction's
+ * marker precedes any write of the next epoch. */
 #include "partition/record/batch.h"
 #include "tests/sim/whole/impl.h"
 

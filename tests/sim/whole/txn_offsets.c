@@ -1,8 +1,8 @@
-/* Offsets in transactions. A transactor has a group of its own, without
- * members; a transaction commits its own number as that group's offset. Who
- * asks for a stable offset is told to wait, or the number of the newest one
- * that was committed: so it is known of the others, too, whose end nobody was
- * told, and their records must agree. */
+/* Offsets in transactions. Each transactor has its own empty group, and a
+ * transaction commits its own number as that group's offset. A request for
+ * stable offsets must be retried, or return the number of the last committed
+ * transaction. That also reveals outcomes that were unknown, and their records
+ * must agree. */
 #include "jepsen/support/random.h"
 #include "schema/add_offsets_to_txn.h"
 #include "schema/offset_fetch.h"
@@ -11,9 +11,9 @@
 
 #define PAUSE_MAX_MS 500
 
-/* ---- what is true -------------------------------------------------------- */
+/* ---- invariants ---------------------------------------------------------- */
 /* No transaction is open. -1: none was committed. */
-static void told_stable(struct transactor *t, int64_t offset)
+static void check_stable_offset(struct transactor *t, int64_t offset)
 {
     if (offset < -1 || offset >= t->n_deals ||
         (offset >= 0 && !t->deals[offset].has_offset)) {
@@ -54,7 +54,7 @@ static void found(void *arg, const struct answer *a)
     }
 }
 
-/* If not, its step comes again. */
+/* If not, finds it and then repeats the step. */
 static bool has_coordinator(struct transactor *t)
 {
     if (t->offsets.coordinator < 0) {
@@ -64,7 +64,7 @@ static bool has_coordinator(struct transactor *t)
 }
 
 /* A broker that has just started knows no topic yet. */
-static bool passes(enum kafka_error e)
+static bool is_retriable(enum kafka_error e)
 {
     return transactor_error_passes(e) || e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
@@ -105,7 +105,7 @@ static void committed(void *arg, const struct answer *a)
             : KAFKA_REQUEST_TIMED_OUT;
     if (e == KAFKA_NONE) {
         transactor_go(t, END, 0);
-    } else if (passes(e)) {
+    } else if (is_retriable(e)) {
         t->doubt = true;
         find_again(t);
     } else {
@@ -150,7 +150,7 @@ static void fetched(void *arg, const struct answer *a)
                 : in->topics[0].partitions[0].error_code;
     }
     if (e == KAFKA_NONE) {
-        told_stable(t, in->topics[0].partitions[0].committed_offset);
+        check_stable_offset(t, in->topics[0].partitions[0].committed_offset);
         t->offsets.asked = true;
         t->offsets.pause_ms = 0;
         transactor_go(t, NEXT, 0);
@@ -159,7 +159,7 @@ static void fetched(void *arg, const struct answer *a)
         uint64_t ms = t->offsets.pause_ms;
         t->offsets.pause_ms = ms < PAUSE_MAX_MS / 2 ? 2 * ms + 1 : PAUSE_MAX_MS;
         transactor_go(t, ASK_OFFSET, ms);
-    } else if (passes((enum kafka_error)e)) {
+    } else if (is_retriable((enum kafka_error)e)) {
         find_again(t);
     } else {
         sim_fail(t->client.world->sim, "%s: asked for its offset: %s",

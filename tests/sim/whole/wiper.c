@@ -1,9 +1,8 @@
-/* Who takes the disks of one broker or two away, once, while everything goes
- * on, and does what the manual says: the brokers come back with empty ones, and
- * what has lost its majority is recovered by force.
- *
- * Two go in a moment in which what is left has all that is committed, so that
- * nothing may be missing afterwards, and all other checks hold as they are. */
+/* Erases the disks of one or two brokers, once, under load, and then follows
+ * the documented procedure: the brokers return with empty disks, and groups
+ * that lost their majority are force-recovered. Two disks are erased only when
+ * the survivors hold all committed data, so no record may be lost and all other
+ * checks apply unchanged. */
 #include <stdio.h>
 #include <string.h>
 
@@ -22,12 +21,13 @@ struct wiper {
     struct client client;
     struct env_timer timer;
     enum { WIPER_WAITS, WIPER_REPLACES, WIPER_RECOVERS, WIPER_DONE } state;
-    unsigned
-        untold; /* brokers whose loss the cluster does not know, a bit each */
+    /* Bit mask of the brokers whose disk loss has not been reported yet. */
+    unsigned untold;
     uint64_t told_ns;
 };
 
-#define AGAIN_NS (30 * SIM_S) /* nothing of what was told is under way then */
+/* Time after which no earlier report is still in flight. */
+#define AGAIN_NS (30 * SIM_S)
 
 static void again(struct wiper *w)
 {
@@ -74,11 +74,12 @@ static void replace(struct wiper *w)
 
 static void recovered(void *arg, const struct answer *answer)
 {
-    (void)answer; /* the groups show what came of it */
+    (void)answer; /* the state of the groups shows the result */
     again(arg);
 }
 
-/* Of all partitions: the cluster must refuse where a majority is only away. */
+/* Requests forced recovery of all partitions. The cluster must reject it where
+ * a majority is only temporarily down. */
 static void recover(struct wiper *w)
 {
     struct elect_leaders_request q;
@@ -90,7 +91,7 @@ static void recover(struct wiper *w)
                recovered, w);
 }
 
-/* One of the seeds stays: all of them, empty, would begin a new cluster. */
+/* Spares one seed broker: if all were empty, they would form a new cluster. */
 static unsigned draw_lost(struct wiper *w)
 {
     const struct plan *p = &w->client.world->plan;
@@ -127,7 +128,8 @@ void wiper_replace(struct wiper *w, unsigned lost)
     w->state = WIPER_REPLACES;
 }
 
-/* In an event of its own: a node is not ended from within another. */
+/* Runs as a separate event, because one node cannot be stopped from within
+ * another. */
 static void wipe(void *arg)
 {
     struct wiper *w = arg;
@@ -149,8 +151,8 @@ static void wipe(void *arg)
     }
 }
 
-/* A heartbeat of the old broker that came late takes the permission back, and
- * the new one says that it waits for it. */
+/* Returns the replacement brokers that still wait for permission to join. A
+ * delayed heartbeat from the old broker revokes that permission. */
 static unsigned still_waiting(const struct wiper *w)
 {
     const struct world *world = w->client.world;
@@ -192,7 +194,7 @@ static void tick(struct env_timer *timer)
     }
 }
 
-/* ---- beginning and end --------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------- */
 static void boot(struct env *env, void *arg)
 {
     struct client *c = arg;

@@ -76,7 +76,7 @@ END_TEST
 /* ---- a server ------------------------------------------------------------ */
 static struct sim *sim;
 static struct sim_node *server, *host;
-static struct http_exchange *kept; /* asked for /later */
+static struct http_exchange *kept; /* the request for /later */
 static int n_asked;
 
 static void answer(struct http_exchange *exchange, size_t size, char c)
@@ -200,7 +200,7 @@ static void end(void)
     free(clients);
 }
 
-/* What stands behind the head of the first answer. */
+/* The body of the first response. */
 static const char *body_of(const struct client *c)
 {
     const char *at = strstr(c->in, "\r\n\r\n");

@@ -1,5 +1,5 @@
-/* The table of metrics, row by row: what each tells is what Prometheus reads
- * (its text format 0.0.4), under names that follow its rules. */
+/* Checks that every metric is valid in the Prometheus text format 0.0.4 and
+ * follows the Prometheus naming rules. */
 #include <check.h>
 #include <ctype.h>
 #include <stdio.h>
@@ -76,7 +76,7 @@ static void add_link(struct link_stats *stats)
     HASH_ADD_STR(link->mirrors, topic, row);
 }
 
-/* Every number is something, so that nothing is told as 0 by mistake. */
+/* Returns nonzero statistics, to catch metrics that report 0 by mistake. */
 static struct broker_stats *some_numbers(void)
 {
     struct broker_stats *n = broker_stats_new();
@@ -162,8 +162,8 @@ static void check_name(const struct metric *m)
     ck_assert_ptr_null(strchr(m->help, '\n'));
 }
 
-/* Checks `{a="x",b="y"}`: the metric's labels in their order, `le` after them
- * where there are buckets. Gives what stands behind. */
+/* Checks `{a="x",b="y"}`: the metric's labels in order, followed by `le` for
+ * buckets. Returns the text after the labels. */
 static const char *check_labels(const struct metric *m, const char *at,
                                 bool bucket)
 {
@@ -288,7 +288,7 @@ START_TEST(test_histogram__counts_at_and_below_its_steps)
 }
 END_TEST
 
-/* ---- what is made from the table ----------------------------------------- */
+/* ---- dashboards and alerts ----------------------------------------------- */
 static const struct metric *find(const char *name, size_t n)
 {
     for (int i = 0; i < n_metrics; i++) {
@@ -315,8 +315,8 @@ static bool has_label(const struct metric *m, const char *label, size_t n)
            (n == 8 && memcmp(label, "instance", 8) == 0);
 }
 
-/* Each name in a query is a metric's, and each label in braces is one of its.
- * How many there are. */
+/* Checks that the metrics in a query exist and have the labels used with them.
+ * Returns the number of metrics. */
 static int check_query(const char *query)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyz_";
@@ -384,7 +384,7 @@ START_TEST(test_dashboard__has_a_panel_for_each_that_says_so)
 }
 END_TEST
 
-/* ---- errors of answers --------------------------------------------------- */
+/* ---- errors in responses ------------------------------------------------- */
 static int n_errors, last_error;
 
 static void on_error(void *arg, int16_t code)

@@ -1,5 +1,5 @@
-/* A scrape counts a large topic in many turns: each partition once, whatever
- * happens in between. */
+/* A scrape counts a large topic over many event loop iterations, and each
+ * partition once, whatever happens in between. */
 #include <check.h>
 
 #include "admin/topics.h"
@@ -11,7 +11,7 @@
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
-#define LARGE 1500 /* partitions: more than one turn counts */
+#define LARGE 1500 /* more partitions than one iteration counts */
 
 static struct sim *sim;
 static struct unit_broker unit;
@@ -77,7 +77,7 @@ static void on_shard(void (*call)(struct env *env, void *arg), void *arg)
     sim_run_for(sim, SIM_S / 100);
 }
 
-/* The first turn of a scrape ends in the middle of "large". */
+/* A scrape's first iteration ends in the middle of "large". */
 static void begin(void)
 {
     sim = sim_new(1);

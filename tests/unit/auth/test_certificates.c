@@ -1,5 +1,5 @@
-/* A whole broker with a listener of TLS, in the simulated world: its
- * certificate is exchanged while it runs, and a bad one is refused. */
+/* A simulated broker with a TLS listener. Its certificate is replaced while it
+ * runs, and an invalid one is rejected. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -139,7 +139,7 @@ static void call_close(struct env *env, void *arg)
     tls_client_close(arg);
 }
 
-/* A request is answered, by who shows this certificate. */
+/* Expects a response from a server that presents this certificate. */
 static void expect_shown(const struct tls_pair *pair)
 {
     static struct tls_client c;
@@ -215,7 +215,7 @@ START_TEST(test_start__is_refused_without_a_good_one)
 }
 END_TEST
 
-/* While handshakes and looks at files are under way. */
+/* Stops while handshakes and file polls are in progress. */
 START_TEST(test_stop__at_any_time)
 {
     static struct tls_client c[4];

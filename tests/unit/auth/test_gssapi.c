@@ -1,5 +1,5 @@
-/* Logins by GSSAPI, with a stand-in for the library of Kerberos: a token of his
- * is a word that he knows, a signed text has an S before it. */
+/* GSSAPI logins with a fake Kerberos library. Its tokens are known words, and a
+ * signed message has the prefix S. */
 #include <check.h>
 #include <string.h>
 
@@ -79,7 +79,7 @@ START_TEST(test_login__both_sides)
 }
 END_TEST
 
-/* What a client says last, or second, and what comes of it. */
+/* Variations of the client's second and last messages, and their results. */
 START_TEST(test_login__messages)
 {
     static const struct {
@@ -112,7 +112,7 @@ START_TEST(test_login__messages)
 }
 END_TEST
 
-/* A service that insists on another protection is not agreed with. */
+/* The client rejects a service that requires a security layer. */
 START_TEST(test_login__no_layer_alone)
 {
     struct gss_talk t = {.calls = true};

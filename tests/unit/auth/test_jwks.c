@@ -1,6 +1,5 @@
-/* Keys of tokens that a provider publishes: fetched by HTTPS in the simulated
- * world, where the provider is away, slow, or somebody else; and the answers of
- * HTTP themselves. */
+/* Fetching JWK sets over simulated HTTPS from a provider that is down, slow or
+ * an impostor, and parsing HTTP responses. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -27,7 +26,7 @@ static struct jwt_key key;
 
 /* ---- a provider ---------------------------------------------------------- */
 static char request[1000];
-static char answer[4000]; /* "": none comes */
+static char answer[4000]; /* "": no response */
 static int n_asked;
 
 struct visit {
@@ -155,8 +154,8 @@ static bool is_closed(void *arg)
     return closed;
 }
 
-/* Does a token of this key count? */
-static bool believes(const struct jwt_key *k)
+/* Whether a token signed with this key is accepted. */
+static bool accepts(const struct jwt_key *k)
 {
     struct jws_keys *keys = jws_slot_take(jwks_of(jwks, "SASL_PLAINTEXT"));
     struct buffer b = {0};
@@ -244,26 +243,26 @@ START_TEST(test_fetched)
                             "GET /realms/a/keys?x=1 HTTP/1.1\r\n"
                             "Host: provider:8443\r\n"),
                      request);
-    ck_assert(believes(&key));
-    /* another one counts after the time for it, ... */
+    ck_assert(accepts(&key));
+    /* a new key is accepted after the refresh interval, ... */
     struct jwt_key next = jwt_key_new("ES256", "two");
     publish(&next);
     sim_run_for(sim, 30 * SIM_S);
-    ck_assert(believes(&key));
+    ck_assert(accepts(&key));
     sim_run_for(sim, 40 * SIM_S);
-    ck_assert(!believes(&key) && believes(&next));
+    ck_assert(!accepts(&key) && accepts(&next));
     /* ... or when a token names it */
     publish(&key);
     jws_slot_miss(jwks_of(jwks, "SASL_PLAINTEXT"));
     sim_run_for(sim, 15 * SIM_S);
-    ck_assert(believes(&key) && !believes(&next));
+    ck_assert(accepts(&key) && !accepts(&next));
     ck_assert_int_eq(n_asked, 3);
     jwt_key_free(&next);
     finish();
 }
 END_TEST
 
-/* What a provider says that has trouble changes nothing. */
+/* A failing provider's responses leave the keys unchanged. */
 START_TEST(test_fetched__in_vain)
 {
     static const char *const answers[] = {
@@ -278,9 +277,9 @@ START_TEST(test_fetched__in_vain)
         sim_run_for(sim, 80 * SIM_S);
         ck_assert_int_gt(n_asked, before);
         ck_assert_int_le(n_asked, before + 9);
-        ck_assert(believes(&key));
+        ck_assert(accepts(&key));
     }
-    finish(); /* while it waits for an answer, or might */
+    finish(); /* possibly with a fetch in flight */
 }
 END_TEST
 
@@ -313,12 +312,12 @@ START_TEST(test_fetched__from_somebody_else)
     begin("DNS:other");
     sim_run_for(sim, 30 * SIM_S);
     ck_assert_int_eq(n_asked, 0);
-    ck_assert(!believes(&key));
+    ck_assert(!accepts(&key));
     finish();
 }
 END_TEST
 
-/* ---- answers and addresses ----------------------------------------------- */
+/* ---- responses and URLs -------------------------------------------------- */
 static const char *body(const char *text, bool ended)
 {
     static char out[100];

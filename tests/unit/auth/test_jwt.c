@@ -1,5 +1,4 @@
-/* Tokens of who logs in by OAUTHBEARER: their signatures, what they must say,
- * and the message that brings them. */
+/* OAUTHBEARER tokens: their signatures, their claims, and the SASL message. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -64,7 +63,7 @@ static const char *check(const struct jws_keys *keys, const char *text,
     return why;
 }
 
-/* A phrase, or "": it is believed. */
+/* The reason for a rejection, or "" if the token is accepted. */
 static const char *says(const char *header, const char *claims)
 {
     struct buffer b = {0};
@@ -94,7 +93,7 @@ START_TEST(test_algorithms)
         ck_assert_msg(why == NULL, "%s: %s", algorithms[i], why);
         ck_assert_str_eq(token.user, "alice");
         ck_assert_int_eq(token.expires_ms, INT64_C(1800000600000));
-        /* any letter changed, somewhere in the signature or what it is of */
+        /* change a character of the signature or the signed text */
         for (size_t at = 0; at < b.size; at += 1 + b.size / 41) {
             uint8_t before = b.data[at];
             b.data[at] = before == 'A' ? 'B' : 'A';
@@ -111,7 +110,7 @@ START_TEST(test_algorithms)
 }
 END_TEST
 
-/* Who has no private key cannot make one believe otherwise. */
+/* No header makes a token valid without the private key. */
 START_TEST(test_headers)
 {
     ck_assert_str_eq(says(NULL, GOOD), "");
@@ -139,7 +138,7 @@ END_TEST
 START_TEST(test_claims)
 {
     static const struct {
-        const char *claims, *why; /* part of it; "": believed */
+        const char *claims, *why; /* part of the reason; "": accepted */
     } cases[] = {
         {"{\"sub\":\"alice\",\"iat\":1.5,\"exp\":1799999970.5}", ""},
         {"{\"sub\":\"alice\",\"iat\":1,\"exp\":1799999970}", "expired"},
@@ -242,10 +241,10 @@ START_TEST(test_keys__that_are_none)
                      "the content is not a JSON Web Key Set (JWKS)");
     ck_assert_str_eq(unread("{\"keys\":[]}"),
                      "the key set has no supported signing key");
-    /* known to who makes tokens and who checks them alike */
+    /* a symmetric key */
     ck_assert_str_eq(unread("{\"keys\":[{\"kty\":\"oct\",\"k\":\"YWJj\"}]}"),
                      "the key set has no supported signing key");
-    /* no point of the curve; a modulus of 8 bits */
+    /* a point that is not on the curve; a modulus of 8 bits */
     ck_assert_str_eq(
         unread("{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\","
                "\"x\":\"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\","

@@ -1,5 +1,5 @@
-/* Names of Kerberos become users as by Kafka's rules: what is expected here is
- * what the KerberosShortNamer of Kafka 4.3.1 says. */
+/* Maps Kerberos principals to users. The expected results come from Kafka
+ * 4.3.1's KerberosShortNamer. */
 #include <check.h>
 #include <string.h>
 
@@ -38,7 +38,7 @@ START_TEST(test_rules__names)
         {"RULE:[1:x$1y$0]s/y.*//", "alice@EXAMPLE.COM", "xalice"},
         {"RULE:[1:me]", "alice@EXAMPLE.COM", "me"},
         {"RULE:[1:$1]s/x*/-/g", "axb@EXAMPLE.COM", "-a--b-"},
-        /* takes for ever: nobody, whatever comes behind it */
+        /* a match that takes too long maps to no user, despite later rules */
         {"RULE:[1:$1]s/(a+)+c/x/,DEFAULT",
          "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaabc@EXAMPLE.COM", NULL},
     };

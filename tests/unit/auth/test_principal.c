@@ -1,4 +1,4 @@
-/* Names in certificates become users as by Kafka's rules. */
+/* Maps certificate subjects to users by Kafka's rules. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,19 +24,19 @@ START_TEST(test_rules__names)
          "Duke"},
         {"RULE:^OU=(.*)$/$1/,DEFAULT", NAMES, NAMES},
         {"RULE:^OU=(.*)$/$1/", NAMES, NULL},
-        /* all of the names, not a part */
+        /* the whole subject must match */
         {"RULE:Duke/x/", NAMES, NULL},
-        /* Java finds one more behind the last */
+        /* Java also finds an empty match at the end */
         {"RULE:.*/x/", NAMES, "xx"},
         {"RULE:a*?/-/", "aa", "-a-a-"},
-        /* numbers beyond the groups are text, or as much of them as is one */
+        /* digits that name no group are literal text */
         {"RULE:^CN=(.*)$/$1$2$10$0/", "CN=a", "a$2a0CN=a"},
         {"RULE:^CN=(.*)$/\\$1\\/\\\\/", "CN=a", "$1/\\"},
         {"RULE:^CN=(?<who>.*)$/${who}!/", "CN=a", "a!"},
         {"RULE:^CN=a\\/(.*)$/$1/", "CN=a/b", "b"},
         {"RULE:^CN=(.*)$/$1/U", "CN=\303\244\320\266", "\303\204\320\226"},
         {"RULE:^CN=(.*)$/$1/L", "CN=", ""},
-        /* takes for ever: nobody, whatever comes behind it */
+        /* a match that takes too long maps to no user, despite later rules */
         {"RULE:^(a+)+$/x/,DEFAULT", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab",
          NULL},
         {"RULE:.*/x/,DEFAULT", "\377", NULL},

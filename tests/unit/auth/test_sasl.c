@@ -1,5 +1,5 @@
-/* Logging in to a whole broker, over TLS, in the simulated world: who may ask
- * what before and after, and users who come and go. */
+/* SASL logins to a simulated broker over TLS: the requests that are allowed
+ * before and after, and creating and deleting users. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -216,7 +216,7 @@ static struct sasl_authenticate_response say(const void *p, size_t size)
     return a;
 }
 
-/* Is something answered that is for those who are let in? */
+/* Whether a request that needs authentication succeeds. */
 static bool is_in(void)
 {
     struct metadata_request q;
@@ -225,7 +225,7 @@ static bool is_in(void)
     return ask(API_METADATA, 12, &q, &a) && a.n_brokers == 1;
 }
 
-/* The error; NONE: let in. */
+/* Logs in, and returns the error code. */
 static int16_t scram(enum scram_mechanism m, const char *user,
                      const char *password)
 {
@@ -235,7 +235,7 @@ static int16_t scram(enum scram_mechanism m, const char *user,
     ck_assert_int_eq(choose(scram_name(m), 1), KAFKA_NONE);
     scram_client_first(&c, &out);
     struct sasl_authenticate_response a = say(out.data, out.size);
-    ck_assert_int_eq(a.error_code, KAFKA_NONE); /* whoever it is */
+    ck_assert_int_eq(a.error_code, KAFKA_NONE); /* for any user */
     buffer_clear(&out);
     ck_assert(scram_client_final(&c, (const char *)a.auth_bytes.p,
                                  (size_t)a.auth_bytes.n, &out));
@@ -280,7 +280,7 @@ START_TEST(test_login__comes_before_anything_else)
 }
 END_TEST
 
-/* Who only asks what may be asked outside holds no place for ever. */
+/* A client cannot stay connected forever by sending only pre-login requests. */
 START_TEST(test_login__has_its_time)
 {
     struct api_versions_request q;
@@ -343,7 +343,7 @@ START_TEST(test_login__without_headers)
     s = (struct sending){wrong, sizeof wrong - 1};
     sim_node_call(host, 0, call_send, &s);
     ck_assert(!await(&r));
-    /* What stands behind the last message has a header. */
+    /* The request after the last SASL message has a header again. */
     leave();
     connect_client();
     ck_assert_int_eq(choose("PLAIN", 0), KAFKA_NONE);
@@ -428,7 +428,7 @@ START_TEST(test_login__by_scram)
     ck_assert_int_eq(alter(name, "two", 4096), KAFKA_NONE);
     ck_assert_int_eq(try_scram(name, "one"), KAFKA_SASL_AUTHENTICATION_FAILED);
     ck_assert_int_eq(try_scram(name, "two"), KAFKA_NONE);
-    /* what the log has is there after a restart */
+    /* stored credentials survive a restart */
     leave();
     sim_node_crash(unit.node, SIM_DROP_ALL);
     unit.ready = false;
@@ -444,7 +444,7 @@ START_TEST(test_login__by_scram)
 }
 END_TEST
 
-/* What a broker asks of who says to be `user`: salt and iterations. */
+/* The salt and iterations in the broker's challenge for `user`. */
 static void expect_salt(const char *user, char *out, size_t size)
 {
     char first[64];
@@ -460,8 +460,8 @@ static void expect_salt(const char *user, char *out, size_t size)
              (int)((const char *)a.auth_bytes.p + a.auth_bytes.n - salt), salt);
 }
 
-/* Their salts hang on nothing that is told to anybody, and never change; their
- * iterations are those of users. */
+/* Fake salts are stable and depend on a secret. Their iteration counts are
+ * those of real users. */
 START_TEST(test_login__unknown_users_look_like_others)
 {
     char salt[512], again[512], guess[512], text[BASE64_SIZE(SCRAM_SALT_MAX)];
@@ -489,7 +489,7 @@ START_TEST(test_login__unknown_users_look_like_others)
     ck_assert_str_eq(salt, again);
     log_in_admin();
     ck_assert_int_eq(alter("bob", NULL, 0), KAFKA_NONE);
-    ck_assert_int_eq(described(), 8192); /* carol, and nobody else */
+    ck_assert_int_eq(described(), 8192); /* only carol */
     ck_assert_int_eq(alter("", NULL, 0), KAFKA_UNACCEPTABLE_CREDENTIAL);
     expect_salt("eve", again, sizeof again);
     ck_assert_str_eq(salt, again);
@@ -497,8 +497,9 @@ START_TEST(test_login__unknown_users_look_like_others)
 }
 END_TEST
 
-/* ---- tokens, and logins that end ----------------------------------------- */
-/* With a token of `by` that says so and holds so long from now on. */
+/* ---- tokens and session expiry ------------------------------------------- */
+/* Authenticates with a token for `user`, signed by `by` and valid for
+ * `seconds`. */
 static struct sasl_authenticate_response show(const struct jwt_key *by,
                                               const char *user, int seconds)
 {
@@ -529,7 +530,7 @@ START_TEST(test_login__by_token)
     ck_assert_int_gt(a.session_lifetime_ms, 598000);
     ck_assert_int_le(a.session_lifetime_ms, 600000);
     ck_assert(is_in());
-    /* one that is not believed is told so, and then refused */
+    /* an invalid token gets an error challenge, and is then rejected */
     struct jwt_key other = jwt_key_new("ES256", "one");
     leave();
     connect_client();
@@ -542,7 +543,7 @@ START_TEST(test_login__by_token)
     a = say("\x01", 1);
     ck_assert_int_eq(a.error_code, KAFKA_SASL_AUTHENTICATION_FAILED);
     ck_assert(wire_str_is(a.error_message, "{\"status\":\"invalid_token\"}"));
-    /* its key is published, and counts while the broker runs */
+    /* a newly published key is accepted without a restart */
     sim_node_call(unit.node, 0, call_publish, &other);
     sim_run_for(sim, 3 * SIM_S);
     leave();
@@ -555,7 +556,8 @@ START_TEST(test_login__by_token)
 }
 END_TEST
 
-/* Whose token expires shows another one in time, or is not served any more. */
+/* A client must reauthenticate before its token expires, or is no longer
+ * served. */
 START_TEST(test_login__ends_with_its_token)
 {
     begin();
@@ -573,7 +575,7 @@ START_TEST(test_login__ends_with_its_token)
     ck_assert(is_in());
     sim_run_for(sim, 15 * SIM_S);
     ck_assert(!is_in());
-    /* nobody becomes somebody else */
+    /* reauthentication cannot change the user */
     leave();
     connect_client();
     ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
@@ -680,7 +682,7 @@ START_TEST(test_delegation)
     ck_assert_int_eq(delegated(), 1);
     ck_assert_int_eq(by_delegation(a.token_id, a.hmac), KAFKA_NONE);
     ck_assert(is_in());
-    /* who came by one makes no others, and sees none */
+    /* a token login can neither create nor describe tokens */
     ck_assert_int_eq(delegate(-1).error_code,
                      KAFKA_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
     ck_assert_int_eq(delegated(), -KAFKA_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
@@ -689,7 +691,8 @@ START_TEST(test_delegation)
                      KAFKA_SASL_AUTHENTICATION_FAILED);
     ck_assert_int_eq(by_delegation(WIRE_STR("admin"), a.hmac),
                      KAFKA_SASL_AUTHENTICATION_FAILED);
-    /* its end comes sooner, then it lets nobody in, and is gone at last */
+    /* shorten its lifetime: it then fails to authenticate, and is finally
+     * deleted */
     log_in_admin();
     ck_assert_int_eq(renew(wrong, 5000).error_code,
                      KAFKA_DELEGATION_TOKEN_NOT_FOUND);
@@ -729,7 +732,7 @@ static void restart_with(const char *properties)
     connect_client();
 }
 
-/* Who has learnt the key can make the password of every token. */
+/* A leaked key reveals the password of every token. */
 START_TEST(test_delegation__ends_with_its_key)
 {
     leaks_ignore_in_this_test();
@@ -748,7 +751,7 @@ START_TEST(test_delegation__ends_with_its_key)
 }
 END_TEST
 
-/* Whoever may read the configuration learns no password. */
+/* DescribeConfigs reveals no password. */
 START_TEST(test_config__tells_no_password)
 {
     struct describe_configs_request q;
@@ -780,7 +783,7 @@ START_TEST(test_config__tells_no_password)
 }
 END_TEST
 
-/* Half an exchange holds nothing for long. */
+/* An unfinished exchange times out. */
 START_TEST(test_login__silence_has_an_end)
 {
     begin();

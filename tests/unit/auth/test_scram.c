@@ -1,5 +1,5 @@
-/* SCRAM and PLAIN without a network: exchanges as the RFCs print them, and what
- * is not let in. */
+/* SCRAM and PLAIN without a network: the RFCs' example exchanges, and
+ * rejections. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -155,7 +155,7 @@ START_TEST(test_credential__there_and_back)
 }
 END_TEST
 
-/* Who does not exist looks like somebody, and always like the same. */
+/* An unknown user's fake credential looks real, and is stable. */
 START_TEST(test_credential__of_nobody)
 {
     struct scram_credential a, b;
@@ -200,7 +200,7 @@ START_TEST(test_base64__there_and_back)
 }
 END_TEST
 
-/* ---- PLAIN and what a listener takes ------------------------------------- */
+/* ---- PLAIN and a listener's mechanisms ----------------------------------- */
 #define JAAS                                                            \
     "org.apache.kafka.common.security.plain.PlainLoginModule required " \
     "username=\"admin\" password=\"none\" user_alice=\"a \\\"b\\\"\" "  \
@@ -286,7 +286,7 @@ START_TEST(test_plain__passwords)
     ck_assert_int_eq(PLAIN("\0bob"), SASL_REFUSED);
     ck_assert_int_eq(PLAIN(""), SASL_REFUSED);
     ck_assert_str_eq(told, "");
-    /* by what SCRAM has of her */
+    /* checked against her SCRAM credential */
     ck_assert_int_eq(PLAIN("\0carol\0later"), SASL_DONE);
     ck_assert_int_eq(PLAIN("\0carol\0late"), SASL_REFUSED);
     ck_assert_int_eq(PLAIN("\0dave\0later"), SASL_REFUSED);
@@ -334,7 +334,7 @@ static void add_option(void *arg, const char *name, const char *value)
 START_TEST(test_jaas__lines)
 {
     static const struct {
-        const char *text, *options; /* NULL: it is none */
+        const char *text, *options; /* NULL: malformed */
     } cases[] = {
         {"a.B required;", ""},
         {" a.B\trequired x=1 y = \"2 ;\" z='3';\n", "x=1|y=2 ;|z=3|"},

@@ -1,4 +1,4 @@
-/* What is kept of a disk, on the simulated one. */
+/* Disk space accounting and the reserve, on a simulated disk. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "tests/sim/sim_env.h"
 
 #define MIB ((uint64_t)1 << 20)
-#define DISK (320 * MIB) /* 10 MiB of it are no client's, 10 are held */
+#define DISK (320 * MIB) /* a margin of 10 MiB, and a reserve of 10 MiB */
 #define PART (DISK / LIMIT_DISK_PART)
 
 static struct sim *sim;
@@ -36,7 +36,7 @@ static void do_fill(struct env *env, void *arg)
     ck_assert_int_eq(env_file_truncate(file, *bytes), ERR_OK);
 }
 
-/* Others have so much of the disk. */
+/* Fills this much of the disk with other data. */
 static void fill(uint64_t bytes)
 {
     sim_node_call(node, 0, do_fill, &bytes);
@@ -65,24 +65,24 @@ START_TEST(test_disk_space__what_is_taken_needs_room)
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
     disk_space_take(space, 1, 4 * MIB);
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
-    disk_space_take(space, 1, 1 * MIB); /* at once, without a look */
+    disk_space_take(space, 1, 1 * MIB); /* at once, without a check */
     ck_assert_int_eq(disk_space_level(space), DISK_LOW);
     disk_space_take(space, 0, PART / 2);
     ck_assert_int_eq(disk_space_level(space), DISK_FULL);
-    sim_run_for(sim, SIM_S); /* it is owed still */
+    sim_run_for(sim, SIM_S); /* still unflushed */
     ck_assert_int_eq(disk_space_level(space), DISK_FULL);
     disk_space_owed(space, 0, 0);
     sim_run_for(sim, SIM_S);
     ck_assert_int_eq(disk_space_level(space), DISK_LOW);
     disk_space_owed(space, 1, 0);
-    sim_run_for(sim, SIM_S); /* not for a little that comes and goes */
+    sim_run_for(sim, SIM_S); /* a small change does not clear it */
     ck_assert_int_eq(disk_space_level(space), DISK_LOW);
     fill(DISK - 4 * PART - MIB);
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
 }
 END_TEST
 
-static unsigned long long needed; /* as the log told */
+static unsigned long long needed; /* from the log message */
 
 static void hear(void *arg, enum log_level level, const char *component,
                  const char *message)
@@ -94,7 +94,8 @@ static void hear(void *arg, enum log_level level, const char *component,
     needed = at != NULL ? strtoull(at + 13, NULL, 10) : needed;
 }
 
-/* Who makes as much room as was asked for has done enough, and not before. */
+/* Freeing the space that the log message names is both necessary and
+ * sufficient. */
 START_TEST(test_disk_space__says_how_much_room_it_needs)
 {
     log_set_sink(hear, NULL);
@@ -129,7 +130,7 @@ START_TEST(test_disk_space__others_do_not_get_what_is_held)
     sim_run_for(sim, SIM_MS);
     ck_assert_int_eq(disk_space_level(space), DISK_LOW);
     ck_assert_uint_eq(disk_space_spare(space, true), spare);
-    fill(0); /* there is room, and so much is held again */
+    fill(0); /* with free space, the reserve is restored */
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
     fill(DISK - PART);
     ck_assert_uint_eq(disk_space_spare(space, true), 0);
@@ -146,7 +147,7 @@ static void do_write(struct env *env, void *arg)
     env_file_close(some);
 }
 
-/* What comes of writing a few blocks. */
+/* The result of writing a few blocks. */
 static enum err write_some(void)
 {
     enum err e = ERR_OK;
@@ -159,7 +160,7 @@ START_TEST(test_disk_space__some_blocks_are_for_a_start)
     fill(DISK - PART);
     disk_space_ran_out(space);
     sim_run_for(sim, 200 * SIM_MS);
-    fill(DISK - PART / 16); /* what was given back is taken by others, too */
+    fill(DISK - PART / 16); /* other data also fills the released reserve */
     disk_space_ran_out(space);
     sim_run_for(sim, SIM_S);
     ck_assert_int_eq(write_some(), ERR_NOSPACE);

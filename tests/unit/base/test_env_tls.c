@@ -1,5 +1,5 @@
-/* Streams of TLS in the simulated world: bytes split at random, owners that
- * pause, clients that are silent, slow, or not believed. */
+/* Simulated TLS streams: randomly split bytes, owners that pause, and clients
+ * that are silent, slow or untrusted. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,13 +20,13 @@ static struct tls_context *context;
 static struct env_tls *all;
 static struct tls_client clients[CLIENTS];
 
-/* What the handshakes came to. */
+/* Handshake results. */
 static int n_given, n_refused, n_went;
 static char why_refused[256], subject[4096];
 static bool is_somebody;
 static bool all_closed;
 
-/* ---- a server that sends back what it gets ------------------------------- */
+/* ---- an echo server ------------------------------------------------------ */
 struct echo {
     struct env_stream *stream;
     struct env_timer resume;
@@ -203,7 +203,7 @@ static void call_free(struct env *env, void *arg)
     env_tls_free(all);
 }
 
-/* Nobody is connected any more. */
+/* Checks that all connections are closed. */
 static void finish(void)
 {
     sim_run_for(sim, 30 * SIM_S);
@@ -351,7 +351,7 @@ static void begin_long(struct env_stream *stream)
     ck_assert_uint_gt(env_stream_unsent(stream), LONG_ANSWER / 2);
 }
 
-/* Of an answer that is not taken, some records are encrypted and no more. */
+/* Only a few records of an unread response are encrypted. */
 START_TEST(test_memory__of_a_client_that_takes_nothing)
 {
     begin(1, TLS_CLIENT_NONE);
@@ -394,7 +394,7 @@ static void call_renew(struct env *env, void *arg)
     tls_client_renew_keys(arg, 4000);
 }
 
-/* Each new key is answered by one, whether those answers are taken or not. */
+/* Each key update gets a reply, whether or not the client reads it. */
 START_TEST(test_memory__of_a_client_that_renews_its_keys)
 {
     begin(1, TLS_CLIENT_NONE);
@@ -534,7 +534,8 @@ START_TEST(test_handshake__certificates_of_clients)
 }
 END_TEST
 
-/* However many names there are; without any, Java wants others beside them. */
+/* A subject may have any number of names. Without any, Java requires a critical
+ * subjectAltName. */
 START_TEST(test_handshake__unusual_names)
 {
     static const struct {
@@ -576,7 +577,7 @@ START_TEST(test_handshake__the_client_does_not_believe)
 }
 END_TEST
 
-/* More than one turn of the loop takes. */
+/* More handshakes than one event loop iteration allows. */
 START_TEST(test_handshake__many_at_once)
 {
     begin(1, TLS_CLIENT_NONE);

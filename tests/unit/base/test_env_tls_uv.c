@@ -220,7 +220,7 @@ static void go_when_some_came(struct tls_client *c)
     }
 }
 
-/* Its owner reads nothing, so that only writing can tell. */
+/* The owner does not read, so only a write can detect the close. */
 START_TEST(test_sockets__end_while_writing)
 {
     env = env_uv_new(NULL);

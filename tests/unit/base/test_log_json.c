@@ -1,4 +1,4 @@
-/* Lines of the log as JSON, judged by a library that reads it. */
+/* JSON log lines, checked with a JSON parser. */
 #include <check.h>
 #include <jansson.h>
 #include <stdlib.h>
@@ -24,7 +24,7 @@ static json_t *read_line(const char *line)
     return o;
 }
 
-/* The object without what every line has, keys in their order. */
+/* `fields` is the object without the fixed members, with its keys in order. */
 static void expect(const char *line, const char *message, const char *fields)
 {
     json_t *o = read_line(line);
@@ -51,7 +51,7 @@ START_TEST(test_log_json__fields)
            "peer down",
            "{\"node\":2,\"address\":\"b:9093\",\"reason\":\"no route to b\"}");
     expect("a=1 b= c=-5", "", "{\"a\":1,\"b\":\"\",\"c\":-5}");
-    /* what is said of keys is no field */
+    /* key=value inside a sentence is not a field */
     expect("node.id=1 and broker.id=2 differ",
            "node.id=1 and broker.id=2 differ", "{}");
     expect("x=1 is in the way n=2", "x=1 is in the way", "{\"n\":2}");
@@ -130,7 +130,7 @@ START_TEST(test_log_json__any_line_is_an_object)
         json_decref(read_line(line));
     }
     char line[LIMIT_LOG_LINE];
-    memset(line, 1, sizeof line); /* what takes the most room */
+    memset(line, 1, sizeof line); /* the longest escape */
     line[sizeof line - 1] = '\0';
     json_decref(read_line(line));
 }

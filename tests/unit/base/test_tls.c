@@ -1,5 +1,5 @@
-/* Certificates and keys as people have them, and what they are told of those
- * that are no good. */
+/* Certificates and keys in the forms that users have, and the errors for
+ * invalid ones. */
 #include <check.h>
 #include <openssl/ssl.h>
 #include <stdlib.h>
@@ -37,7 +37,7 @@ static void teardown(void)
     buffer_free(&key);
 }
 
-/* A sentence, and which password is right is not in it. */
+/* Checks the error message, which must not contain the password. */
 static void expect(const char *refusal)
 {
     options.chain.name = "FILE";
@@ -78,7 +78,8 @@ START_TEST(test_pem__in_any_order)
 }
 END_TEST
 
-/* Shown with an authority whose renewed certificate clients have. */
+/* The chain has an expired CA certificate, of which clients have a renewed
+ * one. */
 START_TEST(test_pem__behind_an_old_authority)
 {
     struct tls_pair old =
@@ -95,7 +96,7 @@ START_TEST(test_pem__behind_an_old_authority)
 }
 END_TEST
 
-/* As a setting has it: nothing but blanks between the lines. */
+/* As in a setting, with spaces instead of line breaks. */
 START_TEST(test_pem__in_one_line)
 {
     tls_put_certificate(&chain, &own);
@@ -164,8 +165,8 @@ START_TEST(test_pem__behind_blanks)
 }
 END_TEST
 
-/* What is just being written, too: fewer would be believed, or shown, than are
- * meant. */
+/* A partly written file is rejected too, or certificates would silently be
+ * missing. */
 START_TEST(test_pem__of_which_some_is_damaged)
 {
     tls_put_key(&chain, &own, NULL);
@@ -312,7 +313,8 @@ START_TEST(test_ciphers__by_their_names_at_iana)
 }
 END_TEST
 
-/* Java writes kinds beyond RFC 2253 by number, with their bytes. */
+/* Java writes attribute types outside RFC 2253 as an OID and the encoded
+ * value. */
 START_TEST(test_name__as_java_writes_it)
 {
     static const unsigned char utf8[] = "J\xc3\xbcrgen + Co";
@@ -354,9 +356,9 @@ START_TEST(test_name__escaped_as_java_does)
 }
 END_TEST
 
-/* ---- what is made here --------------------------------------------------- */
-/* What one side has said reaches the other. */
-static enum tls_result tell(struct tls_session *from, struct tls_session *to)
+/* ---- generated certificates ---------------------------------------------- */
+/* Passes one side's output to the other. */
+static enum tls_result deliver(struct tls_session *from, struct tls_session *to)
 {
     struct buffer *out = tls_session_out(from);
     tls_session_feed(to, out->data, out->size);
@@ -392,10 +394,10 @@ START_TEST(test_made__is_believed_at_its_hosts)
     struct tls_session *caller =
         tls_session_connect(context, cases[_i].host, NOW_MS + 1000);
     ck_assert_int_eq(tls_session_handshake(caller), TLS_WANTS_MORE);
-    ck_assert_int_eq(tell(caller, called), TLS_WANTS_MORE);
-    ck_assert_int_eq(tell(called, caller), cases[_i].result);
+    ck_assert_int_eq(deliver(caller, called), TLS_WANTS_MORE);
+    ck_assert_int_eq(deliver(called, caller), cases[_i].result);
     if (cases[_i].result == TLS_DONE) {
-        ck_assert_int_eq(tell(caller, called), TLS_DONE);
+        ck_assert_int_eq(deliver(caller, called), TLS_DONE);
         ck_assert(tls_session_is_host(called, "localhost"));
         ck_assert(!tls_session_is_host(called, "elsewhere"));
         ck_assert(!tls_session_is_plain(called));

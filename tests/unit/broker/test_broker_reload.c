@@ -1,4 +1,4 @@
-/* A broker gets another configuration of its own while it runs. */
+/* Reloading a running broker's configuration. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +13,7 @@
 
 static struct sim *sim;
 static struct unit_broker unit;
-static int n_told; /* that something may have changed */
+static int n_told; /* change notifications */
 
 static void on_configured(void *arg, struct broker *broker)
 {
@@ -95,7 +95,7 @@ static void begin(void)
     ck_assert(sim_run_while_not(sim, is_created, &creation, 20 * SIM_S));
 }
 
-/* What the topic's records are kept for, by every shard. */
+/* Checks the topic's retention on every shard. */
 static void expect_retention(int64_t ms)
 {
     for (unsigned i = 0; i < SHARDS; i++) {
@@ -125,7 +125,7 @@ START_TEST(test_reconfigure__reaches_every_shard)
 }
 END_TEST
 
-/* One behind the other, and again to the default; the last one counts. */
+/* Several reloads in a row, also back to the default. The last one wins. */
 START_TEST(test_reconfigure__many_at_once)
 {
     begin();

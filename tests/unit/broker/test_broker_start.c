@@ -1,5 +1,5 @@
-/* Three brokers come back after kill -9, all of them or one: how soon their
- * partitions are led, and that nobody loses a leadership by it. */
+/* One or all of three brokers restart after kill -9. Checks how soon partitions
+ * have leaders, and that no running leader is deposed. */
 #include <check.h>
 #include <stdio.h>
 
@@ -9,7 +9,8 @@
 
 #define BROKERS 3
 #define PARTITIONS 150
-/* From the start of all of them, in a world where only waiting takes time. */
+/* Measured from the start of all brokers. In the simulator only waiting takes
+ * time. */
 #define SOON (500 * SIM_MS)
 
 static struct sim *sim;
@@ -102,8 +103,8 @@ static uint64_t n_changes(void)
     return sum.elections + sum.terms;
 }
 
-/* It asks whether somebody leads, and takes nothing from who does. (Later it
- * gets back what is its own.) */
+/* The returning broker deposes no leader. It gets its preferred partitions back
+ * later. */
 START_TEST(test_broker_start__one_comes_back)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {

@@ -1,4 +1,4 @@
-/* How fast moving replicas are copied, by how long producers wait. */
+/* The adaptive copy rate of moving replicas, which follows produce latency. */
 #include <check.h>
 
 #include "broker/shard/copy_rate.h"
@@ -10,8 +10,8 @@ static struct copy_rate copy_rate;
 static struct histogram produced;
 static bool uncommitted, others_produce;
 
-/* Half a second in which `n` requests took so long each. */
-static void look(int n, uint64_t ms, bool moves, bool others_wait)
+/* One sample in which `n` requests each took `ms`. */
+static void sample(int n, uint64_t ms, bool moves, bool others_wait)
 {
     for (int i = 0; i < n; i++) {
         histogram_add(&produced, ms * MS);
@@ -32,54 +32,54 @@ static void setup(void)
 START_TEST(test_copy_rate__gives_way_to_producers)
 {
     for (int i = 0; i < 20; i++) {
-        look(100, 15, false, false);
+        sample(100, 15, false, false);
     }
     ck_assert_uint_eq(copy_rate.rate, 4 * MIB);
     for (int i = 0; i < 25; i++) {
-        look(100, 15, true, false);
+        sample(100, 15, true, false);
     }
     uint64_t reached = copy_rate.rate;
     ck_assert(!copy_rate.slow);
     ck_assert_uint_gt(reached, 32 * MIB);
-    look(100, 150, true, false);
+    sample(100, 150, true, false);
     ck_assert(copy_rate.slow);
     ck_assert_uint_eq(copy_rate.rate, reached / 2);
     for (int i = 0; i < 20; i++) {
-        look(100, 150, true, false);
+        sample(100, 150, true, false);
     }
     ck_assert_uint_eq(copy_rate.rate, 4 * MIB); /* never less */
-    look(100, 15, true, false);
+    sample(100, 15, true, false);
     ck_assert(!copy_rate.slow);
     ck_assert_uint_gt(copy_rate.rate, 4 * MIB);
     ck_assert_uint_lt(copy_rate.rate, 5 * MIB); /* bit by bit */
 }
 END_TEST
 
-/* What is usual is learnt while nothing moves only. */
+/* The baseline is updated only while no replica moves. */
 START_TEST(test_copy_rate__does_not_get_used_to_it)
 {
-    look(100, 15, false, false);
+    sample(100, 15, false, false);
     for (int i = 0; i < 100; i++) {
-        look(100, 400, true, false);
+        sample(100, 400, true, false);
     }
     ck_assert(copy_rate.slow);
-    look(100, 400, false, false);
+    sample(100, 400, false, false);
     ck_assert(!copy_rate.slow);
 }
 END_TEST
 
 START_TEST(test_copy_rate__others_count_and_silence_does_not)
 {
-    look(0, 0, false, false);
+    sample(0, 0, false, false);
     uint64_t first = copy_rate.rate;
-    look(0, 0, true, true);
-    ck_assert(!copy_rate.slow); /* its own do not wait */
+    sample(0, 0, true, true);
+    ck_assert(!copy_rate.slow); /* its own producers are not delayed */
     ck_assert_uint_lt(copy_rate.rate, first);
     for (int i = 0; i < 10; i++) {
-        look(0, 0, true, false);
+        sample(0, 0, true, false);
     }
     ck_assert_uint_eq(copy_rate.rate, 128 * MIB);
-    look(3, 5000, true, false); /* too few to say */
+    sample(3, 5000, true, false); /* too few samples */
     ck_assert(!copy_rate.slow);
 }
 END_TEST
@@ -88,19 +88,19 @@ END_TEST
 START_TEST(test_copy_rate__producers_elsewhere_count)
 {
     others_produce = true;
-    look(0, 0, false, false);
-    look(0, 0, true, false);
+    sample(0, 0, false, false);
+    sample(0, 0, true, false);
     ck_assert_uint_lt(copy_rate.rate, 5 * MIB);
 }
 END_TEST
 
-/* What was not tried is not known to do no harm. */
+/* A rate that was never reached is not known to be harmless. */
 START_TEST(test_copy_rate__rises_only_when_it_is_reached)
 {
     uncommitted = false;
-    look(100, 15, false, false);
+    sample(100, 15, false, false);
     for (int i = 0; i < 100; i++) {
-        look(i % 5 == 0 ? 100 : 0, 15, true, false);
+        sample(i % 5 == 0 ? 100 : 0, 15, true, false);
     }
     ck_assert_uint_eq(copy_rate.rate, 4 * MIB);
 }
@@ -108,25 +108,25 @@ END_TEST
 
 START_TEST(test_copy_rate__forgets_a_load_that_is_over)
 {
-    look(100, 900, false, false);
+    sample(100, 900, false, false);
     for (int i = 0; i < 8; i++) {
-        look(100, 9, false, false);
+        sample(100, 9, false, false);
     }
-    look(100, 90, true, false);
+    sample(100, 90, true, false);
     ck_assert(copy_rate.slow);
 }
 END_TEST
 
-/* One slow request in a hundred is nobody's fault. */
+/* One slow request in a hundred is ignored. */
 START_TEST(test_copy_rate__looks_at_99_of_100)
 {
-    look(200, 15, false, false);
-    look(198, 15, true, false);
+    sample(200, 15, false, false);
+    sample(198, 15, true, false);
     produced.counts[HISTOGRAM_STEPS] += 1;
-    look(199, 15, true, false);
+    sample(199, 15, true, false);
     ck_assert(!copy_rate.slow);
     produced.counts[HISTOGRAM_STEPS] += 10;
-    look(190, 15, true, false);
+    sample(190, 15, true, false);
     ck_assert(copy_rate.slow);
 }
 END_TEST

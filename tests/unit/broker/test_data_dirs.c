@@ -1,6 +1,6 @@
-/* Brokers with two directories on disks of their own: replicas are spread over
- * them and found again; a disk that fails or is not mounted costs what it has,
- * and not the broker. */
+/* Brokers with two directories on separate disks. Replicas are spread over them
+ * and found after a restart. A failed or unmounted disk takes only its own
+ * replicas offline. */
 #include <check.h>
 #include <stdio.h>
 
@@ -77,7 +77,7 @@ struct produce {
 
 static int n_records;
 static int32_t value_bytes = 900;
-static int64_t producer = -1; /* who writes them */
+static int64_t producer = -1; /* the producer id of the records */
 
 static void on_produced(struct partition_produce *req)
 {
@@ -114,7 +114,7 @@ static bool is_produced(void *arg)
     return ((struct produce *)arg)->done;
 }
 
-/* Who leads it and serves; -1: nobody. */
+/* The index of the partition's ready leader, or -1. */
 static int leader_of(int32_t partition)
 {
     for (int i = 0; i < BROKERS; i++) {
@@ -177,8 +177,8 @@ static bool all_have_all(void *arg)
     return true;
 }
 
-/* A replica whose files are not what the checkpoint names gets all from the
- * others: nobody would notice. */
+/* Fails on a corrupt replica, which would otherwise be repaired from the others
+ * unnoticed. */
 static void watch_log(void *arg, enum log_level level, const char *component,
                       const char *line)
 {
@@ -340,7 +340,7 @@ START_TEST(test_data_dirs__one_is_not_named_any_more)
 }
 END_TEST
 
-/* Nobody leads them and could object: the metadata still name who led last. */
+/* No leader exists to correct the metadata, which still names the last one. */
 START_TEST(test_data_dirs__what_is_mostly_offline_has_no_leader)
 {
     int n_unled = 0;
@@ -377,7 +377,8 @@ static void call_leave_first_file(struct env *env, void *arg)
     ck_assert_int_eq(env_file_write_whole(env, path, "", 0), ERR_OK);
 }
 
-/* As a disk that was away has it of a replica that began anew elsewhere. */
+/* A disk that was missing has a stale copy of a replica that was recreated
+ * elsewhere. */
 START_TEST(test_data_dirs__a_stale_copy_does_not_count)
 {
     char dir[LIMIT_PATH / 2];
@@ -684,7 +685,7 @@ static bool is_changed(void *arg)
     return ((struct change *)arg)->done;
 }
 
-/* The first partition is the others' from now on. */
+/* Reassigns the first partition to the other brokers. */
 static void call_give_away(struct env *env, void *arg)
 {
     static const node_id others[] = {2, 3};
@@ -719,7 +720,8 @@ static bool is_all_gone(void *arg)
            shard(0)->relocating == NULL;
 }
 
-/* It is closed, and its last bytes are copied, when others get its place. */
+/* The replica is reassigned while it is closed for the last part of the
+ * copy. */
 START_TEST(test_data_dirs__one_that_moves_is_given_away)
 {
     struct change change = {0};
@@ -742,9 +744,9 @@ START_TEST(test_data_dirs__one_that_moves_is_given_away)
 }
 END_TEST
 
-/* One directory hangs: who is in the other one settles, and who is in it is
- * offline after a while. What ends there later, here with new segments and what
- * is known of producers, takes nothing away that the next start needs. */
+/* One directory hangs. Replicas in the other keep flushing, and its own go
+ * offline after a while. Writes that complete there later (new segments,
+ * producer snapshots) destroy nothing that the next start needs. */
 START_TEST(test_data_dirs__one_that_hangs_holds_nobody_else)
 {
     more = "log.roll.ms=1000\n";
@@ -781,7 +783,7 @@ START_TEST(test_data_dirs__one_that_hangs_holds_nobody_else)
 }
 END_TEST
 
-/* No worker is at files of a broker that says it has stopped. */
+/* No worker uses a broker's files after it reports that it has stopped. */
 START_TEST(test_data_dirs__a_broker_stops_while_they_move)
 {
     begin(10);
@@ -798,7 +800,8 @@ START_TEST(test_data_dirs__a_broker_stops_while_they_move)
 }
 END_TEST
 
-/* Wherever it is cut off, each replica is whole in one directory. */
+/* After a power failure at any point, each replica is complete in one
+ * directory. */
 START_TEST(test_data_dirs__power_fails_while_they_move)
 {
     begin(6);

@@ -1,5 +1,5 @@
-/* What Metadata tells of a broker that was killed: who names topics finds it
- * listed for two more seconds, as leader of nothing; nobody else does. */
+/* Metadata responses after a broker is killed. Only requests that name topics
+ * still list it, for two seconds, and never as a leader. */
 #include <check.h>
 #include <stdio.h>
 

@@ -1,5 +1,4 @@
-/* What brokers tell each other of how things stand: the bytes, and what comes
- * of the words of all. */
+/* Peer reports: their encoding, and the view that combines them. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,7 +72,7 @@ START_TEST(gone_when_nobody_reaches_it)
     unreach(1, C);
     ck_assert(gone(C));
     ck_assert(!gone(A) && !gone(B));
-    brokers[1].word = NULL; /* an older release, or it has not spoken yet */
+    brokers[1].word = NULL; /* an older release, or no report yet */
     ck_assert(!gone(C));
 }
 END_TEST
@@ -98,7 +97,7 @@ START_TEST(in_sync_as_the_leader_says)
 }
 END_TEST
 
-/* Who led before still says so while the next leader has not spoken. */
+/* The former leader's report applies until the next leader has reported. */
 START_TEST(in_sync_only_if_nobody_objects)
 {
     node_id lagging = C;
@@ -156,7 +155,8 @@ START_TEST(bytes)
 }
 END_TEST
 
-/* Of more partitions than are named, the brokers that lag are. */
+/* Beyond the limit of named partitions, the lagging brokers are still
+ * reported. */
 START_TEST(too_many_to_be_named)
 {
     node_id lagging = C;

@@ -1,5 +1,5 @@
-/* The libuv environment where the machine does not give what it usually does:
- * name servers that do not answer, no descriptors, a log that nobody reads. */
+/* Tests the libuv environment when system resources fail: unresponsive name
+ * servers, descriptor exhaustion, and a log pipe that is not read. */
 #include <check.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -35,8 +35,8 @@ static void teardown(void)
 }
 
 /* ---- name servers -------------------------------------------------------- */
-/* Instead of the C library's: "silent..." is never answered; every other name
- * has the last address told, and is counted. */
+/* Replaces the C library's resolver. Lookups of "silent..." never return. Other
+ * names resolve to `answer` and are counted. */
 static pthread_mutex_t names = PTHREAD_MUTEX_INITIALIZER;
 static uint32_t answer = INADDR_LOOPBACK;
 static bool silent;
@@ -134,8 +134,8 @@ static struct env_stream *connect_to(const char *host,
     return env_stream_connect(env, address, &ops, NULL);
 }
 
-/* Names that nobody answers for, as many as half of the threads and more, do
- * not keep another waiting; nor do they hold up the end. */
+/* Hanging lookups, even on more than half of the threads, delay neither other
+ * lookups nor shutdown. */
 START_TEST(test_names__the_silent_hold_nobody_up)
 {
     struct env_listener *listener;
@@ -154,7 +154,7 @@ START_TEST(test_names__the_silent_hold_nobody_up)
 }
 END_TEST
 
-/* In containers another address stands behind a name every day. */
+/* In containers, the address of a host name changes often. */
 START_TEST(test_names__are_asked_for_again)
 {
     struct env_listener *first, *second;
@@ -214,7 +214,7 @@ static void give_descriptors(void)
     }
 }
 
-/* A client without the environment; its socket was made before. */
+/* Connects an existing socket, bypassing the environment. */
 static void dial(int fd, const struct env_listener *listener)
 {
     const char *port = strrchr(env_listener_address(listener), ':') + 1;
@@ -278,7 +278,8 @@ START_TEST(test_accept__without_descriptors_clients_hear_at_once)
 }
 END_TEST
 
-/* Another thread took the spare one, too: nobody can be told anything. */
+/* Another thread took the spare descriptor too, so connections cannot even be
+ * rejected. */
 START_TEST(test_accept__never_spins)
 {
     struct env_listener *listener;
@@ -304,7 +305,7 @@ static void keep(void *arg, struct env_stream *stream)
     env_uv_stop(env);
 }
 
-/* Clients are refused before files and other brokers go short. */
+/* Clients are rejected before files and peers run out of descriptors. */
 START_TEST(test_accept__who_yields_leaves_the_rest)
 {
     struct env_listener *clients, *peers;
@@ -343,7 +344,7 @@ START_TEST(test_descriptors__the_soft_limit_becomes_the_hard_one)
 END_TEST
 
 /* ---- disks --------------------------------------------------------------- */
-/* A disk with blocks of 8 KiB, as direct I/O meets it. */
+/* Simulates direct I/O on a disk with 8 KiB blocks. */
 static int n_refused;
 
 ssize_t pwritev2(int fd, const struct iovec *iov, int n_iov, off_t offset,
@@ -393,7 +394,7 @@ END_TEST
 /* ---- control groups ------------------------------------------------------ */
 static char root[] = "/tmp/flotilla-test-XXXXXX";
 
-/* Writes a file of a machine that is not this one. */
+/* Writes a file under the fake root directory. */
 static void put(const char *path, const char *text)
 {
     char name[512];
@@ -411,7 +412,7 @@ static void machine_begin(const char *mounts, const char *groups)
 {
     memcpy(root + sizeof root - 7, "XXXXXX", 6);
     ck_assert_ptr_nonnull(mkdtemp(root));
-    here = env_uv_machine(root); /* without groups */
+    here = env_uv_machine(root); /* without cgroups */
     put("/proc/self/mountinfo", mounts);
     put("/proc/self/cgroup", groups);
 }
@@ -422,7 +423,8 @@ static void machine_end(void)
     ck_assert_int_eq(env_dir_remove(env, root), ERR_OK);
 }
 
-/* The least of a group and all above it; "max" is none. */
+/* The lowest limit of a cgroup and its ancestors applies. "max" means
+ * unlimited. */
 START_TEST(test_machine__nested_groups_of_version_2)
 {
     machine_begin(
@@ -440,8 +442,8 @@ START_TEST(test_machine__nested_groups_of_version_2)
 }
 END_TEST
 
-/* As a container sees them that has no namespace for them: its group is the
- * top, and what is above only the kernel knows. */
+/* A container without a cgroup namespace sees its own cgroup as the root. Only
+ * the kernel knows the ancestors. */
 START_TEST(test_machine__a_container_of_version_1)
 {
     machine_begin(
@@ -500,7 +502,7 @@ START_TEST(test_machine__threads_that_it_may_have)
 }
 END_TEST
 
-/* ---- bounds that fit ----------------------------------------------------- */
+/* ---- fitting limits to the machine --------------------------------------- */
 static struct broker_config *config_with(const char *key, const char *value)
 {
     char why[256];
@@ -511,8 +513,8 @@ static struct broker_config *config_with(const char *key, const char *value)
     return c;
 }
 
-/* What a broker may take is below what it has, in every size of container that
- * is of use; a large machine changes nothing. */
+/* A broker's memory limits stay below the available memory for every practical
+ * container size. A large machine keeps the defaults. */
 START_TEST(test_fit__bounds_follow_the_memory)
 {
     struct machine m = {.processors = 2, .descriptors = 1 << 20};
@@ -596,7 +598,7 @@ END_TEST
 /* ---- the log ------------------------------------------------------------- */
 enum { LINES = 3000 };
 
-/* Standard error is a pipe; gives its other end. */
+/* Redirects standard error to a pipe, and returns the read end. */
 static int stderr_is_a_pipe(void)
 {
     int ends[2];
@@ -606,7 +608,8 @@ static int stderr_is_a_pipe(void)
     return ends[0];
 }
 
-/* Reads lines until all are there or told lost; gives the latter. */
+/* Reads until all lines have arrived or were reported as dropped. Returns the
+ * number dropped. */
 static unsigned long read_lines(int from, unsigned long all)
 {
     static const char told[] = "log lines were dropped";
@@ -634,7 +637,7 @@ START_TEST(test_log__a_full_pipe_loses_lines_and_says_how_many)
     memset(text, 'x', sizeof text - 1);
     text[sizeof text - 1] = '\0';
     env_uv_log_begin();
-    for (int i = 0; i < LINES; i++) { /* five times what there is room for */
+    for (int i = 0; i < LINES; i++) { /* five times the buffer capacity */
         env_uv_log_sink(NULL, LOG_INFO, "test", text);
     }
     ck_assert_uint_gt(read_lines(from, LINES), LINES / 2);

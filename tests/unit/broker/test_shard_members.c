@@ -1,5 +1,5 @@
-/* Five brokers; a partition's replicas move, and the metadata hears late of
- * what its group has done. */
+/* Five brokers. A partition's replicas move, and the metadata learns late of
+ * its Raft group's changes. */
 #include <check.h>
 #include <stdio.h>
 
@@ -24,7 +24,7 @@ static bool all_ready(void *arg)
     return ready;
 }
 
-/* ---- a change of the metadata, asked of its leader ----------------------- */
+/* ---- metadata changes, sent to the controller ---------------------------- */
 static node_id leads, from, to;
 
 struct change {
@@ -86,8 +86,8 @@ static void ask(int n_nodes, node_id first, node_id second)
     ask_of_three(n_nodes, first, second, 0);
 }
 
-/* ---- what comes of it ---------------------------------------------------- */
-/* Who leads the partition; 0: nobody. */
+/* ---- results ------------------------------------------------------------- */
+/* The partition's leader, or 0. */
 static node_id leader(void)
 {
     for (node_id node = 1; node <= BROKERS; node++) {
@@ -138,8 +138,7 @@ static void begin(void)
     to = from % BROKERS + 1;
 }
 
-/* The only replica goes from one broker to the other; the metadata's leader
- * hears of neither until the network heals. */
+/* Moves the only replica while the controller is cut off from both brokers. */
 static void move_unheard(void)
 {
     begin();
@@ -178,7 +177,7 @@ START_TEST(test_shard_members__a_move_is_wanted_again)
 }
 END_TEST
 
-/* One more replica is not there before it votes. */
+/* An added replica does not count until it votes. */
 START_TEST(test_shard_members__a_newcomer_is_cut_off)
 {
     begin();
@@ -222,7 +221,7 @@ END_TEST
 
 static bool given_up, again;
 
-/* Does the metadata name a replica that it had given up? */
+/* Detects whether the metadata names a replica that it had removed. */
 static void watch(void *arg, struct sim_node *n)
 {
     (void)arg;
@@ -244,8 +243,8 @@ static void watch(void *arg, struct sim_node *n)
     again = again || (given_up && named);
 }
 
-/* In the very moment in which the metadata records that it is done: what was
- * given up then is void. */
+/* Cancels just as the metadata records the move's end. The removed replica must
+ * not return. */
 START_TEST(test_shard_members__a_move_is_taken_back_as_it_ends)
 {
     uint64_t back_in_time = 0, too_late = 2 * SIM_S;
@@ -273,8 +272,8 @@ START_TEST(test_shard_members__a_move_is_taken_back_as_it_ends)
 }
 END_TEST
 
-/* ---- metadata that know less than a group -------------------------------- */
-/* Two that do not hear the metadata's leader. */
+/* ---- metadata that is behind a Raft group -------------------------------- */
+/* Two brokers that are cut off from the controller. */
 static node_id away[2];
 
 static const struct image_partition *partition_at(node_id node)
@@ -325,9 +324,9 @@ static bool is_known(void *arg)
     return there && is_over(NULL);
 }
 
-/* A move began and ended while two brokers did not hear of it from the
- * metadata. Then the others lose their disks, and one of the two goes on with
- * what it knows of the metadata: the partition's leader tells the rest. */
+/* Two brokers miss a whole move in the metadata. The others then lose their
+ * disks, and one of the two force-recovers its old metadata. The partition's
+ * leader reports the missing change. */
 START_TEST(test_shard_members__of_a_move_that_nobody_knows)
 {
     int n = 0;
@@ -389,9 +388,9 @@ static bool tells_them(void *arg)
     return there == 2;
 }
 
-/* As above, but most of those that the group has now are lost, too: nobody can
- * lead it, while the metadata that went on believe that most are there. The one
- * that is left tells. */
+/* As above, but the Raft group's current majority is lost too. It has no
+ * leader, while the recovered metadata shows a majority. The survivor reports
+ * the actual members. */
 START_TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
 {
     int n = 0;

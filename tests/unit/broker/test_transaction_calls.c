@@ -1,4 +1,4 @@
-/* Three brokers; a transaction's coordinator hears late of the topics that it
+/* Three brokers. A transaction coordinator learns late of the topics that it
  * writes markers to. */
 #include <check.h>
 #include <stdio.h>
@@ -144,7 +144,7 @@ static struct producer_identity ask(enum transaction_request_kind kind,
     return a.req.next;
 }
 
-/* Nobody would end the transaction there, and its readers wait for ever. */
+/* Without the marker, the transaction would block consumers there forever. */
 START_TEST(test_transaction_calls__topic_is_not_known_yet)
 {
     begin();
@@ -269,7 +269,8 @@ static void put_commit(struct producer_identity me, int version)
     wire_writer_free(&w);
 }
 
-/* The answer to an offset in the producer's transaction. */
+/* Commits an offset in the producer's transaction, and returns the error
+ * code. */
 static int16_t commit(struct sim_node *host, struct producer_identity me,
                       int version)
 {
@@ -295,8 +296,8 @@ static int16_t commit(struct sim_node *host, struct producer_identity me,
     return error;
 }
 
-/* Its group is no part of the transaction: that is no reason for a client that
- * can abort it to give up for good. */
+/* The group was not added to the transaction. That must not be fatal to a
+ * client that can abort. */
 START_TEST(test_transaction_calls__offsets_of_no_part)
 {
     begin();

@@ -1,5 +1,5 @@
-/* The assignors: everything is given once, to who subscribes, evenly, and with
- * as few moves as that takes. */
+/* The assignors give each partition to exactly one subscriber, evenly and with
+ * the fewest moves. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -96,7 +96,8 @@ START_TEST(test_uniform__keeps_to_subscriptions)
 }
 END_TEST
 
-/* Of a log that says so: it is nobody's, and no neighbour's. */
+/* A negative partition from the log is ignored, and not taken for another
+ * topic's. */
 START_TEST(test_uniform__knows_no_partition_below_the_first)
 {
     static const int second[] = {1};

@@ -1,11 +1,8 @@
-/* Members of consumer groups (KIP-848) that do as they are told, over a
- * coordinator whose leadership comes and goes, while they come, go, fall
- * silent, miss answers, and topics grow:
- *
- * - no two of them ever have the same partition;
- * - a commit is taken from who has the partition, though it is a little behind;
- * - when all is calm everybody is at the newest plan, and each partition is had
- *   once. */
+/* Well-behaved consumer group members (KIP-848) join, leave, fall silent and
+ * miss responses, while topics grow and the coordinator fails over. Checks that
+ * no two members own the same partition, and that an owner's commit is accepted
+ * with a slightly old epoch. Once faults stop, every member reaches the latest
+ * target, and each partition has one owner. */
 #include <stdio.h>
 
 #include "coordinator/consumer/consumer.h"
@@ -24,7 +21,7 @@
 struct client {
     int at;
     bool in, asking, silent, forgetful;
-    bool full; /* tells everything, as clients do when they missed an answer */
+    bool full; /* sends all fields, as clients do after a lost response */
     unsigned incarnation, starts;
     char id[32], instance[16];
     int32_t epoch;
@@ -92,7 +89,7 @@ static uint64_t now_ms(void)
     return sim_now_ns(w.sim) / SIM_MS;
 }
 
-/* It may be taken from who was silent for a session. */
+/* A member that was silent for a whole session may have lost its partitions. */
 static bool counts(const struct client *c)
 {
     return c->in && now_ms() - c->heard_ms < CONSUMER_SESSION_MS;
@@ -129,7 +126,7 @@ static void heard(struct coordinator_consumer_heartbeat *beat)
     n_answers++;
     c->asking = false;
     c->last = beat->error;
-    if (c->forgetful) { /* the answer is lost */
+    if (c->forgetful) { /* the response is lost */
         c->forgetful = false;
         c->full = true;
         return;
@@ -406,7 +403,8 @@ static void settle(int n_clients)
     }
 }
 
-/* A pattern means what its member may see, whoever makes the plan. */
+/* A pattern matches the topics that its own member may see, whichever member's
+ * heartbeat computes the assignment. */
 START_TEST(test_pattern__without_what_is_hidden)
 {
     begin(1);
@@ -445,7 +443,7 @@ static void call_say(struct env *env, void *arg)
     coordinator_consumer_heartbeat(w.c, arg);
 }
 
-/* Of a member that subscribes to tea; what it says else is null. */
+/* A heartbeat that subscribes to "tea", with the other fields null. */
 static struct coordinator_consumer_heartbeat saying(const char *member,
                                                     const char *instance,
                                                     int32_t epoch)
@@ -499,7 +497,7 @@ START_TEST(test_group__has_a_size_limit_of_its_own)
 }
 END_TEST
 
-/* Null is what it said before, also where the rest is another thing. */
+/* A null field keeps its previous value, even if other fields change. */
 START_TEST(test_instance__is_kept_when_it_is_not_told)
 {
     begin(1);
@@ -514,7 +512,7 @@ START_TEST(test_instance__is_kept_when_it_is_not_told)
 }
 END_TEST
 
-/* What else it must give up meanwhile has a time of its own. */
+/* A further revocation gets its own full timeout. */
 START_TEST(test_revocation__has_its_whole_time)
 {
     struct share had[4] = {{{{0}}, 0, 0}};
@@ -529,7 +527,7 @@ START_TEST(test_revocation__has_its_whole_time)
             b = saying(others[n], NULL, 0);
             ck_assert_int_eq(say(&b), KAFKA_NONE);
         }
-        /* It has given up what it was told to, and must give up more. */
+        /* It has completed one revocation, and gets another. */
         b = saying("a", NULL, epoch);
         b.n_owned = 4 - 2 * i;
         b.owned = had;
@@ -558,7 +556,7 @@ static bool count_sees(const void *arg, const struct image *of,
     return sees(&coffee_is_hidden, of, user, host, topic);
 }
 
-/* Whoever they stand beside in the plan. */
+/* Regardless of the order of the members. */
 START_TEST(test_pattern__is_looked_up_once_for_all_who_say_the_same)
 {
     int n = 0;
@@ -598,7 +596,7 @@ static void add_long_name(uint8_t number)
     apply(&b);
 }
 
-/* It would hold up everybody else; but who has it already keeps it. */
+/* It would block the shard. A member that already has the pattern keeps it. */
 START_TEST(test_pattern__that_costs_too_much_is_refused)
 {
     static char costly[12001];
@@ -698,8 +696,8 @@ static void call_room(struct env *env, void *arg)
     }
 }
 
-/* What a classic group has to say when its last member is gone comes behind the
- * first member of the newer protocol, and changes nothing any more. */
+/* The record for a classic group becoming empty arrives after the first KIP-848
+ * member has joined, and has no effect. */
 START_TEST(test_group__is_taken_over_while_it_ends)
 {
     bool done = false;
@@ -728,7 +726,7 @@ START_TEST(test_group__is_taken_over_while_it_ends)
 }
 END_TEST
 
-/* Heartbeats that wait with the removal of who sent them, on either side. */
+/* Heartbeats that are queued before or after their member's removal. */
 START_TEST(test_member__is_heard_while_the_log_is_full)
 {
     begin(1);
@@ -774,8 +772,8 @@ static enum kafka_error fetch_as(const char *member, int32_t epoch)
     return outcome(a);
 }
 
-/* platformatic/kafka 267: a client that was refused its offsets for an epoch
- * that had just passed read from the end, and left out what lay between. */
+/* platformatic/kafka 267: a client whose OffsetFetch was rejected for a
+ * just-outdated epoch reset to the log end, and skipped records. */
 START_TEST(test_offsets__are_told_to_who_is_behind_platformatic_267)
 {
     begin(1);
@@ -804,7 +802,7 @@ static int32_t told_to_wait(const char *group, const char *member)
     return b.heartbeat_ms;
 }
 
-/* Members hear of a plan by their next heartbeat alone. */
+/* Members learn of a new assignment only from their next heartbeat. */
 START_TEST(test_heartbeats__come_as_often_as_the_load_lets_them)
 {
     struct buffer set = {0};
@@ -853,7 +851,7 @@ START_TEST(test_commit__with_an_older_epoch_kafka_20066)
         c->owned[0] =
             (struct share){.topic = topic_id(0), .partition = partition};
         send_commit(c);
-        c->in = false; /* the answer is judged here */
+        c->in = false; /* the response is checked here */
         run_ms(50);
         ck_assert(!c->committing);
         ck_assert_int_eq(

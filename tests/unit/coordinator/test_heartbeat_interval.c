@@ -1,5 +1,5 @@
-/* How often members of consumer groups are heard: as often as a shard bears,
- * and never less often than the operator says. */
+/* The heartbeat interval is as short as the shard's load allows, and never
+ * longer than configured. */
 #include <check.h>
 #include <stdlib.h>
 
@@ -20,7 +20,7 @@ static const struct {
     {4 * PER_S + 1, 1000, 5000, 5000},
     {100 * PER_S, 1000, 5000, 5000}, /* Kafka's default is the longest */
     {UINT32_MAX, 1000, 5000, 5000},
-    {0, 5000, 5000, 5000}, /* what an operator says is what they are told */
+    {0, 5000, 5000, 5000}, /* a configured interval is used as it is */
     {100 * PER_S, 500, 500, 500},
     {1, 1000, 300, 300},
     {100 * PER_S, 60000, 60000, 60000},

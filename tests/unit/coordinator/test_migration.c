@@ -1,10 +1,8 @@
-/* Groups that go from the classic protocol to the newer one and back while
- * their members work: each is restarted with the other protocol, one after the
- * other, and coordinators come and go in between.
- *
- * A client of ours is a process: of either protocol, static or not, eager or
- * cooperative. None may ever have a partition that another one has, and what
- * one has when it stops or joins again is committed by it. */
+/* Rolling migrations between the classic and the consumer protocol, with
+ * coordinator failovers. Each member restarts in turn with the other protocol.
+ * A client uses either protocol, is static or dynamic, and is eager or
+ * cooperative. No two may ever own the same partition, and each must be able to
+ * commit its partitions when it stops or rejoins. */
 #include <stdio.h>
 
 #include "coordinator/consumer/consumer.h"
@@ -33,11 +31,11 @@ struct client {
     bool newer, cooperative, is_static;
     enum at step;
     unsigned starts;
-    unsigned lost; /* times it was fenced with work in hand */
+    unsigned lost; /* times it was fenced while it owned partitions */
     char id[NAME_MAX_BYTES], instance[16];
     int32_t generation;
     bool has[N_PARTITIONS];
-    struct ask *ask; /* classic, under way */
+    struct ask *ask; /* the classic request in flight */
     bool asking;     /* newer */
     struct coordinator_consumer_heartbeat beat;
     struct share said[N_PARTITIONS];
@@ -121,7 +119,7 @@ static void give_up(struct client *c)
     memset(c->has, 0, sizeof c->has);
 }
 
-/* Nobody else may be there to do it, whatever became of the group. */
+/* The owner must be able to commit, whatever has happened to the group. */
 static void commit_all(struct client *c)
 {
     for (int p = 0; p < N_PARTITIONS; p++) {
@@ -213,7 +211,7 @@ static void assign(const bool *has, struct ask *a, int to, const char *id)
     wire_writer_free(&writer);
 }
 
-/* What members said that they have, from the answer to the leader's join. */
+/* The partitions that a member in the leader's JoinGroup response owns. */
 static void owned_of(const struct ask_member *m, bool *has)
 {
     for (int i = 0; i < N_CLIENTS; i++) {
@@ -223,7 +221,8 @@ static void owned_of(const struct ask_member *m, bool *has)
     }
 }
 
-/* Leads: everybody gets its share, but nobody what another one has still. */
+/* As leader, assigns each member its share, except partitions that another
+ * still owns. */
 static void plan(struct ask *a, const struct ask *joined)
 {
     bool owned[MEMBERS_MAX][N_PARTITIONS] = {{false}};
@@ -255,7 +254,7 @@ static void send_sync(struct client *c, const struct ask *joined)
     ask_send(a);
 }
 
-/* As Java's client does: with its id, unless that is unknown. */
+/* Like the Java client, keeps its member id unless that is unknown. */
 static void refused_by(struct client *c, enum kafka_error e)
 {
     bool syncs = c->step == SYNCS;
@@ -341,7 +340,7 @@ static void classic_turn(struct client *c)
     free(a);
 }
 
-/* ---- a client of the newer protocol -------------------------------------- */
+/* ---- a consumer protocol client ------------------------------------------ */
 static void heard(struct coordinator_consumer_heartbeat *beat)
 {
     struct client *c = beat->arg;
@@ -431,11 +430,11 @@ static void turns(int n)
     }
 }
 
-/* Everybody is in, and each partition is had. */
+/* All clients are members, and every partition has an owner. */
 static void check_settled(void)
 {
     int total = 0;
-    turns(60); /* who left in a rebalance that was lost has a session more */
+    turns(60); /* a member whose leave was lost stays for another session */
     for (int i = 0; i < N_CLIENTS; i++) {
         ck_assert_int_eq(clients[i].step, IN);
         ck_assert_int_eq(count(&clients[i]), N_PARTITIONS / N_CLIENTS);
@@ -444,8 +443,8 @@ static void check_settled(void)
     ck_assert_int_eq(total, N_PARTITIONS);
 }
 
-/* Finishes what it asked, commits, leaves, and comes with the other protocol.
- */
+/* Finishes its request, commits and leaves, before it restarts with the other
+ * protocol. */
 static void stop(struct client *c)
 {
     for (int i = 0; i < 100 && (c->asking || c->ask != NULL || c->step != IN);
@@ -486,7 +485,8 @@ static void all_begin(bool cooperative, bool is_static)
 
 static bool has_newer_protocol(void)
 {
-    return state_of("g")[0] == '\0'; /* the older question knows no such */
+    /* DescribeGroups does not show consumer groups */
+    return state_of("g")[0] == '\0';
 }
 
 /* Bits of a test's number: cooperative, static, coordinators that change. */
@@ -538,7 +538,7 @@ static void told(struct coordinator_consumer_heartbeat *beat)
     *(bool *)beat->arg = true;
 }
 
-/* Somebody of the newer protocol comes to the group; what it is told. */
+/* Joins with the consumer protocol, and returns the error. */
 static enum kafka_error come(const char *id)
 {
     static const struct wire_str tea = {TOPIC, sizeof TOPIC - 1};
@@ -584,8 +584,8 @@ START_TEST(test_policy__is_kept)
 }
 END_TEST
 
-/* What the last coordinator wrote when the last member of the newer protocol
- * went may be lost with it: the next one finds nobody of that protocol. */
+/* A coordinator's downgrade write may be lost with it. The next one then finds
+ * a consumer group with only classic members. */
 START_TEST(test_way_back__is_gone_by_the_next_coordinator)
 {
     begin(1, true, false);
@@ -596,7 +596,7 @@ START_TEST(test_way_back__is_gone_by_the_next_coordinator)
     ck_assert(has_newer_protocol());
     w.options.groups_downgrade = true;
     restart(SIM_KILL);
-    run_ms(100); /* nobody asks anything */
+    run_ms(100); /* without any request */
     ck_assert(!has_newer_protocol());
     check_settled();
     end();
@@ -618,7 +618,7 @@ START_TEST(test_other_type__stays_classic)
 }
 END_TEST
 
-/* What is no subscription of a consumer, or has no protocol in common. */
+/* Rejects an invalid subscription, or a member without a common protocol. */
 START_TEST(test_join__is_refused_as_in_a_classic_group)
 {
     begin(1, true, true);

@@ -1,11 +1,9 @@
-/* The runtime of replicated state machines, with the store of offsets as the
- * machine.
- *
- * Random writers count: a decision looks at the newest value of a key and
- * writes one more, with a note of its own. So each record in the log says what
- * its decision has seen, and the whole log is checked afterwards: whatever was
- * refused, lost or waited in between, every value is the one before plus one,
- * what was acknowledged is there, and so is what was only looked at. */
+/* Tests the replicated state machine, with the offset store as its state.
+ * Random writers increment counters: a decision reads a key's latest value, and
+ * writes the next with its own note. So each record shows what its decision
+ * saw. Despite rejections, losses and waits, every value in the final log must
+ * be its predecessor plus one, and every acknowledged or observed value must be
+ * there. */
 #include "coordinator/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 #include "jepsen/support/random.h"
@@ -203,7 +201,7 @@ static void check_count(const struct count *c)
     }
 }
 
-/* ---- what happens to it -------------------------------------------------- */
+/* ---- faults -------------------------------------------------------------- */
 static void call_room(struct env *env, void *arg)
 {
     (void)env;
@@ -253,7 +251,7 @@ static void forget_unanswered(void)
     }
 }
 
-/* The group of the test forgets at a restart what it truncated. */
+/* The fake Raft group forgets its truncations at a restart. */
 static void trouble(struct prng *prng, bool truncates)
 {
     static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_KEEP_ALL,
@@ -314,7 +312,8 @@ START_TEST(test_replicated__decisions_are_a_chain)
 }
 END_TEST
 
-/* A bounded number waits for room, undecided; then each sees the one before. */
+/* A bounded number of writes wait undecided for space. Each then sees the
+ * previous one. */
 START_TEST(test_replicated__no_room)
 {
     int n = LIMIT_REPLICATED_WAITING + 40;
@@ -400,7 +399,7 @@ static int by_topic_name(const struct committed_offset *a,
     return strcmp(a->topic.p, b->topic.p);
 }
 
-/* What a coordinator makes of the log, as text. */
+/* The state that a coordinator loads from the log, as text. */
 static void load(const struct record *log, bool compacted, char *out)
 {
     struct replicated r = {.index = INDEX};

@@ -1,5 +1,4 @@
-/* What RE2 says of the same expressions and names: each line was asked there.
- */
+/* Topic patterns. Each expected result was obtained from RE2. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +17,7 @@ static int match(const char *text, const char *name)
 
 static const struct {
     const char *text, *name;
-    int matches; /* -1: no expression */
+    int matches; /* -1: invalid pattern */
 } cases[] = {
     {"a", "a", 1},
     {"a", "A", 0},
@@ -201,7 +200,7 @@ START_TEST(test_patterns__as_re2)
 }
 END_TEST
 
-/* Parts that are read again and again end all the same. */
+/* Parsing ends even if atoms are reparsed many times. */
 START_TEST(test_patterns__are_bounded)
 {
     char text[8192] = "";

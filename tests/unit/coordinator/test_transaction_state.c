@@ -1,6 +1,6 @@
-/* Every line of the table at the head of transaction_state.h, the epochs up to
- * their end, and the records. Tests are named after the bug of others that they
- * keep away, where there is one. */
+/* Tests every row of the table in transaction_state.h, epoch exhaustion, and
+ * the records. A test that guards against another project's bug is named after
+ * it. */
 #include <check.h>
 #include <stdlib.h>
 
@@ -94,8 +94,8 @@ START_TEST(test_transaction_state__table)
 }
 END_TEST
 
-/* Newer clients: each end gives the next epoch; one that comes again is told
- * the same, and does not end what was begun since. */
+/* With KIP-890, each EndTxn returns the next epoch. A repeated one gets the
+ * same response, and does not end the next transaction. */
 START_TEST(test_transaction_state__end_comes_again)
 {
     struct transaction_state s = in_phase(TRANSACTION_ONGOING, true), next;
@@ -105,7 +105,8 @@ START_TEST(test_transaction_state__end_comes_again)
     ck_assert_int_eq(transaction_next(&s).epoch, first.epoch + 1);
     ck_assert_int_eq(transaction_end(&s, first, true, true, -1, 20, &next),
                      LATER);
-    /* KAFKA-18575: the client is told its next epoch before the markers. */
+    /* KAFKA-18575: the client gets its next epoch before the markers are
+     * written. */
     ck_assert_int_eq(transaction_add(&s, transaction_next(&s), true, 20, &next),
                      LATER);
     s = transaction_complete(&s, 30);
@@ -121,7 +122,7 @@ START_TEST(test_transaction_state__end_comes_again)
 }
 END_TEST
 
-/* franz-go 967: nothing was written; the end is as good as any. */
+/* franz-go 967: aborting an empty transaction succeeds. */
 START_TEST(test_transaction_state__end_of_nothing_franz_go_967)
 {
     struct transaction_state s = in_phase(TRANSACTION_EMPTY, true), next;
@@ -132,8 +133,8 @@ START_TEST(test_transaction_state__end_of_nothing_franz_go_967)
 }
 END_TEST
 
-/* KAFKA-19367, KAFKA-18660: epochs are bumped once, never become negative, and
- * the answer names the producer id that follows. */
+/* KAFKA-19367, KAFKA-18660: epochs are bumped once and never become negative,
+ * and the response has the next producer id. */
 /* librdkafka's test 0098 has Kafka's producer abort before anything was sent.
  */
 START_TEST(test_transaction_state__end_of_nothing_waits_for_the_last_end)
@@ -190,8 +191,8 @@ START_TEST(test_transaction_state__epochs_end_kafka_19367)
 }
 END_TEST
 
-/* Its time was up in its last epoch. The one of the markers is nobody's: who
- * gives the transaction up goes on with another id. */
+/* The transaction times out in the last epoch. No producer gets the markers'
+ * epoch, so the one that aborts continues with a new id. */
 START_TEST(test_transaction_state__fenced_in_the_last_epoch)
 {
     struct transaction_state s = in_phase(TRANSACTION_ONGOING, true), next;
@@ -222,7 +223,7 @@ START_TEST(test_transaction_state__fenced_in_the_last_epoch)
 }
 END_TEST
 
-/* KIP-360: a producer goes on after an error, and asks twice. */
+/* KIP-360: a producer reinitializes after an error, and repeats the request. */
 START_TEST(test_transaction_state__same_producer_begins_again)
 {
     struct transaction_state s = in_phase(TRANSACTION_COMPLETE_ABORT, false),

@@ -1,6 +1,6 @@
-/* The transaction coordinator over one partition in the simulated environment:
- * markers, waiting, time-outs, and the next leader. Tests are named after the
- * bug of others that they keep away, where there is one. */
+/* The transaction coordinator on one simulated partition: markers, waiting
+ * requests, timeouts and failovers. A test that guards against another
+ * project's bug is named after it. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,11 +26,11 @@ static struct {
     struct partition *p;
     struct transactions *ts;
     bool hold_markers;
-    struct end_guard_origin by; /* the connection that asks */
-    /* on their way */
+    struct end_guard_origin by; /* the requests' connection */
+    /* in flight */
     struct transaction_marker *markers[MARKERS_MAX];
     int n_markers;
-    int n_commits, n_aborts; /* told so far */
+    int n_commits, n_aborts; /* markers so far */
     struct env_deferred turn;
 } w;
 
@@ -294,7 +294,8 @@ START_TEST(test_transactions__one_after_the_other)
 }
 END_TEST
 
-/* No marker before the decision is committed: it could still be another. */
+/* No marker is sent before the decision is committed, because it could still
+ * change. */
 START_TEST(test_transactions__decided_before_marked)
 {
     world_begin(2);
@@ -346,7 +347,7 @@ START_TEST(test_transactions__markers_survive_their_coordinator)
 }
 END_TEST
 
-/* The next one costs no sync more for having waited. */
+/* Waiting costs the next transaction no extra fsync. */
 START_TEST(test_transactions__next_one_stands_behind_the_end)
 {
     world_begin(5);
@@ -383,8 +384,8 @@ START_TEST(test_transactions__next_one_stands_behind_the_end)
 }
 END_TEST
 
-/* librdkafka 3928: asked once, answered once, also while a transaction of the
- * producer before has to be aborted. */
+/* librdkafka 3928: one request is enough, even if the previous producer's
+ * transaction must be aborted. */
 START_TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
 {
     world_begin(4);
@@ -401,7 +402,7 @@ START_TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
     ck_assert_int_gt(me.epoch, old.epoch);
     told(ask(TRANSACTION_ADD, old, false, false), KAFKA_PRODUCER_FENCED);
     added(me, false);
-    /* Not for ever. */
+    /* The wait has a timeout. */
     begin = ask(TRANSACTION_BEGIN, none, false, false);
     run_ms(LIMIT_TRANSACTION_WAIT_MS + 200);
     told(begin, KAFKA_CONCURRENT_TRANSACTIONS);
@@ -409,8 +410,8 @@ START_TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
 }
 END_TEST
 
-/* KAFKA-9666: whoever fences while the log commits nothing takes one epoch, not
- * one a try. */
+/* KAFKA-9666: fencing while nothing commits uses one epoch, not one per
+ * retry. */
 START_TEST(test_transactions__fence_that_is_not_durable_yet_kafka_9666)
 {
     struct asked *tries[10];
@@ -437,8 +438,8 @@ START_TEST(test_transactions__fence_that_is_not_durable_yet_kafka_9666)
 }
 END_TEST
 
-/* A client that lost its connection asks again before its first request is
- * committed: it is not fenced by itself. */
+/* A client that lost its connection retries before its first request commits.
+ * It must not fence itself. */
 START_TEST(test_transactions__begin_is_repeated)
 {
     world_begin(10);
@@ -453,7 +454,8 @@ START_TEST(test_transactions__begin_is_repeated)
     me = told(first, KAFKA_NONE);
     ck_assert_int_eq(me.epoch, old.epoch + 1);
     ck_assert_int_eq(told(again, KAFKA_NONE).epoch, me.epoch);
-    /* Not for ever; and another one is fenced, but not before that is sure. */
+    /* The wait has a timeout. Another producer is fenced, but only once that is
+     * certain. */
     w.host->hold_commit = true;
     first = ask(TRANSACTION_BEGIN, me, false, false);
     again = ask(TRANSACTION_BEGIN, me, false, false);
@@ -480,7 +482,7 @@ START_TEST(test_transactions__aborted_when_time_is_up)
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
     ck_assert_int_eq(w.n_aborts, 2);
     told(ask(TRANSACTION_END, me, true, false), KAFKA_PRODUCER_FENCED);
-    run_ms(3600000 + 700000); /* nobody uses it any more */
+    run_ms(3600000 + 700000); /* the id expires */
     ck_assert_int_eq(
         transactions_describe(w.ts, INDEX, WIRE_STR("pays"), view, NULL),
         KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
@@ -525,7 +527,7 @@ static void call_depose(struct env *env, void *arg)
     fake_lead(w.host, false);
 }
 
-/* KAFKA-7519: nothing stays behind of what was under way. */
+/* KAFKA-7519: no in-flight state is left behind. */
 START_TEST(test_transactions__leadership_is_lost_kafka_7519)
 {
     world_begin(7);
@@ -603,7 +605,7 @@ START_TEST(test_transactions__somebody_else_writes)
     told(ask(TRANSACTION_END, me, true, false), KAFKA_NONE);
     write_markers(KAFKA_NONE);
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
-    /* An epoch that nobody is given. */
+    /* An epoch that is never issued. */
     state.phase = TRANSACTION_ONGOING;
     state.producer.epoch = INT16_MAX;
     write_state(&state);
@@ -613,8 +615,8 @@ START_TEST(test_transactions__somebody_else_writes)
 }
 END_TEST
 
-/* KAFKA-18660: where its epochs end, the answer names the producer that the
- * client goes on as. */
+/* KAFKA-18660: when the epochs run out, the response has the client's next
+ * producer id. */
 START_TEST(test_transactions__end_of_epochs_names_the_next_producer_kafka_18660)
 {
     world_begin(11);
@@ -645,7 +647,7 @@ static void call_room(struct env *env, void *arg)
     fake_give_room(w.host);
 }
 
-/* The log has no room, and as many requests wait for it as may. */
+/* The log is full, and so is the queue of waiting requests. */
 START_TEST(test_transactions__end_is_written_when_there_is_room)
 {
     struct asked *others[LIMIT_REPLICATED_WAITING + 1];
@@ -687,7 +689,7 @@ static void lead_anew(void)
     run_ms(100);
 }
 
-/* Answers to an earlier leadership's markers complete nothing of this one. */
+/* Results of an earlier term's markers do not count in this term. */
 START_TEST(test_transactions__late_markers_count_for_nobody_kafka_16352)
 {
     world_begin(12);
@@ -861,7 +863,7 @@ START_TEST(test_transactions__doubted_end_is_taken_when_repeated)
         w.by = adds;
         added(me, false);
         w.by = ends;
-        if (i > 0) { /* nothing comes before the first of an epoch */
+        if (i > 0) { /* an epoch's first transaction needs no guard */
             told(ask(TRANSACTION_END, me, true, false),
                  KAFKA_CONCURRENT_TRANSACTIONS);
         }

@@ -1,5 +1,5 @@
-/* ACLs: who may do what, by tables; hosts, filters, and what the image keeps.
- */
+/* Tests ACLs: authorization decisions, hosts, filters, and storage in the
+ * metadata image. */
 #include <check.h>
 #include <stdio.h>
 #include <time.h>
@@ -12,8 +12,8 @@
 
 static struct acls acls;
 
-/* "allow write topic orders* User:alice 10.0.0.0/8"; a name with * at its end
- * is a prefix, "*" alone all. */
+/* Parses "allow write topic orders* User:alice 10.0.0.0/8". A trailing * makes
+ * the name a prefix, and "*" alone is the wildcard. */
 static struct acl acl_of(const char *line, char name[64], char principal[64],
                          char host[64])
 {
@@ -56,7 +56,7 @@ static void add(const char *line)
     char name[64], principal[64], host[64];
     const struct acl acl = acl_of(line, name, principal, host);
     ck_assert(acls_add(&acls, &acl));
-    ck_assert(!acls_add(&acls, &acl)); /* once */
+    ck_assert(!acls_add(&acls, &acl)); /* no duplicates */
     ck_assert(acls_have(&acls, &acl));
 }
 
@@ -114,7 +114,7 @@ START_TEST(test_decision__table)
          "read topic orders bob 1.1.1.1",
          true},
         {{"allow read topic or* User:bob"}, "read topic o bob 1.1.1.1", false},
-        /* others in between, and behind */
+        /* with other ACLs sorted between and after */
         {{"allow read topic or* User:bob", "allow read topic ora* User:eve",
           "allow read topic ord* User:eve", "allow read topic orders User:eve",
           "allow read topic os* User:eve"},
@@ -124,7 +124,7 @@ START_TEST(test_decision__table)
           "allow read topic or* User:eve"},
          "read topic orders bob 1.1.1.1",
          true},
-        /* deny is first, wherever it stands */
+        /* deny takes precedence, in any position */
         {{"allow all topic a User:bob", "deny read topic * User:bob"},
          "read topic a bob 1.1.1.1",
          false},
@@ -134,7 +134,7 @@ START_TEST(test_decision__table)
         {{"allow all topic * User:bob", "deny read topic a* User:*"},
          "write topic abc bob 1.1.1.1",
          true},
-        /* what is implied, and only when it is allowed */
+        /* only allow ACLs imply other operations */
         {{"allow read topic a User:bob"}, "describe topic a bob 1.1.1.1", true},
         {{"allow write topic a User:bob"},
          "describe topic a bob 1.1.1.1",
@@ -296,7 +296,7 @@ START_TEST(test_any_resource)
 }
 END_TEST
 
-/* Every ACL looked at, one after the other. */
+/* Reference implementation that scans every ACL. */
 static bool may_slowly(const struct acl_question *q)
 {
     bool allowed = false;

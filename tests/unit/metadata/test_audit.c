@@ -1,5 +1,5 @@
-/* Who changed the cluster: what the leader writes of each change, and what the
- * metadata keep of it. */
+/* The audit log: the events that the controller writes, and those that the
+ * metadata keeps. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -62,7 +62,7 @@ static void teardown(void)
     image_free(image);
 }
 
-/* As the leader does it, and every broker that applies it. */
+/* Decides a change as the controller does, and applies it. */
 static void run(struct change c)
 {
     decide_free(&d);
@@ -81,8 +81,7 @@ static struct change by_alice(enum change_kind kind, int n)
         .kind = kind, .n = n, .by = {.user = "alice", .address = "10.0.0.7"}};
 }
 
-/* "action resource detail" of the events since, a line each; then none is new.
- */
+/* The new events, one "action resource detail" line each. */
 static const char *told(void)
 {
     static char text[4096];
@@ -182,7 +181,7 @@ START_TEST(test_settings)
 }
 END_TEST
 
-/* Of a credential nothing is told but whose it is. */
+/* A credential's event names its user, but contains no secret. */
 START_TEST(test_secrets__are_not_told)
 {
     const struct audit_event *e;
@@ -190,7 +189,7 @@ START_TEST(test_secrets__are_not_told)
                                               .scope = CONFIG_USER},
               "SCRAM-SHA-256", "salt=hush,stored=hush");
     ck_assert_str_eq(told(), "set user:bob SCRAM-SHA-256\n");
-    /* nobody can set such a key today */
+    /* such a key cannot be set today */
     decide_free(&d);
     decide_init(&d, image, &prng);
     record_put_broker_config(decide_records(&d), -1, "ssl.key.password",
@@ -253,7 +252,7 @@ START_TEST(test_brokers)
 }
 END_TEST
 
-/* What was refused, or asked for only, is no change. */
+/* A rejected or validate-only request has no event. */
 START_TEST(test_no_change)
 {
     create("orders");
@@ -284,7 +283,7 @@ START_TEST(test_older_level)
 }
 END_TEST
 
-/* A name that is cut is text all the same. */
+/* A truncated name is still valid UTF-8. */
 START_TEST(test_long_texts)
 {
     char name[ACL_TEXT_MAX + 1], user[] = "User:bob", host[] = "*";
@@ -333,7 +332,7 @@ static void check_same(const struct audit *a, const struct audit *b)
     }
 }
 
-/* The newest stay, whatever comes, and a snapshot has them. */
+/* The latest events are always kept, also in a snapshot. */
 START_TEST(test_history__is_bounded_and_kept)
 {
     const struct metadata_config_change all = {.node = -1};
@@ -359,7 +358,7 @@ START_TEST(test_history__is_bounded_and_kept)
 }
 END_TEST
 
-/* Who asks is known to the leader, wherever that is. */
+/* The user's identity reaches the controller on any broker. */
 START_TEST(test_change__tells_who)
 {
     struct buffer b = {0};

@@ -1,5 +1,5 @@
-/* A cluster has the users of bootstrap.users.file when it first lets clients
- * in, wherever its first start was cut off. */
+/* The users of bootstrap.users.file exist before a cluster accepts clients,
+ * wherever its first start was interrupted. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
-/* Brokers that are to be empty: which replicas move, where to and how many at a
- * time, and when a broker is forgotten. The groups' part is played here: a move
- * that was begun is over when the test says so. */
+/* Draining brokers: which replicas move, where, how many at a time, and when a
+ * broker is unregistered. The test stands in for the Raft groups, and decides
+ * when a move finishes. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -128,8 +128,7 @@ static enum kafka_error set(node_id node, const char *key, const char *value)
 }
 
 /* ---- moves --------------------------------------------------------------- */
-/* What the leader decides now; whether that was anything. */
-static bool restarting; /* who is down has not been for long */
+static bool restarting; /* down brokers have been down only briefly */
 
 static bool is_awaited(void *arg, const struct image_broker *broker)
 {
@@ -137,6 +136,7 @@ static bool is_awaited(void *arg, const struct image_broker *broker)
     return restarting;
 }
 
+/* Runs the controller's decisions, and returns whether there were any. */
 static bool drain(void)
 {
     struct decide d;
@@ -158,7 +158,7 @@ static bool drain(void)
     return any;
 }
 
-/* The partition's group has what is wanted of it. */
+/* Completes the move, as the partition's Raft group would. */
 static void finish(const struct image_move *move)
 {
     struct buffer b = {0};
@@ -189,7 +189,7 @@ static void finish_some(void)
     }
 }
 
-/* Until nothing is left to be done; how many moves that took. */
+/* Runs until nothing is left to do, and returns the number of moves. */
 static int drain_all(void)
 {
     int n = 0, before = 0;
@@ -219,7 +219,7 @@ static int replicas_on(node_id node, const struct image_topic *only)
     return count;
 }
 
-/* ---- what must hold ------------------------------------------------------ */
+/* ---- invariants ---------------------------------------------------------- */
 static int racks_of(const struct image_partition *p, int n_racks)
 {
     unsigned seen = 0;
@@ -311,7 +311,7 @@ START_TEST(test_drain__is_even_within_a_topic)
 }
 END_TEST
 
-/* Nobody can take what is there three times of three brokers; a fourth can. */
+/* Three replicas on three brokers have no destination until a fourth joins. */
 START_TEST(test_drain__waits_for_a_broker)
 {
     make_brokers(3, 0);
@@ -329,7 +329,7 @@ START_TEST(test_drain__waits_for_a_broker)
 }
 END_TEST
 
-/* A partition that cannot move now does not keep others from it. */
+/* A partition that cannot move does not block the others. */
 START_TEST(test_drain__passes_what_stands_still)
 {
     make_brokers(4, 0);
@@ -371,8 +371,8 @@ static int on_their_way_to(node_id node)
     return n;
 }
 
-/* Who is to have them dies on the way: another one gets them, and who is moved
- * to a broker that is drained then goes on to the next. */
+/* If a destination dies, another broker is chosen. Replicas also move on from a
+ * destination that is then drained. */
 START_TEST(test_drain__finds_another_heir)
 {
     make_brokers(5, 0);
@@ -385,15 +385,15 @@ START_TEST(test_drain__finds_another_heir)
     ck_assert_int_gt(coming, 0);
     set_live(2, false);
     restarting = true;
-    (void)drain(); /* others begin in place of those that stand still */
+    (void)drain(); /* other moves start in place of the stalled ones */
     ck_assert_int_eq(on_their_way_to(2), coming);
     restarting = false;
     ck_assert(drain());
     ck_assert(!drain());
     ck_assert_int_eq(on_their_way_to(2), 0);
     set_live(2, true);
-    moves_most =
-        2 * LIMIT_DRAIN_MOVES; /* some stood still while others began */
+    /* some were stalled while others started */
+    moves_most = 2 * LIMIT_DRAIN_MOVES;
     ck_assert_int_eq(set(3, DRAIN_KEY, "replicas"), KAFKA_NONE);
     drain_all();
     ck_assert_int_eq(replicas_on(1, NULL) + replicas_on(3, NULL), 0);
@@ -415,7 +415,7 @@ START_TEST(test_drain__forgets_a_broker_that_is_down_and_empty)
     drain_all();
     ck_assert_ptr_null(image_broker(image, 4));
     ck_assert(image_is_removed(image, 4));
-    /* what is set outlives it, until it is taken back */
+    /* the setting outlives the broker, until it is deleted */
     ck_assert_int_eq(set(4, DRAIN_KEY, "none"), KAFKA_INVALID_REQUEST);
     ck_assert_int_eq(set(4, DRAIN_KEY, NULL), KAFKA_NONE);
     ck_assert(!image_is_removed(image, 4));
@@ -534,8 +534,8 @@ START_TEST(test_balance__ends_by_itself)
 }
 END_TEST
 
-/* What a dead broker had is made anew, but for what has no majority. It is not
- * forgotten, and gets nothing back by itself. */
+/* A dead broker's replicas are recreated, unless they have no majority. It
+ * stays registered, and gets nothing back automatically. */
 START_TEST(test_upkeep__repairs)
 {
     make_brokers(5, 0);
@@ -561,7 +561,7 @@ START_TEST(test_upkeep__repairs)
 }
 END_TEST
 
-/* Nobody is left who could have a third replica. */
+/* No broker is left for a third replica. */
 START_TEST(test_upkeep__needs_another_broker)
 {
     make_brokers(3, 0);

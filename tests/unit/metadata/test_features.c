@@ -1,5 +1,5 @@
-/* The cluster's level and Kafka's features: what is told of them, and what the
- * metadata leader makes of a wish to change them. */
+/* Tests the cluster level and Kafka's features: how they are reported, and how
+ * the metadata leader handles update requests. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,8 +8,8 @@
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 
-/* As a later release may have them: one that comes with a level, and one that
- * can be set back. */
+/* Features of a hypothetical later release: one that is tied to a level, and
+ * one that can be downgraded. */
 static const struct feature later[] = {
     {.name = FEATURE_LEVEL,
      .max = LEVEL_NEWEST,
@@ -77,7 +77,7 @@ static void teardown(void)
     image_free(image);
 }
 
-/* Decides, applies what came of it; the first item's result. */
+/* Decides a change and applies its records. Returns the first item's result. */
 static struct metadata_topic_result run(struct change c)
 {
     decide_free(&d);
@@ -126,7 +126,7 @@ START_TEST(test_level__rises_when_all_support_it)
     }
     ck_assert_int_eq(finalize().error, KAFKA_NONE);
     ck_assert_uint_eq(image_level(image), LEVEL_NEWEST);
-    ck_assert_int_eq(finalize().error, KAFKA_NONE); /* once more: nothing */
+    ck_assert_int_eq(finalize().error, KAFKA_NONE); /* repeating is a no-op */
     ck_assert_uint_eq(d.records.size, 0);
 }
 END_TEST
@@ -146,9 +146,7 @@ START_TEST(test_level__never_falls)
 }
 END_TEST
 
-/* What Kafka's tools send for a release raises the level too; it is Kafka's own
- * number, and the same at each level of ours. */
-/* A new cluster has all that this release can do. */
+/* A new cluster has every feature that this release supports. */
 START_TEST(test_the_newest_level__has_every_feature_at_its_newest)
 {
     const struct feature *known;
@@ -160,6 +158,8 @@ START_TEST(test_the_newest_level__has_every_feature_at_its_newest)
 }
 END_TEST
 
+/* The version that Kafka's tools send for a release also raises the level. It
+ * is Kafka's own number, and is the same at every cluster level. */
 START_TEST(test_metadata_version__raises_the_level)
 {
     const struct metadata_feature_change item = {FEATURE_METADATA, 30,
@@ -172,7 +172,7 @@ START_TEST(test_metadata_version__raises_the_level)
     d.levels = told_of;
     decide_change(&d, &c);
     ck_assert_int_eq(d.answer.results[0].error, KAFKA_NONE);
-    ck_assert_uint_eq(d.records.size, 0); /* only asked */
+    ck_assert_uint_eq(d.records.size, 0); /* validation only */
     decide_free(&d);
     c.validate_only = false;
     decide_init(&d, image, &prng);
@@ -183,7 +183,7 @@ START_TEST(test_metadata_version__raises_the_level)
 }
 END_TEST
 
-/* Features that came with a level stay at those behind it. */
+/* A feature introduced at one level remains at all later levels. */
 START_TEST(test_features__none_falls)
 {
     const struct feature *own;
@@ -198,7 +198,7 @@ START_TEST(test_features__none_falls)
 }
 END_TEST
 
-/* What clients are told when nothing was set: a number for every level. */
+/* Every level defines the version that clients see when none was set. */
 START_TEST(test_features__at_each_level)
 {
     const struct feature *all;
@@ -256,7 +256,7 @@ START_TEST(test_features__all_or_none)
 }
 END_TEST
 
-/* One that supports less than the cluster has is not registered. */
+/* A broker that does not support the cluster's level cannot register. */
 START_TEST(test_register__of_an_older_release)
 {
     char host[] = "h", peer[] = "h:1";

@@ -1,5 +1,5 @@
-/* Three whole brokers of two releases: what stands for the older one says that
- * it supports no levels, and refuses what it would not know. */
+/* Three brokers of two releases. The simulated older one supports no feature
+ * levels, and rejects what it would not understand. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,7 +15,7 @@ static const struct levels older = {LEVEL_NONE, LEVEL_NONE};
 static struct sim *sim;
 static struct unit_broker brokers[N];
 static char properties[N][512];
-static char refused[512]; /* what the last that could not run said */
+static char refused[512]; /* the last startup error */
 
 static void on_failed(struct unit_broker *b, const char *sentence)
 {
@@ -75,7 +75,7 @@ static bool all_live(void *arg)
 static void wait_live(void)
 {
     ck_assert(sim_run_while_not(sim, all_live, NULL, 60 * SIM_S));
-    sim_run_for(sim, SIM_S); /* all have told what they support */
+    sim_run_for(sim, SIM_S); /* all have reported their levels */
 }
 
 static unsigned level(void)
@@ -170,7 +170,8 @@ static node_id leader(void)
     return metadata_leader(broker_metadata(brokers[0].broker));
 }
 
-/* Up and down as one likes, until it is finalized; never down again then. */
+/* Upgrades and rollbacks work until the upgrade is finalized. Rollbacks then
+ * fail. */
 START_TEST(test_upgrade__and_back_until_finalized)
 {
     begin(&older, "");
@@ -204,7 +205,7 @@ START_TEST(test_upgrade__and_back_until_finalized)
 }
 END_TEST
 
-/* One that knows no levels holds it back wherever it is. */
+/* Any broker without feature levels blocks finalizing. */
 START_TEST(test_finalize__not_with_an_older_one)
 {
     begin(&older, "");
@@ -234,7 +235,7 @@ START_TEST(test_finalize__not_with_an_older_one)
 }
 END_TEST
 
-/* So long after the start of the last, whoever leads meanwhile. */
+/* The delay counts from the last broker's start, across controller changes. */
 START_TEST(test_upgrade__rises_by_itself)
 {
     begin(&older, "cluster.finalize.after.ms=60000\n");

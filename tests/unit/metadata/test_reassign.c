@@ -1,5 +1,5 @@
-/* Replicas of partitions that change: what is decided, what the image makes of
- * it, and what leaders tell. */
+/* Reassignments: the controller's decisions, the image, and the leaders'
+ * reports. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -69,7 +69,7 @@ static void teardown(void)
     image_free(image);
 }
 
-/* Decides, and applies what comes of it. n < 0: back. */
+/* Decides and applies a move. n < 0 cancels it. */
 static enum kafka_error move(int n, const node_id *nodes, bool same_factor)
 {
     const struct metadata_move item = {.topic = "orders",
@@ -110,9 +110,10 @@ static void note(void *arg, const struct replica_report *report)
     record_put_members(b, &report->id, &p);
 }
 
-/* A leader's report on its whole way into the image; was there any news? */
-static bool tell(int32_t term, uint64_t index, int n,
-                 const struct group_replica *replicas)
+/* Passes a leader's report all the way into the image. Returns whether it was
+ * new. */
+static bool send_report(int32_t term, uint64_t index, int n,
+                        const struct group_replica *replicas)
 {
     struct replica_reports *m = replica_reports_new();
     struct replica_report r = report_of(term, index, n, replicas);
@@ -174,20 +175,21 @@ START_TEST(test_move__ends_when_its_group_has_what_is_wanted)
 
     const struct group_replica on_the_way[] = {{1, 1}, {2, 2}, {3, 3}, {4, 4}};
     const struct group_replica done[] = {{4, 4}, {2, 2}, {1, 1}};
-    ck_assert(tell(2, 10, 4, on_the_way));
+    ck_assert(send_report(2, 10, 4, on_the_way));
     ck_assert_int_eq(partition()->n_replicas, 4);
     ck_assert_ptr_nonnull(image_move(image, &P0));
     ck_assert_int_eq(move(3, other, true), KAFKA_NONE); /* it is to have 3 */
-    ck_assert(tell(2, 14, 3, done));
+    ck_assert(send_report(2, 14, 3, done));
     ck_assert_int_eq(partition()->n_replicas, 3);
     ck_assert_int_eq(partition()->replicas[0].node, 4);
     ck_assert_ptr_null(image_move(image, &P0));
 
-    ck_assert(!tell(2, 14, 3, done));       /* known */
-    ck_assert(!tell(2, 10, 4, on_the_way)); /* late */
-    ck_assert(!tell(1, 99, 4, on_the_way)); /* of a leader before */
+    ck_assert(!send_report(2, 14, 3, done));       /* known */
+    ck_assert(!send_report(2, 10, 4, on_the_way)); /* late */
+    ck_assert(!send_report(1, 99, 4, on_the_way)); /* from an earlier leader */
     ck_assert_int_eq(partition()->n_replicas, 3);
-    ck_assert(tell(3, 20, 4, on_the_way)); /* by who does not know that yet */
+    /* from a leader that does not know that yet */
+    ck_assert(send_report(3, 20, 4, on_the_way));
     ck_assert_int_eq(partition()->n_replicas, 4);
     ck_assert(replica_lists_equal(image_move(image, &P0)->target, 3, done, 3));
 }
@@ -198,7 +200,7 @@ START_TEST(test_move__goes_back)
     const node_id other[] = {4, 5, 1};
     const struct group_replica without_2[] = {{1, 1}, {3, 3}, {4, 4}};
     ck_assert_int_eq(move(3, other, true), KAFKA_NONE);
-    ck_assert(tell(2, 10, 3, without_2));
+    ck_assert(send_report(2, 10, 3, without_2));
     ck_assert_int_eq(move(-1, NULL, true), KAFKA_NONE);
     const struct image_move *m = image_move(image, &P0);
     ck_assert_int_eq(m->n_target, 3);
@@ -206,15 +208,16 @@ START_TEST(test_move__goes_back)
     ck_assert_int_eq(m->target[1].node, 2);
     ck_assert_uint_gt(m->target[1].id, 5); /* its old replica is void */
     ck_assert_uint_eq(m->target[2].id, 3);
-    ck_assert_int_eq(move(-1, NULL, true), KAFKA_NONE); /* it does already */
+    ck_assert_int_eq(move(-1, NULL, true), KAFKA_NONE); /* already cancelled */
     struct group_replica back[3];
     memcpy(back, m->target, sizeof back);
-    ck_assert(tell(3, 20, 3, back));
+    ck_assert(send_report(3, 20, 3, back));
     ck_assert_ptr_null(image_move(image, &P0));
 }
 END_TEST
 
-/* Its group may have taken it in before it hears that it is not wanted. */
+/* The Raft group may add a replica before it learns that it is no longer
+ * wanted. */
 START_TEST(test_move__a_replica_keeps_its_id)
 {
     const node_id four[] = {1, 2, 4}, five[] = {1, 2, 5};
@@ -228,8 +231,8 @@ START_TEST(test_move__a_replica_keeps_its_id)
     ck_assert_uint_eq(image_move(image, &P0)->target[2].id, 4);
     ck_assert_int_eq(move(3, five, true), KAFKA_NONE);
     ck_assert_uint_eq(image_move(image, &P0)->target[2].id, 5);
-    ck_assert(tell(2, 10, 4, with_4));
-    ck_assert(tell(2, 12, 4, without_4)); /* now it is void */
+    ck_assert(send_report(2, 10, 4, with_4));
+    ck_assert(send_report(2, 12, 4, without_4)); /* now it is void */
     ck_assert_int_eq(move(3, four, true), KAFKA_NONE);
     ck_assert_uint_eq(image_move(image, &P0)->target[2].id, 6);
 }
@@ -265,7 +268,7 @@ START_TEST(test_move__is_in_a_dump)
     ck_assert_int_eq(image_move(l.image, &P0)->target[1].node, 5);
     ck_assert_int_eq(l.n_told, 1);
 
-    ck_assert(tell(2, 10, 3, some));
+    ck_assert(send_report(2, 10, 3, some));
     l.n_told = 0;
     image_dump(image, load, &l);
     const struct image_partition *p =
@@ -276,7 +279,7 @@ START_TEST(test_move__is_in_a_dump)
 
     struct group_replica done[3];
     memcpy(done, image_move(image, &P0)->target, sizeof done);
-    ck_assert(tell(2, 11, 3, done));
+    ck_assert(send_report(2, 11, 3, done));
     l.n_told = 0;
     image_dump(image, load, &l);
     ck_assert_ptr_null(image_move(l.image, &P0));

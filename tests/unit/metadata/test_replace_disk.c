@@ -1,5 +1,5 @@
-/* A broker that comes back with an empty disk: when it is let in, and which
- * replicas it gets in place of those it had. */
+/* A broker that returns with an empty disk: when it is admitted, and which
+ * replicas replace its old ones. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -116,7 +116,7 @@ static enum kafka_error set(node_id node, const char *value)
     return e;
 }
 
-/* The id of its replica of the metadata's group; 0: it is not let in. */
+/* Returns its metadata replica's id, or 0 if it is rejected. */
 static int64_t join(node_id node, uint8_t directory)
 {
     char host[] = "", peer[] = "new:1";
@@ -234,8 +234,8 @@ static bool has_lost(const char *topic, node_id node)
     return image_has_lost(image, &id, node);
 }
 
-/* An empty disk has no replica, whatever the cluster was told to forget: with
- * its old ids it would vote a second time, and know nothing of what it
+/* An empty disk never inherits replicas, even if the broker was unregistered.
+ * With its old ids it could vote twice, and would lack what it had
  * acknowledged. */
 START_TEST(test_replace__of_who_was_unregistered)
 {
@@ -368,7 +368,7 @@ static void lose_disk(node_id node)
     put_broker(node, (uint8_t)(node + 10), true);
 }
 
-/* Only when it is certain that nobody else can go on. */
+/* Recovery is allowed only if no other replicas can continue. */
 START_TEST(test_recover__is_refused_while_others_may_come_back)
 {
     create("a", 1, 3);
@@ -396,12 +396,12 @@ START_TEST(test_recover__is_refused_while_others_may_come_back)
         ck_assert_int_eq(moves[0]->alone == p->replicas[k].id, left);
     }
     ck_assert_int_gt(moves[0]->alone_term, p->leader_epoch);
-    ck_assert_int_eq(recover("a"), KAFKA_NONE); /* it does already */
+    ck_assert_int_eq(recover("a"), KAFKA_NONE); /* already recovering */
     ck_assert_int_eq(image_moves(image, &moves), 1);
 }
 END_TEST
 
-/* The metadata list learners like voters, and hear of changes late. */
+/* The metadata lists learners like voters, and learns of changes late. */
 START_TEST(test_recover__replicas_know_who_votes)
 {
     const node_id left[] = {3, 2};
@@ -418,8 +418,8 @@ START_TEST(test_recover__replicas_know_who_votes)
 }
 END_TEST
 
-/* Two of five are left: the one that has more goes on, once both have told how
- * much that is. The other one keeps its id, and learns from there. */
+/* Two of five survive. Once both have reported, the longer log wins. The other
+ * replica keeps its id and catches up. */
 START_TEST(test_recover__of_several)
 {
     put_broker(4, 4, true);
@@ -469,7 +469,7 @@ START_TEST(test_recover__of_none)
 }
 END_TEST
 
-/* The one that went on alone is lost too, before others had all it had. */
+/* The recovered replica is lost too, before others have copied it. */
 START_TEST(test_recover__once_more)
 {
     create("a", 1, 2);

@@ -1,5 +1,5 @@
-/* Delegation tokens in the metadata: who may do what with them, by the leader's
- * clock, and that a snapshot has them. */
+/* Delegation tokens in the metadata: permissions, expiry by the controller's
+ * clock, and snapshots. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -45,7 +45,8 @@ static void teardown(void)
     image_free(image);
 }
 
-/* By way of its bytes, as between brokers; the error. */
+/* Encodes, decodes and decides a change, as between brokers. Returns the
+ * error. */
 static enum kafka_error run(const char *user, enum token_wish wish,
                             const char *id, int64_t expires_ms)
 {
@@ -71,7 +72,8 @@ static enum kafka_error run(const char *user, enum token_wish wish,
     change_encode(&bytes, &c);
     for (size_t n = 0; n < bytes.size; n++) {
         if (change_decode(bytes.data, n, &back) == ERR_OK) {
-            ck_assert_ptr_null(back.by.user); /* all but who asks */
+            /* only the requesting user is missing */
+            ck_assert_ptr_null(back.by.user);
             change_free(&back);
         }
     }
@@ -142,7 +144,7 @@ START_TEST(test_tokens__are_kept)
     ck_assert_int_eq(t->max_ms, now_ms + 1000);
     ck_assert_uint_eq(image_tokens(other)->bytes, image_tokens(image)->bytes);
     image_free(other);
-    /* long after its end it goes by itself */
+    /* it is deleted automatically, long after its expiry */
     for (int i = 0; i < 2; i++) {
         decide_free(&d);
         decide_init(&d, image, &prng);
@@ -156,7 +158,7 @@ START_TEST(test_tokens__are_kept)
 }
 END_TEST
 
-/* Each shard has them all, and a snapshot too. Some end never. */
+/* Every shard and snapshot holds all tokens, and some never expire. */
 START_TEST(test_tokens__have_a_bound)
 {
     static char name[60001], id[16], x[] = "x", *renewers[LIMIT_TOKEN_RENEWERS];

@@ -1,4 +1,4 @@
-/* What a whole broker in the simulated world tells those who lack a right. */
+/* A simulated broker's responses to clients that lack a permission. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +22,7 @@
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
-/* Everybody may do what no ACL is about. */
+/* Resources without an ACL are open to all users. */
 #define GUARDED                                                 \
     "log.dirs=/data\nauthorizer.class.name="                    \
     "org.apache.kafka.metadata.authorizer.StandardAuthorizer\n" \
@@ -207,7 +207,7 @@ static int16_t hear_fetch(void)
     return a.responses[0].partitions[0].error_code;
 }
 
-/* It began when that was allowed, and ends when it is not. */
+/* The permission is revoked while the fetch waits. */
 START_TEST(test_fetch__waits_with_its_rights)
 {
     begin();
@@ -257,7 +257,8 @@ static bool group_has(struct wire_str group, const char *ms)
            wire_str_is(a.results[0].configs[0].value, ms);
 }
 
-/* No ACL is about such a name, so it must not stand for the one before it. */
+/* No ACL covers such a name, so it must not be read as the part before the
+ * NUL. */
 START_TEST(test_names__do_not_end_at_a_zero_byte)
 {
     struct wire_str tea = {"tea\0x", 5}, plain = WIRE_STR("tea");
@@ -328,7 +329,7 @@ static void begin_three(struct unit_broker units[3])
     unit_client_connect(&clients[1], sim, host, "b2:9092", &arena);
 }
 
-/* The broker that is asked has not heard of the topics yet. */
+/* The receiving broker does not know the topics yet. */
 START_TEST(test_delete__by_id_takes_the_right_where_a_broker_lags)
 {
     struct unit_broker units[3];

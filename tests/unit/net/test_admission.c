@@ -1,4 +1,4 @@
-/* Connections let in, by number and by address. */
+/* Connection limits, in total and per address. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,7 +54,7 @@ START_TEST(test_admission__in_all_and_by_address)
     admission_leave(one);
     ck_assert_ptr_nonnull(enter("10.0.0.1"));
     ck_assert_ptr_null(enter("10.0.0.1"));
-    /* one that was lowered closes nothing, and lets nobody in */
+    /* a lowered limit closes no connection, but admits none */
     limits.all = 0;
     admission_leave(two);
     ck_assert_ptr_null(enter("10.0.0.2"));
@@ -86,7 +86,7 @@ START_TEST(test_admission__told_now_and_then)
 }
 END_TEST
 
-/* Clients that come once each, from addresses of their own, leave nothing. */
+/* One-time clients from distinct addresses leave no entries behind. */
 START_TEST(test_admission__places_are_given_back)
 {
     struct admission_place *stays = enter("stays");
@@ -118,7 +118,8 @@ START_TEST(test_admission__by_listener)
     limits.per_listener = 5;
     struct admission_place *other = enter("10.0.0.1");
     ck_assert_ptr_nonnull(other);
-    ck_assert_ptr_null(enter("10.0.0.1")); /* an address counts on all */
+    /* an address's limit spans all listeners */
+    ck_assert_ptr_null(enter("10.0.0.1"));
     limits.listener = 1;
     limits.per_listener = 1;
     admission_leave(other);

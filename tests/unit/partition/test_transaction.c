@@ -1,6 +1,6 @@
-/* Transactions in one partition: what consumers of read_committed see, through
- * settling, segments, restarts and deletion, beside a model; and batches that
- * wait for what comes before their transaction. */
+/* Transactions in one partition. Compares what read_committed consumers see
+ * with a model, across flushes, segment rolls, restarts and deletion. Also
+ * tests batches that wait for verification or an earlier marker. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +32,7 @@ static void call_end(struct env *env, void *arg)
     partition_end_transaction(w.p, &e->req);
 }
 
-/* Writes a marker; the answer. */
+/* Writes a marker, and returns the error code. */
 static enum kafka_error end_as(int64_t pid, int16_t epoch, bool commits,
                                bool bumps, int32_t coordinator_epoch)
 {
@@ -79,14 +79,14 @@ static void txn_world_begin(uint64_t seed)
 #define READ_MAX 20000
 
 struct seen {
-    int64_t offsets[READ_MAX]; /* base offsets of batches that count */
+    int64_t offsets[READ_MAX]; /* base offsets of the visible batches */
     int n;
     int64_t next;
 };
 
 static void filter(const struct fetched *f, struct seen *seen)
 {
-    int64_t gone[64]; /* producers whose batches do not count now */
+    int64_t gone[64]; /* producers whose batches are being skipped as aborted */
     int n_gone = 0, at = 0;
     for (int32_t left = f->bytes, from = 0; left > 0;) {
         struct batch_header h;
@@ -125,14 +125,14 @@ static void filter(const struct fetched *f, struct seen *seen)
     ck_assert_int_eq(n_gone, open);
 }
 
-/* All that is to be had from `from` on. */
+/* Reads everything from `from` on. */
 static void read_committed(int64_t from, int32_t max, struct seen *seen)
 {
     seen->n = 0;
     seen->next = from;
     for (;;) {
-        uint32_t era =
-            w.p->segments.era; /* compacted meanwhile, it is asked again */
+        /* retried if it is compacted meanwhile */
+        uint32_t era = w.p->segments.era;
         struct fetched f = fetch_committed(seen->next, max);
         ck_assert_int_eq(f.error, KAFKA_NONE);
         filter(&f, seen);
@@ -199,7 +199,7 @@ START_TEST(test_transaction__aborted_one_is_named_redpanda_6630)
 }
 END_TEST
 
-/* The marker lies many segments behind what it aborts. */
+/* The marker is many segments after the records that it aborts. */
 START_TEST(test_transaction__marker_is_found_segments_later)
 {
     txn_world_begin(3);
@@ -232,7 +232,7 @@ START_TEST(test_transaction__marker_sent_again_is_done_kafka_19999)
     write(7, 3, 0, 1);
     ck_assert_int_eq(end_as(7, 4, true, true, 5), KAFKA_NONE);
     int64_t after = partition_end(w.p).v;
-    /* The answer was lost; nothing is written twice. */
+    /* The response was lost. The retry writes nothing. */
     ck_assert_int_eq(end_as(7, 4, true, true, 5), KAFKA_NONE);
     ck_assert_int_eq(partition_end(w.p).v, after);
     /* Late, it does not end the next transaction. */
@@ -244,7 +244,7 @@ START_TEST(test_transaction__marker_sent_again_is_done_kafka_19999)
     ck_assert_int_eq(end_as(7, 5, false, true, 4),
                      KAFKA_TRANSACTION_COORDINATOR_FENCED);
     ck_assert_int_eq(partition_last_stable(w.p).v, after);
-    /* One for a producer that never came here keeps it from coming late. */
+    /* A marker for an unknown producer fences its delayed batches. */
     ck_assert_int_eq(end_as(9, 2, false, false, 5), KAFKA_NONE);
     produce(txn_batch(9, 1, 0, 1), KAFKA_INVALID_PRODUCER_EPOCH);
     crash(SIM_RANDOM);
@@ -332,7 +332,8 @@ START_TEST(test_transaction__begins_when_the_coordinator_agrees)
     asking_world_begin(6);
     struct produced *a = sent(0, 0), *b = sent(0, 1), *c = sent(0, 2);
     ck_assert(!a->done && !b->done && !c->done);
-    ck_assert_int_eq(produce_plain(1, 1000, 10), 0); /* others go on */
+    /* other producers are not blocked */
+    ck_assert_int_eq(produce_plain(1, 1000, 10), 0);
     agree(KAFKA_NONE);
     answered(a, KAFKA_NONE, 1);
     answered(b, KAFKA_NONE, 2);
@@ -350,7 +351,7 @@ START_TEST(test_transaction__begins_when_the_coordinator_agrees)
 }
 END_TEST
 
-/* Somebody names the producer of another transactional id. */
+/* A request uses the producer id of another transactional id. */
 START_TEST(test_transaction__a_refusal_is_of_its_id_alone)
 {
     asking_world_begin(6);
@@ -390,7 +391,8 @@ START_TEST(test_transaction__next_one_waits_for_the_marker_kafka_18575)
 }
 END_TEST
 
-/* KAFKA-14884: asked, aborted, begun anew: the old answer does not count. */
+/* KAFKA-14884: a verification from before an abort does not apply to the next
+ * transaction. */
 START_TEST(test_transaction__answer_from_before_a_marker_is_stale_kafka_14884)
 {
     asking_world_begin(8);
@@ -410,8 +412,8 @@ START_TEST(test_transaction__answer_from_before_a_marker_is_stale_kafka_14884)
 }
 END_TEST
 
-/* The same where nothing had come of the transaction that was aborted: there is
- * nothing to end, but what was said of it counts no more. */
+/* The same if the aborted transaction wrote nothing: there is nothing to end,
+ * but its verification is still stale. */
 START_TEST(test_transaction__answer_from_before_an_end_of_nothing_is_stale)
 {
     asking_world_begin(10);
@@ -432,7 +434,7 @@ START_TEST(test_transaction__answer_from_before_an_end_of_nothing_is_stale)
 }
 END_TEST
 
-/* What is said of one epoch is not said of the next, which came meanwhile. */
+/* One epoch's verification result does not apply to the next epoch. */
 START_TEST(test_transaction__answer_is_of_one_epoch)
 {
     asking_world_begin(12);
@@ -446,7 +448,8 @@ START_TEST(test_transaction__answer_is_of_one_epoch)
 }
 END_TEST
 
-/* Coordinators that do not answer stop nobody whose coordinator does. */
+/* Unresponsive coordinators do not block the producers of other
+ * coordinators. */
 static struct partition_begin *unanswered[LIMIT_PRODUCE_WAITING + 2];
 static int n_unanswered;
 
@@ -482,7 +485,7 @@ START_TEST(test_transaction__who_waits_for_long_makes_room)
         d[i] = waiting_of(100 + i);
     }
     run();
-    struct produced *one = waiting_of(7); /* nobody has waited for long */
+    struct produced *one = waiting_of(7); /* no request has waited long */
     run();
     answered(one, KAFKA_REQUEST_TIMED_OUT, -1);
     sim_run_for(w.sim, LIMIT_PRODUCE_HELD_ALONE_MS * SIM_MS);
@@ -521,8 +524,8 @@ START_TEST(test_transaction__coordinators_do_not_wait)
 }
 END_TEST
 
-/* Offsets whose way took longer than their transaction: whoever reads them
- * would wait for its end for ever. */
+/* Offsets that arrive after their transaction has ended would block their
+ * readers forever. */
 START_TEST(test_transaction__coordinators_come_late)
 {
     txn_world_begin(13);
@@ -580,8 +583,8 @@ START_TEST(test_transaction__nobody_waits_any_more)
 }
 END_TEST
 
-/* A client that wants no answer has no time-out either: its requests would keep
- * the place of others until the marker comes. */
+/* A client with acks=0 has no timeout, so its requests would fill the queue
+ * until the marker arrives. */
 START_TEST(test_transaction__nobody_waits_for_ever)
 {
     static struct produced *held[LIMIT_PRODUCE_WAITING];
@@ -617,7 +620,7 @@ START_TEST(test_transaction__nobody_waits_for_ever)
 }
 END_TEST
 
-/* ---- beside a model ------------------------------------------------------ */
+/* ---- comparison with a model --------------------------------------------- */
 #define PRODUCERS 5
 #define BATCHES 6000
 
@@ -795,7 +798,7 @@ START_TEST(test_transaction__compaction_forgets_it)
         write(7, 0, i, 1);
         end(7, 0, i % 2 == 0);
     }
-    write(8, 0, 0, 1); /* open: nothing behind it is compacted */
+    write(8, 0, 0, 1); /* open, so nothing after it is compacted */
     for (int i = 0; i < 20; i++) {
         produce_plain(1, 1000, 100);
     }
@@ -849,7 +852,7 @@ START_TEST(test_transaction__reader_gets_to_the_open_one)
         ck_assert_int_eq(seen.next, open);
         ck_assert_int_eq(seen.n, (from == 0) + (from <= 1 && _i == 0));
     }
-    /* librdkafka commits behind a marker, but not behind an empty batch */
+    /* librdkafka commits past a marker, but not past an empty batch */
     struct batch_header h;
     struct fetched f = fetch_committed(open - 1, 1 << 20);
     ck_assert_int_eq(batch_header_read(f.batches, (size_t)f.bytes, &h), ERR_OK);
@@ -914,8 +917,8 @@ START_TEST(test_transaction__random_beside_a_model)
 }
 END_TEST
 
-/* A coordinator misses the answer to its marker, is deposed, and tries again
- * when its successor has completed that transaction. */
+/* A coordinator misses its marker's response, is deposed, and retries after its
+ * successor has completed that transaction. */
 START_TEST(test_transaction__delayed_marker_jepsen_bufstream)
 {
     txn_world_begin(20);
@@ -998,7 +1001,7 @@ START_TEST(test_transaction__new_leader_sees_no_gap_librdkafka_3575)
     produce(txn_batch(7, 0, 1, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
     sim_node_call(w.node, 0, call_ready, NULL);
     run();
-    /* It was in flight behind the one that was turned away. */
+    /* It was in flight after the rejected one. */
     produce(txn_batch(7, 0, 2, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
     write(7, 0, 1, 1);
     crash(SIM_KILL);

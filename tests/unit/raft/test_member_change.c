@@ -1,5 +1,5 @@
-/* The members of a group change: the leader takes the steps, whoever that is;
- * and what keeps them safe. */
+/* Membership changes of a Raft group, across leader changes, and their safety
+ * rules. */
 #include <check.h>
 #include <string.h>
 
@@ -16,7 +16,7 @@ static struct group *group(int at)
 }
 
 /* "ABD": the most preferred leader first. */
-static void tell(int at, const char *who)
+static void set_desired(int at, const char *who)
 {
     struct group_replica list[LAB_MAX];
     int n = (int)strlen(who);
@@ -29,13 +29,13 @@ static void tell(int at, const char *who)
 
 static const char *wanted;
 
-/* Told to all that are up. */
+/* Sets the desired members on all running replicas. */
 static void want(const char *who)
 {
     wanted = who;
     for (int at = 0; at < lab->n; at++)
         if (lab->nodes[at].host != NULL)
-            tell(at, who);
+            set_desired(at, who);
 }
 
 /* What the log of one replica says: "ABd" has a learner D. */
@@ -66,13 +66,14 @@ static void end(void)
     lab_free(lab);
 }
 
-/* Who leads and has no wish is told again, as a broker does. */
+/* Gives the desired members again to a leader that has none, as a broker
+ * does. */
 static bool is_done(void)
 {
     int leader = lab_leader(lab);
 
     if (leader >= 0 && !group_has_wish(group(leader)))
-        tell(leader, wanted);
+        set_desired(leader, wanted);
     return leader >= 0 && group_change(group(leader)).done;
 }
 
@@ -92,7 +93,7 @@ static void propose(int n)
     }
 }
 
-/* ---- what is wanted comes to be ------------------------------------------ */
+/* ---- reaching the desired members ---------------------------------------- */
 
 START_TEST(one_is_replaced)
 {
@@ -111,7 +112,7 @@ START_TEST(one_is_replaced)
 }
 END_TEST
 
-/* For 50 ms all goes its way, but D's disk stands still. */
+/* Runs for 50 ms while D's disk is stalled. */
 static void run_without_disk(void)
 {
     lab_pass(lab, 50);
@@ -125,7 +126,7 @@ static void run_without_disk(void)
     }
 }
 
-/* However rarely the leader looks by then. */
+/* Even if the leader's poll interval has grown. */
 START_TEST(who_has_caught_up_votes_at_once)
 {
     begin(4, 3);
@@ -157,7 +158,7 @@ START_TEST(a_dead_one_is_replaced)
     run_until_done(5000);
     ck_assert_str_eq(members(A), "ABD");
     ck_assert_str_eq(members(D), "ABD");
-    lab_up(lab, C); /* it believes that it votes, and disturbs nobody */
+    lab_up(lab, C); /* it still acts as a voter, but disrupts nothing */
     lab_run(lab, 20000);
     ck_assert_int_eq(lab_leader(lab), A);
     ck_assert_uint_eq(group_role(group(C)).term.v, group_role(group(A)).term.v);
@@ -227,13 +228,13 @@ START_TEST(only_the_order_changes)
 }
 END_TEST
 
-/* Nor brings one back whom the group has let go since it was told. */
+/* An outdated list does not bring back a replica that was removed since. */
 START_TEST(an_old_wish_is_void)
 {
     begin(3, 3);
     want("ABC");
     run_until_done(1000);
-    tell(A, "AB"); /* newer, which B has not heard */
+    set_desired(A, "AB"); /* newer, which B has not heard */
     for (int t = 0; t < 5000 && strcmp(members(B), "AB") != 0; t += 50)
         lab_run(lab, 50);
     ck_assert_str_eq(members(B), "AB");
@@ -248,7 +249,7 @@ START_TEST(an_old_wish_is_void)
 }
 END_TEST
 
-/* A new leader goes on where the last one stopped. */
+/* A new leader resumes where the last one stopped. */
 START_TEST(leaders_change_meanwhile)
 {
     begin(5, 3);
@@ -322,8 +323,8 @@ static void set_levels(int node, unsigned level, unsigned saved)
     lab->nodes[node].host->level_saved = saved;
 }
 
-/* Brokers of older releases do not know how to go back, and must refuse a log
- * in which members have changed: its checkpoint says so first. */
+/* Older releases cannot undo a membership change, so they must reject such a
+ * log. The checkpoint records the feature level first. */
 START_TEST(not_below_its_level)
 {
     begin(4, 3);
@@ -373,14 +374,14 @@ START_TEST(void_before_its_files_go)
     run_until_done(5000);
     ck_assert_int_eq(raft_host_delete(lab->nodes[C].host, group(C)), ERR_OK);
     lab_turn(lab);
-    ck_assert_ptr_nonnull(group(C)); /* not told that it is closed */
+    ck_assert_ptr_nonnull(group(C)); /* not reported as closed yet */
     lab_sync(lab, C);
     ck_assert_ptr_null(group(C));
     end();
 }
 END_TEST
 
-/* Who is told of them knows only what is committed. */
+/* group_seats returns only the committed configuration. */
 START_TEST(seats_are_committed)
 {
     struct group_seat seats[GROUP_MEMBERS_MAX];
@@ -405,8 +406,8 @@ END_TEST
 
 /* ---- a lost majority ----------------------------------------------------- */
 
-/* Two of three are gone with their disks: the third goes on alone, with all it
- * has, and others join it. */
+/* Two of three disks are lost. The third replica recovers with all its entries,
+ * and others join it. */
 START_TEST(one_goes_on_alone)
 {
     begin(5, 3);
@@ -469,7 +470,7 @@ START_TEST(one_goes_on_alone_below_that_level)
 }
 END_TEST
 
-/* Nobody who votes is left, but one that was to replace them. */
+/* Only a learner survives. */
 START_TEST(a_learner_goes_on_alone)
 {
     const struct raft_member list[] = {{A + 1, A, MEMBER_VOTER},
@@ -502,9 +503,7 @@ START_TEST(a_learner_goes_on_alone)
 }
 END_TEST
 
-/* The only voter that is left steps down and lives on: nobody tells the
- * learner.
- */
+/* The last voter steps down but stays up, and the learner is not notified. */
 START_TEST(a_learner_forgets_a_silent_leader)
 {
     const struct raft_member list[] = {{A + 1, A, MEMBER_VOTER},

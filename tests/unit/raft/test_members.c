@@ -1,5 +1,6 @@
-/* Who belongs to a group: its list follows the log; who joins has no vote
- * before the leader says so; who was away hears those that joined meanwhile. */
+/* A Raft group's member list follows its log. A joining replica has no vote
+ * until the leader promotes it, and a returning one accepts members that joined
+ * meanwhile. */
 #include <check.h>
 #include <string.h>
 
@@ -124,7 +125,7 @@ START_TEST(list_follows_the_log)
 }
 END_TEST
 
-/* Its list is the one of before; the leader is not in it. */
+/* Its member list is outdated, and lacks the leader. */
 START_TEST(who_was_away_hears_who_joined)
 {
     lab_crash(lab, C, 0);

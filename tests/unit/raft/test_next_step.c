@@ -1,5 +1,6 @@
-/* The steps from one list of members to another: every configuration of up to
- * five replicas, every wanted list, everybody dead, behind or there. */
+/* The steps between two member lists, for every configuration of up to five
+ * replicas and every desired list, with each replica dead, behind or caught
+ * up. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -75,7 +76,7 @@ static void wrong(struct play *p, const char *what)
         p->wrong = what;
 }
 
-/* What must be true of every change, whoever asked for it. */
+/* Checks the invariants of a single change. */
 static void check_change(struct play *p, const struct raft_member *after,
                          int n_after)
 {
@@ -120,7 +121,7 @@ static struct step play_next(const struct play *p,
     return next_step(out, p->n, p->leader, p->wanted, p->n_wanted, p->n_voters);
 }
 
-/* Goes on until it ends or waits. */
+/* Takes steps until the change finishes or waits. */
 static void play_steps(struct play *p)
 {
     for (int i = 0; i < STEPS_MAX && p->wrong == NULL; i++) {
@@ -156,7 +157,8 @@ static bool is_reached(const struct play *p)
     return p->n == p->n_wanted;
 }
 
-/* Newcomers live and have everything, and most of those wanted do. */
+/* Whether the new replicas, and a majority of the desired ones, are caught
+ * up. */
 static bool can_be_reached(const struct play *p)
 {
     int there = 0;
@@ -278,8 +280,8 @@ END_TEST
 
 /* ---- single steps, as a reader would expect them ------------------------- */
 
-/* Those wanted behind a comma only learn. "1v 2v 3vx 4l": x is dead, b behind,
- * u does not know the configuration. */
+/* Desired replicas after a comma are learners. In "1v 2v 3vx 4l", x means dead,
+ * b behind, and u unaware of the configuration. */
 static struct step step_of(const char *members, replica_id leader,
                            const char *wanted)
 {
@@ -325,14 +327,14 @@ static const struct {
 } steps[] = {
     {"1v 2v 3v", 1, "123", {STEP_NONE, 0, GROUP_WAIT_NONE}},
     {"1v 2v 3v", 1, "312", {STEP_ORDER, 0, GROUP_WAIT_NONE}},
-    /* one is replaced that lives */
+    /* replacing a live replica */
     {"1v 2v 3v", 1, "124", {STEP_ADD, 4, GROUP_WAIT_NONE}},
     {"1v 2v 3v 4lb", 1, "124", {STEP_WAIT, 4, GROUP_WAIT_LOG}},
     {"1v 2v 3v 4l", 1, "124", {STEP_PROMOTE, 4, GROUP_WAIT_NONE}},
     {"1v 2v 3v 4v", 1, "124", {STEP_DEMOTE, 3, GROUP_WAIT_NONE}},
     {"1v 2v 4v 3lu", 1, "124", {STEP_WAIT, 3, GROUP_WAIT_LOG}},
     {"1v 2v 4v 3l", 1, "124", {STEP_REMOVE, 3, GROUP_WAIT_NONE}},
-    /* and one that is dead: kept until its place can be taken */
+    /* a dead one is kept until its replacement is ready */
     {"1v 2v 3vx", 1, "124", {STEP_ADD, 4, GROUP_WAIT_NONE}},
     {"1v 2v 3vx 4lb", 1, "124", {STEP_WAIT, 4, GROUP_WAIT_LOG}},
     {"1v 2v 3vx 4l", 1, "124", {STEP_REMOVE, 3, GROUP_WAIT_NONE}},
@@ -342,20 +344,20 @@ static const struct {
     {"4vx 1v 2v 3v", 1, "423", {STEP_HAND_OVER, 2, GROUP_WAIT_NONE}},
     {"1v 2v", 1, "2", {STEP_HAND_OVER, 2, GROUP_WAIT_NONE}},
     {"1v 2v", 2, "2", {STEP_DEMOTE, 1, GROUP_WAIT_NONE}},
-    /* somebody who is not concerned is dead: nobody waits for it */
+    /* a dead replica that is not involved causes no wait */
     {"1v 2vx 3v 4l", 1, "124", {STEP_PROMOTE, 4, GROUP_WAIT_NONE}},
     {"1v 2vx 3v 4v", 1, "124", {STEP_DEMOTE, 3, GROUP_WAIT_NONE}},
-    /* but where the rest would be no majority */
+    /* unless the majority needs it */
     {"1v 2vx 3v", 1, "12", {STEP_WAIT, 2, GROUP_WAIT_MAJORITY}},
     {"1v 2vx", 1, "13", {STEP_WAIT, 2, GROUP_WAIT_MAJORITY}},
-    /* called off: who does not vote yet goes at once, with no log at all */
+    /* cancelled: a learner is removed at once, even with an empty log */
     {"1v 2v 3v 4lb", 1, "123", {STEP_REMOVE, 4, GROUP_WAIT_NONE}},
     {"1v 2v 3v 4lx", 1, "123", {STEP_REMOVE, 4, GROUP_WAIT_NONE}},
     /* a newcomer that is dead does not keep the next one from learning */
     {"1v 4lx", 1, "145", {STEP_ADD, 5, GROUP_WAIT_NONE}},
     {"1v 4lx 5lb", 1, "145", {STEP_WAIT, 4, GROUP_WAIT_MEMBER}},
     {"1v 4s", 1, "14", {STEP_ADD, 4, GROUP_WAIT_NONE}},
-    /* who only learns is added, and is no reason to wait */
+    /* a permanent learner is added without waiting for it */
     {"1v 2v 3v", 1, "123,45", {STEP_ADD, 4, GROUP_WAIT_NONE}},
     {"1v 2v 3v 4lb", 1, "123,45", {STEP_ADD, 5, GROUP_WAIT_NONE}},
     {"1v 2v 3v 4lx 5lb", 1, "123,45", {STEP_NONE, 0, GROUP_WAIT_NONE}},
@@ -397,8 +399,8 @@ START_TEST(one_replica_on_a_broker)
 }
 END_TEST
 
-/* A voter that is dead, and whose broker is to have another replica, was on a
- * disk that is lost: it goes first, for nobody waits for it. */
+/* A dead voter whose broker is to get a new replica was on a lost disk. It is
+ * removed first, because it cannot return. */
 START_TEST(lost_disk)
 {
     const struct group_replica wanted[] = {{1, 1}, {4, 2}, {3, 3}};

@@ -1,6 +1,6 @@
-/* Brokers that talk in TLS, in the simulated network: who is let in, what the
- * others hear, and how a running cluster gets there and to other certificates.
- * Each has two shards, so that half of the connections move. */
+/* TLS between simulated brokers: which peers are accepted, the errors that the
+ * rest get, and enabling TLS or rotating certificates in a running cluster.
+ * Each broker has two shards, so that half of the connections move. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,12 +32,12 @@ struct broker {
 };
 
 static struct sim *sim;
-static struct broker brokers[BROKERS + 1]; /* and one that is none */
+static struct broker brokers[BROKERS + 1]; /* the last one is an impostor */
 static struct tls_pair authority, other_authority;
 static int64_t now_ms;
 
 /* ---- certificates -------------------------------------------------------- */
-/* Broker i shows `own`, and believes one authority or both. */
+/* Broker i presents `own`, and trusts one or both CAs. */
 static void show(int i, const struct tls_pair *own, const struct tls_pair *one,
                  const struct tls_pair *other)
 {
@@ -108,7 +108,7 @@ static void on_down(void *arg, node_id node)
 static const struct transport_ops ops = {.peer_up = on_up,
                                          .peer_down = on_down};
 
-/* Looked at in one go: each assert of the library costs a write. */
+/* One check for the whole body, because each ck_assert costs a write. */
 static bool is_whole(const uint8_t *body, size_t size)
 {
     size_t i = 0;
@@ -252,7 +252,7 @@ static void do_ask(struct env *env, void *arg)
              transport_refusal(a->b->t[0], a->to));
 }
 
-/* What broker i says of its way to another. */
+/* Whether broker i's error about its connection to `to` contains `why`. */
 static bool says(int i, node_id to, const char *why)
 {
     struct asking a = {&brokers[i], to};
@@ -260,8 +260,8 @@ static bool says(int i, node_id to, const char *why)
     return strstr(brokers[i].why, why) != NULL;
 }
 
-/* The other's last words may be lost with the connection; then the next attempt
- * tells. */
+/* The peer's alert may be lost with the connection. The next attempt then
+ * reports it. */
 static void expect_why(int i, node_id to, const char *why)
 {
     for (int n = 0; n < 3 && says(i, to, "aborted"); n++) {
@@ -393,7 +393,7 @@ START_TEST(test_authority__is_exchanged_while_they_run)
 }
 END_TEST
 
-/* ---- who is not let in --------------------------------------------------- */
+/* ---- rejected peers ------------------------------------------------------ */
 START_TEST(test_refused__who_comes_in_plain_text)
 {
     start(TRANSPORT_TLS_REQUIRED, TRANSPORT_TLS_REQUIRED, TRANSPORT_PLAIN);
@@ -411,7 +411,7 @@ START_TEST(test_refused__whose_certificate_is_no_good)
         const char *hosts, *usage;
         bool stranger;
         int days;
-        const char *here, *there; /* what others say, and what it says */
+        const char *here, *there; /* the other brokers' error, and its own */
     } cases[] = {
         {"DNS:b2", NULL, true, DAYS, "add its CA to this broker's truststore",
          "rejected the certificate of this broker"},
@@ -438,14 +438,16 @@ START_TEST(test_refused__whose_certificate_is_no_good)
 }
 END_TEST
 
-/* It has answered in TLS: its peer.tls is not what is wrong. */
+/* The peer responded in TLS, so the error must not blame its peer.tls
+ * setting. */
 START_TEST(test_refused__in_the_middle_of_the_handshake)
 {
     bool told = false;
     sim_net_delay(sim, NULL, NULL, 20 * SIM_MS, 20 * SIM_MS);
     start(TRANSPORT_TLS_REQUIRED, TRANSPORT_TLS_REQUIRED,
           TRANSPORT_TLS_REQUIRED);
-    for (uint64_t ms = 10; ms < 300 && !told; ms += 10) { /* one is then */
+    for (uint64_t ms = 10; ms < 300 && !told; ms += 10) {
+        /* one of these times hits the handshake */
         restart(2, TRANSPORT_TLS_REQUIRED);
         sim_run_for(sim, ms * SIM_MS);
         sim_net_reset(sim, brokers[0].node, brokers[2].node);
@@ -456,7 +458,7 @@ START_TEST(test_refused__in_the_middle_of_the_handshake)
 }
 END_TEST
 
-/* Where it is not required nobody is lost by a bad one. */
+/* If TLS is optional, a bad certificate disconnects no broker. */
 START_TEST(test_accepted__whose_certificate_is_no_good)
 {
     show_new(2, "DNS:b7", NULL, _i == 0 ? &authority : &other_authority,
@@ -468,7 +470,7 @@ START_TEST(test_accepted__whose_certificate_is_no_good)
 }
 END_TEST
 
-/* It has a good certificate, and says to be another that runs. */
+/* It has a valid certificate, but claims a running broker's node id. */
 START_TEST(test_refused__who_takes_the_place_of_another)
 {
     struct broker *thief = &brokers[BROKERS];

@@ -1,5 +1,5 @@
-/* What the simulator's probe counts for a majority of what was on a disk that
- * is lost: the entries that were there, and nothing else. */
+/* The simulator's probe counts a lost disk towards a majority only for the
+ * entries that were on it. */
 #include <check.h>
 #include <stdlib.h>
 
@@ -33,7 +33,7 @@ START_TEST(a_lost_disk_had_its_own_entries)
     /* of the leader after it: other entries at the same places */
     ck_assert(!seen_log_was_on(&log, &lost, 11, 5, 3));
     ck_assert(!seen_log_was_on(&log, &lost, 11, 6, 3));
-    /* what came when the disk was gone */
+    /* written after the disk was lost */
     ck_assert(!seen_log_was_on(&log, &lost, 11, 7, 2));
     ck_assert(!seen_log_was_on(&log, &lost, 11, 7, 3));
     seen_log_free(&log);

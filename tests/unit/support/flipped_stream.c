@@ -12,7 +12,7 @@ struct flipped {
     uint8_t *room; /* where the bytes being read go */
 };
 
-/* A write of ours, with the turned bytes behind it. */
+/* A write to the inner stream, followed by its inverted bytes. */
 struct flipped_write {
     struct env_write req;
     struct env_write *user;
@@ -24,7 +24,7 @@ static struct flipped *flipped_of(struct env_stream *stream)
     return (struct flipped *)stream;
 }
 
-/* ---- what the inner one tells -------------------------------------------- */
+/* ---- callbacks of the inner stream --------------------------------------- */
 static void inner_connected(struct env_stream *inner, enum err status)
 {
     struct flipped *f = env_stream_arg(inner);
@@ -64,7 +64,7 @@ static const struct env_stream_ops inner_ops = {
     .closed = inner_closed,
 };
 
-/* ---- what it does -------------------------------------------------------- */
+/* ---- stream operations --------------------------------------------------- */
 static void flipped_start(struct env_stream *stream)
 {
     struct flipped *f = flipped_of(stream);
@@ -112,7 +112,7 @@ static void flipped_write(struct env_stream *stream, struct env_write *req,
 static void flipped_close(struct env_stream *stream)
 {
     struct flipped *f = flipped_of(stream);
-    if (f->inner->ops == NULL) { /* never started: nobody else frees this */
+    if (f->inner->ops == NULL) { /* never started, so no callback frees this */
         env_stream_close(f->inner);
         mem_free(f);
         return;

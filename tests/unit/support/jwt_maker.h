@@ -1,5 +1,5 @@
-/* Who issues tokens, for tests: keys, made anew each time, and what is signed
- * by them. */
+/* A token issuer for tests. It generates new keys on each run, and signs tokens
+ * with them. */
 #ifndef TESTS_UNIT_SUPPORT_JWT_MAKER_H
 #define TESTS_UNIT_SUPPORT_JWT_MAKER_H
 
@@ -14,9 +14,8 @@ struct jwt_key {
 };
 struct jwt_key jwt_key_new(const char *algorithm, const char *id);
 void jwt_key_free(struct jwt_key *key);
-/* Append text that ends with \0, which is not counted: the key as it is
- * published, {"keys":[...]} of some, and a token that says this (JSON).
- * `header`: NULL, what the key gives. */
+/* These append text with an uncounted NUL: a public JWK, a key set, and a token
+ * with the given JSON claims. A NULL `header` is derived from the key. */
 void jwt_put_key(struct buffer *out, const struct jwt_key *key);
 void jwt_put_keys(struct buffer *out, const struct jwt_key *keys, int n);
 void jwt_put_token(struct buffer *out, const struct jwt_key *key,

@@ -22,7 +22,7 @@ struct world {
     bool count_applied;
     int16_t attributes; /* of batches that are made, beside their codec */
     int n_keys;         /* records so far, each with a key of its own */
-    /* transactions ask before they begin; NULL: they may */
+    /* Verifies each new transaction. NULL allows all. */
     void (*begins)(void *arg, struct partition *partition,
                    struct partition_begin *begin);
     /* of the running incarnation */

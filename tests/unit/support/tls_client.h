@@ -1,4 +1,4 @@
-/* A client of TLS on a stream of any environment, by OpenSSL's own buffers. */
+/* A TLS client on any environment's stream, using OpenSSL's memory BIOs. */
 #ifndef TESTS_UNIT_SUPPORT_TLS_CLIENT_H
 #define TESTS_UNIT_SUPPORT_TLS_CLIENT_H
 
@@ -16,8 +16,8 @@ struct tls_client {
     /* Called when more bytes came, and at the end. May be NULL. */
     void (*news)(struct tls_client *c);
     void *arg;
-    bool deaf; /* takes nothing that comes */
-    /* What it has now. */
+    bool deaf; /* reads nothing */
+    /* Current state. */
     bool shaken, ended;
     struct buffer in; /* plain */
     /* private */
@@ -31,7 +31,8 @@ void tls_client_connect(struct tls_client *c, struct env *env,
                         const char *address);
 /* After `shaken`. */
 void tls_client_send(struct tls_client *c, const void *p, size_t size);
-/* Wants new keys, and the other side's, so many times (TLS 1.3). */
+/* Sends `times` key updates, each requesting one from the other side (TLS
+ * 1.3). */
 void tls_client_renew_keys(struct tls_client *c, int times);
 void tls_client_close(struct tls_client *c);
 void tls_client_free(struct tls_client *c); /* after `ended` */

@@ -1,4 +1,4 @@
-/* Keys and certificates for tests, made anew each time. */
+/* Generates keys and certificates for tests. */
 #ifndef TESTS_UNIT_SUPPORT_TLS_KEYS_H
 #define TESTS_UNIT_SUPPORT_TLS_KEYS_H
 
@@ -13,18 +13,18 @@ struct tls_pair {
     X509 *certificate;
 };
 
-/* For localhost and 127.0.0.1; signed by itself without a signer. Good for a
- * day before `now_ms` (since 1970) and so many days after it. */
+/* A certificate for localhost and 127.0.0.1, self-signed if `signer` is NULL.
+ * It is valid from a day before `now_ms` (since 1970) until `days` after it. */
 struct tls_pair tls_pair_new(const char *common_name,
                              const struct tls_pair *signer, int64_t now_ms,
                              int days);
-/* The same of any names, with what else it is for, as OpenSSL has it ("DNS:a",
- * "critical,DNS:a"; NULL: nothing). */
+/* The same for any subject. `others` is the subjectAltName in OpenSSL's syntax
+ * ("DNS:a", "critical,DNS:a"), or NULL. */
 struct tls_pair tls_pair_of(const X509_NAME *subject, const char *others,
                             const struct tls_pair *signer, int64_t now_ms,
                             int days);
-/* For hosts ("DNS:a,DNS:b"), and what it may be shown for ("clientAuth"; NULL:
- * anything). */
+/* With hosts ("DNS:a,DNS:b") and an extended key usage ("clientAuth"; NULL:
+ * any). */
 struct tls_pair tls_pair_used(const char *common_name, const char *others,
                               const char *usage, const struct tls_pair *signer,
                               int64_t now_ms, int days);
@@ -34,11 +34,11 @@ void tls_pair_free(struct tls_pair *pair);
 void tls_put_certificate(struct buffer *out, const struct tls_pair *pair);
 void tls_put_key(struct buffer *out, const struct tls_pair *pair,
                  const char *password);
-/* Key and certificate with that of its signer; or, without a pair, what is
- * believed. */
+/* A keystore with the pair and its signer's certificate, or without a pair, a
+ * truststore. */
 void tls_put_pkcs12(struct buffer *out, const struct tls_pair *pair,
                     const struct tls_pair *signer, const char *password);
-/* What is believed, neither encrypted nor sealed. */
+/* A truststore without encryption or a MAC. */
 void tls_put_open_pkcs12(struct buffer *out, const struct tls_pair *signer);
 
 #endif

@@ -1,5 +1,5 @@
-/* A client's connection in the simulated world: Kafka's requests, and their
- * answers. Each call lets the world go on; what goes wrong fails the test. */
+/* A Kafka client connection in the simulator. Each call advances the
+ * simulation, and any error fails the test. */
 #ifndef TESTS_UNIT_SUPPORT_UNIT_CLIENT_H
 #define TESTS_UNIT_SUPPORT_UNIT_CLIENT_H
 
@@ -11,7 +11,7 @@ struct unit_client {
     struct sim *sim;
     struct sim_node *host;
     const char *address;
-    struct arena *arena; /* has what is sent and heard */
+    struct arena *arena; /* holds requests and responses */
     struct env_stream *stream;
     bool connected, closed;
     struct buffer in;
@@ -22,7 +22,8 @@ void unit_client_connect(struct unit_client *c, struct sim *sim,
                          struct sim_node *host, const char *address,
                          struct arena *arena);
 void unit_client_close(struct unit_client *c);
-/* One request at a time: `say` does not wait for its answer, `ask` does. */
+/* One request at a time. `say` sends it, `hear` waits for the response, and
+ * `ask` does both. */
 void unit_client_say(struct unit_client *c, int16_t key, int version,
                      const void *body);
 void unit_client_hear(struct unit_client *c, int16_t key, int version,

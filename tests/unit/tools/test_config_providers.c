@@ -1,4 +1,4 @@
-/* Values of a configuration that lie elsewhere. */
+/* Config providers: values that refer to files or the environment. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -95,8 +95,8 @@ START_TEST(test_providers__give_what_is_referred_to)
 }
 END_TEST
 
-/* Nobody guesses a password that is not there; everybody reads the reference.
- */
+/* An unresolved reference is rejected, or its readable text would become the
+ * password. */
 START_TEST(test_providers__else_it_is_refused)
 {
     static const struct {
@@ -119,7 +119,8 @@ START_TEST(test_providers__else_it_is_refused)
         ck_assert_msg(strstr(why, cases[i].told) != NULL, "%s: %s",
                       cases[i].value, why);
     }
-    char *same = fill("${secrets:a}"); /* as Kafka has it, but not in silence */
+    /* kept as in Kafka, but with a warning */
+    char *same = fill("${secrets:a}");
     ck_assert_str_eq(same, "${secrets:a}");
     ck_assert_ptr_nonnull(strstr(why, "does not list secrets"));
     mem_free(same);
@@ -156,7 +157,7 @@ START_TEST(test_providers__give_a_broker_its_values)
         ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(why, jaas));
     ck_assert_ptr_nonnull(strstr(why, "-D"));
-    /* nobody asks for its value here */
+    /* this key's value is never used */
     const char *other = "create.topic.policy.class.name", *of = "${vault:a:b}";
     enum err e = broker_config_set(c, other, of, "-D", NULL, why, sizeof why);
     ck_assert_int_eq(e, ERR_OK);

@@ -1,4 +1,4 @@
-/* Files as people save them: the same lines, or a message. */
+/* Input files in various encodings yield the same lines, or an error. */
 #include <check.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -117,7 +117,7 @@ START_TEST(test_encoding__is_what_was_said)
     ck_assert_str_eq(lines, "[M\xc3\xbcller]");
     ck_assert_str_eq(read_file(FILE_OF("a\0\n\0"), "UTF-16LE"), "");
     ck_assert_str_eq(lines, "[a]");
-    /* what the file itself says goes before */
+    /* the byte-order mark takes precedence */
     ck_assert_str_eq(read_file(FILE_OF("\xef\xbb\xbf\xc3\xbc"), "LATIN1"), "");
     ck_assert_str_eq(lines, "[\xc3\xbc]");
     ck_assert_ptr_nonnull(
@@ -159,7 +159,7 @@ START_TEST(test_doubt__is_said_once)
 }
 END_TEST
 
-/* `--key-separator '\0' --null`: a key whose value is taken away. */
+/* `--key-separator '\0' --null`: a tombstone. */
 START_TEST(test_zeros__that_are_meant_tell_of_no_encoding)
 {
     static const char text[] = "abcd\0\n";
@@ -173,7 +173,8 @@ START_TEST(test_zeros__that_are_meant_tell_of_no_encoding)
 }
 END_TEST
 
-/* Thousands of records of noise cannot be taken back. */
+/* Producing a compressed file would write thousands of garbage records,
+ * irreversibly. */
 START_TEST(test_packed__files_are_no_lines)
 {
     static const struct {

@@ -1,4 +1,4 @@
-/* Keys that others on the machine can read are told of. */
+/* Key files that other users of the machine can read are reported. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,11 +32,11 @@ START_TEST(test_key_files__readable_by_others)
     set(c, "ssl.keystore.location", closed);
     ck_assert_int_eq(key_files_open(c, NULL, names, sizeof names), 0);
     ck_assert_str_eq(names, "");
-    /* of both listeners, told once; and a keytab */
+    /* shared by both listeners, but reported once; and a keytab */
     set(c, "ssl.keystore.location", open_one);
     ck_assert_int_eq(key_files_open(c, NULL, names, sizeof names), 1);
     ck_assert_str_eq(names, open_one);
-    /* in a directory that is closed to others its own rights do not matter */
+    /* inside a private directory, the file's own mode does not matter */
     ck_assert_ptr_nonnull(mkdtemp(folder));
     snprintf(inside, sizeof inside, "%s/key", folder);
     ck_assert_int_eq(rename(open_one, inside), 0);
@@ -51,7 +51,7 @@ START_TEST(test_key_files__readable_by_others)
              open_one);
     set(c, "gssapi.sasl.jaas.config", jaas);
     ck_assert_int_eq(key_files_open(c, NULL, names, sizeof names), 1);
-    set(c, "sasl.enabled.mechanisms", "PLAIN"); /* nobody uses it */
+    set(c, "sasl.enabled.mechanisms", "PLAIN"); /* now unused */
     ck_assert_int_eq(key_files_open(c, NULL, names, sizeof names), 0);
     broker_config_free(c);
     unlink(closed);

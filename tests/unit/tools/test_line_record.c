@@ -154,8 +154,7 @@ START_TEST(test_line__is_no_record)
 }
 END_TEST
 
-/* What `consume --json` prints of any bytes, `produce --json` takes for them.
- */
+/* Any bytes survive `consume --json` followed by `produce --json`. */
 START_TEST(test_bytes__there_and_back)
 {
     unsigned seed = 1;

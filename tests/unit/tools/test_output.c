@@ -1,5 +1,5 @@
-/* What the commands print: tables of names as people have them, and JSON that
- * tells any bytes. */
+/* Command output: tables with arbitrary names, and JSON that can represent any
+ * bytes. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>

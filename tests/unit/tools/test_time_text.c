@@ -1,4 +1,4 @@
-/* Moments as people type them. */
+/* Parsing the times that users type. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>
