@@ -1,14 +1,13 @@
-# What is handed to others: `make portable` links a binary that needs libc alone,
-# build/portable/flotilla; `make dist` writes the sources as a tarball, `make deb`
-# a Debian package of that binary. Each has the same bytes when it is made from the
-# same commit. `make deb-test` installs, runs, removes and purges the package in a
-# throw-away copy of this system.
+# Release artifacts. `make portable` links build/portable/flotilla, which needs only
+# libc. `make dist` writes a source tarball, and `make deb` a Debian package of that
+# binary. All are reproducible for a given commit. `make deb-test` installs, runs,
+# removes and purges the package in a disposable copy of this system.
 PORTABLE := $(B)/portable/flotilla
 PORTABLE_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tools/portable/*.c))
 # g++ for libstdc++, which snappy needs
 PACKAGES_PORTABLE := nasm g++
 PACKAGES_DEB := debhelper
-# shared ones are left to what every system has
+# Only libraries that every system has are linked dynamically.
 LIBS_PORTABLE = $(LDFLAGS) $(RAFT_A) $(B)/static/libisal.a $(B)/static/libsmartcols.a \
   -Wl,-Bstatic $(firstword $(shell $(PKG_CONFIG) --libs-only-l libuv-static)) -lrdkafka \
   -lsnappy -ljansson -lpcre2-8 -luring -lssl -lcrypto -llz4 -lzstd -lz \
@@ -21,7 +20,7 @@ portable: deps
 $(B)/static/libisal.a:
 	@echo "  LIBS $(@D)"
 	$(Q)CC="$(CC)" ./make/static.sh $(@D)
-# Without symbols: those have paths of this machine.
+# Stripped, because the symbols contain build paths.
 $(PORTABLE): $(TOOL_OBJ) $(PORTABLE_OBJ) $(B)/libflotilla.a \
     $(B)/static/libisal.a $(RAFT_A)
 	@mkdir -p $(@D)
@@ -42,7 +41,7 @@ dist:
 deb: portable
 	@./make/deps.sh $(PACKAGES_DEB)
 	@./deploy/debian/build.sh $(PORTABLE) $(B)
-# The second one is linked and packed anew.
+# Links and packages a second time to check reproducibility.
 deb-test: deb
 	@./make/deps.sh lintian iproute2 systemd
 	@mv $(B)/flotilla_*.deb $(PORTABLE) $(B)/static

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Says which commit the sources are of, when it was made (seconds since 1970) and by
-# whom. A tarball of them has that in the file .released.
+# Prints the commit, its time (seconds since 1970) and its author. A source tarball
+# stores these in the file .released.
 set -eu
 if [ -e .released ]; then
     echo "$(<.released)"

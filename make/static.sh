@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the libraries as archives of which Debian has shared ones only, from the
-# release's own sources: static.sh FOLDER. What is there already stays.
+# Builds static versions of the libraries that Debian ships only as shared ones, from
+# the Debian release's sources: static.sh FOLDER. Does nothing if they exist.
 set -eu
 out=$(realpath -m "$1")
 [ ! -e "$out/libisal.a" ] || [ ! -e "$out/libsmartcols.a" ] || exit 0
@@ -9,7 +9,7 @@ trap 'rm -rf "$work"' EXIT
 mkdir -p "$out" "$work/lists/partial"
 cd "$work"
 CC=${CC:-gcc}
-unset MAKEFLAGS MAKELEVEL MFLAGS # ours are not for others
+unset MAKEFLAGS MAKELEVEL MFLAGS # keep our make flags out of these builds
 
 # From the mirror that packages come from.
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' |
@@ -33,8 +33,8 @@ isal() {
     cp ./*isa*l-*/bin/isa-l.a "$out/libisal.a"
 }
 
-# Those of its files that tables need. What its configure would find on any glibc
-# is said here, which saves minutes.
+# Compiles only the files needed for tables. The results of configure, which are the
+# same on any glibc, are hard-coded to save minutes.
 smartcols() {
     cd util-linux-*/
     version=$(basename "$PWD" | sed 's/.*-//')
@@ -57,7 +57,7 @@ smartcols() {
 }
 
 for library in isal smartcols; do
-    set +e # or the shell would go on behind what fails in them
+    set +e # testing the subshell with || would disable set -e inside it
     (
         set -e
         "$library"

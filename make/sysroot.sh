@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# Unpacks Debian packages of another architecture, with all that they need, into a
-# folder to build and link against: sysroot.sh ARCHITECTURE FOLDER PACKAGE... Nothing
-# is installed, and this machine's own packages stay as they are. Which package a file
-# is of, `dpkg -S --root FOLDER` tells.
+# Unpacks Debian packages of another architecture and their dependencies into a folder
+# for cross builds: sysroot.sh ARCHITECTURE FOLDER PACKAGE... Nothing is installed on
+# the host. `dpkg -S --root FOLDER` shows which package owns a file.
 set -eu
 arch=$1 root=$(realpath -m "$2")
 shift 2
@@ -43,7 +42,7 @@ for package in "$work"/cache/archives/*.deb; do
     } >>"$root/var/lib/dpkg/status"
 done
 
-# Links from the root of a system are good from elsewhere, too.
+# Make absolute symbolic links relative, so that they resolve inside the folder.
 find "$root" -type l -lname '/*' -printf '%l %p\n' | while read -r target link; do
     ln -sfnr "$root$target" "$link"
 done
