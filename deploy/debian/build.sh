@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Makes the Debian package: build.sh BINARY BUILD, where `make` has built. The
-# same commit gives the same bytes, wherever and whenever.
+# Builds the Debian package: build.sh BINARY BUILD, where BUILD is make's output
+# directory. The package is reproducible for a given commit.
 set -eu
 binary=$(realpath "$1") build=$(realpath "$2")
 here=$(dirname "$0")
-# what a release is made of: commit, time, who made it
+# The release's commit, commit time and author.
 read -r commit seconds maintainer < <(./make/released.sh)
 release=$("$binary" --version | cut -d ' ' -f 2)
 version=$release+git$(date -u -d "@$seconds" +%Y%m%d.%H%M%S).$commit

@@ -22,8 +22,8 @@ from typing import Any
 
 HERE = Path(__file__).resolve().parent
 SOURCES = HERE.parents[1]
-SECOND = 10**9  # as Docker counts
-UID = 1000  # of the broker; its group is 0, as for images that get another uid
+SECOND = 10**9  # Docker durations are in nanoseconds
+UID = 1000  # the broker's uid; its gid is 0, so that it can also run with any other uid
 SCRIPTS = (
     "kafka-topics kafka-cluster kafka-broker-api-versions kafka-consumer-groups "
     "kafka-console-producer kafka-console-consumer"
@@ -36,7 +36,7 @@ FILES = {
 }
 AUTHORITIES = "/usr/share/ca-certificates/mozilla"
 BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
-# the broker's own, whatever uid it is given in group 0
+# Directories that the broker can write with any uid in group 0.
 OWN = ["/var/lib/kafka", "/var/lib/kafka/data", "/etc/kafka/secrets", "/mnt/shared/config"]
 # where a volume of Bitnami's image is mounted, with its data below kafka/data
 OWN += ["/bitnami", "/bitnami/kafka", "/bitnami/kafka/data"]
@@ -67,7 +67,7 @@ class Tree:
             self.add(path, tarfile.SYMTYPE, 0o777, link=target)
 
     def own(self, path: str) -> None:
-        """Gives it to the broker, and to its group what its owner may."""
+        """Makes the broker the owner, and gives its group the owner's permissions."""
         if path not in self.entries:
             self.add(path, tarfile.DIRTYPE, 0o755)
         info, _ = self.entries[path]
@@ -171,11 +171,11 @@ def contents(system: System, binary: str, time: int) -> Tree:
             name = "/" + str(source.relative_to(HERE / "root"))
             tree.file(name, source.read_bytes(), 0o755)
             if name.startswith("/etc/confluent/"):
-                tree.own(name)  # scripts for those images write there
+                tree.own(name)  # scripts written for Confluent's images write there
     for name in SCRIPTS.split():
         tree.link(f"/opt/kafka/bin/{name}.sh", "kafka-tool")
     tree.link("/opt/bitnami/kafka/bin", "/opt/kafka/bin")
-    # of this machine's: the same release has the same applets everywhere
+    # List the host's applets: one release has the same ones on every architecture.
     for applet in run("/bin/busybox", "--list").split():
         tree.link(f"/usr/bin/{applet}", "busybox")
     for name, text in FILES.items():
@@ -222,7 +222,7 @@ def configuration(layer: bytes, machine: str, version: str, time: int) -> dict[s
 
 
 def archive(layer: bytes, config: dict[str, Any], tags: list[str], time: int) -> bytes:
-    """The format of `docker save`, packed."""
+    """Returns a compressed archive in the format of `docker save`."""
     tree = Tree(time)
     text = json.dumps(config, sort_keys=True).encode()
     name = hashlib.sha256(text).hexdigest() + ".json"
@@ -252,7 +252,7 @@ def main() -> None:
     version = re.findall(r'FLOTILLA_RELEASE "(.+)"', (SOURCES / "tools/version.h").read_text())[0]
     config = configuration(layer, options.machine, version, options.time)
     tags = [f"flotilla:{version}", "flotilla:latest"]
-    if options.root:  # beside this machine's own
+    if options.root:  # cross build: do not replace the native image's tags
         tags = [f"flotilla:{version}-{config['architecture']}"]
     packed = archive(layer, config, tags, options.time)
     Path(options.output).write_bytes(packed)
