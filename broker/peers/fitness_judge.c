@@ -44,7 +44,11 @@ static uint64_t bit(int i)
 
 static int count(uint64_t set)
 {
-    return __builtin_popcountll(set);
+    int n = 0;
+    for (; set != 0; set &= set - 1) {
+        n++;
+    }
+    return n;
 }
 
 /* What broker `by` says about broker `about`; all zero if nothing. */

@@ -183,6 +183,9 @@ void link_meter_tick(struct link_meter *m, bool reaches_majority,
     m->previous_lag_ms = m->lag_ms;
     m->lag_ms = 0;
     m->quiet = false;
-    out->lossy_seconds = (uint8_t)__builtin_popcount(m->lossy);
+    out->lossy_seconds = 0;
+    for (uint32_t bits = m->lossy; bits != 0; bits &= bits - 1) {
+        out->lossy_seconds++;
+    }
     out->unstable = m->up && m->unstable_ms > 0;
 }

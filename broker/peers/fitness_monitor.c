@@ -132,7 +132,10 @@ static enum demotion demotion_of(struct fitness f)
     if (!f.demoted) {
         return f.partly_connected ? DEMOTION_CONTROLLER : DEMOTION_NONE;
     }
-    if (f.recovering || f.cause < FITNESS_ISOLATED) {
+    if (f.recovering || f.cause == FITNESS_UNSTABLE) {
+        return DEMOTION_SUSPECT;
+    }
+    if (f.cause < FITNESS_ISOLATED) {
         return DEMOTION_DEGRADED;
     }
     return f.cause == FITNESS_ISOLATED || f.partly_connected ? DEMOTION_ISOLATED

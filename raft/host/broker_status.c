@@ -92,14 +92,17 @@ unsigned group_leader_penalty(const struct group *g, node_id node)
            (raft_host_is_relieved(g->host, node) ? DEMOTION_ISOLATED : 0u);
 }
 
-bool group_should_depose(const struct group *g, node_id node)
+/* The broker is demoted at least so far, and a majority of the voters is not.
+ */
+static bool is_outnumbered(const struct group *g, node_id node,
+                           enum demotion least)
 {
     enum demotion how = group_demotion(g, node);
     /* To an isolated broker, all others seem to be down. */
     bool blind = how == DEMOTION_ISOLATED && node == g->host->options.node;
     int voters = 0, able = 0;
 
-    if (how < DEMOTION_ISOLATED)
+    if (how < least)
         return false;
     for (int i = 0; i < g->members.n; i++) {
         const struct raft_member *m = &g->members.list[i];
@@ -107,10 +110,20 @@ bool group_should_depose(const struct group *g, node_id node)
         if (m->role != MEMBER_VOTER)
             continue;
         voters++;
-        able += group_demotion(g, m->node) < DEMOTION_ISOLATED &&
+        able += group_demotion(g, m->node) < least &&
                 (blind || !raft_host_is_down(g->host, m->node));
     }
     return 2 * able > voters;
+}
+
+bool group_can_spare(const struct group *g, node_id node)
+{
+    return is_outnumbered(g, node, DEMOTION_DEGRADED);
+}
+
+bool group_should_depose(const struct group *g, node_id node)
+{
+    return is_outnumbered(g, node, DEMOTION_ISOLATED);
 }
 
 /* Without a leader, this replica may be waiting for that one to campaign. */
