@@ -312,6 +312,11 @@ START_TEST(test_login__by_plain)
     leave();
     connect_client();
     ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
+    ck_assert_int_eq(say("\0other\0sesame", 13).error_code,
+                     KAFKA_SASL_AUTHENTICATION_FAILED);
+    leave();
+    connect_client();
+    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
     struct sasl_authenticate_response a = say("\0admin\0other", 12);
     ck_assert_int_eq(a.error_code, KAFKA_SASL_AUTHENTICATION_FAILED);
     ck_assert_int_gt(a.error_message.n, 20);
