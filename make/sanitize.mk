@@ -23,3 +23,31 @@ tsan: export TSAN_OPTIONS := suppressions=$(CURDIR)/make/tsan.supp
 tsan: all
 	+@$(SANITIZED) SAN="-fsanitize=thread" ONLY="$(THREADED_TESTS)" all unit
 	+@$(SANITIZED) SAN="-fsanitize=thread" STOPS=3 stop-test
+
+# The sanitized parts of `make test` share one build with ASan and UBSan. It is
+# unoptimized, because compiling takes longer than these tests, and made by
+# clang, which has libFuzzer. Its pointer-overflow check is off because, unlike
+# that of `make asan`, it rejects NULL + 0 for an empty array.
+SANITIZED_B := $(B)/sanitized
+SANITIZED_UNITS := $(addprefix $(SANITIZED_B)/unit/test_, \
+  acl admission backup base batch checkpoint config confluent connection \
+  delivery fetch_session foreign_batch http jwt link_client link_decide \
+  log_compare metadata_image mirror partition producer_state proxy_header sasl \
+  scram share_group tls transactions wire)
+.PHONY: sanitized-build sanitized-unit sanitized-corpus sanitized-sim
+# Parts that run at the same time take turns.
+sanitized-build: deps
+	@./make/deps.sh $(FUZZ_PACKAGES)
+	@mkdir -p $(SANITIZED_B)
+	+@flock $(SANITIZED_B) $(MAKE) --no-print-directory $(JOBS) B=$(SANITIZED_B) \
+	  CC=clang CONSOLE=0 OPT="-O0 -gline-tables-only" \
+	  SAN="-fsanitize=address,undefined -fno-sanitize-recover=undefined \
+	  -fno-sanitize=pointer-overflow -D__SANITIZE_ADDRESS__" \
+	  all fuzz-build $(SANITIZED_B)/sim_main $(SANITIZED_UNITS)
+sanitized-unit: sanitized-build
+	@./tests/unit/run.sh $(SANITIZED_UNITS)
+sanitized-corpus: sanitized-build
+	@./tests/fuzz/fuzz.sh replay $(SANITIZED_B) 0 $(FUZZ_TARGETS)
+sanitized-sim: sanitized-build
+	@tests/sim/seeds.py $(SANITIZED_B)/sim_main 1 1 brief no-regressions
+	@$(SANITIZED_B)/sim_main links 1 1

@@ -33,7 +33,7 @@ UNIT_QUICK := $(filter-out $(UNIT_SLOW),$(UNIT_BIN))
 check-programs: $(B)/venv/.requirements all $(B)/sim_main $(UNIT_QUICK)
 test-programs: check-programs $(UNIT_SLOW) $(JEPSEN_PROGRAMS) console-tools
 test-packages: deps-foreign
-	@./make/deps.sh $(PACKAGES_JEPSEN)
+	@./make/deps.sh $(PACKAGES_JEPSEN) $(FUZZ_PACKAGES)
 $(B)/venv/.requirements: tests/requirements.txt
 	@echo "  PIP  $<"
 	$(Q)python3 -m venv $(@D)
@@ -59,3 +59,4 @@ HAVE_MOLD = $(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo ye
 FAST_LINKER = $(if $(HAVE_MOLD),-fuse-ld=mold)
 $(B)/unit/%: private SYSTEM_LIBS += $(FAST_LINKER)
 $(B)/sim_main: private SYSTEM_LIBS += $(FAST_LINKER)
+$(B)/fuzz_%: private SYSTEM_LIBS += $(FAST_LINKER)

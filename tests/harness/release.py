@@ -7,7 +7,7 @@ import tempfile
 from harness import ROOT, Failed, expect, tail
 
 # The commit of each release, and the feature level of a cluster that it creates.
-RELEASES = {"35df6507d777": 0, "5678aecd67c7": 11}
+RELEASES = {"35df6507d777": 0, "5678aecd67c7": 11, "6236231f448b": 16}
 OLD = "35df6507d777"
 
 

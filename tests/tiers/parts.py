@@ -77,6 +77,12 @@ PARTS = [
          PYTEST + "/test_quick_start.py"),
 
     Part("unit", TEST, COMPUTE, "all unit tests", "{make} unit"),
+    Part("sanitized-unit", TEST, COMPUTE, "selected unit tests under ASan and UBSan",
+         "{make} sanitized-unit"),
+    Part("sanitized-corpus", TEST, COMPUTE, "the saved fuzz corpus under ASan and UBSan",
+         "{make} sanitized-corpus"),
+    Part("sanitized-sim", TEST, COMPUTE, "simulator seeds under ASan and UBSan",
+         "{make} sanitized-sim"),
     Part("lint", TEST, COMPUTE, "layers, headers, symbols, clang-format, clang-tidy, ruff, mypy",
          "{make} lint-fast"),
     Part("console-unit", TEST, COMPUTE, "the unit tests of the web console", "{make} console-unit"),
@@ -108,6 +114,7 @@ PARTS = [
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180}", root=True),
     upgrade(1, "35df6507d777"),
     upgrade(2, "5678aecd67c7"),
+    upgrade(3, "6236231f448b"),
     Part("integration", TEST, CLUSTER, "the pytest tests of tests/integration",
          INTEGRATION + " -m 'not slow'", INTEGRATION),
     Part("console", TEST, CLUSTER, "the web console in headless Chromium",
@@ -116,11 +123,17 @@ PARTS = [
     suite("clients", TEST, "kcat, confluent-kafka, malformed frames, topic life cycles",
           sets="kcat,confluent,wire,rounds"),
     suite("bad-requests", TEST, "invalid requests of every API get Kafka's error codes"),
+    Part("acl-table", TEST, CLUSTER, "every API allows and denies the same users as Kafka",
+         "{python} tests/protocol/access_table.py --build {build} --port {port}"),
     Part("chaos-txn", TEST, CLUSTER, "faults under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=40 SEED=3 PACE=fast RATE=30"
          " NEMESIS=kill,pause,reset,rolling ARGS='--clients 2'", root=True),
     Part("chaos-control", TEST, CLUSTER, "the checker detects the loss when fsync does nothing",
          "{make} jepsen-control", root=True),
+    Part("sanitized-cluster", TEST, CLUSTER, "real brokers and commands under ASan and UBSan",
+         "{make} sanitized-build && ASAN_OPTIONS=detect_leaks=0 {python} -m pytest -q"
+         " --build={build}/sanitized tests/integration/test_quick_start.py"
+         " tests/integration/links/test_link_settings.py"),
 
     Part("chaos-gateway", ALL, CLUSTER, "faults while clients use a balancer and gateway listeners",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180} ARGS=--gateway", root=True),
