@@ -133,7 +133,7 @@ PARTS = [
     Part("sanitized-cluster", TEST, CLUSTER, "real brokers and commands under ASan and UBSan",
          "{make} sanitized-build && ASAN_OPTIONS=detect_leaks=0 {python} -m pytest -q"
          " --build={build}/sanitized tests/integration/test_quick_start.py"
-         " tests/integration/links/test_link_settings.py"),
+         " tests/integration/links/test_link_settings.py -m 'not slow'"),
 
     Part("chaos-gateway", ALL, CLUSTER, "faults while clients use a balancer and gateway listeners",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180} ARGS=--gateway", root=True),

@@ -1,10 +1,13 @@
 """Producers and queues behave after a cutover as they did on the source."""
 
+import os
 import time
 
 import pytest
 from confluent_kafka import Producer
-from harness import comes_to
+from harness import comes_to, run
+from kafka_path import jars
+from kafka_peer import KafkaPeer
 from link_clusters import PATIENCE, Link, Site
 from wire_client import WireClient
 
@@ -100,3 +103,17 @@ def test_group_settings_follow_and_local_ones_stay(east, west):
     east.run(f"config set --group mail -u {delay} -u {lock} -u {excluded}")
     becomes({backoff: "7"})
     assert overrides(west, "unselected") == {}
+
+
+@pytest.mark.slow
+def test_group_settings_from_kafka(build, first_port, flotilla, west, request):
+    kafka = KafkaPeer(build, 1, first_port + 680)
+    kafka.folder = os.path.dirname(jars())
+    request.addfinalizer(kafka.stop)
+    kafka.start(600)
+    for line in "topic create kafka", "config set -g kafka share.isolation.level=read_committed":
+        run([flotilla, *line.split(), "--wait", "120", "-b", kafka.bootstrap], timeout=300)
+    link = Link("kafka", kafka, west)
+    link.create()
+    link.run("promote --yes --wait 120")
+    assert overrides(west, "kafka") == {"share.isolation.level": "read_committed"}
