@@ -148,6 +148,8 @@ static void demotions_changed(struct group *g)
                                   : group_should_depose(g, g->role.leader)) {
         rest_wake(g);
         group_leader_gone(g);
+    } else if (group_can_spare(g, g->role.leader)) {
+        rest_wake(g); /* its leader may step down unheard */
     }
 }
 

@@ -4,7 +4,9 @@
 #include "raft/peer/transport_impl.h"
 
 /* Long enough for the peer to measure the lag first. */
-#define REDIAL_MS 2000
+#define REDIAL_MS 2300
+/* A stall of this event loop cannot explain silence in so many iterations. */
+#define SILENT_SAMPLES 6
 /* A lone packet is resent after 200 ms at the earliest. */
 #define RESEND_MS 190
 
@@ -36,14 +38,17 @@ static bool is_replaced(const struct incoming *in)
     return false;
 }
 
-static uint32_t lag_ms(const struct incoming *in)
+static uint32_t lag_ms(struct incoming *in)
 {
     const struct peer *peer = in->peer;
     uint64_t heard = peer_conn_heard_ms(in->conn);
-    uint64_t due = (heard > in->t->awake_ms ? heard : in->t->awake_ms) +
-                   in->t->options.ping_ms +
-                   round_trip_long_ms(&peer->round_trip);
-    return peer->up && peer->heard_ms > due && !is_replaced(in)
+    uint64_t due =
+        heard + in->t->options.ping_ms + round_trip_long_ms(&peer->round_trip);
+    in->sample.n_silent =
+        heard == in->sample.heard_ms ? in->sample.n_silent + 1 : 0;
+    in->sample.heard_ms = heard;
+    return peer->up && in->sample.n_silent >= SILENT_SAMPLES &&
+                   peer->heard_ms > due && !is_replaced(in)
                ? (uint32_t)(peer->heard_ms - due)
                : 0;
 }
@@ -60,7 +65,7 @@ static struct link_sample sample_peer(struct peer *peer)
     uint64_t bytes = stats.bytes_sent + stats.bytes_received;
     s.bytes = bytes > peer->sample.bytes ? bytes - peer->sample.bytes : 0;
     peer->sample.bytes = bytes;
-    for (const struct incoming *in = peer->t->incoming; in != NULL;
+    for (struct incoming *in = peer->t->incoming; in != NULL;
          in = in->hh.next) {
         uint32_t lag =
             in->peer == peer && in->lane == LANE_MAIN ? lag_ms(in) : 0;

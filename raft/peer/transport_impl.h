@@ -59,6 +59,10 @@ struct incoming {
     uint64_t incarnation;    /* of the peer */
     struct peer_hello *held; /* not answered yet (transport_duplicate.c) */
     uint64_t held_ns;
+    struct { /* link_sample.c */
+        uint64_t heard_ms;
+        uint32_t n_silent;
+    } sample;
     bool metadata_only; /* it has only the controllers' protection */
     struct peer_login login;
 };
