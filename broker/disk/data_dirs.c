@@ -417,15 +417,17 @@ static bool rank_missing_last(struct data_dirs *dirs)
     return changed;
 }
 
+/* `replaced`: another copy is known to be complete. */
 static void remove_copy(struct env *env, const struct data_dirs *dirs, int dir,
-                        const char *name)
+                        const char *name, bool replaced)
 {
     char path[LIMIT_PATH];
     if (dir < 0) {
         return;
     }
     snprintf(path, sizeof path, "%s/%s", dirs->all[dir].partitions, name);
-    enum err e = env_dir_remove(env, path);
+    enum err e =
+        replaced ? env_dir_remove(env, path) : relocation_set_aside(env, path);
     log_info("disk",
              "removing %s, left over from a replica's move between data "
              "directories: %s",
@@ -450,11 +452,19 @@ static void note_replica(void *arg, const char *name)
         return;
     }
     struct replica_files *one = replica_of(l->dirs, &key);
+    if (state == RELOCATION_UNREADABLE || one->dir == DATA_DIR_IN_DOUBT) {
+        log_error("disk",
+                  "cannot list the files of the replica %s; it stays offline "
+                  "until the broker restarts",
+                  name);
+        one->dir = DATA_DIR_IN_DOUBT;
+        return;
+    }
     if (state == RELOCATION_NONE && one->dir >= 0) {
         /* The replica had flushed nothing, and was recreated elsewhere while a
          * directory was missing. */
         bool newer = rank_of(l->dirs, l->dir) < rank_of(l->dirs, one->dir);
-        remove_copy(l->env, l->dirs, newer ? one->dir : l->dir, name);
+        remove_copy(l->env, l->dirs, newer ? one->dir : l->dir, name, false);
         one->dir = newer ? l->dir : one->dir;
         return;
     }
@@ -473,7 +483,8 @@ static void resolve_interrupted_move(struct env *env, struct data_dirs *dirs,
                                      struct replica_files *one)
 {
     char path[LIMIT_PATH];
-    if (one->dir < 0 && one->copy >= 0 && one->left >= 0) {
+    if (one->dir < 0 && one->dir != DATA_DIR_IN_DOUBT && one->copy >= 0 &&
+        one->left >= 0) {
         snprintf(path, sizeof path, "%s/%s", dirs->all[one->copy].partitions,
                  one->name);
         one->dir = relocation_complete(env, path) == ERR_OK ? one->copy
@@ -484,8 +495,8 @@ static void resolve_interrupted_move(struct env *env, struct data_dirs *dirs,
         one->dir = DATA_DIR_IN_DOUBT;
     }
     if (one->dir != DATA_DIR_IN_DOUBT) {
-        remove_copy(env, dirs, one->copy, one->name);
-        remove_copy(env, dirs, one->left, one->name);
+        remove_copy(env, dirs, one->copy, one->name, one->dir >= 0);
+        remove_copy(env, dirs, one->left, one->name, one->dir >= 0);
     }
 }
 

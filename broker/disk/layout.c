@@ -72,10 +72,11 @@ static enum err names_read(struct env *env, const char *dir, struct layout *out)
     }
     out->n_shards = names.n;
     out->lap = names.lap;
-    log_warn("shards",
-             "the file %s/" FILE_NAME
-             " is corrupt; using the number of shard directories, %u",
-             dir, out->n_shards);
+    log_warn(
+        "shards",
+        "the file %s/" FILE_NAME
+        " is corrupt or missing; using the number of shard directories, %u",
+        dir, out->n_shards);
     return layout_record(env, dir, out);
 }
 
@@ -105,6 +106,14 @@ enum err layout_read(struct env *env, const char *dir, struct layout *out)
 {
     *out = (struct layout){0};
     enum err e = file_read(env, dir, out);
+    if (e == ERR_NOT_FOUND) {
+        /* Only the first start creates shard directories before the file. */
+        struct names names = {0};
+        e = env_dir_list(env, dir, names_one, &names);
+        if (e == ERR_OK) {
+            e = names.lap > 0 || names.mixed ? ERR_CORRUPT : ERR_NOT_FOUND;
+        }
+    }
     if (e == ERR_CORRUPT) {
         e = names_read(env, dir, out);
     }

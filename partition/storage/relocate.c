@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 
@@ -207,7 +208,7 @@ enum relocation_state relocation_look(struct env *env, const char *dir)
 {
     enum relocation_state state = RELOCATION_EMPTY;
     enum err e = env_dir_list(env, dir, note_file, &state);
-    return e == ERR_OK ? state : RELOCATION_INCOMPLETE;
+    return e == ERR_OK ? state : RELOCATION_UNREADABLE;
 }
 
 enum err relocation_complete(struct env *env, const char *dir)
@@ -316,4 +317,44 @@ void relocation_free(struct relocation *r)
     mem_free(r->files);
     mem_free(r->done);
     mem_free(r);
+}
+
+/* ---- copies without a verified replacement ------------------------------- */
+struct saving {
+    struct env *env;
+    const char *from;
+    char to[LIMIT_PATH];
+    unsigned moved;
+    enum err status;
+};
+
+static void save_file(void *arg, const char *name)
+{
+    struct saving *s = arg;
+    char from[LIMIT_PATH], to[2 * LIMIT_PATH];
+    if (name[0] == '~' || s->status != ERR_OK) {
+        return;
+    }
+    snprintf(from, sizeof from, "%s/%s", s->from, name);
+    snprintf(to, sizeof to, "%s/%s", s->to, name);
+    s->status = s->moved++ == 0 ? env_dir_make(s->env, s->to) : ERR_OK;
+    if (s->status == ERR_OK) {
+        s->status = env_file_rename(s->env, from, to);
+    }
+}
+
+enum err relocation_set_aside(struct env *env, const char *dir)
+{
+    struct saving s = {.env = env, .from = dir};
+    snprintf(s.to, sizeof s.to, "%s.saved", dir);
+    enum err e = env_dir_list(env, dir, save_file, &s);
+    e = e == ERR_OK ? s.status : e;
+    if (e == ERR_OK && s.moved > 0) {
+        log_warn("disk",
+                 "moved an unused copy of a replica to %s; delete it when the "
+                 "partition is healthy",
+                 s.to);
+        e = env_dir_sync(env, s.to);
+    }
+    return e == ERR_OK ? remove_dir(env, dir) : e;
 }

@@ -50,6 +50,7 @@ MUST_USE enum err relocation_clean(struct relocation *r);
 void relocation_free(struct relocation *r);
 
 enum relocation_state {
+    RELOCATION_UNREADABLE, /* it may be any of these */
     RELOCATION_NONE,       /* the original, or a complete copy */
     RELOCATION_EMPTY,      /* just created, or almost removed */
     RELOCATION_INCOMPLETE, /* valid only if the other is marked as moved */
@@ -60,5 +61,9 @@ enum relocation_state {
 enum relocation_state relocation_look(struct env *env, const char *dir);
 /* Marks the copy as complete, so that it is valid without the old directory. */
 MUST_USE enum err relocation_complete(struct env *env, const char *dir);
+
+/* For a copy that may be the last good one: moves its files to DIR.saved, which
+ * only the operator deletes. */
+MUST_USE enum err relocation_set_aside(struct env *env, const char *dir);
 
 #endif
