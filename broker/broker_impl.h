@@ -24,7 +24,8 @@ struct broker {
     struct reconfiguring *reconfiguring; /* under way */
     struct env *env;                     /* of shard 0 */
     struct identity identity;
-    struct layout layout; /* of the shards' directories */
+    atomic_int corrupt_replicas; /* that no other replica could repair */
+    struct layout layout;        /* of the shards' directories */
     struct broker_shard *shards[BROKER_SHARDS_MAX];
     struct transport *transports[BROKER_SHARDS_MAX]; /* each sees all */
     unsigned n_up, n_closed, n_stopped; /* shards: while it stops */
@@ -109,6 +110,10 @@ void shard_partitions_open(struct broker_shard *s,
 /* The one of this partition, if this broker shall have a replica. */
 void shard_partition_open(struct broker_shard *s,
                           const struct image_topic *topic, int32_t partition);
+/* The same at once, for a replica with corrupt files. An error: call again. */
+enum err shard_partition_reopen(struct broker_shard *s,
+                                const struct image_topic *topic,
+                                int32_t partition, enum salvage_mode mode);
 /* The topic is deleted, and its replicas with it, a few at a time. */
 void shard_partitions_delete(struct broker_shard *s,
                              const struct image_topic *topic);

@@ -115,6 +115,7 @@ void broker_health(struct broker *b, struct health *out)
     struct health_check *c = out->checks;
     ASSERT(env_is_current(b->env));
     memset(out, 0, sizeof *out);
+    out->corrupt_replicas = atomic_load(&b->corrupt_replicas);
     health_look(b);
     for (int i = 0; i < HEALTH_CHECKS; i++) {
         c[i].name = names[i];

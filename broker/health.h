@@ -17,6 +17,7 @@ enum health_check_id {
     HEALTH_CHECKS
 };
 struct health {
+    int corrupt_replicas; /* that no other replica could repair */
     struct health_check {
         const char *name;
         bool ok;

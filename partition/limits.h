@@ -77,6 +77,9 @@
 /* Bytes that a shard's mirrors check and append in one event loop iteration:
  * about 2 ms of work. */
 #define LIMIT_MIRROR_TURN_BYTES ((size_t)4 << 20)
+/* While compaction waits for a state transfer, the log may grow by this many
+ * times its size. A transfer at 1.5 times the producers' rate ends by then. */
+#define LIMIT_TRANSFER_GROWTH 2
 /* Offsets that one filler batch spans; clients compute with them in 32 bits. */
 #define LIMIT_FILLER_OFFSETS ((int64_t)1 << 30)
 /* Offsets in one gap of a source: 32,768 fillers, or ten years of 100,000

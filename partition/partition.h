@@ -143,6 +143,9 @@ enum replica_condition {
 /* `text` describes the corruption, or is empty. */
 enum replica_condition partition_condition(struct partition *p, char *text,
                                            size_t size);
+bool partition_is_unusable(const struct partition *p);
+/* As partition_size_bytes, but of an unusable replica only what is left. */
+int64_t partition_stored_bytes(const struct partition *p);
 /* Rebuilds unusable files, or else starts to verify all segments. Corrupt data
  * is requested from the other replicas before `mode` applies. */
 void partition_salvage(struct partition *p, enum salvage_mode mode);

@@ -19,6 +19,9 @@ uint64_t partition_open_transaction_ms(const struct partition *p)
 
 bool partition_awaits_repair(const struct partition *p)
 {
+    if (corruption_is_known(&p->corruption) || partition_is_unusable(p)) {
+        return true;
+    }
     return p->repair.corrupt &&
            (p->repair.wanted || repair_is_running(&p->repair) ||
             refetch_is_running(&p->refetch));

@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/limits.h"
+#include "broker/peers/peer_status.h"
+#include "metadata/placement/replace_disk.h"
 #include "metadata/placement/force_recover.h"
 #include "raft/membership/force_recover.h"
 
@@ -100,6 +102,22 @@ static void moment_told(struct partition_timestamp *lookup)
     }
 }
 
+/* Without a leader, a voter whose log is corrupt is as good as lost. */
+static enum majority majority_of(const struct broker_shard *s,
+                                 struct partition *p,
+                                 const struct partition_id *id)
+{
+    struct group_replica voters[GROUP_MEMBERS_MAX];
+    int n = group_electors(partition_group(p), voters), usable = 0;
+    for (int i = 0; i < n; i++) {
+        usable += !image_is_lost(s->image, &voters[i]) &&
+                  !peer_status_is_offline(s->peer_status, id, voters[i].node);
+    }
+    return n > 0 && usable <= n / 2 && partition_role(p).leader < 0
+               ? MAJORITY_LOST
+               : image_majority(s->image, voters, n);
+}
+
 static void look(struct part *part, struct end *end)
 {
     struct partition *p = shard_find_partition(part->shard, &end->id);
@@ -112,9 +130,11 @@ static void look(struct part *part, struct end *end)
     if (p == NULL || partition_group(p) == NULL) {
         return;
     }
-    struct group_replica voters[GROUP_MEMBERS_MAX];
-    int n_voters = group_electors(partition_group(p), voters);
-    end->majority = image_majority(part->shard->image, voters, n_voters);
+    end->majority = majority_of(s, p, &end->id);
+    if (partition_is_unusable(p)) {
+        end->last.v = 1; /* any replica that can lead is preferred */
+        return;
+    }
     end->last_term = group_last_term(partition_group(p));
     end->last = group_last_index(partition_group(p));
     if (!partition_role(p).ready) {

@@ -5,6 +5,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/shard/shard_salvage.h"
 #include "broker/shard/traffic.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/placement/drain.h"
@@ -27,6 +28,7 @@ struct shard_disk {
 
 struct shard_offline {
     struct partition_id id; /* key */
+    bool corrupt;           /* its directory works, but its files do not */
     UT_hash_handle hh;
 };
 
@@ -66,7 +68,7 @@ static struct shard_offline *offline_find(const struct broker_shard *s,
     return one;
 }
 
-void shard_offline_add(struct broker_shard *s, const struct partition_id *id)
+static void offline_add(struct broker_shard *s, const struct partition_id *id)
 {
     if (offline_find(s, id) == NULL) {
         struct shard_offline *one = mem_zalloc(sizeof *one);
@@ -81,6 +83,20 @@ bool shard_is_offline(const struct broker_shard *s,
                       const struct partition_id *id)
 {
     return offline_find(s, id) != NULL;
+}
+
+void shard_open_failed(struct broker_shard *s, const struct partition_id *id,
+                       enum err why)
+{
+    offline_add(s, id);
+    offline_find(s, id)->corrupt = why == ERR_CORRUPT;
+}
+
+bool shard_is_corrupt(const struct broker_shard *s,
+                      const struct partition_id *id)
+{
+    const struct shard_offline *one = offline_find(s, id);
+    return one != NULL && one->corrupt;
 }
 
 void shard_offline_tell(const struct broker_shard *s, struct peer_report *word)
@@ -161,7 +177,7 @@ int shard_place(struct broker_shard *s, const struct partition_id *id,
         dir == DATA_DIR_IN_DOUBT || (dir < 0 && data_dirs_lack_one(dirs) &&
                                      partition_has_files(s->partitions_of, id));
     if (lost || (dir >= 0 && atomic_load(&data_dir(dirs, dir)->failed))) {
-        shard_offline_add(s, id);
+        offline_add(s, id);
         return -1;
     }
     if (dir < 0) { /* older releases look for it in the first */
@@ -224,7 +240,7 @@ static bool take_offline(struct broker_shard *s, struct shard_partition *sp,
     if (shard_take_out(s, sp, until_ms)) {
         return true;
     }
-    shard_offline_add(s, &id);
+    offline_add(s, &id);
     return false;
 }
 

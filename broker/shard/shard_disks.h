@@ -41,7 +41,9 @@ bool shard_is_offline(const struct broker_shard *s,
 /* Adds those that are; the version rises whenever they change. */
 void shard_offline_tell(const struct broker_shard *s, struct peer_report *word);
 uint64_t shard_offline_version(const struct broker_shard *s);
-void shard_offline_add(struct broker_shard *s, const struct partition_id *id);
+/* The replica is offline, because it could not be opened. */
+void shard_open_failed(struct broker_shard *s, const struct partition_id *id,
+                       enum err why);
 /* False: it was not offline. */
 bool shard_offline_forget(struct broker_shard *s,
                           const struct partition_id *id);

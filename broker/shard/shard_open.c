@@ -199,6 +199,7 @@ enum err shard_open(struct broker_shard *s)
         .env = s->env,
         .host = s->host,
         .dir = partitions,
+        .corrupt_replicas = &b->corrupt_replicas,
         .open_files_max = (uint32_t)broker_config_int(c, "open.files.max"),
         .read_bytes_max = (uint64_t)broker_config_int(c, "read.memory.bytes"),
         .lent_bytes_max = memory_lent_max(c),

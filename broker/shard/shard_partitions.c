@@ -146,7 +146,8 @@ static void pin_leader(struct partition *p, const struct image_topic *topic)
  * shortage: it may be opened a little later. */
 static enum err open_partition(struct broker_shard *s,
                                const struct image_topic *topic, int32_t index,
-                               const struct partition_config *config)
+                               const struct partition_config *config,
+                               enum salvage_mode salvage)
 {
     struct broker *b = s->broker;
     const struct image_partition *ip = &topic->partitions[index];
@@ -183,7 +184,7 @@ static enum err open_partition(struct broker_shard *s,
             ERR_OK) {
         return ERR_OK; /* stopping */
     }
-    struct partition_place place = {0};
+    struct partition_place place = {.salvage = salvage};
     int dir = shard_place(s, &creation.id, creation.self, &place);
     if (dir < 0) {
         return ERR_OK; /* offline */
@@ -211,7 +212,7 @@ static enum err open_partition(struct broker_shard *s,
         HASH_DEL(s->partitions, sp);
         mem_free(sp);
         if (!err_is_shortage(e)) {
-            shard_offline_add(s, &creation.id);
+            shard_open_failed(s, &creation.id, e);
         }
         return err_is_shortage(e) ? e : ERR_OK;
     }
@@ -221,6 +222,14 @@ static enum err open_partition(struct broker_shard *s,
     partition_role_told(sp, sp->partition, &role);
     shard_partition_want(s, sp->partition, ip, &sp->id);
     return ERR_OK;
+}
+
+enum err shard_partition_reopen(struct broker_shard *s,
+                                const struct image_topic *topic,
+                                int32_t partition, enum salvage_mode mode)
+{
+    struct partition_config config = shard_topic_settings(s, topic);
+    return open_partition(s, topic, partition, &config, mode);
 }
 
 void shard_partition_delete(struct broker_shard *s,
@@ -306,7 +315,7 @@ static uint64_t opening_step(struct broker_shard *s, struct shard_opening *o)
                 o->abandoned) {
             continue; /* another one is wanted here since */
         }
-        if (open_partition(s, topic, o->at, &config) != ERR_OK) {
+        if (open_partition(s, topic, o->at, &config, SALVAGE_EXACT) != ERR_OK) {
             return LIMIT_OPEN_AGAIN_MS;
         }
         if (o->deleted != NULL) {

@@ -150,11 +150,12 @@ static const struct group_replica *choose(const struct decide *d,
             return NULL;
         }
         if (n > 1 && !has_told(move, node)) {
-            decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-                          "%d replicas survive, but the replica on broker %d "
-                          "has not reported its log end offset. Upgrade that "
-                          "broker to this release and retry.",
-                          n, node);
+            decide_refuse(
+                result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                "%d replicas survive, but the replica on broker %d "
+                "has not reported its log end offset. Check that its "
+                "data directory is online and that it runs this release.",
+                n, node);
             return NULL;
         }
         if (n > 1 && node == move->nodes[0]) {

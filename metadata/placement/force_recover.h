@@ -26,11 +26,18 @@ enum majority majority_read(int number);
  * with this before it, which no topic's name has: leader_epoch is the term of
  * the last entry in the log of the broker asked, the one voter is itself, and
  * its last_caught_up_timestamp when the last record that it has
- * was written. */
+ * was written. The one observer has the replica's enum replica_condition as its
+ * id, and its stored bytes as its end; the error message describes corruption.
+ */
 #define RECOVER_ASKS '/'
 /* With no name behind it, the one voter is the broker itself, and its
- * last_fetch_timestamp is that broker's wall clock. */
+ * last_fetch_timestamp is that broker's wall clock. The high watermark is the
+ * number of its replicas with unrepaired corruption. */
 #define DESCRIBE_SELF_TOPIC "/"
+/* ElectLeaders with this type plus an enum salvage_mode elects no leader: the
+ * broker verifies and salvages its own replicas (broker/shard/shard_salvage.h).
+ */
+#define ELECT_SALVAGE 100
 
 /* One replica goes on alone, and new ones join it. Where several are left it is
  * the one that `move` names first: the log that ends in the latest term, and is

@@ -77,6 +77,10 @@ void api_describe_quorum(struct request *rq);
 struct describe_quorum_request;
 void api_describe_replicas(struct request *rq,
                            const struct describe_quorum_request *in);
+/* ElectLeaders with ELECT_SALVAGE, authorized already. */
+struct elect_leaders_request;
+void api_salvage_replicas(struct request *rq,
+                          const struct elect_leaders_request *in);
 void api_describe_self(struct request *rq, struct wire_str topic_name);
 void api_elect_leaders(struct request *rq);
 void api_alter_partition_reassignments(struct request *rq);

@@ -8,7 +8,7 @@
  *   copy    all segments up to the map's end, oldest first; some become one
  *   finish  the new files are durable (or discarded, if nothing was taken out)
  *   ready   waits until the list of closed segments may be replaced: nothing is
- *           being settled, sent to or received from another replica
+ *           being settled, or received from another replica
  *   switch  the new list is written: from here on the new files count
  *   retire  the old files go when their last reader is done; then on with copy
  *   mark    all is copied: the list once more, with how far it is compacted
@@ -118,7 +118,7 @@ static double need(const struct partition *p, int64_t now_ms)
 static bool may_begin(const struct partition *p)
 {
     return segments_closed_count(&p->segments) > 0 && p->group != NULL &&
-           !partition_is_closed(p) && !transfer_is_leased(&p->catchup) &&
+           !partition_is_closed(p) && !transfer_delays_compaction(p) &&
            !transfer_is_receiving(&p->catchup) && p->compaction.run == NULL &&
            segments_retired_count(&p->segments) == 0 &&
            segments_removals(&p->segments) == 0 &&
@@ -578,6 +578,7 @@ static void switched(struct compaction *k)
     struct segment *old = mem_alloc(n * sizeof *old);
     memcpy(old, k->inputs + k->first, n * sizeof *old);
     list_adopt(k);
+    transfer_outdated(p);
     k->phase = RETIRE;
     k->output_waits = false;
     segments_retire(p, old, n);

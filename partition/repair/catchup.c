@@ -33,10 +33,10 @@
 
 #include "base/codec/be.h"
 #include "base/limits.h"
+#include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/repair/catchup_internal.h"
-#include "partition/state_snapshot.h"
 
 const char *transfer_suffix(enum transfer_file kind)
 {
@@ -47,19 +47,6 @@ const char *transfer_suffix(enum transfer_file kind)
 uint64_t transfer_file_number(int64_t number, enum transfer_file kind)
 {
     return (uint64_t)number * 4 + kind;
-}
-
-enum err transfer_check_snapshot(struct env *env, const char *path)
-{
-    void *data;
-    size_t size;
-    enum err status =
-        env_file_read_whole(env, path, LIMIT_SNAPSHOT_BYTES, &data, &size);
-    if (status == ERR_OK) {
-        status = state_snapshot_verify(data, size);
-        mem_free(data);
-    }
-    return status;
 }
 
 /* ---- leader -------------------------------------------------------------- */
@@ -101,10 +88,41 @@ static enum err manifest_make(void *sm, log_index settled, struct buffer *out)
     return ERR_OK;
 }
 
+static void measure_from_now(struct partition *p)
+{
+    p->catchup.sent_bytes = 0;
+    p->catchup.size_then = (uint64_t)partition_size_bytes(p);
+    p->catchup.flushed_then = flush_state(&p->flush)->bytes;
+}
+
+bool transfer_delays_compaction(const struct partition *p)
+{
+    const struct partition_catchup *c = &p->catchup;
+    uint64_t grown = flush_state(&p->flush)->bytes - c->flushed_then;
+    return c->leased && grown <= c->sent_bytes + CATCHUP_RANGE_MAX &&
+           grown <= LIMIT_TRANSFER_GROWTH * c->size_then + CATCHUP_RANGE_MAX;
+}
+
+void transfer_outdated(struct partition *p)
+{
+    if (p->group != NULL && group_manifests_outdated(p->group) &&
+        p->catchup.leased && !p->catchup.outrun_logged) {
+        p->catchup.outrun_logged = true;
+        log_warn("partition",
+                 "%s: compaction restarts the copy to another replica, which "
+                 "is too slow for the rate of writes; raise the move's "
+                 "throttle if it does not finish",
+                 p->name);
+    }
+    measure_from_now(p);
+}
+
 static void on_lease(void *sm, bool held)
 {
     struct partition *p = sm;
     p->catchup.leased = held;
+    p->catchup.outrun_logged = false;
+    measure_from_now(p);
     if (!held) {
         retention_remove(p);
         compaction_poll(p);
@@ -126,7 +144,7 @@ static enum err transfer_read_run(struct catchup_job *job)
     size_t got;
     enum err status;
     if (r->kind == TRANSFER_SNAPSHOT && job->range.offset == 0) {
-        status = transfer_check_snapshot(r->partition->env, r->path);
+        status = snapshot_file_verify(r->partition->env, r->path);
         r->bad_snapshot = status != ERR_OK && !err_is_shortage(status);
     }
     if (r->kind == TRANSFER_SNAPSHOT) {
@@ -233,6 +251,7 @@ static void read_end(void *sm, struct catchup_job *job)
         return;
     }
     struct partition *p = r->partition;
+    p->catchup.sent_bytes += job->range.size;
     if (sm != NULL && r->bad_snapshot) {
         flush_renew_snapshot(p, (log_index){job->range.file >> 2});
     }

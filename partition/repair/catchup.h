@@ -1,20 +1,27 @@
 /* Transfers segments to a replica that is too far behind to catch up from
  * the leader's log buffer. The receiver changes no bytes that its running
- * replica uses, and does not flush while it receives. The sender replaces no
- * segment while a peer holds a lease, and delays the removal of expired ones.
+ * replica uses, and does not flush while it receives. While a peer holds a
+ * lease, the sender delays compaction and the removal of expired segments, both
+ * within bounds.
  * The shard's thread decides; workers read, write and verify. */
 #ifndef PARTITION_REPAIR_CATCHUP_H
 #define PARTITION_REPAIR_CATCHUP_H
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 struct catchup_ops;
+struct partition;
 struct partition_transfer;
 
 struct partition_catchup {
     struct partition_transfer *transfer; /* being received, or NULL */
     bool leased;                         /* a peer is reading our segments */
+    /* Since the lease began, or compaction last replaced segments: */
+    uint64_t sent_bytes;
+    uint64_t size_then, flushed_then; /* of the log; of all batches ever */
+    bool outrun_logged;
 };
 
 static inline bool transfer_is_receiving(const struct partition_catchup *c)
@@ -26,6 +33,12 @@ static inline bool transfer_is_leased(const struct partition_catchup *c)
 {
     return c->leased;
 }
+
+/* A compaction makes receivers start over. So it waits for a transfer that
+ * gains on the producers, until the log has grown by LIMIT_TRANSFER_GROWTH. */
+bool transfer_delays_compaction(const struct partition *p);
+/* Compaction has replaced segments that a manifest may name. */
+void transfer_outdated(struct partition *p);
 
 extern const struct catchup_ops partition_catchup_ops;
 

@@ -189,7 +189,7 @@ static enum err verify_snapshot(const struct partition_transfer *t)
     }
     segment_path(path, t->partition->dir, (int64_t)t->state.snapshot_index.v,
                  "producers");
-    enum err status = transfer_check_snapshot(t->partition->env, path);
+    enum err status = snapshot_file_verify(t->partition->env, path);
     if (status == ERR_OK) {
         status = env_file_open(t->partition->env, path,
                                ENV_FILE_READ | ENV_FILE_WRITE, &file);

@@ -66,8 +66,6 @@ struct partition_transfer {
 /* catchup.c */
 const char *transfer_suffix(enum transfer_file kind);
 uint64_t transfer_file_number(int64_t number, enum transfer_file kind);
-/* Whether the producer snapshot at `path` is intact. For workers. */
-enum err transfer_check_snapshot(struct env *env, const char *path);
 /* The number of the segment that begins at `base`, or the segment count. */
 size_t transfer_segment_named(const struct partition *p, int64_t base);
 

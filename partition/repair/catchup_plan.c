@@ -3,6 +3,7 @@
  * new manifest keeps what was received for the previous one. */
 #include "base/assert.h"
 #include "base/codec/be.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "partition/repair/catchup_internal.h"
 
@@ -183,8 +184,7 @@ static void plan_parts(struct partition_transfer *t)
     /* One of the same name is what we start from until the switch: it must not
      * be written over, and says the same. */
     const struct log_state *ours = flush_state(&t->partition->flush);
-    bool have = t->state.snapshot_index.v == ours->snapshot_index.v &&
-                t->state.snapshot_bytes == ours->snapshot_bytes;
+    bool have = t->state.snapshot_index.v == ours->snapshot_index.v;
     if (t->state.snapshot_index.v != 0 && !have) {
         add_part(t,
                  transfer_file_number((int64_t)t->state.snapshot_index.v,
@@ -252,6 +252,34 @@ static void take_over(struct partition_transfer *t,
     }
 }
 
+/* Deletes what was received of segments that the leader has replaced since. No
+ * segment list can name them: they have this transfer's generation, or follow
+ * the active segment. */
+static void delete_outdated(const struct partition_transfer *t,
+                            const struct partition_transfer *old)
+{
+    const struct partition *p = t->partition;
+    const struct log_state *ours = flush_state(&p->flush);
+    for (size_t i = 0; i < old->n_parts && old->closed == NULL; i++) {
+        const struct transfer_part *was = &old->parts[i];
+        const struct transfer_part *part =
+            transfer_part_numbered(t, was->number);
+        const struct segment *s = transfer_part_segment(old, was);
+        char path[LIMIT_PATH];
+        if (s == NULL || was->asked == 0 ||
+            (part != NULL && same_file(t, part, old, was))) {
+            continue;
+        }
+        if (s->generation == old->generation || ours->slots == 0 ||
+            s->base.v > ours->base.v) {
+            segment_file(
+                path, p->dir, s,
+                transfer_suffix((enum transfer_file)(was->number & 3)));
+            (void)!env_file_unlink(p->env, path);
+        }
+    }
+}
+
 enum err transfer_begin(void *sm, log_index index, raft_term_t term,
                         const uint8_t *manifest, size_t size)
 {
@@ -279,6 +307,7 @@ enum err transfer_begin(void *sm, log_index index, raft_term_t term,
     plan_parts(t);
     if (p->catchup.transfer != NULL) {
         take_over(t, p->catchup.transfer);
+        delete_outdated(t, p->catchup.transfer);
         transfer_free(p->catchup.transfer);
     }
     p->catchup.transfer = t;

@@ -20,6 +20,11 @@ struct corrupt_segments {
     size_t n;
 };
 
+static inline bool corruption_is_known(const struct corrupt_segments *c)
+{
+    return c->n > 0;
+}
+
 /* With `batches` 0, the whole segment is in doubt. */
 void corruption_note(struct partition *p, struct corrupt_segment found);
 void corruption_clear(struct partition *p, const struct segment *segment);

@@ -46,7 +46,8 @@ struct rebuild {
     struct buffer slots; /* not written yet; they end at at.slot */
     uint64_t aborted_slot;
     int64_t running_max;
-    enum err status; /* the first failure */
+    kafka_offset dropped_from, dropped_end; /* not logged yet */
+    enum err status;                        /* the first failure */
 };
 
 static bool succeeds(struct rebuild *b, enum err e)
@@ -266,15 +267,26 @@ static bool is_loss(const struct rebuild *b, const struct boundary *from,
            to->slot == ANY_SLOT;
 }
 
+static void log_dropped(const struct rebuild *b)
+{
+    if (b->dropped_end.v > b->dropped_from.v) {
+        log_warn("partition",
+                 "%s: forced recovery drops the corrupt or missing records at "
+                 "offsets %lld to %lld",
+                 b->job->name, (long long)b->dropped_from.v,
+                 (long long)b->dropped_end.v - 1);
+    }
+}
+
 static void put_gap(struct rebuild *b, const struct boundary *to, uint64_t gone)
 {
     struct side_entry e = gap_to(b, to, gone);
     if (is_loss(b, &b->at, to) && require(b, b->job->mode == SALVAGE_DROP)) {
-        log_warn("partition",
-                 "%s: forced recovery drops the corrupt or missing records at "
-                 "offsets %lld to %lld",
-                 b->job->name, (long long)b->at.next.v,
-                 (long long)to->next.v - 1);
+        if (b->dropped_end.v != b->at.next.v) {
+            log_dropped(b);
+            b->dropped_from = b->at.next;
+        }
+        b->dropped_end = to->next;
     }
     put_entry(b, &e);
 }
@@ -617,6 +629,7 @@ static void replace_index(struct rebuild *b)
         b->segment->max_timestamp = b->running_max;
         b->segment->compaction = b->head.compaction;
     }
+    log_dropped(b);
     log_warn("partition", "%s: rebuilt the segment index %s from the log",
              job->name, to);
 }

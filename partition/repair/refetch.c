@@ -595,7 +595,8 @@ static void finished(struct refetch *r)
 /* ---- the switch ---------------------------------------------------------- */
 static bool may_switch(const struct partition *p)
 {
-    return segments_may_switch(p) && segments_retired_count(&p->segments) == 0;
+    return segments_may_switch(p) && !transfer_is_leased(&p->catchup) &&
+           segments_retired_count(&p->segments) == 0;
 }
 
 /* Those of ours that are replaced. */

@@ -77,7 +77,9 @@ struct repair {
     struct damage items[ITEMS_MAX];
     size_t n_items, at;
     uint64_t rounds, repaired, failed;
-    bool verifies; /* is part of repair_verify_all */
+    bool verifies;      /* is part of repair_verify_all */
+    log_index snapshot; /* checked with the active segment; 0: none */
+    bool bad_snapshot;
     /* What no peer has supplied in this round. */
     struct corrupt_segment corrupt;
     bool bad_index, bad_marker;
@@ -283,6 +285,15 @@ static struct env_file *open_direct(const struct segment_view *v)
     return e == ERR_OK ? file : NULL;
 }
 
+/* While the state is in memory, a new snapshot loses nothing. */
+static void scan_snapshot(struct repair *r)
+{
+    char path[LIMIT_PATH];
+    segment_path(path, r->view.dir, (int64_t)r->snapshot.v, "producers");
+    enum err e = snapshot_file_verify(r->view.env, path);
+    r->bad_snapshot = e != ERR_OK && !err_is_shortage(e);
+}
+
 static void scan_run(struct env_work *work)
 {
     struct repair *r = work->arg;
@@ -292,6 +303,9 @@ static void scan_run(struct env_work *work)
     struct env_file *direct = r->scrubs ? open_direct(&r->view) : NULL;
     s->log.file = direct != NULL ? direct : r->view.log.file;
     s->side.file = r->view.side.file;
+    if (r->snapshot.v != 0 && s->slot == 0) {
+        scan_snapshot(r);
+    }
     if (r->status == ERR_OK && s->slot == 0) {
         r->status = scan_head(r);
     }
@@ -371,6 +385,9 @@ static void note_outcome(struct repair *r)
         corruption_note(p, r->corrupt);
     } else if (r->status == ERR_OK) {
         corruption_clear(p, &r->view.segment);
+    }
+    if (r->bad_snapshot) {
+        flush_renew_snapshot(p, r->snapshot);
     }
     if (r->verifies && !err_is_shortage(r->status)) {
         p->repair.verify_next.v = r->view.segment.base.v - 1;
@@ -853,6 +870,9 @@ static void begin(struct partition *p, size_t segment, bool scrubs)
     if (scrubs) {
         p->shard->scrub.current = p;
     }
+    if (segment == segments_closed_count(&p->segments)) {
+        r->snapshot = flush_state(&p->flush)->snapshot_index;
+    }
     r->taken = true;
     partition_view_take(p, segment, &r->view);
     p->repair.job = r;
@@ -888,7 +908,7 @@ static void verify_continue(struct partition *p)
 void repair_verify_all(struct partition *p, enum salvage_mode mode)
 {
     struct partition_repair *v = &p->repair;
-    if (v->verifying && v->verify_mode == mode) {
+    if (v->verifying && v->verify_mode >= mode) {
         return;
     }
     if (v->job != NULL) {

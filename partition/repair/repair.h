@@ -45,7 +45,7 @@ static inline bool repair_is_verifying(const struct partition_repair *r)
     return r->verifying;
 }
 
-/* Starts that pass, unless one with this mode is in progress. */
+/* Starts that pass, unless one with at least this mode is in progress. */
 void repair_verify_all(struct partition *p, enum salvage_mode mode);
 
 void scrub_start(struct partition_shard *shard);

@@ -1,5 +1,7 @@
 #include "partition/repair/salvage.h"
 
+#include <stdio.h>
+
 #include "base/feature_level.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -170,6 +172,26 @@ static enum err replay_log(struct partition *p, bool *complete)
     return e;
 }
 
+/* Without a flush: a leader may need to send the snapshot before it can commit.
+ */
+static enum err write_snapshot(struct partition *p, const char *path,
+                               struct buffer *made,
+                               const struct buffer *to_save)
+{
+    char saved[LIMIT_PATH + sizeof LEFTOVERS_SAVED];
+    enum err e = ERR_OK;
+    if (to_save != NULL && to_save->size > 0) {
+        snprintf(saved, sizeof saved, "%s" LEFTOVERS_SAVED, path);
+        e = env_file_write_whole(p->env, saved, to_save->data, to_save->size);
+    }
+    if (made->size == 0) {
+        producers_save(p->producers, made);
+    }
+    return e == ERR_OK
+               ? env_file_write_whole(p->env, path, made->data, made->size)
+               : e;
+}
+
 /* `old` is what is left of the snapshot. */
 static enum err accept_state(struct partition *p, enum salvage_mode mode,
                              bool complete, const char *path,
@@ -181,10 +203,8 @@ static enum err accept_state(struct partition *p, enum salvage_mode mode,
     bool exact = complete || state_snapshot_matches(&made, old);
     bool shares =
         p->shares.table.states != NULL || state_snapshot_may_have_shares(old);
-    if (exact && made.size == flush_state(&p->flush)->snapshot_bytes) {
-        e = env_file_write_whole(p->env, path, made.data, made.size);
-    } else if (exact || mode >= (shares ? SALVAGE_DROP : SALVAGE_RECORDS)) {
-        flush_want_snapshot(p);
+    if (exact || mode >= (shares ? SALVAGE_DROP : SALVAGE_RECORDS)) {
+        e = write_snapshot(p, path, &made, !exact && shares ? old : NULL);
     } else {
         e = ERR_CORRUPT;
     }

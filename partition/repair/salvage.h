@@ -11,8 +11,9 @@ struct index_rebuild salvage_job(const struct partition *p,
                                  enum salvage_mode mode);
 /* Rebuilds the segment indexes and the segment list, as far as possible. */
 MUST_USE enum err salvage_segments(struct partition *p, enum salvage_mode mode);
-/* Replays the log into the producer and share group state that the snapshot
- * had. ERR_CORRUPT: `mode` does not allow the possible difference. */
+/* Replays the log into the empty producer and share group state, and replaces
+ * the snapshot with the result. ERR_CORRUPT: `mode` does not allow the possible
+ * difference. */
 MUST_USE enum err salvage_state(struct partition *p, enum salvage_mode mode);
 
 #endif

@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "partition/storage/segment.h"
+#include "partition/storage/tail.h"
 
 struct dump {
     struct env *env;
@@ -105,8 +106,22 @@ static bool dump_entry_batch(struct dump *d, struct env_file *log,
 /* Batches above this size are no batches: refused before memory is taken. */
 #define DUMP_BATCH_MAX ((uint32_t)1 << 30)
 
-static void dump_entries(struct dump *d, struct segment_view *v, bool last)
+static enum err check_payload(struct segment_view *v, uint64_t slot,
+                              const struct side_entry *e)
 {
+    uint8_t *payload;
+    enum err status = segment_read_payload(v, slot, e, &payload);
+    if (status == ERR_OK) {
+        mem_free(payload);
+    }
+    return status;
+}
+
+/* A flush may still be writing the slots from `written` on. */
+static void dump_entries(struct dump *d, struct segment_view *v,
+                         uint64_t written)
+{
+    uint64_t slot = 1;
     struct side_cursor c = {0};
     struct side_entry e;
     uint8_t *buffer = NULL;
@@ -125,23 +140,26 @@ static void dump_entries(struct dump *d, struct segment_view *v, bool last)
             }
         } else if (e.gone > 0) {
             d->sum->gone += e.gone;
+        } else if ((status = check_payload(v, slot, &e)) != ERR_OK) {
+            break;
         } else {
             d->sum->others++;
             if (d->ops->entry != NULL) {
                 d->ops->entry(d->arg, &e);
             }
         }
+        slot = c.next;
         d->broken = false;
         d->sum->last = e.index;
         d->sum->chain = e.chain;
     }
-    if (status != ERR_NOT_FOUND && last) {
+    if (status != ERR_NOT_FOUND && slot >= written) {
         d->sum->tail_left = true;
     } else if (status != ERR_NOT_FOUND) {
         d->broken = true;
         tell(d,
-             "the segment index or the record batches end before the end of "
-             "the segment");
+             "the segment index is corrupt, or the record batches end before "
+             "the end of the segment");
     }
     side_cursor_free(&c);
     mem_free(buffer);
@@ -249,16 +267,17 @@ static enum err dump_segment(struct dump *d, const struct segment *segment,
     segment_file(path, d->dir, segment, "side");
     status = env_file_open(d->env, path, ENV_FILE_READ, &v.side.file);
     if (status == ERR_OK) {
+        uint64_t written = last ? tail_slots_written(v.side.file) : UINT64_MAX;
         status = env_file_size(v.side.file, &size);
         v.segment.slots = side_slots_in(size);
         if (check_head(d, &v)) {
-            dump_entries(d, &v, last);
+            dump_entries(d, &v, written);
         } else if (may_be_new && was_being_made(&v)) {
             d->sum->tail_left = true;
         } else {
             tell(d, "the header of the segment index is corrupt");
             d->broken = true;
-            dump_entries(d, &v, last);
+            dump_entries(d, &v, written);
         }
         env_file_close(v.side.file);
     } else if (status == ERR_NOT_FOUND && may_be_new && was_being_made(&v)) {
@@ -309,8 +328,11 @@ static void leave_out_leftovers(struct dump *d)
 {
     struct segment *listed = NULL;
     size_t n = 0, kept = 0, at = 0;
-    if (manifest_read(d->env, d->dir, &listed, &n) != ERR_OK) {
-        n = 0;
+    if (manifest_read(d->env, d->dir, &listed, &n) == ERR_CORRUPT) {
+        snprintf(d->name, sizeof d->name, "segments");
+        tell(d,
+             "the segment list is corrupt; the broker rebuilds it when it "
+             "starts");
     }
     kafka_offset behind = {0};
     if (n > 0) {
@@ -334,6 +356,23 @@ static void leave_out_leftovers(struct dump *d)
     }
     d->n_files = kept;
     mem_free(listed);
+}
+
+static void check_snapshot(void *arg, const char *name)
+{
+    struct dump *d = arg;
+    struct segment s = {0};
+    char suffix[SEGMENT_SUFFIX_MAX], path[LIMIT_PATH];
+    if (!segment_name_parse(name, &s.base.v, &s.generation, suffix) ||
+        strcmp(suffix, "producers") != 0) {
+        return;
+    }
+    segment_file(path, d->dir, &s, suffix);
+    enum err status = snapshot_file_verify(d->env, path);
+    if (status != ERR_OK && status != ERR_NOT_FOUND) { /* else just replaced */
+        snprintf(d->name, sizeof d->name, "%s", name);
+        tell(d, "the snapshot of producer and share group state is corrupt");
+    }
 }
 
 enum err partition_dump(struct env *env, const char *path,
@@ -360,8 +399,9 @@ enum err partition_dump(struct env *env, const char *path,
     d.dir = dir;
     if (status == ERR_OK && !one) {
         leave_out_leftovers(&d);
+        status = env_dir_list(env, path, check_snapshot, &d);
     }
-    if (status == ERR_OK && d.n_files == 0) {
+    if (status == ERR_OK && d.n_files == 0 && out->damaged == 0) {
         status = ERR_NOT_FOUND;
     }
     for (size_t i = 0; i < d.n_files && status == ERR_OK; i++) {

@@ -9,7 +9,6 @@
 #include "raft/recovery/unusable.h"
 
 #define ASIDE ".aside"
-#define SAVED ".saved"
 /* Files of one name. Beyond that, the last one is replaced. */
 #define COPIES_MAX 4
 
@@ -46,7 +45,7 @@ static void rename_name(struct sweep *s, const char *name)
         struct env_file *file;
         snprintf(to, sizeof to, "%s/%.*s%s%.0d%s", p->dir, stem, name,
                  i > 0 ? "." : "", i,
-                 s->action == LEFTOVERS_SAVE ? SAVED : ASIDE);
+                 s->action == LEFTOVERS_SAVE ? LEFTOVERS_SAVED : ASIDE);
         e = env_file_open(p->env, to, ENV_FILE_READ, &file);
         if (e == ERR_OK) {
             env_file_close(file);
@@ -102,7 +101,7 @@ static enum err sweep(struct sweep s, void (*each)(void *arg, const char *name))
     if (s.renamed > 0) {
         log_warn("partition", "%s: renamed %u files in %s to *%s", p->name,
                  s.renamed, p->dir,
-                 s.action == LEFTOVERS_SAVE ? SAVED
+                 s.action == LEFTOVERS_SAVE ? LEFTOVERS_SAVED
                      "; they may hold records that the partition has "
                      "lost. Delete them when you no longer need them"
                                             : ASIDE

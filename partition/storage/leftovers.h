@@ -11,10 +11,17 @@
 
 #include "partition/partition.h"
 
+#define LEFTOVERS_SAVED ".saved"
+
 struct leftovers {
     bool aside; /* there are .aside files */
     bool keep;  /* their replacement lacks data */
 };
+
+static inline bool leftovers_are_aside(const struct leftovers *l)
+{
+    return l->aside;
+}
 
 enum leftover_action { LEFTOVERS_DELETE, LEFTOVERS_SET_ASIDE, LEFTOVERS_SAVE };
 

@@ -84,6 +84,12 @@ static void list_add(struct segment_list *list, const struct segment *s)
     list->segments[list->n++] = *s;
 }
 
+static bool checksum_holds(const uint8_t *bytes, size_t size)
+{
+    return size >= MANIFEST_1_HEAD + 4 &&
+           get_u32(bytes + size - 4) == crc32c(0, bytes, size - 4);
+}
+
 /* True when the list is whole and joins the active segment. */
 static bool manifest_parse(const uint8_t *bytes, size_t size,
                            kafka_offset active, struct segment_list *list,
@@ -91,8 +97,7 @@ static bool manifest_parse(const uint8_t *bytes, size_t size,
 {
     int64_t end = -1;
     size_t head = MANIFEST_HEAD, each = MANIFEST_SEGMENT;
-    if (size < MANIFEST_1_HEAD + 4 ||
-        get_u32(bytes + size - 4) != crc32c(0, bytes, size - 4)) {
+    if (!checksum_holds(bytes, size)) {
         return false;
     }
     bool first_version = get_u16(bytes) == 1;
@@ -295,8 +300,10 @@ enum err manifest_read(struct env *env, const char *dir, struct segment **out,
     if (status == ERR_OK) {
         (void)manifest_parse(bytes, size, (kafka_offset){INT64_MAX}, &list,
                              &compacted);
+        status = !checksum_holds(bytes, size) ? ERR_CORRUPT
+                 : list.n == 0                ? ERR_NOT_FOUND
+                                              : ERR_OK;
         mem_free(bytes);
-        status = list.n == 0 ? ERR_NOT_FOUND : ERR_OK;
     }
     *out = list.segments;
     *n = list.n;
@@ -318,11 +325,12 @@ enum err manifest_load(struct env *env, const char *dir, kafka_offset start,
     void *bytes;
     size_t size;
     enum err status = read_manifest(env, dir, &bytes, &size);
-    bool good = false;
+    bool good = false, lost = true, existed = status == ERR_OK;
     *frames_good = false;
     if (status == ERR_OK) {
         good = manifest_parse(bytes, size, active, &list, compacted) &&
                list_covers(&list, start, active);
+        lost = !checksum_holds(bytes, size);
         *frames_good = good && list_frames_good(bytes);
         mem_free(bytes);
     } else if (status != ERR_NOT_FOUND) {
@@ -335,6 +343,11 @@ enum err manifest_load(struct env *env, const char *dir, kafka_offset start,
             mem_free(list.segments);
             return status;
         }
+    }
+    if (lost && (list.n > 0 || existed) && list_covers(&list, start, active)) {
+        /* If this fails, the next start rebuilds the list again. */
+        (void)!manifest_write(env, dir, list.segments, list.n, *compacted,
+                              false);
     }
     *out = list.segments;
     *n = list.n;

@@ -8,6 +8,8 @@
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "partition/limits.h"
+#include "partition/state_snapshot.h"
 #include "partition/storage/tail.h"
 
 void segment_path(char *path, const char *dir, int64_t number,
@@ -889,4 +891,17 @@ enum err segment_read_payload(struct segment_view *v, uint64_t slot,
         return ERR_CORRUPT;
     }
     return ERR_OK;
+}
+
+enum err snapshot_file_verify(struct env *env, const char *path)
+{
+    void *data;
+    size_t size;
+    enum err status =
+        env_file_read_whole(env, path, LIMIT_SNAPSHOT_BYTES, &data, &size);
+    if (status == ERR_OK) {
+        status = state_snapshot_verify(data, size);
+        mem_free(data);
+    }
+    return status;
 }

@@ -210,6 +210,9 @@ MUST_USE enum err segment_read_payload(struct segment_view *v, uint64_t slot,
                                        const struct side_entry *e,
                                        uint8_t **data);
 
+/* Whether the .producers file at `path` is intact. */
+MUST_USE enum err snapshot_file_verify(struct env *env, const char *path);
+
 /* Closes what segment_view_open opened, of a view without cache. */
 void segment_view_close(struct segment_view *v);
 
@@ -228,7 +231,7 @@ MUST_USE enum err manifest_load(struct env *env, const char *dir,
                                 kafka_offset start, kafka_offset active,
                                 struct segment **out, size_t *n,
                                 kafka_offset *compacted, bool *frames_good);
-/* What the file says and nothing else: for inspection. */
+/* What the file says and nothing else: for inspection. ERR_CORRUPT. */
 MUST_USE enum err manifest_read(struct env *env, const char *dir,
                                 struct segment **out, size_t *n);
 

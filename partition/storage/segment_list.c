@@ -138,7 +138,7 @@ void segments_switch_begin(struct partition *p)
 bool segments_may_switch(const struct partition *p)
 {
     return !flush_is_running(&p->flush) && !p->segments.switching &&
-           !transfer_is_leased(&p->catchup) &&
+
            !transfer_is_receiving(&p->catchup);
 }
 

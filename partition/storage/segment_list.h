@@ -3,7 +3,7 @@
  * the flushed state (settling.h).
  *
  * Closed segments are in offset order and do not overlap. Compaction and
- * refetch replace the list only while no flush or transfer is in progress.
+ * refetch replace the list only while nothing is flushed or received.
  * The files of a replaced segment are removed after the last view from
  * before the replacement is returned. Runs on the shard's thread. */
 #ifndef PARTITION_STORAGE_SEGMENT_LIST_H

@@ -240,6 +240,7 @@ static enum err load_snapshot(struct partition *p)
     if (status == ERR_OK) {
         status = state_snapshot_load(p->producers, &p->shares.table, data, size,
                                      env_now_ms(p->env));
+        p->flush.state.snapshot_bytes = size; /* it may have been rebuilt */
         mem_free(data);
     }
     return status == ERR_NOT_FOUND || status == ERR_TOO_LARGE ? ERR_CORRUPT
@@ -329,6 +330,8 @@ static enum err load_once(struct partition *p, const enum salvage_mode *rebuild)
     if (status == ERR_CORRUPT && rebuild != NULL) {
         forget_state(p);
         status = salvage_state(p, *rebuild);
+        forget_state(p);
+        status = status == ERR_OK ? load_snapshot(p) : status;
     }
     return status == ERR_OK ? load_producers(p) : status;
 }
@@ -849,17 +852,12 @@ void flush_renew_snapshot(struct partition *p, log_index bad)
     retention_touch(p);
 }
 
-void flush_want_snapshot(struct partition *p)
-{
-    p->flush.snapshot_wanted = true;
-    retention_touch(p);
-}
-
 void flush_index_rebuilt(struct partition *p, uint64_t aborted_slot)
 {
     ASSERT(!p->flush.running);
     p->flush.state.aborted_slot = aborted_slot;
-    flush_want_snapshot(p);
+    p->flush.snapshot_wanted = true;
+    retention_touch(p);
 }
 
 /* ---- invariants ---------------------------------------------------------- */

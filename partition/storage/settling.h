@@ -69,9 +69,8 @@ bool settle_would_roll(const struct partition *p, const struct log_entry *e,
  * this triggers a flush that writes a new one from memory. */
 void flush_renew_snapshot(struct partition *p, log_index bad);
 
-/* The files no longer yield the state in memory: triggers a snapshot. */
-void flush_want_snapshot(struct partition *p);
-/* The active segment's index may have been rebuilt. */
+/* A segment index was rebuilt, so the files may no longer yield the state in
+ * memory. Triggers a snapshot. */
 void flush_index_rebuilt(struct partition *p, uint64_t aborted_slot);
 /* Tries again to load unusable files. Returns whether they are usable now. */
 bool settled_salvage(struct partition *p, enum salvage_mode mode);

@@ -3,7 +3,7 @@
  * authority over the .log file (which has batches only, as on the wire), and
  * being slots of one size in order of index, offset and running maximum of
  * timestamps, it is the index too: found by bisection, nothing derived to keep
- * in step or to rebuild.
+ * in step.
  *
  * File NNNNNNNNNNNNNNNNNNNN.side (base offset of the segment, 20 digits), all
  * big-endian: the head at 0; two places for copies of tails (tail.h) at 4096

@@ -144,3 +144,23 @@ enum err tail_repair(struct env_file *log, struct env_file *side,
     mem_free(copy);
     return status;
 }
+
+uint64_t tail_slots_written(struct env_file *side)
+{
+    uint8_t *copy = mem_zalloc(TAIL_MAX);
+    uint64_t most = 0;
+    for (int area = 0; area < 2; area++) {
+        struct log_state s = {.tail_area = area != 0};
+        size_t got = 0;
+        enum err status =
+            env_file_pread(side, copy, TAIL_MAX, place_of(&s), &got);
+        s.index.v = get_u64(copy + 8);
+        s.position = get_u64(copy + 16);
+        s.slots = get_u64(copy + 28);
+        if (status == ERR_OK && s.slots > most && copy_fits(copy, got, &s)) {
+            most = s.slots;
+        }
+    }
+    mem_free(copy);
+    return most;
+}

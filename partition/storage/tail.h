@@ -31,4 +31,7 @@ MUST_USE enum err tail_load(struct env_file *log, struct env_file *side,
 MUST_USE enum err tail_repair(struct env_file *log, struct env_file *side,
                               const struct log_state *state, const char *name);
 
+/* The most slots that a flush has completely written; 0: unknown. */
+uint64_t tail_slots_written(struct env_file *side);
+
 #endif

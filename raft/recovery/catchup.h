@@ -168,6 +168,10 @@ struct group_fetch {
 bool group_fetch(struct group *group, struct group_fetch *fetch);
 void group_fetch_cancel(struct group_fetch *fetch); /* twice is fine */
 
+/* Files have been replaced: a follower's reads fail until it has requested a
+ * new manifest. Returns whether any follower is behind. */
+bool group_manifests_outdated(struct group *group);
+
 /* Is this replica receiving? And how many bytes of how many are missing (0 of
  * 0: not known yet). */
 bool group_catchup_progress(const struct group *group, uint64_t *left,

@@ -37,7 +37,8 @@ struct group_catchup {
 struct peer_catchup {
     uint64_t since_ms; /* it has not been behind since then, in this term */
     uint64_t hold_index, hold_until_ms; /* promised: the entries after it */
-    bool behind; /* it lacks entries from before the window */
+    bool behind;   /* it lacks entries from before the window */
+    bool outdated; /* its manifest names files that were replaced */
 };
 
 struct host_catchup {

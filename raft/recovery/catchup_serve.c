@@ -94,6 +94,26 @@ void catchup_serve_tick(struct raft_host *host)
 
 /* ---- manifests ----------------------------------------------------------- */
 
+bool group_manifests_outdated(struct group *g)
+{
+    bool any = false;
+
+    for (int i = 0; i < g->n_peers; i++) {
+        g->peers[i].catchup.outdated = g->peers[i].catchup.behind;
+        any = any || g->peers[i].catchup.behind;
+    }
+    return any;
+}
+
+static bool is_outdated(const struct group *g, node_id node)
+{
+    for (int i = 0; i < g->n_peers; i++)
+        if (g->peers[i].node == node && g->peers[i].catchup.behind &&
+            g->peers[i].catchup.outdated)
+            return g->raft.state == RAFT_LEADER;
+    return false;
+}
+
 static void answer_go(struct group *g, struct rpc_request *request,
                       node_id from, uint64_t index)
 {
@@ -146,6 +166,9 @@ static void serve_manifest(struct group *g, struct rpc_request *request,
         rpc_respond(request, ERR_NOT_LEADER, NULL, 0);
         return;
     }
+    for (int i = 0; i < g->n_peers; i++)
+        if (g->peers[i].node == from)
+            g->peers[i].catchup.outdated = false;
     if (size >= 16 && g->ops->catchup->suspect != NULL)
         g->ops->catchup->suspect(g->sm, le_get64(body + 8));
     if (have != 0 && have <= g->settled && have + 1 >= g->table.first)
@@ -239,7 +262,8 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     peer_group_id_read(body, &id);
     g = raft_host_find(host, &id);
     size -= CATCHUP_REQUEST_HEAD;
-    if (g == NULL || g->life != GROUP_OPEN)
+    if (g == NULL || g->life != GROUP_OPEN ||
+        (body[20] == CATCHUP_READ && is_outdated(g, from)))
         rpc_respond(request, ERR_NOT_FOUND, NULL, 0);
     else if (body[20] == CATCHUP_LAST)
         proof_serve(g, request);

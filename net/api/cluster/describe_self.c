@@ -53,7 +53,7 @@ static void respond(struct api_metadata_step *step)
         .error_message = why_not_ready(call),
         .leader_id = -1,
         .leader_epoch = -1,
-        .high_watermark = -1,
+        .high_watermark = call->health.corrupt_replicas,
         .current_voters = self,
         .n_current_voters = 1};
     *topic =

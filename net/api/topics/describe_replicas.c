@@ -1,6 +1,7 @@
 /* What this broker's replicas of partitions have, also where nobody leads: for
  * who is to decide what a lost majority costs
  * (metadata/placement/force_recover.h). */
+#include "broker/shard/shard_salvage.h"
 #include "metadata/placement/force_recover.h"
 #include "net/route/partition_api.h"
 #include "schema/describe_quorum.h"
@@ -8,7 +9,8 @@
 struct replica_part {
     struct partition_step step;
     struct partition_timestamp lookup;
-    struct describe_quorum_response_replica_state self;
+    struct describe_quorum_response_replica_state self, condition;
+    char problem[128];
     struct describe_quorum_response_partition *out;
 };
 
@@ -34,9 +36,27 @@ static void lookup_done(struct partition_timestamp *lookup)
     shard_task_end(&part->step.task);
 }
 
+static void describe_condition(struct replica_part *part, struct partition *p)
+{
+    if (p != NULL) {
+        part->condition.replica_id = (int32_t)partition_condition(
+            p, part->problem, sizeof part->problem);
+        part->condition.log_end_offset = partition_stored_bytes(p);
+        part->out->error_message = wire_str_of(part->problem);
+    } else if (shard_is_corrupt(part->step.task.to, &part->step.id)) {
+        part->condition.replica_id = REPLICA_UNUSABLE;
+        part->out->error_message = WIRE_STR(REPLICA_UNUSABLE_TEXT);
+    } else {
+        return;
+    }
+    part->out->observers = &part->condition;
+    part->out->n_observers = 1;
+}
+
 static void part_start(struct partition_step *step, struct partition *p)
 {
     struct replica_part *part = (struct replica_part *)step;
+    describe_condition(part, p);
     if (p == NULL || partition_group(p) == NULL) {
         part->out->error_code = KAFKA_REPLICA_NOT_AVAILABLE;
         shard_task_end(&step->task);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "broker/peers/peer_status.h"
 #include "broker/peers/surviving_replicas.h"
 #include "metadata/placement/drain.h"
 #include "metadata/placement/force_recover.h"
@@ -53,7 +54,8 @@ static bool may_stand_still(const struct broker_shard *s,
     int n = 0;
     for (int k = 0; k < p->n_replicas; k++) {
         n += shard_broker_is_up(s, p->replicas[k].node) &&
-             !image_is_lost(s->image, &p->replicas[k]);
+             !image_is_lost(s->image, &p->replicas[k]) &&
+             !peer_status_is_offline(s->peer_status, &id, p->replicas[k].node);
     }
     return n <= p->n_replicas / 2 || image_has_any_lost(s->image, &id);
 }
@@ -358,6 +360,13 @@ void api_elect_leaders(struct request *rq)
     if (!request_decode(rq, &elect_leaders_request_message, &call->in)) {
         return;
     }
+    enum kafka_error e = access_cluster(rq, ACCESS_ALTER);
+    if (e == KAFKA_NONE && call->in.n_topic_partitions > 0 &&
+        call->in.election_type >= ELECT_SALVAGE &&
+        call->in.election_type <= ELECT_SALVAGE + SALVAGE_DROP) {
+        api_salvage_replicas(rq, &call->in);
+        return;
+    }
     elect_leaders_response_init(&call->out);
     env_timer_init(rq->shard->env, &call->timer, poll, call);
     call->deadline_ms =
@@ -367,7 +376,6 @@ void api_elect_leaders(struct request *rq)
     } else {
         want_named(call);
     }
-    enum kafka_error e = access_cluster(rq, ACCESS_ALTER);
     if (e != KAFKA_NONE) {
         refuse_all(call, e, NULL);
     } else if (call->in.election_type != ELECT_PREFERRED &&

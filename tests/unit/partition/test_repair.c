@@ -1004,6 +1004,92 @@ START_TEST(test_repair__last_flush_not_attested)
 }
 END_TEST
 
+/* ---- the last good copy -------------------------------------------------- */
+static int count_files(struct node *n, const char *part)
+{
+    files.n = 0;
+    sim_disk_list(n->sim_node, note_file, (void *)(uintptr_t)part);
+    return files.n;
+}
+
+static bool has_nothing_aside(void *arg)
+{
+    return count_files(arg, ".aside") == 0;
+}
+
+START_TEST(test_repair__segments_stay_until_they_are_replaced)
+{
+    world_begin((uint64_t)_i + 1);
+    struct node *victim =
+        begin_with_damage(_i == 0 ? "checkpoint-" : ".producers", 600, 1000);
+    int segments = count_files(victim, ".log");
+    if (_i > 0) {
+        zero_indexes(victim);
+    }
+    for (int i = 1; i < N; i++) {
+        sim_net_cut_both(sim, victim->sim_node,
+                         nodes[(victim->id + i) % N].sim_node);
+    }
+    for (int start = 0; start < 2; start++) {
+        sim_node_restart(victim->sim_node);
+        sim_run_for(sim, 12 * SIM_S);
+        ck_assert(!proven(victim));
+        ck_assert_int_ge(count_files(victim, ".log"), segments);
+        crash(victim, SIM_KILL);
+    }
+    sim_net_heal_all(sim);
+    sim_node_restart(victim->sim_node);
+    if (_i > 0) {
+        ck_assert(sim_run_while_not(sim, has_started_over, victim, 30 * SIM_S));
+    }
+    ck_assert_int_ge(count_files(victim, ".log.aside"), segments);
+    check_replicas();
+    ck_assert(sim_run_while_not(sim, has_nothing_aside, victim, 30 * SIM_S));
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
+/* No replica could help another. A retried batch is still a duplicate. */
+START_TEST(test_repair__all_replicas_rebuild_their_snapshots)
+{
+    world_begin(5);
+    producer_begin(1000);
+    world_start();
+    ck_assert(produce_until(600, 60));
+    sim_run_for(sim, 3 * SIM_S);
+    for (int i = 0; i < N; i++) {
+        crash(&nodes[i], SIM_DROP_ALL);
+        ck_assert_int_gt(flip_two(&nodes[i], ".producers", sim_prng(sim)), 0);
+        for (int k = count_files(&nodes[i], ".side"); k-- > 0;) {
+            ck_assert(sim_disk_flip(nodes[i].sim_node, files.paths[k], 9, 1));
+        }
+        sim_node_restart(nodes[i].sim_node);
+    }
+    producer.batches[--producer.first]->base = -1;
+    ck_assert(produce_until(producer.n + 10, 60));
+    check_replicas();
+    ck_assert(is_whole(&nodes[0]));
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
+START_TEST(test_repair__the_chain_can_be_followed_back)
+{
+    struct side_entry e = {.type = ENTRY_DATA,
+                           .index = {77},
+                           .term = {5},
+                           .size = 900,
+                           .payload_crc = 0xfeedbeef};
+    for (uint64_t before = 0, i = 0; i < 100; before = e.chain, i++) {
+        e.chain =
+            side_chain(before, e.index, e.term, e.type, e.size, e.payload_crc);
+        ck_assert_uint_eq(side_chain_before(&e), before);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("repair");
@@ -1028,6 +1114,10 @@ int main(void)
     tcase_set_timeout(proof, 300);
     tcase_add_test(proof, test_repair__no_vote_without_proof);
     tcase_add_loop_test(proof, test_repair__in_sync_only_with_proof, 1, 5);
+    tcase_add_loop_test(
+        proof, test_repair__segments_stay_until_they_are_replaced, 0, 2);
+    tcase_add_test(proof, test_repair__all_replicas_rebuild_their_snapshots);
+    tcase_add_test(proof, test_repair__the_chain_can_be_followed_back);
     suite_add_tcase(suite, proof);
     TCase *compacted = tcase_create("compacted");
     tcase_set_timeout(compacted, 300);

@@ -625,6 +625,12 @@ bool group_is_alone(const struct group *g)
     return g->host->n_learners == 2;
 }
 
+bool group_manifests_outdated(struct group *g)
+{
+    (void)g;
+    return false;
+}
+
 void group_files_rebuilt(struct group *g)
 {
     (void)g;

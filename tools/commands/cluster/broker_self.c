@@ -16,6 +16,7 @@
 
 struct self {
     int32_t node;
+    bool has_corruption;
     /* The broker read its clock at some time during the request, so its offset
      * from cli_now_ms lies between these. */
     int64_t least_offset_ms, most_offset_ms;
@@ -60,6 +61,7 @@ static enum outcome ask(const struct cli *cli, const char *address,
             out.topics->partitions->current_voters;
         *self = (struct self){
             .node = state->replica_id,
+            .has_corruption = out.topics->partitions->high_watermark > 0,
             .least_offset_ms = state->last_fetch_timestamp - cli_now_ms(),
             .most_offset_ms = state->last_fetch_timestamp - begun};
         struct wire_str text = out.topics->partitions->error_message;
@@ -173,4 +175,12 @@ void broker_self_check_clocks(const struct health_check *check)
                     (int)ahead.node, (long long)(skew_ms + 500) / 1000,
                     (int)behind.node);
     }
+}
+
+bool broker_self_has_corruption(const struct cli *cli, const char *address,
+                                int timeout_ms)
+{
+    struct self self;
+    return ask(cli, address, timeout_ms, &self) == SELF_DESCRIBED &&
+           self.has_corruption;
 }

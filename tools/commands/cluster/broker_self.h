@@ -11,6 +11,9 @@
 bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
                                 const json_t *broker, int timeout_ms, char *why,
                                 size_t why_size);
+/* Whether it has corrupt data that no other replica could repair. */
+bool broker_self_has_corruption(const struct cli *cli, const char *address,
+                                int timeout_ms);
 /* Warns of each broker that fails `--local --ready`. Older releases pass. */
 void broker_self_check_ready(const struct health_check *check);
 /* Warns when the brokers' clocks are far apart. */

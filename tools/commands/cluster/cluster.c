@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "tools/client/address.h"
 #include "tools/commands/cluster/broker_self.h"
+#include "tools/commands/partition/surviving_replicas.h"
 #include "tools/client/client.h"
 #include "tools/commands/cluster/cluster_level.h"
 #include "tools/commands/cluster/health_fitness.h"
@@ -351,6 +352,48 @@ static void add_partitions(json_t *reasons, const struct rd_kafka_metadata *m,
     }
 }
 
+static void add_corruption(const struct cli *cli, json_t *reasons,
+                           const struct rd_kafka_metadata *m, int node)
+{
+    char names[400] = "";
+    int n = 0;
+    size_t i, k;
+    json_t *rows = json_array(), *row, *replica;
+    for (int t = 0; t < m->topic_cnt; t++) {
+        for (int p = 0; p < m->topics[t].partition_cnt; p++) {
+            json_array_append_new(
+                rows, json_pack("{s:s, s:i}", "topic", m->topics[t].topic,
+                                "partition", p));
+        }
+    }
+    survivors_add(cli, rows);
+    json_array_foreach(rows, i, row)
+    {
+        json_array_foreach(json_object_get(row, "left"), k, replica)
+        {
+            size_t used = strlen(names);
+            if (json_integer_value(json_object_get(replica, "node")) == node &&
+                json_is_string(json_object_get(replica, "problem")) &&
+                n++ < EXAMPLES_MAX) {
+                snprintf(
+                    names + used, sizeof names - used, "%s %.100s/%d",
+                    n > 1 ? "," : ":",
+                    json_string_value(json_object_get(row, "topic")),
+                    (int)json_integer_value(json_object_get(row, "partition")));
+            }
+        }
+    }
+    json_decref(rows);
+    if (n >
+        0) { /* else of deleted topics, or of ones that the user cannot see */
+        add_reason(
+            reasons,
+            "broker %d has corrupt data that no other replica has repaired "
+            "(see `flotilla partition force-recover --dry-run`)%s%s",
+            node, names, n > EXAMPLES_MAX ? ", ..." : "");
+    }
+}
+
 /* A broker that is drained is cordoned with any disk. */
 static bool disk_is_full(const struct cli *cli, const char *address, int node,
                          int timeout_ms, const struct probe_disk *disk)
@@ -364,7 +407,8 @@ static bool disk_is_full(const struct cli *cli, const char *address, int node,
 /* The cluster takes a while to see that one is gone; and it does not see
  * whether clients reach one by the address that it tells them. */
 static void add_ailing(const struct cli *cli, json_t *reasons, json_t *offline,
-                       const json_t *brokers, json_t *broker, int timeout_ms)
+                       const struct rd_kafka_metadata *m, const json_t *brokers,
+                       json_t *broker, int timeout_ms)
 {
     char address[ADDRESS_TEXT_SIZE], why[512];
     struct probe probe;
@@ -382,6 +426,9 @@ static void add_ailing(const struct cli *cli, json_t *reasons, json_t *offline,
         add_reason(reasons, "broker %d %s: check advertised.listeners", node,
                    why);
         return;
+    }
+    if (broker_self_has_corruption(cli, address, timeout_ms)) {
+        add_corruption(cli, reasons, m, node);
     }
     struct probe_disk disk;
     if (!probe_disk(cli, address, timeout_ms, &disk)) {
@@ -434,8 +481,8 @@ static json_t *reasons_of(const struct cli *cli,
     json_array_foreach(json_object_get(all, "brokers"), i, row)
     {
         if (is_up(row)) {
-            add_ailing(cli, reasons, offline, json_object_get(all, "brokers"),
-                       row, probe_ms(cli));
+            add_ailing(cli, reasons, offline, m,
+                       json_object_get(all, "brokers"), row, probe_ms(cli));
         } else if (is_missed(cli, row)) {
             add_reason(reasons, "broker %d is down",
                        (int)json_integer_value(json_object_get(row, "node")));

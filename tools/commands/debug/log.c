@@ -19,7 +19,9 @@ const char log_more[] =
     "PATH is a partition's directory (DIR/broker-N/data/partitions/TOPIC-N.*)\n"
     "or one of its .log files. Records that are only in the write-ahead log\n"
     "are not shown. The command only reads, and is safe on a running broker.\n"
-    "The exit status is 1 if it finds corruption.\n";
+    "The exit status is 1 if a record batch, a segment index, the segment "
+    "list\n"
+    "or the state snapshot is corrupt.\n";
 
 struct dumping {
     const struct cli *cli;

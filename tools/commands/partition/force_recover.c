@@ -18,7 +18,7 @@
 #include "tools/commands/cluster/local_health.h"
 #include "tools/cli/output.h"
 #include "tools/commands/partition/partition_command.h"
-#include "tools/commands/partition/surviving_replicas.h"
+#include "tools/commands/partition/salvage.h"
 #include "tools/client/wire_call.h"
 
 #define ELECT_VERSION 2
@@ -26,17 +26,22 @@
 #define ANSWER_BYTES_MAX (64 << 20)
 
 /* ---- partitions ---------------------------------------------------------- */
-const struct cli_option partition_recover_options[] = {CLI_CLIENT_OPTIONS,
-                                                       CLI_CONFIRM_OPTIONS,
-                                                       CLI_OUTPUT_OPTION,
-                                                       CLI_WAIT_OPTION,
-                                                       {0}};
+const struct cli_option partition_recover_options[] = {
+    {"drop-corrupt", 0, NULL, "give up data that no replica has intact"},
+    CLI_CLIENT_OPTIONS,
+    CLI_CONFIRM_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
 const char partition_recover_more[] =
     "Use this for partitions that have permanently lost a majority of their\n"
     "replicas. The surviving replica with the latest term, then the longest\n"
     "log, becomes the leader, and new replicas are copied from it. Records\n"
     "from its END offset on are lost, even if they were acknowledged. First\n"
     "declare each lost disk with `flotilla node replace-disk`.\n"
+    "The leader then verifies its segments. If it has corrupt data that no\n"
+    "replica can replace, the command names the offsets and fails, unless\n"
+    "--drop-corrupt is given. This also works at replication factor 1.\n"
     "Examples:\n"
     "  flotilla partition force-recover orders --dry-run\n"
     "  flotilla partition force-recover orders payments/3 --yes\n";
@@ -105,7 +110,7 @@ static int recover(const struct cli *cli, json_t *rows)
                                    .api = API_ELECT_LEADERS,
                                    .version = ELECT_VERSION};
     int status = EXIT_DONE;
-    bool some = false; /* went on */
+
     elect_leaders_request_init(&in);
     in.election_type = ELECT_UNCLEAN;
     in.topic_partitions = topics;
@@ -134,9 +139,6 @@ static int recover(const struct cli *cli, json_t *rows)
             if (out.replica_election_results[i].n_partition_result == 1) {
                 tell(json_array_get(rows, (size_t)i),
                      out.replica_election_results[i].partition_result, &status);
-                some =
-                    some || out.replica_election_results[i]
-                                    .partition_result->error_code == KAFKA_NONE;
             }
         }
     }
@@ -144,7 +146,35 @@ static int recover(const struct cli *cli, json_t *rows)
     arena_free(&arena);
     mem_free(topics);
     mem_free(partitions);
+    return status;
+}
+
+/* Adds the outcome of the other steps to the status of the election. */
+static int final_status(const json_t *rows, int status)
+{
+    bool some = false;
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        some = some || salvage_state_is(row, "recovered");
+        if (salvage_state_is(row, "corrupt")) {
+            status = EXIT_REFUSED;
+        } else if (status == EXIT_DONE && (salvage_state_is(row, "verifying") ||
+                                           salvage_state_is(row, "unknown"))) {
+            status = EXIT_TIMED_OUT;
+        }
+    }
     return some && status != EXIT_DONE ? EXIT_PARTLY : status;
+}
+
+static int recover_all(const struct cli *cli, json_t *rows)
+{
+    json_t *to_elect = salvage_unusable(cli, rows);
+    int status =
+        json_array_size(to_elect) > 0 ? recover(cli, to_elect) : EXIT_DONE;
+    json_decref(to_elect);
+    salvage_verify(cli, rows);
+    return final_status(rows, status);
 }
 
 int partition_recover_run(struct cli *cli)
@@ -158,6 +188,7 @@ int partition_recover_run(struct cli *cli)
         {"LOST SINCE", "lost_since", false, false},
         {"STATE", "state", false, false},
         {"WHY NOT", "why", false, false},
+        {"DROPPED", "dropped", false, false},
         {0}};
     int status = EXIT_DONE;
     size_t i;
@@ -170,6 +201,7 @@ int partition_recover_run(struct cli *cli)
     json_array_foreach(rows, i, row)
     {
         json_object_del(row, "whole");
+        json_object_set_new(row, "dropped", json_null());
         json_object_set_new(row, "state", json_string("would be asked for"));
         json_object_set_new(row, "why", json_null());
     }
@@ -182,12 +214,15 @@ int partition_recover_run(struct cli *cli)
         if (!cli_confirmed(
                 cli,
                 "Recover %zu partitions from their surviving replicas? Records "
-                "that were only on the lost disks are permanently lost.",
-                json_array_size(rows))) {
+                "that were only on the lost disks%s are permanently lost.",
+                json_array_size(rows),
+                cli_has(cli, "drop-corrupt") ? ", or are corrupt," : "")) {
             json_decref(rows);
             return EXIT_REFUSED;
         }
-        status = recover(cli, rows);
+        status = recover_all(cli, rows);
+    } else {
+        salvage_verify(cli, rows);
     }
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);

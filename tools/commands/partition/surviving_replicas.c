@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "metadata/placement/force_recover.h"
+#include "partition/partition.h"
 #include "schema/apis.h"
 #include "schema/describe_quorum.h"
 #include "tools/client/client.h"
@@ -34,27 +35,70 @@ static json_int_t number(const json_t *object, const char *key)
     return json_integer_value(json_object_get(object, key));
 }
 
-/* Of two replicas the one that the cluster would choose. */
-static bool has_more(const json_t *a, const json_t *b)
+static bool is_longer(const json_t *a, const json_t *b)
 {
     return number(a, "term") > number(b, "term") ||
            (number(a, "term") == number(b, "term") &&
             number(a, "end") > number(b, "end"));
 }
 
-static void add_replica(json_t *row, int32_t node,
+static const char *const conditions[] = {[REPLICA_USABLE] = "usable",
+                                         [REPLICA_VERIFYING] = "verifying",
+                                         [REPLICA_CORRUPT] = "corrupt",
+                                         [REPLICA_UNUSABLE] = "unusable"};
+
+bool survivor_is(const json_t *replica, enum replica_condition condition)
+{
+    const char *name = json_string_value(json_object_get(replica, "condition"));
+    return name != NULL && strcmp(name, conditions[condition]) == 0;
+}
+
+/* Which of two replicas should become the leader. The log of an unusable one
+ * may be long and still have lost most of its files. */
+static bool has_more(const json_t *a, const json_t *b)
+{
+    bool larger = number(a, "bytes") > number(b, "bytes");
+    if (survivor_is(a, REPLICA_UNUSABLE)) {
+        return survivor_is(b, REPLICA_UNUSABLE)
+                   ? larger || (number(a, "bytes") == number(b, "bytes") &&
+                                is_longer(a, b))
+                   : larger && is_longer(a, b);
+    }
+    return survivor_is(b, REPLICA_UNUSABLE) ? !has_more(b, a) : is_longer(a, b);
+}
+
+static void add_replica(json_t *row, const struct node *node,
                         const struct describe_quorum_response_partition *p)
 {
     json_t *left = json_object_get(row, "left");
-    if (p->error_code != 0 || p->n_current_voters != 1) {
+    bool open = p->error_code == 0 && p->n_current_voters == 1;
+    bool has_condition = p->n_observers == 1 &&
+                         (uint32_t)p->observers->replica_id <= REPLICA_UNUSABLE;
+    if (!open && !has_condition) {
         return; /* it has none */
     }
     json_t *one =
-        json_pack("{s:i, s:i, s:I, s:I, s:o}", "node", (int)node, "term",
-                  (int)p->leader_epoch, "end",
-                  (json_int_t)p->current_voters->log_end_offset, "committed",
-                  (json_int_t)p->high_watermark, "last_record",
-                  time_json(p->current_voters->last_caught_up_timestamp));
+        !open ? json_pack("{s:i, s:n, s:n, s:n, s:n}", "node", (int)node->id,
+                          "term", "end", "committed", "last_record")
+              : json_pack(
+                    "{s:i, s:i, s:I, s:I, s:o}", "node", (int)node->id, "term",
+                    (int)p->leader_epoch, "end",
+                    (json_int_t)p->current_voters->log_end_offset, "committed",
+                    (json_int_t)p->high_watermark, "last_record",
+                    time_json(p->current_voters->last_caught_up_timestamp));
+    json_object_set_new(one, "address", output_text(node->address));
+    json_object_set_new(one, "leads", json_boolean(p->leader_id == node->id));
+    json_object_set_new(
+        one, "problem",
+        p->error_message.n > 0
+            ? output_bytes(p->error_message.p, (size_t)p->error_message.n)
+            : json_null());
+    if (has_condition) {
+        json_object_set_new(one, "condition",
+                            json_string(conditions[p->observers->replica_id]));
+        json_object_set_new(one, "bytes",
+                            json_integer(p->observers->log_end_offset));
+    }
     if (p->leader_id >= 0) {
         json_object_set_new(row, "leader", json_integer(p->leader_id));
     }
@@ -100,7 +144,7 @@ static bool ask(const struct cli *cli, const struct node *node, json_t *rows)
     if (told) {
         for (size_t i = 0; i < n && (int)i < out.n_topics; i++) {
             if (out.topics[i].n_partitions == 1) {
-                add_replica(json_array_get(rows, i), node->id,
+                add_replica(json_array_get(rows, i), node,
                             out.topics[i].partitions);
             }
         }
@@ -193,6 +237,7 @@ void survivors_print(const struct cli *cli, const json_t *rows)
         {"END", "end", true, false},
         {"COMMITTED", "committed", true, false},
         {"LAST RECORD", "last_record", false, false},
+        {"PROBLEM", "problem", false, false},
         {0}};
     json_t *lines = json_array(), *one;
     size_t i, k;

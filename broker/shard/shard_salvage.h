@@ -1,0 +1,20 @@
+/* Forced recovery of a local replica's corrupt files. Runs on the thread of the
+ * shard that owns the replica. */
+#ifndef BROKER_SHARD_SHARD_SALVAGE_H
+#define BROKER_SHARD_SHARD_SALVAGE_H
+
+#include "partition/partition.h"
+
+struct broker_shard;
+
+/* The replica could not be opened, because its files are corrupt. */
+bool shard_is_corrupt(const struct broker_shard *s,
+                      const struct partition_id *id);
+/* partition_salvage, also for such a replica. Nothing is given up while a
+ * broker that may have a better copy is unavailable. REQUEST_TIMED_OUT: call
+ * again. Other errors set `why`. */
+enum kafka_error shard_salvage(struct broker_shard *s,
+                               const struct partition_id *id,
+                               enum salvage_mode mode, const char **why);
+
+#endif

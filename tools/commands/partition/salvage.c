@@ -1,0 +1,316 @@
+#include "tools/commands/partition/salvage.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "metadata/placement/force_recover.h"
+#include "schema/apis.h"
+#include "schema/elect_leaders.h"
+#include "tools/cli/output.h"
+#include "tools/client/client.h"
+#include "tools/client/wire_call.h"
+
+#define ELECT_VERSION 2
+#define POLL_NS 200000000
+/* For a replica that has become usable to win an ordinary election. */
+#define ELECTION_MS 8000
+
+static const char *text(const json_t *object, const char *key)
+{
+    const char *value = json_string_value(json_object_get(object, key));
+    return value == NULL ? "" : value;
+}
+
+static int number(const json_t *object, const char *key)
+{
+    return (int)json_integer_value(json_object_get(object, key));
+}
+
+bool salvage_state_is(const json_t *row, const char *state)
+{
+    return strcmp(text(row, "state"), state) == 0;
+}
+
+static void set_state(json_t *row, const char *state, json_t *why)
+{
+    json_object_set_new(row, "state", json_string(state));
+    json_object_set_new(row, "why", why);
+}
+
+static json_t *replica_at(const json_t *row, size_t i)
+{
+    return json_array_get(json_object_get(row, "left"), i);
+}
+
+static const json_t *find_replica(const json_t *row,
+                                  enum replica_condition condition)
+{
+    size_t i = 0;
+    while (replica_at(row, i) != NULL &&
+           !survivor_is(replica_at(row, i), condition)) {
+        i++;
+    }
+    return replica_at(row, i);
+}
+
+/* The replica that leads, or else the one that would. */
+static const json_t *leader_of(const json_t *row)
+{
+    for (size_t i = 0; replica_at(row, i) != NULL; i++) {
+        if (json_is_true(json_object_get(replica_at(row, i), "leads"))) {
+            return replica_at(row, i);
+        }
+    }
+    return replica_at(row, 0);
+}
+
+static bool pause_before(int64_t deadline_ms)
+{
+    nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+    return cli_now_ms() < deadline_ms;
+}
+
+/* ---- requests ------------------------------------------------------------ */
+/* Returns whether to retry. A failure is kept in the row's "error". */
+static bool request_once(const struct cli *cli, json_t *row,
+                         const json_t *replica, enum salvage_mode mode)
+{
+    char why[256];
+    void *frame = NULL;
+    struct arena arena;
+    int32_t partition = number(row, "partition");
+    struct elect_leaders_request_topic_partition topic = {
+        .topic = wire_str_of(text(row, "topic")),
+        .partitions = &partition,
+        .n_partitions = 1};
+    struct elect_leaders_request in = {
+        .election_type = (int8_t)(ELECT_SALVAGE + mode),
+        .topic_partitions = &topic,
+        .n_topic_partitions = 1};
+    struct elect_leaders_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = text(replica, "address"),
+                                   .timeout_ms = client_timeout_ms(cli),
+                                   .api = API_ELECT_LEADERS,
+                                   .version = ELECT_VERSION};
+    bool again = false;
+    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    json_object_del(row, "error");
+    if (!wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
+        json_object_set_new(row, "error", output_text(why));
+    } else if (out.n_replica_election_results == 1 &&
+               out.replica_election_results->n_partition_result == 1) {
+        const struct elect_leaders_response_partition_result *p =
+            out.replica_election_results->partition_result;
+        again = p->error_code == KAFKA_REQUEST_TIMED_OUT;
+        if (p->error_code != KAFKA_NONE) {
+            json_object_set_new(
+                row, "error",
+                p->error_message.n > 0
+                    ? output_bytes(p->error_message.p,
+                                   (size_t)p->error_message.n)
+                    : json_string(kafka_error_name(p->error_code)));
+        }
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return again;
+}
+
+static void request(const struct cli *cli, json_t *row, const json_t *replica,
+                    enum salvage_mode mode)
+{
+    int64_t deadline_ms = cli_now_ms() + client_timeout_ms(cli);
+    bool again = json_object_get(replica, "condition") != NULL;
+    while (again) {
+        again =
+            request_once(cli, row, replica, mode) && pause_before(deadline_ms);
+    }
+}
+
+static void request_each(const struct cli *cli, json_t *row,
+                         enum replica_condition condition,
+                         enum salvage_mode mode)
+{
+    for (size_t i = 0; replica_at(row, i) != NULL; i++) {
+        if (survivor_is(replica_at(row, i), condition)) {
+            request(cli, row, replica_at(row, i), mode);
+        }
+    }
+}
+
+/* Updates the rows until none is `pending`, or the time is over. */
+static void await(const struct cli *cli, json_t *rows,
+                  bool (*pending)(const json_t *row), int ms)
+{
+    int64_t deadline_ms = cli_now_ms() + ms;
+    for (bool again = json_array_size(rows) > 0; again;) {
+        survivors_add(cli, rows);
+        again = false;
+        for (size_t i = 0; i < json_array_size(rows); i++) {
+            again = again || pending(json_array_get(rows, i));
+        }
+        again = again && pause_before(deadline_ms);
+    }
+}
+
+/* `current` is the row, or a newer copy of it. */
+static void set_corrupt(const struct cli *cli, json_t *row,
+                        const json_t *current, const json_t *replica)
+{
+    const char *remedy = text(current, "error");
+    if (remedy[0] == '\0') {
+        remedy = cli_has(cli, "drop-corrupt") && !cli_has(cli, "dry-run")
+                     ? "The data could not be dropped; see the broker's log."
+                     : "With --drop-corrupt, only that data is given up.";
+    }
+    set_state(row, "corrupt",
+              json_sprintf(
+                  "Broker %d has %s that no other replica can replace. %s",
+                  number(replica, "node"), text(replica, "problem"), remedy));
+    json_object_set_new(row, "dropped", json_null());
+}
+
+/* ---- before the election ------------------------------------------------- */
+static bool is_blocked(const json_t *row)
+{
+    return salvage_state_is(row, "would be asked for") &&
+           survivor_is(replica_at(row, 0), REPLICA_UNUSABLE);
+}
+
+/* Without a majority of the replicas, only a forced election can succeed. */
+static bool may_elect(const json_t *row)
+{
+    return salvage_state_is(row, "would be asked for") && !is_blocked(row) &&
+           2 * json_array_size(json_object_get(row, "left")) >
+               json_array_size(json_object_get(row, "from"));
+}
+
+static void rebuild(const struct cli *cli, json_t *rows)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(rows, i, row)
+    {
+        request_each(cli, row, REPLICA_UNUSABLE, SALVAGE_RECORDS);
+    }
+    await(cli, rows, may_elect, 0);
+    json_array_foreach(rows, i, row)
+    {
+        if (is_blocked(row) && cli_has(cli, "drop-corrupt")) {
+            json_object_set_new(
+                row, "dropped",
+                json_sprintf("what was in corrupt or missing files; see the "
+                             "log of broker %d",
+                             number(replica_at(row, 0), "node")));
+            request(cli, row, replica_at(row, 0), SALVAGE_DROP);
+        }
+    }
+    await(cli, rows, may_elect, ELECTION_MS);
+}
+
+json_t *salvage_unusable(const struct cli *cli, json_t *rows)
+{
+    size_t i;
+    json_t *row, *unusable = json_array(), *rest = json_array();
+    json_array_foreach(rows, i, row)
+    {
+        bool needed = salvage_state_is(row, "would be asked for") &&
+                      find_replica(row, REPLICA_UNUSABLE) != NULL;
+        json_array_append(needed ? unusable : rest, row);
+    }
+    rebuild(cli, unusable);
+    json_array_foreach(unusable, i, row)
+    {
+        if (is_blocked(row)) {
+            set_corrupt(cli, row, row, replica_at(row, 0));
+        } else if (salvage_state_is(row, "has a leader")) {
+            set_state(row, "recovered", json_null());
+        } else {
+            json_array_append(rest, row);
+        }
+        json_object_del(row, "error");
+    }
+    json_decref(unusable);
+    return rest;
+}
+
+/* ---- after the election -------------------------------------------------- */
+static bool is_verifying(const json_t *row)
+{
+    return find_replica(row, REPLICA_VERIFYING) != NULL;
+}
+
+static void drop_corrupt(const struct cli *cli, json_t *rows)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(rows, i, row)
+    {
+        const json_t *corrupt = find_replica(row, REPLICA_CORRUPT);
+        if (corrupt != NULL) {
+            const char *before = text(row, "dropped");
+            json_object_set_new(
+                row, "dropped",
+                json_sprintf("%s%s%s", text(corrupt, "problem"),
+                             before[0] == '\0' ? "" : ", and ", before));
+            request_each(cli, row, REPLICA_CORRUPT, SALVAGE_DROP);
+        }
+    }
+    await(cli, rows, is_verifying, client_timeout_ms(cli));
+}
+
+static void conclude(const struct cli *cli, json_t *row, const json_t *current)
+{
+    const json_t *corrupt = find_replica(current, REPLICA_CORRUPT);
+    if (corrupt != NULL) {
+        set_corrupt(cli, row, current, corrupt);
+    } else if (is_verifying(current)) {
+        set_state(row, "verifying",
+                  json_string("The segments are still being verified. Run the "
+                              "command again with a longer --wait."));
+    } else if (cli_has(cli, "dry-run")) {
+        return;
+    } else if (leader_of(current) == NULL ||
+               text(current, "error")[0] != '\0') {
+        set_state(row, "unknown",
+                  json_sprintf("The segments could not be verified. %s",
+                               text(current, "error")));
+    } else if (text(current, "dropped")[0] != '\0') {
+        json_object_set(row, "dropped", json_object_get(current, "dropped"));
+        set_state(row, "recovered", json_null());
+    }
+}
+
+void salvage_verify(const struct cli *cli, json_t *rows)
+{
+    bool dry = cli_has(cli, "dry-run");
+    enum salvage_mode mode = dry ? SALVAGE_EXACT : SALVAGE_RECORDS;
+    size_t i;
+    json_t *row, *chosen = json_array();
+    json_array_foreach(rows, i, row)
+    {
+        if (salvage_state_is(row, "recovered") ||
+            salvage_state_is(row, "has a leader") ||
+            (dry && salvage_state_is(row, "would be asked for"))) {
+            json_array_append(chosen, row);
+        }
+    }
+    json_t *current = json_deep_copy(chosen);
+    json_array_foreach(current, i, row)
+    {
+        request_each(cli, row, REPLICA_CORRUPT, mode);
+        request(cli, row, leader_of(row), mode);
+    }
+    await(cli, current, is_verifying, client_timeout_ms(cli));
+    if (!dry && cli_has(cli, "drop-corrupt")) {
+        drop_corrupt(cli, current);
+    }
+    json_array_foreach(chosen, i, row)
+    {
+        conclude(cli, row, json_array_get(current, i));
+    }
+    json_decref(current);
+    json_decref(chosen);
+}
