@@ -259,8 +259,8 @@ void partition_salvage(struct partition *p, enum salvage_mode mode)
 void partition_force_recover(struct partition *p, raft_term_t term)
 {
     if (flush_is_unusable(&p->flush) &&
-        flush_salvage_tried(&p->flush) == SALVAGE_EXACT) {
-        partition_salvage(p, SALVAGE_RECORDS);
+        flush_salvage_tried(&p->flush) < SALVAGE_UNCLEAN) {
+        partition_salvage(p, SALVAGE_UNCLEAN);
     }
     leftovers_keep(p);
     (void)!group_force_recover(p->group, term);

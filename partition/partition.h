@@ -128,6 +128,7 @@ struct partition_ops {
 enum salvage_mode {
     SALVAGE_EXACT,   /* only to what they provably were */
     SALVAGE_RECORDS, /* keeps all records and the state of share groups */
+    SALVAGE_UNCLEAN, /* keeps all records; for an unclean leader election */
     SALVAGE_DROP     /* gives up what is corrupt or missing */
 };
 

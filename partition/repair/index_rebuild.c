@@ -466,7 +466,7 @@ static void run_pad(struct rebuild *b, struct run *run)
     /* Only entries with a payload take more than one slot. */
     bool loses_state = slots > indexes && b->active && !job->state_in_memory &&
                        run->end.slot > job->state.snapshot_slot;
-    if (require(b, !loses_state || job->mode == SALVAGE_DROP)) {
+    if (require(b, !loses_state || job->mode >= SALVAGE_UNCLEAN)) {
         put_placeholders(b, slots, indexes, run->end.chain);
         run->spare_indexes = slots == 0 ? indexes : 0;
     }

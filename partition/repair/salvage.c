@@ -203,7 +203,7 @@ static enum err accept_state(struct partition *p, enum salvage_mode mode,
     bool exact = complete || state_snapshot_matches(&made, old);
     bool shares =
         p->shares.table.states != NULL || state_snapshot_may_have_shares(old);
-    if (exact || mode >= (shares ? SALVAGE_DROP : SALVAGE_RECORDS)) {
+    if (exact || mode >= (shares ? SALVAGE_UNCLEAN : SALVAGE_RECORDS)) {
         e = write_snapshot(p, path, &made, !exact && shares ? old : NULL);
     } else {
         e = ERR_CORRUPT;

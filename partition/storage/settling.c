@@ -368,7 +368,11 @@ bool settled_salvage(struct partition *p, enum salvage_mode mode)
 {
     ASSERT(p->flush.unusable && p->applied.v == p->flush.state.index.v);
     p->flush.salvage = mode;
-    return load(p) == ERR_OK;
+    enum err status = load(p);
+    if (err_is_shortage(status)) {
+        p->flush.salvage = SALVAGE_EXACT; /* worth another try */
+    }
+    return status == ERR_OK;
 }
 
 /* Forgets everything: a new state is about to be restored. */

@@ -158,6 +158,7 @@ def test_transactions_keep_their_outcome(build, port):
             assert c.values(topic) == committed, topic
 
 
+@pytest.mark.slow
 def test_a_compacted_log_is_rebuilt(build, port):
     with Brokers(build, 1, port) as c:
         c.topic("t", options=SMALL_SEGMENTS + " -c cleanup.policy=compact")
