@@ -110,13 +110,33 @@ static void find_side_file(void *found, const char *path, uint64_t size)
     }
 }
 
+static bool keeps_files; /* else it starts over, as if a leader had called */
+
+static void keep_files(void)
+{
+    keeps_files = true;
+}
+
+static bool has_started_over(void *node)
+{
+    return !partition_is_unusable(((struct node *)node)->p);
+}
+
 /* After a second start, the replica no longer knows where its log ended. */
 static void start_corrupt(struct node *n, bool twice)
 {
     char path[200] = "";
     sim_disk_list(n->sim_node, find_side_file, path);
-    ck_assert(sim_disk_flip(n->sim_node, path, 9, 1));
+    for (uint64_t at = 0; at <= SIDE_SLOTS_AT; at += ENV_BLOCK_SIZE) {
+        (void)sim_disk_zero(n->sim_node, path, at, SIDE_SLOT);
+    }
     start(n);
+    ck_assert(partition_is_unusable(n->p));
+    if (keeps_files) {
+        return;
+    }
+    partition_group(n->p)->proof.replaceable = true;
+    ck_assert(sim_run_while_not(sim, has_started_over, n, SIM_S));
     if (twice) {
         sim_run_for(sim, 3 * SIM_S);
         crash(n, SIM_KILL);
@@ -369,6 +389,16 @@ int main(void)
     tcase_add_test(c, test_hole__is_remembered_without_a_checkpoint);
     tcase_add_test(c, test_hole__may_hide_that_the_replica_was_the_only_voter);
     suite_add_tcase(suite, c);
+    TCase *unusable = tcase_create("unusable");
+    tcase_set_timeout(unusable, 300);
+    tcase_add_checked_fixture(unusable, keep_files, NULL);
+    tcase_add_loop_test(unusable, test_learner__may_have_been_promoted, 1, 2);
+    tcase_add_test(unusable, test_two_voters__elect_the_intact_one);
+    tcase_add_test(
+        unusable, test_corrupt_replica__votes_for_a_log_as_long_as_its_own_was);
+    tcase_add_test(unusable,
+                   test_corrupt_majority__does_not_elect_an_outdated_replica);
+    suite_add_tcase(suite, unusable);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
     int failed = srunner_ntests_failed(runner);
