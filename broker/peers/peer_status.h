@@ -93,6 +93,8 @@ bool peer_status_is_offline(const struct peer_status_view *view,
 /* All zero if `view` is NULL or does not have the broker. */
 struct fitness peer_status_fitness(const struct peer_status_view *view,
                                    node_id node);
+/* It is demoted, and its metadata and follower replicas may be seconds old. */
+bool peer_status_is_stale(const struct peer_status_view *view, node_id node);
 /* Whether the broker reported a full disk. */
 bool peer_status_is_full(const struct peer_status_view *view, node_id node);
 bool peer_status_any_full(const struct peer_status_view *view);

@@ -294,6 +294,13 @@ struct fitness peer_status_fitness(const struct peer_status_view *view,
     return b != NULL ? b->fitness : (struct fitness){0};
 }
 
+bool peer_status_is_stale(const struct peer_status_view *view, node_id node)
+{
+    struct fitness f = peer_status_fitness(view, node);
+    return f.demoted && (f.out_of_service ||
+                         (f.cause == FITNESS_DISK_SLOW && !f.recovering));
+}
+
 bool peer_status_is_full(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);

@@ -455,6 +455,7 @@ static bool may_read(const struct fetch_part *part, struct partition *p)
     struct group_role role = partition_role(p);
     return role.is_leader ||
            (part->call->by_rack && role.leader >= 0 &&
+            !peer_status_is_stale(s->peer_status, broker_node(s->broker)) &&
             peer_status_is_in_sync(s->peer_status, &part->id, role.leader,
                                    broker_node(s->broker)));
 }
@@ -648,7 +649,8 @@ static node_id rack_replica(const struct fetch_lane *lane, struct partition *p)
             return -1;
         }
         if (found < 0 && b->live && replicas[i].caught_up &&
-            replicas[i].reachable) {
+            replicas[i].reachable &&
+            !peer_status_is_stale(lane->shard->peer_status, b->node)) {
             found = replicas[i].node;
         }
     }

@@ -4,6 +4,7 @@
  * before it is called unknown. Many topics are gone through in pieces
  * (net/api/walk.h): each is told as it is when its turn comes. */
 #include "base/hash.h"
+#include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/limits.h"
 #include "net/api/api.h"
@@ -84,7 +85,8 @@ static bool is_listed(const struct request *rq, node_id node)
     }
     /* Producers and consumers must not get their next metadata from it. It
      * stays the controller only if no other broker is in service. */
-    if (shard_broker_is_out_of_service(s, node) &&
+    if ((shard_broker_is_out_of_service(s, node) ||
+         peer_status_is_stale(s->peer_status, node)) &&
         api_shown_controller(rq) != node) {
         return false;
     }

@@ -393,7 +393,11 @@ START_TEST(test_regions__consumers_leave_a_stalled_follower)
     start_load(0, 100, 1);
     ck_assert_int_gt(fetch_in_r1(1, 0).records.n, 0);
     sim_disk_stall(brokers[1].node, sim_now_ns(sim) + 45 * SIM_S);
-    run_ms(40000);
+    run_ms(3000); /* it is demoted long before it exceeds the lag limit */
+    ck_assert_int_eq(fetch_in_r1(0, 0).preferred_read_replica, -1);
+    ck_assert_int_eq(fetch_in_r1(1, 0).error_code,
+                     KAFKA_NOT_LEADER_OR_FOLLOWER);
+    run_ms(37000);
     ck_assert_int_eq(fetch_in_r1(0, 0).preferred_read_replica, -1);
     ck_assert_int_eq(
         fetch_in_r1(1, partition_high_watermark(replica(1, 0)).v).error_code,
@@ -401,6 +405,20 @@ START_TEST(test_regions__consumers_leave_a_stalled_follower)
     run_ms(20000);
     ck_assert_int_eq(fetch_in_r1(0, 0).preferred_read_replica, 2);
     ck_assert_int_gt(fetch_in_r1(1, 0).records.n, 0);
+}
+END_TEST
+
+/* It is still in sync, but Metadata no longer lists it. */
+START_TEST(test_regions__consumers_leave_a_slow_follower)
+{
+    begin(3, 60, "");
+    create(1, "r0");
+    start_load(0, 100, 1);
+    sim_disk_latency(brokers[1].node, 0, 0, 100 * SIM_MS);
+    run_ms(12000);
+    ck_assert_int_eq(fetch_in_r1(0, 0).preferred_read_replica, -1);
+    ck_assert_int_eq(fetch_in_r1(1, 0).error_code,
+                     KAFKA_NOT_LEADER_OR_FOLLOWER);
 }
 END_TEST
 
@@ -423,6 +441,7 @@ int main(void)
         c, test_regions__a_replica_moves_to_the_rack_and_balancing_leaves_it);
     tcase_add_test(c, test_regions__a_redirect_does_not_wait_for_records);
     tcase_add_test(c, test_regions__consumers_leave_a_stalled_follower);
+    tcase_add_test(c, test_regions__consumers_leave_a_slow_follower);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
