@@ -438,8 +438,8 @@ static void scrub_alone(bool scrubs)
     struct node *victim = leader() == &nodes[0] ? &nodes[1] : &nodes[0];
     ck_assert_int_gt(flip_two(victim, ".log", sim_prng(sim)), 0);
     ck_assert(!is_whole(victim));
-    ck_assert_int_eq(sim_run_while_not(sim, is_whole, victim, 60 * SIM_S),
-                     scrubs);
+    sim_run_for(sim, 60 * SIM_S);
+    ck_assert_int_eq(is_whole(victim), scrubs);
     producer_end();
     sim_free(sim);
 }

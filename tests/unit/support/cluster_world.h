@@ -485,7 +485,7 @@ static bool all_equal(void *arg)
 {
     (void)arg;
     for (int i = 0; i < N; i++) {
-        if (nodes[i].p == NULL ||
+        if (nodes[i].p == NULL || partition_is_unusable(nodes[i].p) ||
             partition_high_watermark(nodes[i].p).v != producer.value) {
             return false;
         }
