@@ -75,7 +75,7 @@ static void sample_arrived(struct env_post *post)
     mem_free(sample);
 }
 
-static bool is_isolated(const struct broker_shard *s, node_id node)
+bool fitness_is_isolated(const struct broker_shard *s, node_id node)
 {
     struct fitness f = peer_status_fitness(s->peer_status, node);
     return f.out_of_service && f.cause == FITNESS_ISOLATED;
@@ -89,9 +89,9 @@ void fitness_sample(struct broker_shard *s)
     sample->wal = raft_host_sample_wal(s->host);
     sample->n_links =
         transport_sample_links(s->transport, sample->links, LIMIT_BROKERS);
-    bool isolated = is_isolated(s, broker_node(s->broker));
+    bool isolated = fitness_is_isolated(s, broker_node(s->broker));
     for (int i = 0; i < sample->n_links; i++) {
-        if (isolated || is_isolated(s, sample->links[i].node)) {
+        if (isolated || fitness_is_isolated(s, sample->links[i].node)) {
             transport_redial_stuck(s->transport, sample->links[i].node);
         }
     }

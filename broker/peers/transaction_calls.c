@@ -7,6 +7,7 @@
 #include "base/codec/le.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/peers/fitness_monitor.h"
 #include "broker/peers/marker_targets.h"
 
 #define FORMAT 1
@@ -186,6 +187,11 @@ static enum kafka_error find_target(const struct call *c,
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }
     shard_leader_of(s, topic, id->partition, leader, &epoch);
+    /* The call would hang until long after a successor is elected. */
+    if (fitness_is_isolated(s, *leader) &&
+        !fitness_is_isolated(s, broker_node(s->broker))) {
+        *leader = -1;
+    }
     return *leader < 0 ? KAFKA_COORDINATOR_NOT_AVAILABLE : KAFKA_NONE;
 }
 
