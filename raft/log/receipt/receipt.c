@@ -1,3 +1,4 @@
+/* Writes receipts, and restores flushes from them (wal_receipt.h). */
 #include "raft/log/wal_receipt.h"
 
 #include <stdio.h>
