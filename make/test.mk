@@ -53,6 +53,13 @@ integration: deps
 	+@$(SUBMAKE) $(B)/venv/.requirements all $(B)/jepsen-check
 	@$(TEST_PYTHON) -m pytest --build=$(B) $(if $(ONLY),-k "$(ONLY)",tests/integration) $(ARGS)
 
+# N random sequences of operations from SEED on (tests/integration/lifecycle).
+.PHONY: lifecycle
+lifecycle: deps
+	+@$(SUBMAKE) $(B)/venv/.requirements all
+	@LIFECYCLE_SEED=$(SEED) LIFECYCLE_N=$(N) \
+	  $(TEST_PYTHON) -m pytest -qs --build=$(B) tests/integration/lifecycle $(ARGS)
+
 # Over a hundred test programs are linked, and mold does that five times as fast.
 PACKAGES_FAST_LINKER := mold
 HAVE_MOLD = $(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo yes)

@@ -182,6 +182,7 @@ PARTS = [
     target("lint-cppcheck", COMPUTE, "cppcheck"),
     target("schema-check", COMPUTE, "our message schemas equal Kafka's", "KAFKA_VERSION=4.4.0"),
 
+    target("lifecycle", ALONE, "random operations on two clusters against a model", "N=200"),
     target("deb-test", ALONE, "the Debian package under systemd", root=True),
     target("distro-test", ALONE, "the README in fresh Debian 12 and 13 systems", root=True),
     target("image-test", ALONE, "containers killed and recreated", "PATIENCE=3", root=True),

@@ -1,0 +1,296 @@
+"""The steps that make something fail, and the manual's procedures for recovering from it."""
+
+import copy
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+from command_line import tool
+from harness import expect
+from lifecycle_site import PATIENCE, Unavailable, patiently
+from lifecycle_traffic import end_transactions, trim_log, undelete, work_queue, write
+from lifecycle_world import (
+    GROUP,
+    LINK,
+    QUEUE,
+    QUEUE_GROUP,
+    TRANSACTIONS,
+    Backup,
+    Mirror,
+    Standby,
+    check_topic,
+    compare,
+    compare_metadata,
+    fence_transactions,
+)
+
+WAIT = f"--wait {PATIENCE}"
+
+
+def any_signal(w):
+    return w.random.choice([signal.SIGKILL, signal.SIGTERM])
+
+
+def any_running_site(w):
+    return w.random.choice([site for site in (w.primary, w.standby) if site.running])
+
+
+def flip_bit(path):
+    data = bytearray(path.read_bytes())
+    data[len(data) // 2] ^= 1
+    path.write_bytes(data)
+
+
+def erase(w, site):
+    """The site comes back as a new, empty cluster."""
+    site.stop_brokers()
+    for node in site.ports:
+        shutil.rmtree(site.path(node, "data"))
+    w.backups.pop(site, None)
+    site.start_all()
+
+
+# ---- restarts and outages
+
+
+def restart(w):
+    site, how = any_running_site(w), any_signal(w)
+    w.note("restarted", site.name, how.name)
+    site.stop_brokers(how=how)
+    site.start_all()
+
+
+def stop_one_broker(w):
+    """It stays down until a later step needs all brokers."""
+    site = any_running_site(w)
+    if site.n > 1:
+        site.start_all()
+        node = w.random.choice(list(site.ports))
+        w.note("broker stopped", site.name, node)
+        site.stop_brokers([node], any_signal(w))
+
+
+def corrupt_producer_state(w):
+    """The broker can rebuild these files from its log."""
+    w.primary.stop_brokers(how=signal.SIGTERM)
+    name, node = w.random.choice(list(w.topics)), w.random.choice(list(w.primary.ports))
+    for path in Path(w.primary.path(node, "data")).glob(f"partitions/{name}-*/*.producers"):
+        w.note("state file corrupted", path)
+        flip_bit(path)
+    w.primary.start_all()
+
+
+def stop_standby(w):
+    w.standby.stop_brokers(how=any_signal(w))
+    w.state = Standby.DOWN
+
+
+def pause_link(w):
+    w.link.run("pause")
+    w.standby.stop_brokers(how=signal.SIGTERM)  # so that no fetch is still in flight
+    w.standby.start_all()
+    w.state = Standby.PAUSED
+
+
+def reconnect(w):
+    w.standby.start_all()
+    if w.state is Standby.PAUSED:
+        w.link.run("resume")
+    w.state = Standby.FOLLOWING
+
+
+# ---- backups
+
+
+def back_up(w):
+    backup = w.backups.setdefault(w.primary, Backup(w.folder / f"backup-{next(w.numbers)}"))
+    full = "--full" if w.random.random() < 0.15 else ""
+    number = w.primary.json(f"backup create {backup.path} {full} {WAIT}")["snapshot"]
+    w.note("snapshot", backup.path.name, number, full)
+    backup.snapshots[number] = copy.deepcopy(w.live_topics())
+    for topic in backup.snapshots[number].values():
+        for log in topic.logs:
+            log.forget_transactions()
+    for name, topic in backup.snapshots[number].items():
+        if topic.compacted:  # these are the hard ones for an incremental backup
+            check_snapshot(w, backup, number, name)
+
+
+def any_snapshot(w):
+    backup = w.random.choice(list(w.backups.values()))
+    number = w.random.choice(list(backup.snapshots))
+    return backup, number, w.random.choice(list(backup.snapshots[number]))
+
+
+def restore(w, backup, number, more=""):
+    w.note("restored", backup.path.name, number, more)
+    w.primary.start_all()
+    w.primary.run(f"backup restore {backup.path} --snapshot {number} -r 3 {more} {WAIT}")
+
+
+def check_snapshot(w, backup, number, name):
+    target = f"copy-{next(w.numbers)}"
+    restore(w, backup, number, f"--topic {name} --as {target}")
+    check_topic(w.primary, target, backup.snapshots[number][name])
+    w.primary.run(f"topic delete {target} --now --yes")
+
+
+def prune(w):
+    """Sometimes a data file is corrupt meanwhile. Only intact snapshots may replace others."""
+
+    def succeeds(subcommand, *more):
+        command = [w.primary.binary, "backup", subcommand, backup.path, *more]
+        return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+    backup = w.random.choice(list(w.backups.values()))
+    kept = list(backup.snapshots)[-w.random.randint(1, 2) :]
+    corrupt = sorted(backup.path.glob("data/*/*"))[-1:] if w.random.random() < 0.5 else []
+    for path in corrupt:
+        flip_bit(path)
+    if not succeeds("prune", f"--keep={len(kept)}", "--yes"):
+        w.note("prune rejected")
+        expect(corrupt, "prune rejected an intact backup")
+    elif len(kept) < len(backup.snapshots):
+        w.note("pruned", backup.path.name, kept)
+        expect(succeeds("verify"), "prune deleted snapshots, and kept a corrupt one")
+        backup.snapshots = {number: backup.snapshots[number] for number in kept}
+    for path in filter(Path.exists, corrupt):
+        flip_bit(path)
+    check_snapshot(w, *any_snapshot(w))
+
+
+def restore_topic(w):
+    backup, number, name = any_snapshot(w)
+    undelete(w)
+    end_transactions(w, TRANSACTIONS)
+    w.primary.run(f"topic delete {name} --now --yes")
+    restore(w, backup, number, f"--topic {name}")
+    w.topics[name] = copy.deepcopy(backup.snapshots[number][name])
+    w.replace_source(name)
+
+
+def restore_cluster(w):
+    """Both clusters are lost."""
+    backup, number, _ = any_snapshot(w)
+    for site in w.standby, w.primary:
+        erase(w, site)
+    restore(w, backup, number)
+    w.topics, w.mirrors, w.volume_copy = copy.deepcopy(backup.snapshots[number]), {}, None
+    w.create_missing_topics()
+    w.restart_applications()
+    w.create_link()
+    work_queue(w)
+
+
+def copy_volumes(w):
+    w.primary.stop_brokers(how=any_signal(w))
+    shutil.rmtree(w.folder / "volumes", ignore_errors=True)
+    for node in w.primary.ports:
+        copy_directory(w.primary.path(node, "data"), w.folder / "volumes" / str(node))
+    w.volume_copy = copy.deepcopy(w.topics)
+    w.primary.start_all()
+
+
+def copy_directory(source, target):
+    shutil.copytree(source, target, ignore=shutil.ignore_patterns("admin.socket", "kept-space"))
+
+
+def restore_volumes(w):
+    w.primary.stop_brokers()
+    for node in w.primary.ports:
+        shutil.rmtree(w.primary.path(node, "data"))
+        copy_directory(w.folder / "volumes" / str(node), w.primary.path(node, "data"))
+    w.primary.start_all()
+    lost, w.topics = w.topics, copy.deepcopy(w.volume_copy)
+    w.replace_source(*w.topics)
+    w.restart_applications()
+    w.check()
+    if w.random.random() < 0.7:  # new records hide that the logs became shorter
+        for name, topic in w.live_topics().items():
+            for index, (log, old) in enumerate(zip(topic.logs, lost[name].logs, strict=False)):
+                while log.end <= old.end:
+                    write(w, w.producers[-1], name, index, [(b"new", b"v%d" % next(w.numbers))])
+
+
+# ---- cutovers
+
+
+def swap_roles(w):
+    w.link.run("delete --yes")
+    mirrors = w.mirrors
+    w.mirrors = {name: Mirror(t, mirrors[name].source_replaced) for name, t in w.topics.items()}
+    w.primary, w.standby, w.state, w.volume_copy = w.standby, w.primary, Standby.RETIRED, None
+    w.topics = {name: mirror.topic for name, mirror in mirrors.items()}
+    for name, topic in w.topics.items():
+        patiently(compare_metadata, w.primary, name, topic, mirrors[name].group_limits)
+        for index, log in enumerate(topic.logs):
+            log.group_offset = patiently(w.primary.group_offset, GROUP, name, index)
+    w.restart_applications()
+    w.check()
+    (log,) = w.topics[QUEUE].logs  # a link does not copy a share group's position
+    log.queue_offset = max(log.start, log.queue_offset)
+    w.primary.run(
+        f"group reset-offsets {QUEUE_GROUP} --share -t {QUEUE} --to {log.queue_offset} --yes"
+    )
+
+
+def fail_over(w):
+    """The standby takes over with what it had when it last followed."""
+    undelete(w)
+    w.check()
+    w.primary.stop_brokers()
+    w.standby.start_all()
+    w.link.run(f"failover --yes {WAIT}")
+    swap_roles(w)
+
+
+def promote(w):
+    undelete(w)
+    end_transactions(w, TRANSACTIONS)
+
+    def attempt():
+        done = tool(w.standby, f"link promote {LINK} --yes --wait 5")
+        if done.returncode != 0:
+            # A mirror that equals its source may still be in doubt.
+            for name, report in w.reports().items():
+                w.link.run("resume")
+                w.accept_report(name, report)
+                w.rebuild(name)
+            raise Unavailable(done.stderr)
+
+    patiently(attempt)
+    w.primary.stop_brokers(how=signal.SIGTERM)
+    swap_roles(w)
+
+
+def unrelated_topics(status):
+    notices = [n for n in status["notices"] if "was not mirrored from" in n["message"]]
+    return [notice["resource"].removeprefix("topic:") for notice in notices]
+
+
+def fail_back(w):
+    """The old primary becomes the standby. It keeps the records that a failover lost."""
+    undelete(w)
+    w.standby.start_all()
+    old = {name: mirror.topic for name, mirror in w.mirrors.items()}
+    for name, topic in old.items():
+        check_topic(w.standby, name, topic)
+        if topic.has_policy("delete") and w.random.random() < 0.3:  # as its own retention does
+            trim_log(w, w.standby, name, 0, topic.logs[0])
+    w.create_link("--failback")
+    status = w.link.wait(lambda s: len(s["topics"]) + len(unrelated_topics(s)) == len(old))
+    for name in unrelated_topics(status):
+        w.note("failback rejected", name)
+        expect(w.mirrors[name].source_replaced, f"{name} is the same topic on both clusters")
+        w.link.run(f"rebuild --topic {name} --yes")
+    fence_transactions(w.standby, old)  # as their timeout does
+    names = {row["topic"] for row in w.standby.json("topic list")}
+    for name, topic in old.items():
+        if f"{name}.diverged-1" in names:
+            w.note("failback set aside", name)
+            patiently(compare, w.standby, f"{name}.diverged-1", topic)
+            w.standby.run(f"topic delete {name}.diverged-1 --now --yes")
+            del w.mirrors[name]
+        else:
+            w.note("failback in place", name)
