@@ -250,9 +250,14 @@ static void blame_links(const struct fitness_cluster *c, const uint64_t *broken,
         if (worst < 0) {
             return;
         }
-        out[worst] = most_links_lose(c, worst, FITNESS_SOME_LOSS)
-                         ? FITNESS_PACKET_LOSS
-                         : FITNESS_LINK_DOWN;
+        /* Another fault stays the finding, because the blame depends on it. */
+        struct fitness known = merged_finding(c, worst);
+        if (out[worst] == FITNESS_OK &&
+            (known.cause != FITNESS_DISK_SLOW || known.recovering)) {
+            out[worst] = most_links_lose(c, worst, FITNESS_SOME_LOSS)
+                             ? FITNESS_PACKET_LOSS
+                             : FITNESS_LINK_DOWN;
+        }
         left &= ~bit(worst);
     }
 }

@@ -245,6 +245,23 @@ static void gather(const struct fitness_monitor *m, uint64_t max_age_ms,
     }
 }
 
+/* The blame for a broken link has passed from this broker to another. */
+static bool is_cleared(const struct fitness_monitor *m, const struct member *b)
+{
+    if (b->backoff.cause != FITNESS_LINK_DOWN || !b->backoff.recovering ||
+        !b->verdict.partly_connected) {
+        return false;
+    }
+    for (int i = 0; i < m->n; i++) {
+        struct fitness f = m->members[i]->verdict;
+        if (m->members[i] != b && f.partly_connected && f.demoted &&
+            !f.recovering) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void add_findings(struct fitness_monitor *m, struct fitness_report *own)
 {
     struct fitness_cluster cluster;
@@ -256,6 +273,9 @@ static void add_findings(struct fitness_monitor *m, struct fitness_report *own)
     for (int i = 0; i < m->n; i++) {
         struct fitness_backoff *backoff = &m->members[i]->backoff;
         struct fitness_entry *e = &own->entries[i];
+        if (is_cleared(m, m->members[i])) {
+            *backoff = (struct fitness_backoff){0};
+        }
         fitness_backoff_step(backoff, isolated ? FITNESS_OK : found[i],
                              env_now_ms(m->broker->env));
         bool cut_off = isolated && found[i] == FITNESS_ISOLATED;

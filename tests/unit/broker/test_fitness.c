@@ -105,6 +105,13 @@ START_TEST(test_fitness__all_blame_the_same_end_of_a_link)
     reports[0].entries[2].lossy_seconds = 5;
     reports[0].entries[1].unstable = true; /* because of its own packet loss */
     ck_assert_str_eq(judge(2), "P..");
+    healthy(3);
+    cut(0, 1, QUALITY_SILENT);
+    latency(0, 200);
+    judge(2);
+    for (int i = 0; i < 3; i++) { /* the blame does not oscillate */
+        ck_assert_str_eq(judge(2 - i % 2), "D..");
+    }
     healthy(5);
     cut(0, 3, QUALITY_REFUSED);
     cut(0, 4, QUALITY_STUCK);
