@@ -3,7 +3,8 @@
 Each row has a new cluster on the chaos tests' networks and disks, with the disks in memory. A Java
 and a librdkafka client produce and commit offsets at the same time. A newline on a client's input
 makes it start a new producer and create a topic through each broker. It prints "KIND KEY SECONDS"
-when an operation begins, and again when it has succeeded.
+when an operation begins, and again when it has succeeded. A result of "over N" is an operation
+that is still waiting or has failed; the logs in build/bench/gray say which.
 """
 
 import argparse
@@ -83,7 +84,7 @@ class Kafka(KafkaPeer):
 
     def java(self, *args):
         (broker,) = (b for b in self.cluster.brokers if b.config == args[-1])
-        env = ["env", "-C", broker.home, "LD_PRELOAD=" + (self.cluster.preload or "")]
+        env = ["setsid", "env", "-C", broker.home, "LD_PRELOAD=" + (self.cluster.preload or "")]
         return in_namespace(broker.number, env + super().java(*args))
 
     def controller(self):
@@ -101,7 +102,7 @@ class Client:
         self.name, self.path = name, Path(cluster.run_dir, name)
         cluster.insist("topic", "create", name, "-p", str(PARTITIONS), "-r", "3", "--if-not-exists")
         with open(self.path, "wb") as out, open(f"{self.path}.log", "wb") as log:
-            words = [*words, cluster.bootstrap(), name]
+            words = ["setsid", *words, cluster.bootstrap(), name]  # its own share of the CPU
             self.process = subprocess.Popen(words, 0, stdin=subprocess.PIPE, stdout=out, stderr=log)
 
     def operations(self, kind, since=0.0, before=math.inf):
