@@ -188,8 +188,8 @@ node_id api_controller_id(const struct broker_shard *s);
  * broker accepts them, so another replaces one that is out of service. */
 node_id api_shown_controller(const struct request *rq);
 /* Call it before failing a request that any broker can serve. Clients repeat
- * these on the same connection, so a broker that is out of service closes it
- * after the response. */
+ * these on the same connection, so a broker that is out of service or stale
+ * closes it after the response. */
 void api_send_client_elsewhere(struct request *rq);
 
 /* Who leads a partition instead, for answers that say so (KIP-951). */

@@ -3,6 +3,7 @@
  * first need. Kafka's share state coordinators do not exist here. */
 #include <stdio.h>
 
+#include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "net/api/api.h"
 #include "net/api/walk.h"
@@ -74,6 +75,10 @@ static void find_one(struct request *rq, int8_t type, struct wire_str key,
         out->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
         api_send_client_elsewhere(rq);
         return;
+    }
+    if (leader != broker_node(s->broker) && rq->client->view != VIEW_GATEWAY &&
+        peer_status_is_stale(s->peer_status, broker_node(s->broker))) {
+        api_send_client_elsewhere(rq); /* the leader may be outdated */
     }
     out->node_id = api_shown_id(rq, leader);
     struct api_address address = api_address_of(rq, b);
