@@ -87,9 +87,9 @@ static void on_listed(struct round_call *call)
     } else if (r != NULL &&
                r->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
         survey_notice(s, false, "groups", WIRE_NULL_STR,
-                      "Settings are copied only for existing share groups. "
-                      "Allow the link's user DescribeConfigs on the source's "
-                      "cluster and groups to copy the others.");
+                      "Group settings may be missing. To copy them all, allow "
+                      "the link's user DescribeConfigs on the source's cluster "
+                      "and groups.");
     } else if (call->source.status != ERR_UNSUPPORTED) { /* before Kafka 4.1 */
         s->incomplete = true;
         survey_notice(s, true, "groups", WIRE_NULL_STR,
@@ -269,9 +269,15 @@ static void sync_group(struct round_call *call, struct configured_group *g)
     const struct describe_configs_response_result *source =
         find_config_result(call, g->id);
     if (source == NULL || source->error_code != KAFKA_NONE) {
-        group_notice(c.s, g, true,
-                     "Cannot read its settings on the source (%s). The link's "
-                     "user needs DescribeConfigs on it.",
+        /* Earlier releases needed DescribeConfigs neither on the cluster nor on
+         * groups, and a link with those permissions must still promote. */
+        bool never_allowed =
+            c.s->group_configs.listed == NULL && source != NULL &&
+            source->error_code == KAFKA_GROUP_AUTHORIZATION_FAILED;
+        group_notice(c.s, g, !never_allowed,
+                     "Its settings are not copied (%s), so it may deliver "
+                     "other records here. The link's user needs "
+                     "DescribeConfigs on it.",
                      source != NULL ? kafka_error_name(source->error_code)
                                     : "no result");
         return;

@@ -272,3 +272,22 @@ def test_unreadable_group_settings_hold_a_promotion(source, destination, authori
     link.wait(lambda status: "needs DescribeConfigs" in str(status))
     source.run("acl remove link describe-configs group:hidden")
     link.wait_topic("hidden", lambda t: t["state"] == "promoted")
+
+
+def test_permissions_of_earlier_releases_still_promote(source, destination, authority):
+    source.call("user create earlier", stdin=PASSWORD.encode())
+    for permission in (
+        "read topic:*",
+        "describe-configs topic:*",
+        "describe group:*",
+        "describe cluster",
+    ):
+        source.run(f"acl allow earlier {permission}")
+    source.topic("earlier", numbered(0, 3))
+    source.run("config set --group earlier share.auto.offset.reset=earliest")
+    source.run("consume earlier --group earlier --share --count 1")
+    link = Link("earlier", source, destination)
+    link.create(f"--source-config {properties(source, authority, 'earlier')}")
+    link.wait(lambda status: "needs DescribeConfigs" in str(status))
+    assert "Its settings are not copied" in link.run("promote --yes").stdout
+    assert destination.values("earlier") == numbered(0, 3)
