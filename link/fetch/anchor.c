@@ -4,7 +4,8 @@
  *
  * Before it copies anything, an attachment fetches the batch at the mirror's
  * last offset, the anchor, and compares it with the local one. If compaction
- * has removed it, a binary search finds the newest batch that is left. */
+ * has removed it on either side, a binary search finds the source's newest
+ * batch before it, and compares those on the way. */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -93,6 +94,11 @@ void anchor_skip_to(struct anchor *anchor, int64_t offset)
     bisect(anchor);
 }
 
+static bool is_first_probe(const struct cursor *c)
+{
+    return c->at.anchor.high == c->at.offset;
+}
+
 struct comparison {
     struct partition_fetch read;
     struct cursor *cursor;
@@ -112,12 +118,17 @@ static void compare(struct cursor *c, const struct partition_fetch *read,
         return;
     }
     struct sample ours = sample_of(&h, read->iov->iov_base, read->iov->iov_len);
-    if (h.record_count > 0 && h.base_offset.v <= offset &&
-        contradicts(&ours, theirs)) {
+    bool comparable = h.record_count > 0 && h.base_offset.v <= offset;
+    if (comparable && contradicts(&ours, theirs)) {
         cursor_fault(c, MIRROR_FAULT_DIVERGED, offset, NULL);
         return;
     }
-    anchor_skip_to(&c->at.anchor, offset + 1);
+    if (!comparable && is_first_probe(c)) {
+        c->at.anchor.high = theirs->header.base_offset.v;
+        bisect(&c->at.anchor);
+    } else {
+        anchor_skip_to(&c->at.anchor, offset + 1);
+    }
     c->at.offset_unknown = false;
     feed_wake(c->at.feed);
 }
@@ -159,7 +170,9 @@ static void read_ours(struct cursor *c, struct sample theirs)
 /* The source has no record from the middle to the end of the range. */
 static void search_earlier(struct cursor *c)
 {
-    health_note_uncompared(c);
+    if (is_first_probe(c)) {
+        health_note_uncompared(c);
+    }
     c->at.anchor.high = c->at.anchor.middle;
     bisect(&c->at.anchor);
 }

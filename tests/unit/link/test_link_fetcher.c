@@ -544,6 +544,32 @@ START_TEST(test_compacted_source_is_compared_at_its_newest_batch)
 }
 END_TEST
 
+/* 0: the source still has that record, and a gap before it. 1: it was restored.
+ */
+START_TEST(test_mirror_without_its_last_record_is_compared_earlier)
+{
+    append(log0, 8);
+    log0->end = 9;
+    struct script_batch *last = script_append(log0, 1);
+    last->empty = true;
+    linked_mirror(&w, "", "");
+    expect_mirrored(log0);
+    pause_link();
+    last->empty = false;
+    if (_i == 1) {
+        restore_source(10);
+    }
+    append(log0, 1);
+    linked_change(&w, LINK_RESUME, "");
+    if (_i == 1) {
+        expect_status(FETCHER_FAULTED, "other records");
+    } else {
+        ck_assert(sim_run_while_not(w.sim, is_caught_up, log0, 60 * SIM_S));
+        ck_assert_str_eq(linked_status(&w, 0).reason, "");
+    }
+}
+END_TEST
+
 START_TEST(test_restore_between_two_requests_is_found)
 {
     mirror_ten(false, "");
@@ -782,6 +808,8 @@ int main(void)
     tcase_add_loop_test(tc, test_restored_source_is_found_by_content, 0, 2);
     tcase_add_loop_test(
         tc, test_compacted_source_is_compared_at_its_newest_batch, 0, 5);
+    tcase_add_loop_test(
+        tc, test_mirror_without_its_last_record_is_compared_earlier, 0, 2);
     tcase_add_test(tc, test_restore_between_two_requests_is_found);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);

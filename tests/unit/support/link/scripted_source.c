@@ -13,7 +13,7 @@ struct script_batch *script_append(struct script_log *log, int64_t n_offsets)
     ASSERT(log->n_batches < SCRIPT_BATCHES);
     struct script_batch *batch = &log->batches[log->n_batches++];
     *batch = (struct script_batch){
-        log->end, log->end + n_offsets, log->epoch, 8, log->end, false};
+        log->end, log->end + n_offsets, log->epoch, 8, log->end, false, false};
     log->end = batch->end;
     return batch;
 }
@@ -28,6 +28,14 @@ void script_truncate(struct script_log *log, int64_t end)
 
 void script_batch_write(const struct script_batch *batch, struct buffer *out)
 {
+    if (batch->empty) {
+        uint8_t header[BATCH_HEADER_SIZE];
+        batch_write_empty((kafka_offset){batch->base},
+                          (int32_t)(batch->end - batch->base - 1), batch->epoch,
+                          header);
+        buffer_append(out, header, sizeof header);
+        return;
+    }
     struct batch_builder builder;
     struct batch_header header;
     const uint8_t *data;

@@ -23,6 +23,7 @@ struct script_log {
         int32_t epoch, value_size;
         int64_t timestamp;
         bool transactional;
+        bool empty; /* compaction has removed the record */
     } batches[SCRIPT_BATCHES];
 };
 
