@@ -102,15 +102,28 @@ static void describe_health(const struct cursor *c, const struct partition *p,
     }
 }
 
+/* A doubt may arise during the promotion, so it must outlast it. */
+static const char *released_notice(const struct partition *p)
+{
+    struct mirror_health h = partition_mirror_health(p);
+    return h.uncompared || h.keeps_deleted_keys
+               ? "It may differ from the source, which compacted records "
+                 "before they were copied or compared. Run `flotilla link "
+                 "verify` while the source is available."
+               : "";
+}
+
 static void describe_topic(const struct image *image,
                            const struct image_mirror *mirror,
-                           enum mirror_phase phase, struct fetcher_status *out)
+                           const struct partition *p,
+                           struct fetcher_status *out)
 {
     if (mirror_is_released(mirror->state)) {
+        enum mirror_phase phase = partition_mirror_position(p).phase;
         bool ending =
             phase == MIRROR_PHASE_COPYING || phase == MIRROR_PHASE_ENDING;
         out->state = ending ? FETCHER_ENDING : FETCHER_WRITABLE;
-        out->reason = "";
+        out->reason = released_notice(p);
     } else if (mirror_is_faulted(mirror)) {
         out->state = FETCHER_FAULTED;
         out->reason = mirror->fault == SOURCE_FAULT_DELETED
@@ -154,7 +167,7 @@ bool fetcher_status(const struct broker_shard *shard,
         describe_cursor(c, out);
     }
     describe_health(c, p, out);
-    describe_topic(shard->image, &topic->mirror, position.phase, out);
+    describe_topic(shard->image, &topic->mirror, p, out);
     if (c != NULL &&
         (out->state == FETCHER_PAUSED || out->state == FETCHER_UNAVAILABLE ||
          out->state == FETCHER_FAULTED)) {

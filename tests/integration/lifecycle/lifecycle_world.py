@@ -215,6 +215,8 @@ class World:
         found = {}
         for topic in self.link.json("status")["topics"]:
             details = " ".join(row["detail"] or "" for row in [topic, *topic["partitions"]])
+            if "while the source is available" in details:
+                continue  # mirroring has ended, so it cannot be rebuilt
             if topic["state"] == "faulted" or any(text in details.lower() for text in REPORTS):
                 found[topic["topic"]] = f"{topic['state']}: {details}"
         return found

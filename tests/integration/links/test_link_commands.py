@@ -189,6 +189,26 @@ def test_compacted_topic_with_sparse_batches(source, destination):
 
 
 @pytest.mark.slow
+def test_promote_reports_records_that_were_not_compared(source, destination):
+    options = "-p 1 -c cleanup.policy=compact -c min.cleanable.dirty.ratio=0 -c segment.ms=1"
+    source.topic("doubt", [{"key": b"k", "value": b"old"}], options)
+    link = Link("doubt", source, destination)
+    link.create()
+    link.catch_up("doubt")
+    link.pause("doubt")
+
+    def write_and_read():
+        source.write("doubt", [{"key": b"k", "value": b"new"}])
+        return source.values("doubt")
+
+    comes_to(write_and_read, lambda values: b"old" not in values)
+    link.run("resume")
+    assert "flotilla link verify" in link.run("promote --yes").stderr
+    assert "flotilla link verify" in link.run("status").stdout
+    link.run("verify")
+
+
+@pytest.mark.slow
 def test_promote_waits_for_an_open_transaction_and_can_be_cancelled(mirror, source, destination):
     link = mirror("open")
     producer = source.client(Producer, transactional_id="open", transaction_timeout_ms=600000)

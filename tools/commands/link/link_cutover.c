@@ -186,6 +186,25 @@ static int report_unfinished(const struct cli *cli, const json_t *link)
                         : "");
 }
 
+/* One for each topic. The plan lacks those that arose after it was printed. */
+static void print_remaining_notices(const struct cli *cli, const json_t *link)
+{
+    size_t i, k;
+    json_t *topic, *partition;
+    json_array_foreach(json_object_get(link, "topics"), i, topic)
+    {
+        json_array_foreach(json_object_get(topic, "partitions"), k, partition)
+        {
+            if (!row_is(partition, "detail", "")) {
+                cli_fail(cli, EXIT_DONE, "Topic %s: %s",
+                         row_text(topic, "topic"),
+                         row_text(partition, "detail"));
+                break;
+            }
+        }
+    }
+}
+
 /* A whole link also promotes the topics that it finds in its last sync. */
 static bool is_pending(const struct cli *cli, const json_t *link)
 {
@@ -222,6 +241,8 @@ static int follow(const struct cli *cli)
     status_line_end(&line, true);
     if (is_pending(cli, link)) {
         status = report_unfinished(cli, link);
+    } else {
+        print_remaining_notices(cli, link);
     }
     json_decref(link);
     return status;
