@@ -131,6 +131,28 @@ static enum err copy_bytes(struct relocation *r, const struct copy *c,
     return e;
 }
 
+/* Makes the copied bytes durable, and compares what the disk returns with the
+ * original. ERR_CORRUPT: they differ. */
+static enum err sync_and_compare(const struct copy *c, uint64_t at,
+                                 uint64_t end)
+{
+    uint8_t *original = mem_alloc(2 * PIECE), *copy = original + PIECE;
+    enum err e = env_file_sync(c->to);
+    env_file_evict(c->to, 0, end + ENV_BLOCK_SIZE);
+    for (; at < end && e == ERR_OK; at += PIECE) {
+        size_t want = end - at < PIECE ? (size_t)(end - at) : PIECE;
+        size_t expected = 0, got = 0;
+        e = env_file_pread(c->from, original, want, at, &expected);
+        e = e == ERR_OK ? env_file_pread(c->to, copy, want, at, &got) : e;
+        if (e == ERR_OK &&
+            (got < expected || memcmp(original, copy, expected) != 0)) {
+            e = ERR_CORRUPT;
+        }
+    }
+    mem_free(original);
+    return e;
+}
+
 static void note_done(struct relocation *r, const struct stable_file *f,
                       uint64_t bytes)
 {
@@ -158,7 +180,7 @@ enum err relocation_copy(struct relocation *r, uint64_t most)
                 e = copy_bytes(r, &c, at, end);
             }
             if (e == ERR_OK) { /* a later descriptor could miss the error */
-                e = env_file_sync(c.to);
+                e = sync_and_compare(&c, at, end);
             }
             copy_close(&c);
             if (e != ERR_OK && e != ERR_NOT_FOUND) { /* removed since */
@@ -270,7 +292,7 @@ static void finish_one(void *arg, const char *name)
         e = env_file_set_time(c.to, ms);
     }
     if (e == ERR_OK) {
-        e = env_file_sync(c.to);
+        e = sync_and_compare(&c, done, size);
     }
     copy_close(&c);
     f->status = e;

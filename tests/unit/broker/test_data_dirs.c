@@ -645,6 +645,29 @@ START_TEST(test_data_dirs__replicas_move)
 }
 END_TEST
 
+/* A small replica is copied while it is closed, a large one while online. */
+START_TEST(test_data_dirs__a_wrong_copy_does_not_replace_the_original)
+{
+    int32_t first = 0;
+    char path[LIMIT_PATH];
+    more = "log.scrub.max.bytes.per.second=0\n";
+    begin(5);
+    value_bytes = _i == 0 ? 10 : 100000;
+    produce_to(first);
+    sim_run_for(sim, 5 * SIM_S);
+    remember();
+    snprintf(path, sizeof path, "%s/%020d.log",
+             partition_dir(replica(0, first)->partition), 0);
+    ck_assert(sim_disk_rot_read(units[0].node, path, 1));
+    sim_node_call(units[0].node, 0, call_move, &first);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert(shard(0)->relocating == NULL);
+    ck_assert_uint_eq(sim_disk_rotten(units[0].node), 1);
+    ck_assert_int_eq(replica(0, first)->dir, was[first]);
+    sim_free(sim);
+}
+END_TEST
+
 START_TEST(test_data_dirs__a_high_rate_limit_is_enforced)
 {
     int32_t first = 0;
@@ -834,6 +857,8 @@ int main(void)
     tcase_add_test(c, test_data_dirs__an_empty_one_is_taken_out);
     tcase_add_test(c, test_data_dirs__cordoned_ones_get_nothing);
     tcase_add_test(c, test_data_dirs__replicas_move);
+    tcase_add_loop_test(
+        c, test_data_dirs__a_wrong_copy_does_not_replace_the_original, 0, 2);
     tcase_add_test(c, test_data_dirs__a_high_rate_limit_is_enforced);
     tcase_add_test(c, test_data_dirs__one_that_moves_is_given_away);
     tcase_add_test(c, test_data_dirs__one_that_hangs_holds_nobody_else);
