@@ -9,6 +9,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/partition_impl.h"
+#include "partition/storage/stranded.h"
 #include "raft/recovery/unusable.h"
 
 /* A directory's name begins with this much of the partition's. */
@@ -261,6 +262,10 @@ void partition_force_recover(struct partition *p, raft_term_t term)
     if (flush_is_unusable(&p->flush) &&
         flush_salvage_tried(&p->flush) < SALVAGE_UNCLEAN) {
         partition_salvage(p, SALVAGE_UNCLEAN);
+    }
+    if (!flush_is_unusable(&p->flush) && !group_log_is_intact(p->group) &&
+        stranded_save(p) != ERR_OK) {
+        return;
     }
     leftovers_keep(p);
     (void)!group_force_recover(p->group, term);

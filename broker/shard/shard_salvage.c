@@ -3,6 +3,7 @@
 #include "broker/broker_impl.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/placement/force_recover.h"
+#include "partition/storage/stranded.h"
 #include "raft/recovery/unusable.h"
 
 static bool reaches_all_replicas(const struct broker_shard *s,
@@ -15,6 +16,17 @@ static bool reaches_all_replicas(const struct broker_shard *s,
         }
     }
     return true;
+}
+
+int64_t shard_stranded_end(struct broker_shard *s,
+                           const struct partition_id *id)
+{
+    const struct partition *p = shard_find_partition(s, id);
+    const struct group *g = raft_host_find(s->host, id);
+    if (p != NULL) {
+        return stranded_end(p).v;
+    }
+    return g != NULL && !group_log_is_intact(g) ? -1 : 0;
 }
 
 enum kafka_error shard_salvage(struct broker_shard *s,

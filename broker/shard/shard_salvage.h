@@ -10,6 +10,11 @@ struct broker_shard;
 /* The replica could not be opened, because its files are corrupt. */
 bool shard_is_corrupt(const struct broker_shard *s,
                       const struct partition_id *id);
+/* The end offset of the replica's stranded records
+ * (partition/storage/stranded.h). 0: it has none. -1: unknown, because it
+ * cannot be opened. */
+int64_t shard_stranded_end(struct broker_shard *s,
+                           const struct partition_id *id);
 /* partition_salvage, also for such a replica. Nothing is given up while a
  * broker that may have a better copy is unavailable. REQUEST_TIMED_OUT: call
  * again. Other errors set `why`. */

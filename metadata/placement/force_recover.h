@@ -28,7 +28,7 @@ enum majority majority_read(int number);
  * its last_caught_up_timestamp when the last record that it has
  * was written. The one observer has the replica's enum replica_condition as its
  * id, and its stored bytes as its end; the error message describes corruption.
- */
+ * Its last_fetch_timestamp is shard_stranded_end. */
 #define RECOVER_ASKS '/'
 /* With no name behind it, the one voter is the broker itself, and its
  * last_fetch_timestamp is that broker's wall clock. The high watermark is the

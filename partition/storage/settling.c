@@ -25,6 +25,7 @@
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
+#include "partition/storage/stranded.h"
 #include "partition/state_snapshot.h"
 #include "partition/storage/tail.h"
 #include "raft/recovery/unusable.h"
@@ -299,7 +300,8 @@ static enum err restore_files(struct partition *p)
         return ERR_OK;
     }
     p->flush.dir_made = true; /* also if it cannot be read now */
-    status = segments_load(p);
+    status = p->flush.salvage > SALVAGE_EXACT ? stranded_save(p) : ERR_OK;
+    status = status == ERR_OK ? segments_load(p) : status;
     if (status != ERR_OK) {
         return status;
     }

@@ -46,6 +46,13 @@ class Brokers(Site):
             if (at := file.read_bytes().find(VALUES[offset])) >= 0:
                 flip(file, at + 20)
 
+    def corrupt_wal(self, node, offset):
+        """Returns the directory of the shard that has the record."""
+        (file,) = (f for f in Path(self.path(node, "data")).glob("shard-*/*")
+                   if VALUES[offset] in f.read_bytes())
+        flip(file, file.read_bytes().index(VALUES[offset]) + 20)
+        return file.parent
+
     def verify(self, node, topic):
         directory = self.files(node, topic, "*.log")[0].parent
         return subprocess.run([self.binary, "log", "verify", directory], capture_output=True,
@@ -280,7 +287,58 @@ def test_a_survivor_without_its_checkpoint_keeps_its_segments(build, port):
         c.start_without_disks_1_and_2()
         assert c.recover("t")["state"] == "recovered"
         c.healthy()
+        assert c.values("t") == VALUES
         assert c.stored(3, "t", "*.log.saved") == len(VALUES)
+
+
+@pytest.mark.slow
+def test_records_after_a_lost_checkpoint_are_named_and_saved(build, port):
+    with Brokers(build, 3, port) as c:
+        c.topic("t", VALUES[:5], SMALL_SEGMENTS)
+        comes_to(lambda: c.stored(3, "t"), lambda n: n == 5)
+        c.shut_down()
+        older = {f: f.read_bytes() for name in ("shard-*/checkpoint-*", "metadata-*.snapshot")
+                 for f in Path(c.path(3, "data")).glob(name)}
+        c.start_up()
+        c.write("t", VALUES[5:], c.client(Producer, enable_idempotence=True, batch_num_messages=1))
+        comes_to(lambda: c.stored(3, "t"), lambda n: n == len(VALUES))
+        c.shut_down()
+        shard = c.corrupt_wal(3, 7)
+        for file in shard.glob("checkpoint-*"):
+            flip(file)
+        for file, data in older.items():
+            if file.parent in (shard, shard.parent):
+                file.write_bytes(data)
+        c.start_without_disks_1_and_2()
+        assert "offsets 7 to 34" in c.recover("t", status=REFUSED)["why"]
+        assert "offsets 7 to 34" in c.recover("t", "--dry-run")["why"]
+        assert "offsets 7 to 34" in c.recover("t", "--drop-corrupt")["dropped"]
+        c.healthy()
+        c.write("t", [b"more"])
+        assert c.values("t") == [*VALUES[:7], b"more"]
+        saved = b"".join(f.read_bytes() for f in c.files(3, "t", "*.log.saved"))
+        assert [i for i in range(7, len(VALUES)) if VALUES[i] not in saved] == []
+
+
+def test_the_only_replica_gives_up_a_corrupt_wal_only_on_request(build, port):
+    with Brokers(build, 1, port) as c:
+        c.topic("t", VALUES[:5])
+        c.shut_down()
+        c.start_up("settle.interval.ms=600000")
+        c.write("t", VALUES[5:], c.client(Producer, enable_idempotence=True, batch_num_messages=1))
+        c.topic("other", [b"intact"])
+        c.end(1)
+        c.corrupt_wal(1, 20)
+        c.start_up()
+        c.is_reported("t", "without a leader")
+        assert "even intact ones" in c.recover("t", status=REFUSED)["why"]
+        assert "part of the WAL" in c.recover("t", "--drop-corrupt")["dropped"]
+        c.write("t", [b"more"])
+        c.end(1)
+        c.start_up()
+        c.healthy()
+        assert c.values("t") == [*VALUES[:20], b"more"]
+        assert c.values("other") == [b"intact"]
 
 
 def test_a_partition_whose_replicas_all_lost_files_is_offline(build, port):

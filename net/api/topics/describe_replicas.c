@@ -49,6 +49,8 @@ static void describe_condition(struct replica_part *part, struct partition *p)
     } else {
         return;
     }
+    part->condition.last_fetch_timestamp =
+        shard_stranded_end(part->step.task.to, &part->step.id);
     part->out->observers = &part->condition;
     part->out->n_observers = 1;
 }

@@ -172,6 +172,67 @@ static void set_corrupt(const struct cli *cli, json_t *row,
     json_object_set_new(row, "dropped", json_null());
 }
 
+static void add_dropped(json_t *row, const char *what)
+{
+    const char *before = text(row, "dropped");
+    json_object_set_new(
+        row, "dropped",
+        json_sprintf("%s%s%s", what, before[0] == '\0' ? "" : ", and ",
+                     before));
+}
+
+/* ---- stranded records (partition/storage/stranded.h) ----------------------
+ */
+/* Describes those that the new leader would lack, or returns NULL. */
+static json_t *describe_stranded(const json_t *row)
+{
+    json_int_t from = json_integer_value(json_object_get(row, "lost_from"));
+    json_int_t most = from;
+    int node = -1;
+    for (size_t i = 0; replica_at(row, i) != NULL; i++) {
+        const json_t *replica = replica_at(row, i);
+        json_int_t end =
+            json_integer_value(json_object_get(replica, "stranded_end"));
+        if (end < 0) {
+            return json_sprintf(
+                "all records after the corrupt part of the WAL or checkpoint "
+                "of broker %d, even intact ones",
+                number(replica, "node"));
+        }
+        if (end > most) {
+            most = end;
+            node = number(replica, "node");
+        }
+    }
+    return node < 0 ? NULL
+                    : json_sprintf(
+                          "offsets %lld to %lld, which broker %d has in "
+                          "segments that no checkpoint names",
+                          (long long)from, (long long)most - 1, node);
+}
+
+/* Whether the recovery may continue. Its cost is kept in "stranded". */
+static bool accept_stranded(const struct cli *cli, json_t *row)
+{
+    json_t *what =
+        salvage_state_is(row, "has a leader") ? NULL : describe_stranded(row);
+    if (what == NULL) {
+        return true;
+    }
+    if (cli_has(cli, "drop-corrupt") && !cli_has(cli, "dry-run")) {
+        json_object_set_new(row, "stranded", what);
+        return true;
+    }
+    const char *other = text(row, "why");
+    set_state(row, "corrupt",
+              json_sprintf("Recovery would lose %s. To accept that, copy the "
+                           "replica's directory and use --drop-corrupt.%s%s",
+                           json_string_value(what), other[0] == '\0' ? "" : " ",
+                           other));
+    json_decref(what);
+    return false;
+}
+
 /* ---- before the election ------------------------------------------------- */
 static bool is_blocked(const json_t *row)
 {
@@ -216,6 +277,9 @@ json_t *salvage_unusable(const struct cli *cli, json_t *rows)
     json_t *row, *unusable = json_array(), *rest = json_array();
     json_array_foreach(rows, i, row)
     {
+        if (!accept_stranded(cli, row)) {
+            continue;
+        }
         bool needed = salvage_state_is(row, "would be asked for") &&
                       find_replica(row, REPLICA_UNUSABLE) != NULL;
         json_array_append(needed ? unusable : rest, row);
@@ -250,11 +314,7 @@ static void drop_corrupt(const struct cli *cli, json_t *rows)
     {
         const json_t *corrupt = find_replica(row, REPLICA_CORRUPT);
         if (corrupt != NULL) {
-            const char *before = text(row, "dropped");
-            json_object_set_new(
-                row, "dropped",
-                json_sprintf("%s%s%s", text(corrupt, "problem"),
-                             before[0] == '\0' ? "" : ", and ", before));
+            add_dropped(row, text(corrupt, "problem"));
             request_each(cli, row, REPLICA_CORRUPT, SALVAGE_DROP);
         }
     }
@@ -291,6 +351,13 @@ void salvage_verify(const struct cli *cli, json_t *rows)
     json_t *row, *chosen = json_array();
     json_array_foreach(rows, i, row)
     {
+        if (dry) {
+            (void)accept_stranded(cli, row);
+        } else if (salvage_state_is(row, "recovered") &&
+                   text(row, "stranded")[0] != '\0') {
+            add_dropped(row, text(row, "stranded"));
+        }
+        json_object_del(row, "stranded");
         if (salvage_state_is(row, "recovered") ||
             salvage_state_is(row, "has a leader") ||
             (dry && salvage_state_is(row, "would be asked for"))) {

@@ -96,6 +96,8 @@ static void add_replica(json_t *row, const struct node *node,
     if (has_condition) {
         json_object_set_new(one, "condition",
                             json_string(conditions[p->observers->replica_id]));
+        json_object_set_new(one, "stranded_end",
+                            json_integer(p->observers->last_fetch_timestamp));
         json_object_set_new(one, "bytes",
                             json_integer(p->observers->log_end_offset));
     }

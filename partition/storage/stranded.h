@@ -1,0 +1,15 @@
+/* Stranded records: a replica flushed them to its segments, but has lost the
+ * checkpoint that named them. Unless the WAL or another replica has them too, a
+ * forced recovery gives them up. Blocks the shard's thread. */
+#ifndef PARTITION_STORAGE_STRANDED_H
+#define PARTITION_STORAGE_STRANDED_H
+
+#include "partition/partition.h"
+
+/* Their end offset, or 0 if there are none beyond the end of the log. */
+kafka_offset stranded_end(const struct partition *p);
+/* Copies those in the active segment, which the next flush overwrites, to a
+ * .saved file. Later segments are leftovers (leftovers.h). */
+MUST_USE enum err stranded_save(const struct partition *p);
+
+#endif
