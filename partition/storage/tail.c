@@ -148,7 +148,7 @@ enum err tail_repair(struct env_file *log, struct env_file *side,
 uint64_t tail_slots_written(struct env_file *side)
 {
     uint8_t *copy = mem_zalloc(TAIL_MAX);
-    uint64_t most = 0;
+    uint64_t fewest = UINT64_MAX;
     for (int area = 0; area < 2; area++) {
         struct log_state s = {.tail_area = area != 0};
         size_t got = 0;
@@ -157,10 +157,11 @@ uint64_t tail_slots_written(struct env_file *side)
         s.index.v = get_u64(copy + 8);
         s.position = get_u64(copy + 16);
         s.slots = get_u64(copy + 28);
-        if (status == ERR_OK && s.slots > most && copy_fits(copy, got, &s)) {
-            most = s.slots;
+        bool valid = status == ERR_OK && copy_fits(copy, got, &s);
+        if (!valid || s.slots < fewest) {
+            fewest = valid ? s.slots : 0;
         }
     }
     mem_free(copy);
-    return most;
+    return fewest;
 }

@@ -31,7 +31,9 @@ MUST_USE enum err tail_load(struct env_file *log, struct env_file *side,
 MUST_USE enum err tail_repair(struct env_file *log, struct env_file *side,
                               const struct log_state *state, const char *name);
 
-/* The most slots that a flush has completely written; 0: unknown. */
+/* The slots that are certainly complete; 0: unknown. They are those of the
+ * older copy, because a crash may have interrupted the flush that wrote the
+ * newer. */
 uint64_t tail_slots_written(struct env_file *side);
 
 #endif
