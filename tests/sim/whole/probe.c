@@ -30,6 +30,7 @@ struct seen_replica {
     uint64_t led_term;              /* as leader: of this term */
     uint64_t voted_term, voted;     /* newest durable vote */
     bool ready;
+    bool unusable; /* its files: it restarts empty once a leader contacts it */
     int64_t watermark, stable;
 };
 
@@ -484,9 +485,11 @@ static void check_replica(struct probe *p, struct seen_group *g, int b,
         *s = (struct seen_replica){.self = group->creation.self};
         check_id(p, g, b, s->self);
     }
-    if (s->starts != starts || s->group != group) {
+    bool was_reset = s->unusable && !group->proof.unusable;
+    if (s->starts != starts || s->group != group || was_reset) {
         check_recovered(p, g, b, group, s);
     }
+    s->unusable = group->proof.unusable;
     uint64_t last = group_last_index(group).v;
     uint64_t last_term =
         written || last != s->last ? group_term_at(group, last) : s->last_term;
