@@ -115,8 +115,8 @@ spec:
             httpGet: {path: /livez, port: admin}
             timeoutSeconds: 5
             failureThreshold: 6
-          # A broker stays ready once it has become ready, so the failure of
-          # one broker does not make the others unready.
+          # The failure of one broker of three does not make the others unready.
+          # A broker whose disk hangs, or that is isolated, becomes unready.
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 2
