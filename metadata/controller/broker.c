@@ -83,9 +83,7 @@ void decide_producer_ids(struct decide *d, const struct change *change)
         d->answer.error = KAFKA_UNKNOWN_SERVER_ERROR;
         return;
     }
-    if (skip > 0) {
-        first = decide_producer_range(d) + skip;
-    }
+    first += skip;
     d->answer.first_id = first;
     record_put_counters(decide_records(d), 0,
                         (uint64_t)(first + change->u.producer_ids));

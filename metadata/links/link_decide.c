@@ -30,19 +30,17 @@ __attribute__((format(printf, 3, 4))) static void reject(struct decide *d,
     d->answer.error = error;
 }
 
-int64_t decide_producer_range(struct decide *d)
+static void move_producer_ids(struct decide *d)
 {
-    int64_t next = image_next_producer_id(d->image);
-    if (image_producer_ranges(d->image).high_start != 0 ||
-        image_level(d->image) < LEVEL_LINKS) {
-        return next;
+    if (image_producer_ranges(d->image).high_start != 0) {
+        return;
     }
+    int64_t next = image_next_producer_id(d->image);
     int64_t range = (next >> PRODUCER_RANGE_BITS) + 1 +
                     (int64_t)(prng_next(d->random) % PRODUCER_RANGES);
     const struct producer_ranges ranges = {next, range << PRODUCER_RANGE_BITS};
     record_put_producer_ranges(decide_records(d), ranges);
     record_put_counters(decide_records(d), 0, (uint64_t)ranges.high_start);
-    return ranges.high_start;
 }
 
 static bool takes_topics(const struct image_link *link)
@@ -150,7 +148,7 @@ static void create_link(struct decide *d, const struct link_change *c)
         put_u64(&link.id.b[0], prng_next(d->random) | 1);
         put_u64(&link.id.b[8], prng_next(d->random));
         put_with_settings(d, link, c);
-        (void)decide_producer_range(d);
+        move_producer_ids(d);
     }
 }
 

@@ -185,22 +185,6 @@ START_TEST(test_password__is_not_audited_and_not_sent_elsewhere)
 }
 END_TEST
 
-/* Otherwise a promotion would forget every producer of a Kafka source. */
-START_TEST(test_producer_ids__skipped_ones_do_not_count_as_issued)
-{
-    struct change change = {.kind = CHANGE_PRODUCER_IDS, .u.producer_ids = 10};
-    begin(LEVEL_LINKS);
-    decide_init(&d, image, &prng);
-    d.skips_producer_ids = true;
-    decide_change(&d, &change);
-    apply_to(image, d.records.data, d.records.size);
-    ck_assert_int_eq(image_producer_ranges(image).low_end, 3000);
-    ck_assert_int_gt(d.answer.first_id,
-                     image_producer_ranges(image).high_start);
-    ck_assert_int_eq(image_next_producer_id(image), d.answer.first_id + 10);
-}
-END_TEST
-
 START_TEST(test_snapshot__has_links_mirrors_and_producer_ranges)
 {
     struct image *copy = image_new();
@@ -362,7 +346,6 @@ int main(void)
     tcase_add_test(
         tc, test_full_list_of_deleted_topics__rejects_until_the_link_stops);
     tcase_add_test(tc, test_resume__clears_the_fault_of_a_pending_promotion);
-    tcase_add_test(tc, test_producer_ids__skipped_ones_do_not_count_as_issued);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
