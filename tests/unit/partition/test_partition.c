@@ -1657,11 +1657,7 @@ START_TEST(test_partition__dump)
     uint64_t slots = w.p->flush.state.slots;
     ck_assert(sim_disk_flip(w.node, active_path("side"),
                             side_offset(slots - 1) + 9, 3));
-    ck_assert_uint_eq(dump().sum.damaged, 1);
-    /* Without its copy of the last block, that flush may not have finished. */
-    ck_assert(sim_disk_flip(
-        w.node, active_path("side"),
-        SIDE_TAILS_AT + (w.p->flush.state.tail_area ? SIDE_TAIL_BYTES : 0), 3));
+    /* A crash in the last flush can leave the same bytes. */
     ck_assert(dump().sum.tail_left);
     world_end();
 }
