@@ -123,6 +123,10 @@ def test_the_only_replica_rebuilds_derived_files(build, port):
             c.filled(topic)
         c.run("topic trim trimmed --before 20 --yes")
         c.shut_down()
+        # A bad slot of the last flush counts as unfinished, so another flush must follow.
+        c.start_up()
+        c.run("topic trim active-slot --before 1 --yes")
+        c.shut_down()
         exact = {f: f.read_bytes() for f in c.files(1, "snapshot", "*.producers")}
         for topic, fault in faults.items():
             assert c.verify(1, topic).returncode == 0, topic
@@ -130,7 +134,8 @@ def test_the_only_replica_rebuilds_derived_files(build, port):
             assert c.verify(1, topic).returncode == 1, topic
         c.start_up()
         for topic in faults:
-            assert c.values(topic) == VALUES[20 if topic == "trimmed" else 0:], topic
+            start = {"trimmed": 20, "active-slot": 1}.get(topic, 0)
+            assert c.values(topic) == VALUES[start:], topic
             c.write(topic, [b"more"])
         c.healthy()
         assert all(file.read_bytes() == data for file, data in exact.items())
