@@ -7,7 +7,7 @@
 #include "tests/unit/support/in_child.h"
 
 #define RECEIPTS "/data/log/wal.receipts"
-enum { SMALL = 900, LARGE = 70000, SECTOR = 512 };
+enum { SMALL = 900, LARGE = 70000, SECTOR = 512, NO_SUCH_READ = 50 };
 
 static struct model m;
 
@@ -243,6 +243,32 @@ START_TEST(test_recovery__one_bad_read_discards_nothing)
 }
 END_TEST
 
+static int fail_read_and_recover(void *nth)
+{
+    uint64_t before = sim_disk_ops(m.node, SIM_DISK_READ);
+    sim_disk_fail_nth(m.node, SIM_DISK_READ, *(uint64_t *)nth);
+    (void)model_open_damaged(&m);
+    if (sim_disk_ops(m.node, SIM_DISK_READ) - before < *(uint64_t *)nth) {
+        return NO_SUCH_READ;
+    }
+    model_crash(&m, SIM_DROP_ALL);
+    return (int)recover();
+}
+
+/* Each read of a recovery fails in turn, those of the receipts included. */
+START_TEST(test_recovery__one_read_error_discards_nothing)
+{
+    write_and_crash(_i == 0 ? SMALL : LARGE, false);
+    uint64_t nth = 1;
+    for (int verdict;
+         (verdict = in_child(fail_read_and_recover, &nth)) != NO_SUCH_READ;
+         nth++) {
+        ck_assert_int_eq(verdict, MODEL_WHOLE);
+    }
+    ck_assert_uint_gt(nth, WAL_RECEIPT_SLOTS);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("wal_receipt");
@@ -259,6 +285,8 @@ int main(void)
     tcase_add_test(tc, test_recovery__zeros_before_a_restart_are_corruption);
     tcase_add_loop_test(tc, test_recovery__one_bad_read_discards_nothing, 0,
                         24);
+    tcase_add_loop_test(tc, test_recovery__one_read_error_discards_nothing, 0,
+                        2);
     tcase_add_test(tc, test_receipt__restores_an_attested_flush);
     tcase_add_loop_test(
         tc, test_recovery__a_corrupt_vote_is_never_taken_for_an_entry, 0, 20);
