@@ -1,15 +1,12 @@
 """The shipped link alerts, evaluated by promtool in simulated time on a real broker's samples."""
 
 import http.client
-import json
-import subprocess
 from contextlib import closing
 
-import fetch
 import pytest
-from harness import comes_to, free_ports, run
+from alert_rules import check_alerts
+from harness import comes_to, free_ports
 from link_clusters import PATIENCE, Link, Site, numbered
-from suite_monitoring import unpack_prometheus
 
 pytestmark = pytest.mark.slow
 
@@ -91,7 +88,4 @@ def test_link_alerts(flotilla, samples, tmp_path, minutes, growing, firing):
         "input_series": timeline(pages, growing),
         "promql_expr_test": [expectation(*each) for each in firing.items()],
     }
-    (tmp_path / "rules.yml").write_bytes(run([flotilla, "generate", "alerts"]))
-    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": ["rules.yml"], "tests": [case]}))
-    promtool = fetch.once("prometheus", unpack_prometheus) + "/usr/bin/promtool"
-    subprocess.run([promtool, "test", "rules", "test.yml"], cwd=tmp_path, check=True)
+    check_alerts(flotilla, tmp_path, case)
