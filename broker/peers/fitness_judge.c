@@ -113,7 +113,9 @@ static enum fitness_cause disk_fault(const struct fitness_cluster *c, int x)
     }
     for (int i = 0; i < c->n; i++) {
         const struct fitness_report *other = c->brokers[i].report;
-        if (i == x || other == NULL) {
+        /* A dedicated controller's disk is fast because it is nearly idle. */
+        if (i == x || other == NULL ||
+            (c->brokers[i].controller_only && !c->brokers[x].controller_only)) {
             continue;
         }
         compare(&stall, own->disk.pending_ms, other->disk.peak_ms);
@@ -312,16 +314,26 @@ void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,
     b->until_ms = now_ms + b->hold_ms;
 }
 
-static int n_worse(const struct fitness_cluster *c, const struct fitness *all,
-                   int x)
+/* Whether x is among the worst minority of all nodes, and of the nodes with its
+ * role. The worst of a role always counts as a minority of it. */
+static bool is_in_worst_minority(const struct fitness_cluster *c,
+                                 const struct fitness *all, int x)
 {
-    int own = severity(all[x].cause, all[x].recovering), n = 0;
+    int own = severity(all[x].cause, all[x].recovering);
+    uint64_t worse = 0, alike = 0;
     for (int i = 0; i < c->n; i++) {
         int other = severity(all[i].cause, all[i].recovering);
-        n += other > own ||
-             (other == own && c->brokers[i].node > c->brokers[x].node);
+        if (other > own ||
+            (other == own && c->brokers[i].node > c->brokers[x].node)) {
+            worse |= bit(i);
+        }
+        if (c->brokers[i].controller_only == c->brokers[x].controller_only) {
+            alike |= bit(i);
+        }
     }
-    return n;
+    return count(worse) < (c->n - 1) / 2 &&
+           ((worse & alike) == 0 ||
+            count(worse & alike) < (count(alike) - 1) / 2);
 }
 
 void fitness_decide(const struct fitness_cluster *c, bool may_demote,
@@ -329,14 +341,15 @@ void fitness_decide(const struct fitness_cluster *c, bool may_demote,
 {
     uint64_t broken[LIMIT_BROKERS] = {0};
     uint64_t in_service = 0;
-    int minority = may_demote ? (c->n - 1) / 2 : 0, n_demoted = 0;
+    int n_demoted = 0;
     find_broken(c, broken);
     for (int x = 0; x < c->n; x++) {
         out[x] = merged_finding(c, x);
     }
     for (int x = 0; x < c->n; x++) {
         struct fitness *f = &out[x];
-        f->demoted = f->cause != FITNESS_OK && n_worse(c, out, x) < minority;
+        f->demoted = may_demote && f->cause != FITNESS_OK &&
+                     is_in_worst_minority(c, out, x);
         f->out_of_service =
             f->demoted && !f->recovering &&
             (f->cause >= FITNESS_ISOLATED || f->cause == FITNESS_PACKET_LOSS);
@@ -347,7 +360,7 @@ void fitness_decide(const struct fitness_cluster *c, bool may_demote,
             in_service |= bit(x);
         }
     }
-    ASSERT(n_demoted <= minority);
+    ASSERT(2 * n_demoted < c->n);
     for (int x = 0; x < c->n; x++) {
         out[x].partly_connected = may_demote && (broken[x] & in_service) != 0;
     }

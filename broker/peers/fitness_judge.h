@@ -19,6 +19,7 @@ struct fitness_cluster {
     struct fitness_broker {
         node_id node;
         const struct fitness_report *report; /* NULL: none that is recent */
+        bool controller_only;                /* it stores no partitions */
     } brokers[LIMIT_BROKERS];
 };
 

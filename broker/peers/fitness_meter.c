@@ -167,14 +167,14 @@ static enum link_quality link_quality(const struct link_meter *m)
     return m->refused ? QUALITY_REFUSED : QUALITY_SILENT;
 }
 
-void link_meter_tick(struct link_meter *m, bool reaches_majority,
+void link_meter_tick(struct link_meter *m, bool is_witness,
                      struct fitness_entry *out)
 {
     m->state_ms += FITNESS_TICK_MS;
     if (m->up) {
         link_tick_up(m);
     } else {
-        m->blind = m->blind || !reaches_majority;
+        m->blind = m->blind || !is_witness;
         if (m->state_ms >= (uint64_t)FITNESS_LOSS_SECONDS * SECOND_MS) {
             m->lossy = 0;
         }

@@ -42,8 +42,9 @@ void link_meter_set_up(struct link_meter *m, bool up);
 void link_meter_resume(struct link_meter *m);
 /* The peer went down while it led a Raft group, so it did not stop cleanly. */
 void link_meter_lost_leader(struct link_meter *m);
-/* Ends the tick, and sets the measurements in *out. */
-void link_meter_tick(struct link_meter *m, bool reaches_majority,
+/* Ends the tick, and sets the measurements in *out. Unless `is_witness`, a
+ * failure of the peer may be this broker's own, and does not count. */
+void link_meter_tick(struct link_meter *m, bool is_witness,
                      struct fitness_entry *out);
 
 #endif

@@ -7,6 +7,7 @@
 #include "broker/broker_impl.h"
 #include "broker/peers/fitness_judge.h"
 #include "broker/peers/peer_status.h"
+#include "metadata/controller/dedicated_controllers.h"
 #include "metadata/image/config_effective.h"
 #include "raft/host/broker_status.h"
 
@@ -16,12 +17,16 @@
 #define FINDINGS_MS 3000
 /* A longer gap between two ticks means that this process was not running. */
 #define PAUSE_MS 500
+/* For this long after its own pause, a broker counts no failures of its peers:
+ * they are probably as overloaded as it is. */
+#define OVERLOADED_MS 10000
 /* More than a jumbo frame holds. */
 #define PROBE_BYTES 9000
 
 /* A registered broker, or this one. */
 struct member {
     node_id node;
+    bool controller_only;
     struct link_meter link;
     struct fitness_report report;
     uint64_t report_ms; /* 0: none */
@@ -37,7 +42,7 @@ struct fitness_monitor {
     int n;
     int self; /* -1: not registered, or the feature level is too low */
     bool had_controller;
-    uint64_t ticked_ms;
+    uint64_t ticked_ms, overloaded_until_ms;
 };
 
 static struct member *find(const struct fitness_monitor *m, node_id node)
@@ -79,6 +84,28 @@ bool fitness_is_isolated(const struct broker_shard *s, node_id node)
 {
     struct fitness f = peer_status_fitness(s->peer_status, node);
     return f.out_of_service && f.cause == FITNESS_ISOLATED;
+}
+
+bool fitness_is_stalled(const struct broker_shard *s)
+{
+    struct fitness f =
+        peer_status_fitness(s->peer_status, broker_node(s->broker));
+    return f.demoted && !f.recovering && f.cause == FITNESS_DISK_STALLED;
+}
+
+bool fitness_is_irreplaceable(const struct broker_shard *s, node_id node)
+{
+    const struct image_topic *const *topics = NULL;
+    int n = image_topics(s->image, &topics);
+    for (int t = 0; t < n; t++) {
+        for (int32_t i = 0; i < topics[t]->n_partitions; i++) {
+            const struct image_partition *p = &topics[t]->partitions[i];
+            if (p->n_replicas == 1 && p->replicas[0].node == node) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 void fitness_sample(struct broker_shard *s)
@@ -181,6 +208,7 @@ static void update_members(struct fitness_monitor *m)
             members[i] = mem_zalloc(sizeof *members[i]);
             members[i]->node = brokers[i]->node;
         }
+        members[i]->controller_only = is_dedicated_controller(brokers[i]);
         m->self = brokers[i]->node == broker_node(m->broker) ? i : m->self;
     }
     while (m->n > 0) {
@@ -202,6 +230,9 @@ static void measure(struct fitness_monitor *m, struct fitness_report *own)
     int reached = 0;
     uint64_t now = env_now_ms(m->broker->env);
     bool paused = now - m->ticked_ms > PAUSE_MS;
+    if (paused && m->ticked_ms != 0) {
+        m->overloaded_until_ms = now + OVERLOADED_MS;
+    }
     m->ticked_ms = now;
     own->disk = (struct disk_timing){0};
     for (unsigned i = 0; i < m->broker->options.n_shards; i++) {
@@ -219,13 +250,14 @@ static void measure(struct fitness_monitor *m, struct fitness_report *own)
         }
         reached += up;
     }
+    bool is_witness = 2 * reached > m->n && now >= m->overloaded_until_ms;
     own->n = m->n;
     for (int i = 0; i < m->n; i++) {
         struct member *peer = m->members[i];
         own->entries[i] = (struct fitness_entry){.node = peer->node,
                                                  .cause = peer->backoff.cause};
         if (i != m->self) {
-            link_meter_tick(&peer->link, 2 * reached > m->n, &own->entries[i]);
+            link_meter_tick(&peer->link, is_witness, &own->entries[i]);
         }
     }
 }
@@ -240,8 +272,8 @@ static void gather(const struct fitness_monitor *m, uint64_t max_age_ms,
         const struct member *b = m->members[i];
         bool recent = i == m->self ||
                       (b->report_ms != 0 && now - b->report_ms <= max_age_ms);
-        out->brokers[i] =
-            (struct fitness_broker){b->node, recent ? &b->report : NULL};
+        out->brokers[i] = (struct fitness_broker){
+            b->node, recent ? &b->report : NULL, b->controller_only};
     }
 }
 

@@ -16,6 +16,10 @@ void fitness_sample(struct broker_shard *s);
 /* This broker went down while it led a Raft group of the shard. */
 void fitness_lost_leader(struct broker_shard *s, node_id node);
 bool fitness_is_isolated(const struct broker_shard *s, node_id node);
+/* This broker's own disk hangs. */
+bool fitness_is_stalled(const struct broker_shard *s);
+/* It has the only replica of a partition. This scans all partitions. */
+bool fitness_is_irreplaceable(const struct broker_shard *s, node_id node);
 /* leader.demotion.enable */
 bool fitness_may_demote(const struct broker_shard *s);
 /* Passes the verdicts in the shard's peer status to its Raft groups. */

@@ -17,7 +17,7 @@ static void healthy(int n)
 {
     cluster = (struct fitness_cluster){.n = n};
     for (int a = 0; a < n; a++) {
-        cluster.brokers[a] = (struct fitness_broker){a + 1, &reports[a]};
+        cluster.brokers[a] = (struct fitness_broker){a + 1, &reports[a], false};
         reports[a] = (struct fitness_report){
             .disk = {.best_ms = 1, .typical_ms = 2}, .n = n};
         for (int b = 0; b < n; b++) {
@@ -87,6 +87,21 @@ START_TEST(test_fitness__a_disk_is_compared_with_its_peers)
     ck_assert(verdicts[1].out_of_service);
     reports[2].disk.peak_ms = 1500; /* shared storage, which has just resumed */
     ck_assert_str_eq(judge(0), "...");
+}
+END_TEST
+
+START_TEST(test_fitness__brokers_are_not_compared_with_dedicated_controllers)
+{
+    healthy(6);
+    for (int i = 0; i < 3; i++) {
+        cluster.brokers[3 + i].controller_only = true;
+        latency(i, 200);
+        stall(i, 3000);
+    }
+    ck_assert_str_eq(judge(0), "......");
+    stall(1, 20000);
+    latency(2, 1000);
+    ck_assert_str_eq(judge(0), ".Sd...");
 }
 END_TEST
 
@@ -342,6 +357,8 @@ int main(void)
     tcase_add_test(c, test_fitness__loss_on_a_saturated_link_is_ignored);
     tcase_add_test(c, test_fitness__only_repeated_unclean_failures_count);
     tcase_add_test(c, test_fitness__reports_are_validated);
+    tcase_add_test(
+        c, test_fitness__brokers_are_not_compared_with_dedicated_controllers);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
