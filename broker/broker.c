@@ -207,12 +207,20 @@ static bool metadata_out_of_service(void *arg, node_id node)
     return f.demoted && f.out_of_service;
 }
 
+static bool metadata_loses_packets(void *arg)
+{
+    const struct broker *b = arg;
+    return peer_status_fitness(b->shards[0]->peer_status, b->identity.node)
+               .cause == FITNESS_PACKET_LOSS;
+}
+
 static const struct metadata_ops metadata_callbacks = {
     .applied = broker_image_apply,
     .ready = metadata_ready,
     .refused = metadata_refused,
     .config = metadata_config,
     .out_of_service = metadata_out_of_service,
+    .loses_packets = metadata_loses_packets,
 };
 
 #define LISTENER_TEXT (CONFIG_LISTENER_NAME_MAX + LIMIT_ADDRESS + 16)

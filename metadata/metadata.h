@@ -68,6 +68,8 @@ struct metadata_ops {
     /* Whether a running broker cannot apply changes, because its disk is
      * stalled or its links fail. NULL: never. */
     bool (*out_of_service)(void *arg, node_id node);
+    /* Whether this broker's links lose packets. Set with out_of_service. */
+    bool (*loses_packets)(void *arg);
 };
 
 /* Reads the identity of the directory (metadata/member/identity.h), opens the

@@ -16,6 +16,8 @@
 /* How much later than its deadline the leader may answer: with what became of
  * each item. */
 #define GRACE_MS 250
+/* How long a change in flight may take over links that lose packets. */
+#define LOSSY_MS 10000
 #define KIND_AT 1
 /* Place of the time left in the body: format, kind, request. */
 #define TIMEOUT_AT 18
@@ -156,7 +158,12 @@ static bool waits_for_earlier(const struct call *call)
 static bool cannot_complete(const struct call *call)
 {
     const struct metadata *m = call->m;
-    return call->writes && metadata_is_out_of_service(m, m->options.node);
+    if (!call->writes || !metadata_is_out_of_service(m, m->options.node)) {
+        return false;
+    }
+    /* Only this broker can retry a sent change without applying it twice. */
+    return !(call->sent && m->ops->loses_packets(m->arg) &&
+             env_now_ms(m->env) - call->begun_ms < LOSSY_MS);
 }
 
 static void call_send(struct call *call)
@@ -197,7 +204,8 @@ static struct call *call_begin(struct metadata *m, const struct change *change,
     call->writes =
         user != NULL && change->kind != CHANGE_SYNC && !change->validate_only;
     call->order = split_change_order(m, user);
-    call->deadline_ms = env_now_ms(m->env) + timeout_ms;
+    call->begun_ms = env_now_ms(m->env);
+    call->deadline_ms = call->begun_ms + timeout_ms;
     call->asked = -1;
     call->rpc.cb = call_answered;
     call->rpc.arg = call;

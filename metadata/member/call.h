@@ -21,7 +21,7 @@ struct call {
     struct rpc_request *joiner;      /* join.c: the joining broker's request */
     struct buffer body;
     uint64_t order; /* of its request; all parts of a change share it */
-    uint64_t deadline_ms;
+    uint64_t begun_ms, deadline_ms;
     enum call_state state;
     node_id asked; /* the broker it was sent to; -1: none */
     bool sent;     /* at least once, so it may be in some leader's log */
