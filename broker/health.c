@@ -97,7 +97,10 @@ static void check_service(const struct broker *b, struct health_check *c)
 {
     struct fitness f = peer_status_fitness(
         b->ready ? b->shards[0]->peer_status : NULL, b->identity.node);
-    c->ok = !(f.demoted && f.out_of_service && fitness_is_faulty(f));
+    /* An isolated broker may be the only survivor, which must stay reachable.
+     */
+    c->ok = !(f.demoted && f.out_of_service && fitness_is_faulty(f)) ||
+            f.cause == FITNESS_ISOLATED;
     if (!c->ok) {
         fitness_describe(f, c->why, sizeof c->why);
     }

@@ -115,8 +115,8 @@ spec:
             httpGet: {path: /livez, port: admin}
             timeoutSeconds: 5
             failureThreshold: 6
-          # The failure of one broker of three does not make the others unready.
-          # A broker whose disk hangs, or that is isolated, becomes unready.
+          # A broker stays ready when others fail, even as the only survivor.
+          # It becomes unready if its disk hangs or its links lose packets.
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 2

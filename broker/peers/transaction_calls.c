@@ -187,8 +187,10 @@ static enum kafka_error find_target(const struct call *c,
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }
     shard_leader_of(s, topic, id->partition, leader, &epoch);
-    /* The call would hang until long after a successor is elected. */
-    if (fitness_is_isolated(s, *leader) &&
+    /* The call would hang until long after a successor is elected. With fewer
+     * than three replicas, there can be none. */
+    if (topic->partitions[id->partition].n_replicas > 2 &&
+        fitness_is_isolated(s, *leader) &&
         !fitness_is_isolated(s, broker_node(s->broker))) {
         *leader = -1;
     }

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/env/disk_space.h"
 #include "broker/shard/shard_disks.h"
+#include "broker/peers/fitness_monitor.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/placement/replace_disk.h"
 #include "metadata/image/topic_history.h"
@@ -59,6 +60,9 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id)
         (own > 0 &&
          disk_space_level(data_dir(dirs, own)->space) != DISK_ROOM)) {
         return "The broker's disk is full";
+    }
+    if (fitness_is_stalled(s)) {
+        return "The broker's disk does not complete writes";
     }
     if (!peer_status_any_full(s->peer_status)) {
         return NULL;

@@ -109,8 +109,9 @@ bool shard_broker_is_out_of_service(const struct broker_shard *s, node_id node);
 bool shard_replica_is_in_sync(const struct broker_shard *s,
                               const struct partition_id *id, node_id leader,
                               node_id replica);
-/* Why a partition that is led here takes no records of clients: disks are full.
- * A sentence, or NULL. `shard` is a struct broker_shard; on its own thread. */
+/* Why a partition that is led here takes no records of clients: disks are full
+ * or stalled. A sentence, or NULL. `shard` is a struct broker_shard; on its own
+ * thread. */
 const char *shard_refuses_records(void *shard, const struct partition_id *id);
 /* Leader and epoch to tell clients: the newer of recorded and known here. */
 void shard_leader_of(const struct broker_shard *s,

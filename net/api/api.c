@@ -1,6 +1,5 @@
 #include "net/api/api.h"
 
-#include "broker/peers/fitness_monitor.h"
 #include "broker/peers/peer_status.h"
 #include "base/assert.h"
 #include "base/mem.h"
@@ -189,42 +188,6 @@ node_id api_controller_id(const struct broker_shard *s)
         }
     }
     return broker_node(s->broker);
-}
-
-node_id api_shown_controller(const struct request *rq)
-{
-    const struct broker_shard *s = rq->shard;
-    const struct image_broker *const *brokers = NULL;
-    node_id shown = api_controller_id(s);
-    int n = image_brokers(s->image, &brokers);
-    node_id self = broker_node(s->broker);
-    bool avoided =
-        shard_broker_is_out_of_service(s, shown < 0 ? self : shown) ||
-        fitness_is_isolated(s, self);
-    /* An isolated broker cannot tell which of the others work, so a client that
-     * retries must get a different one. */
-    int first = avoided ? (int)(env_random(s->env) & 0xffff) : 0;
-    for (int i = 0; i < n && avoided; i++) {
-        const struct image_broker *b = brokers[(first + i) % n];
-        node_id node = b->node;
-        if (!is_dedicated_controller(b) && shard_broker_is_up(s, node) &&
-            !shard_broker_is_out_of_service(s, node)) {
-            return api_shown_id(rq, node);
-        }
-    }
-    return api_shown_id(rq, shown);
-}
-
-void api_send_client_elsewhere(struct request *rq)
-{
-    const struct broker_shard *s = rq->shard;
-    const struct request_client *c = rq->client;
-    bool has_socket = !c->forwarded && (!c->routed || c->view == VIEW_GATEWAY);
-    if (has_socket &&
-        (shard_broker_is_out_of_service(s, broker_node(s->broker)) ||
-         peer_status_is_stale(s->peer_status, broker_node(s->broker)))) {
-        rq->closes = "this broker is unfit to serve clients";
-    }
 }
 
 bool api_leader_hint(const struct request *rq, const struct partition_id *id,

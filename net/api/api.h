@@ -184,13 +184,6 @@ bool api_endpoint(const struct broker_shard *s, node_id node,
 /* Where clients send admin requests: the metadata leader or, if that is a
  * dedicated controller, a broker that forwards them. -1: there is no leader. */
 node_id api_controller_id(const struct broker_shard *s);
-/* The same for Metadata, where it tells clients where to send changes. Any
- * broker accepts them, so another replaces one that is out of service. */
-node_id api_shown_controller(const struct request *rq);
-/* Call it before failing a request that any broker can serve. Clients repeat
- * these on the same connection, so a broker that is out of service or stale
- * closes it after the response. */
-void api_send_client_elsewhere(struct request *rq);
 
 /* Who leads a partition instead, for answers that say so (KIP-951). */
 struct api_leader {

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "broker/peers/peer_status.h"
 #include "net/api/api.h"
 #include "net/front.h"
 #include "net/quota/throttle.h"
@@ -162,15 +163,23 @@ static bool is_isolated(const struct broker_shard *shard)
     return 2 * reached < live;
 }
 
+/* It cannot reach some leaders, or does not learn who they are. */
+static bool is_unfit_to_route(const struct broker_shard *shard)
+{
+    struct fitness f =
+        peer_status_fitness(shard->peer_status, broker_node(shard->broker));
+    return f.demoted && (f.out_of_service || f.partly_connected);
+}
+
 /* A gateway's client knows no other broker, and would stay with an isolated one
  * for as long as it responds. */
 static void leave_if_isolated(struct request *rq)
 {
     if (rq->client->view == VIEW_GATEWAY &&
         env_now_ms(rq->env) - rq->client->opened_ms >= ISOLATED_STAY_MS &&
-        is_isolated(rq->shard)) {
+        (is_isolated(rq->shard) || is_unfit_to_route(rq->shard))) {
         rq->closes =
-            "this broker cannot reach most of the cluster, so the gateway's "
+            "this broker cannot reach all of the cluster, so the gateway's "
             "client should reconnect to another one";
     }
 }

@@ -8,6 +8,7 @@ from unittest import mock
 
 import pytest
 from command_line import tool
+from confluent_kafka import Producer
 from harness import comes_to
 from members import TOLERATE_STALLS
 from preloaded_faults import Faults
@@ -57,3 +58,42 @@ def test_operators_see_one_verdict(start_cluster, port, tmp_path, fsync, cause, 
     faults.set("fsync", "0")
     health = comes_to(lambda: under_load("cluster health -o json"), lambda d: d.returncode == 0)
     assert any("Broker 3 is unfit" in text for text in json.loads(health.stdout)["warnings"])
+
+
+@pytest.mark.parametrize("sole_replicas", [True, pytest.param(False, marks=pytest.mark.slow)])
+def test_the_survivor_of_a_silent_majority_stays_reachable(start_cluster, port, sole_replicas):
+    admin = port + 20
+    cluster = start_cluster(3, f"admin.listener=127.0.0.1:{admin}")
+    survivor = cluster.bootstrap.split(",")[0]
+    cluster.call("topic create t -p 3 -r 3")
+    if sole_replicas:
+        cluster.call("topic create one -p 3 -r 1")
+        partition = cluster.replicas("one").index([1])
+    cluster.healthy()
+    comes_to(lambda: get(admin, "/readyz")[0], (200).__eq__)
+    for node in (2, 3):
+        cluster.kill(node, signal.SIGSTOP)
+    try:
+        comes_to(lambda: get(admin, "/metrics")[1], lambda page: 'cause="isolated"} 1' in page)
+        assert get(admin, "/readyz")[0] == 200
+        name = "application" if sole_replicas else "flotilla"
+        client = Producer({"bootstrap.servers": survivor, "client.id": name})
+        assert 1 in client.list_topics("t", 30).brokers
+        comes_to(
+            lambda: client.list_topics(timeout=30).topics["t"].partitions[0].leader, (-1).__eq__
+        )
+        if sole_replicas:
+            errors = []
+            client.produce(
+                "one", b"x", partition=partition, on_delivery=lambda e, _: errors.append(e)
+            )
+            client.flush(30)
+            assert errors == [None]
+        else:
+            health = tool(cluster, f"cluster health --wait 5 -b {survivor}")
+            assert "the cluster has no controller" in health.stdout
+            status = tool(cluster, f"cluster status -o json --wait 5 -b {survivor}")
+            assert json.loads(status.stdout)["controller"] == -1
+    finally:
+        for node in (2, 3):
+            cluster.kill(node, signal.SIGCONT)

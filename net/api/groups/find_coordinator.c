@@ -6,6 +6,7 @@
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "net/api/api.h"
+#include "net/api/redirect.h"
 #include "net/api/walk.h"
 #include "schema/find_coordinator.h"
 
@@ -70,6 +71,11 @@ static void find_one(struct request *rq, int8_t type, struct wire_str key,
     node_id leader = -1;
     int32_t epoch = -1;
     shard_leader_of(s, topic, index, &leader, &epoch);
+    /* After an error, librdkafka reconnects and asks this broker again. */
+    bool predicted = leader < 0 && api_redirects(rq);
+    if (predicted) {
+        leader = api_likely_leader(s, &topic->partitions[index]);
+    }
     const struct image_broker *b = NULL;
     if (leader < 0 || !api_endpoint(s, leader, &b)) {
         out->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
@@ -77,7 +83,8 @@ static void find_one(struct request *rq, int8_t type, struct wire_str key,
         return;
     }
     if (leader != broker_node(s->broker) && rq->client->view != VIEW_GATEWAY &&
-        peer_status_is_stale(s->peer_status, broker_node(s->broker))) {
+        peer_status_is_stale(s->peer_status, broker_node(s->broker)) &&
+        (!predicted || api_avoids_broker(rq, broker_node(s->broker)))) {
         api_send_client_elsewhere(rq); /* the leader may be outdated */
     }
     out->node_id = api_shown_id(rq, leader);

@@ -4,10 +4,10 @@
  * before it is called unknown. Many topics are gone through in pieces
  * (net/api/walk.h): each is told as it is when its turn comes. */
 #include "base/hash.h"
-#include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/limits.h"
 #include "net/api/api.h"
+#include "net/api/redirect.h"
 #include "net/api/walk.h"
 #include "schema/metadata.h"
 
@@ -42,6 +42,7 @@ struct topics_call {
     bool all;     /* all topics, not named ones */
     bool refused; /* they are named in a way that this version has not */
     bool synced;
+    bool predicts_leaders;
     int n_unknown;
     struct missing *missing; /* uthash */
     struct metadata_new_topic *creating;
@@ -83,11 +84,7 @@ static bool is_listed(const struct request *rq, node_id node)
     if (call->all || call->n_asked == 0) {
         return shard_broker_is_up(s, node);
     }
-    /* Producers and consumers must not get their next metadata from it. It
-     * stays the controller only if no other broker is in service. */
-    if ((shard_broker_is_out_of_service(s, node) ||
-         peer_status_is_stale(s->peer_status, node)) &&
-        api_shown_controller(rq) != node) {
+    if (api_avoids_broker(rq, node)) {
         return false;
     }
     /* When one response removes a broker and names the new leaders of its
@@ -138,7 +135,12 @@ static void answer_partition(struct request *rq,
                              struct metadata_response_partition *out)
 {
     struct api_partition_state state;
+    const struct topics_call *call = rq->handler_data;
     api_partition_state(rq, topic, index, &state);
+    if (state.leader < 0 && call->predicts_leaders) {
+        state.leader = api_likely_leader(rq->shard, &topic->partitions[index]);
+        state.error = state.leader < 0 ? state.error : KAFKA_NONE;
+    }
     out->partition_index = index;
     out->leader_id = state.leader;
     note_leader(rq->handler_data, state.leader);
@@ -165,7 +167,10 @@ static void respond(struct api_walk *walk)
     answer_brokers(rq, out);
     uuid_format(image_cluster_id(rq->shard->image), id);
     out->cluster_id = api_copy(rq, id);
-    out->controller_id = api_shown_controller(rq);
+    /* Monitoring tools request all topics, and must see that there is none. */
+    out->controller_id = call->all && api_controller_id(rq->shard) < 0
+                             ? api_shown_id(rq, -1)
+                             : api_shown_controller(rq);
     if (call->in.include_cluster_authorized_operations) {
         out->cluster_authorized_operations = access_cluster_operations(rq);
     }
@@ -308,6 +313,11 @@ static int answer_step(struct api_walk *walk)
 
 static void answer(struct topics_call *call)
 {
+    /* While this broker is listed, clients that see no leader only ask it
+     * again. */
+    call->predicts_leaders =
+        !call->all && api_redirects(call->rq) &&
+        !api_avoids_broker(call->rq, broker_node(call->rq->shard->broker));
     HASH_CLEAR(hh, call->missing);
     call->next = 0;
     call->out.topics =

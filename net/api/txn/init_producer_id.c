@@ -3,6 +3,7 @@
  * transaction's coordinator does, who may need such an id too. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "net/api/redirect.h"
 #include "net/api/audit_event.h"
 #include "net/route/transaction_api.h"
 #include "net/front.h"

@@ -1,4 +1,4 @@
-/* Demotion in a cluster of three, as Metadata shows it. The liveness simulation
+/* Demotion in a small cluster, as Metadata shows it. The liveness simulation
  * checks that clients make progress; these tests check where leadership goes,
  * that it returns, and when it must stay. */
 #include <check.h>
@@ -6,27 +6,36 @@
 
 #include "broker/peers/peer_status.h"
 #include "broker/shard/shard.h"
+#include "partition/record/batch.h"
+#include "schema/add_partitions_to_txn.h"
 #include "schema/apis.h"
 #include "schema/create_topics.h"
+#include "schema/end_txn.h"
+#include "schema/find_coordinator.h"
+#include "schema/init_producer_id.h"
+#include "schema/list_offsets.h"
 #include "schema/metadata.h"
+#include "schema/produce.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
 #define BROKERS 3
+#define BROKERS_MAX 5
 #define SHARDS 2
 #define SHARE 2 /* partitions that each broker leads */
 
 static struct sim *sim;
 static struct sim_node *host;
-static struct unit_broker units[BROKERS];
-static char properties[BROKERS][256];
+static struct unit_broker units[BROKERS_MAX];
+static char properties[BROKERS_MAX][512];
 static struct arena arena;
 
 static void ask(int at, int16_t api, int version, const void *q, void *a)
 {
-    static const char *const addresses[] = {"b0:9092", "b1:9092", "b2:9092"};
+    static char address[16];
     static struct unit_client client;
-    unit_client_connect(&client, sim, host, addresses[at], &arena);
+    snprintf(address, sizeof address, "b%d:9092", at);
+    unit_client_connect(&client, sim, host, address, &arena);
     unit_client_ask(&client, api, version, q, a);
     unit_client_close(&client);
     sim_run_for(sim, 10 * SIM_MS);
@@ -38,15 +47,15 @@ static int16_t create(int at, const char *name, int16_t replicas)
                                             .num_partitions = BROKERS * SHARE,
                                             .replication_factor = replicas};
     struct create_topics_request q = {
-        .topics = &t, .n_topics = 1, .timeout_ms = 5000};
+        .topics = &t, .n_topics = 1, .timeout_ms = 9000};
     struct create_topics_response a;
     ask(at, API_CREATE_TOPICS, 4, &q, &a);
     return a.topics[0].error_code;
 }
 
 struct shown {
-    int leads[BROKERS], controller;
-    bool listed[BROKERS];
+    int leads[BROKERS_MAX], controller;
+    bool listed[BROKERS_MAX];
 };
 
 static struct shown show(int at, const char *name)
@@ -69,18 +78,23 @@ static struct shown show(int at, const char *name)
     return s;
 }
 
-static void begin(const char *setting)
+static void begin_with(int n, const char *setting)
 {
     sim = sim_new(1);
     arena_init(&arena, 0);
-    for (int i = 0; i < BROKERS; i++) {
-        char name[8];
+    for (int i = 0; i < n; i++) {
+        char name[16];
         snprintf(name, sizeof name, "b%d", i);
-        snprintf(properties[i], sizeof properties[i],
-                 "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
-                 "peer.listener=b%d:9093\nlog.dirs=/data\nshards=%d\n"
-                 "seeds=b0:9093,b1:9093,b2:9093\n%s\n",
-                 i + 1, i, i, SHARDS, setting);
+        snprintf(
+            properties[i], sizeof properties[i],
+            "node.id=%d\nlisteners=PLAINTEXT://b%d:9092,GATEWAY://b%d:9094\n"
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,GATEWAY:"
+            "PLAINTEXT\n"
+            "gateway.listeners=GATEWAY\n"
+            "peer.listener=b%d:9093\nlog.dirs=/data\nshards=%d\n"
+            "seeds=b0:9093,b1:9093,b2:9093%s\n%s\n",
+            i + 1, i, i, i, SHARDS, n > BROKERS ? ",b3:9093,b4:9093" : "",
+            setting);
         units[i] = (struct unit_broker){
             .properties = properties[i], .n_shards = SHARDS, .ends = true};
         unit_broker_start(sim, name, &units[i]);
@@ -90,6 +104,11 @@ static void begin(const char *setting)
     sim_run_for(sim, 10 * SIM_S);
     ck_assert_int_eq(create(0, "t", 3), KAFKA_NONE);
     sim_run_for(sim, 10 * SIM_S); /* the partitions quiesce */
+}
+
+static void begin(const char *setting)
+{
+    begin_with(BROKERS, setting);
 }
 
 static void end(void)
@@ -202,6 +221,230 @@ START_TEST(test_demotion__jitter_is_not_packet_loss)
 }
 END_TEST
 
+/* Cuts the links from broker 0 to the brokers `first` to `last`. */
+static void isolate(int first, int last)
+{
+    for (int i = first; i <= last; i++) {
+        sim_net_cut_both(sim, units[0].node, units[i].node);
+    }
+    sim_run_for(sim, 4 * SIM_S);
+}
+
+static int32_t partition_led_by(int at, const char *name)
+{
+    struct metadata_request_topic topic = {.name = wire_str_of(name)};
+    struct metadata_request q = {.topics = &topic, .n_topics = 1};
+    struct metadata_response a;
+    int32_t i = 0;
+    ask(at, API_METADATA, 9, &q, &a);
+    while (a.topics[0].partitions[i].leader_id != at + 1) {
+        i++;
+        ck_assert_int_lt(i, a.topics[0].n_partitions);
+    }
+    return i;
+}
+
+static int16_t produce(int at, const char *name)
+{
+    struct batch_builder builder;
+    struct produce_request_partition p = {.index = partition_led_by(at, name)};
+    size_t size;
+    batch_builder_init(&builder, CODEC_NONE);
+    batch_builder_add(&builder, 1, NULL, -1, NULL, -1, NULL, 0);
+    ck_assert(batch_builder_finish(&builder, &p.records.p, &size) == ERR_OK);
+    p.records.n = (int32_t)size;
+    struct produce_request_topic t = {
+        .name = wire_str_of(name), .partition_data = &p, .n_partition_data = 1};
+    struct produce_request q = {.transactional_id = WIRE_NULL_STR,
+                                .acks = -1,
+                                .timeout_ms = 10000,
+                                .topic_data = &t,
+                                .n_topic_data = 1};
+    struct produce_response a;
+    ask(at, API_PRODUCE, 9, &q, &a);
+    batch_builder_free(&builder);
+    return a.responses[0].partition_responses[0].error_code;
+}
+
+static int coordinator(int at, struct wire_str key, bool transactional)
+{
+    struct find_coordinator_request q = {.key = key,
+                                         .key_type = transactional ? 1 : 0};
+    struct find_coordinator_response a;
+    ask(at, API_FIND_COORDINATOR, 2, &q, &a);
+    return a.node_id - 1;
+}
+
+static struct wire_str key_coordinated_by(int at, bool transactional)
+{
+    static char key[16];
+    int i = 0;
+    do {
+        ck_assert_int_lt(i, 100);
+        snprintf(key, sizeof key, "k%d", i++);
+        sim_run_for(sim, 100 * SIM_MS);
+    } while (coordinator(at, wire_str_of(key), transactional) != at);
+    return wire_str_of(key);
+}
+
+START_TEST(test_demotion__a_deposed_coordinator_names_its_successor)
+{
+    begin("");
+    struct wire_str group = key_coordinated_by(0, false);
+    sim_run_for(sim, SIM_S);
+    isolate(1, 2);
+    ck_assert_int_gt(coordinator(0, group, false), 0);
+    ck_assert_int_eq(coordinator(0, group, false),
+                     coordinator(1, group, false));
+    end();
+}
+END_TEST
+
+START_TEST(test_demotion__an_isolated_sole_replica_stays_listed)
+{
+    begin("");
+    ck_assert_int_eq(create(0, "one", 1), KAFKA_NONE);
+    sim_run_for(sim, SIM_S);
+    isolate(1, 2);
+    struct shown own = show(0, "t"), real = show(1, "t");
+    ck_assert(own.listed[0]);
+    ck_assert_mem_eq(own.leads, real.leads, sizeof own.leads);
+    ck_assert_int_eq(produce(0, "one"), KAFKA_NONE);
+    end();
+}
+END_TEST
+
+START_TEST(test_demotion__a_slow_sole_replica_stays_listed)
+{
+    begin("");
+    ck_assert_int_eq(create(0, "one", 1), KAFKA_NONE);
+    sim_disk_latency(units[0].node, 0, 0, 300 * SIM_MS);
+    for (int i = 0; i < 100 && !verdict(0, 0).demoted; i++) {
+        ck_assert_int_eq(produce(1, "t"), KAFKA_NONE);
+        sim_run_for(sim, 200 * SIM_MS);
+    }
+    sim_run_for(sim, 5 * SIM_S);
+    for (int at = 0; at < BROKERS; at++) {
+        struct shown s = show(at, "t");
+        ck_assert(s.leads[0] == 0 && !verdict(at, 0).recovering);
+        ck_assert(s.listed[0]);
+    }
+    end();
+}
+END_TEST
+
+START_TEST(test_demotion__a_stalled_leader_without_successor_fails_produces)
+{
+    begin("");
+    ck_assert_int_eq(create(0, "few", (int16_t)_i), KAFKA_NONE);
+    sim_run_for(sim, SIM_S);
+    uint64_t began = sim_now_ns(sim);
+    sim_disk_stall(units[0].node, began + 10 * SIM_S);
+    ck_assert_int_eq(produce(0, "few"), KAFKA_REQUEST_TIMED_OUT);
+    ck_assert_uint_lt(sim_now_ns(sim) - began, 4 * SIM_S);
+    ck_assert_int_eq(produce(0, "few"), KAFKA_KAFKA_STORAGE_ERROR);
+    sim_run_for(sim, 30 * SIM_S);
+    ck_assert_int_eq(produce(0, "few"), KAFKA_NONE);
+    end();
+}
+END_TEST
+
+START_TEST(test_demotion__markers_reach_an_isolated_sole_replica)
+{
+    begin_with(5, "");
+    ck_assert_int_eq(create(0, "one", 1), KAFKA_NONE);
+    struct wire_str id = key_coordinated_by(1, true);
+    int32_t partition = partition_led_by(0, "one");
+    isolate(2, 4);
+    ck_assert_int_eq(verdict(1, 0).cause, FITNESS_ISOLATED);
+
+    struct init_producer_id_request init = {.transactional_id = id,
+                                            .transaction_timeout_ms = 60000};
+    struct init_producer_id_response producer;
+    ask(1, API_INIT_PRODUCER_ID, 1, &init, &producer);
+    struct add_partitions_to_txn_request_add_partitions_to_txn_topic topic = {
+        WIRE_STR("one"), &partition, 1};
+    struct add_partitions_to_txn_request add = {
+        .v3_and_below_transactional_id = id,
+        .v3_and_below_producer_id = producer.producer_id,
+        .v3_and_below_topics = &topic,
+        .n_v3_and_below_topics = 1};
+    struct add_partitions_to_txn_response added;
+    ask(1, API_ADD_PARTITIONS_TO_TXN, 3, &add, &added);
+    struct end_txn_request commit = {.transactional_id = id,
+                                     .producer_id = producer.producer_id,
+                                     .committed = true};
+    struct end_txn_response committed;
+    ask(1, API_END_TXN, 3, &commit, &committed);
+    ck_assert_int_eq(committed.error_code, KAFKA_NONE);
+    sim_run_for(sim, SIM_S);
+
+    struct list_offsets_request_partition p = {partition, -1, -1};
+    struct list_offsets_request_topic t = {WIRE_STR("one"), &p, 1};
+    struct list_offsets_request q = {
+        .replica_id = -1, .topics = &t, .n_topics = 1};
+    struct list_offsets_response a;
+    ask(0, API_LIST_OFFSETS, 4, &q, &a);
+    ck_assert_int_eq(a.topics[0].partitions[0].offset, 1);
+    end();
+}
+END_TEST
+
+START_TEST(test_demotion__a_change_in_flight_survives_packet_loss)
+{
+    begin("");
+    sim_net_drop(sim, units[0].node, NULL, (uint64_t)_i, 0);
+    for (int i = 0; !verdict(0, 0).out_of_service; i++) {
+        char name[16];
+        ck_assert_int_lt(i, 200);
+        snprintf(name, sizeof name, "u%d", i);
+        ck_assert_int_ne(create(0, name, 3), KAFKA_REQUEST_TIMED_OUT);
+    }
+    end();
+}
+END_TEST
+
+START_TEST(test_demotion__gateway_clients_leave_the_end_of_a_broken_link)
+{
+    static const char *const gateways[] = {"b0:9094", "b1:9094", "b2:9094"};
+    static struct unit_client clients[BROKERS];
+    begin("");
+    isolate(1, 1);
+    for (int at = 0; at < BROKERS; at++) {
+        struct metadata_request q = {0};
+        struct metadata_response a;
+        unit_client_connect(&clients[at], sim, host, gateways[at], &arena);
+        sim_run_for(sim, 2 * SIM_S);
+        unit_client_ask(&clients[at], API_METADATA, 9, &q, &a);
+        sim_run_for(sim, SIM_S);
+        ck_assert_int_eq(clients[at].closed, at == 1);
+        if (!clients[at].closed) {
+            unit_client_close(&clients[at]);
+        }
+        buffer_free(&clients[at].in);
+    }
+    end();
+}
+END_TEST
+
+/* With _i, the other brokers stall too, as on an overloaded host. */
+START_TEST(test_demotion__pauses_count_only_if_the_peers_have_none)
+{
+    bool demoted = false;
+    begin("");
+    for (int round = 0; round < 3; round++) {
+        for (int i = _i ? BROKERS - 1 : 0; i >= 0; i--) {
+            sim_node_pause(units[i].node, sim_now_ns(sim) + SIM_S);
+            sim_run_for(sim, 2 * SIM_S);
+            demoted |= verdict(1, i).demoted;
+        }
+        sim_run_for(sim, 4 * SIM_S);
+    }
+    ck_assert_int_eq(demoted, !_i);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("demotion");
@@ -216,6 +459,19 @@ int main(void)
     tcase_add_test(c,
                    test_demotion__one_pause_and_clean_restarts_demote_nobody);
     tcase_add_test(c, test_demotion__jitter_is_not_packet_loss);
+    tcase_add_test(c, test_demotion__a_deposed_coordinator_names_its_successor);
+    tcase_add_test(c, test_demotion__an_isolated_sole_replica_stays_listed);
+    tcase_add_test(c, test_demotion__a_slow_sole_replica_stays_listed);
+    tcase_add_loop_test(
+        c, test_demotion__a_stalled_leader_without_successor_fails_produces, 1,
+        3);
+    tcase_add_test(c, test_demotion__markers_reach_an_isolated_sole_replica);
+    tcase_add_loop_test(
+        c, test_demotion__a_change_in_flight_survives_packet_loss, 20, 24);
+    tcase_add_test(
+        c, test_demotion__gateway_clients_leave_the_end_of_a_broken_link);
+    tcase_add_loop_test(
+        c, test_demotion__pauses_count_only_if_the_peers_have_none, 0, 2);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

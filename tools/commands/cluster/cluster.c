@@ -201,15 +201,36 @@ static void print_status(const struct cli *cli, json_t *status)
     output_table(cli, json_object_get(status, "brokers"), columns);
 }
 
+/* In Metadata, a broker that is out of service names another as the controller,
+ * to send changes there. DescribeCluster has the one that it knows. */
+static int32_t find_controller(const struct cli *cli, rd_kafka_t *rk,
+                               const struct rd_kafka_metadata *m)
+{
+    int32_t id = gateway_real_controller(cli, rd_kafka_controllerid(rk, 1000));
+    char address[ADDRESS_TEXT_SIZE], why[256];
+    const char *source = client_addresses(cli);
+    struct nodes nodes;
+    for (int i = 0; i < m->broker_cnt; i++) {
+        if (m->brokers[i].id == m->orig_broker_id) {
+            address_write(m->brokers[i].host, m->brokers[i].port, address);
+            source = address;
+        }
+    }
+    if (id >= 0 && nodes_ask_brokers(cli, source, probe_ms(cli), &nodes, why,
+                                     sizeof why)) {
+        id = nodes.cluster.controller_id;
+        nodes_free(&nodes);
+    }
+    return id;
+}
+
 static json_t *status_json(const struct cli *cli, rd_kafka_t *rk,
                            const struct rd_kafka_metadata *m,
                            const int *min_isr, const json_t *dead)
 {
     char *id = rd_kafka_clusterid(rk, 1000);
     int32_t controller =
-        json_array_size(dead) > 0
-            ? -1
-            : gateway_real_controller(cli, rd_kafka_controllerid(rk, 1000));
+        json_array_size(dead) > 0 ? -1 : find_controller(cli, rk, m);
     struct totals sum = count_all(m, min_isr);
     json_t *all = json_pack(
         "{s:s?, s:i, s:i, s:i, s:i, s:i, s:i, s:o}", "cluster", id,

@@ -1,0 +1,95 @@
+#include "net/api/redirect.h"
+
+#include "broker/peers/fitness_monitor.h"
+#include "broker/peers/peer_status.h"
+#include "metadata/controller/dedicated_controllers.h"
+
+node_id api_shown_controller(const struct request *rq)
+{
+    const struct broker_shard *s = rq->shard;
+    const struct image_broker *const *brokers = NULL;
+    node_id shown = api_controller_id(s);
+    int n = image_brokers(s->image, &brokers);
+    node_id self = broker_node(s->broker);
+    bool avoided =
+        shard_broker_is_out_of_service(s, shown < 0 ? self : shown) ||
+        fitness_is_isolated(s, self);
+    /* An isolated broker cannot tell which of the others work, so a client that
+     * retries must get a different one. */
+    int first = avoided ? (int)(env_random(s->env) & 0xffff) : 0;
+    for (int i = 0; i < n && avoided; i++) {
+        const struct image_broker *b = brokers[(first + i) % n];
+        node_id node = b->node;
+        if (!is_dedicated_controller(b) && shard_broker_is_up(s, node) &&
+            !shard_broker_is_out_of_service(s, node)) {
+            return api_shown_id(rq, node);
+        }
+    }
+    return api_shown_id(rq, shown);
+}
+
+void api_send_client_elsewhere(struct request *rq)
+{
+    const struct broker_shard *s = rq->shard;
+    const struct request_client *c = rq->client;
+    bool has_socket = !c->forwarded && (!c->routed || c->view == VIEW_GATEWAY);
+    if (has_socket &&
+        (shard_broker_is_out_of_service(s, broker_node(s->broker)) ||
+         peer_status_is_stale(s->peer_status, broker_node(s->broker)))) {
+        rq->closes = "this broker is unfit to serve clients";
+    }
+}
+
+/* Operators use it to inspect and recover a survivor. */
+static bool is_command_line(const struct request *rq)
+{
+    return wire_str_is(rq->client_id, "flotilla");
+}
+
+bool api_avoids_broker(const struct request *rq, node_id node)
+{
+    const struct broker_shard *s = rq->shard;
+    struct fitness f = peer_status_fitness(s->peer_status, node);
+    if (!f.out_of_service && !peer_status_is_stale(s->peer_status, node)) {
+        return false;
+    }
+    bool may_be_survivor = node == broker_node(s->broker) &&
+                           (f.cause == FITNESS_ISOLATED || !f.demoted);
+    /* It stays the controller only if no other broker is in service. */
+    if ((may_be_survivor && is_command_line(rq)) ||
+        api_shown_controller(rq) == node) {
+        return false;
+    }
+    /* librdkafka drops an omitted broker, even if it leads other topics. */
+    return f.cause == FITNESS_DISK_STALLED ||
+           !fitness_is_irreplaceable(s, node);
+}
+
+bool api_redirects(const struct request *rq)
+{
+    const struct broker_shard *s = rq->shard;
+    struct fitness f =
+        peer_status_fitness(s->peer_status, broker_node(s->broker));
+    return f.demoted && f.out_of_service && !rq->client->routed &&
+           !rq->client->forwarded && !is_command_line(rq);
+}
+
+node_id api_likely_leader(const struct broker_shard *s,
+                          const struct image_partition *p)
+{
+    node_id likely = -1;
+    for (int i = 0; i < p->n_replicas && p->n_replicas > 2; i++) {
+        node_id node = p->replicas[i].node;
+        if (shard_broker_is_out_of_service(s, node) ||
+            !shard_broker_is_up(s, node)) {
+            continue;
+        }
+        /* Of three replicas, both others run, or there is no leader at all. */
+        bool runs =
+            p->n_replicas == 3 || peer_status_is_reached(s->peer_status, node);
+        if (runs && (likely < 0 || node == p->leader)) {
+            likely = node;
+        }
+    }
+    return likely;
+}
