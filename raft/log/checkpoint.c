@@ -200,6 +200,7 @@ const struct checkpoint_group *checkpoint_find(
 
 /* ---- files --------------------------------------------------------------- */
 #define SEQS_MAX 64
+#define COPY_PATH "%s/checkpoint-copy"
 
 /* Sequence numbers of the files found, the highest ones. */
 struct seqs {
@@ -246,6 +247,50 @@ static void note_name(void *arg, const char *name)
     }
 }
 
+/* Overwrites in place, which takes one fsync and no new space. A torn copy is
+ * harmless, because the original is already durable. */
+static enum err save_copy(struct env *env, const char *dir, const void *bytes,
+                          size_t size)
+{
+    char path[LIMIT_PATH];
+    struct env_file *file = NULL;
+    struct iovec iov = {(void *)(uintptr_t)bytes, size};
+    uint64_t old_size = 0;
+    snprintf(path, sizeof path, COPY_PATH, dir);
+    enum err e =
+        env_file_open(env, path, ENV_FILE_WRITE | ENV_FILE_CREATE, &file);
+    e = e == ERR_OK ? env_file_size(file, &old_size) : e;
+    e = e == ERR_OK ? env_file_pwritev(file, &iov, 1, 0, false) : e;
+    e = e == ERR_OK && old_size > size ? env_file_truncate(file, size) : e;
+    e = e == ERR_OK ? env_file_sync(file) : e;
+    env_file_close(file);
+    return e == ERR_OK && old_size == 0 ? env_dir_sync(env, dir) : e;
+}
+
+/* False: the copy is unusable, or older than `least`. */
+static bool load_copy(struct env *env, const char *dir, uint64_t least,
+                      struct checkpoint *out)
+{
+    char path[LIMIT_PATH];
+    void *bytes = NULL;
+    size_t size = 0;
+    snprintf(path, sizeof path, COPY_PATH, dir);
+    enum err e =
+        env_file_read_whole(env, path, LIMIT_CHECKPOINT_BYTES, &bytes, &size);
+    if (e != ERR_OK || checkpoint_decode(bytes, size, out) != ERR_OK) {
+        mem_free(bytes);
+        return false;
+    }
+    if (out->seq < least) {
+        checkpoint_free(out);
+        return false;
+    }
+    log_warn("wal", "checkpoint %llu is missing or corrupt; using %s",
+             (unsigned long long)out->seq, path);
+    out->newest_seq = out->seq;
+    return true;
+}
+
 enum err checkpoint_save(struct env *env, const char *dir, uint64_t seq,
                          const void *bytes, size_t size)
 {
@@ -264,7 +309,8 @@ enum err checkpoint_save(struct env *env, const char *dir, uint64_t seq,
             e = env_file_unlink(env, path);
         }
     }
-    return err_is_shortage(e) ? ERR_OK : e; /* the next one removes them */
+    e = e == ERR_OK ? save_copy(env, dir, bytes, size) : e;
+    return err_is_shortage(e) ? ERR_OK : e; /* the next one does the rest */
 }
 
 static enum err load_one(struct env *env, const char *dir, uint64_t seq,
@@ -326,6 +372,15 @@ enum err checkpoint_load(struct env *env, const char *dir,
     }
     out->newest_seq = seqs.n > 0 ? seqs.v[0] : 0;
     out->newest_lost = lost;
+    struct checkpoint copy;
+    bool unreadable = lost || e == ERR_IO;
+    if (load_copy(env, dir, out->newest_seq + (unreadable ? 0 : 1), &copy)) {
+        if (e == ERR_OK) {
+            checkpoint_free(out);
+        }
+        *out = copy;
+        e = ERR_OK;
+    }
     if (e == ERR_OK) {
         /* Its name may not be durable yet if only the process died. */
         e = env_dir_sync(env, dir);

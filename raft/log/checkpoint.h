@@ -1,9 +1,10 @@
 /* A shard's checkpoint: for each group what is settled, and a second copy of
  * its creation, term and vote. One file a shard, written whole and atomically;
- * the newest two are kept (checkpoint-<seq>).
+ * the newest two are kept (checkpoint-<seq>). `checkpoint-copy` repeats the
+ * newest, and replaces it if it is missing or corrupt.
  *
  * The log says which checkpoint its recycling relied on (wal_checkpointed). So
- * when the newest file is damaged the older one serves exactly as long as no
+ * when both are unusable the older one serves exactly as long as no
  * log file was given up because of the newest: wal_open refuses otherwise.
  *
  * File, little-endian:
@@ -50,7 +51,7 @@ struct checkpoint {
     void *bytes;
     const struct checkpoint_group **by_id;
     /* Set by checkpoint_load, whatever it returns: the highest number that a
-     * file has; and whether that file cannot be read. */
+     * file has; and whether neither that file nor its copy can be read. */
     uint64_t newest_seq;
     bool newest_lost;
 };

@@ -145,11 +145,12 @@ START_TEST(test_checkpoint__two_are_kept_and_the_newest_readable_is_used)
         save(seq);
     }
     ck_assert_int_eq(env_dir_list(env, "/d", count_name, &n), ERR_OK);
-    ck_assert_int_eq(n, 2);
+    ck_assert_int_eq(n, 3); /* with the copy */
     ck_assert_int_eq(checkpoint_load(env, "/d", &c), ERR_OK);
     ck_assert_uint_eq(c.seq, 12);
     checkpoint_free(&c);
     ck_assert(sim_disk_flip(node, "/d/checkpoint-00000000000000000012", 99, 1));
+    ck_assert(sim_disk_flip(node, "/d/checkpoint-copy", 99, 1));
     ck_assert_int_eq(checkpoint_load(env, "/d", &c), ERR_OK);
     ck_assert_uint_eq(c.seq, 11);
     checkpoint_free(&c);
@@ -164,11 +165,44 @@ START_TEST(test_checkpoint__is_read_again_when_a_read_was_wrong)
     struct checkpoint c;
     save(1);
     save(2);
+    ck_assert_int_eq(env_file_unlink(env, "/d/checkpoint-copy"), ERR_OK);
     ck_assert(sim_disk_rot_read(node, "/d/checkpoint-00000000000000000002", 1));
     ck_assert_int_eq(checkpoint_load(env, "/d", &c), ERR_OK);
     ck_assert_uint_eq(sim_disk_rotten(node), 1);
     ck_assert_uint_eq(c.seq, 2);
     ck_assert(!c.newest_lost);
+    checkpoint_free(&c);
+}
+END_TEST
+
+START_TEST(test_checkpoint__the_copy_replaces_the_newest)
+{
+    const char *path = "/d/checkpoint-00000000000000000002";
+    struct checkpoint c;
+    save(1);
+    ck_assert_int_eq(env_dir_sync(env, "/"), ERR_OK);
+    save(2);
+    sim_node_crash(node, SIM_DROP_ALL);
+    sim_node_restart(node);
+    env = sim_env(node, 0);
+    ck_assert(_i == 0 ? sim_disk_flip(node, path, 99, 1)
+                      : env_file_unlink(env, path) == ERR_OK);
+    ck_assert_int_eq(checkpoint_load(env, "/d", &c), ERR_OK);
+    ck_assert(c.seq == 2 && c.newest_seq == 2 && !c.newest_lost);
+    checkpoint_free(&c);
+}
+END_TEST
+
+/* An older release writes checkpoints without updating the copy. */
+START_TEST(test_checkpoint__a_stale_copy_hides_no_loss)
+{
+    struct checkpoint c;
+    save(1);
+    ck_assert_int_eq(
+        env_file_write_whole(env, "/d/checkpoint-00000000000000000002", "x", 1),
+        ERR_OK);
+    ck_assert_int_eq(checkpoint_load(env, "/d", &c), ERR_OK);
+    ck_assert(c.seq == 1 && c.newest_seq == 2 && c.newest_lost);
     checkpoint_free(&c);
 }
 END_TEST
@@ -217,6 +251,9 @@ int main(void)
     tcase_add_test(tcase, test_checkpoint__is_read_again_when_a_read_was_wrong);
     tcase_add_test(tcase, test_checkpoint__survives_power_loss);
     tcase_add_test(tcase, test_checkpoint__no_space_leaves_the_old_ones);
+    tcase_add_loop_test(tcase, test_checkpoint__the_copy_replaces_the_newest, 0,
+                        2);
+    tcase_add_test(tcase, test_checkpoint__a_stale_copy_hides_no_loss);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
