@@ -191,10 +191,24 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
                   err_text(e), (unsigned long long)m->snapshot.index.v);
         /* what a newer release wrote is not lost, nor what could not be opened
          * for want of descriptors: nothing is begun anew */
-        return e == ERR_UNSUPPORTED || err_is_shortage(e) ? e : ERR_CORRUPT;
+        if (e == ERR_UNSUPPORTED || err_is_shortage(e)) {
+            return e;
+        }
+        /* The image lacks these entries, so it must not count as current. */
+        m->applied.v = 1;
+        m->snapshot = m->snapshot_before = (struct snapshot_ref){0};
+        return ERR_LOST;
     }
     calls_applied(m); /* after a transfer: much was applied at once */
     heartbeat_applied(m);
+    return ERR_OK;
+}
+
+/* Nothing needs to move: each snapshot has its own name, and is deleted only
+ * after the leader's entries have replaced it. */
+static enum err sm_set_aside(void *sm)
+{
+    (void)sm;
     return ERR_OK;
 }
 
@@ -369,6 +383,7 @@ static void sm_settled(void *sm, struct settle_job *job)
 
 static const struct group_ops metadata_group_ops = {
     .restore = sm_restore,
+    .set_aside = sm_set_aside,
     .appended = sm_appended,
     .truncated = sm_truncated,
     .applied = sm_applied,

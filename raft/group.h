@@ -433,7 +433,7 @@ void raft_host_each_lagging(struct raft_host *host,
  * it has come to that term already. Whoever asks knows that nobody else can go
  * on: else there would be two groups. ERR_NOT_READY: it is no member as far as
  * it knows, or is not open, or its checkpoint does not name LEVEL_MEMBERS yet:
- * ask again. */
+ * ask again. ERR_LOST: it is the metadata replica, and has no usable state. */
 MUST_USE enum err group_force_recover(struct group *group, raft_term_t term);
 /* The leader steps down and campaigns at once for a term above `term`, which
  * is above the current one. Not from a callback of the group. ERR_NOT_LEADER;

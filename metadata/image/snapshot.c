@@ -7,8 +7,11 @@
 #include "base/codec/fields.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
+#include "base/log/log.h"
 #include "base/mem.h"
 #include "metadata/limits.h"
+
+#define COPY_SUFFIX ".copy"
 
 static const char magic[8] = {'F', 'L', 'M', 'D', 'S', 'N', 'A', 'P'};
 
@@ -78,16 +81,24 @@ struct removing {
     uint64_t keep[3];
 };
 
-/* Index in a snapshot's name; 0: another file. */
+/* Index in the name of a snapshot, its copy or their temporary files; 0:
+ * another file. */
 static uint64_t index_of_name(const char *name)
 {
     static const char prefix[] = "metadata-";
+    static const char *const suffixes[] = {
+        ".snapshot", ".snapshot.tmp", ".snapshot.copy", ".snapshot.copy.tmp"};
     char *end;
     if (strncmp(name, prefix, sizeof prefix - 1) != 0) {
         return 0;
     }
     uint64_t index = strtoull(name + sizeof prefix - 1, &end, 10);
-    return strcmp(end, ".snapshot") == 0 ? index : 0;
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        if (strcmp(end, suffixes[i]) == 0) {
+            return index;
+        }
+    }
+    return 0;
 }
 
 static void remove_old(void *arg, const char *name)
@@ -99,12 +110,44 @@ static void remove_old(void *arg, const char *name)
         return;
     }
     for (int i = 0; i < 3; i++) {
-        if (r->keep[i] == index) {
+        /* keep[1] is only a fallback, and needs no copy */
+        if (r->keep[i] == index &&
+            (i != 1 || strstr(name, COPY_SUFFIX) == NULL)) {
             return;
         }
     }
-    snapshot_path(r->dir, (log_index){index}, path);
+    snprintf(path, sizeof path, "%s/%s", r->dir, name);
     (void)!env_file_unlink(r->env, path); /* tried again next time */
+}
+
+static void copy_path(const char *dir, log_index index, char path[LIMIT_PATH])
+{
+    snapshot_path(dir, index, path);
+    size_t n = strlen(path);
+    snprintf(path + n, LIMIT_PATH - n, COPY_SUFFIX);
+}
+
+/* A full disk must not stop the metadata, which is needed to free space. */
+static enum err write_if_space(struct env *env, const char *path,
+                               const struct snapshot_ref *ref, const void *data)
+{
+    char temporary[LIMIT_PATH + sizeof ".tmp"];
+    enum err e = env_file_write_whole(env, path, data,
+                                      (size_t)ref->size + SNAPSHOT_HEAD);
+    if (!err_is_shortage(e)) {
+        return e;
+    }
+    snprintf(temporary, sizeof temporary, "%s.tmp", path);
+    (void)!env_file_unlink(env, temporary);
+    return ERR_OK;
+}
+
+enum err snapshot_write_copy(struct env *env, const char *dir,
+                             const struct snapshot_ref *ref, const void *data)
+{
+    char path[LIMIT_PATH];
+    copy_path(dir, ref->index, path);
+    return write_if_space(env, path, ref, data);
 }
 
 enum err snapshot_write(struct env *env, const char *dir,
@@ -136,6 +179,9 @@ enum err snapshot_write(struct env *env, const char *dir,
         struct iovec iov = {bytes->data, bytes->size};
         e = env_file_pwritev(*file, &iov, 1, 0, false);
     }
+    if (e == ERR_OK) {
+        e = snapshot_write_copy(env, dir, ref, bytes->data);
+    }
     if (e != ERR_OK) {
         env_file_close(*file);
         *file = NULL;
@@ -162,7 +208,7 @@ enum err snapshot_parse(const uint8_t *data, size_t size,
         return ERR_CORRUPT;
     }
     enum err e = ERR_OK;
-    while (e == ERR_OK && r.left > 0) {
+    while (e == ERR_OK && each != NULL && r.left > 0) {
         uint32_t n;
         const uint8_t *batch = codec_get_blob(&r, &n);
         e = batch == NULL ? ERR_CORRUPT : each(arg, batch, n);
@@ -170,20 +216,47 @@ enum err snapshot_parse(const uint8_t *data, size_t size,
     return e;
 }
 
+/* *data is the caller's to free, whatever is returned. */
+static enum err read_verified(struct env *env, const char *path,
+                              const struct snapshot_ref *ref, void **data)
+{
+    size_t size;
+    enum err e = env_file_read_whole(
+        env, path, LIMIT_METADATA_SNAPSHOT + SNAPSHOT_HEAD, data, &size);
+    return e == ERR_OK ? snapshot_parse(*data, size, ref, NULL, NULL) : e;
+}
+
 enum err snapshot_read(
     struct env *env, const char *dir, const struct snapshot_ref *ref,
     enum err (*each)(void *arg, const uint8_t *batch, size_t size), void *arg)
 {
-    char path[LIMIT_PATH];
-    void *data;
-    size_t size;
-    snapshot_path(dir, ref->index, path);
-    enum err e = env_file_read_whole(
-        env, path, LIMIT_METADATA_SNAPSHOT + SNAPSHOT_HEAD, &data, &size);
-    if (e != ERR_OK) {
-        return e;
+    char paths[2][LIMIT_PATH];
+    void *data[2];
+    enum err status[2];
+    snapshot_path(dir, ref->index, paths[0]);
+    copy_path(dir, ref->index, paths[1]);
+    for (int i = 0; i < 2; i++) {
+        status[i] = read_verified(env, paths[i], ref, &data[i]);
     }
-    e = snapshot_parse(data, size, ref, each, arg);
-    mem_free(data);
+    int used = status[0] == ERR_OK || err_is_shortage(status[0]) ? 0 : 1;
+    if (used == 1) {
+        log_warn("metadata", "cannot read %s: %s; trying its copy", paths[0],
+                 err_text(status[0]));
+    }
+    enum err e = status[used];
+    if (e == ERR_OK) {
+        e = snapshot_parse(data[used], (size_t)ref->size + SNAPSHOT_HEAD, ref,
+                           each, arg);
+    }
+    if (e == ERR_OK && status[1 - used] != ERR_OK) {
+        enum err written =
+            write_if_space(env, paths[1 - used], ref, data[used]);
+        if (written != ERR_OK) {
+            log_warn("metadata", "cannot rewrite %s: %s", paths[1 - used],
+                     err_text(written));
+        }
+    }
+    mem_free(data[0]);
+    mem_free(data[1]);
     return e;
 }

@@ -9,7 +9,8 @@
  *
  * Integers in network order. The checkpoint's blob names the file: u8 version
  * (1), u64 index, u64 size of the body, u32 CRC of the body. The file before
- * the newest is kept, for the checkpoint before the newest. */
+ * the newest is kept, for the checkpoint before the newest. `*.snapshot.copy`
+ * has the same bytes. */
 #ifndef METADATA_IMAGE_SNAPSHOT_H
 #define METADATA_IMAGE_SNAPSHOT_H
 
@@ -42,12 +43,19 @@ MUST_USE enum err snapshot_write(struct env *env, const char *dir,
                                  const struct buffer *bytes,
                                  const struct snapshot_ref *ref,
                                  const log_index *keep, struct env_file **file);
+/* Durably writes the copy of a snapshot, unless the disk is full.
+ * snapshot_write includes this. */
+MUST_USE enum err snapshot_write_copy(struct env *env, const char *dir,
+                                      const struct snapshot_ref *ref,
+                                      const void *data);
 /* Reads the file `ref` names and gives each batch to `each`, after all of it
- * was checked. ERR_CORRUPT, ERR_IO, ERR_NOT_FOUND. */
+ * was checked. If either the file or its copy is unusable, rewrites it from the
+ * other. ERR_CORRUPT, ERR_IO, ERR_NOT_FOUND. */
 MUST_USE enum err snapshot_read(
     struct env *env, const char *dir, const struct snapshot_ref *ref,
     enum err (*each)(void *arg, const uint8_t *batch, size_t size), void *arg);
-/* Checks the bytes of a whole file against `ref` and gives each batch. */
+/* Checks the bytes of a whole file against `ref` and gives each batch, unless
+ * `each` is NULL. */
 MUST_USE enum err snapshot_parse(
     const uint8_t *data, size_t size, const struct snapshot_ref *ref,
     enum err (*each)(void *arg, const uint8_t *batch, size_t size), void *arg);

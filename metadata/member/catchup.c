@@ -209,6 +209,9 @@ static enum err finish_run(struct settle_job *job)
             : snapshot_parse(data, (size_t)file_size(&f->ref), &f->ref,
                              check_batch, image);
     image_free(image);
+    if (e == ERR_OK) {
+        e = snapshot_write_copy(f->env, f->dir, &f->ref, data);
+    }
     mem_free(data);
     struct env_file *file = NULL;
     if (e == ERR_OK) {

@@ -134,6 +134,23 @@ static void file_remove(struct metadata *m)
     env_work_submit(m->env, ENV_POOL_IO, &r->work);
 }
 
+/* The marker is removed at once, so that the broker can rejoin a cluster that
+ * is recovered from another survivor. */
+static void refuse_without_metadata(struct metadata *m)
+{
+    char *path = path_of(m->options.dir);
+    (void)!env_file_unlink(m->env, path);
+    mem_free(path);
+    m->quorum_recovery.term = 0;
+    metadata_refuse(
+        m,
+        "forced recovery cancelled: the metadata snapshot or the checkpoint in "
+        "%s is missing or corrupt, and so is its copy. No data was deleted. "
+        "Run `flotilla cluster force-recover` on another surviving broker, or "
+        "put the file back and run it here again. Otherwise, restore a backup",
+        m->options.dir);
+}
+
 void quorum_recovery_step(struct metadata *m)
 {
     bool reached = m->role.term.v >= m->quorum_recovery.term;
@@ -166,11 +183,13 @@ void quorum_recovery_step(struct metadata *m)
                   more);
         file_remove(m);
     } else if (!m->role.is_leader || !m->role.ready) {
-        if (reached ||
+        raft_term_t term = {m->quorum_recovery.term};
+        bool listened =
             env_now_ms(m->env) - heartbeat_started_ms(&m->heartbeat) >=
-                LISTEN_MS) {
-            (void)!group_force_recover(m->group,
-                                       (raft_term_t){m->quorum_recovery.term});
+            LISTEN_MS;
+        if ((reached || listened) &&
+            group_force_recover(m->group, term) == ERR_LOST && listened) {
+            refuse_without_metadata(m);
         }
     } else if (m->quorum_recovery.first_id != 0 &&
                image_next_replica(m->image) >= m->quorum_recovery.first_id) {

@@ -104,6 +104,10 @@ enum err group_force_recover(struct group *g, raft_term_t term)
                         .n_entries = 1};
     struct message_entry e = {.term = term.v, .type = ENTRY_CONFIG};
 
+    /* Metadata that has lost everything would disown all topics. */
+    if (partition_id_equal(&g->creation.id, &GROUP_METADATA) &&
+        !group_log_is_intact(g) && (g->proof.unusable || group_last(g) == 1))
+        return ERR_LOST;
     if (g->life != GROUP_OPEN || member == NULL)
         return ERR_NOT_READY;
     self.id = member->id;
@@ -116,11 +120,7 @@ enum err group_force_recover(struct group *g, raft_term_t term)
         raft_host_set_level(g->host, LEVEL_MEMBERS);
         return ERR_NOT_READY;
     }
-    /* Metadata that has lost everything would disown all topics. */
-    if (!group_log_is_intact(g) &&
-        ((partition_id_equal(&g->creation.id, &GROUP_METADATA) &&
-          group_last(g) == 1) ||
-         !group_accept_loss(g)))
+    if (!group_log_is_intact(g) && !group_accept_loss(g))
         return ERR_NOT_READY;
     rollback_clear(g); /* the operator accepts the loss */
     config = members_alone(&self, &config_size);

@@ -958,6 +958,7 @@ END_TEST
 
 struct newest {
     const char *part; /* of its path */
+    bool copy;
     char path[200];
     uint64_t size;
 };
@@ -966,6 +967,7 @@ static void note_newest(void *arg, const char *path, uint64_t size)
 {
     struct newest *n = arg;
     if (strstr(path, n->part) != NULL &&
+        (strstr(path, "copy") != NULL) == n->copy &&
         (strlen(path) > strlen(n->path) ||
          (strlen(path) == strlen(n->path) && strcmp(path, n->path) > 0))) {
         snprintf(n->path, sizeof n->path, "%s", path);
@@ -976,7 +978,7 @@ static void note_newest(void *arg, const char *path, uint64_t size)
 static bool first_has_proof(void *arg)
 {
     const struct broker *b = arg;
-    return b->ready && metadata_group(b->m)->proof.state == PROOF_HELD;
+    return b->ready && proof_log_is_intact(&metadata_group(b->m)->proof);
 }
 
 /* The first broker formed the cluster alone, and others joined. What it settled
@@ -985,7 +987,6 @@ static bool first_has_proof(void *arg)
 START_TEST(test_join__the_first_is_repaired_by_those_that_joined)
 {
     static const char *const parts[] = {"/checkpoint-", ".snapshot"};
-    struct newest damaged = {.part = parts[_i / 2]};
     struct expected e = {3, 3};
     struct asked a = {0};
     struct broker *b = &brokers[0];
@@ -1001,9 +1002,12 @@ START_TEST(test_join__the_first_is_repaired_by_those_that_joined)
     create(&a, b, "kept", 3, 3);
     sim_run_for(sim, 5 * SIM_S);
     sim_node_crash(b->node, SIM_DROP_ALL);
-    sim_disk_list(b->node, note_newest, &damaged);
-    ck_assert_uint_gt(damaged.size, 0);
-    ck_assert(sim_disk_flip(b->node, damaged.path, damaged.size / 2, 1));
+    for (int k = 0; k < 2; k++) {
+        struct newest damaged = {.part = parts[_i / 2], .copy = k == 1};
+        sim_disk_list(b->node, note_newest, &damaged);
+        ck_assert_uint_gt(damaged.size, 0);
+        ck_assert(sim_disk_flip(b->node, damaged.path, damaged.size / 2, 1));
+    }
     for (int k = 0; k < _i % 2 * 3; k++) {
         sim_node_restart(b->node);
         sim_run_for(sim, (uint64_t)k * 40 * SIM_MS + SIM_MS);
@@ -1014,7 +1018,7 @@ START_TEST(test_join__the_first_is_repaired_by_those_that_joined)
     sim_node_restart(b->node);
     sim_run_for(sim, SIM_MS);
     ck_assert_str_eq(b->refused, "");
-    ck_assert(metadata_group(b->m)->proof.state != PROOF_HELD);
+    ck_assert(!proof_log_is_intact(&metadata_group(b->m)->proof));
     ck_assert(sim_run_while_not(sim, first_has_proof, b, 20 * SIM_S));
     assert_usable("kept", 3);
     sim_node_crash(brokers[1].node, SIM_KILL);
