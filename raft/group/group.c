@@ -222,6 +222,7 @@ void group_free(struct group *g)
     mem_free(g->genesis);
     mem_free(g->config.data);
     mem_free(g->blob);
+    proof_free_tail(&g->proof);
     member_change_free(g);
     members_free(g);
     mem_free(g);

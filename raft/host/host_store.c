@@ -327,6 +327,7 @@ static void keep_unmade(struct raft_host *host, bool checkpoint_lost,
     w->entries = NULL; /* ours now */
     w->n_entries = 0;
     w->config = NULL;
+    buffer_init(&w->tail);
 }
 
 /* One group from what the checkpoint (may be NULL) and the log (may be NULL)
@@ -385,6 +386,7 @@ static enum err recover_group(struct raft_host *host, bool checkpoint_lost,
     if (w != NULL && w->lost_index > 0) {
         proof_withhold(g, w->lost_term.v, w->lost_index);
         proof_note_lost_config(&g->proof, w->lost_config);
+        proof_take_tail(&g->proof, &w->tail);
     }
     if (checkpoint_lost || (c != NULL && c->unproven))
         proof_withhold(g, g->term, PROOF_UNKNOWN);

@@ -344,6 +344,7 @@ void wal_recovered_free(struct wal_recovered_group *groups, size_t n)
         }
         mem_free(groups[k].entries);
         mem_free(groups[k].config);
+        buffer_free(&groups[k].tail);
     }
     mem_free(groups);
 }

@@ -14,6 +14,7 @@
 #ifndef RAFT_LOG_WAL_H
 #define RAFT_LOG_WAL_H
 
+#include "base/buffer.h"
 #include "base/histogram.h"
 #include "raft/group.h"
 
@@ -125,6 +126,7 @@ struct wal_recovered_group {
     raft_term_t lost_term;
     uint64_t lost_index;
     bool has_hole; /* the WAL has unflushed entries that are not returned */
+    struct buffer tail; /* the payloads of the intact data entries among them */
     uint64_t lost_config; /* the newest configuration after the hole; or 0 */
     /* newest configuration at or below the last entry, when the log has one
      * (payload of an ENTRY_CONFIG entry, or wal_append_config) */

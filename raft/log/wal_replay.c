@@ -384,6 +384,12 @@ static void entries_lose(struct replay_group *group, uint64_t first)
         lost_note(group, group->term.v, UINT64_MAX);
     }
     group->has_hole = true;
+    for (uint64_t i = first; i <= group->last; i++) {
+        const struct wal_recovered_entry *slot = slot_of(group, i);
+        if (slot->index.v != 0 && slot->type == ENTRY_DATA) {
+            buffer_append(&group->tail, slot->place.payload, slot->place.size);
+        }
+    }
     entries_drop(group, first);
 }
 
@@ -470,6 +476,7 @@ static void group_give(struct replay_group *group,
                                         .n_entries = last - group->settled.v,
                                         .entries = group->entries,
                                         .has_hole = group->has_hole,
+                                        .tail = group->tail,
                                         .lost_term = {group->lost_term},
                                         .lost_index = group->lost_index};
     if (group->n_configs > 0 &&
@@ -484,6 +491,7 @@ static void group_give(struct replay_group *group,
         out->config_size = newest->size;
         newest->bytes = NULL;
     }
+    buffer_init(&group->tail);
     group->entries = NULL;
     group->capacity = 0;
     group->base = 0;
@@ -521,6 +529,7 @@ void replay_free(struct replay *replay)
         configs_drop(group, 0);
         mem_free(group->entries);
         mem_free(group->configs);
+        buffer_free(&group->tail);
         HASH_DEL(replay->groups, group);
         mem_free(group);
     }

@@ -31,6 +31,7 @@ struct replay_group {
     /* What damage took away: see wal_recovered_group. */
     uint64_t lost_index, lost_term;
     bool has_hole;
+    struct buffer tail;
     uint64_t heard; /* position of its newest creation or term */
     struct wal_recovered_entry *entries;
     uint64_t capacity;

@@ -66,6 +66,7 @@ uint64_t proof_drop_tail(struct group *g)
             wal_truncate_lost(g->host->wal, &g->creation.id, hole);
     }
     p->has_tail = false;
+    proof_free_tail(p);
     return p->tail_position;
 }
 
@@ -230,6 +231,9 @@ void proof_inherit(struct group *g, const struct group *old)
 {
     g->proof.state = old->proof.state;
     g->proof.has_tail = old->proof.has_tail;
+    if (old->proof.tail.size > 0)
+        buffer_append(&g->proof.tail, old->proof.tail.data,
+                      old->proof.tail.size);
     g->proof.lost_config = old->proof.lost_config;
     g->proof.term = old->proof.term;
     g->proof.index = old->proof.index;

@@ -19,6 +19,7 @@
 #ifndef RAFT_RECOVERY_PROOF_H
 #define RAFT_RECOVERY_PROOF_H
 
+#include "base/buffer.h"
 #include "raft/group.h"
 #include "raft/peer/message.h"
 #include "raft/peer/transport.h"
@@ -40,6 +41,7 @@ struct group_proof {
     uint64_t again_ms;
     uint64_t tail_position; /* in the WAL, of the tail's truncation */
     uint64_t lost_config;   /* the index of a configuration in the tail; or 0 */
+    struct buffer tail;     /* its batches, which a forced recovery saves */
     struct rpc_call ask;
     replica_id candidate;      /* asked for a vote since the last poll; or 0 */
     struct replica_poll *poll; /* in progress, or NULL */
@@ -61,6 +63,18 @@ static inline void proof_note_lost_config(struct group_proof *proof,
                                           uint64_t index)
 {
     proof->lost_config = index;
+}
+
+static inline void proof_take_tail(struct group_proof *proof,
+                                   struct buffer *tail)
+{
+    proof->tail = *tail;
+    buffer_init(tail);
+}
+
+static inline void proof_free_tail(struct group_proof *proof)
+{
+    buffer_free(&proof->tail);
 }
 
 #define PROOF_UNKNOWN UINT64_MAX

@@ -1,6 +1,11 @@
 #include "raft/recovery/unusable.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/log/log.h"
 #include "raft/group/group_impl.h"
 #include "raft/recovery/proof.h"
 
@@ -40,9 +45,42 @@ bool group_is_alone(const struct group *g)
     return members_is_alone(g);
 }
 
+/* The file is next to the shard's directory, which a change of the shard count
+ * deletes. The checksum keeps the files of different recoveries apart. */
+static bool save_tail(const struct group *g)
+{
+    const struct buffer *tail = &g->proof.tail;
+    const struct partition_id *id = &g->creation.id;
+    char topic[UUID_TEXT_SIZE], path[LIMIT_PATH];
+
+    if (tail->size == 0 || partition_id_equal(id, &GROUP_METADATA))
+        return true;
+    const char *dir = g->host->dir, *slash = strrchr(dir, '/');
+
+    uuid_format(&id->topic, topic);
+    snprintf(path, sizeof path, "%.*swal-%s-%d.%08x.saved",
+             slash == NULL ? 0 : (int)(slash + 1 - dir), dir, topic,
+             (int)id->partition, crc32c(0, tail->data, tail->size));
+    enum err e =
+        env_file_write_whole(g->host->env, path, tail->data, tail->size);
+
+    if (e == ERR_OK)
+        log_warn("raft",
+                 "forced recovery saved the record batches after the corrupt "
+                 "part of the WAL in %s",
+                 path);
+    else
+        log_error("raft",
+                  "forced recovery cannot save the record batches after the "
+                  "corrupt part of the WAL in %s: %s",
+                  path, err_text(e));
+    return e == ERR_OK;
+}
+
 bool group_accept_loss(struct group *g)
 {
-    if (g->proof.unusable || proof_drop_tail(g) > g->host->durable)
+    if (g->proof.unusable || !save_tail(g) ||
+        proof_drop_tail(g) > g->host->durable)
         return false;
     proof_cancel(g);
     g->proof.state = PROOF_HELD;

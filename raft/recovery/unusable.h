@@ -22,7 +22,8 @@ void group_files_rebuilt(struct group *group);
 bool group_log_is_intact(const struct group *group);
 /* No other replica needs to have what this one committed. */
 bool group_is_alone(const struct group *group);
-/* Forced recovery: the log counts as intact, without the entries after a hole.
+/* Forced recovery: the log counts as intact, without the entries after a hole,
+ * whose batches are saved to a file.
  * False: that is not durable yet, or the files are unusable; call again. */
 bool group_accept_loss(struct group *group);
 
