@@ -20,8 +20,9 @@ struct dump {
     struct dump_summary *sum;
     struct segment *files; /* by base; generation and base count */
     size_t n_files, capacity;
-    char name[64]; /* of the file being read */
-    bool broken;   /* a segment ended by damage: offsets jump behind it */
+    struct log_state flushed; /* by the checkpoint; all zero: unknown */
+    char name[64];            /* of the file being read */
+    bool broken; /* a segment ended by damage: offsets jump behind it */
 };
 
 uint64_t dump_digest(const uint8_t *bytes, size_t size)
@@ -268,6 +269,10 @@ static enum err dump_segment(struct dump *d, const struct segment *segment,
     status = env_file_open(d->env, path, ENV_FILE_READ, &v.side.file);
     if (status == ERR_OK) {
         uint64_t written = last ? tail_slots_written(v.side.file) : UINT64_MAX;
+        if (segment->base.v == d->flushed.base.v &&
+            d->flushed.slots > written) {
+            written = d->flushed.slots;
+        }
         status = env_file_size(v.side.file, &size);
         v.segment.slots = side_slots_in(size);
         if (check_head(d, &v)) {
@@ -375,6 +380,30 @@ static void check_snapshot(void *arg, const char *name)
     }
 }
 
+/* Only the checkpoint knows whether there must be a snapshot, and whether the
+ * last flush was completed. */
+static void read_checkpoint(struct dump *d)
+{
+    char path[LIMIT_PATH];
+    struct log_state state;
+    if (d->ops->flushed == NULL || !d->ops->flushed(d->arg, &state)) {
+        return;
+    }
+    d->flushed = state;
+    log_index snapshot = state.snapshot_index;
+    segment_path(path, d->dir, (int64_t)snapshot.v, "producers");
+    if (snapshot.v == 0 ||
+        snapshot_file_verify(d->env, path) != ERR_NOT_FOUND) {
+        return;
+    }
+    /* A running broker may have replaced it in the meantime. */
+    if (d->ops->flushed(d->arg, &state) &&
+        state.snapshot_index.v == snapshot.v) {
+        snprintf(d->name, sizeof d->name, "%s", strrchr(path, '/') + 1);
+        tell(d, "the snapshot of producer and share group state is missing");
+    }
+}
+
 enum err partition_dump(struct env *env, const char *path,
                         const struct dump_ops *ops, void *arg,
                         struct dump_summary *out)
@@ -399,6 +428,7 @@ enum err partition_dump(struct env *env, const char *path,
     d.dir = dir;
     if (status == ERR_OK && !one) {
         leave_out_leftovers(&d);
+        read_checkpoint(&d);
         status = env_dir_list(env, path, check_snapshot, &d);
     }
     if (status == ERR_OK && d.n_files == 0 && out->damaged == 0) {

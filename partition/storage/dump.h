@@ -22,12 +22,17 @@ struct dump_batch {
     const uint8_t *bytes; /* during the call; NULL when not readable */
 };
 
+struct log_state;
+
 struct dump_ops {
     void (*batch)(void *arg, const struct dump_batch *batch);
     /* An entry that is no batch; may be NULL. */
     void (*entry)(void *arg, const struct side_entry *entry);
     /* A sentence about damage, for people; may be NULL. */
     void (*damage)(void *arg, const char *file, const char *sentence);
+    /* Reads the replica's state from its shard's newest checkpoint. False, or
+     * NULL: it is unknown. */
+    bool (*flushed)(void *arg, struct log_state *out);
 };
 
 struct dump_summary {

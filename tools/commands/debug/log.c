@@ -2,10 +2,13 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/env/env_uv.h"
 #include "partition/storage/dump.h"
+#include "partition/storage/settling.h"
+#include "raft/log/checkpoint.h"
 #include "tools/server/config_load.h"
 #include "tools/cli/output.h"
 
@@ -25,6 +28,7 @@ const char log_more[] =
 
 struct dumping {
     const struct cli *cli;
+    struct env *env;
     bool json;
     bool quiet; /* verify: damage only */
     bool any;
@@ -136,9 +140,63 @@ static void print_summary(const struct cli *cli, const struct dump_summary *s)
                : "");
 }
 
+struct replica_search {
+    struct env *env;
+    const char *dir; /* DATA/partitions/TOPIC-N.TOPIC_ID.REPLICA */
+    struct log_state *state;
+    bool found;
+};
+
+static void match_replica(struct replica_search *s,
+                          const struct checkpoint_group *g)
+{
+    char topic[UUID_TEXT_SIZE], suffix[UUID_TEXT_SIZE + 40];
+    struct epochs epochs = {0};
+    kafka_offset start;
+    uuid_format(&g->creation.id.topic, topic);
+    snprintf(suffix, sizeof suffix, ".%s.%" PRIu64, topic, g->creation.self);
+    const char *at = strstr(s->dir, suffix);
+    if (at != NULL && strcmp(at, suffix) == 0) {
+        *s->state = (struct log_state){.index = g->settled};
+        s->found = settled_decode(g->blob, g->blob_size, g->settled_term,
+                                  s->state, &start, &epochs) == ERR_OK;
+        epochs_free(&epochs);
+    }
+}
+
+static void search_shard(void *arg, const char *name)
+{
+    struct replica_search *s = arg;
+    struct checkpoint c;
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "%s/../../%s", s->dir, name);
+    if (s->found || strncmp(name, "shard-", strlen("shard-")) != 0 ||
+        checkpoint_load(s->env, path, &c) != ERR_OK) {
+        return;
+    }
+    for (uint32_t i = 0; i < c.n_groups && !c.newest_lost; i++) {
+        match_replica(s, &c.groups[i]);
+    }
+    checkpoint_free(&c);
+}
+
+static bool read_flushed(void *arg, struct log_state *out)
+{
+    const struct dumping *d = arg;
+    char data[LIMIT_PATH], *dir = realpath(cli_argument(d->cli, 0), NULL);
+    struct replica_search s = {.env = d->env, .dir = dir, .state = out};
+    if (dir != NULL) {
+        snprintf(data, sizeof data, "%s/../..", dir);
+        (void)!env_dir_list(d->env, data, search_shard, &s);
+    }
+    free(dir);
+    return s.found;
+}
+
 static int walk(struct cli *cli, bool quiet)
 {
-    static const struct dump_ops ops = {.batch = on_batch, .damage = on_damage};
+    static const struct dump_ops ops = {
+        .batch = on_batch, .damage = on_damage, .flushed = read_flushed};
     struct dumping d = {
         .cli = cli,
         .quiet = quiet,
@@ -148,6 +206,7 @@ static int walk(struct cli *cli, bool quiet)
     size_t n = strlen(path);
     bool segment = n > 4 && strcmp(path + n - 4, ".log") == 0;
     struct env *env = env_uv_new(NULL);
+    d.env = env;
     /* another file is no segment, whatever is in it */
     enum err e = segment || path_is_directory(path)
                      ? partition_dump(env, path, &ops, &d, &summary)
