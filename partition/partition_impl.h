@@ -27,6 +27,7 @@
 #include "partition/share/share_leader.h"
 #include "partition/stats.h"
 #include "partition/storage/leftovers.h"
+#include "partition/storage/relocate.h"
 #include "partition/storage/retention.h"
 #include "partition/storage/segment_list.h"
 #include "partition/storage/settling.h"
@@ -129,6 +130,7 @@ struct partition {
     struct partition_refetch refetch;
     struct corrupt_segments corruption;
     struct leftovers leftovers;
+    struct rewritten_segments rewritten;
 
     /* requests */
     struct validation validation;

@@ -196,6 +196,7 @@ static void plan(struct relocating *m, const struct shard_partition *sp)
         m->files->from = mem_strdup(dir);
         m->files->to = mem_strdup(path);
     }
+    relocation_redo_rewritten(m->files, sp->partition);
     uint64_t left = relocation_plan(m->files, sp->partition);
     if (!disk_space_fits(data_dir(dirs, m->to)->space, left)) {
         /* filling the disk would block its other replicas */
@@ -258,7 +259,8 @@ static void finish(struct relocating *m)
     }
 }
 
-void relocation_closed(struct broker_shard *s, const struct partition_id *id)
+void relocation_closed(struct broker_shard *s, const struct partition_id *id,
+                       struct partition *p)
 {
     struct relocating *m;
     DL_FOREACH(s->relocating, m)
@@ -266,6 +268,7 @@ void relocation_closed(struct broker_shard *s, const struct partition_id *id)
         if (partition_id_equal(&m->id, id) && m->stage == FINISHING &&
             !m->is_closed) {
             m->is_closed = true;
+            relocation_redo_rewritten(m->files, p);
             if (!s->closing) {
                 finish(m);
             }

@@ -95,7 +95,7 @@ static void partition_closed_told(void *arg, struct partition *p)
     if (found == sp) {
         HASH_DEL(sp->shard->partitions, sp);
     }
-    relocation_closed(sp->shard, &sp->id);
+    relocation_closed(sp->shard, &sp->id, p);
     mem_free(sp);
 }
 

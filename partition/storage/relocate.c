@@ -49,6 +49,29 @@ static uint64_t done_bytes(const struct relocation *r, const char *name)
     return done == NULL ? 0 : done->bytes;
 }
 
+void relocation_note_rewrite(struct partition *p, const struct segment *segment)
+{
+    struct rewritten_segments *w = &p->rewritten;
+    int64_t first = segment == NULL ? 0 : segment->base.v;
+    int64_t end = segment == NULL ? INT64_MAX : first + 1;
+    w->first = w->end == 0 || first < w->first ? first : w->first;
+    w->end = end > w->end ? end : w->end;
+}
+
+void relocation_redo_rewritten(struct relocation *r, struct partition *p)
+{
+    for (size_t i = 0; i < r->n_done; i++) {
+        struct segment s = {0};
+        char suffix[SEGMENT_SUFFIX_MAX];
+        if (segment_name_parse(r->done[i].name, &s.base.v, &s.generation,
+                               suffix) &&
+            s.base.v >= p->rewritten.first && s.base.v < p->rewritten.end) {
+            r->done[i].bytes = 0;
+        }
+    }
+    p->rewritten = (struct rewritten_segments){0};
+}
+
 uint64_t relocation_plan(struct relocation *r, const struct partition *p)
 {
     size_t n = partition_segment_count(p);
@@ -176,6 +199,9 @@ enum err relocation_copy(struct relocation *r, uint64_t most)
         struct copy c;
         enum err e = at < end ? copy_open(r, f->name, &c) : ERR_OK;
         if (at < end) {
+            if (e == ERR_OK && at == 0) { /* it may be copied again */
+                e = env_file_truncate(c.to, 0);
+            }
             if (e == ERR_OK) {
                 e = copy_bytes(r, &c, at, end);
             }
@@ -278,7 +304,7 @@ static void finish_one(void *arg, const char *name)
     if (e == ERR_OK) {
         e = env_file_size(c.from, &size);
     }
-    if (e == ERR_OK && done > size) {
+    if (e == ERR_OK && (done == 0 || done > size)) {
         done = 0;
         e = env_file_truncate(c.to, 0);
     }

@@ -7,7 +7,7 @@
  * directory is valid after any crash, even if either disk is missing at the
  * next start.
  *
- * All but the first and the last two functions run on workers. */
+ * The functions that copy or remove files run on workers. */
 #ifndef PARTITION_STORAGE_RELOCATE_H
 #define PARTITION_STORAGE_RELOCATE_H
 
@@ -19,6 +19,17 @@ struct stable_file {
     uint64_t bytes;
     kafka_offset end; /* the end offset of the files up to this one */
 };
+
+/* The base offsets, from `first` up to but excluding `end`, of the segments
+ * that were changed in place since a move last looked. */
+struct rewritten_segments {
+    int64_t first, end;
+};
+
+/* On the shard, after the write. NULL: any segment may have changed. */
+struct segment;
+void relocation_note_rewrite(struct partition *p,
+                             const struct segment *segment);
 
 struct relocation {
     struct env *env;
@@ -34,6 +45,8 @@ struct relocation {
     bool is_told;            /* the copy's own markers show that */
 };
 
+/* On the shard, while no worker copies: has those segments copied again. */
+void relocation_redo_rewritten(struct relocation *r, struct partition *p);
 /* On the shard: lists what can be copied while the replica is online. Returns
  * the bytes of that still to copy. */
 uint64_t relocation_plan(struct relocation *r, const struct partition *p);

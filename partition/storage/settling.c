@@ -341,6 +341,7 @@ static enum err load_once(struct partition *p, const enum salvage_mode *rebuild)
 /* Deletes nothing unless everything has been loaded. */
 static enum err load(struct partition *p)
 {
+    relocation_note_rewrite(p, NULL); /* by a transfer, or by a rebuild below */
     enum err status = load_once(p, NULL);
     if (status == ERR_CORRUPT) { /* it may have been one wrong read */
         status = load_once(p, NULL);

@@ -11,6 +11,7 @@
 #include "broker/disk/relocations.h"
 #include "jepsen/support/random.h"
 #include "metadata/placement/drain.h"
+#include "partition/repair/repair.h"
 #include "raft/group/group_impl.h"
 #include "raft/limits.h"
 #include "tests/unit/support/unit_broker.h"
@@ -668,6 +669,55 @@ START_TEST(test_data_dirs__a_wrong_copy_does_not_replace_the_original)
 }
 END_TEST
 
+static void call_repair(struct env *env, void *arg)
+{
+    (void)env;
+    repair_found(arg, (kafka_offset){0});
+}
+
+/* A byte of the first segment of partition 0, which is then flipped if asked.
+ */
+static uint8_t stored_byte(bool flip)
+{
+    enum { AT = 50000 };
+    char path[LIMIT_PATH];
+    void *data;
+    snprintf(path, sizeof path, "%s/%020d.log",
+             partition_dir(replica(0, 0)->partition), 0);
+    ck_assert_int_gt(sim_disk_durable(units[0].node, path, &data), AT);
+    uint8_t byte = ((uint8_t *)data)[AT];
+    mem_free(data);
+    ck_assert(!flip || sim_disk_flip(units[0].node, path, AT, 1));
+    return byte;
+}
+
+START_TEST(test_data_dirs__a_repair_during_a_move_reaches_the_copy)
+{
+    int32_t first = 0;
+    more =
+        "log.scrub.max.bytes.per.second=0\n"
+        "replica.alter.log.dirs.io.max.bytes.per.second=2000000\n";
+    begin(5);
+    value_bytes = 1000000;
+    for (int i = 0; i < 10; i++) {
+        produce_to(first);
+    }
+    sim_run_for(sim, 5 * SIM_S);
+    remember();
+    uint8_t intact = stored_byte(true);
+    sim_node_call(units[0].node, 0, call_move, &first);
+    sim_run_for(sim, SIM_S);
+    sim_node_call(units[0].node, 0, call_repair, replica(0, first)->partition);
+    sim_run_for(sim, 2 * SIM_S);
+    ck_assert_int_eq(replica(0, first)->dir, was[first]);
+    ck_assert_uint_eq(stored_byte(false), intact);
+    sim_run_for(sim, 20 * SIM_S);
+    ck_assert_int_ne(replica(0, first)->dir, was[first]);
+    ck_assert_uint_eq(stored_byte(false), intact);
+    sim_free(sim);
+}
+END_TEST
+
 START_TEST(test_data_dirs__a_high_rate_limit_is_enforced)
 {
     int32_t first = 0;
@@ -859,6 +909,7 @@ int main(void)
     tcase_add_test(c, test_data_dirs__replicas_move);
     tcase_add_loop_test(
         c, test_data_dirs__a_wrong_copy_does_not_replace_the_original, 0, 2);
+    tcase_add_test(c, test_data_dirs__a_repair_during_a_move_reaches_the_copy);
     tcase_add_test(c, test_data_dirs__a_high_rate_limit_is_enforced);
     tcase_add_test(c, test_data_dirs__one_that_moves_is_given_away);
     tcase_add_test(c, test_data_dirs__one_that_hangs_holds_nobody_else);
