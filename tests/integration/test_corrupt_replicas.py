@@ -67,11 +67,19 @@ class Brokers(Site):
             self.restart(node, *settings)
         self.wait_all()
 
+    def data_files(self, node, *patterns):
+        found = [f for pattern in patterns for f in Path(self.path(node, "data")).glob(pattern)]
+        assert found, patterns
+        return found
+
+    def force_metadata_on_3(self):
+        run([self.binary, "cluster", "force-recover", "--yes", "--config",
+             self.path(3, "server.properties")])
+
     def start_without_disks_1_and_2(self):
         for node in 1, 2:
             shutil.rmtree(self.path(node, "data"))
-        run([self.binary, "cluster", "force-recover", "--yes", "--config",
-             self.path(3, "server.properties")])
+        self.force_metadata_on_3()
         for node in 3, 1, 2:
             self.restart(node)
         for node in 1, 2:
@@ -110,6 +118,8 @@ def test_the_only_replica_rebuilds_derived_files(build, port):
     faults = {
         "snapshot": lambda t: flip(c.files(1, t, "*.producers")[-1]),
         "trimmed": lambda t: flip(c.files(1, t, "*.producers")[-1]),
+        "no-snapshot": lambda t: c.files(1, t, "*.producers")[-1].unlink(),
+        "last-slot": lambda t: flip(c.files(1, t, "*.side")[-1], 9 - SLOT),
         "list": lambda t: flip(c.files(1, t, "segments")[0]),
         "header": lambda t: flip(c.files(1, t, "*.side")[-1], 9),
         "active-slot": lambda t: flip(c.files(1, t, "*.side")[-1], FIRST_SLOT + SLOT + 9),
@@ -123,7 +133,7 @@ def test_the_only_replica_rebuilds_derived_files(build, port):
             c.filled(topic)
         c.run("topic trim trimmed --before 20 --yes")
         c.shut_down()
-        # A bad slot of the last flush counts as unfinished, so another flush must follow.
+        # Without the checkpoint, a bad slot is detected only if another flush followed.
         c.start_up()
         c.run("topic trim active-slot --before 1 --yes")
         c.shut_down()
@@ -132,6 +142,9 @@ def test_the_only_replica_rebuilds_derived_files(build, port):
             assert c.verify(1, topic).returncode == 0, topic
             fault(topic)
             assert c.verify(1, topic).returncode == 1, topic
+        for topic, status in ("active-slot", 1), ("last-slot", 0):
+            apart = shutil.copytree(c.files(1, topic, "*")[0].parent, c.path(1, topic))
+            run([c.binary, "log", "verify", apart], status=status)
         c.start_up()
         for topic in faults:
             start = {"trimmed": 20, "active-slot": 1}.get(topic, 0)
@@ -246,6 +259,40 @@ def test_the_wal_survives_the_loss_of_the_shards_file(build, port):
         assert c.values("t") == VALUES
 
 
+@pytest.mark.parametrize("originals", ["shard-*/checkpoint-0*", "metadata-*.snapshot"])
+def test_a_single_broker_starts_from_the_copy(build, port, originals):
+    with Brokers(build, 1, port) as c:
+        c.filled("t")
+        for pattern, fault in (originals, flip), ("**/*copy", flip), (originals, Path.unlink):
+            c.shut_down()
+            for file in c.data_files(1, pattern):
+                fault(file)
+            c.start_up()
+            assert c.values("t") == VALUES
+        c.healthy()
+
+
+@pytest.mark.slow
+def test_a_survivor_without_metadata_refuses_and_keeps_its_log(build, port):
+    with Brokers(build, 3, port) as c:
+        c.filled("t")
+        c.shut_down()
+        for file in c.data_files(3, "metadata-*"):
+            flip(file)
+        c.force_metadata_on_3()
+        c.restart(3)
+        assert c.started_by_hand[3].wait(PATIENCE) > 0
+        assert "forced recovery cancelled: the metadata snapshot" in c.whole_log()
+
+        # Only the copies of the snapshot and of the checkpoints are intact now.
+        for file in c.data_files(3, "metadata-*.copy", "shard-*/checkpoint-0*"):
+            flip(file)
+        c.start_without_disks_1_and_2()
+        assert c.recover("t")["state"] == "recovered"
+        c.healthy()
+        assert c.values("t") == VALUES
+
+
 def test_of_two_copies_of_a_replica_neither_is_deleted(build, port):
     with Brokers(build, 1, port) as c:
         directories = f"log.dirs={c.path(1, 'data')},{c.path(1, 'disk2')}"
@@ -338,6 +385,11 @@ def test_the_only_replica_gives_up_a_corrupt_wal_only_on_request(build, port):
         c.is_reported("t", "without a leader")
         assert "even intact ones" in c.recover("t", status=REFUSED)["why"]
         assert "part of the WAL" in c.recover("t", "--drop-corrupt")["dropped"]
+        (saved,) = c.data_files(1, "wal-*.saved")
+        segment = shutil.copy(saved, c.path(1, f"{0:020}.log"))
+        dump = run([c.binary, "log", "dump", "--json", segment], status=1)
+        batches = [json.loads(line) for line in dump.splitlines() if b"base_offset" in line]
+        assert [b["base_offset"] for b in batches if b["crc_ok"]] == list(range(21, 35))
         c.write("t", [b"more"])
         c.end(1)
         c.start_up()
