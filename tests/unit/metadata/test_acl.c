@@ -394,11 +394,11 @@ START_TEST(test_decision__finds_its_user_among_others)
 }
 END_TEST
 
-/* CPU time of 2,000 decisions with so many users' ACLs on one topic. */
+/* CPU time of 2,000 decisions with so many users' ACLs on one topic. The
+ * cheapest of several runs counts, because a virtual machine can be paused. */
 static clock_t decision_cost(int n_users)
 {
     char line[128], name[64], user[64], host[64];
-    int allowed = 0;
     acls_clear(&acls);
     for (int i = 0; i < n_users; i++) {
         snprintf(line, sizeof line, "allow write topic t User:u%05d", i);
@@ -407,13 +407,18 @@ static clock_t decision_cost(int n_users)
     }
     const struct acl_question q =
         question("write topic t u00007 1.1.1.1", name, user, host);
-    clock_t begun = clock();
-    for (int i = 0; i < 2000; i++) {
-        allowed += acls_decide(&acls, &q).allowed;
+    clock_t least = 0;
+    for (int run = 0; run < 9; run++) {
+        int allowed = 0;
+        clock_t begun = clock();
+        for (int i = 0; i < 2000; i++) {
+            allowed += acls_decide(&acls, &q).allowed;
+        }
+        clock_t cost = clock() - begun;
+        ck_assert_int_eq(allowed, 2000);
+        least = least == 0 || cost < least ? cost : least;
     }
-    clock_t cost = clock() - begun;
-    ck_assert_int_eq(allowed, 2000);
-    return cost;
+    return least;
 }
 
 START_TEST(test_decision__cost_does_not_grow_with_other_users)
