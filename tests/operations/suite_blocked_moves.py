@@ -51,7 +51,11 @@ class BlockedMoves:
             f.write(b"-" * 8)
         c.restart(1)
         c.restart(4, "log.dirs=%s,%s" % (c.path(4, "data"), c.path(4, "disk2")))
-        c.healthy()
+        # The cluster is not healthy while the only replica of `hurt` is corrupt.
+        for node in 1, 4:
+            c.wait_state(node, "up")
+        for topic in "wide", "slow":
+            c.call("consume %s -e" % topic)
 
     def waits(self):
         return {r["topic"]: r["waits"] or "" for r in self.cluster.ask("plan show moves")["rows"]}
