@@ -1,6 +1,7 @@
 /* Brokers: who is registered, and the blocks of producer ids they take. */
 #include <stdio.h>
 
+#include "base/crc32c.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/placement/replace_disk.h"
@@ -62,6 +63,28 @@ void decide_unregister(struct decide *d, const struct change *change)
     }
 }
 
+/* A link's source may count producer ids from 0. The counter moves to one of
+ * 2^20 ranges of about 2^32 ids, which keeps ids exact in JSON. The cluster id
+ * selects it, so that restored or recovered metadata selects the same one. */
+#define RANGE_IDS INT64_C(4295000000)
+#define RANGES (1u << 20)
+
+int64_t decide_producer_range(struct decide *d)
+{
+    int64_t next = image_next_producer_id(d->image);
+    if (image_producer_ranges(d->image).high_start != 0 ||
+        image_level(d->image) < LEVEL_LINKS) {
+        return next;
+    }
+    const struct uuid *cluster = image_cluster_id(d->image);
+    int64_t range =
+        next / RANGE_IDS + 1 + crc32c(0, cluster, sizeof *cluster) % RANGES;
+    const struct producer_ranges ranges = {next, range * RANGE_IDS};
+    record_put_producer_ranges(decide_records(d), ranges);
+    record_put_counters(decide_records(d), 0, (uint64_t)ranges.high_start);
+    return ranges.high_start;
+}
+
 /* The minimum passes the ids that the previous controller may have issued after
  * a backup. The random part avoids those of later controllers, and of other
  * clusters. Ids stay below 2^53, where JSON is exact, for some 30,000 skips. */
@@ -83,7 +106,9 @@ void decide_producer_ids(struct decide *d, const struct change *change)
         d->answer.error = KAFKA_UNKNOWN_SERVER_ERROR;
         return;
     }
-    first += skip;
+    if (skip > 0) {
+        first = decide_producer_range(d) + skip;
+    }
     d->answer.first_id = first;
     record_put_counters(decide_records(d), 0,
                         (uint64_t)(first + change->u.producer_ids));

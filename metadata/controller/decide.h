@@ -168,5 +168,9 @@ void decide_unregister(struct decide *d, const struct change *change);
 void decide_join(struct decide *d, const struct change *change);
 /* producer ids, broker.c */
 void decide_producer_ids(struct decide *d, const struct change *change);
+/* Moves the producer id counter to this cluster's own range, once, and returns
+ * the next id. A promotion forgets the source's producers whose ids are below
+ * the counter before the move, so the move must precede any skip. */
+int64_t decide_producer_range(struct decide *d);
 
 #endif

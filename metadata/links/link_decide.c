@@ -9,11 +9,6 @@
 #include "metadata/limits.h"
 #include "metadata/links/link_settings.h"
 
-/* A source may count producer ids from 0. The counter moves to one of 2^20
- * ranges of 2^32 ids, which keeps ids exact in JSON. */
-#define PRODUCER_RANGE_BITS 32
-#define PRODUCER_RANGES (1u << 20)
-
 #define NOT_FINALIZED                                                         \
     "Cluster links and restores are not available until the cluster upgrade " \
     "is finalized (flotilla cluster finalize)."
@@ -28,19 +23,6 @@ __attribute__((format(printf, 3, 4))) static void reject(struct decide *d,
     vsnprintf(d->answer.sentence, sizeof d->answer.sentence, format, args);
     va_end(args);
     d->answer.error = error;
-}
-
-static void move_producer_ids(struct decide *d)
-{
-    if (image_producer_ranges(d->image).high_start != 0) {
-        return;
-    }
-    int64_t next = image_next_producer_id(d->image);
-    int64_t range = (next >> PRODUCER_RANGE_BITS) + 1 +
-                    (int64_t)(prng_next(d->random) % PRODUCER_RANGES);
-    const struct producer_ranges ranges = {next, range << PRODUCER_RANGE_BITS};
-    record_put_producer_ranges(decide_records(d), ranges);
-    record_put_counters(decide_records(d), 0, (uint64_t)ranges.high_start);
 }
 
 static bool takes_topics(const struct image_link *link)
@@ -148,7 +130,7 @@ static void create_link(struct decide *d, const struct link_change *c)
         put_u64(&link.id.b[0], prng_next(d->random) | 1);
         put_u64(&link.id.b[8], prng_next(d->random));
         put_with_settings(d, link, c);
-        move_producer_ids(d);
+        (void)decide_producer_range(d);
     }
 }
 

@@ -463,8 +463,16 @@ static int64_t new_producer_id(void)
 
 START_TEST(test_cached_producer_ids__are_dropped_with_the_first_link)
 {
-    begin_with("", "");
+    /* From LEVEL_LINKS, even the first block is in the cluster's own range. */
+    static struct levels release = {LEVEL_OLDEST, LEVEL_LINKS - 1};
+    b.levels = &release;
+    begin_with("", "cluster.finalize.after.ms=15000\n");
+    b.levels = NULL;
+    site_kill(&b);
+    release.newest = LEVEL_NEWEST;
+    site_restart(&b);
     int64_t first = new_producer_id();
+    EVENTUALLY(image_level(site_image(&b)) >= LEVEL_LINKS);
     ck_assert_int_eq(new_producer_id(), first + 1);
     link_up(FROM_A);
     ck_assert_int_gt(new_producer_id(), first + UINT32_MAX);

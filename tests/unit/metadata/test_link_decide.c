@@ -185,6 +185,24 @@ START_TEST(test_password__is_not_audited_and_not_sent_elsewhere)
 }
 END_TEST
 
+/* Otherwise a promotion would forget every producer of a Kafka source. */
+START_TEST(test_producer_ids__skipped_ones_do_not_count_as_issued)
+{
+    struct change change = {.kind = CHANGE_PRODUCER_IDS, .u.producer_ids = 10};
+    begin(LEVEL_LINKS);
+    decide_init(&d, image, &prng);
+    d.skips_producer_ids = true;
+    decide_change(&d, &change);
+    apply_to(image, d.records.data, d.records.size);
+    int64_t issued = d.answer.first_id;
+    ACT(LINK_CREATE, LOGIN);
+    ck_assert_int_eq(image_producer_ranges(image).low_end, 3000);
+    ck_assert_int_gt(image_producer_ranges(image).high_start, INT32_MAX);
+    ck_assert_int_lt(image_producer_ranges(image).high_start, issued);
+    ck_assert_int_eq(image_next_producer_id(image), issued + 10);
+}
+END_TEST
+
 START_TEST(test_snapshot__has_links_mirrors_and_producer_ranges)
 {
     struct image *copy = image_new();
@@ -346,6 +364,7 @@ int main(void)
     tcase_add_test(
         tc, test_full_list_of_deleted_topics__rejects_until_the_link_stops);
     tcase_add_test(tc, test_resume__clears_the_fault_of_a_pending_promotion);
+    tcase_add_test(tc, test_producer_ids__skipped_ones_do_not_count_as_issued);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -55,6 +55,7 @@ void site_start(struct site *site, const char *name, int n,
                 "peer.listener=%s:9093\noffsets.topic.num.partitions=3\n"
                 "offsets.topic.replication.factor=%d\n%s%s",
                 i + 1, host, host, n, seeds, properties),
+            .levels = site->levels,
             .n_shards = 2};
         unit_broker_start(link_sim, host, &site->units[i]);
     }

@@ -17,6 +17,7 @@
 struct site {
     struct unit_broker units[SITE_BROKERS];
     int n;
+    const struct levels *levels; /* for site_start; NULL: of this release */
 };
 
 extern struct sim *link_sim;
