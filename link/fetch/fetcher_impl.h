@@ -22,7 +22,7 @@
 
 /* The request that an attached cursor needs next, most urgent first. */
 enum cursor_step {
-    STEP_RETENTION,  /* what is delete.retention.ms on the source now? */
+    STEP_RETENTION,  /* how does the source compact the topic now? */
     STEP_VALIDATE,   /* does the source's log still contain ours? */
     STEP_FIND_START, /* after OFFSET_OUT_OF_RANGE: was it trimmed? */
     STEP_FIND_END,   /* if not: was it truncated? */
@@ -71,6 +71,12 @@ struct sighting {
     bool measured; /* otherwise complete_ms is when this broker took over */
 };
 
+/* The topic's settings on the source. */
+struct source_cleanup {
+    int64_t retention_ms; /* delete.retention.ms; -1: not reported */
+    bool may_compact;
+};
+
 struct cursor {
     struct partition_id id;        /* key in the fetcher */
     struct partition_id source_id; /* key in the feed */
@@ -103,6 +109,9 @@ struct cursor {
     struct mirror_window next_window;
     int64_t next_window_offset;
     uint64_t first_copy_ms; /* when it began; 0 once it has ended or paused */
+    int64_t source_retention_ms; /* as last read, if has_source_retention */
+    bool has_source_retention;
+    bool saw_compaction; /* in any cleanup.policy that was read */
 
     struct cursor *prev, *next; /* in upstream->cursors */
     UT_hash_handle hh, feed_hh;
@@ -204,7 +213,11 @@ void health_observe(struct cursor *c, const struct exchange *x);
 void health_note_uncompared(struct cursor *c);
 /* A doubt that does not stop the copying, or NULL. */
 const char *health_notice(const struct mirror_health *h);
-void health_limit_retention(struct cursor *c, int64_t retention_ms);
+/* The response to `x` has given the source's settings. */
+void health_apply_cleanup(struct cursor *c, const struct exchange *x,
+                          struct source_cleanup source);
+/* Whether an attached cursor must keep reading them. */
+bool health_watches_cleanup(const struct cursor *c);
 /* Which gaps are safe in the records that have just arrived. */
 enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps);
 

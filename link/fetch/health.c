@@ -7,13 +7,15 @@
 
 #include "base/assert.h"
 #include "link/fetch/fetcher_impl.h"
+#include "metadata/links/link_settings.h"
 
 /* The stored time may lag by this share of delete.retention.ms. That makes a
  * new leader overestimate the lag, which is safe. */
 #define STORES_PER_RETENTION 16
 #define STORE_INTERVAL_MIN_MS 5000
 /* Otherwise a topic with a very short delete.retention.ms could never be
- * mirrored. Exceeding the setting within this time gives a notice. */
+ * mirrored. Exceeding the setting within this time gives a notice, unless a
+ * transaction is open. */
 #define FIRST_COPY_MS 60000
 
 /* ---- faults -------------------------------------------------------------- */
@@ -35,9 +37,11 @@ static const char *const fault_texts[MIRROR_FAULT_COUNT][2] = {
                                  TOO_FAR_BEHIND REBUILD
                                  " To accept that deleted keys may remain, "
                                  "pause and resume the topic with --topic."},
-    [MIRROR_FAULT_MARKERS] = {"The mirror may have missed the marker of an "
-                              "open transaction from offset",
-                              TOO_FAR_BEHIND REBUILD},
+    [MIRROR_FAULT_MARKERS] =
+        {"The mirror may have missed the marker of an "
+         "open transaction from offset",
+         TOO_FAR_BEHIND REBUILD
+         " If this recurs, raise that setting on the source."},
     [MIRROR_FAULT_INVALID] = {"The record batch at offset",
                               " cannot be copied. Remove the cause, then pause "
                               "and resume the mirror."},
@@ -93,7 +97,7 @@ static const char uncompared_text[] =
 
 void health_note_uncompared(struct cursor *c)
 {
-    if (!c->health.uncompared) {
+    if (!c->health.uncompared && !c->health.accepts_gaps) {
         c->health.uncompared = true;
         advance_version(c);
         cursor_warn(c, "cannot compare the end of a mirror", uncompared_text);
@@ -144,7 +148,37 @@ static int64_t wall_ms(const struct cursor *c)
     return env_wall_ms(c->upstream->shard->env);
 }
 
-void health_limit_retention(struct cursor *c, int64_t retention_ms)
+static bool has_local_settings(const struct cursor *c)
+{
+    const struct image_link *link =
+        image_link_by_id(c->upstream->shard->image, &c->upstream->link);
+    return link != NULL && link_setting(link, "configs.exclude")[0] != '\0';
+}
+
+/* The source's delete.retention.ms, which the link normally copies. An
+ * attachment reads it before any record. */
+static int64_t current_retention(const struct cursor *c,
+                                 const struct partition *p)
+{
+    if (!has_local_settings(c)) {
+        return partition_delete_retention_ms(p);
+    }
+    return c->has_source_retention ? c->source_retention_ms : INT64_MAX;
+}
+
+static bool window_covers(const struct mirror_window *window, int64_t time_ms)
+{
+    return llabs(time_ms - window->since_ms) <= window->retention_ms;
+}
+
+static void extend_window(struct mirror_window *window, int64_t to_ms)
+{
+    if (window->since_ms != 0 && window_covers(window, to_ms)) {
+        window->since_ms = to_ms;
+    }
+}
+
+static void limit_retention(struct cursor *c, int64_t retention_ms)
 {
     if (retention_ms < c->health.window.retention_ms) {
         c->health.window.retention_ms = retention_ms;
@@ -152,6 +186,36 @@ void health_limit_retention(struct cursor *c, int64_t retention_ms)
     if (retention_ms < c->next_window.retention_ms) {
         c->next_window.retention_ms = retention_ms;
     }
+}
+
+/* No tombstone expires while the source does not compact, so a slow copy may
+ * pass the gaps of an earlier cleanup.policy. */
+void health_apply_cleanup(struct cursor *c, const struct exchange *x,
+                          struct source_cleanup source)
+{
+    const struct partition *p = cursor_partition(c);
+    if (source.retention_ms >= 0) {
+        c->source_retention_ms = source.retention_ms;
+        c->saw_compaction |= source.may_compact;
+    } else if (!c->has_source_retention || !has_local_settings(c)) {
+        c->source_retention_ms = partition_delete_retention_ms(p);
+    }
+    c->has_source_retention = true;
+    limit_retention(c, c->source_retention_ms);
+    if (!source.may_compact && !c->saw_compaction &&
+        !partition_is_compacted(p)) {
+        extend_window(&c->health.window, x->sent_wall_ms);
+        extend_window(&c->next_window, x->sent_wall_ms);
+    }
+}
+
+bool health_watches_cleanup(const struct cursor *c)
+{
+    const struct mirror_window *window = &c->health.window;
+    return has_local_settings(c) ||
+           (!c->saw_compaction && c->at.offset < c->source.end &&
+            wall_ms(c) - window->since_ms >
+                window->retention_ms / STORES_PER_RETENTION);
 }
 
 static void advance_window(struct cursor *c, const struct partition *p)
@@ -173,8 +237,7 @@ void health_observe(struct cursor *c, const struct exchange *x)
         return;
     }
     /* The response may have waited in a socket, so its own time is too late. */
-    struct mirror_window now = {x->sent_wall_ms,
-                                partition_delete_retention_ms(p)};
+    struct mirror_window now = {x->sent_wall_ms, current_retention(c, p)};
     advance_window(c, p);
     bool empty = c->at.offset <= c->at.log_start;
     if (empty) { /* no earlier tombstone concerns a record of the mirror */
@@ -196,13 +259,17 @@ enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps)
 {
     struct mirror_health *h = &c->health;
     if (c->at.offset <= c->at.log_start ||
-        llabs(wall_ms(c) - h->window.since_ms) <= h->window.retention_ms) {
+        window_covers(&h->window, wall_ms(c))) {
         return COPY_GAPS_ANY;
     }
     if (c->first_copy_ms != 0 &&
         upstream_now(c->upstream) - c->first_copy_ms < FIRST_COPY_MS) {
-        h->keeps_deleted_keys |= has_gaps;
-        return COPY_GAPS_ANY;
+        if (has_gaps && !h->keeps_deleted_keys) {
+            h->keeps_deleted_keys = h->uncompared = true;
+            advance_version(c);
+            health_update(c); /* so that the log has it before the gaps */
+        }
+        return COPY_GAPS_STABLE;
     }
     return h->accepts_gaps ? COPY_GAPS_STABLE : COPY_GAPS_NONE;
 }
@@ -215,7 +282,7 @@ static struct mirror_window estimate_window(const struct cursor *c,
     int64_t newest = partition_newest_timestamp(p);
     return (struct mirror_window){
         newest > 0 && newest <= wall_ms(c) ? newest : 0,
-        partition_delete_retention_ms(p)};
+        current_retention(c, p)};
 }
 
 /* ---- the stored state ---------------------------------------------------- */
@@ -273,7 +340,7 @@ void health_update(struct cursor *c)
         return;
     }
     advance_window(c, p);
-    health_limit_retention(c, partition_delete_retention_ms(p));
+    limit_retention(c, current_retention(c, p));
     struct mirror_health stored = partition_mirror_health(p);
     if (needs_storing(&c->health, &stored)) {
         partition_store_mirror_health(p, &c->health);

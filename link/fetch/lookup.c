@@ -57,6 +57,9 @@ static void apply_partition(struct cursor *c,
     if (c->at.feed != NULL) {
         if (r->leader_epoch > c->at.leader_epoch) {
             cursor_detach(c);
+        } else if (c->at.step == STEP_FETCH && c->at.responded &&
+                   health_watches_cleanup(c)) {
+            c->at.step = STEP_RETENTION;
         }
         return;
     }

@@ -2,8 +2,8 @@
  * under each new leader (KIP-320), and with ListOffsets when it is out of
  * range. Both carry the leader epoch, so they see the same log.
  *
- * An attachment also reads delete.retention.ms, because after an outage the
- * records arrive before the topic's settings are synced. */
+ * An attachment also reads delete.retention.ms and cleanup.policy, because
+ * after an outage the records arrive before the topic's settings are synced. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,6 +20,7 @@
 #define EARLIEST (-2)
 #define RESOURCE_TOPIC 2
 #define RETENTION_KEY "delete.retention.ms"
+#define POLICY_KEY "cleanup.policy"
 
 /* ---- requests ------------------------------------------------------------ */
 static int compare_cursors(const void *a, const void *b)
@@ -40,8 +41,9 @@ static void build_retention(struct source_call *call,
 {
     struct arena *a = &call->arena;
     struct describe_configs_request *r = arena_zalloc(a, sizeof *r);
-    struct wire_str *key = arena_alloc(a, sizeof *key);
-    *key = WIRE_STR(RETENTION_KEY);
+    struct wire_str *keys = arena_array(a, 2, sizeof *keys);
+    keys[0] = WIRE_STR(RETENTION_KEY);
+    keys[1] = WIRE_STR(POLICY_KEY);
     r->resources = arena_array(a, n, sizeof *r->resources);
     for (size_t i = 0; i < n; i++) {
         if (starts_topic(sorted, i)) {
@@ -50,8 +52,8 @@ static void build_retention(struct source_call *call,
                     .resource_type = RESOURCE_TOPIC,
                     .resource_name =
                         wire_str_of(arena_strdup(a, sorted[i]->topic)),
-                    .configuration_keys = key,
-                    .n_configuration_keys = 1};
+                    .configuration_keys = keys,
+                    .n_configuration_keys = 2};
         }
     }
     call->api = API_DESCRIBE_CONFIGS;
@@ -148,20 +150,38 @@ static int64_t retention_of(const struct describe_configs_response_result *r)
     return -1;
 }
 
-static void apply_retention(struct upstream *u,
+static bool may_compact(const struct describe_configs_response_result *r)
+{
+    for (int32_t i = 0; i < r->n_configs; i++) {
+        if (wire_str_is(r->configs[i].name, POLICY_KEY)) {
+            return !wire_str_is(r->configs[i].value, "delete");
+        }
+    }
+    return true;
+}
+
+static void apply_cleanup(struct feed *feed, struct cursor *c,
+                          struct source_cleanup cleanup)
+{
+    if (feed_claim(feed, c) != NULL) {
+        bool has_epochs = c->at.last_epoch >= 0 && c->at.leader_epoch >= 0;
+        health_apply_cleanup(c, feed->exchange, cleanup);
+        c->at.step =
+            has_epochs && !c->at.responded ? STEP_VALIDATE : STEP_FETCH;
+    }
+}
+
+static void apply_retention(struct feed *feed,
                             const struct describe_configs_response_result *r)
 {
+    const struct upstream *u = feed->upstream;
     struct wire_str name = r->resource_name;
-    int64_t ms = retention_of(r);
+    struct source_cleanup cleanup = {retention_of(r), may_compact(r)};
     const struct image_topic *topic =
-        name.n > 0 && ms >= 0
-            ? image_topic(u->shard->image, name.p, (size_t)name.n)
-            : NULL;
+        name.n > 0 ? image_topic(u->shard->image, name.p, (size_t)name.n)
+                   : NULL;
     for (int32_t i = 0; topic != NULL && i < topic->n_partitions; i++) {
-        struct cursor *c = upstream_find(u, name, i);
-        if (c != NULL) {
-            health_limit_retention(c, ms);
-        }
+        apply_cleanup(feed, upstream_find(u, name, i), cleanup);
     }
 }
 
@@ -172,14 +192,11 @@ static void apply_retentions(struct feed *feed,
     struct cursor *c, *next;
     for (int32_t i = 0; i < r->n_results && i < feed->exchange->n_cursors;
          i++) {
-        apply_retention(feed->upstream, &r->results[i]);
+        apply_retention(feed, &r->results[i]);
     }
     DL_FOREACH_SAFE2(feed->cursors, c, next, at.next)
     {
-        if (feed_claim(feed, c) != NULL) {
-            bool has_epochs = c->at.last_epoch >= 0 && c->at.leader_epoch >= 0;
-            c->at.step = has_epochs ? STEP_VALIDATE : STEP_FETCH;
-        }
+        apply_cleanup(feed, c, (struct source_cleanup){-1, true});
     }
 }
 

@@ -411,6 +411,62 @@ START_TEST(test_first_copy_without_delete_retention_gives_a_notice)
 }
 END_TEST
 
+START_TEST(test_first_copy_stops_at_a_late_gap_in_a_transaction)
+{
+    script_append(log0, 1)->transactional = true;
+    append(log0, 9);
+    log0->end++;
+    append(log0, 1);
+    linked_mirror(&w, "max.partition.fetch.bytes=1",
+                  "cleanup.policy=compact delete.retention.ms=0");
+    expect_durable_fault("missed the marker");
+}
+END_TEST
+
+/* The source compacts never (0), at first (1), or later (2). */
+START_TEST(test_slow_copy_passes_old_gaps_unless_the_source_compacts)
+{
+    for (int i = 0; i < 200; i++) {
+        script_append(log0, 2);
+    }
+    w.source.delete_retention_ms = "30000";
+    w.source.cleanup_policy = _i == 1 ? "compact,delete" : "delete";
+    sim_net_delay(w.sim, NULL, NULL, 250 * SIM_MS, 251 * SIM_MS);
+    linked_mirror(&w, "max.partition.fetch.bytes=1",
+                  "delete.retention.ms=30000");
+    sim_run_for(w.sim, 20 * SIM_S);
+    w.source.cleanup_policy = _i == 2 ? "compact" : "delete";
+    sim_run_for(w.sim, 80 * SIM_S);
+    sim_net_delay(w.sim, NULL, NULL, SIM_MS, 2 * SIM_MS);
+    if (_i == 0) {
+        expect_mirrored(log0);
+        ck_assert_str_eq(linked_status(&w, 0).reason, "");
+    } else {
+        expect_status(FETCHER_FAULTED, "missed tombstones");
+    }
+}
+END_TEST
+
+/* The source's is shorter from the start (0), becomes shorter (1), or is longer
+ * (2). */
+START_TEST(test_excluded_delete_retention_follows_the_source)
+{
+    append(log0, 10);
+    w.source.delete_retention_ms = _i == 0 ? "1000" : "86400000";
+    linked_mirror(&w, "configs.exclude=delete.retention.ms",
+                  _i == 2 ? "cleanup.policy=compact delete.retention.ms=1000"
+                          : "cleanup.policy=compact");
+    expect_mirrored(log0);
+    w.source.delete_retention_ms = _i == 2 ? "86400000" : "1000";
+    miss_a_gap(3, "86400000");
+    if (_i == 2) {
+        expect_mirrored(log0);
+    } else {
+        expect_status(FETCHER_FAULTED, "missed tombstones");
+    }
+}
+END_TEST
+
 START_TEST(test_earlier_start_of_the_source_is_reported)
 {
     log0->start = 5;
@@ -811,6 +867,11 @@ int main(void)
     tcase_add_loop_test(
         tc, test_mirror_without_its_last_record_is_compared_earlier, 0, 2);
     tcase_add_test(tc, test_restore_between_two_requests_is_found);
+    tcase_add_test(tc, test_first_copy_stops_at_a_late_gap_in_a_transaction);
+    tcase_add_loop_test(
+        tc, test_slow_copy_passes_old_gaps_unless_the_source_compacts, 0, 3);
+    tcase_add_loop_test(tc, test_excluded_delete_retention_follows_the_source,
+                        0, 3);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -57,9 +57,13 @@ static void configs(struct script_peer *p, struct describe_configs_response *r)
 {
     ALLOCATE(p, r->results, r->n_results = 1);
     r->results->resource_name = WIRE_STR("t");
-    ALLOCATE(p, r->results->configs, r->results->n_configs = 1);
+    ALLOCATE(p, r->results->configs, r->results->n_configs = 2);
     r->results->configs->name = WIRE_STR("delete.retention.ms");
     r->results->configs->value = wire_str_of(p->source->delete_retention_ms);
+    r->results->configs[1].name = WIRE_STR("cleanup.policy");
+    r->results->configs[1].value = wire_str_of(p->source->cleanup_policy != NULL
+                                                   ? p->source->cleanup_policy
+                                                   : "compact");
 }
 
 /* ---- offsets ------------------------------------------------------------- */
