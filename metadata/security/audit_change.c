@@ -7,6 +7,7 @@
 #include "metadata/image/quota.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
+#include "metadata/security/audit_acl.h"
 
 struct telling {
     const struct decide *d;
@@ -191,11 +192,11 @@ static void describe_replicas(struct telling *t, const struct record *r)
 static void describe_acl(struct telling *t, const struct record *r)
 {
     bool cluster = r->u.acl.resource == ACL_CLUSTER;
-    t->action = r->u.acl.there ? "add-acl" : "remove-acl";
-    RESOURCE(t, "%s%s%.*s%s", acl_word(acl_resources, r->u.acl.resource),
+    t->action = r->u.acl.there ? AUDIT_ACL_ADDED : AUDIT_ACL_REMOVED;
+    RESOURCE(t, AUDIT_ACL_RESOURCE, acl_word(acl_resources, r->u.acl.resource),
              cluster ? "" : ":", cluster ? 0 : (int)r->u.acl.name.size,
              r->u.acl.name.s, r->u.acl.pattern == ACL_PREFIXED ? "*" : "");
-    DETAIL(t, "%s %.*s %s from %.*s",
+    DETAIL(t, AUDIT_ACL_DETAIL,
            r->u.acl.permission == ACL_DENY ? "deny" : "allow",
            TEXT(r->u.acl.principal),
            acl_word(acl_operations, r->u.acl.operation), TEXT(r->u.acl.host));

@@ -74,7 +74,8 @@ static void on_source_response(struct source_call *source)
     }
     /* A healthy Kafka broker disconnects after one of Flotilla's own APIs. */
     if (call->why != NULL && source->status != ERR_UNSUPPORTED &&
-        source->api != API_DESCRIBE_MIRRORS) {
+        source->api != API_DESCRIBE_MIRRORS &&
+        source->api != API_DESCRIBE_AUDIT) {
         struct failed_broker *b = arena_alloc(&round->arena, sizeof *b);
         *b = (struct failed_broker){source->node,
                                     arena_strdup(&round->arena, call->why),

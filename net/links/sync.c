@@ -38,6 +38,8 @@ static const round_stage sync_stages[] = {
     stage_add_acls,
     stage_remove_acls,
     stage_count_local_acls,
+    stage_read_revocations,
+    stage_find_revoked_acls,
     /* group offsets */
     stage_check_permissions,
     stage_list_groups,

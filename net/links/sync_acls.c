@@ -3,10 +3,15 @@
  *
  * An ACL is removed only if this broker has seen it on the source before, so
  * local ACLs stay. So does one that was revoked while another broker took over
- * the sync: a notice counts the ACLs that the source does not have. */
+ * the sync: a notice counts the ACLs that the source does not have. A failback
+ * also removes the grants whose revocation is in the source's audit log. */
+#include <stdio.h>
+
+#include "metadata/security/audit_acl.h"
 #include "net/front.h"
 #include "net/links/sync_impl.h"
 #include "schema/describe_acls.h"
+#include "schema/describe_audit.h"
 
 struct acl_sync {
     const struct describe_acls_response *response;
@@ -14,12 +19,16 @@ struct acl_sync {
     struct acls source; /* all of the response */
     int n_local_only;
     const char *first_local_only;
+    struct acls grants; /* among the local-only ones */
+    uint64_t grants_fingerprint;
+    const struct describe_audit_response *audit; /* the source's */
 };
 
 void acl_sync_free(struct acl_sync *acls)
 {
     if (acls != NULL) {
         acls_clear(&acls->source);
+        acls_clear(&acls->grants);
     }
 }
 
@@ -209,6 +218,39 @@ bool stage_remove_acls(struct round *round)
     return round->cursor < copied->n;
 }
 
+/* ---- ACLs that the source does not have ---------------------------------- */
+/* Longer than an event's texts, so that a truncated event matches no grant. */
+struct grant_texts {
+    char resource[LIMIT_AUDIT_TEXT + 2], detail[LIMIT_AUDIT_TEXT + 2];
+};
+
+static struct grant_texts texts_of(const struct acl *grant)
+{
+    struct grant_texts t = {0};
+    snprintf(t.resource, sizeof t.resource, AUDIT_ACL_RESOURCE,
+             acl_word(acl_resources, grant->resource), ":",
+             (int)strlen(grant->name), grant->name,
+             grant->pattern == ACL_PREFIXED ? "*" : "");
+    snprintf(t.detail, sizeof t.detail, AUDIT_ACL_DETAIL, "allow",
+             (int)strlen(grant->principal), grant->principal,
+             acl_word(acl_operations, grant->operation),
+             (int)strlen(grant->host), grant->host);
+    return t;
+}
+
+static void add_local_only(struct survey *s, const struct acl *acl)
+{
+    if (s->acls->n_local_only++ == 0) {
+        s->acls->first_local_only =
+            survey_text(s, "%.60s on %s:%.60s", acl->principal,
+                        acl_word(acl_resources, acl->resource), acl->name);
+    }
+    if (acl->permission == ACL_ALLOW && acls_add(&s->acls->grants, acl)) {
+        struct grant_texts texts = texts_of(acl);
+        s->acls->grants_fingerprint += fingerprint_add(1, &texts, sizeof texts);
+    }
+}
+
 bool stage_count_local_acls(struct round *round)
 {
     struct survey *s = survey_of(round);
@@ -218,11 +260,8 @@ bool stage_count_local_acls(struct round *round)
     }
     if (round->cursor < local->n) {
         const struct acl *acl = &local->list[round->cursor++];
-        if (!acls_have(&s->acls->source, acl) && is_in_scope(s, acl) &&
-            s->acls->n_local_only++ == 0) {
-            s->acls->first_local_only =
-                survey_text(s, "%.60s on %s:%.60s", acl->principal,
-                            acl_word(acl_resources, acl->resource), acl->name);
+        if (!acls_have(&s->acls->source, acl) && is_in_scope(s, acl)) {
+            add_local_only(s, acl);
         }
         return true;
     }
@@ -235,4 +274,85 @@ bool stage_count_local_acls(struct round *round)
     }
     acls_clear(&s->acls->source);
     return false;
+}
+
+/* Without the audit log, the notice about local ACLs remains. */
+static void on_audit(struct round_call *call)
+{
+    const struct describe_audit_response *r = call->response;
+    if (r != NULL && r->error_code == KAFKA_NONE &&
+        r->n_events <= LIMIT_AUDIT_EVENTS) {
+        survey_of(call->round)->acls->audit = r;
+    }
+}
+
+/* No link saw what was revoked between the failover and the failback. */
+bool stage_read_revocations(struct round *round)
+{
+    static const struct describe_audit_request all;
+    struct survey *s = survey_of(round);
+    const struct image_link *link = survey_link(s);
+    if (link != NULL && link_setting_bool(link, "failback") &&
+        s->acls != NULL && s->acls->grants.n > 0 &&
+        s->acls->grants_fingerprint != s->task->audited_grants) {
+        struct round_call *call = round_call_new(round, on_audit, NULL);
+        call->keep = true;
+        round_ask_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_AUDIT, 0, 0,
+                         &all);
+    }
+    return false;
+}
+
+/* -1 if the source's audit log has no revocation. */
+static int64_t revoked_at(const struct describe_audit_response *audit,
+                          const struct grant_texts *grant)
+{
+    for (int i = audit->n_events - 1; i >= 0; i--) {
+        const struct describe_audit_response_event *e = &audit->events[i];
+        if (wire_str_is(e->action, AUDIT_ACL_REMOVED) &&
+            wire_str_is(e->resource, grant->resource) &&
+            wire_str_is(e->detail, grant->detail)) {
+            return e->time_ms;
+        }
+    }
+    return -1;
+}
+
+/* At the latest: a grant without an event is older than the local audit log. */
+static int64_t granted_at(const struct audit *audit,
+                          const struct grant_texts *grant)
+{
+    int64_t at_ms = audit->list != NULL ? audit->list->at_ms : 0;
+    for (const struct audit_event *e = audit->list; e != NULL; e = e->next) {
+        if (strcmp(e->texts.action, AUDIT_ACL_ADDED) == 0 &&
+            strcmp(e->texts.resource, grant->resource) == 0 &&
+            strcmp(e->texts.detail, grant->detail) == 0) {
+            at_ms = e->at_ms;
+        }
+    }
+    return at_ms;
+}
+
+/* The next round removes them, as if this broker had copied them. */
+bool stage_find_revoked_acls(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    const struct audit *local = image_audit(survey_image(s));
+    if (s->acls == NULL || s->acls->audit == NULL) {
+        return false;
+    }
+    if (round->cursor == s->acls->grants.n) {
+        s->task->audited_grants = s->acls->grants_fingerprint;
+        return false;
+    }
+    const struct acl *grant = &s->acls->grants.list[round->cursor++];
+    struct grant_texts texts = texts_of(grant);
+    round->work += (s->acls->audit->n_events + local->n) / 64;
+    if (revoked_at(s->acls->audit, &texts) > granted_at(local, &texts)) {
+        (void)acls_add(&s->task->copied_acls, grant);
+        survey_notice(s, true, "acls", WIRE_NULL_STR,
+                      "Removing a grant on %s that the source has revoked: %s.",
+                      texts.resource, texts.detail);
+    }
+    return true;
 }

@@ -115,6 +115,7 @@ struct link_task {
     struct synced_offset *offsets; /* uthash */
     struct arena offsets_arena;
     struct acls copied_acls;
+    uint64_t audited_grants; /* fingerprint of those last looked up */
     struct {
         bool holds;
         uint64_t fingerprint, since_ms;
@@ -251,6 +252,8 @@ bool stage_read_acls(struct round *round);
 bool stage_add_acls(struct round *round);
 bool stage_remove_acls(struct round *round);
 bool stage_count_local_acls(struct round *round);
+bool stage_read_revocations(struct round *round);
+bool stage_find_revoked_acls(struct round *round);
 void acl_sync_free(struct acl_sync *acls);
 
 /* ---- promotion.c ---- */

@@ -551,6 +551,31 @@ START_TEST(test_restored_source__blocks_promotion_and_failback_in_place)
 }
 END_TEST
 
+START_TEST(test_failback__removes_only_the_grants_that_were_revoked)
+{
+    begin_with(AUTHORIZER ";User:ANONYMOUS", AUTHORIZER ";User:ANONYMOUS");
+    allow(&a, ACL_TOPIC, "t", "User:leaver");
+    link_up(FROM_A "sync.acls=true");
+    EVENTUALLY(image_acls(site_image(&b))->n == 1);
+    site_link(&b, LINK_FAILOVER, "");
+    several_rounds();
+    allow(&a, ACL_TOPIC, "t", "User:local");
+    revoke_all(&b);
+    site_kill(&b);
+    site_restart(&b);
+    site_link(&a, LINK_CREATE, FAILBACK " sync.acls=true");
+    const struct acls *acls = image_acls(site_image(&a));
+    EVENTUALLY(site_has_notice(&a, "acls", "1 ACL(s)"));
+    ck_assert_int_eq(acls->n, 1);
+    ck_assert_str_eq(acls->list->principal, "User:local");
+
+    several_rounds();
+    allow(&a, ACL_TOPIC, "t", "User:leaver");
+    several_rounds();
+    ck_assert_int_eq(acls->n, 2);
+}
+END_TEST
+
 START_TEST(test_failback_from_a_mirror__leaves_the_primary_alone)
 {
     begin();
@@ -636,6 +661,8 @@ int main(void)
         tc, test_failback__copies_again_if_only_the_old_primary_compacts);
     tcase_add_test(
         tc, test_restored_source__blocks_promotion_and_failback_in_place);
+    tcase_add_test(tc,
+                   test_failback__removes_only_the_grants_that_were_revoked);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

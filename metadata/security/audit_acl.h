@@ -1,0 +1,13 @@
+/* How an audit event names an ACL. A failback looks for these texts in the
+ * audit log of another cluster, so they must not change. */
+#ifndef METADATA_SECURITY_AUDIT_ACL_H
+#define METADATA_SECURITY_AUDIT_ACL_H
+
+#define AUDIT_ACL_ADDED "add-acl"
+#define AUDIT_ACL_REMOVED "remove-acl"
+/* The type, ":" unless it is the cluster, the name, and "*" for a prefix. */
+#define AUDIT_ACL_RESOURCE "%s%s%.*s%s"
+/* The permission, the principal, the operation and the host. */
+#define AUDIT_ACL_DETAIL "%s %.*s %s from %.*s"
+
+#endif
