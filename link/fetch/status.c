@@ -93,6 +93,7 @@ static void describe_health(const struct cursor *c, const struct partition *p,
     bool loaded = c != NULL && c->health_term.v == partition_role(p).term.v;
     struct mirror_health h = loaded ? c->health : partition_mirror_health(p);
     out->lacks_start = h.lacks_start;
+    out->uncompared = h.uncompared;
     if (h.fault != MIRROR_FAULT_NONE) {
         out->state = FETCHER_FAULTED;
         out->reason =

@@ -212,6 +212,7 @@ static struct describe_links_response_partition describe_partition(
         .leader_id = from->leader_id,
         .writable = from->writable,
         .faulted = from->faulted,
+        .uncompared = from->uncompared,
         .detail = from->detail,
         .log_start_offset = from->log_start_offset,
         .last_stable_offset = from->last_stable_offset,

@@ -51,6 +51,7 @@ static json_t *partition_row(const struct describe_links_response_partition *p)
                    p->leader_id < 0 ? -1 : p->open_transactions);
     row_set_number(row, "skipped_offsets", p->skipped_offsets);
     row_set_number(row, "fork_offset", p->fork_offset);
+    json_object_set_new(row, "uncompared", json_boolean(p->uncompared));
     return row;
 }
 

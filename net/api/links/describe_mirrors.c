@@ -37,8 +37,10 @@ static void describe_log(const struct partition *p, partition_report *out)
     out->open_transactions = (int32_t)position.open_transactions;
     out->skipped_offsets = position.skipped;
     out->fork_offset = position.fork.v;
+    struct mirror_health health = partition_mirror_health(p);
     out->ended_faulted = position.phase == MIRROR_PHASE_ENDED &&
-                         partition_mirror_health(p).fault != MIRROR_FAULT_NONE;
+                         (health.fault != MIRROR_FAULT_NONE ||
+                          health.uncompared || health.keeps_deleted_keys);
     out->compacted = partition_is_compacted(p) ? 1 : 0;
 }
 
@@ -52,6 +54,7 @@ static void describe_fetcher(struct mirror_part *part)
     out->faulted = status.state == FETCHER_FAULTED;
     out->fetching = status.state == FETCHER_MIRRORING && status.verified;
     out->lacks_start = status.lacks_start;
+    out->uncompared = status.uncompared;
     out->source_end_offset = status.source_end;
     out->source_age_ms = status.source_age_ms;
     out->lag_ms = status.lag_ms;

@@ -1,7 +1,9 @@
 /* flotilla link: cluster links. Every subcommand is sent to the destination
- * cluster; only `verify` also connects to the source. */
+ * cluster; only `verify` and `promote` also connect to the source. */
 #ifndef TOOLS_COMMANDS_LINK_LINK_COMMAND_H
 #define TOOLS_COMMANDS_LINK_LINK_COMMAND_H
+
+#include <jansson.h>
 
 #include "tools/cli/cli.h"
 
@@ -27,7 +29,7 @@ int link_rebuild_run(struct cli *cli);
 int link_delete_run(struct cli *cli);
 
 /* link_cutover.c */
-extern const struct cli_option link_cutover_options[];
+extern const struct cli_option link_failover_options[], link_promote_options[];
 extern const char link_promote_more[], link_failover_more[];
 int link_promote_run(struct cli *cli);
 int link_failover_run(struct cli *cli);
@@ -36,5 +38,9 @@ int link_failover_run(struct cli *cli);
 extern const struct cli_option link_verify_options[];
 extern const char link_verify_more[];
 int link_verify_run(struct cli *cli);
+/* Compares the latest value of each key in `topics`, which are rows of `link`.
+ * Prints differences, or why it cannot compare. True only for a difference. */
+bool link_keys_differ(const struct cli *cli, const json_t *link,
+                      const json_t *topics);
 
 #endif

@@ -6,20 +6,28 @@
 #include "tools/commands/link/link_call.h"
 #include "tools/commands/link/link_command.h"
 #include "tools/commands/link/link_report.h"
+#include "tools/commands/link/source_config.h"
 #include "tools/query/links.h"
 
-const struct cli_option link_cutover_options[] = {
-    CLI_CLIENT_OPTIONS,
-    LINK_TOPIC_OPTION,
-    CLI_CONFIRM_OPTIONS,
-    {"no-wait", 0, NULL, "do not wait for completion"},
-    CLI_OUTPUT_OPTION,
-    {"wait", 0, "SECONDS", "timeout without progress (default 30)"},
-    {0}};
+#define CUTOVER_OPTIONS                                                        \
+    LINK_TOPIC_OPTION, CLI_CONFIRM_OPTIONS,                                    \
+        {"no-wait", 0, NULL, "do not wait for completion"}, CLI_OUTPUT_OPTION, \
+    {                                                                          \
+        "wait", 0, "SECONDS", "timeout without progress (default 30)"          \
+    }
+
+const struct cli_option link_failover_options[] = {
+    CLI_CLIENT_OPTIONS, CUTOVER_OPTIONS, {0}};
+const struct cli_option link_promote_options[] = {
+    CLI_CLIENT_OPTIONS, SOURCE_CONFIG_OPTIONS, CUTOVER_OPTIONS, {0}};
 const char link_promote_more[] =
     "Stop the source's producers and consumers first. A mirror becomes\n"
     "writable when the source topic has stopped growing, and all its records\n"
     "and group offsets are copied. Until then, `link resume` cancels it.\n"
+    "Partitions that the brokers could not compare with the source are "
+    "verified\n"
+    "first, and a difference exits with 1. A secured source needs "
+    "--source-config.\n"
     "Examples:\n"
     "  flotilla link promote old\n"
     "  flotilla link promote old --topic orders --yes\n";
@@ -205,6 +213,51 @@ static void print_remaining_notices(const struct cli *cli, const json_t *link)
     }
 }
 
+/* ---- partitions that the brokers could not compare ----------------------- */
+/* Those of a topic that are not in `seen`, to which they are added. */
+static json_t *take_uncompared(const json_t *topic, json_t *seen)
+{
+    size_t i;
+    json_t *partition, *found = json_array();
+    json_array_foreach(json_object_get(topic, "partitions"), i, partition)
+    {
+        char key[TOPIC_NAME_MAX + 32];
+        snprintf(key, sizeof key, "%s/%zu", row_text(topic, "topic"), i);
+        if (json_is_true(json_object_get(partition, "uncompared")) &&
+            json_object_get(seen, key) == NULL) {
+            json_object_set_new(seen, key, json_true());
+            json_array_append(found, partition);
+        }
+    }
+    return found;
+}
+
+/* A healthy mirror that was behind looks the same to the brokers, so only an
+ * actual difference stops a promotion. */
+static bool uncompared_differ(const struct cli *cli, const json_t *link,
+                              bool writable, json_t *seen)
+{
+    size_t i;
+    json_t *topic, *topics = json_array();
+    json_array_foreach(json_object_get(link, "topics"), i, topic)
+    {
+        json_t *partitions = take_uncompared(topic, seen);
+        if (json_array_size(partitions) > 0 &&
+            links_topic_is_writable(topic) == writable &&
+            !row_is(topic, "state", "faulted")) {
+            json_array_append_new(topics, json_pack("{s:s, s:O}", "topic",
+                                                    row_text(topic, "topic"),
+                                                    "partitions", partitions));
+        }
+        json_decref(partitions);
+    }
+    bool differ =
+        json_array_size(topics) > 0 && link_keys_differ(cli, link, topics);
+    json_decref(topics);
+    return differ;
+}
+
+/* ---- the operation ------------------------------------------------------- */
 /* A whole link also promotes the topics that it finds in its last sync. */
 static bool is_pending(const struct cli *cli, const json_t *link)
 {
@@ -214,8 +267,8 @@ static bool is_pending(const struct cli *cli, const json_t *link)
 }
 
 /* Only a new minimum counts as progress, because the lag behind a source that
- * is still being written rises and falls. */
-static int follow(const struct cli *cli)
+ * is still being written rises and falls. `after` gets the last status. */
+static int follow(const struct cli *cli, json_t **after)
 {
     int status;
     int64_t end_ms = 0;
@@ -244,7 +297,7 @@ static int follow(const struct cli *cli)
     } else {
         print_remaining_notices(cli, link);
     }
-    json_decref(link);
+    *after = link;
     return status;
 }
 
@@ -270,13 +323,20 @@ static void print_result(const struct cli *cli, enum link_action action,
 }
 
 static int cut_over(const struct cli *cli, enum link_action action,
-                    json_t *link)
+                    json_t *link, json_t *seen)
 {
     bool dry_run = cli_has(cli, "dry-run");
     size_t n = remainder_of(link).topics;
     if (cli_output(cli) != OUTPUT_JSON && n > 0) {
         print_plan(cli, action, link);
         fflush(stdout);
+    }
+    if (action == LINK_PROMOTE && uncompared_differ(cli, link, false, seen)) {
+        return cli_fail(
+            cli, EXIT_FAILED,
+            "The promotion was not started, because these mirrors differ from "
+            "the source. Copy them again with `flotilla link rebuild`. To keep "
+            "them as they are, pause and resume them with --topic.");
     }
     if (!cli_confirmed(
             cli,
@@ -289,10 +349,19 @@ static int cut_over(const struct cli *cli, enum link_action action,
         return status;
     }
     bool waits = !dry_run && !cli_has(cli, "no-wait");
-    status = waits ? follow(cli) : EXIT_DONE;
+    json_t *after = NULL;
+    status = waits ? follow(cli, &after) : EXIT_DONE;
     if (status == EXIT_DONE || cli_output(cli) == OUTPUT_JSON) {
         print_result(cli, action, link, waits && status == EXIT_DONE);
     }
+    if (status == EXIT_DONE && action == LINK_PROMOTE &&
+        uncompared_differ(cli, after, true, seen)) {
+        status = cli_fail(cli, EXIT_FAILED,
+                          "These topics were promoted, but differ from the "
+                          "source. Keep the source. To copy them again, create "
+                          "a new link and run `flotilla link rebuild`.");
+    }
+    json_decref(after);
     return status;
 }
 
@@ -302,7 +371,9 @@ static int run(const struct cli *cli, enum link_action action)
     link_check_usage(cli);
     json_t *link = links_selected(cli, &status);
     if (link != NULL) {
-        status = cut_over(cli, action, link);
+        json_t *seen = json_object();
+        status = cut_over(cli, action, link, seen);
+        json_decref(seen);
     }
     json_decref(link);
     return status;

@@ -49,6 +49,7 @@ struct verification {
     int64_t offsets_done, records_read;
     struct log_comparison comparison; /* of the current partition */
     json_t *rows;
+    bool by_key;    /* whatever the cleanup.policy is now */
     bool timed_out; /* the other partitions would only wait as long */
 };
 
@@ -223,7 +224,10 @@ static int verify_topic(struct verification *v, const json_t *topic)
 {
     const char *name = row_text(topic, "topic");
     const json_t *partitions = json_object_get(topic, "partitions");
-    int status = read_cleanup_policy(v->cli, name, &v->comparison.compacted);
+    v->comparison.compacted = v->by_key;
+    int status =
+        v->by_key ? EXIT_DONE
+                  : read_cleanup_policy(v->cli, name, &v->comparison.compacted);
     for (size_t i = 0; status == EXIT_DONE && i < json_array_size(partitions);
          i++) {
         verify_partition(v, name, json_array_get(partitions, i));
@@ -312,8 +316,6 @@ static int verify_topics(struct verification *v, const json_t *topics)
         status = verify_topic(v, json_array_get(topics, i));
     }
     progress_end(&v->progress);
-    status = report(v->cli, v->rows, status);
-    json_decref(v->rows);
     return status;
 }
 
@@ -328,6 +330,12 @@ static bool is_secured(const json_t *link)
         }
     }
     return false;
+}
+
+static bool lacks_login(const struct cli *cli, const json_t *link)
+{
+    return is_secured(link) && !cli_has(cli, "source-config") &&
+           !cli_has(cli, "from");
 }
 
 /* A cluster that is compared with itself would always match. */
@@ -350,8 +358,7 @@ static int check_cluster_id(const struct cli *cli, rd_kafka_t *rk,
 static int open_source(struct log_reader *reader, const struct cli *cli,
                        const json_t *link)
 {
-    if (is_secured(link) && !cli_has(cli, "source-config") &&
-        !cli_has(cli, "from")) {
+    if (lacks_login(cli, link)) {
         cli_usage(cli,
                   "The source of link %s uses TLS or SASL, and brokers do not "
                   "return credentials. Add --source-config FILE.",
@@ -373,6 +380,53 @@ static int open_source(struct log_reader *reader, const struct cli *cli,
                                : status;
 }
 
+/* v->rows stays NULL if a cluster cannot be reached. */
+static int verify_link(struct verification *v, const json_t *link,
+                       const json_t *topics)
+{
+    int status = open_source(&v->sides[SIDE_SOURCE].reader, v->cli, link);
+    if (status == EXIT_DONE) {
+        status = log_reader_open(&v->sides[SIDE_MIRROR].reader, v->cli, v->cli,
+                                 client_addresses(v->cli));
+    }
+    if (status == EXIT_DONE) {
+        status = verify_topics(v, topics);
+    }
+    for (int i = 0; i < SIDE_COUNT; i++) {
+        log_reader_close(&v->sides[i].reader);
+    }
+    return status;
+}
+
+bool link_keys_differ(const struct cli *cli, const json_t *link,
+                      const json_t *topics)
+{
+    struct verification v = {.cli = cli, .last = INT64_MAX, .by_key = true};
+    bool differs = false;
+    size_t i;
+    json_t *row;
+    if (lacks_login(cli, link) || verify_link(&v, link, topics) != EXIT_DONE) {
+        cli_fail(cli, EXIT_DONE,
+                 "%zu topic(s) may differ from the source, and could not be "
+                 "compared with it. Run `flotilla link verify`%s.",
+                 json_array_size(topics),
+                 lacks_login(cli, link) ? " with --source-config" : "");
+    }
+    json_array_foreach(v.rows, i, row)
+    {
+        differs |= row_is(row, "result", "different");
+        if (!row_is(row, "result", "identical")) {
+            cli_fail(cli, EXIT_DONE, "Partition %s-%lld: %s.",
+                     row_text(row, "topic"),
+                     (long long)row_number(row, "partition"),
+                     row_text(row, "detail"));
+        }
+    }
+    json_decref(v.rows);
+    client_restart_timeout();
+    return differs;
+}
+
 int link_verify_run(struct cli *cli)
 {
     int status;
@@ -385,21 +439,15 @@ int link_verify_run(struct cli *cli)
     }
     const json_t *topics = json_object_get(link, "topics");
     status = json_array_size(topics) > 0
-                 ? open_source(&v.sides[SIDE_SOURCE].reader, cli, link)
+                 ? verify_link(&v, link, topics)
                  : cli_fail(cli, EXIT_FAILED,
                             "Link %s has no topics to compare. Run `flotilla "
                             "link status` to see why.",
                             row_text(link, "link"));
-    if (status == EXIT_DONE) {
-        status = log_reader_open(&v.sides[SIDE_MIRROR].reader, cli, cli,
-                                 client_addresses(cli));
+    if (v.rows != NULL) {
+        status = report(cli, v.rows, status);
     }
-    if (status == EXIT_DONE) {
-        status = verify_topics(&v, topics);
-    }
-    for (int i = 0; i < SIDE_COUNT; i++) {
-        log_reader_close(&v.sides[i].reader);
-    }
+    json_decref(v.rows);
     json_decref(link);
     return status;
 }
