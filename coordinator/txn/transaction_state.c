@@ -123,6 +123,20 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
     return KAFKA_NONE;
 }
 
+struct producer_identity transaction_skip_epochs(
+    const struct transaction_state *begun, int64_t spare, uint64_t random)
+{
+    struct producer_identity p = begun->producer;
+    ASSERT(begun->phase == TRANSACTION_EMPTY && p.id >= 0);
+    if (p.epoch < TRANSACTION_EPOCH_LAST - TRANSACTION_SKIP_MAX) {
+        p.epoch = (int16_t)(p.epoch + 1 + (int)(random % TRANSACTION_SKIP_MAX));
+    } else if (begun->before.id < 0 && spare >= 0) {
+        /* Only for a new producer: `precedes` must recognize a retry. */
+        p = (struct producer_identity){spare, 0};
+    }
+    return p;
+}
+
 /* ---- add ----------------------------------------------------------------- */
 enum kafka_error transaction_add(const struct transaction_state *s,
                                  struct producer_identity producer, bool bumps,

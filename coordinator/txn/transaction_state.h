@@ -83,6 +83,12 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
                                    int32_t timeout_ms, int64_t spare,
                                    int64_t now_ms,
                                    struct transaction_state *out);
+/* The epochs of one producer id last for about 60 skips. */
+#define TRANSACTION_SKIP_MAX 1024
+/* The identity to issue instead of the one that transaction_begin chose, if the
+ * state may have been restored: a running producer may then hold that one. */
+struct producer_identity transaction_skip_epochs(
+    const struct transaction_state *begun, int64_t spare, uint64_t random);
 /* Adding a partition to the transaction, or verifying one. */
 enum kafka_error transaction_add(const struct transaction_state *s,
                                  struct producer_identity producer, bool bumps,

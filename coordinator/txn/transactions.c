@@ -39,7 +39,8 @@ struct transaction {
     struct transaction_ending *ending; /* markers are being written */
     /* requests that wait for its completion */
     struct transaction_request *waiting;
-    bool active; /* in owner->active */
+    bool active;     /* in owner->active */
+    bool begun_here; /* by an InitProducerId since the log was loaded */
     struct transaction *prev_active, *next_active;
     UT_hash_handle hh;
 };
@@ -220,6 +221,7 @@ static enum err replay(void *state, const struct batch_record *record,
         struct transaction *t = id_make(ip, r.id);
         struct transaction_state was = t->state;
         t->state = r.state;
+        t->begun_here |= ip->live && r.state.phase == TRANSACTION_EMPTY;
         if (r.state.before.id < 0 && is_same(was.producer, r.state.producer)) {
             t->state.before = was.before; /* the record has no field for it */
         }
@@ -601,6 +603,11 @@ static enum kafka_error decide_begin(struct replicated_write *w,
     }
     enum kafka_error error = transaction_begin(
         s, req->producer, req->timeout_ms, req->spare_id, now_ms, &next);
+    if (error == KAFKA_NONE && t != NULL && !t->begun_here &&
+        next.producer.epoch > s->producer.epoch) {
+        next.producer = transaction_skip_epochs(
+            &next, req->spare_id, env_random(req->owner->options.env));
+    }
     req->next = next.producer;
     if (error == KAFKA_CONCURRENT_TRANSACTIONS &&
         s->phase == TRANSACTION_ONGOING) {

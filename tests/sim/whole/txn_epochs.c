@@ -37,8 +37,11 @@ static void adopt_identity(struct transactor *t, struct producer_identity next,
 
 void txn_epochs_begun(struct transactor *t, struct producer_identity next)
 {
-    /* One epoch aborts the open transaction, and one is the producer's own. */
-    adopt_identity(t, next, 2 + t->epochs.n_lost + t->epochs.n_failed);
+    /* One epoch aborts the open transaction, and one is the producer's own.
+     * Each attempt may also have been a new coordinator's first, which skips.
+     */
+    int attempts = 1 + t->epochs.n_lost + t->epochs.n_failed;
+    adopt_identity(t, next, 1 + attempts * (1 + TRANSACTION_SKIP_MAX));
     t->epochs.n_failed = 0;
 }
 

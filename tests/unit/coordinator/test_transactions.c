@@ -157,6 +157,8 @@ static void restart(void)
 }
 
 /* ---- asking -------------------------------------------------------------- */
+static int n_used_ids;
+
 struct asked {
     struct transaction_request req;
     struct transaction_partition partitions[2];
@@ -193,7 +195,7 @@ static struct asked *ask_of(struct wire_str id,
                                           .transactional_id = id,
                                           .producer = producer,
                                           .timeout_ms = TIMEOUT_MS,
-                                          .spare_id = 70,
+                                          .spare_id = 70 + n_used_ids,
                                           .commits = commits,
                                           .bumps = bumps,
                                           .origin = w.by,
@@ -290,6 +292,33 @@ START_TEST(test_transactions__one_after_the_other)
     ck_assert_int_eq(w.n_aborts, 4);
     restart();
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    world_end();
+}
+END_TEST
+
+/* The restart may be a restore, after which a producer holds the next epoch. */
+START_TEST(test_transactions__epochs_after_a_restart_are_unpredictable)
+{
+    world_begin(1);
+    struct producer_identity first = begun(), me = first;
+    int n_consecutive = 0;
+    n_used_ids = 1;
+    for (int i = 0; i < 100; i++) {
+        struct producer_identity old = me;
+        restart();
+        me = begun();
+        ck_assert(me.id == old.id ? me.epoch > old.epoch : me.epoch == 0);
+        if (me.id != old.id) {
+            break;
+        }
+        n_consecutive += me.epoch == old.epoch + 1;
+        told(ask(TRANSACTION_ADD, old, false, false), KAFKA_PRODUCER_FENCED);
+        me.epoch++;
+        ck_assert_int_eq(begun().epoch, me.epoch);
+    }
+    ck_assert_int_eq(n_consecutive, 0);
+    ck_assert_int_ne(me.id, first.id);
+    n_used_ids = 0;
     world_end();
 }
 END_TEST
@@ -995,6 +1024,8 @@ int main(void)
         tc, test_transactions__hold_drains_old_commits_and_delays_new_ones);
     tcase_add_loop_test(
         tc, test_transactions__hold_that_ended_early_cannot_be_released, 0, 2);
+    tcase_add_test(tc,
+                   test_transactions__epochs_after_a_restart_are_unpredictable);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);
