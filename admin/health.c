@@ -73,7 +73,7 @@ static void answer_kind(struct admin *a, struct http_exchange *exchange,
 {
     struct waiter *w = waiter_new(a, exchange, ANSWER_MS, respond_with_health);
     w->kind = (int)kind;
-    w->verbose = http_request_asks(request, "verbose");
+    w->verbose = http_request_has_parameter(request, "verbose");
     if (!a->health.asking) {
         a->health.asking = true;
         a->health.post = (struct env_post){.cb = query_health, .arg = a};

@@ -11,7 +11,8 @@
 
 #define EXAMPLES_MAX 3 /* replicas named in a reason */
 
-static bool is_here(const struct broker *b, const struct image_partition *p)
+static bool has_local_replica(const struct broker *b,
+                              const struct image_partition *p)
 {
     for (int i = 0; i < p->n_replicas; i++) {
         if (p->replicas[i].node == b->identity.node) {
@@ -21,7 +22,7 @@ static bool is_here(const struct broker *b, const struct image_partition *p)
     return false;
 }
 
-/* Does a leader that our replica has heard of since the start say so? */
+/* Whether a leader seen since startup reports the local replica as in sync. */
 static bool is_in_sync(const struct broker *b, const struct partition_id *id)
 {
     const struct broker_shard *s = b->shards[0];
@@ -30,12 +31,14 @@ static bool is_in_sync(const struct broker *b, const struct partition_id *id)
            shard_replica_is_in_sync(s, id, known->leader, b->identity.node);
 }
 
-/* The next replica here that is not in sync, from a place on; false: none. */
-struct place {
+/* A position in the list of all partitions. */
+struct partition_cursor {
     int topic;
     int32_t partition;
 };
-static bool next_behind(const struct broker *b, struct place *at)
+
+/* Advances to the next local replica that is not in sync; false if none. */
+static bool next_behind(const struct broker *b, struct partition_cursor *at)
 {
     const struct image_topic *const *topics = NULL;
     int n = image_topics(b->shards[0]->image, &topics);
@@ -44,7 +47,7 @@ static bool next_behind(const struct broker *b, struct place *at)
         for (; at->partition < t->n_partitions; at->partition++) {
             struct partition_id id = {.topic = t->id,
                                       .partition = at->partition};
-            if (is_here(b, &t->partitions[at->partition]) &&
+            if (has_local_replica(b, &t->partitions[at->partition]) &&
                 !is_in_sync(b, &id)) {
                 return true;
             }
@@ -53,14 +56,14 @@ static bool next_behind(const struct broker *b, struct place *at)
     return false;
 }
 
-void health_look(struct broker *b)
+void health_update_in_sync(struct broker *b)
 {
-    struct place at = {0, 0};
+    struct partition_cursor at = {0, 0};
     const struct image_topic *const *topics = NULL;
     if (b->was_in_sync || !b->ready) {
         return;
     }
-    /* the one that was not in sync last is asked first: others may be many */
+    /* Check the last lagging replica first, to avoid scanning all of them. */
     if (image_topic_by_id(b->shards[0]->image, &b->behind.topic) != NULL &&
         !is_in_sync(b, &b->behind)) {
         return;
@@ -74,10 +77,10 @@ void health_look(struct broker *b)
     }
 }
 
-/* "orders/3, orders/9, ..." */
+/* Lists the lagging local replicas: "orders/3, orders/9, ...". */
 static void name_behind(const struct broker *b, char *out, size_t size)
 {
-    struct place at = {0, 0};
+    struct partition_cursor at = {0, 0};
     size_t used = 0;
     out[0] = '\0';
     for (int n = 0; next_behind(b, &at); n++, at.partition++) {
@@ -119,7 +122,7 @@ void broker_health(struct broker *b, struct health *out)
     ASSERT(env_is_current(b->env));
     memset(out, 0, sizeof *out);
     out->corrupt_replicas = atomic_load(&b->corrupt_replicas);
-    health_look(b);
+    health_update_in_sync(b);
     for (int i = 0; i < HEALTH_CHECKS; i++) {
         c[i].name = names[i];
     }

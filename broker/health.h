@@ -1,5 +1,5 @@
-/* How this broker does, for people and for what restarts brokers: whether it
- * serves, and whether the next one may be restarted. */
+/* Health checks for operators and orchestrators: whether this broker serves
+ * clients, and whether a rolling restart may proceed to the next broker. */
 #ifndef BROKER_HEALTH_H
 #define BROKER_HEALTH_H
 
@@ -8,12 +8,12 @@
 struct broker;
 
 enum health_check_id {
-    HEALTH_STARTED,     /* clients are let in */
-    HEALTH_REGISTERED,  /* the cluster's controller hears it */
-    HEALTH_IN_SYNC,     /* all replicas here were in sync at some moment since
-                         * the start: stays so, whoever fails later */
+    HEALTH_STARTED,     /* the broker accepts clients */
+    HEALTH_REGISTERED,  /* the controller receives its heartbeats */
+    HEALTH_IN_SYNC,     /* all local replicas have been in sync since startup,
+                         * at least once */
     HEALTH_CREDENTIALS, /* every listener can check logins */
-    HEALTH_IN_SERVICE,  /* clients are not sent away (peers/fitness.h) */
+    HEALTH_IN_SERVICE,  /* not taken out of service (peers/fitness.h) */
     HEALTH_CHECKS
 };
 struct health {
@@ -21,10 +21,10 @@ struct health {
     struct health_check {
         const char *name;
         bool ok;
-        char why[400]; /* not; "" when it is */
+        char why[400]; /* reason for the failure; "" if ok */
     } checks[HEALTH_CHECKS];
 };
-/* On the thread of shard 0. */
+/* Runs all checks. Call it on the thread of shard 0. */
 void broker_health(struct broker *broker, struct health *out);
 /* Whether a broker that fails this check is not ready (/readyz). */
 static inline bool health_decides_readiness(enum health_check_id id)
@@ -32,7 +32,7 @@ static inline bool health_decides_readiness(enum health_check_id id)
     return id != HEALTH_REGISTERED;
 }
 
-/* The broker's own, a few times a second: is it HEALTH_IN_SYNC by now? */
-void health_look(struct broker *broker);
+/* Updates HEALTH_IN_SYNC. The broker calls this a few times a second. */
+void health_update_in_sync(struct broker *broker);
 
 #endif

@@ -3,73 +3,69 @@
 #ifndef PARTITION_LIMITS_H
 #define PARTITION_LIMITS_H
 
-/* Plain bytes that the records of one batch may decompress to where a broker
- * must have all of them in memory, and that one record may have: 64 times the
- * default size of a batch. */
+/* Decompressed size of one record, and of a batch that must be held in memory
+ * as a whole: 64 times the default batch size. */
 #define LIMIT_BATCH_PLAIN ((size_t)64 << 20)
-/* Plain bytes that a produced batch may decompress to while it is checked,
- * piece by piece: beyond 100 MB librdkafka reads it no more. A worker has a
- * second's work with it at most. */
+/* Decompressed size of a produced batch, which is validated as a stream in at
+ * most a second of a worker's time. librdkafka reads no more than 100 MB. */
 #define LIMIT_BATCH_CHECKED ((size_t)256 << 20)
-/* Changes of leader epoch that a partition remembers; they travel in its
- * checkpoint (20 bytes each). Of what is older clients get an answer that keeps
- * them where they are. */
+/* Leader epoch changes kept in a partition's checkpoint, 20 bytes each. For
+ * older epochs, clients get a response that leaves their position unchanged. */
 #define LIMIT_EPOCHS 128
-/* Plain bytes that a shard unpacks for checks in one millisecond's turns of its
- * loop: with the slowest codec 2 ms of work. What is more goes to workers. */
+/* Bytes that a shard decompresses for validation per millisecond: 2 ms of work
+ * with the slowest codec. Workers handle the excess. */
 #define LIMIT_CHECK_TURN_BYTES ((size_t)512 << 10)
-/* Batches that a shard has packed into their topics' codecs and that wait for
- * room in the log, in bytes; beyond it clients are told to send again. */
+/* Bytes of recompressed batches per shard that wait for space in the log.
+ * Beyond this, producers get a retriable error. */
 #define LIMIT_PACKED_BYTES ((size_t)64 << 20)
-/* Bytes of a partition's list of closed segments, 64 a segment: one million
- * segments are more than a file system likes in one directory. */
+/* Size of a partition's list of closed segments, at 64 bytes each. A million
+ * segments is already too many for one directory. */
 #define LIMIT_MANIFEST_BYTES ((size_t)64 << 20)
 /* Bytes of a snapshot of producer state: 300,000 producers of 5 batches. */
 #define LIMIT_PRODUCERS_BYTES ((size_t)64 << 20)
-/* Producers remembered by a partition; beyond it the leader has the longest
- * silent ones forgotten. 0.5 KiB each. */
+/* Producers tracked per partition, 0.5 KiB each. Beyond this, the leader
+ * expires those that have been idle longest. */
 #define LIMIT_PRODUCERS 100000
-/* Produce requests that wait for room in the log, of one partition; more are
- * answered REQUEST_TIMED_OUT, which clients try again. Their bytes are bounded
- * by the memory of requests. */
+/* Produce requests per partition that wait for space in the log. Further ones
+ * fail with the retriable REQUEST_TIMED_OUT. The request memory limit bounds
+ * their size. */
 #define LIMIT_PRODUCE_WAITING 256
-/* So long a produce request waits at most for the transaction before to end, if
- * its own time-out is no shorter: as long as clients wait for an answer. */
+/* Longest wait of a produce request for the previous transaction to end, unless
+ * its own timeout is shorter. Matches the clients' request timeout. */
 #define LIMIT_PRODUCE_HELD_MS 30000
-/* Where LIMIT_PRODUCE_WAITING of them wait, a producer that has done so for as
- * long makes room: its coordinator does not answer, those of others may. */
+/* When LIMIT_PRODUCE_WAITING requests are held, a producer that has waited this
+ * long is evicted, so that one unresponsive coordinator blocks no others. */
 #define LIMIT_PRODUCE_HELD_ALONE_MS 1000
-/* For so long after a produce request was turned away, those of the same client
- * that were under way behind it are too: as long as clients take to find a new
- * leader and to send again. */
+/* After a produce request is rejected, the client's requests pipelined behind
+ * it are rejected for this long: enough to find the new leader and resend. */
 #define LIMIT_PRODUCE_GAP_MS 5000
-/* Records that the answer to one Produce names as refused, 100 bytes each:
- * as many as a client puts into a batch at its defaults. */
+/* Rejected records listed in one Produce response, 100 bytes each. This covers
+ * a full batch at a client's default settings. */
 #define LIMIT_RECORD_ERRORS 10000
-/* Batches in one answer to a fetch of one partition from memory: pieces of a
- * gathered write. */
+/* Batches per partition in a fetch response served from memory. Each is one
+ * buffer of a vectored write. */
 #define LIMIT_FETCH_PIECES 512
-/* Bytes that one fetch of one partition reads from a file at once; the next
- * one goes on. Larger reads are no faster. */
+/* Bytes that one fetch reads from a partition's file. Larger reads are no
+ * faster. */
 #define LIMIT_FETCH_READ ((int32_t)4 << 20)
-/* Reads from this size on go past the page cache, if they are the first ones
- * there; smaller ones gain by what the kernel reads ahead. */
+/* The first read of a range bypasses the page cache if it is at least this
+ * large. Smaller reads benefit from the kernel's readahead. */
 #define LIMIT_FETCH_READ_CACHED ((size_t)256 << 10)
-/* A reader that comes back within this time for what comes next has it read
- * ahead; so long it is kept. */
+/* A consumer that fetches the next range within this time triggers readahead.
+ * The data read ahead is kept equally long. */
 #define LIMIT_FETCH_AHEAD_MS 1000
-/* And when the memory of reads is used up: consumers that do not take
- * their answers slow the others down but do not stop them. */
+/* Read size when the memory for reads is exhausted. Consumers that do not read
+ * their responses can slow others down, but cannot block them. */
 #define LIMIT_FETCH_READ_SHORT ((size_t)64 << 10)
-/* Memory of the map of keys of a compaction, one a shard at a time: 1.4 million
- * keys; a log with more of them takes several runs. */
+/* Size of the compaction key map (one per shard): 1.4 million keys. A log with
+ * more keys needs several passes. */
 #define LIMIT_COMPACTION_MAP ((size_t)32 << 20)
-/* Segments that one compacted one takes the place of: so much is there twice
- * until it does. */
+/* Segments merged into one compacted segment. This bounds the data that is on
+ * disk twice during compaction. */
 #define LIMIT_COMPACTION_SEGMENTS 64
-/* Side slots that a restart reads again to know the producers: 3.4 MB. */
+/* Segment index slots replayed at startup to rebuild producer state: 3.4 MB. */
 #define LIMIT_PRODUCER_SLOTS 32768
-/* Aborted transactions that a compaction knows, 24 bytes each. */
+/* Aborted transactions tracked by one compaction, 24 bytes each. */
 #define LIMIT_COMPACTION_ABORTED (1u << 20)
 
 /* Copies queued for one mirror. Their callers own and bound the memory. */

@@ -353,8 +353,8 @@ static enum err open_one(struct env *env, struct data_dirs *dirs,
     return e;
 }
 
-enum err data_dir_look(struct env *env, const struct data_dir *dir,
-                       node_id node)
+enum err data_dir_check_mounted(struct env *env, const struct data_dir *dir,
+                                node_id node)
 {
     struct identity own;
     char ignored[1024];
@@ -444,7 +444,7 @@ static void note_replica(void *arg, const char *name)
         return;
     }
     snprintf(path, sizeof path, "%s/%s", l->dirs->all[l->dir].partitions, name);
-    enum relocation_state state = relocation_look(l->env, path);
+    enum relocation_state state = relocation_read_state(l->env, path);
     if (state == RELOCATION_EMPTY) {
         /* Removed durably, because the replica may now be placed elsewhere. */
         l->removed = true;

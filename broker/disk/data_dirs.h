@@ -56,8 +56,9 @@ int data_dirs_find(const struct data_dirs *dirs, const char *path, size_t size);
 
 /* Checks that the same disk is still mounted, so that no files are created in
  * the wrong place. Returns ERR_LOST if not. Runs on a worker. */
-MUST_USE enum err data_dir_look(struct env *env, const struct data_dir *dir,
-                                node_id node);
+MUST_USE enum err data_dir_check_mounted(struct env *env,
+                                         const struct data_dir *dir,
+                                         node_id node);
 
 /* The directory that held this replica at startup, or -1 if no present one did.
  * DATA_DIR_IN_DOUBT: it was being moved, and the directory that would show the

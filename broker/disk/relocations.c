@@ -234,7 +234,7 @@ static void leave(struct relocating *m)
         advance(m);
         return;
     }
-    if (!shard_take_out(s, sp, m->until_ms)) {
+    if (!shard_try_close_replica(s, sp, m->until_ms)) {
         m->stage = FINISHING; /* relocation_closed */
         return;
     }

@@ -11,17 +11,17 @@
 #include "raft/membership/force_recover.h"
 
 #define FORMAT 1
-#define ASKED_BYTES 28
-#define TOLD_BYTES 16
+#define REQUEST_ENTRY_BYTES 28
+#define RESPONSE_ENTRY_BYTES 16
 #define LOG_BYTES 16
-/* Partitions that a shard looks at in one turn of its loop, and files that it
- * has looked into at a time. */
-#define AT_ONCE 1000
-#define WHENS_MAX 16
+/* Per shard: partitions handled in one event loop iteration, and timestamp
+ * lookups in flight. */
+#define PARTITIONS_PER_STEP 1000
+#define LOOKUPS_MAX 16
 
-/* ---- answering others ---------------------------------------------------- */
+/* ---- serving requests ---------------------------------------------------- */
 struct part;
-struct moment {
+struct lookup_slot {
     struct partition_timestamp lookup;
     struct part *part;
     struct end *end;
@@ -35,8 +35,8 @@ struct part {
     struct broker_shard *shard;
     size_t at;
     int n_used;
-    bool posted; /* it will go on by itself */
-    struct moment moments[WHENS_MAX];
+    bool posted; /* the next step is already scheduled */
+    struct lookup_slot slots[LOOKUPS_MAX];
 };
 
 struct serving {
@@ -44,11 +44,11 @@ struct serving {
     struct broker *broker;
     struct end *ends;
     size_t n;
-    unsigned n_parts; /* not done */
+    unsigned n_parts; /* shards that have not finished */
     struct part parts[];
 };
 
-/* On shard 0: all shards have told theirs. */
+/* Runs on shard 0, after every shard has filled in its partitions. */
 static void respond(struct serving *s)
 {
     struct buffer b = {0};
@@ -80,7 +80,7 @@ static void part_done(struct env_post *post)
     }
 }
 
-static void part_go_on(struct env_post *post);
+static void part_resume(struct env_post *post);
 
 static void part_post(struct part *part, struct env *env,
                       void (*cb)(struct env_post *post))
@@ -90,15 +90,15 @@ static void part_post(struct part *part, struct env *env,
     env_post(env, &part->post);
 }
 
-static void moment_told(struct partition_timestamp *lookup)
+static void lookup_done(struct partition_timestamp *lookup)
 {
-    struct moment *m = lookup->arg;
+    struct lookup_slot *m = lookup->arg;
     struct part *part = m->part;
     m->end->timestamp_ms = lookup->timestamp_ms;
     m->used = false;
     part->n_used--;
     if (!part->posted) {
-        part_post(part, part->shard->env, part_go_on);
+        part_post(part, part->shard->env, part_resume);
     }
 }
 
@@ -118,14 +118,14 @@ static enum majority majority_of(const struct broker_shard *s,
                : image_majority(s->image, voters, n);
 }
 
-static void look(struct part *part, struct end *end)
+static void read_end(struct part *part, struct end *end)
 {
     struct partition *p = shard_find_partition(part->shard, &end->id);
     const struct broker_shard *s = part->shard;
     replica_id had = 0;
     if (p == NULL && s->caught_up && s->host != NULL &&
         !raft_host_has(s->host, &end->id, &had)) {
-        end->last.v = 1; /* less than any replica has, but an answer */
+        end->last.v = 1; /* no replica: rank below every real log */
     }
     if (p == NULL || partition_group(p) == NULL) {
         return;
@@ -138,9 +138,9 @@ static void look(struct part *part, struct end *end)
     end->last_term = group_last_term(partition_group(p));
     end->last = group_last_index(partition_group(p));
     if (!partition_role(p).ready) {
-        return; /* it is led elsewhere */
+        return; /* this broker is not the leader */
     }
-    struct moment *m = part->moments;
+    struct lookup_slot *m = part->slots;
     while (m->used) {
         m++;
     }
@@ -148,7 +148,7 @@ static void look(struct part *part, struct end *end)
     m->part = part;
     m->end = end;
     m->lookup = (struct partition_timestamp){
-        .offset = end->offset, .cb = moment_told, .arg = m};
+        .offset = end->offset, .cb = lookup_done, .arg = m};
     if (partition_timestamp_at(p, &m->lookup)) {
         end->timestamp_ms = m->lookup.timestamp_ms;
     } else {
@@ -157,30 +157,32 @@ static void look(struct part *part, struct end *end)
     }
 }
 
-static void part_go_on(struct env_post *post)
+static void part_resume(struct env_post *post)
 {
     struct part *part = post->arg;
     struct serving *s = part->serving;
-    size_t most = part->at + AT_ONCE < s->n ? part->at + AT_ONCE : s->n;
+    size_t most = part->at + PARTITIONS_PER_STEP < s->n
+                      ? part->at + PARTITIONS_PER_STEP
+                      : s->n;
     part->posted = false;
-    while (part->at < most && part->n_used < WHENS_MAX) {
+    while (part->at < most && part->n_used < LOOKUPS_MAX) {
         struct end *end = &s->ends[part->at++];
         if (shard_owner(part->shard, &end->id) == part->shard) {
-            look(part, end);
+            read_end(part, end);
         }
     }
     if (part->at == s->n && part->n_used == 0) {
         part_post(part, s->broker->env, part_done);
-    } else if (part->at < s->n && part->n_used < WHENS_MAX) {
-        part_post(part, part->shard->env, part_go_on);
+    } else if (part->at < s->n && part->n_used < LOOKUPS_MAX) {
+        part_post(part, part->shard->env, part_resume);
     }
 }
 
-static struct end *read_asked(const uint8_t *body, size_t size, uint32_t *n)
+static struct end *decode_request(const uint8_t *body, size_t size, uint32_t *n)
 {
     struct reader r = codec_reader(body, size);
     r.bad = codec_get_u8(&r) != FORMAT;
-    *n = codec_get_count(&r, ASKED_BYTES, LIMIT_ENDS);
+    *n = codec_get_count(&r, REQUEST_ENTRY_BYTES, LIMIT_ENDS);
     if (!codec_ok(&r)) {
         return NULL;
     }
@@ -199,7 +201,7 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
 {
     struct broker *b = arg;
     uint32_t n;
-    struct end *ends = read_asked(body, size, &n);
+    struct end *ends = decode_request(body, size, &n);
     (void)from;
     if (ends == NULL || !broker_is_open(b)) {
         mem_free(ends);
@@ -217,7 +219,7 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     for (unsigned i = 0; i < n_shards; i++) {
         s->parts[i].serving = s;
         s->parts[i].shard = b->shards[i];
-        part_post(&s->parts[i], b->shards[i]->env, part_go_on);
+        part_post(&s->parts[i], b->shards[i]->env, part_resume);
     }
 }
 
@@ -226,43 +228,45 @@ void end_offsets_serve(struct broker_shard *first)
     transport_serve(first->transport, RPC_END_OFFSETS, serve, first->broker);
 }
 
-/* ---- asking -------------------------------------------------------------- */
-/* To one leader, of the ends from `first` on as many as fit. The next ones wait
- * for its answer, so that neither side has them all in one turn. */
+/* ---- sending requests ---------------------------------------------------- */
+/* One request to one leader, for its partitions in [first, behind). The next
+ * request waits for the response, to bound the work per event loop iteration on
+ * both brokers. */
 struct call {
     struct rpc_call rpc;
     struct broker *broker;
-    struct end_offsets_query *asked;
+    struct end_offsets_query *query;
     size_t first, behind;
 };
 
-static void call_done(struct end_offsets_query *asked)
+static void call_done(struct end_offsets_query *query)
 {
-    if (--asked->n_calls == 0) {
-        asked->cb(asked);
+    if (--query->n_calls == 0) {
+        query->cb(query);
     }
 }
 
-static void ask(struct broker *b, struct end_offsets_query *asked,
-                node_id leader, size_t first);
+static void send_request(struct broker *b, struct end_offsets_query *query,
+                         node_id leader, size_t first);
 
-static void answered(struct rpc_call *rpc, enum err status, const uint8_t *body,
-                     size_t size)
+static void on_response(struct rpc_call *rpc, enum err status,
+                        const uint8_t *body, size_t size)
 {
     struct call *call = rpc->arg;
-    struct end_offsets_query *asked = call->asked;
+    struct end_offsets_query *query = call->query;
     struct reader r = codec_reader(body, size);
     r.bad = status != ERR_OK || codec_get_u8(&r) != FORMAT;
-    uint32_t n = codec_get_count(&r, TOLD_BYTES, LIMIT_ENDS);
-    size_t told = (size_t)n * TOLD_BYTES; /* so many are there */
-    struct reader logs = codec_reader(r.at + told, r.left - told);
+    uint32_t n = codec_get_count(&r, RESPONSE_ENTRY_BYTES, LIMIT_ENDS);
+    size_t offset_bytes = (size_t)n * RESPONSE_ENTRY_BYTES; /* known to fit */
+    struct reader logs =
+        codec_reader(r.at + offset_bytes, r.left - offset_bytes);
     bool has_logs = logs.left >= (size_t)n * LOG_BYTES;
     const uint8_t *majorities = logs.left >= (size_t)n * (LOG_BYTES + 1)
                                     ? logs.at + (size_t)n * LOG_BYTES
                                     : NULL;
     for (size_t i = call->first; i < call->behind && n > 0 && codec_ok(&r);
          i++) {
-        struct end *end = &asked->ends[i];
+        struct end *end = &query->ends[i];
         if (end->leader == rpc->node) {
             end->high_watermark.v = (int64_t)codec_get_u64(&r);
             end->timestamp_ms = (int64_t)codec_get_u64(&r);
@@ -274,22 +278,23 @@ static void answered(struct rpc_call *rpc, enum err status, const uint8_t *body,
         }
     }
     if (status == ERR_OK) {
-        ask(call->broker, asked, rpc->node, call->behind);
+        send_request(call->broker, query, rpc->node, call->behind);
     }
     mem_free(call);
-    call_done(asked);
+    call_done(query);
 }
 
-/* Asks `leader` for its ends from `first` on, while there is time. */
-static void ask(struct broker *b, struct end_offsets_query *asked,
-                node_id leader, size_t first)
+/* Requests the next batch of `leader`'s partitions, starting at index `first`,
+ * unless the deadline has passed. */
+static void send_request(struct broker *b, struct end_offsets_query *query,
+                         node_id leader, size_t first)
 {
     struct buffer ends = {0}, body = {0};
     uint32_t n = 0;
     uint64_t now = env_now_ms(b->env);
     size_t i = first;
-    for (; now < asked->deadline_ms && i < asked->n && n < LIMIT_ENDS; i++) {
-        const struct end *end = &asked->ends[i];
+    for (; now < query->deadline_ms && i < query->n && n < LIMIT_ENDS; i++) {
+        const struct end *end = &query->ends[i];
         if (end->leader == leader) {
             codec_put_uuid(&ends, &end->id.topic);
             codec_put_i32(&ends, end->id.partition);
@@ -299,42 +304,42 @@ static void ask(struct broker *b, struct end_offsets_query *asked,
     }
     if (n > 0) {
         struct call *call = mem_zalloc(sizeof *call);
-        *call = (struct call){.rpc = {.cb = answered, .arg = call},
+        *call = (struct call){.rpc = {.cb = on_response, .arg = call},
                               .broker = b,
-                              .asked = asked,
+                              .query = query,
                               .first = first,
                               .behind = i};
         codec_put_u8(&body, FORMAT);
         codec_put_u32(&body, n);
         buffer_append(&body, ends.data, ends.size);
-        asked->n_calls++;
+        query->n_calls++;
         transport_call(b->shards[0]->transport, leader, RPC_END_OFFSETS,
                        body.data, body.size,
-                       (uint32_t)(asked->deadline_ms - now), &call->rpc);
+                       (uint32_t)(query->deadline_ms - now), &call->rpc);
     }
     buffer_free(&ends);
     buffer_free(&body);
 }
 
-static void none_asked(struct env_deferred *d)
+static void release_query(struct env_deferred *d)
 {
     call_done(d->arg);
 }
 
-void end_offsets_request(struct broker *b, struct end_offsets_query *asked)
+void end_offsets_request(struct broker *b, struct end_offsets_query *query)
 {
     const struct image_broker *const *brokers = NULL;
     int n = image_brokers(b->shards[0]->image, &brokers);
-    for (size_t i = 0; i < asked->n; i++) {
-        asked->ends[i].high_watermark.v = asked->ends[i].timestamp_ms = -1;
-        asked->ends[i].last_term.v = asked->ends[i].last.v = 0;
-        asked->ends[i].majority = MAJORITY_UNKNOWN;
+    for (size_t i = 0; i < query->n; i++) {
+        query->ends[i].high_watermark.v = query->ends[i].timestamp_ms = -1;
+        query->ends[i].last_term.v = query->ends[i].last.v = 0;
+        query->ends[i].majority = MAJORITY_UNKNOWN;
     }
-    asked->deadline_ms = env_now_ms(b->env) + asked->timeout_ms;
-    asked->n_calls = 1; /* ours, until the end of the turn */
+    query->deadline_ms = env_now_ms(b->env) + query->timeout_ms;
+    query->n_calls = 1; /* keeps the callback from running before we return */
     for (int i = 0; i < n; i++) {
-        ask(b, asked, brokers[i]->node, 0);
+        send_request(b, query, brokers[i]->node, 0);
     }
-    asked->none = (struct env_deferred){.cb = none_asked, .arg = asked};
-    env_defer(b->env, &asked->none);
+    query->none = (struct env_deferred){.cb = release_query, .arg = query};
+    env_defer(b->env, &query->none);
 }

@@ -90,7 +90,7 @@ static void save_done(struct env_work *work)
     h->saved_ms = env_now_ms(h->b->env);
     save_if_due(h);
     if (announces && h->saved >= h->own) {
-        peer_history_ask(h->b);
+        peer_history_request(h->b);
     }
 }
 
@@ -347,7 +347,7 @@ static void update_contacts(struct peer_history *h)
     mem_free(peers);
 }
 
-void peer_history_ask(struct broker *b)
+void peer_history_request(struct broker *b)
 {
     struct peer_history *h = b->history;
     struct contact *c;
@@ -386,7 +386,7 @@ static void tick(struct env_timer *timer)
     struct peer_history *h = timer->arg;
     env_timer_start(timer, TICK_MS);
     save_if_due(h);
-    peer_history_ask(h->b);
+    peer_history_request(h->b);
     if (h->now.rolled_back && h->n_visiting == 0) {
         begin_round(h);
     }
@@ -455,7 +455,7 @@ void peer_history_advanced(struct broker *b, node_id node, uint64_t id,
 void peer_history_peer_changed(struct broker *b, bool up)
 {
     if (b->history != NULL && up) {
-        peer_history_ask(b);
+        peer_history_request(b);
     } else if (b->history != NULL) {
         save_now(b->history);
     }

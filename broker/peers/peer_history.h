@@ -18,7 +18,7 @@ struct broker;
 /* Reads the file, once all shards are open. False after broker_fail. */
 bool peer_history_open(struct broker *b);
 /* Sends a request to each connected peer that has none in flight. */
-void peer_history_ask(struct broker *b);
+void peer_history_request(struct broker *b);
 /* Every connected peer has answered, and a rollback that was found is on disk.
  */
 bool peer_history_is_checked(const struct broker *b);

@@ -321,7 +321,7 @@ static void exchange_tick(struct peer_status_exchange *desk)
         }
     }
     exchange_publish(desk);
-    health_look(desk->broker);
+    health_update_in_sync(desk->broker);
 }
 
 void peer_status_meet(struct broker *b)
@@ -379,7 +379,7 @@ static void send_part(struct peer_status_source *teller)
     struct part_post *news = mem_zalloc(sizeof *news);
     news->post = (struct env_post){.cb = part_arrived, .arg = news};
     news->shard = s;
-    shard_offline_tell(s, &news->part);
+    shard_offline_report(s, &news->part);
     raft_host_each_lagging(s->host, add_lag, &news->part);
     if (s->index == 0) {
         part_arrived(&news->post);

@@ -63,7 +63,7 @@ static void poll_peers(struct env_timer *timer)
         return;
     }
     if (!c->passed) {
-        peer_history_ask(b);
+        peer_history_request(b);
         bool complete =
             transport_has_tried_all(t) && peer_history_is_checked(b);
         c->timed_out = !complete && ++c->polls >= POLLS_MAX;

@@ -11,19 +11,19 @@
 #include "metadata/placement/drain.h"
 #include "raft/host/disk.h"
 
-/* Leaderships are handed over for so long; whoever has none closes at once. */
+/* How long a leader may try to transfer leadership before it is closed. */
 #define HAND_OVER_MS 2000
 #define POLL_MS 10
-/* In one turn: thousands at once would keep the loop from its peers. */
-#define AT_ONCE 64
-/* Between two looks at each directory: a few system calls. */
+/* Replicas closed per event loop iteration, so that peers are still served. */
+#define CLOSES_PER_STEP 64
+/* Interval between directory checks, which cost a few system calls each. */
 #define WATCH_MS 1000
 
 struct shard_disk {
     struct raft_disk raft;
     struct broker_shard *shard;
     int dir;
-    uint64_t until_ms; /* it has failed: leaderships are handed over */
+    uint64_t until_ms; /* deadline for leadership transfers; 0: not failed */
 };
 
 struct shard_offline {
@@ -32,7 +32,8 @@ struct shard_offline {
     UT_hash_handle hh;
 };
 
-/* Known since the start; of the newest replica of a partition. */
+/* The directory of a partition's newest replica, if it was set after
+ * startup. */
 struct shard_moved {
     struct partition_id id; /* key */
     replica_id replica;
@@ -40,20 +41,21 @@ struct shard_moved {
     UT_hash_handle hh;
 };
 
-/* Of the first shard: whether the directories are still there. */
+/* Periodic check, on shard 0, that the data directories are still
+ * accessible. */
 struct watch {
     struct env_timer timer;
     struct env_work work;
     struct broker_shard *shard;
-    struct shard_disks *disks; /* NULL: freed while a worker looked */
-    bool looking, over;
+    struct shard_disks *disks; /* NULL if freed during a check */
+    bool checking, over;
     enum err found[LIMIT_DATA_DIRS];
 };
 
 struct shard_disks {
     struct watch *watch;
     struct shard_moved *moved;
-    struct shard_disk *all; /* of each directory; the first is the log's */
+    struct shard_disk *all; /* one per directory; the first holds the WAL */
     struct shard_offline *offline;
     uint64_t offline_version;
     struct env_timer timer;
@@ -99,12 +101,13 @@ bool shard_is_corrupt(const struct broker_shard *s,
     return one != NULL && one->corrupt;
 }
 
-void shard_offline_tell(const struct broker_shard *s, struct peer_report *word)
+void shard_offline_report(const struct broker_shard *s,
+                          struct peer_report *report)
 {
     node_id self = broker_node(s->broker);
     for (const struct shard_offline *one = s->disks->offline; one != NULL;
          one = one->hh.next) {
-        peer_report_add(word, &one->id, &self, 1);
+        peer_report_add(report, &one->id, &self, 1);
     }
 }
 
@@ -142,7 +145,7 @@ enum kafka_error shard_absent_error(const struct broker_shard *s,
                : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
-/* ---- places -------------------------------------------------------------- */
+/* ---- replica directories ------------------------------------------------- */
 void shard_place_changed(struct broker_shard *s, const struct partition_id *id,
                          replica_id replica, int dir)
 {
@@ -157,9 +160,9 @@ void shard_place_changed(struct broker_shard *s, const struct partition_id *id,
     one->dir = dir;
 }
 
-/* Which directory has its files: as data_dirs_of_replica. */
-static int known_place(const struct broker_shard *s,
-                       const struct partition_id *id, replica_id replica)
+/* Like data_dirs_of_replica, but includes changes since startup. */
+static int known_dir(const struct broker_shard *s,
+                     const struct partition_id *id, replica_id replica)
 {
     const struct shard_moved *one = NULL;
     HASH_FIND(hh, s->disks->moved, id, sizeof *id, one);
@@ -172,7 +175,7 @@ int shard_place(struct broker_shard *s, const struct partition_id *id,
                 replica_id replica, struct partition_place *out)
 {
     struct data_dirs *dirs = s->broker->dirs;
-    int dir = known_place(s, id, replica);
+    int dir = known_dir(s, id, replica);
     bool lost =
         dir == DATA_DIR_IN_DOUBT || (dir < 0 && data_dirs_lack_one(dirs) &&
                                      partition_has_files(s->partitions_of, id));
@@ -180,7 +183,7 @@ int shard_place(struct broker_shard *s, const struct partition_id *id,
         offline_add(s, id);
         return -1;
     }
-    if (dir < 0) { /* older releases look for it in the first */
+    if (dir < 0) { /* older releases only search the first directory */
         dir = image_level(s->image) < LEVEL_DIRECTORIES
                   ? 0
                   : data_dirs_choose(dirs, image_broker_config(
@@ -201,8 +204,8 @@ int shard_replica_dir(const struct broker_shard *s,
 }
 
 /* ---- a directory has failed ---------------------------------------------- */
-bool shard_take_out(struct broker_shard *s, struct shard_partition *sp,
-                    uint64_t until_ms)
+bool shard_try_close_replica(struct broker_shard *s, struct shard_partition *sp,
+                             uint64_t until_ms)
 {
     struct group *g = partition_group(sp->partition);
     struct partition_id id = sp->id;
@@ -214,37 +217,38 @@ bool shard_take_out(struct broker_shard *s, struct shard_partition *sp,
         sp->handed_over = group_transfer(g, -1) == ERR_OK;
         return true;
     }
-    /* NULL: it was shelved when what it had received could not be read */
+    /* g is NULL if the Raft group was already closed because the state it
+     * received was unreadable. */
     if ((leads && group_is_handing_over(g)) ||
         (g != NULL && !raft_host_shelve(s->host, g))) {
         return true;
     }
-    /* it may have been made since the start */
+    /* Record the directory, in case the replica was created after startup. */
     shard_place_changed(s, &id, sp->replica, sp->dir);
     past_traffic_add(s, &id.topic, sp->partition);
-    HASH_DEL(s->partitions, sp); /* freed by closed */
+    HASH_DEL(s->partitions, sp); /* freed by the close callback */
     if (sp->log != NULL) {
         replicated_partition_closed(sp->log, sp->partition, id.partition);
     }
-    if (led) { /* who leads instead is known by its term, also later */
+    if (led) { /* the leader is unknown until a later term is reported */
         shard_leader_tell(s, &id, -1, 0);
     }
     return false;
 }
 
-/* True: it is not offline yet. */
+/* Returns true if the replica is still open and the caller must retry. */
 static bool take_offline(struct broker_shard *s, struct shard_partition *sp,
                          uint64_t until_ms)
 {
     struct partition_id id = sp->id;
-    if (shard_take_out(s, sp, until_ms)) {
+    if (shard_try_close_replica(s, sp, until_ms)) {
         return true;
     }
     offline_add(s, &id);
     return false;
 }
 
-static void take_out_all(struct env_timer *timer)
+static void close_failed_replicas(struct env_timer *timer)
 {
     struct broker_shard *s = timer->arg;
     struct shard_partition *sp, *next;
@@ -256,7 +260,7 @@ static void take_out_all(struct env_timer *timer)
         if (until_ms == 0 || sp->partition == NULL) {
             continue;
         }
-        if (++n > AT_ONCE) {
+        if (++n > CLOSES_PER_STEP) {
             waits = true;
             break;
         }
@@ -267,23 +271,23 @@ static void take_out_all(struct env_timer *timer)
     }
 }
 
-struct disk_news {
+struct failure_notice {
     struct env_post post;
     struct broker_shard *shard;
     int dir;
 };
 
-static void news_arrived(struct env_post *post)
+static void on_failure_notice(struct env_post *post)
 {
-    struct disk_news *news = post->arg;
-    struct broker_shard *s = news->shard;
+    struct failure_notice *notice = post->arg;
+    struct broker_shard *s = notice->shard;
     if (s->disks != NULL && !s->closing) {
-        struct shard_disk *disk = &s->disks->all[news->dir];
+        struct shard_disk *disk = &s->disks->all[notice->dir];
         disk->until_ms = env_now_ms(s->env) + HAND_OVER_MS;
         raft_disk_fail(&disk->raft, ERR_IO);
         env_timer_start(&s->disks->timer, 0);
     }
-    mem_free(news);
+    mem_free(notice);
 }
 
 void shard_disks_fail(struct broker_shard *s, int dir, enum err status)
@@ -300,11 +304,12 @@ void shard_disks_fail(struct broker_shard *s, int dir, enum err status)
               "disk, then restart the broker",
               d->path, err_text(status));
     for (unsigned i = 0; i < b->options.n_shards; i++) {
-        struct disk_news *news = mem_zalloc(sizeof *news);
-        news->post = (struct env_post){.cb = news_arrived, .arg = news};
-        news->shard = b->shards[i];
-        news->dir = dir;
-        env_post(b->shards[i]->env, &news->post);
+        struct failure_notice *notice = mem_zalloc(sizeof *notice);
+        notice->post =
+            (struct env_post){.cb = on_failure_notice, .arg = notice};
+        notice->shard = b->shards[i];
+        notice->dir = dir;
+        env_post(b->shards[i]->env, &notice->post);
     }
 }
 
@@ -314,16 +319,17 @@ static void disk_failed(struct raft_disk *raft, enum err status)
     shard_disks_fail(disk->shard, disk->dir, status);
 }
 
-/* ---- are they there? ----------------------------------------------------- */
+/* ---- directory checks ---------------------------------------------------- */
 static void watch_run(struct env_work *work)
 {
     struct watch *w = work->arg;
     struct broker *b = w->shard->broker;
     for (int i = 1; i < data_dirs_count(b->dirs); i++) {
         const struct data_dir *dir = data_dir(b->dirs, i);
-        w->found[i] = atomic_load(&dir->failed)
-                          ? ERR_OK
-                          : data_dir_look(work->env, dir, broker_node(b));
+        w->found[i] =
+            atomic_load(&dir->failed)
+                ? ERR_OK
+                : data_dir_check_mounted(work->env, dir, broker_node(b));
     }
     data_dirs_forget_missing(work->env, b->dirs);
 }
@@ -332,7 +338,7 @@ static void watch_done(struct env_work *work)
 {
     struct watch *w = work->arg;
     struct broker_shard *s = w->shard;
-    w->looking = false;
+    w->checking = false;
     if (w->over) {
         if (w->disks != NULL) {
             w->disks->watch = NULL;
@@ -348,10 +354,10 @@ static void watch_done(struct env_work *work)
     env_timer_start(&w->timer, WATCH_MS);
 }
 
-static void watch_look(struct env_timer *timer)
+static void watch_submit(struct env_timer *timer)
 {
     struct watch *w = timer->arg;
-    w->looking = true;
+    w->checking = true;
     w->work = (struct env_work){.run = watch_run, .done = watch_done, .arg = w};
     env_work_submit(w->shard->env, ENV_POOL_IO, &w->work);
 }
@@ -365,7 +371,7 @@ static void watch_begin(struct broker_shard *s)
     struct watch *w = mem_zalloc(sizeof *w);
     w->shard = s;
     w->disks = s->disks;
-    env_timer_init(s->env, &w->timer, watch_look, w);
+    env_timer_init(s->env, &w->timer, watch_submit, w);
     env_timer_start(&w->timer, WATCH_MS);
     s->disks->watch = w;
 }
@@ -378,7 +384,7 @@ static void watch_end(struct broker_shard *s)
     }
     env_timer_stop(&w->timer);
     w->over = true;
-    if (!w->looking) {
+    if (!w->checking) {
         s->disks->watch = NULL;
         mem_free(w);
     }
@@ -389,7 +395,7 @@ bool shard_disks_busy(const struct broker_shard *s)
     return s->disks->watch != NULL;
 }
 
-/* ---- beginning and end --------------------------------------------------- */
+/* ---- life cycle ---------------------------------------------------------- */
 void shard_disks_start(struct broker_shard *s)
 {
     struct data_dirs *dirs = s->broker->dirs;
@@ -405,7 +411,7 @@ void shard_disks_start(struct broker_shard *s)
                                         .failed = disk_failed,
                                         .arg = disk};
     }
-    env_timer_init(s->env, &disks->timer, take_out_all, s);
+    env_timer_init(s->env, &disks->timer, close_failed_replicas, s);
     s->disks = disks;
     watch_begin(s);
 }

@@ -1,9 +1,7 @@
-/* The data directories as one shard has them: where a replica's files are, and
- * which replicas are offline because theirs cannot be used. A directory that
- * fails costs those that it has: this broker hands over what it leads of them,
- * and closes them without giving anything up.
- *
- * All on the shard's thread, but for shard_disks_fail. */
+/* A shard's view of the data directories: which directory stores each replica,
+ * and which replicas are offline. When a directory fails, the broker transfers
+ * the leadership of the replicas in it and closes them, without deleting any
+ * data. All functions run on the thread of the given shard. */
 #ifndef BROKER_SHARD_SHARD_DISKS_H
 #define BROKER_SHARD_SHARD_DISKS_H
 
@@ -16,42 +14,45 @@ struct shard_partition;
 struct peer_report;
 
 void shard_disks_start(struct broker_shard *s);
-/* Nothing is taken out any more. */
+/* Stops checking directories and closing the replicas of failed ones. */
 void shard_disks_stop(struct broker_shard *s);
-/* After that: a worker still looks at them. */
+/* After shard_disks_stop: whether a worker is still checking directories. */
 bool shard_disks_busy(const struct broker_shard *s);
 void shard_disks_free(struct broker_shard *s);
 
-/* Where the files of this replica are, or shall be: gives the number of the
- * directory. -1: in one that cannot be used, and so it is offline. */
+/* Finds the replica's directory, or chooses one for a new replica, and returns
+ * its index. If the directory is unusable, marks the replica offline and
+ * returns -1. */
 int shard_place(struct broker_shard *s, const struct partition_id *id,
                 replica_id replica, struct partition_place *out);
-/* It was moved there since the start. */
+/* Records that the replica is now stored in directory `dir`. */
 void shard_place_changed(struct broker_shard *s, const struct partition_id *id,
                          replica_id replica, int dir);
-/* In which directory the replica is; -1: there is none here that is open. */
+/* The index of the replica's directory, or -1 if the replica is not open. */
 int shard_replica_dir(const struct broker_shard *s,
                       const struct partition_id *id);
-/* What is told of a partition that is not open here: who else leads it is the
- * better answer. */
+/* The error for a partition that is not open here: KAFKA_STORAGE_ERROR if it is
+ * offline and no other broker leads it, else NOT_LEADER_OR_FOLLOWER. */
 enum kafka_error shard_absent_error(const struct broker_shard *s,
                                     const struct partition_id *id);
 bool shard_is_offline(const struct broker_shard *s,
                       const struct partition_id *id);
-/* Adds those that are; the version rises whenever they change. */
-void shard_offline_tell(const struct broker_shard *s, struct peer_report *word);
+/* Adds the offline replicas to a peer report. The version increases whenever
+ * that set changes. */
+void shard_offline_report(const struct broker_shard *s,
+                          struct peer_report *report);
 uint64_t shard_offline_version(const struct broker_shard *s);
 /* The replica is offline, because it could not be opened. */
 void shard_open_failed(struct broker_shard *s, const struct partition_id *id,
                        enum err why);
-/* False: it was not offline. */
+/* Clears the offline mark. Returns false if the replica was not offline. */
 bool shard_offline_forget(struct broker_shard *s,
                           const struct partition_id *id);
-/* Closes a replica and keeps all that it has, after its leadership was handed
- * over, or at `until_ms` at the latest. True: it is not yet, ask again. */
-bool shard_take_out(struct broker_shard *s, struct shard_partition *sp,
-                    uint64_t until_ms);
-/* On any shard: the directory cannot be written any more. */
+/* Closes a replica and keeps its data. A leader first tries to transfer
+ * leadership, until `until_ms`. Returns true if the caller must retry. */
+bool shard_try_close_replica(struct broker_shard *s, struct shard_partition *sp,
+                             uint64_t until_ms);
+/* Marks the directory as failed and notifies all shards. */
 void shard_disks_fail(struct broker_shard *s, int dir, enum err status);
 
 #endif

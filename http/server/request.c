@@ -368,7 +368,8 @@ struct http_text http_request_parameter(const struct http_request *request,
     return (struct http_text){0};
 }
 
-bool http_request_asks(const struct http_request *request, const char *name)
+bool http_request_has_parameter(const struct http_request *request,
+                                const char *name)
 {
     return http_request_parameter(request, name).p != NULL;
 }

@@ -103,6 +103,7 @@ struct http_text http_request_field(const struct http_request *request,
 struct http_text http_request_parameter(const struct http_request *request,
                                         const char *name);
 /* Whether the query has this parameter, with any value or none. */
-bool http_request_asks(const struct http_request *request, const char *name);
+bool http_request_has_parameter(const struct http_request *request,
+                                const char *name);
 
 #endif

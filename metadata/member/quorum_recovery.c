@@ -168,7 +168,7 @@ void quorum_recovery_step(struct metadata *m)
     if (m->quorum_recovery.term == 0 || m->group == NULL) {
         return;
     }
-    node_id more = group_who_has_more(m->group);
+    node_id more = group_better_survivor(m->group);
     if (m->role.leader >= 0 && !reached) {
         log_error("metadata",
                   "forced recovery cancelled: broker %d is the controller, so "

@@ -1,8 +1,8 @@
-/* A partition most of whose replicas were on disks that are lost for good goes
- * on from one that is left, which takes part in no majority and may lack
- * what was acknowledged last. So it is done only when somebody asks for it, and
- * when the cluster knows each missing replica to be lost (replace_disk.h): one
- * that is only down may come back, and two groups would acknowledge. */
+/* Restarts a partition from one surviving replica after a majority of its disks
+ * are permanently lost. That replica may lack acknowledged records, so an
+ * operator must request the recovery. Every missing replica must also be
+ * declared lost (replace_disk.h): a replica that is merely down could return,
+ * and two Raft groups would then acknowledge writes. */
 #include "metadata/placement/force_recover.h"
 
 #include <string.h>
@@ -13,7 +13,7 @@
 #include "metadata/placement/replace_disk.h"
 #include "metadata/image/topic_history.h"
 
-/* Beyond any term that the group can have had while nobody told of it. */
+/* Added to the last known term, to exceed terms that were never reported. */
 #define TERMS_LATER 1000
 
 static void add_survivors(const struct image *image,
@@ -41,7 +41,7 @@ int image_survivors(const struct image *image, const struct partition_id *id,
     const struct image_partition *p = &topic->partitions[id->partition];
     int n = 0;
     add_survivors(image, p->replicas, p->n_replicas, out, &n);
-    if (now != NULL) { /* its group may have taken these in */
+    if (now != NULL) { /* these may have joined the Raft group */
         add_survivors(image, now->target, now->n_target, out, &n);
         add_survivors(image, now->given, now->n_given, out, &n);
     }
@@ -87,9 +87,11 @@ enum majority majority_read(int number)
                : MAJORITY_UNKNOWN;
 }
 
-/* One that went on alone may be lost too, before others had what it had. */
-static bool goes_on(const struct decide *d, const struct image_partition *p,
-                    const struct image_move *now)
+/* Whether a forced recovery is in progress and its chosen replica still exists.
+ * That replica can also be lost before it has been copied. */
+static bool is_recovering(const struct decide *d,
+                          const struct image_partition *p,
+                          const struct image_move *now)
 {
     for (int i = 0; now->alone != 0 && i < p->n_replicas; i++) {
         if (p->replicas[i].id == now->alone) {
@@ -104,8 +106,8 @@ static bool goes_on(const struct decide *d, const struct image_partition *p,
     return now->alone != 0;
 }
 
-static int32_t term_beyond(const struct image_partition *p,
-                           const struct image_move *now)
+static int32_t recovery_term(const struct image_partition *p,
+                             const struct image_move *now)
 {
     int32_t known =
         p->leader_epoch > p->members_term ? p->leader_epoch : p->members_term;
@@ -113,7 +115,7 @@ static int32_t term_beyond(const struct image_partition *p,
            (now != NULL && now->alone_term > known ? now->alone_term : known);
 }
 
-static bool has_told(const struct metadata_move *move, node_id node)
+static bool has_reported(const struct metadata_move *move, node_id node)
 {
     for (int i = 0; i < move->n_told; i++) {
         if (move->nodes[i] == node) {
@@ -123,7 +125,8 @@ static bool has_told(const struct metadata_move *move, node_id node)
     return false;
 }
 
-/* The replica that goes on; NULL: `result` says why none may. */
+/* Chooses the replica to recover from, or returns NULL and sets the error in
+ * `result`. */
 static const struct group_replica *choose(const struct decide *d,
                                           const struct group_replica *left,
                                           int n,
@@ -149,7 +152,7 @@ static const struct group_replica *choose(const struct decide *d,
                           node, node);
             return NULL;
         }
-        if (n > 1 && !has_told(move, node)) {
+        if (n > 1 && !has_reported(move, node)) {
             decide_refuse(
                 result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
                 "%d replicas survive, but the replica on broker %d "
@@ -162,7 +165,7 @@ static const struct group_replica *choose(const struct decide *d,
             chosen = &left[i];
         }
     }
-    if (chosen == NULL && n > 0) { /* who asked knew another list */
+    if (chosen == NULL && n > 0) { /* the request's list is outdated */
         decide_refuse(
             result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
             "The partition's replicas changed during the request. Retry.");
@@ -180,8 +183,8 @@ void decide_recover(struct decide *d, const struct image_topic *topic,
                                     .partition = move->partition};
     const struct image_move *now = image_move(d->image, &id);
     struct group_replica left[SURVIVORS_MAX];
-    if (now != NULL && goes_on(d, p, now)) {
-        return; /* it does already */
+    if (now != NULL && is_recovering(d, p, now)) {
+        return; /* a repeated request succeeds */
     }
     if (decide_can_move(d, p) && move->majority != MAJORITY_LOST) {
         decide_refuse(result, KAFKA_ELECTION_NOT_NEEDED,
@@ -203,12 +206,12 @@ void decide_recover(struct decide *d, const struct image_topic *topic,
                       "can reach each other. If they do not, retry.");
         return;
     }
-    ASSERT(one->id != 0 && term_beyond(p, now) > p->leader_epoch);
+    ASSERT(one->id != 0 && recovery_term(p, now) > p->leader_epoch);
     struct image_move next = {.id = id,
                               .n_target = p->n_replicas,
                               .n_origin = p->n_replicas,
                               .alone = one->id,
-                              .alone_term = term_beyond(p, now)};
+                              .alone_term = recovery_term(p, now)};
     memcpy(next.origin, p->replicas, sizeof next.origin);
     for (int i = 0; i < p->n_replicas; i++) {
         next.target[i].node = p->replicas[i].node;

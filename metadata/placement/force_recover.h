@@ -7,42 +7,43 @@
 
 struct decide;
 
-/* Replicas that may have something of the partition: those on disks that nobody
- * has declared lost, also of a move that is under way. How many. */
+/* Lists the replicas whose disks have not been declared lost, including those
+ * of a reassignment in progress. Returns their number. */
 #define SURVIVORS_MAX (3 * GROUP_REPLICAS_MAX)
 int image_survivors(const struct image *image, const struct partition_id *id,
                     struct group_replica out[SURVIVORS_MAX]);
 
-/* One of the partition's replicas, or of those of its move, is lost. */
+/* Whether any replica of the partition, or of its reassignment, is lost. */
 bool image_has_any_lost(const struct image *image,
                         const struct partition_id *id);
-/* Of these voters; UNKNOWN: there are none. */
+/* Whether a majority of `voters` still have their disks; UNKNOWN if n is 0. */
 enum majority image_majority(const struct image *image,
                              const struct group_replica *voters, int n);
-/* Of a number that another broker has sent. */
+/* Decodes a value from another broker. Invalid values become UNKNOWN. */
 enum majority majority_read(int number);
 
-/* DescribeQuorum answers of a partition's own group where its topic is named
- * with this before it, which no topic's name has: leader_epoch is the term of
- * the last entry in the log of the broker asked, the one voter is itself, and
- * its last_caught_up_timestamp when the last record that it has
- * was written. The one observer has the replica's enum replica_condition as its
- * id, and its stored bytes as its end; the error message describes corruption.
- * Its last_fetch_timestamp is shard_stranded_end. */
+/* A DescribeQuorum request with this prefix before the topic name describes the
+ * broker's own replica of that partition. The response reuses these fields:
+ * - leader_epoch: the term of the last log entry
+ * - error_message: a description of any corruption
+ * - the only voter: this broker; last_caught_up_timestamp is the timestamp
+ *   of its last record
+ * - the only observer: replica_id is an enum replica_condition, log_end_offset
+ *   the stored bytes, and last_fetch_timestamp is shard_stranded_end() */
 #define RECOVER_ASKS '/'
-/* With no name behind it, the one voter is the broker itself, and its
- * last_fetch_timestamp is that broker's wall clock. The high watermark is the
- * number of its replicas with unrepaired corruption. */
+/* The prefix alone describes the broker. The only voter's last_fetch_timestamp
+ * is the broker's wall clock, and the high watermark is the number of its
+ * replicas with unrepaired corruption. */
 #define DESCRIBE_SELF_TOPIC "/"
 /* ElectLeaders with this type plus an enum salvage_mode elects no leader: the
  * broker verifies and salvages its own replicas (broker/shard/shard_salvage.h).
  */
 #define ELECT_SALVAGE 100
 
-/* One replica goes on alone, and new ones join it. Where several are left it is
- * the one that `move` names first: the log that ends in the latest term, and is
- * the longest of those, has all that any of the others knows to be committed.
- * So each of them must have told how far its own reaches. */
+/* Makes one surviving replica the only voter, and adds new replicas to it. If
+ * several survive, all must have reported their log ends, and `move` lists the
+ * best first: the longest log of the latest term, which contains every entry
+ * that any survivor knows to be committed. */
 void decide_recover(struct decide *d, const struct image_topic *topic,
                     const struct metadata_move *move,
                     struct metadata_topic_result *result);

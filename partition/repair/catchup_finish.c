@@ -8,7 +8,7 @@
 #include "partition/repair/catchup_internal.h"
 #include "partition/storage/tail.h"
 
-/* Where a chain stands while segments are walked. */
+/* The position in the checksum chain while segments are verified in order. */
 struct walk {
     log_index index;
     uint64_t chain;
@@ -65,8 +65,8 @@ static enum err sync_view(struct segment_view *v)
     return status == ERR_OK ? transfer_sync(v->side.file) : status;
 }
 
-/* A segment without batches: nothing of its log was to be fetched, but the file
- * belongs to it. */
+/* Creates the log file of a segment without batches, for which the transfer
+ * received nothing. */
 static enum err ensure_log(const struct partition_transfer *t,
                            const struct segment *segment)
 {
@@ -86,7 +86,8 @@ static enum err ensure_log(const struct partition_transfer *t,
     return status;
 }
 
-/* A transfer makes no copy of the tail on its way: it does now. */
+/* Saves the backup copy of the log's last partial block, which is not
+ * maintained during a transfer. */
 static enum err save_tail(const struct partition_transfer *t,
                           const struct segment_view *v)
 {
@@ -101,7 +102,8 @@ static enum err save_tail(const struct partition_transfer *t,
                             : status;
 }
 
-/* One received segment; `w` is where the one before it ended. */
+/* Verifies and fsyncs one received segment. `w` is the end of the previous
+ * one. */
 static enum err verify_segment(struct partition_transfer *t, size_t i,
                                struct walk *w)
 {
@@ -142,8 +144,8 @@ static enum err verify_segment(struct partition_transfer *t, size_t i,
     return status;
 }
 
-/* Our last segment before the joint: where it ends there, by the joint's
- * head. */
+/* Shortens the description of the last local segment so that it ends where the
+ * first received segment (the joint) begins. */
 static enum err cut_before_joint(struct partition_transfer *t,
                                  struct segment *ours, struct walk *w)
 {
@@ -165,7 +167,7 @@ static enum err cut_before_joint(struct partition_transfer *t,
     }
     if (status == ERR_OK && (last.chain != head.chain ||
                              side_last_offset(&last).v + 1 != head.base.v)) {
-        status = ERR_CORRUPT; /* not the same log at all */
+        status = ERR_CORRUPT; /* the logs have diverged */
     }
     if (status == ERR_OK) {
         t->cut = ours->slots != slot + side_slots(last.type, last.size);
@@ -243,7 +245,7 @@ static enum err finish_run(struct settle_job *job)
         settled_encode(&t->state, t->log_start, &t->epochs, job->blob);
     job->n_files = job->n_dirs = 0;
     if (t->n_segments > 0 || t->state.snapshot_index.v != 0) {
-        job->dirs[job->n_dirs++] = t->partition->dir; /* it was made */
+        job->dirs[job->n_dirs++] = t->partition->dir; /* may be new */
     }
     return status;
 }
@@ -253,11 +255,11 @@ void transfer_finish(void *sm, struct settle_job *job)
     struct partition *p = sm;
     struct partition_transfer *t = p->catchup.transfer;
     size_t n = partition_segment_count(p);
-    ASSERT(t != NULL && t->at == t->n_parts); /* all was given out */
+    ASSERT(t != NULL && t->at == t->n_parts); /* every part was requested */
     mem_free(t->closed);
     t->closed = mem_zalloc((n + t->n_segments + 1) * sizeof *t->closed);
     t->n_closed = 0;
-    /* Ours up to the joint; none when the leader's log begins behind ours. */
+    /* Keep the local segments before the joint, unless all are replaced. */
     if (!t->replaces_all) {
         kafka_offset joint = t->segments[t->joint].base;
         for (size_t i = 0; i < n; i++) {
@@ -267,15 +269,15 @@ void transfer_finish(void *sm, struct settle_job *job)
             }
         }
     }
-    /* The running replica's copy stays until the switch. */
+    /* Use the other tail area: the current one is needed until the switch. */
     t->state.tail_area = !flush_state(&p->flush)->tail_area;
     job->upto = t->state.index;
     job->run = finish_run;
     job->arg = t;
 }
 
-/* Cuts what lies behind a segment's new end: nobody reads it, but it would
- * look odd to who looks at the files. */
+/* Truncates a segment's files to its new end. The excess is never read, but
+ * would confuse an operator who inspects the files. */
 struct cutting {
     struct env_work work;
     struct partition *partition;
@@ -322,8 +324,10 @@ bool transfer_damage(const void *sm, uint64_t *file)
     return true;
 }
 
-/* What was here already is part of what is checked. */
-static void suspect_own(struct partition *p, const struct partition_transfer *t)
+/* Verification also covers local data at the joint, so a failure there is
+ * reported to the repair of the local segment. */
+static void verify_local_segment(struct partition *p,
+                                 const struct partition_transfer *t)
 {
     kafka_offset at = t->damaged;
     if (at.v < 0 || t->replaces_all || partition_segment_count(p) == 0 ||
@@ -337,8 +341,8 @@ static void suspect_own(struct partition *p, const struct partition_transfer *t)
 void transfer_end(void *sm, bool switched)
 {
     struct partition *p = sm;
-    if (p->catchup.transfer != NULL) { /* else its manifest was refused */
-        suspect_own(p, p->catchup.transfer);
+    if (p->catchup.transfer != NULL) { /* NULL: the manifest was rejected */
+        verify_local_segment(p, p->catchup.transfer);
     }
     if (switched && p->catchup.transfer->dropped) {
         leftovers_keep(p);
@@ -349,7 +353,7 @@ void transfer_end(void *sm, bool switched)
     }
     transfer_free(p->catchup.transfer);
     p->catchup.transfer = NULL;
-    if (switched) { /* the segments are about to be others */
+    if (switched) { /* no compaction: the segments are being replaced */
         log_info("partition", "%s: caught up by state transfer from the leader",
                  p->name);
     } else {

@@ -23,43 +23,42 @@ enum transfer_file {
 struct transfer_part {
     uint64_t number;
     uint64_t from, size;
-    uint64_t asked; /* given out up to here */
+    uint64_t asked; /* requested up to here */
     uint64_t done;  /* written up to here, without a hole */
-    /* Of a log: its batches are checked as far as they end within so many
-     * bytes, which is up to this slot. */
+    /* Log files only: batches are verified up to this byte position and this
+     * segment index slot. */
     uint64_t checked, checked_slot;
 };
 
-/* Ranges that were written while one before them was not: a few, since only a
- * few are under way. */
+/* Ranges written out of order. Only a few requests are in flight at a time. */
 #define LATE_MAX 16
 
 struct partition_transfer {
-    struct log_state state; /* to come */
+    struct log_state state; /* the state after the switch */
     kafka_offset log_start;
     struct epochs epochs;
     struct segment *segments; /* the leader's, with our generations */
     size_t n_segments;
     kafka_offset compacted;
     uint32_t generation; /* of files whose names would collide */
-    size_t joint;        /* number of the first that is received */
-    bool replaces_all;   /* nothing of ours is kept */
+    size_t joint;        /* index of the first received segment */
+    bool replaces_all;   /* no local segment is kept */
     struct here {
         uint64_t bytes, slots;
-    } * here; /* of each segment: what was there already */
+    } * here; /* per segment: the prefix that is already stored locally */
     struct transfer_part *parts;
-    size_t n_parts, at; /* at: the part being given out */
+    size_t n_parts, at; /* at: the part being requested */
     struct catchup_range late[LATE_MAX];
     size_t n_late;
-    bool checking; /* a write under way does */
-    /* Checking failed in the segment of this name, or where ours ends before
-     * it; -1: no. */
+    bool checking; /* a write in flight is also verifying batches */
+    /* Base offset of the segment that failed verification, or that does not
+     * join the local log; -1 if none. */
     kafka_offset damaged;
     /* transfer_finish */
     struct partition *partition;
-    struct segment *closed; /* the list to come */
+    struct segment *closed; /* the closed segments after the switch */
     size_t n_closed;
-    bool cut;     /* the last of ours ends earlier than its file */
+    bool cut;     /* the last local segment must be truncated */
     bool dropped; /* the leader lacks batches after a forced recovery */
 };
 

@@ -29,7 +29,7 @@ static bool parse_segments(struct partition_transfer *t, const uint8_t *at,
     }
     t->compacted.v = get_i64(at);
     t->n_segments = get_u32(at + 8);
-    if (t->n_segments == 0) { /* all that was settled is deleted */
+    if (t->n_segments == 0) { /* all flushed records have been deleted */
         return t->state.slots == 0;
     }
     t->segments = mem_alloc(t->n_segments * sizeof *t->segments);
@@ -72,8 +72,8 @@ static bool parse_manifest(struct partition_transfer *t, raft_term_t term,
                           size - MANIFEST_HEAD - blob);
 }
 
-/* Can our log be cut at `offset`, in front of what the leader has from there
- * on? Not inside a compacted segment: the entry may be gone. */
+/* Whether the local log can end at `offset` and continue with the leader's.
+ * Inside a compacted segment it cannot, because the entry may be gone. */
 static bool can_cut_at(const struct partition *p, kafka_offset offset)
 {
     size_t n = partition_segment_count(p);
@@ -85,17 +85,17 @@ static bool can_cut_at(const struct partition *p, kafka_offset offset)
     return s.base.v >= offset.v || s.end.v <= offset.v || s.compaction == 0;
 }
 
-/* Is ours a beginning of theirs, so that the rest may be written behind it? */
-static bool begins(const struct segment *ours, const struct segment *theirs)
+/* Whether the local segment is a prefix of the leader's and can be extended. */
+static bool is_prefix(const struct segment *ours, const struct segment *theirs)
 {
     return ours->compaction == theirs->compaction &&
            ours->bytes <= theirs->bytes && ours->slots <= theirs->slots;
 }
 
-/* Names for the files to be received: none that the running replica uses but of
- * those that go on in the same file. The active one, which is the last, has
- * generation 0; so has ours of its name if it was never compacted, and then it
- * cannot be longer. */
+/* Chooses the generation, and so the file name, of each received segment. It
+ * must not collide with a local file, unless it extends that file. The last
+ * (active) segment must have generation 0; a local segment of that name was
+ * never compacted, and cannot be longer. */
 static bool choose_names(const struct partition *p,
                          struct partition_transfer *t)
 {
@@ -110,13 +110,13 @@ static bool choose_names(const struct partition *p,
             ours = partition_segment_at(p, same);
         }
         theirs->generation = 0;
-        if (same < n && begins(&ours, theirs) &&
+        if (same < n && is_prefix(&ours, theirs) &&
             (!last || ours.generation == 0)) {
             theirs->generation = ours.generation;
             t->here[i] = (struct here){ours.bytes, ours.slots};
         } else if (theirs->compaction != 0 || ours.generation == 0) {
             if (last) {
-                return false; /* behind its own checkpoint: makes no sense */
+                return false; /* the leader's active segment is shorter */
             }
             theirs->generation = t->generation;
         }
@@ -124,9 +124,9 @@ static bool choose_names(const struct partition *p,
     return true;
 }
 
-/* Where the leader's log joins ours: in the segment of our last batch. One that
- * begins just behind it may follow on entries that are no batches, which lie
- * at the end of the segment before and which we may lack. False: nowhere. */
+/* Finds the joint: the leader's segment that contains the last local batch.
+ * Starting with the next segment could skip trailing entries that are not
+ * batches. Returns false if the logs cannot be joined. */
 static bool find_joint(const struct partition *p, struct partition_transfer *t)
 {
     t->joint = 0;
@@ -144,8 +144,8 @@ static bool find_joint(const struct partition *p, struct partition_transfer *t)
     kafka_offset joint = t->segments[t->joint].base;
     t->replaces_all =
         joint.v >= flush_state(&p->flush)->next.v || !can_cut_at(p, joint);
-    /* What the leader took out behind the joint may have been what made older
-     * records of ours, in front of it, count no more. */
+    /* If the leader has compacted past the joint, it may have removed
+     * tombstones for older local records. Replace the whole log. */
     if (t->compacted.v > joint.v &&
         t->compacted.v > segments_compacted(&p->segments).v) {
         t->joint = 0;
@@ -175,14 +175,14 @@ static void plan_parts(struct partition_transfer *t)
     for (size_t i = t->joint; i < t->n_segments; i++) {
         const struct segment *s = &t->segments[i];
         uint64_t bytes = t->here[i].bytes, slots = t->here[i].slots;
-        /* The side file first: batches are checked by it. */
+        /* Request the segment index first: it is needed to verify batches. */
         add_part(t, transfer_file_number(s->base.v, TRANSFER_SIDE),
                  slots == 0 ? 0 : side_offset(slots), side_offset(s->slots), 0);
         add_part(t, transfer_file_number(s->base.v, TRANSFER_LOG), bytes,
                  s->bytes, slots);
     }
-    /* One of the same name is what we start from until the switch: it must not
-     * be written over, and says the same. */
+    /* A local snapshot at the same index is equivalent. It must not be
+     * overwritten, because a restart before the switch needs it. */
     const struct log_state *ours = flush_state(&t->partition->flush);
     bool have = t->state.snapshot_index.v == ours->snapshot_index.v;
     if (t->state.snapshot_index.v != 0 && !have) {
@@ -216,7 +216,7 @@ struct transfer_part *transfer_part_numbered(const struct partition_transfer *t,
     return NULL;
 }
 
-/* Both parts are of the same file, here and there? */
+/* Whether both parts have the same source file and the same local file. */
 static bool same_file(const struct partition_transfer *t,
                       const struct transfer_part *part,
                       const struct partition_transfer *old,
@@ -230,10 +230,10 @@ static bool same_file(const struct partition_transfer *t,
                                          a->compaction == b->compaction);
 }
 
-/* What was written for the manifest before needs no second time: files only
- * grow. */
-static void take_over(struct partition_transfer *t,
-                      const struct partition_transfer *old)
+/* Keeps the data received for the previous manifest. It is still valid, because
+ * files only grow. */
+static void reuse_received(struct partition_transfer *t,
+                           const struct partition_transfer *old)
 {
     for (size_t i = 0; i < t->n_parts; i++) {
         for (size_t k = 0; k < old->n_parts; k++) {
@@ -286,12 +286,12 @@ enum err transfer_begin(void *sm, log_index index, raft_term_t term,
     struct partition *p = sm;
     struct partition_transfer *t = mem_zalloc(sizeof *t);
     ASSERT(!flush_is_running(
-        &p->flush)); /* it would write over what is received */
+        &p->flush)); /* a flush would overwrite received data */
     if (segments_switching(&p->segments) ||
         segments_retired_count(&p->segments) > 0 ||
         segments_removals(&p->segments) > 0) {
         mem_free(t);
-        return ERR_NOT_READY; /* names are being given free */
+        return ERR_NOT_READY; /* old files are still being removed */
     }
     t->partition = p;
     t->damaged.v = -1;
@@ -306,7 +306,7 @@ enum err transfer_begin(void *sm, log_index index, raft_term_t term,
     }
     plan_parts(t);
     if (p->catchup.transfer != NULL) {
-        take_over(t, p->catchup.transfer);
+        reuse_received(t, p->catchup.transfer);
         delete_outdated(t, p->catchup.transfer);
         transfer_free(p->catchup.transfer);
     }

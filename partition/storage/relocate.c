@@ -252,7 +252,7 @@ static void note_file(void *arg, const char *name)
     }
 }
 
-enum relocation_state relocation_look(struct env *env, const char *dir)
+enum relocation_state relocation_read_state(struct env *env, const char *dir)
 {
     enum relocation_state state = RELOCATION_EMPTY;
     enum err e = env_dir_list(env, dir, note_file, &state);

@@ -70,7 +70,7 @@ enum relocation_state {
     RELOCATION_MOVED_AWAY
 };
 /* Reads the markers in a replica's directory. */
-enum relocation_state relocation_look(struct env *env, const char *dir);
+enum relocation_state relocation_read_state(struct env *env, const char *dir);
 /* Marks the copy as complete, so that it is valid without the old directory. */
 MUST_USE enum err relocation_complete(struct env *env, const char *dir);
 

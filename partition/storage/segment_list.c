@@ -70,7 +70,7 @@ static void retired_remove(struct partition *p);
 static void view_take(struct partition *p, size_t i, bool past_cache,
                       struct segment_view *view)
 {
-    ASSERT(view->era == 0 && view->log.cached == NULL); /* given back */
+    ASSERT(view->era == 0 && view->log.cached == NULL); /* not in use */
     view->env = p->env;
     view->dir = p->dir;
     view->segment = partition_segment_at(p, i);
@@ -102,7 +102,7 @@ void partition_view_give(struct partition *p, struct segment_view *view)
     file_cache_give(p->shard->files, &view->log);
     file_cache_give(p->shard->files, &view->side);
     if (view->era == 0) {
-        return; /* was not taken */
+        return; /* the view was never acquired */
     }
     uint32_t *views = view->era == p->segments.era ? &p->segments.views
                                                    : &p->segments.views_before;
@@ -177,8 +177,8 @@ static void removal_run(struct env_work *work)
     struct removal *r = work->arg;
     char path[LIMIT_PATH];
     for (size_t i = 0; i < r->n; i++) {
-        /* Not synced, and a failure is no loss: at the next start whatever the
-         * checkpoint does not name is removed. */
+        /* No fsync or error handling is needed: startup removes every file that
+         * the checkpoint does not reference. */
         segment_file(path, r->partition->dir, &r->segments[i], "log");
         (void)!env_file_unlink(r->partition->env, path);
         segment_file(path, r->partition->dir, &r->segments[i], "side");
@@ -202,7 +202,7 @@ void segments_remove(struct partition *p, const struct segment *segments,
 {
     ASSERT(n > 0);
     if (raft_disk_is_dead(p->disk)) {
-        return; /* nobody knows which list of segments will be found there */
+        return; /* the segment list on disk may still reference them */
     }
     struct removal *r = mem_zalloc(sizeof *r + n * sizeof r->segments[0]);
     r->partition = p;
@@ -287,8 +287,8 @@ enum err segments_load(struct partition *p)
         if (s->generation >= p->segments.next_generation) {
             p->segments.next_generation = s->generation + 1;
         }
-        /* The list may be that of a transfer which came to nothing: what never
-         * was compacted is looked at again. */
+        /* An aborted transfer may have written this list. Make sure that
+         * uncompacted segments are still considered for compaction. */
         if (s->compaction == 0 && s->base.v < p->segments.compacted.v) {
             p->segments.compacted = s->base;
         }
@@ -299,7 +299,7 @@ enum err segments_load(struct partition *p)
     if (partition_segment_at(p, 0).base.v > p->log_start.v) {
         return ERR_CORRUPT; /* a segment is missing */
     }
-    /* Closed segments below the log start are gone or about to. */
+    /* Closed segments below the log start offset are already being deleted. */
     size_t n = 0;
     while (n < p->segments.n_closed &&
            partition_segment_at(p, n + 1).base.v <= p->log_start.v) {
@@ -344,7 +344,7 @@ void segments_check(const struct partition *p)
     ASSERT(!p->segments.switching || !transfer_is_receiving(&p->catchup));
     ASSERT((p->segments.retired == NULL) == (p->segments.n_retired == 0));
     ASSERT((p->segments.n_retired == 0) == (p->segments.views_before == 0));
-    ASSERT(p->segments.era != 0); /* a view's: it is not taken */
+    ASSERT(p->segments.era != 0); /* 0 marks an unused view */
     if (assert_is_thorough()) {
         check_closed(p);
     }

@@ -76,7 +76,7 @@ void group_tick(struct group *g)
     unusable_tick(g);
     proof_tick(g);
     rollback_tick(g);
-    in_sync_look(g);
+    in_sync_recompute(g);
     if (g->raft.state == RAFT_LEADER &&
         group_should_depose(g, g->host->options.node))
         leader_transfer_resign(g);

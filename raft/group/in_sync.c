@@ -39,7 +39,7 @@ void in_sync_acked(struct group *g, struct group_peer *peer, uint64_t index)
         (index >= commit || now - peer->in_sync.goal_ms <= NEAR_MS)) {
         peer->in_sync.joined = true;
         peer->in_sync.caught_up_ms = now;
-        in_sync_look(g);
+        in_sync_recompute(g);
     }
     peer->in_sync.goal =
         commit > peer->in_sync.goal ? commit : peer->in_sync.goal;
@@ -100,7 +100,7 @@ static void set_lagging(struct group *g, uint64_t lagging)
     host->in_sync.version++;
 }
 
-void in_sync_look(struct group *g)
+void in_sync_recompute(struct group *g)
 {
     uint64_t now = group_now(g);
 
@@ -120,7 +120,7 @@ void in_sync_lost(struct group *g, struct group_peer *peer)
 {
     ASSERT(g->raft.state == RAFT_LEADER);
     peer->in_sync.joined = false;
-    in_sync_look(g);
+    in_sync_recompute(g);
 }
 
 void in_sync_peer_down(struct group *g, node_id node)

@@ -76,7 +76,7 @@ void in_sync_lost(struct group *group, struct group_peer *peer);
 bool in_sync_is(const struct group *group, const struct group_peer *peer);
 /* Recomputes the lagging replicas, after time has passed or a broker went
  * down. */
-void in_sync_look(struct group *group);
+void in_sync_recompute(struct group *group);
 /* The broker is gone: its replicas have to catch up again. */
 void in_sync_peer_down(struct group *group, node_id node);
 /* The peers were renumbered, and these are their new bits. */

@@ -47,7 +47,7 @@ bool force_recover_contradicts(struct group *g, const struct message *m,
     return g->force_recover.contradicted;
 }
 
-node_id group_who_has_more(const struct group *g)
+node_id group_better_survivor(const struct group *g)
 {
     return g->force_recover.longer_ms != 0 &&
                    group_now(g) - g->force_recover.longer_ms < MORE_MS

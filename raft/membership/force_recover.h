@@ -29,7 +29,7 @@ bool force_recover_contradicts(struct group *group,
 
 /* The broker that recently requested votes with a longer log than ours, and so
  * is the better survivor; or -1. */
-node_id group_who_has_more(const struct group *group);
+node_id group_better_survivor(const struct group *group);
 /* Whether another replica was force-recovered without entries that are
  * committed here, so that the two logs have diverged. */
 bool group_is_contradicted(const struct group *group);

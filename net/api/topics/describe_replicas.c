@@ -1,5 +1,5 @@
-/* What this broker's replicas of partitions have, also where nobody leads: for
- * who is to decide what a lost majority costs
+/* Describes this broker's replicas, even of leaderless partitions, so that an
+ * operator can see what a forced recovery would lose
  * (metadata/placement/force_recover.h). */
 #include "broker/shard/shard_salvage.h"
 #include "metadata/placement/force_recover.h"
@@ -18,7 +18,7 @@ struct replicas_call {
     struct partition_fan fan;
     const struct describe_quorum_request *in;
     struct describe_quorum_response out;
-    /* the topic gone through */
+    /* the topic being processed */
     const struct image_topic *topic;
     enum kafka_error error;
 };
@@ -73,8 +73,8 @@ static void part_start(struct partition_step *step, struct partition *p)
     part->out->n_current_voters = 1;
     part->lookup = (struct partition_timestamp){
         .offset = {committed.v - 1}, .cb = lookup_done, .arg = part};
-    /* After a start without a leader, only what is settled is known committed.
-     */
+    /* After a restart without a leader, only records flushed to segments are
+     * known to be committed, so prefer the last uncommitted record. */
     part->self.last_caught_up_timestamp = partition_uncommitted_timestamp(p);
     if (part->self.last_caught_up_timestamp >= 0 ||
         committed.v <= partition_log_start(p).v) {
@@ -86,7 +86,7 @@ static void part_start(struct partition_step *step, struct partition *p)
 
 static void part_back(struct partition_step *step)
 {
-    (void)step; /* all is in its place */
+    (void)step; /* part_start has filled in the response */
 }
 
 static int topic_begin(struct partition_fan *fan, int t)

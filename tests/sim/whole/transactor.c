@@ -110,7 +110,8 @@ static void again(struct transactor *t, uint64_t ms)
     env_timer_start(&t->timer, ms);
 }
 
-void transactor_go(struct transactor *t, enum step step, uint64_t after_ms)
+void transactor_schedule(struct transactor *t, enum step step,
+                         uint64_t after_ms)
 {
     t->step = step;
     again(t, after_ms);
@@ -118,7 +119,7 @@ void transactor_go(struct transactor *t, enum step step, uint64_t after_ms)
 
 static void to_step(struct transactor *t, enum step step)
 {
-    transactor_go(t, step, 0);
+    transactor_schedule(t, step, 0);
 }
 
 /* The coordinator may be elsewhere, or not ready. */

@@ -91,7 +91,8 @@ struct transactor {
 };
 
 /* ---- transactor.c -------------------------------------------------------- */
-void transactor_go(struct transactor *t, enum step step, uint64_t after_ms);
+void transactor_schedule(struct transactor *t, enum step step,
+                         uint64_t after_ms);
 /* Finds the transaction coordinator again, and then repeats the step. */
 void transactor_find_again(struct transactor *t);
 bool transactor_error_passes(enum kafka_error e);

@@ -77,7 +77,7 @@ static void aged(void *arg, const struct answer *a)
     const struct produce_response *in = a->response;
     if (a->fate == FATE_ANSWERED &&
         in->responses[0].partition_responses[0].error_code == KAFKA_NONE) {
-        transactor_go(t, INIT, 0);
+        transactor_schedule(t, INIT, 0);
     } else {
         take_new_id(t);
     }

@@ -40,7 +40,7 @@ static void check_stable_offset(struct transactor *t, int64_t offset)
 static void find_again(struct transactor *t)
 {
     t->offsets.coordinator = -1;
-    transactor_go(t, t->step, prng_between(&t->client.prng, 20, 300));
+    transactor_schedule(t, t->step, prng_between(&t->client.prng, 20, 300));
 }
 
 static void found(void *arg, const struct answer *a)
@@ -50,7 +50,7 @@ static void found(void *arg, const struct answer *a)
     if (t->offsets.coordinator < 0) {
         find_again(t);
     } else {
-        transactor_go(t, t->step, 0);
+        transactor_schedule(t, t->step, 0);
     }
 }
 
@@ -79,7 +79,7 @@ static void added(void *arg, const struct answer *a)
     } else if (in->error_code != KAFKA_NONE) {
         transactor_failed(t, (enum kafka_error)in->error_code);
     } else {
-        transactor_go(t, COMMIT_OFFSET, 0);
+        transactor_schedule(t, COMMIT_OFFSET, 0);
     }
 }
 
@@ -104,7 +104,7 @@ static void committed(void *arg, const struct answer *a)
             ? (enum kafka_error)in->topics[0].partitions[0].error_code
             : KAFKA_REQUEST_TIMED_OUT;
     if (e == KAFKA_NONE) {
-        transactor_go(t, END, 0);
+        transactor_schedule(t, END, 0);
     } else if (is_retriable(e)) {
         t->doubt = true;
         find_again(t);
@@ -153,12 +153,12 @@ static void fetched(void *arg, const struct answer *a)
         check_stable_offset(t, in->topics[0].partitions[0].committed_offset);
         t->offsets.asked = true;
         t->offsets.pause_ms = 0;
-        transactor_go(t, NEXT, 0);
+        transactor_schedule(t, NEXT, 0);
     } else if (e == KAFKA_UNSTABLE_OFFSET_COMMIT) {
         /* Soon, to meet the marker while it is written. */
         uint64_t ms = t->offsets.pause_ms;
         t->offsets.pause_ms = ms < PAUSE_MAX_MS / 2 ? 2 * ms + 1 : PAUSE_MAX_MS;
-        transactor_go(t, ASK_OFFSET, ms);
+        transactor_schedule(t, ASK_OFFSET, ms);
     } else if (is_retriable((enum kafka_error)e)) {
         find_again(t);
     } else {

@@ -29,9 +29,9 @@ START_TEST(test_http_request__reads_what_clients_send)
     ck_assert_int_eq(rq.status, HTTP_OK);
     ck_assert(rq.keep && !rq.head);
     ck_assert(http_text_is(rq.path, "/healthz"));
-    ck_assert(http_request_asks(&rq, "verbose"));
-    ck_assert(http_request_asks(&rq, "x"));
-    ck_assert(!http_request_asks(&rq, "verb"));
+    ck_assert(http_request_has_parameter(&rq, "verbose"));
+    ck_assert(http_request_has_parameter(&rq, "x"));
+    ck_assert(!http_request_has_parameter(&rq, "verb"));
     for (size_t i = 0; i < n; i++) {
         ck_assert_uint_eq(http_request_read(curl, i, HTTP_PROBES, &rq), 0);
     }

@@ -1,6 +1,6 @@
-/* No key is merely accepted: the tests go through the table. One that is not
- * no_op is read somewhere, by name; one that can be changed while a broker runs
- * changes what it does. */
+/* Checks that every configuration key has an effect. The source code must read
+ * each key that is not no_op, and changing a dynamic key must change the
+ * behaviour of a running broker. */
 #include <check.h>
 #include <ftw.h>
 #include <stdio.h>
@@ -71,7 +71,8 @@ static void change(struct alteration *c, void (*fn)(struct env *env, void *arg))
     ck_assert(sim_run_while_not(sim, is_done, c, 20 * SIM_S));
 }
 
-/* Of the topic, of all brokers (-1), or of one; NULL: the default again. */
+/* Sets a key for the topic, one broker, or all brokers (-1). A NULL value
+ * restores the default. */
 static void set_of(node_id node, const struct config_key *key,
                    const char *value)
 {
@@ -92,7 +93,7 @@ static void set(const struct config_key *key, const char *value)
     set_of(-1, key, value);
 }
 
-/* As whoever runs the broker was told at the last change. */
+/* The log settings seen by the last `configured` callback. */
 static char log_settings[2][16];
 
 static void on_configured(void *arg, struct broker *broker)
@@ -105,7 +106,8 @@ static void on_configured(void *arg, struct broker *broker)
     }
 }
 
-/* A broker that an older release has left: the cluster may still rise. */
+/* Starts a broker on an older release's data, so that the feature level can
+ * still be raised. */
 static void begin(void)
 {
     static const struct levels older = {LEVEL_NONE, LEVEL_NONE};
@@ -152,7 +154,7 @@ static void begin(void)
     X(takes_dead_letters)        \
     X(throttled)
 
-/* As the topic's partitions have them now. */
+/* The current settings of the topic's partitions, as text. */
 struct settings {
     char text[800];
 };
@@ -205,7 +207,7 @@ static void other_value(const struct config_key *key, char out[64])
     ck_abort_msg("say here what else %s can be", key->name);
 }
 
-/* The level of a codec counts where the codec does. */
+/* Selects the codec that a compression level key applies to. */
 static void set_codec_of(const struct config_key *key)
 {
     const struct config_key *type =
@@ -216,7 +218,7 @@ static void set_codec_of(const struct config_key *key)
     set(type, end > 0 ? codec : NULL);
 }
 
-/* Whether a change of it reaches the partitions, and its end does. */
+/* Whether both setting and resetting the key reach the partitions. */
 static bool reaches_partitions(const struct config_key *key)
 {
     char value[64];
@@ -349,7 +351,7 @@ static bool limits_connections_to(const struct config_key *key,
     ck_assert_int_eq(n_kept(), TRIES);
     set(key, value);
     ck_assert_int_eq(n_kept(), 2);
-    ck_assert_int_eq(n_kept(), 2); /* those that left count no more */
+    ck_assert_int_eq(n_kept(), 2); /* closed connections do not count */
     set(key, NULL);
     return n_kept() == TRIES;
 }
@@ -364,7 +366,7 @@ static bool limits_an_address(const struct config_key *key)
     return limits_connections_to(key, "10.0.0.8:0," CLIENT_HOST ":2");
 }
 
-/* At one a second, those that would wait too long are closed. */
+/* At one connection per second, those that would wait too long are closed. */
 static bool paces_connections(const struct config_key *key)
 {
     int rounds = 0;
@@ -373,20 +375,20 @@ static bool paces_connections(const struct config_key *key)
         rounds++;
     }
     set(key, NULL);
-    sim_run_for(sim, 10 * SIM_S); /* who waits has a place until its turn */
+    sim_run_for(sim, 10 * SIM_S); /* let the delayed connections drain */
     return rounds > 0 && rounds < 10 && n_kept() == TRIES;
 }
 
-/* ---- the cluster's level ------------------------------------------------- */
+/* ---- feature level ------------------------------------------------------- */
 static unsigned level(void)
 {
     return image_level(metadata_image(broker_metadata(unit.broker)));
 }
 
-static bool lets_the_cluster_rise(const struct config_key *key)
+static bool raises_feature_level(const struct config_key *key)
 {
     if (level() == LEVEL_NEWEST) {
-        return true; /* it was needed before */
+        return true; /* an earlier case has raised the level */
     }
     sim_run_for(sim, 10 * SIM_S);
     ck_assert_uint_eq(level(), LEVEL_NONE);
@@ -408,8 +410,8 @@ static bool reaches_the_log(const struct config_key *key)
     return strcmp(log_settings[i], key->default_value) == 0;
 }
 
-/* ---- how fast a replica is made elsewhere -------------------------------- */
-static bool limits_newcomers(const struct config_key *key)
+/* ---- replication throttle ------------------------------------------------ */
+static bool throttles_new_replicas(const struct config_key *key)
 {
     const struct raft_host *h = broker_shard(unit.broker, 0)->host;
     uint64_t before = h->catchup.newcomers.rate;
@@ -441,7 +443,7 @@ static bool holds_newcomers(const struct config_key *key)
     return h->catchup.newcomers.rate > 0;
 }
 
-/* ---- what is done without being asked (test_drain plays it) -------------- */
+/* ---- automatic replica placement (see also test_drain) ------------------- */
 static struct replica_policy policy(void)
 {
     return replica_policy_read(metadata_image(broker_metadata(unit.broker)),
@@ -467,8 +469,8 @@ static bool takes_for_dead(const struct config_key *key)
     return policy().dead_after_ms == 900000;
 }
 
-/* ---- what a broker is to have -------------------------------------------- */
-static bool relieves_the_broker(const struct config_key *key)
+/* ---- draining and disk replacement --------------------------------------- */
+static bool drains_the_broker(const struct config_key *key)
 {
     const struct raft_host *h = broker_shard(unit.broker, 0)->host;
     ck_assert(!raft_host_is_relieved(h, 1));
@@ -487,7 +489,7 @@ static bool turns_demotion_off(const struct config_key *key)
     return off && fitness_may_demote(s);
 }
 
-/* Not a later drain, though. */
+/* The key ends the current drain, but does not affect a later one. */
 static bool ends_the_drain(const struct config_key *key)
 {
     const struct raft_host *h = broker_shard(unit.broker, 0)->host;
@@ -544,9 +546,9 @@ static void load_record(void *arg, const uint8_t *record, size_t size)
                      ERR_OK);
 }
 
-/* In a copy of what the cluster knows, in which the broker is down: may it come
- * back with another directory? */
-static bool lets_a_new_disk_in(const struct config_key *key)
+/* Checks whether the broker may register with a new data directory, using a
+ * copy of the metadata in which it is down. */
+static bool admits_a_new_disk(const struct config_key *key)
 {
     const struct image *image = metadata_image(broker_metadata(unit.broker));
     char host[] = "", peer[] = "h:1";
@@ -556,7 +558,7 @@ static bool lets_a_new_disk_in(const struct config_key *key)
             .node = 1, .directory = {{7}}, .host = host, .peer_address = peer}};
     struct prng prng;
     if (level() == LEVEL_NONE) {
-        ck_assert(lets_the_cluster_rise(
+        ck_assert(raises_feature_level(
             config_key_find(CONFIG_BROKER, "cluster.finalize.after.ms")));
     }
     prng_seed(&prng, 1);
@@ -581,15 +583,15 @@ static bool lets_a_new_disk_in(const struct config_key *key)
     return !let_in[0] && let_in[1];
 }
 
-/* It takes itself back when it is done; nothing can be moved before the cluster
- * has risen, which comes later here. */
+/* The value "once" resets itself when balancing ends. Moving replicas requires
+ * the feature level to be raised first. */
 static bool balances(const struct config_key *key)
 {
     const struct image *image = metadata_image(broker_metadata(unit.broker));
     const struct config_key *rises =
         config_key_find(CONFIG_BROKER, "cluster.finalize.after.ms");
     if (level() == LEVEL_NONE) {
-        ck_assert(lets_the_cluster_rise(rises));
+        ck_assert(raises_feature_level(rises));
     }
     set(key, "once");
     ck_assert(image_is_balancing(image));
@@ -618,17 +620,17 @@ static bool keeps_deleted_topics(const struct config_key *key)
 }
 
 /* ---- brokers ------------------------------------------------------------- */
-/* Keys that no topic has, and what shows that they work. */
+/* Broker-only keys, each with a function that checks its effect. */
 static const struct {
     const char *key;
     bool (*works)(const struct config_key *key);
 } others[] = {
     {"broker.dead.after.ms", takes_for_dead},
-    {"broker.disk.replace", lets_a_new_disk_in},
-    {"broker.drain", relieves_the_broker},
+    {"broker.disk.replace", admits_a_new_disk},
+    {"broker.drain", drains_the_broker},
     {"broker.drain.until.ms", ends_the_drain},
     {"cluster.balance", balances},
-    {"cluster.finalize.after.ms", lets_the_cluster_rise},
+    {"cluster.finalize.after.ms", raises_feature_level},
     {"cluster.upkeep", keeps_up},
     {"cordoned.log.dirs", cordons_the_broker},
     {"follower.replication.throttled.rate", throttles_only},
@@ -642,7 +644,7 @@ static const struct {
     {"max.connections.per.ip.overrides", limits_an_address},
     {"leader.demotion.enable", turns_demotion_off},
     {"metadata.voter", names_a_voter},
-    {"moves.bytes.per.second", limits_newcomers},
+    {"moves.bytes.per.second", throttles_new_replicas},
     {"moves.paused", holds_newcomers},
     {"topic.delete.grace.ms", keeps_deleted_topics},
 };
@@ -677,8 +679,8 @@ END_TEST
 /* ---- sources ------------------------------------------------------------- */
 static struct buffer sources;
 
-/* All but those that name keys without reading them, or as a client has them.
- */
+/* Collects source files, except those that only list keys or use them as a
+ * client. */
 static int add_source(const char *path, const struct stat *st, int type,
                       struct FTW *at)
 {
@@ -706,7 +708,7 @@ static int add_source(const char *path, const struct stat *st, int type,
     ck_assert_uint_eq(fread(text, 1, (size_t)st->st_size, f),
                       (size_t)st->st_size);
     fclose(f);
-    /* the rules between keys are no use of them */
+    /* A key's appearance in a validation rule does not count as a use. */
     char *rules = strstr(text, "} orders[] = {");
     if (rules != NULL) {
         char *end = strstr(rules, "};");
@@ -725,7 +727,8 @@ static bool is_read(const struct config_key *key)
     return memmem(sources.data, sources.size, name, (size_t)n) != NULL;
 }
 
-/* The broker's defaults of topics' keys are read by their other name. */
+/* Whether a broker key is the default of a topic key, and so is read under the
+ * topic key's name. */
 static bool gives_default(const struct config_key *key)
 {
     const struct config_key *keys;
@@ -751,7 +754,7 @@ static void read_sources(void)
     buffer_append(&sources, "", 1);
 }
 
-/* What reaches the partitions is looked at there. */
+/* Every setting passed to partitions must be read by the partition code. */
 START_TEST(test_settings__every_one_is_used)
 {
     static const char *const fields[] = {
@@ -783,7 +786,7 @@ START_TEST(test_keys__every_one_is_read_or_means_nothing)
                         (scope == CONFIG_BROKER && gives_default(&keys[i]));
             ck_assert_msg(used == !keys[i].no_op, "%s %s", keys[i].name,
                           used ? "is no_op, and read" : "is read nowhere");
-            /* as `config set` and `config get -o wide` tell people */
+            /* `config set` and `config get -o wide` show this text. */
             ck_assert_msg(
                 keys[i].no_op == (strstr(keys[i].doc, "No effect: ") != NULL),
                 "%s must say \"No effect: REASON\" if and only if it is no_op",

@@ -518,7 +518,7 @@ static int remove_broker(struct cli *cli, int32_t id, int32_t with)
         return status;
     }
     json_t *rows = node_plan(&nodes, id);
-    json_t *first = with < 0 ? NULL : node_plan_give(rows, id, with);
+    json_t *first = with < 0 ? NULL : node_plan_substitute(rows, id, with);
     if (cli_has(cli, "dry-run")) {
         node_plan_print(cli, rows);
     }

@@ -211,7 +211,7 @@ json_t *node_plan(const struct nodes *nodes, int32_t id)
     return plan.rows;
 }
 
-json_t *node_plan_give(json_t *rows, int32_t id, int32_t with)
+json_t *node_plan_substitute(json_t *rows, int32_t id, int32_t with)
 {
     json_t *given = json_array(), *row;
     size_t i;

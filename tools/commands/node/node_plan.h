@@ -13,7 +13,7 @@
 json_t *node_plan(const struct nodes *nodes, int32_t id);
 /* Changes "to" so that broker `with` replaces `id`, in the rows that allow it
  * and are not moving yet. Returns those rows. */
-json_t *node_plan_give(json_t *rows, int32_t id, int32_t with);
+json_t *node_plan_substitute(json_t *rows, int32_t id, int32_t with);
 /* As node_plan, for the partitions that the broker leads and their next
  * leaders. */
 json_t *node_plan_leaders(const struct nodes *nodes, int32_t id);

@@ -46,13 +46,13 @@ const char partition_recover_more[] =
     "  flotilla partition force-recover orders --dry-run\n"
     "  flotilla partition force-recover orders payments/3 --yes\n";
 
-static void tell(json_t *row,
-                 const struct elect_leaders_response_partition_result *p,
-                 int *status)
+static void set_election_result(
+    json_t *row, const struct elect_leaders_response_partition_result *p,
+    int *status)
 {
     bool idle = p->error_code == KAFKA_ELECTION_NOT_NEEDED;
     if (idle && json_is_integer(json_object_get(row, "goes_on"))) {
-        /* its replicas know better than metadata that is behind */
+        /* The replicas report no leader, so the metadata is stale. */
         *status = EXIT_REFUSED;
         json_object_set_new(row, "state", json_string("refused"));
         json_object_set_new(
@@ -93,7 +93,8 @@ static void tell(json_t *row,
             : output_bytes(p->error_message.p, (size_t)p->error_message.n));
 }
 
-/* A topic for each row: the answer is in the same order. */
+/* Requests an unclean election. Each row is a separate topic entry, so the
+ * response is in row order. */
 static int recover(const struct cli *cli, json_t *rows)
 {
     void *frame = NULL;
@@ -137,8 +138,9 @@ static int recover(const struct cli *cli, json_t *rows)
         for (int i = 0; i < out.n_replica_election_results && (size_t)i < n;
              i++) {
             if (out.replica_election_results[i].n_partition_result == 1) {
-                tell(json_array_get(rows, (size_t)i),
-                     out.replica_election_results[i].partition_result, &status);
+                set_election_result(
+                    json_array_get(rows, (size_t)i),
+                    out.replica_election_results[i].partition_result, &status);
             }
         }
     }
@@ -253,7 +255,8 @@ const char cluster_recover_more[] =
     "  flotilla cluster force-recover --config "
     "/etc/flotilla/server.properties\n";
 
-static void tell_alone(struct cli *cli, const char *data, bool alone)
+static void print_metadata_recovery(struct cli *cli, const char *data,
+                                    bool alone)
 {
     if (cli_output(cli) == OUTPUT_JSON) {
         json_t *rows =
@@ -296,7 +299,7 @@ int cluster_recover_run(struct cli *cli)
                           "%s: %s. Check --config or -D log.dirs.",
                           data, strerror(errno));
     } else if (cli_has(cli, "dry-run")) {
-        tell_alone(cli, data, false);
+        print_metadata_recovery(cli, data, false);
     } else if (!cli_confirmed(cli,
                               "Recover the metadata from %s alone? Confirm "
                               "only if a majority of the metadata voters have "
@@ -306,7 +309,7 @@ int cluster_recover_run(struct cli *cli)
     } else {
         snprintf(path, sizeof path, "%s/" QUORUM_RECOVERY_FILE, data);
         if (file_write_atomic(path, "0\n")) {
-            tell_alone(cli, data, true);
+            print_metadata_recovery(cli, data, true);
         } else {
             status = cli_fail(cli, EXIT_FAILED, "Cannot write %s: %s.", path,
                               strerror(errno));

@@ -75,7 +75,7 @@ static void add_replica(json_t *row, const struct node *node,
     bool has_condition = p->n_observers == 1 &&
                          (uint32_t)p->observers->replica_id <= REPLICA_UNUSABLE;
     if (!open && !has_condition) {
-        return; /* it has none */
+        return; /* the broker has no replica */
     }
     json_t *one =
         !open ? json_pack("{s:i, s:n, s:n, s:n, s:n}", "node", (int)node->id,
@@ -111,8 +111,10 @@ static void add_replica(json_t *row, const struct node *node,
     }
 }
 
-/* A topic for each row: the answer is in the same order. */
-static bool ask(const struct cli *cli, const struct node *node, json_t *rows)
+/* Adds one broker's replicas to the rows. Each row is a separate topic entry,
+ * so the response is in row order. */
+static bool query_broker(const struct cli *cli, const struct node *node,
+                         json_t *rows)
 {
     char why[256];
     void *frame = NULL;
@@ -142,8 +144,8 @@ static bool ask(const struct cli *cli, const struct node *node, json_t *rows)
         in.topics[i].partitions->partition_index =
             (int32_t)number(row, "partition");
     }
-    bool told = wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
-    if (told) {
+    bool ok = wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
+    if (ok) {
         for (size_t i = 0; i < n && (int)i < out.n_topics; i++) {
             if (out.topics[i].n_partitions == 1) {
                 add_replica(json_array_get(rows, i), node,
@@ -153,12 +155,12 @@ static bool ask(const struct cli *cli, const struct node *node, json_t *rows)
     }
     mem_free(frame);
     arena_free(&arena);
-    return told;
+    return ok;
 }
 
-/* What the cluster would answer, where that can be seen from here. `heard`: the
- * brokers that have told. */
-static void dry_run_check(json_t *row, const json_t *heard)
+/* Predicts the controller's decision as far as possible. `responded` lists the
+ * brokers that described their replicas. */
+static void dry_run_check(json_t *row, const json_t *responded)
 {
     size_t i;
     const json_t *node;
@@ -170,7 +172,7 @@ static void dry_run_check(json_t *row, const json_t *heard)
     json_array_foreach(json_object_get(row, "from"), i, node)
     {
         int id = (int)json_integer_value(node);
-        if (why == NULL && !move_state_has(heard, id)) {
+        if (why == NULL && !move_state_has(responded, id)) {
             why = json_sprintf(
                 "Start broker %d. If its disk is lost, start it with an empty "
                 "data directory and run `flotilla node replace-disk %d`.",
@@ -207,7 +209,7 @@ void survivors_add(const struct cli *cli, json_t *rows)
     char why[256];
     struct nodes nodes;
     size_t i;
-    json_t *row, *heard = json_array();
+    json_t *row, *responded = json_array();
     json_array_foreach(rows, i, row)
     {
         json_object_set_new(row, "left", json_array());
@@ -215,18 +217,19 @@ void survivors_add(const struct cli *cli, json_t *rows)
     if (nodes_ask_brokers(cli, client_addresses(cli), client_timeout_ms(cli),
                           &nodes, why, sizeof why)) {
         for (int k = 0; k < nodes.n; k++) {
-            if (nodes.list[k].up && ask(cli, &nodes.list[k], rows)) {
-                json_array_append_new(heard, json_integer(nodes.list[k].id));
+            if (nodes.list[k].up && query_broker(cli, &nodes.list[k], rows)) {
+                json_array_append_new(responded,
+                                      json_integer(nodes.list[k].id));
             }
         }
         nodes_free(&nodes);
     }
     json_array_foreach(rows, i, row)
     {
-        dry_run_check(row, heard);
+        dry_run_check(row, responded);
         add_loss(row);
     }
-    json_decref(heard);
+    json_decref(responded);
 }
 
 void survivors_print(const struct cli *cli, const json_t *rows)

@@ -8,17 +8,18 @@
 #include "partition/partition.h"
 #include "tools/cli/cli.h"
 
-/* Adds to each row (topic, partition, from): "left", a list of {node, term,
- * end, committed, last_record, address, leads, condition, problem, bytes,
- * stranded_end}, the one that would go on first; "goes_on", its node;
- * "lost_from", the offset from which on all is lost that only others had, and
- * "lost_since", when the record before that was written. null: nobody says, or
- * nothing is lost since somebody leads. Sets "state" and "why" to what would
- * come of asking for it. */
+/* Queries the brokers, and adds to each row {topic, partition, from}:
+ * - "left": the surviving replicas, best first, as {node, term, end, committed,
+ *   last_record, address, leads, condition, problem, bytes, stranded_end}
+ * - "state", "why": the predicted result of a forced recovery
+ * - "goes_on": the broker that would become the leader
+ * - "lost_from": the first offset that would be lost
+ * - "lost_since": the timestamp of the last surviving record
+ * The last three are null if they are unknown or the partition has a leader. */
 void survivors_add(const struct cli *cli, json_t *rows);
 /* For an element of "left". Older releases report no condition. */
 bool survivor_is(const json_t *replica, enum replica_condition condition);
-/* A table with a line for each replica that is left. */
+/* Prints a table with one row per surviving replica. */
 void survivors_print(const struct cli *cli, const json_t *rows);
 
 #endif
