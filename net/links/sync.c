@@ -135,6 +135,8 @@ static void on_synced(struct round *round)
         set_error(task, link->name, s->error);
     }
     if (link == NULL || s->error != NULL) {
+        /* An outage of the source does not show that producers have stopped. */
+        task->standstill.holds = false;
         survey_free(s);
         return;
     }

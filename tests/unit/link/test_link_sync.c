@@ -358,6 +358,27 @@ START_TEST(test_promotion__waits_for_producers_and_survives_the_controller)
 }
 END_TEST
 
+START_TEST(test_promotion__does_not_take_an_outage_for_stopped_producers)
+{
+    begin();
+    site_link(&b, LINK_PROMOTE, "");
+    sim_run_for(link_sim, 1500 * SIM_MS);
+    for (int i = 0; i < a.n * b.n; i++) {
+        sim_net_cut_both(link_sim, a.units[i % a.n].node,
+                         b.units[i / a.n].node);
+    }
+    EVENTUALLY(site_mirror_is(&b, "t", "promoting", "needs the source"));
+    sim_net_heal_all(link_sim);
+    while (site_mirror_is(&b, "t", "promoting", "needs the source")) {
+        sim_run_for(link_sim, 50 * SIM_MS);
+    }
+    sim_run_for(link_sim, 1500 * SIM_MS);
+    ck_assert_int_eq(site_produce(&a, "t", 1), KAFKA_NONE);
+    EVENTUALLY(site_link_is(&b, "stopped", ""));
+    ck_assert_int_eq(site_end(&b, "t"), site_end(&a, "t"));
+}
+END_TEST
+
 START_TEST(test_promotion_of_a_topic__waits_for_its_consumers_and_the_source)
 {
     begin();
@@ -642,6 +663,8 @@ int main(void)
     tcase_add_test(tc, test_password__is_neither_described_nor_logged);
     tcase_add_test(
         tc, test_promotion__waits_for_producers_and_survives_the_controller);
+    tcase_add_test(
+        tc, test_promotion__does_not_take_an_outage_for_stopped_producers);
     tcase_add_test(
         tc, test_promotion_of_a_topic__waits_for_its_consumers_and_the_source);
     tcase_add_test(
