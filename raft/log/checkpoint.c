@@ -264,6 +264,9 @@ static enum err save_copy(struct env *env, const char *dir, const void *bytes,
     e = e == ERR_OK && old_size > size ? env_file_truncate(file, size) : e;
     e = e == ERR_OK ? env_file_sync(file) : e;
     env_file_close(file);
+    if (err_is_shortage(e)) { /* the broker continues: leave no stale copy */
+        (void)!env_file_unlink(env, path);
+    }
     return e == ERR_OK && old_size == 0 ? env_dir_sync(env, dir) : e;
 }
 

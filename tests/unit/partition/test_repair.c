@@ -830,7 +830,7 @@ static const struct {
     bool logged; /* nothing is settled */
 } swept[] = {{".log", false},           {".side", false},
              {".producers", false},     {"/segments", false},
-             {"checkpoint-", false},    {"wal.meta", false},
+             {"checkpoint-0", false},   {"wal.meta", false},
              {"wal-00000001.log", true}};
 
 START_TEST(test_repair__every_byte)
