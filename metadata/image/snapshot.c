@@ -243,7 +243,7 @@ enum err snapshot_read(
         log_warn("metadata", "cannot read %s: %s; trying its copy", paths[0],
                  err_text(status[0]));
     }
-    enum err e = status[used];
+    enum err e = status[used] == ERR_NOT_FOUND ? status[0] : status[used];
     if (e == ERR_OK) {
         e = snapshot_parse(data[used], (size_t)ref->size + SNAPSHOT_HEAD, ref,
                            each, arg);
