@@ -242,7 +242,7 @@ bool produce_may_append(struct partition *p, struct partition_produce *req)
         return false;
     }
     if (!req->own && o->refuses != NULL) {
-        why = o->refuses(o->refuses_arg, &p->id);
+        why = o->refuses(o->refuses_arg, &p->id, req->acks);
     }
     if (why != NULL) {
         produce_turn_away(req, KAFKA_KAFKA_STORAGE_ERROR, why);

@@ -77,7 +77,7 @@ struct partition_shard_options {
     uint32_t retention_check_ms;
     /* Why a partition takes no records of clients, though it can: a sentence.
      * NULL: it does. Itself NULL: all do, always. */
-    const char *(*refuses)(void *arg, const struct partition_id *id);
+    const char *(*refuses)(void *arg, const struct partition_id *id, int acks);
     void *refuses_arg;
     /* Needed once a share group is used (share/share_op.h). */
     const struct share_host *share;

@@ -50,7 +50,8 @@ bool shard_replica_is_in_sync(const struct broker_shard *s,
            peer_status_is_in_sync(s->peer_status, id, leader, replica);
 }
 
-const char *shard_refuses_records(void *shard, const struct partition_id *id)
+const char *shard_refuses_records(void *shard, const struct partition_id *id,
+                                  int acks)
 {
     const struct broker_shard *s = shard;
     ASSERT(env_is_current(s->env));
@@ -61,7 +62,7 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id)
          disk_space_level(data_dir(dirs, own)->space) != DISK_ROOM)) {
         return "The broker's disk is full";
     }
-    if (fitness_is_stalled(s)) {
+    if (acks != 0 && fitness_is_stalled(s)) { /* acks=0 is never retried */
         return "The broker's disk does not complete writes";
     }
     if (!peer_status_any_full(s->peer_status)) {

@@ -112,7 +112,8 @@ bool shard_replica_is_in_sync(const struct broker_shard *s,
 /* Why a partition that is led here takes no records of clients: disks are full
  * or stalled. A sentence, or NULL. `shard` is a struct broker_shard; on its own
  * thread. */
-const char *shard_refuses_records(void *shard, const struct partition_id *id);
+const char *shard_refuses_records(void *shard, const struct partition_id *id,
+                                  int acks);
 /* Leader and epoch to tell clients: the newer of recorded and known here. */
 void shard_leader_of(const struct broker_shard *s,
                      const struct image_topic *topic, int32_t partition,

@@ -343,6 +343,8 @@ START_TEST(test_demotion__a_stalled_leader_without_successor_fails_produces)
     ck_assert_int_eq(produce(0, "few"), KAFKA_REQUEST_TIMED_OUT);
     ck_assert_uint_lt(sim_now_ns(sim) - began, 4 * SIM_S);
     ck_assert_int_eq(produce(0, "few"), KAFKA_KAFKA_STORAGE_ERROR);
+    ck_assert_ptr_null(shard_refuses_records(broker_shard(units[0].broker, 0),
+                                             &(struct partition_id){0}, 0));
     sim_run_for(sim, 30 * SIM_S);
     ck_assert_int_eq(produce(0, "few"), KAFKA_NONE);
     end();
