@@ -892,6 +892,9 @@ START_TEST(test_wal__flush_in_the_wrong_place)
     model_crash(&m, SIM_DROP_ALL);
     uint64_t end = log_end(&last);
     ck_assert_uint_eq(end, 9 * WAL_BLOCK);
+    /* The receipts would reveal the missing flush too. */
+    ck_assert_int_eq(
+        env_file_unlink(sim_env(m.node, 0), "/data/log/wal.receipts"), ERR_OK);
     copy_block(2 * WAL_BLOCK, end); /* valid, and of this file and lap */
     ck_assert_int_eq(model_open(&m), ERR_CORRUPT);
     copy_block(end + WAL_BLOCK, end);
