@@ -217,20 +217,22 @@ static bool is_isolated(const struct fitness_cluster *c, int x, uint64_t broken)
 static uint64_t blame(const struct fitness_cluster *c, int x, int n_broken)
 {
     bool faulty = most_links_lose(c, x, FITNESS_SOME_LOSS);
-    bool seen_failing = false, blamed = false;
+    bool lossy = false, seen_failing = false, blamed = false;
     for (int i = 0; i < c->n; i++) {
         const struct fitness_entry *e = entry(c, i, x);
         faulty |= e->cause != FITNESS_OK && e->cause != FITNESS_LINK_DOWN;
+        lossy |= e->cause == FITNESS_PACKET_LOSS;
         seen_failing |= e->unstable;
         blamed |= e->cause == FITNESS_LINK_DOWN;
     }
-    int rank = 8 * n_broken + 4 * faulty + 2 * seen_failing + blamed;
+    int rank = 8 * (LIMIT_BROKERS * lossy + n_broken) + 4 * faulty + 2 * seen_failing + blamed;
     return (uint64_t)rank << 32 | (uint32_t)c->brokers[x].node;
 }
 
 /* Leaders must reach each other, for example to write transaction markers. So
- * one end of each broken link is unfit: the one with more broken links, or with
- * another fault, or that is already blamed, or with the higher id. */
+ * one end of each broken link is unfit: the one known to lose packets, or with
+ * more broken links, or with another fault, or that is already blamed, or with
+ * the higher id. */
 static void blame_links(const struct fitness_cluster *c, const uint64_t *broken,
                         enum fitness_cause *out)
 {

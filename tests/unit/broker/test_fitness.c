@@ -172,6 +172,17 @@ START_TEST(test_fitness__loss_must_single_out_a_broker)
 }
 END_TEST
 
+START_TEST(test_fitness__links_to_lossy_brokers_are_blamed_on_them)
+{
+    healthy(5);
+    for (int lossy = 0; lossy < 2; lossy++) {
+        reports[3].entries[lossy].cause = FITNESS_PACKET_LOSS;
+        cut(lossy, 4, QUALITY_STUCK);
+    }
+    ck_assert_str_eq(judge(2), "LL...");
+}
+END_TEST
+
 START_TEST(test_fitness__the_worst_minority_is_demoted)
 {
     healthy(3);
@@ -350,6 +361,7 @@ int main(void)
     tcase_add_test(c, test_fitness__a_finding_reaches_the_far_end_of_a_cut);
     tcase_add_test(c, test_fitness__a_dead_broker_is_no_broken_link);
     tcase_add_test(c, test_fitness__loss_must_single_out_a_broker);
+    tcase_add_test(c, test_fitness__links_to_lossy_brokers_are_blamed_on_them);
     tcase_add_test(c, test_fitness__the_worst_minority_is_demoted);
     tcase_add_test(c, test_fitness__no_reports_demote_half_of_the_brokers);
     tcase_add_test(c, test_fitness__the_backoff_grows_and_is_reset);
