@@ -88,6 +88,16 @@ def operation(name: str, summary: str, result: Json, where: str = "path", **valu
     }
 
 
+def acl_operations(request: Json) -> Json:
+    fields = request["properties"]["creations"]["items"]["properties"]
+    acl = object_of(fields | {"warning": {"type": ["string", "null"]}})
+    acls = object_of({"acls": {"type": "array", "items": acl}})
+    summary = "Create ACLs with the command line's input rules"
+    post = operation("add_acls", summary, acls, "query", validate_only=SCALARS["bool"])
+    post["requestBody"] = {"required": True, **content(request)}
+    return {"get": operation("list_acls", "List the ACLs with their warnings", acls), "post": post}
+
+
 def paths() -> Iterator[tuple[str, Json]]:
     settings = object_of({"cluster_name": STRING, "schema_registry": SCALARS["bool"]})
     yield "/v1/console", {"get": operation("settings", "Get the console's settings", settings)}
@@ -104,6 +114,8 @@ def paths() -> Iterator[tuple[str, Json]]:
         post = operation(name, summary, response, "query", **query)
         post["requestBody"] = {"required": True, **content(request)}
         yield f"/v1/admin/{name}", {"post": post}
+        if name == "create_acls":
+            yield "/v1/acls", acl_operations(request)
 
 
 def openapi() -> Json:

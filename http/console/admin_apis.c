@@ -55,9 +55,6 @@ static const struct admin_api {
     {API_STREAMS_GROUP_DESCRIBE, 0},
 };
 
-/* With its field names, JSON is about this much larger than the structs. */
-#define JSON_EXPANSION 4
-
 struct admin_call {
     const struct codec_api *api;
     int16_t version;
@@ -75,7 +72,7 @@ static void on_response(struct rest_call *call, const void *response)
 {
     struct admin_call *a = call->state;
     a->response = response;
-    rest_work(call, call->arena.used * JSON_EXPANSION, write_response,
+    rest_work(call, call->arena.used * CONSOLE_JSON_EXPANSION, write_response,
               rest_respond_ok);
 }
 

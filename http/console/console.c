@@ -24,6 +24,8 @@ static const struct rest_route routes[] = {
     {"GET", "/v1/console", get_settings, 0},
     {"GET", "/v1/console/openapi.json", console_get_openapi, REST_PUBLIC},
     {"POST", "/v1/admin/{api}", console_post_admin, 0},
+    {"GET", "/v1/acls", console_get_acls, REST_NO_QUERY},
+    {"POST", "/v1/acls", console_post_acls, 0},
     {"GET", "/v1/schemas/ids/{id}", console_get_schema, 0},
     {"GET", "/v1/schemas/subjects/{subject}/versions/{version}",
      console_get_subject_version, 0},

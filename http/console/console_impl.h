@@ -4,6 +4,9 @@
 
 #include "http/console/console.h"
 
+/* With its field names, JSON is about this much larger than the structs. */
+#define CONSOLE_JSON_EXPANSION 4
+
 /* console.c: a key of the broker's configuration; "" if it is not set. */
 const char *console_setting(const struct rest_call *call, const char *key);
 
@@ -14,6 +17,10 @@ void console_get_openapi(struct rest_call *call);
 
 /* admin_apis.c */
 void console_post_admin(struct rest_call *call);
+
+/* acls.c */
+void console_get_acls(struct rest_call *call);
+void console_post_acls(struct rest_call *call);
 
 /* registry.c */
 #define CONSOLE_REGISTRY_KEY "console.schema.registry.url"

@@ -1,6 +1,7 @@
 // ACLs, with the numbers of Kafka's protocol.
 
 import { admin } from "../api/admin";
+import { request } from "../api/http";
 
 export interface Acl {
   principal: string;
@@ -10,9 +11,10 @@ export interface Acl {
   resource_type: number;
   resource_name: string;
   resource_pattern_type: number;
+  /** Why the ACL matches nothing, or probably not what its author meant. */
+  warning?: string | null;
 }
 
-const ANY = 1;
 export const DENY = 2;
 export const ALLOW = 3;
 export const LITERAL = 3;
@@ -88,24 +90,12 @@ export const RESOURCES = new Map<number, { name: string; operations: Operation[]
 export const operationName = ({ operation }: Acl) =>
   Object.entries(OPERATIONS).find(([, code]) => code === operation)?.[0] ?? String(operation);
 
-export async function loadAcls(): Promise<Acl[]> {
-  const { resources } = await admin("describe_acls", {
-    resource_type_filter: ANY,
-    resource_name_filter: null,
-    pattern_type_filter: ANY,
-    principal_filter: null,
-    host_filter: null,
-    operation: ANY,
-    permission_type: ANY,
-  });
-  return resources.flatMap(({ resource_type, resource_name, pattern_type, acls }) =>
-    acls.map((acl) => ({
-      ...acl,
-      resource_type,
-      resource_name,
-      resource_pattern_type: pattern_type,
-    })),
-  );
+export const loadAcls = async () => (await request<{ acls: Acl[] }>("GET", ["acls"])).acls;
+
+/** The broker interprets what the user typed, and returns the ACLs that this means. */
+export async function createAcls(creations: Acl[], validateOnly = false): Promise<Acl[]> {
+  const query = { validate_only: String(validateOnly) };
+  return (await request<{ acls: Acl[] }>("POST", ["acls"], { query, body: { creations } })).acls;
 }
 
 /** The filter matches this ACL and no other. */

@@ -4,6 +4,7 @@
 
 #include "metadata/limits.h"
 #include "net/api/api.h"
+#include "net/api/security/acl_wire.h"
 #include "net/api/walk.h"
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
@@ -135,23 +136,12 @@ static void create_start(struct api_metadata_step *step, struct metadata *m)
     metadata_alter_acls(m, call->changes, call->n_changes, 30000, &step->call);
 }
 
-static bool has_nul(struct wire_str s)
-{
-    return s.n > 0 && memchr(s.p, '\0', (size_t)s.n) != NULL;
-}
-
 static void create_one(struct request *rq,
                        const struct create_acls_request_creation *in,
                        struct api_item *item)
 {
     struct create_call *call = rq->handler_data;
-    const struct acl acl = {.resource = (uint8_t)in->resource_type,
-                            .pattern = (uint8_t)in->resource_pattern_type,
-                            .operation = (uint8_t)in->operation,
-                            .permission = (uint8_t)in->permission_type,
-                            .name = api_cstr(rq, in->resource_name),
-                            .principal = api_cstr(rq, in->principal),
-                            .host = api_cstr(rq, in->host)};
+    const struct acl acl = acl_from_wire(in, &rq->arena);
     item->sent = -1;
     if (access_acls(rq) == NULL) {
         item->error = KAFKA_SECURITY_DISABLED;
@@ -162,12 +152,9 @@ static void create_one(struct request *rq,
     if (item->error != KAFKA_NONE) {
         return;
     }
-    if (!acl_is_whole(&acl) || has_nul(in->resource_name) ||
-        has_nul(in->principal) || has_nul(in->host)) {
+    item->message = acl_wire_error(in);
+    if (item->message != NULL) {
         item->error = KAFKA_INVALID_REQUEST;
-        item->message =
-            "Invalid ACL: it has a value that is valid only in a filter, such "
-            "as ANY or MATCH, or a string with a NUL character.";
         return;
     }
     item->sent = call->n_changes;

@@ -31,8 +31,8 @@ def test_files_are_public_small_and_under_a_strict_policy(cluster):
 
 def test_every_route_needs_a_login_and_matches_its_description(cluster):
     bodies = {"describe_acls": {"resource_type_filter": 1, "operation": 1, "permission_type": 1}}
-    for path, item in cluster.http("/v1/console/openapi.json").body["paths"].items():
-        ((method, operation),) = item.items()
+    paths = cluster.http("/v1/console/openapi.json").body["paths"]
+    for path, method, operation in [(p, *pair) for p in paths for pair in paths[p].items()]:
         body = bodies.get(operation["operationId"], {}) if method == "post" else None
         assert (
             cluster.http(path.format(id=1, subject="s", version=1), body, user=None).status == 401

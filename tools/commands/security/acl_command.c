@@ -10,9 +10,9 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "metadata/security/acl.h"
-#include "metadata/image/image.h"
+#include "metadata/security/acl_input.h"
 #include "net/api/authorizer.h"
+#include "net/api/security/acl_wire.h"
 #include "schema/apis.h"
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
@@ -24,7 +24,6 @@
 #include "tools/client/gateway/gateway.h"
 
 #define VERSION 3
-#define TYPE "User:"
 
 const struct cli_option acl_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -46,7 +45,8 @@ const struct cli_option acl_list_options[] = {
     "DescribeConfigs, work too. RESOURCE is topic:NAME, group:NAME,\n"         \
     "transactional-id:NAME or cluster. A NAME that ends with * is a prefix.\n"
 const char acl_more[] = WORDS
-    "A deny overrides any allow.\n"
+    "A deny overrides any allow. If `acl list` shows two deny ACLs alike,\n"
+    "`acl remove` removes only the one that has a warning.\n"
     "Examples:\n"
     "  flotilla acl allow alice write topic:orders\n"
     "  flotilla acl allow alice read 'group:shop-*' --from 10.0.0.0/8\n"
@@ -82,69 +82,52 @@ static int8_t number_of(const struct acl_word *words, const char *text,
     return 0;
 }
 
-/* An ACL parsed from the arguments. */
-struct wanted {
-    struct create_acls_request_creation acl;
-    char principal[ACL_TEXT_MAX + 1], name[ACL_TEXT_MAX + 1];
-};
-
-static void read_resource(const struct cli *cli, const char *text,
-                          struct wanted *w)
+/* The ACL in the arguments, exactly as it was typed. */
+static struct acl read_typed(const struct cli *cli, struct arena *arena)
 {
+    const char *operation = cli_argument(cli, 1), *text = cli_argument(cli, 2);
     size_t n = strcspn(text, ":");
     bool cluster = strcasecmp(text, "cluster") == 0;
     const char *name = cluster ? ACL_CLUSTER_NAME : text + n + (text[n] == ':');
-    size_t size = strlen(name);
-    w->acl.resource_type = number_of(acl_resources, text, n);
-    if (w->acl.resource_type == 0 || size == 0 || size > ACL_TEXT_MAX) {
-        cli_usage(cli,
-                  "Invalid resource \"%s\": expected topic:NAME, group:NAME, "
-                  "transactional-id:NAME or cluster.",
-                  text);
-    }
-    bool prefix = size > 1 && name[size - 1] == '*';
-    snprintf(w->name, sizeof w->name, "%.*s", (int)(size - prefix), name);
-    w->acl.resource_name = wire_str_of(w->name);
-    w->acl.resource_pattern_type = prefix ? ACL_PREFIXED : ACL_LITERAL;
-}
-
-static void read_wanted(const struct cli *cli, struct wanted *w)
-{
-    const char *user = cli_argument(cli, 0);
-    const char *operation = cli_argument(cli, 1);
-    struct acl_network unused;
-    memset(w, 0, sizeof *w);
+    const struct acl acl = {
+        .resource = (uint8_t)number_of(acl_resources, text, n),
+        .pattern = ACL_LITERAL,
+        .operation =
+            (uint8_t)number_of(acl_operations, operation, strlen(operation)),
+        .name = arena_strdup(arena, name),
+        .principal = arena_strdup(arena, cli_argument(cli, 0)),
+        .host = arena_strdup(arena, cli_value(cli, "from", "*"))};
     cli_output(cli);
     cli_once(cli, "from");
-    if (user[0] == '\0') {
-        cli_usage(cli, "The user name must not be empty.");
-    }
-    if (strlen(user) > ACL_TEXT_MAX - sizeof TYPE) {
-        cli_usage(cli,
-                  "The user name is too long: it has %zu bytes, and the limit "
-                  "is %zu.",
-                  strlen(user), ACL_TEXT_MAX - sizeof TYPE);
-    }
-    bool typed = strncmp(user, TYPE, strlen(TYPE)) == 0;
-    snprintf(w->principal, sizeof w->principal, "%s%s", typed ? "" : TYPE,
-             user);
-    w->acl.principal = wire_str_of(w->principal);
-    w->acl.operation = number_of(acl_operations, operation, strlen(operation));
-    if (w->acl.operation == 0) {
+    if (acl.operation == 0) {
         cli_usage(cli,
                   "Unknown ACL operation \"%s\". Run `flotilla acl allow "
                   "--help` to see the operations.",
                   operation);
     }
-    read_resource(cli, cli_argument(cli, 2), w);
-    const char *from = cli_value(cli, "from", "*");
-    if (strcmp(from, "*") != 0 && !acl_network_read(from, &unused)) {
+    if (acl.resource == 0 || name[0] == '\0' || strlen(name) > ACL_TEXT_MAX) {
         cli_usage(cli,
-                  "--from %s: expected an IP address, or a network such as "
-                  "10.0.0.0/8.",
-                  from);
+                  "Invalid resource \"%s\": expected topic:NAME, group:NAME, "
+                  "transactional-id:NAME or cluster.",
+                  text);
     }
-    w->acl.host = wire_str_of(from);
+    if (strlen(acl.principal) > ACL_TEXT_MAX ||
+        strlen(acl.host) > ACL_TEXT_MAX) {
+        cli_usage(
+            cli, "The user name or address is too long: the limit is %d bytes.",
+            ACL_TEXT_MAX);
+    }
+    return acl;
+}
+
+static struct acl read_acl(const struct cli *cli, struct arena *arena)
+{
+    struct acl acl = read_typed(cli, arena);
+    const char *why = acl_input_read(&acl, arena);
+    if (why != NULL) {
+        cli_usage(cli, "%s", why);
+    }
+    return acl;
 }
 
 /* ---- requests ------------------------------------------------------------ */
@@ -171,46 +154,44 @@ static int print_rejection(const struct cli *cli, int16_t code,
 }
 
 /* ---- output -------------------------------------------------------------- */
-static json_t *resource_of(int8_t type, int8_t pattern, struct wire_str name)
+static json_t *row_of(const struct acl *acl)
 {
-    char text[ACL_TEXT_MAX + 64];
-    const char *kind = acl_word(acl_resources, type);
-    if (type == ACL_CLUSTER) {
-        return json_string(kind);
+    struct arena arena = {0};
+    const char *resource = acl_word(acl_resources, acl->resource);
+    const char *warning = acl_warning(acl, &arena);
+    const char *user = acl_user(acl);
+    if (user[0] == '\0' ||
+        strcmp(acl_input_principal(user, &arena), acl->principal) != 0) {
+        user = acl->principal; /* `acl remove` would misread the short form */
     }
-    int n = snprintf(text, sizeof text, "%s:%.*s%s", kind,
-                     name.n > ACL_TEXT_MAX ? ACL_TEXT_MAX : name.n, name.p,
-                     pattern == ACL_PREFIXED ? "*" : "");
-    return output_bytes(text, (size_t)n);
-}
-
-static json_t *user_of(struct wire_str principal)
-{
-    int32_t n = (int32_t)strlen(TYPE);
-    bool user = principal.n >= n && memcmp(principal.p, TYPE, (size_t)n) == 0;
-    return user ? output_bytes(principal.p + n, (size_t)(principal.n - n))
-                : output_bytes(principal.p, (size_t)principal.n);
-}
-
-static json_t *row_of(const struct create_acls_request_creation *acl)
-{
-    return json_pack(
-        "{s:o, s:s, s:s, s:o, s:o}", "user", user_of(acl->principal),
-        "permission", acl->permission_type == ACL_DENY ? "deny" : "allow",
+    if (acl->resource != ACL_CLUSTER) {
+        resource = arena_printf(&arena, "%s:%s%s", resource, acl->name,
+                                acl->pattern == ACL_PREFIXED ? "*" : "");
+    }
+    json_t *row = json_pack(
+        "{s:o, s:s, s:s, s:o, s:o, s:o*}", "user", output_text(user),
+        "permission", acl->permission == ACL_DENY ? "deny" : "allow",
         "operation", acl_word(acl_operations, acl->operation), "resource",
-        resource_of(acl->resource_type, acl->resource_pattern_type,
-                    acl->resource_name),
-        "from", output_bytes(acl->host.p, (size_t)acl->host.n));
+        output_text(resource), "from", output_text(acl->host), "warning",
+        warning != NULL ? output_text(warning) : NULL);
+    arena_free(&arena);
+    return row;
 }
 
 static void print_rows(const struct cli *cli, json_t *rows)
 {
-    static const struct output_column columns[] = {
+    bool warns = false;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        warns |= json_object_get(json_array_get(rows, i), "warning") != NULL;
+    }
+    const struct output_column warning = {"WARNING", "warning", false, false};
+    const struct output_column columns[] = {
         {"USER", "user", false, false},
         {"PERMISSION", "permission", false, false},
         {"OPERATION", "operation", false, false},
         {"RESOURCE", "resource", false, false},
         {"FROM", "from", false, false},
+        warns ? warning : (struct output_column){0},
         {0}};
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
@@ -222,54 +203,23 @@ static void print_rows(const struct cli *cli, json_t *rows)
 }
 
 /* ---- allow, deny --------------------------------------------------------- */
-/* Rejects an invalid topic name, because such an ACL would protect nothing. */
-static void check_topic(const struct cli *cli, const struct wanted *w)
-{
-    bool dots = w->acl.resource_pattern_type == ACL_PREFIXED &&
-                strspn(w->name, ".") == strlen(w->name);
-    if (w->acl.resource_type == ACL_TOPIC && strcmp(w->name, "*") != 0 &&
-        !dots && !topic_name_is_valid(w->name, strlen(w->name))) {
-        cli_usage(cli,
-                  "No topic can match %s: topic names contain only a-z, A-Z, "
-                  "0-9, '.', '_' and '-'. Specify one topic name, or a prefix "
-                  "followed by *.",
-                  cli_argument(cli, 2));
-    }
-}
-
-/* Warns about a name that looks like a pattern or a list. It is still valid for
- * a user, group or transactional id. A name with = is a certificate's
- * subject. */
-static void warn_if_literal(const struct cli *cli, const char *name, bool user)
-{
-    bool list = strchr(name, ',') != NULL && strchr(name, '=') == NULL;
-    bool pattern = strchr(name, '*') != NULL && strcmp(name, "*") != 0;
-    bool typed = user && strncasecmp(name, TYPE, strlen(TYPE)) == 0;
-    if (list || pattern || typed || strchr(name, '\r') != NULL) {
-        cli_fail(cli, EXIT_DONE,
-                 "\"%.*s\" is treated as one literal name, including its %s. "
-                 "Use `flotilla acl test` to check the user's permissions.",
-                 (int)strcspn(name, "\r"), name,
-                 list      ? "comma"
-                 : pattern ? "*"
-                 : typed   ? "colon"
-                           : "carriage return");
-    }
-}
-
 static int add(struct cli *cli, enum acl_permission permission)
 {
-    struct wanted w;
-    struct create_acls_request request = {.creations = &w.acl,
+    struct arena arena = {0};
+    struct acl acl = read_acl(cli, &arena);
+    acl.permission = (uint8_t)permission;
+    struct create_acls_request_creation creation = acl_to_wire(&acl);
+    struct create_acls_request request = {.creations = &creation,
                                           .n_creations = 1};
     struct create_acls_response response;
     struct admin_answer answer;
     int status;
-    read_wanted(cli, &w);
-    check_topic(cli, &w);
-    warn_if_literal(cli, w.principal + strlen(TYPE), true);
-    warn_if_literal(cli, w.name, false);
-    w.acl.permission_type = (int8_t)permission;
+    const char *warning = acl_warning(&acl, &arena);
+    if (warning != NULL) {
+        cli_fail(cli, EXIT_DONE,
+                 "%s Use `flotilla acl test` to check the user's permissions.",
+                 warning);
+    }
     if (call(cli, API_CREATE_ACLS, &request, &answer, &response, &status)) {
         if (response.n_results != 1) {
             status = cli_fail(cli, EXIT_FAILED,
@@ -280,12 +230,13 @@ static int add(struct cli *cli, enum acl_permission permission)
                                      response.results[0].error_message);
         } else {
             json_t *rows = json_array();
-            json_array_append_new(rows, row_of(&w.acl));
+            json_array_append_new(rows, row_of(&acl));
             print_rows(cli, rows);
             json_decref(rows);
         }
     }
     admin_answer_free(&answer);
+    arena_free(&arena);
     return status;
 }
 
@@ -300,15 +251,24 @@ int acl_deny_run(struct cli *cli)
 }
 
 /* ---- remove -------------------------------------------------------------- */
-static int print_removed(const struct cli *cli,
+struct removal {
+    const struct cli *cli;
+    struct arena arena;
+    json_t *rows;
+    bool removed_deny;
+    int status;
+};
+
+static void note_removed(struct removal *x,
                          const struct delete_acls_response_filter_result *r)
 {
-    json_t *rows = json_array();
-    int status = EXIT_DONE;
+    if (r->error_code != 0) {
+        x->status = print_rejection(x->cli, r->error_code, r->error_message);
+    }
     for (int i = 0; i < r->n_matching_acls; i++) {
         const struct delete_acls_response_matching_acl *m =
             &r->matching_acls[i];
-        const struct create_acls_request_creation acl = {
+        const struct create_acls_request_creation in = {
             .resource_type = m->resource_type,
             .resource_name = m->resource_name,
             .resource_pattern_type = m->pattern_type,
@@ -316,124 +276,117 @@ static int print_removed(const struct cli *cli,
             .host = m->host,
             .operation = m->operation,
             .permission_type = m->permission_type};
+        const struct acl acl = acl_from_wire(&in, &x->arena);
         if (m->error_code != 0) {
-            status = print_rejection(cli, m->error_code, m->error_message);
+            x->status =
+                print_rejection(x->cli, m->error_code, m->error_message);
         } else {
-            json_array_append_new(rows, row_of(&acl));
+            json_array_append_new(x->rows, row_of(&acl));
+            x->removed_deny |= acl.permission == ACL_DENY;
         }
     }
-    if (json_array_size(rows) > 0) {
-        print_rows(cli, rows);
-    }
-    json_decref(rows);
-    return r->n_matching_acls == 0
-               ? cli_fail(cli, EXIT_NOT_FOUND,
-                          "No matching ACL exists. Run `flotilla acl list` to "
-                          "see the ACLs.")
-               : status;
 }
 
-/* Removes both the allow and the deny ACL. */
-int acl_remove_run(struct cli *cli)
+/* Removes the allow ACL, and the deny ACL unless one was already removed. */
+static void remove_acl(struct removal *x, const char *principal,
+                       const struct acl *acl)
 {
-    struct wanted w;
-    read_wanted(cli, &w);
     struct delete_acls_request_filter filter = {
-        .resource_type_filter = w.acl.resource_type,
-        .resource_name_filter = w.acl.resource_name,
-        .pattern_type_filter = w.acl.resource_pattern_type,
-        .principal_filter = w.acl.principal,
-        .host_filter = w.acl.host,
-        .operation = w.acl.operation,
-        .permission_type = ACL_PERMISSION_ANY};
+        .resource_type_filter = (int8_t)acl->resource,
+        .resource_name_filter = wire_str_of(acl->name),
+        .pattern_type_filter = (int8_t)acl->pattern,
+        .principal_filter = wire_str_of(principal),
+        .host_filter = wire_str_of(acl->host),
+        .operation = (int8_t)acl->operation,
+        .permission_type = x->removed_deny ? ACL_ALLOW : ACL_PERMISSION_ANY};
     struct delete_acls_request request = {.filters = &filter, .n_filters = 1};
     struct delete_acls_response response;
     struct admin_answer answer;
-    int status;
-    if (call(cli, API_DELETE_ACLS, &request, &answer, &response, &status)) {
+    if (call(x->cli, API_DELETE_ACLS, &request, &answer, &response,
+             &x->status)) {
         if (response.n_filter_results != 1) {
-            status = cli_fail(cli, EXIT_FAILED,
-                              "The broker's DeleteAcls response is incomplete. "
-                              "Check the result with `flotilla acl list`.");
-        } else if (response.filter_results[0].error_code != 0) {
-            status = print_rejection(cli, response.filter_results[0].error_code,
-                                     response.filter_results[0].error_message);
+            x->status =
+                cli_fail(x->cli, EXIT_FAILED,
+                         "The broker's DeleteAcls response is incomplete. "
+                         "Check the result with `flotilla acl list`.");
         } else {
-            status = print_removed(cli, &response.filter_results[0]);
+            note_removed(x, &response.filter_results[0]);
         }
     }
     admin_answer_free(&answer);
-    return status;
+}
+
+/* Other clients can store the principal or the name exactly as it is typed
+ * here. Those ACLs go first, so that removing one keeps a deny ACL that works.
+ */
+int acl_remove_run(struct cli *cli)
+{
+    struct removal x = {.cli = cli, .rows = json_array()};
+    struct acl typed = read_typed(cli, &x.arena), meant = typed;
+    (void)acl_input_read(&meant, &x.arena);
+    const struct acl *forms[] = {&meant, &typed};
+    bool other_principal = strchr(typed.principal, ':') != NULL &&
+                           strcmp(typed.principal, meant.principal) != 0;
+    bool other_name = typed.pattern != meant.pattern;
+    for (int i = other_principal; i >= 0; i--) {
+        for (int k = other_name; k >= 0 && x.status == EXIT_DONE; k--) {
+            remove_acl(&x, forms[i]->principal, forms[k]);
+        }
+    }
+    if (json_array_size(x.rows) > 0) {
+        print_rows(cli, x.rows);
+    } else if (x.status == EXIT_DONE) {
+        x.status = cli_fail(
+            cli, EXIT_NOT_FOUND,
+            "No matching ACL exists. Run `flotilla acl list` to see the ACLs.");
+    }
+    json_decref(x.rows);
+    arena_free(&x.arena);
+    return x.status;
 }
 
 /* ---- list ---------------------------------------------------------------- */
-static bool describe_all(const struct cli *cli, struct wire_str principal,
+static bool describe_all(const struct cli *cli, const char *principal,
                          struct admin_answer *answer,
                          struct describe_acls_response *response, int *status)
 {
-    const struct describe_acls_request request = {
-        .resource_type_filter = ACL_RESOURCE_ANY,
-        .resource_name_filter = WIRE_NULL_STR,
-        .pattern_type_filter = ACL_PATTERN_ANY,
-        .principal_filter = principal,
-        .host_filter = WIRE_NULL_STR,
-        .operation = ACL_OPERATION_ANY,
-        .permission_type = ACL_PERMISSION_ANY};
+    const struct describe_acls_request request =
+        acl_describe_request(principal);
     return call(cli, API_DESCRIBE_ACLS, &request, answer, response, status);
 }
 
-/* Visits each ACL in a response. */
-static void each(const struct describe_acls_response *r,
-                 void (*visit)(void *arg,
-                               const struct create_acls_request_creation *acl),
-                 void *arg)
-{
-    for (int i = 0; i < r->n_resources; i++) {
-        const struct describe_acls_response_resource *of = &r->resources[i];
-        for (int k = 0; k < of->n_acls; k++) {
-            const struct create_acls_request_creation acl = {
-                .resource_type = of->resource_type,
-                .resource_name = of->resource_name,
-                .resource_pattern_type = of->pattern_type,
-                .principal = of->acls[k].principal,
-                .host = of->acls[k].host,
-                .operation = of->acls[k].operation,
-                .permission_type = of->acls[k].permission_type};
-            visit(arg, &acl);
-        }
-    }
-}
-
-static void add_row(void *arg, const struct create_acls_request_creation *acl)
+static void add_row(void *arg, const struct acl *acl)
 {
     json_array_append_new(arg, row_of(acl));
 }
 
 int acl_list_run(struct cli *cli)
 {
-    char principal[ACL_TEXT_MAX + 1];
+    struct arena arena = {0};
     const char *user = cli_value(cli, "user", NULL);
     struct describe_acls_response response;
     struct admin_answer answer;
     int status;
     cli_output(cli);
     cli_once(cli, "user");
-    bool typed = user != NULL && strncmp(user, TYPE, strlen(TYPE)) == 0;
-    snprintf(principal, sizeof principal, "%s%s", typed ? "" : TYPE,
-             user == NULL ? "" : user);
-    if (describe_all(cli, user == NULL ? WIRE_NULL_STR : wire_str_of(principal),
+    if (user != NULL && strlen(user) > ACL_TEXT_MAX) {
+        cli_usage(cli, "--user: the limit is %d bytes.", ACL_TEXT_MAX);
+    }
+    if (describe_all(cli,
+                     user == NULL ? NULL : acl_input_principal(user, &arena),
                      &answer, &response, &status)) {
         if (response.error_code != 0) {
             status = print_rejection(cli, response.error_code,
                                      response.error_message);
         } else {
             json_t *rows = json_array();
-            each(&response, add_row, rows);
+            acl_each_described(&response, &arena, add_row, rows);
             print_rows(cli, rows);
             json_decref(rows);
         }
     }
     admin_answer_free(&answer);
+    arena_free(&arena);
     return status;
 }
 
@@ -519,28 +472,9 @@ static bool read_settings(const struct cli *cli, struct settings *out,
     return done;
 }
 
-static char *copy(struct wire_str s)
+static void add_acl(void *arg, const struct acl *acl)
 {
-    char *text = mem_zalloc((size_t)(s.n < 0 ? 0 : s.n) + 1);
-    if (s.n > 0) {
-        memcpy(text, s.p, (size_t)s.n);
-    }
-    return text;
-}
-
-static void add_acl(void *arg, const struct create_acls_request_creation *in)
-{
-    struct acl acl = {.resource = (uint8_t)in->resource_type,
-                      .pattern = (uint8_t)in->resource_pattern_type,
-                      .operation = (uint8_t)in->operation,
-                      .permission = (uint8_t)in->permission_type,
-                      .name = copy(in->resource_name),
-                      .principal = copy(in->principal),
-                      .host = copy(in->host)};
-    acls_add(arg, &acl);
-    mem_free(acl.name);
-    mem_free(acl.principal);
-    mem_free(acl.host);
+    acls_add(arg, acl);
 }
 
 static json_t *why(const struct acl_decision *d, bool super, bool of_cluster)
@@ -557,15 +491,7 @@ static json_t *why(const struct acl_decision *d, bool super, bool of_cluster)
                                           ")"
                                         : "the resource has no ACLs");
     }
-    const struct create_acls_request_creation acl = {
-        .resource_type = (int8_t)d->by->resource,
-        .resource_name = wire_str_of(d->by->name),
-        .resource_pattern_type = (int8_t)d->by->pattern,
-        .principal = wire_str_of(d->by->principal),
-        .host = wire_str_of(d->by->host),
-        .operation = (int8_t)d->by->operation,
-        .permission_type = (int8_t)d->by->permission};
-    return row_of(&acl);
+    return row_of(d->by);
 }
 
 /* "no: deny bob write topic:a from *" */
@@ -645,24 +571,23 @@ static struct acl_decision decide_as_brokers(const struct acls *acls,
     return wider.allowed ? wider : d;
 }
 
-static int decide(const struct cli *cli, const struct wanted *w,
+static int decide(const struct cli *cli, const struct acl *acl,
+                  struct arena *arena,
                   const struct describe_acls_response *response)
 {
     struct settings settings;
     struct acls acls = {0};
     int status = EXIT_FAILED;
-    const char *from = cli_value(cli, "from", "*");
-    const char *user = w->principal + strlen(TYPE);
     const struct acl_question q = {
-        .user = wire_str_of(user),
-        .host = from,
-        .operation = (enum acl_operation)w->acl.operation,
-        .resource = (enum acl_resource)w->acl.resource_type,
-        .name = w->acl.resource_name};
+        .user = wire_str_of(acl_user(acl)),
+        .host = acl->host,
+        .operation = (enum acl_operation)acl->operation,
+        .resource = (enum acl_resource)acl->resource,
+        .name = wire_str_of(acl->name)};
     if (read_settings(cli, &settings, &status)) {
         struct acl_question whole = q;
         whole.allow_without = settings.allow_without;
-        each(response, add_acl, &acls);
+        acl_each_described(response, arena, add_acl, &acls);
         bool of_cluster = false;
         const struct acl_decision d =
             decide_as_brokers(&acls, whole, &of_cluster);
@@ -671,7 +596,7 @@ static int decide(const struct cli *cli, const struct wanted *w,
         json_t *because = why(&d, super, of_cluster);
         print_decision(cli, super || d.allowed, because);
         json_decref(because);
-        if (!super && strcmp(from, "*") == 0) {
+        if (!super && strcmp(q.host, "*") == 0) {
             warn_of_host_acls(cli, &acls, &q);
         }
         status = super || d.allowed ? EXIT_DONE : EXIT_FAILED;
@@ -683,23 +608,23 @@ static int decide(const struct cli *cli, const struct wanted *w,
 
 int acl_test_run(struct cli *cli)
 {
-    struct wanted w;
+    struct arena arena = {0};
     struct describe_acls_response response;
     struct admin_answer answer;
     int status;
-    read_wanted(cli, &w);
-    if (w.acl.resource_pattern_type != ACL_LITERAL ||
-        w.acl.operation == ACL_ALL) {
+    const struct acl acl = read_acl(cli, &arena);
+    if (acl.pattern != ACL_LITERAL || acl.operation == ACL_ALL) {
         cli_usage(cli,
                   "Specify a single operation and a single resource, not `all` "
                   "or a prefix.");
     }
-    if (describe_all(cli, WIRE_NULL_STR, &answer, &response, &status)) {
+    if (describe_all(cli, NULL, &answer, &response, &status)) {
         status = response.error_code != 0
                      ? print_rejection(cli, response.error_code,
                                        response.error_message)
-                     : decide(cli, &w, &response);
+                     : decide(cli, &acl, &arena, &response);
     }
     admin_answer_free(&answer);
+    arena_free(&arena);
     return status;
 }

@@ -1,5 +1,4 @@
 import { useState } from "preact/hooks";
-import { admin } from "../../api/admin";
 import { hasCode } from "../../api/http";
 import { plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
@@ -8,6 +7,7 @@ import {
   ALLOW,
   CLUSTER,
   CLUSTER_NAME,
+  createAcls,
   DENY,
   deleteAcl,
   LITERAL,
@@ -59,7 +59,6 @@ function CreateAcls() {
   const operations = offered.filter((name) => checked.includes(name));
   const rule = {
     ...draft,
-    principal: draft.principal.includes(":") ? draft.principal : `User:${draft.principal}`,
     host: draft.host || "*",
     ...(draft.resource_type === CLUSTER && {
       resource_name: CLUSTER_NAME,
@@ -67,12 +66,15 @@ function CreateAcls() {
     }),
   };
   const complete = draft.principal && rule.resource_name && operations.length > 0;
-  const run = () =>
-    admin("create_acls", {
-      creations: operations.map((name) => ({ ...rule, operation: OPERATIONS[name] })),
-    }).then(() => `Created ${plural(operations.length, "ACL")}.`);
+  const creations = operations.map((name) => ({ ...rule, operation: OPERATIONS[name] }));
+  const { data: meant, error } = useQuery(
+    ["acl-preview", creations],
+    async () => (complete ? (await createAcls(creations, true))[0] : undefined),
+    0,
+  );
+  const run = async () => `Created ${plural((await createAcls(creations)).length, "ACL")}.`;
   return (
-    <FormDialog title="Create ACLs" action="Create" wide disabled={!complete} run={run}>
+    <FormDialog title="Create ACLs" action="Create" wide disabled={!meant} run={run}>
       <div class="fields">
         <Input label="Principal" placeholder="User:name" {...bind("principal")} />
         <Select
@@ -83,7 +85,7 @@ function CreateAcls() {
           ]}
           {...bind("permission_type")}
         />
-        <Input label="Host" placeholder="Any" {...bind("host")} />
+        <Input label="Host" placeholder="Any IP address" {...bind("host")} />
       </div>
       <div class="fields">
         <Select
@@ -122,9 +124,10 @@ function CreateAcls() {
           />
         ))}
       </fieldset>
-      {complete && (
+      {error && <Notice tone="bad">{error.message}</Notice>}
+      {meant && (
         <Notice tone={rule.permission_type === DENY ? "warn" : "info"}>
-          {sentence(rule, operations)}
+          {sentence(meant, operations)} <strong>{meant.warning}</strong>
         </Notice>
       )}
     </FormDialog>
@@ -139,7 +142,9 @@ function DeleteAcl({ acl }: { acl: Acl }) {
       destructive
       run={() => deleteAcl(acl).then(() => "Deleted the ACL.")}
     >
-      <Notice tone="info">{sentence(acl, [operationName(acl)])}</Notice>
+      <Notice tone="info">
+        {sentence(acl, [operationName(acl)])} <strong>{acl.warning}</strong>
+      </Notice>
       <p>
         {acl.permission_type === ALLOW
           ? "Clients that depend on it lose this permission at once."
@@ -153,7 +158,12 @@ const COLUMNS: Column<Acl>[] = [
   {
     title: "Principal",
     value: (acl) => acl.principal,
-    cell: (acl) => <span class="name">{acl.principal}</span>,
+    cell: (acl) => (
+      <>
+        <span class="name">{acl.principal}</span>
+        {acl.warning && <p class="toned warn">{acl.warning}</p>}
+      </>
+    ),
     kind: "wrap",
   },
   {

@@ -1,0 +1,23 @@
+/* The rules for ACLs that people type, on the command line, over REST and in
+ * the console. Kafka's CreateAcls stores an ACL exactly as it is sent, so
+ * stored ACLs get warnings instead. Pure; results are static or in the arena.
+ */
+#ifndef METADATA_SECURITY_ACL_INPUT_H
+#define METADATA_SECURITY_ACL_INPUT_H
+
+#include "base/arena.h"
+#include "metadata/security/acl.h"
+
+/* The principal without "User:". */
+const char *acl_user(const struct acl *acl);
+/* Adds "User:" unless the name begins with it. */
+char *acl_input_principal(const char *user, struct arena *a);
+/* Turns typed text into the ACL that it means: the principal is a user, and a
+ * name that ends with * is a prefix. Returns NULL, or a sentence that says why
+ * this ACL must not be created. */
+const char *acl_input_read(struct acl *acl, struct arena *a);
+/* NULL, or a sentence that says why the ACL matches nothing, or probably not
+ * what its author meant. */
+const char *acl_warning(const struct acl *acl, struct arena *a);
+
+#endif
