@@ -725,9 +725,8 @@ void topic_pattern_explain(struct wire_str text, char *why, size_t why_size)
     mem_free(p.code);
 }
 
-struct topic_pattern *topic_pattern_new(struct wire_str text)
+static struct topic_pattern *finish(struct parser p)
 {
-    struct parser p = parse(text);
     struct topic_pattern *out = NULL;
     if (!p.bad && p.at == p.end) {
         out = mem_zalloc(sizeof *out + (size_t)p.n * sizeof *out->code);
@@ -739,6 +738,22 @@ struct topic_pattern *topic_pattern_new(struct wire_str text)
     }
     mem_free(p.code);
     return out;
+}
+
+struct topic_pattern *topic_pattern_new(struct wire_str text)
+{
+    return finish(parse(text));
+}
+
+struct topic_pattern *topic_pattern_new_unanchored(struct wire_str text)
+{
+    struct parser p = parse(text), anything = parse(WIRE_STR(".*"));
+    for (int i = 0; i < anything.n; i++) {
+        insert(&p, i, anything.code[i]);
+        add(&p, anything.code[i]);
+    }
+    mem_free(anything.code);
+    return finish(p);
 }
 
 void topic_pattern_free(struct topic_pattern *p)

@@ -15,6 +15,8 @@
 struct topic_pattern;
 /* Returns NULL if `text` is invalid, or larger than RE2 allows. */
 struct topic_pattern *topic_pattern_new(struct wire_str text);
+/* The same for a pattern that may match any part of a name. */
+struct topic_pattern *topic_pattern_new_unanchored(struct wire_str text);
 /* Why topic_pattern_new rejected `text`, as a clause. */
 void topic_pattern_explain(struct wire_str text, char *why, size_t why_size);
 void topic_pattern_free(struct topic_pattern *p);

@@ -1,10 +1,10 @@
 #include "tools/query/topic_match.h"
 
 #include <regex.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "coordinator/consumer/topic_pattern.h"
 #include "tools/client/client.h"
 #include "tools/query/where.h"
 
@@ -12,7 +12,8 @@ struct one {
     const char *text;
     bool pattern;
     bool internal; /* also matches internal topics */
-    regex_t regex;
+    struct topic_pattern *compiled;
+    regex_t posix; /* of a pattern without `compiled` */
 };
 
 struct topic_match {
@@ -30,6 +31,34 @@ bool topic_is_internal(const char *name)
            strcmp(name, SHARES) == 0;
 }
 
+/* Whether it uses POSIX syntax that RE2 would read as plain characters. */
+static bool is_posix_only(const char *text)
+{
+    static const char *const marks[] = {"\\<", "\\>", "\\`", "\\'",
+                                        "{,",  "[[.", "[[="};
+    bool found = false;
+    for (size_t i = 0; i < sizeof marks / sizeof *marks; i++) {
+        found = found || strstr(text, marks[i]) != NULL;
+    }
+    return found;
+}
+
+/* The syntax is that of subscriptions and links. Earlier releases used POSIX
+ * syntax, so the C library still matches patterns that only it understands. */
+static void compile(const struct cli *cli, struct one *o)
+{
+    char why[200];
+    o->compiled = topic_pattern_new_unanchored(wire_str_of(o->text));
+    if ((o->compiled == NULL || is_posix_only(o->text)) &&
+        regcomp(&o->posix, o->text, REG_EXTENDED | REG_NOSUB) == 0) {
+        topic_pattern_free(o->compiled);
+        o->compiled = NULL;
+    } else if (o->compiled == NULL) {
+        topic_pattern_explain(wire_str_of(o->text), why, sizeof why);
+        cli_usage(cli, "Invalid regular expression %s: %s.", o->text, why);
+    }
+}
+
 struct topic_match *topic_match_new(const struct cli *cli)
 {
     struct topic_match *match = mem_zalloc(sizeof *match);
@@ -40,13 +69,8 @@ struct topic_match *topic_match_new(const struct cli *cli)
         o->text = cli_argument(cli, i);
         o->pattern = o->text[0] == '^' || cli_has(cli, "regex");
         o->internal = strncmp(o->text + (o->text[0] == '^'), "__", 2) == 0;
-        int e = o->pattern
-                    ? regcomp(&o->regex, o->text, REG_EXTENDED | REG_NOSUB)
-                    : 0;
-        if (e != 0) {
-            char why[200];
-            regerror(e, &o->regex, why, sizeof why);
-            cli_usage(cli, "Invalid regular expression %s: %s.", o->text, why);
+        if (o->pattern) {
+            compile(cli, o);
         }
     }
     return match;
@@ -55,9 +79,10 @@ struct topic_match *topic_match_new(const struct cli *cli)
 void topic_match_free(struct topic_match *match)
 {
     for (int i = 0; i < match->n; i++) {
-        if (match->all[i].pattern) {
-            regfree(&match->all[i].regex);
+        if (match->all[i].pattern && match->all[i].compiled == NULL) {
+            regfree(&match->all[i].posix);
         }
+        topic_pattern_free(match->all[i].compiled);
     }
     mem_free(match->all);
     mem_free(match);
@@ -68,8 +93,11 @@ static bool matches(const struct one *o, const char *topic)
     if (!o->pattern) {
         return strcmp(o->text, topic) == 0;
     }
+    uint64_t work = 0;
     return (o->internal || !topic_is_internal(topic)) &&
-           regexec(&o->regex, topic, 0, NULL, 0) == 0;
+           (o->compiled != NULL ? topic_pattern_matches(o->compiled, topic,
+                                                        strlen(topic), &work)
+                                : regexec(&o->posix, topic, 0, NULL, 0) == 0);
 }
 
 bool topic_match_means(const struct topic_match *match, const char *topic)
@@ -137,35 +165,4 @@ int topic_match_find(const struct cli *cli, const struct topic_match *match,
     mem_free(taken);
     rd_kafka_topic_partition_list_sort(list, NULL, NULL);
     return status;
-}
-
-rd_kafka_topic_partition_list_t *topic_match_subscription(
-    const struct topic_match *match)
-{
-    rd_kafka_topic_partition_list_t *list =
-        rd_kafka_topic_partition_list_new(match->n);
-    for (int i = 0; i < match->n; i++) {
-        const struct one *o = &match->all[i];
-        size_t size = strlen(o->text) + 8;
-        char *text = mem_alloc(size);
-        bool inside = o->pattern && o->text[0] != '^';
-        snprintf(text, size, "%s%s%s", inside ? "^.*(" : "", o->text,
-                 inside ? ")" : "");
-        rd_kafka_topic_partition_list_add(list, text, RD_KAFKA_PARTITION_UA);
-        mem_free(text);
-    }
-    return list;
-}
-
-const char *topic_match_without(const struct topic_match *match)
-{
-    bool pattern = false;
-    bool internal = false;
-    for (int i = 0; i < match->n; i++) {
-        pattern = pattern || match->all[i].pattern;
-        internal = internal || match->all[i].internal;
-    }
-    return pattern && !internal ? "^" OFFSETS "$,^" TRANSACTIONS "$,^" SHARES
-                                  "$"
-                                : NULL;
 }

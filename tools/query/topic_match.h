@@ -25,11 +25,5 @@ int topic_match_find(const struct cli *cli, const struct topic_match *match,
                      rd_kafka_topic_partition_list_t *list);
 bool topic_match_means(const struct topic_match *match, const char *topic);
 bool topic_match_has_pattern(const struct topic_match *match);
-/* The subscription for a consumer group, which also covers topics created
- * later. */
-rd_kafka_topic_partition_list_t *topic_match_subscription(
-    const struct topic_match *match);
-/* The subscription's `topic.blacklist`, or NULL. */
-const char *topic_match_without(const struct topic_match *match);
 
 #endif

@@ -1,6 +1,7 @@
-"""consume --key and --last, and produce --keep-timestamps."""
+"""consume --key, --last and --regex, and produce --keep-timestamps."""
 
 import json
+import subprocess
 
 import pytest
 from command_line import tool
@@ -75,3 +76,33 @@ def test_an_invalid_timestamp_is_rejected(cluster, timestamp):
 ])
 def test_invalid_usage(cluster, line):
     assert tool(cluster, line).returncode == 2
+
+
+def test_patterns_have_the_syntax_of_subscriptions_and_posix_ones_still_work(cluster):
+    for value, topic in enumerate(["shard-7", "shard-d", "reshard-77.old"]):
+        write(cluster, topic, [{"value": value}])
+    for pattern, values in {
+        r"shard-\d": [0, 2],
+        r"(?i)^SHARD-\d+$": [0],
+        r"^shard-d|\.old$": [1, 2],
+        r"shard-[[:digit:]]{2}": [2],
+        r"\<shard\>": [0, 1],
+        r"shard-7{,1}$": [0],
+        r"shard-(7)\1": [2],
+    }.items():
+        assert sorted(read(cluster, f"-e --regex '{pattern}'")) == values, pattern
+    assert tool(cluster, "consume -e --regex 'shard('").returncode == 2
+
+
+@pytest.mark.slow
+def test_a_group_follows_a_pattern_while_topics_come_and_go(cluster):
+    write(cluster, "day-1", [{"value": 1}])
+    command = ["timeout", "-sKILL", "120", *cluster.command("consume -g days -n 3"), r"^day-\d$"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as reader:
+        assert reader.stdout.readline() == b"1\n"
+        write(cluster, "day-d", [{"value": 0}])
+        for day in 2, 3:
+            cluster.call(f"topic delete day-{day - 1} --yes")
+            write(cluster, f"day-{day}", [{"value": day}])
+            assert reader.stdout.readline() == b"%d\n" % day
+    assert reader.returncode == 0

@@ -46,7 +46,8 @@ const struct cli_option consume_options[] = {
 
 const char consume_more[] =
     "A TOPIC that begins with ^, or any TOPIC with --regex, is a regular\n"
-    "expression that may match anywhere in a name. Without --exit, --until\n"
+    "expression (RE2) that may match anywhere in a name. Without --exit, "
+    "--until\n"
     "and --partition, new partitions and new matching topics are read too.\n"
     "FORMAT accepts %k key, %v value, %t topic, %p partition, %o offset, %T\n"
     "timestamp in milliseconds, %h headers, %K key length, %S value length,\n"
@@ -118,6 +119,9 @@ struct consuming {
     /* as a member of a group */
     bool assigned; /* it has got its share, maybe nothing */
     bool leaving;
+    /* By name, because librdkafka has another syntax for patterns. */
+    rd_kafka_topic_partition_list_t *subscription;
+    bool subscription_changed;
     bool outdated; /* its offsets may be those of a topic that is gone */
     int64_t committed_ms;
 };
@@ -290,9 +294,19 @@ static int went_back(struct consuming *c, const struct part *p, int64_t offset)
     return status;
 }
 
+/* A group that follows a pattern outlives the deletion of a matching topic. */
+static bool is_deleted_match(const struct consuming *c, rd_kafka_resp_err_t err)
+{
+    return err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART && !c->ends &&
+           c->subscription != NULL && topic_match_has_pattern(c->topics);
+}
+
 static void take(struct consuming *c, const rd_kafka_message_t *m)
 {
     bool at_end = m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
+    if (is_deleted_match(c, m->err)) {
+        return;
+    }
     if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR && !at_end) {
         c->status = failed(c, m);
         return;
@@ -687,7 +701,8 @@ static int commit(struct consuming *c,
     rd_kafka_queue_destroy(queue);
     c->committed_ms = cli_now_ms();
     return err == RD_KAFKA_RESP_ERR_NO_ERROR ||
-                   err == RD_KAFKA_RESP_ERR__NO_OFFSET
+                   err == RD_KAFKA_RESP_ERR__NO_OFFSET ||
+                   is_deleted_match(c, err)
                ? EXIT_DONE
                : client_fail_for(c->cli, err,
                                  "Cannot commit the offsets of group",
@@ -760,6 +775,21 @@ static void end_if_anew(void *arg, const char *topic, int32_t n_partitions,
     }
 }
 
+/* The last topic stays, because a subscription cannot be empty. */
+static void update_subscription(struct consuming *c, const char *topic,
+                                bool exists)
+{
+    rd_kafka_topic_partition_list_t *list = c->subscription;
+    int before = list->cnt;
+    if (!exists && before > 1) {
+        rd_kafka_topic_partition_list_del(list, topic, RD_KAFKA_PARTITION_UA);
+    } else if (exists && rd_kafka_topic_partition_list_find(
+                             list, topic, RD_KAFKA_PARTITION_UA) == NULL) {
+        rd_kafka_topic_partition_list_add(list, topic, RD_KAFKA_PARTITION_UA);
+    }
+    c->subscription_changed |= list->cnt != before;
+}
+
 static void on_topic(void *arg, const char *topic, int32_t n_partitions,
                      bool anew)
 {
@@ -772,6 +802,9 @@ static void on_topic(void *arg, const char *topic, int32_t n_partitions,
     }
     if (n_partitions == 0) {
         cli_fail(c->cli, EXIT_DONE, "Topic %s was deleted.", topic);
+    }
+    if (c->subscription != NULL && topic_match_has_pattern(c->topics)) {
+        update_subscription(c, topic, n_partitions > 0);
     }
     if (anew && had > 0) {
         begin_anew(c, topic, first, first + had);
@@ -1034,17 +1067,20 @@ static void leave(struct consuming *c)
     rd_kafka_error_destroy(error);
 }
 
-static void read_as_member(struct consuming *c)
+static void subscribe(struct consuming *c)
 {
-    rd_kafka_topic_partition_list_t *topics =
-        topic_match_subscription(c->topics);
-    rd_kafka_poll_set_consumer(c->rk);
-    rd_kafka_resp_err_t err = rd_kafka_subscribe(c->rk, topics);
-    rd_kafka_topic_partition_list_destroy(topics);
+    rd_kafka_resp_err_t err = rd_kafka_subscribe(c->rk, c->subscription);
+    c->subscription_changed = false;
     if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
         c->status = client_fail_for(c->cli, err, "Cannot join group",
                                     cli_value(c->cli, "group", "-"), NULL);
     }
+}
+
+static void read_as_member(struct consuming *c)
+{
+    rd_kafka_poll_set_consumer(c->rk);
+    subscribe(c);
     begin_progress(c);
     c->committed_ms = cli_now_ms();
     moved(c);
@@ -1052,6 +1088,9 @@ static void read_as_member(struct consuming *c)
     interrupt_catch_hangup();
     while (!is_over(c)) {
         step(c, NULL);
+        if (c->subscription_changed) {
+            subscribe(c);
+        }
         if (cli_now_ms() - c->committed_ms > COMMIT_MS &&
             c->status == EXIT_DONE) {
             c->status = commit_printed(c);
@@ -1076,13 +1115,9 @@ static rd_kafka_t *make_consumer(struct consuming *c)
     client_set(c->cli, conf, "enable.partition.eof", "true");
     client_set(c->cli, conf, "allow.auto.create.topics", "false");
     if (group != NULL) {
-        const char *without = topic_match_without(c->topics);
         client_set(c->cli, conf, "group.id", group);
         client_set(c->cli, conf, "enable.auto.commit", "false");
         client_set(c->cli, conf, "enable.auto.offset.store", "false");
-        if (without != NULL) {
-            client_set(c->cli, conf, "topic.blacklist", without);
-        }
         rd_kafka_conf_set_rebalance_cb(conf, on_assigned);
         rd_kafka_conf_set_opaque(conf, c);
     }
@@ -1155,10 +1190,15 @@ static void consume(struct consuming *c)
         read_plain(c, list);
         return;
     }
+    c->subscription = rd_kafka_topic_partition_list_new(0);
+    for (int i = 0; i < list->cnt; i++) {
+        update_subscription(c, list->elems[i].topic, true);
+    }
     rd_kafka_topic_partition_list_destroy(list);
     if (c->status == EXIT_DONE) {
         read_as_member(c);
     }
+    rd_kafka_topic_partition_list_destroy(c->subscription);
 }
 
 /* Who asked for all there is must not take a part for it. */
