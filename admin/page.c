@@ -7,6 +7,7 @@
 
 #include "admin/impl.h"
 #include "base/assert.h"
+#include "base/utf8.h"
 
 static void add(struct page *p, const char *text, size_t n)
 {
@@ -18,36 +19,12 @@ static void add_text(struct page *p, const char *text)
     add(p, text, strlen(text));
 }
 
-/* The length of the UTF-8 character at `p`, or 0 if it is invalid. */
-static size_t utf8_size(const uint8_t *p, size_t left)
-{
-    static const uint32_t least[] = {0, 1, 0x80, 0x800, 0x10000};
-    size_t n = p[0] < 0x80   ? 1
-               : p[0] < 0xc0 ? 0
-               : p[0] < 0xe0 ? 2
-               : p[0] < 0xf0 ? 3
-               : p[0] < 0xf8 ? 4
-                             : 0;
-    if (n == 0 || n > left) {
-        return 0;
-    }
-    uint32_t c = n == 1 ? p[0] : p[0] & (0x7fu >> n);
-    for (size_t i = 1; i < n; i++) {
-        if ((p[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-        c = c << 6 | (p[i] & 0x3f);
-    }
-    bool surrogate = c >= 0xd800 && c < 0xe000;
-    return c < least[n] || c > 0x10ffff || surrogate ? 0 : n;
-}
-
 char *page_label(const char *text, size_t n)
 {
     const uint8_t *p = (const uint8_t *)text;
     struct buffer out = {0};
     for (size_t i = 0; i < n;) {
-        size_t size = utf8_size(p + i, n - i);
+        size_t size = p[i] == '\0' ? 0 : utf8_char_size(p + i, n - i);
         if (size == 0) {
             text_add(&out, "\\x%02x", p[i]);
         } else {

@@ -130,3 +130,25 @@ bool base64url_read(const char *text, size_t size, void *out, size_t room,
            (size == 0 ||
             (url_digit_of(text[size - 1]) & unused[size % 4]) == 0);
 }
+
+size_t base64url_write(const void *data, size_t size, char *out)
+{
+    base64_write(data, size, out);
+    for (char *c = out; (c = strpbrk(c, "+/=")) != NULL; c++) {
+        *c = (char)(*c == '+' ? '-' : *c == '/' ? '_' : '\0');
+    }
+    return strlen(out);
+}
+
+bool base64_has_prefix(const void *text, size_t size)
+{
+    return size >= BASE64_PREFIX_SIZE &&
+           memcmp(text, BASE64_PREFIX, BASE64_PREFIX_SIZE) == 0;
+}
+
+bool base64_read_prefixed(char *text, size_t *size)
+{
+    return !base64_has_prefix(text, *size) ||
+           base64_read(text + BASE64_PREFIX_SIZE, *size - BASE64_PREFIX_SIZE,
+                       text, *size, size);
+}

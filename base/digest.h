@@ -30,8 +30,17 @@ void base64_write(const void *data, size_t size, char *out);
 /* Returns false if the text is invalid or decodes to more than `room` bytes. */
 bool base64_read(const char *text, size_t size, void *out, size_t room,
                  size_t *n);
-/* Decodes base64url, as in JWTs: - and _ replace + and /, without padding. */
+/* base64url, as in JWTs: - and _ replace + and /, without padding. `out` must
+ * hold BASE64_SIZE(size) bytes. Returns the length of the text. */
+size_t base64url_write(const void *data, size_t size, char *out);
 bool base64url_read(const char *text, size_t size, void *out, size_t room,
                     size_t *n);
+
+/* In the command line's JSON, a string with this prefix is binary data. */
+#define BASE64_PREFIX "base64:"
+#define BASE64_PREFIX_SIZE (sizeof BASE64_PREFIX - 1)
+bool base64_has_prefix(const void *text, size_t size);
+/* Decodes such a string in place, and leaves any other unchanged. */
+bool base64_read_prefixed(char *text, size_t *size);
 
 #endif

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/utf8.h"
 
 /* One logical line: continuations joined, comments and blank lines skipped;
  * escapes still in place. */
@@ -25,48 +26,6 @@ struct reader {
 };
 
 /* ---- encodings ----------------------------------------------------------- */
-
-/* At most four bytes; returns how many. */
-static size_t utf8_put(char *out, uint32_t code)
-{
-    static const uint8_t heads[] = {0, 0, 0xc0, 0xe0, 0xf0};
-    size_t n = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
-    for (size_t i = n - 1; i > 0; i--) {
-        out[i] = (char)(0x80 | (code & 0x3f));
-        code >>= 6;
-    }
-    out[0] = (char)(heads[n] | code);
-    return n;
-}
-
-/* Bytes of the character that begins at `p`; 0: it is not UTF-8. */
-static size_t utf8_length(const char *p, size_t n)
-{
-    uint8_t first = (uint8_t)p[0];
-    size_t length = first < 0x80   ? 1
-                    : first < 0xc2 ? 0
-                    : first < 0xe0 ? 2
-                    : first < 0xf0 ? 3
-                    : first < 0xf5 ? 4
-                                   : 0;
-    for (size_t i = 1; i < length; i++) {
-        if (i >= n || ((uint8_t)p[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    return length;
-}
-
-static bool is_utf8(const char *p, size_t n)
-{
-    for (size_t i = 0, length; i < n; i += length) {
-        length = utf8_length(p + i, n - i);
-        if (length == 0) {
-            return false;
-        }
-    }
-    return true;
-}
 
 struct encoding {
     size_t unit; /* bytes */
@@ -148,7 +107,7 @@ static char *decode(const char *text, size_t size, size_t *n)
             i += e.unit;
         }
         bool none = is_high(code) || is_low(code) || code > 0x10ffff;
-        *n += utf8_put(out + *n, none ? 0xfffd : code);
+        *n += utf8_write(none ? 0xfffd : code, out + *n);
     }
     return out;
 }
@@ -294,7 +253,7 @@ static size_t unicode_unescape(const char *p, size_t n, char *out, size_t *put)
     if (code == 0 || is_high(code) || is_low(code)) {
         return 0;
     }
-    *put = utf8_put(out, code);
+    *put = utf8_write(code, out);
     return taken;
 }
 
@@ -350,7 +309,7 @@ static bool latin1_decode(const char *p, size_t n, char *out, size_t *n_out)
         if (byte >= 0x80 && byte < 0xa0) {
             return false;
         }
-        *n_out += utf8_put(out + *n_out, byte);
+        *n_out += utf8_write(byte, out + *n_out);
     }
     return true;
 }
@@ -396,7 +355,7 @@ static void read_line(struct reading *g, struct properties_line *line)
             "continue the line; remove the whitespace.";
         return;
     }
-    if (!is_utf8(text, n)) {
+    if (!utf8_is_valid(text, n)) {
         if (!latin1_decode(text, n, g->latin1, &n)) {
             line->problem =
                 "the line is not UTF-8 text; save the file as UTF-8.";

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/log/log_quote.h"
+#include "base/utf8.h"
 
 /* The most digits that every JSON parser reads without losing precision. */
 #define DIGITS_MAX 15
@@ -27,30 +28,6 @@ static bool add(struct writer *w, const char *text, size_t size)
     return true;
 }
 
-/* The length of the UTF-8 character at `at`, or 0 if it is invalid. */
-static size_t utf8_length(const char *at, size_t left)
-{
-    const unsigned char *s = (const unsigned char *)at;
-    size_t n = s[0] < 0x80                    ? 1
-               : s[0] >= 0xc2 && s[0] <= 0xdf ? 2
-               : s[0] >= 0xe0 && s[0] <= 0xef ? 3
-               : s[0] >= 0xf0 && s[0] <= 0xf4 ? 4
-                                              : 0;
-    if (n == 0 || n > left) {
-        return 0;
-    }
-    for (size_t i = 1; i < n; i++) {
-        if ((s[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    bool is_none = (s[0] == 0xe0 && s[1] < 0xa0) || /* overlong */
-                   (s[0] == 0xed && s[1] > 0x9f) || /* surrogate */
-                   (s[0] == 0xf0 && s[1] < 0x90) ||
-                   (s[0] == 0xf4 && s[1] > 0x8f);
-    return is_none ? 0 : n;
-}
-
 /* Appends text, escaped for a JSON string. Returns false if it was
  * truncated. */
 static bool add_text(struct writer *w, const char *text, size_t size)
@@ -59,7 +36,7 @@ static bool add_text(struct writer *w, const char *text, size_t size)
     for (size_t i = 0, n; fits && i < size; i += n) {
         char escape[8];
         unsigned char c = (unsigned char)text[i];
-        n = utf8_length(text + i, size - i);
+        n = utf8_char_size(text + i, size - i);
         if (n == 0) {
             n = 1;
             fits = add(w, "\xef\xbf\xbd", 3);

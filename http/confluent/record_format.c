@@ -1,5 +1,6 @@
 #include "http/confluent/record_format.h"
 
+#include "base/utf8.h"
 #include "http/confluent/rfc3339.h"
 #include "http/limits.h"
 

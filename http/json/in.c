@@ -1,54 +1,15 @@
 #include "http/json/in.h"
 
 #include <ctype.h>
+#include <stdio.h>
 
 #include "base/digest.h"
+#include "base/utf8.h"
 #include "http/limits.h"
 
 #define NAME_MAX_ESCAPED 512
 
-/* ---- characters and numbers ---------------------------------------------- */
-size_t utf8_char_size(const uint8_t *p, size_t size)
-{
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    if (p[0] < 0x80) {
-        return 1;
-    }
-    size_t n = p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
-    if (p[0] < 0xc0 || p[0] > 0xf4 || n > size) {
-        return 0;
-    }
-    uint32_t code = p[0] & (0x7fU >> n);
-    for (size_t i = 1; i < n; i++) {
-        if ((p[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-        code = code << 6 | (p[i] & 0x3fU);
-    }
-    bool surrogate = code >= 0xd800 && code < 0xe000;
-    return code < least[n] || code > 0x10ffff || surrogate ? 0 : n;
-}
-
-bool utf8_is_valid(const uint8_t *p, size_t size)
-{
-    size_t n = 1;
-    for (size_t i = 0; i < size && n > 0; i += n) {
-        n = utf8_char_size(p + i, size - i);
-    }
-    return n > 0;
-}
-
-static size_t utf8_write(uint32_t code, char *out)
-{
-    static const uint8_t marks[] = {0, 0, 0xc0, 0xe0, 0xf0};
-    size_t n = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
-    for (size_t i = n - 1; i > 0; i--, code >>= 6) {
-        out[i] = (char)(0x80 | (code & 0x3f));
-    }
-    out[0] = (char)(marks[n] | code);
-    return n;
-}
-
+/* ---- numbers ------------------------------------------------------------- */
 bool decimal_read(const char *text, size_t size, int64_t min, int64_t max,
                   int64_t *out)
 {
@@ -148,10 +109,11 @@ static bool scan_unit(struct scan *s, uint32_t *unit)
     return true;
 }
 
+static const char letters[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
+
 /* What follows a backslash. */
 static bool scan_escape(struct scan *s, uint32_t *code)
 {
-    static const char letters[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
     uint32_t low;
     for (size_t i = 0; i < sizeof letters - 1; i++) {
         if (eat(s, letters[i])) {
@@ -205,11 +167,12 @@ static bool scan_name(struct scan *s)
     return eat(s, ':') || fail(s, "expected a colon");
 }
 
+/* `depth` is how many more arrays and objects may open. */
 static bool scan_value(struct scan *s, int depth);
 
 static bool scan_items(struct scan *s, char close, int depth)
 {
-    if (depth == LIMIT_JSON_DEPTH) {
+    if (depth == 0) {
         return fail(s, "nested too deeply");
     }
     s->p++;
@@ -218,7 +181,7 @@ static bool scan_items(struct scan *s, char close, int depth)
         return true;
     }
     do {
-        if ((close == '}' && !scan_name(s)) || !scan_value(s, depth + 1)) {
+        if ((close == '}' && !scan_name(s)) || !scan_value(s, depth - 1)) {
             return false;
         }
         eat_blanks(s);
@@ -247,14 +210,14 @@ static bool scan_value(struct scan *s, int depth)
     }
 }
 
-static bool parse(const char *text, size_t size, bool whole,
+static bool parse(const char *text, size_t size, bool whole, int depth,
                   struct json_in *out, struct json_in_error *error)
 {
     text = size == 0 ? "" : text;
     struct scan s = {text, text + size, NULL};
     eat_blanks(&s);
     const char *first = s.p;
-    if (scan_value(&s, 0)) {
+    if (scan_value(&s, depth)) {
         *out = (struct json_in){first, (size_t)(s.p - first)};
         eat_blanks(&s);
         if (!whole || s.p == s.end) {
@@ -274,13 +237,19 @@ static bool parse(const char *text, size_t size, bool whole,
 bool json_in_parse(const void *text, size_t size, struct json_in *out,
                    struct json_in_error *error)
 {
-    return parse(text, size, true, out, error);
+    return parse(text, size, true, LIMIT_JSON_DEPTH, out, error);
+}
+
+bool json_in_parse_nested(const void *text, size_t size, int depth,
+                          struct json_in *out, struct json_in_error *error)
+{
+    return parse(text, size, true, depth, out, error);
 }
 
 bool json_in_parse_first(const void *text, size_t size, struct json_in *out,
                          struct json_in_error *error)
 {
-    return parse(text, size, false, out, error);
+    return parse(text, size, false, LIMIT_JSON_DEPTH, out, error);
 }
 
 /* ---- checked text -------------------------------------------------------- */
@@ -475,4 +444,30 @@ bool json_in_base64(struct json_in value, struct arena *a,
     }
     *out = (struct wire_bytes){(const uint8_t *)bytes, (int32_t)n};
     return true;
+}
+
+struct json_in json_in_compact(struct json_in value, struct arena *a)
+{
+    struct scan s = {value.p, value.p + value.n, NULL};
+    char *out = arena_alloc(a, value.n + 1); /* it never grows */
+    size_t n = 0;
+    for (bool quoted = false; s.p < s.end;) {
+        uint32_t code;
+        if (!eat(&s, '\\') || !scan_escape(&s, &code)) {
+            out[n] = *s.p++;
+            quoted ^= out[n] == '"';
+            n += quoted || !is_blank(out[n]);
+        } else if (code >= ' ' && code != '"' && code != '\\') {
+            n += utf8_write(code, out + n);
+        } else {
+            const char *known =
+                memchr(meanings, (int)code, sizeof meanings - 1);
+            size_t left = value.n + 1 - n;
+            n += (size_t)(known != NULL
+                              ? snprintf(out + n, left, "\\%c",
+                                         letters[known - meanings])
+                              : snprintf(out + n, left, "\\u%04X", code));
+        }
+    }
+    return (struct json_in){out, n};
 }

@@ -31,6 +31,9 @@ struct json_in_error {
 /* Checks that the text is exactly one value. `error` may be NULL. */
 bool json_in_parse(const void *text, size_t size, struct json_in *out,
                    struct json_in_error *error);
+/* The same with another limit than LIMIT_JSON_DEPTH. */
+bool json_in_parse_nested(const void *text, size_t size, int depth,
+                          struct json_in *out, struct json_in_error *error);
 /* The same for the first of several concatenated values. */
 bool json_in_parse_first(const void *text, size_t size, struct json_in *out,
                          struct json_in_error *error);
@@ -60,12 +63,12 @@ bool json_in_string(struct json_in value, struct arena *a,
                     struct wire_str *out);
 bool json_in_base64(struct json_in value, struct arena *a,
                     struct wire_bytes *out);
+/* A copy without whitespace and optional escapes, so that equal values have
+ * equal bytes. The value must not be absent. */
+struct json_in json_in_compact(struct json_in value, struct arena *a);
 
 /* A decimal integer in the range, and nothing else. */
 bool decimal_read(const char *text, size_t size, int64_t min, int64_t max,
                   int64_t *out);
-/* The size of the UTF-8 character at `p`, or 0 if it is invalid. size > 0. */
-size_t utf8_char_size(const uint8_t *p, size_t size);
-bool utf8_is_valid(const uint8_t *p, size_t size);
 
 #endif

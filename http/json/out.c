@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/digest.h"
+#include "base/utf8.h"
 
 static void put(struct json_out *o, const char *text)
 {

@@ -29,14 +29,8 @@ void cursor_write(const struct rest_read *read, struct buffer *out)
     wire_write_i32(&w, (int32_t)crc32c(0, w.own, w.n_own));
     buffer_clear(out);
     char *text = (char *)buffer_reserve(out, BASE64_SIZE(w.n_own));
-    base64_write(w.own, w.n_own, text);
+    buffer_added(out, base64url_write(w.own, w.n_own, text) + 1);
     wire_writer_free(&w);
-    size_t n = strcspn(text, "=");
-    for (size_t i = 0; i < n; i++) {
-        text[i] = (char)(text[i] == '+' ? '-' : text[i] == '/' ? '_' : text[i]);
-    }
-    text[n] = '\0';
-    buffer_added(out, n + 1);
 }
 
 static bool read_positions(struct wire_reader *r, struct arena *a,

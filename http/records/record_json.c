@@ -1,10 +1,13 @@
 #include "http/records/record_json.h"
 
+#include "base/digest.h"
+#include "base/utf8.h"
 #include "http/limits.h"
 
 /* The first four are those of a header. */
 #define HEADER_FIELDS "key|key_encoding|value|value_encoding"
-#define RECORD_FIELDS HEADER_FIELDS "|partition|timestamp|headers|offset"
+#define RECORD_FIELDS \
+    HEADER_FIELDS "|partition|timestamp|headers|offset|topic|delivery_count"
 enum field {
     KEY,
     KEY_ENCODING,
@@ -14,17 +17,24 @@ enum field {
     TIMESTAMP,
     HEADERS,
     OFFSET,
+    TOPIC,
+    DELIVERY_COUNT,
     N_FIELDS
 };
-static const char *const names[] = {"key", "key_encoding", "value",
-                                    "value_encoding"};
+static const char *const names[] = {
+    "key",       "key_encoding", "value",  "value_encoding",
+    "partition", "timestamp",    "headers"};
+#define PAGE_DEPTH 3 /* of a value in {"records": [{...}]} */
+#define NAME_SHOWN_MAX 64
 
 /* ---- writing ------------------------------------------------------------- */
 /* JSON that can be embedded byte for byte in one line. */
 static bool is_plain_json(const uint8_t *p, size_t n, struct json_in *json)
 {
-    return json_in_parse(p, n, json, NULL) && json->n == n &&
-           memchr(p, '\n', n) == NULL && memchr(p, '\r', n) == NULL;
+    return json_in_parse_nested(p, n, LIMIT_JSON_DEPTH - PAGE_DEPTH, json,
+                                NULL) &&
+           json->n == n && memchr(p, '\n', n) == NULL &&
+           memchr(p, '\r', n) == NULL;
 }
 
 /* Other control characters suggest binary data, and take six bytes each. */
@@ -51,6 +61,9 @@ static void write_data(struct json_out *o, enum field field,
     } else if (encoding != RECORD_BASE64 && is_text(data.p, (size_t)data.n)) {
         json_out_str(o, names[field],
                      (struct wire_str){(const char *)data.p, data.n});
+        if (base64_has_prefix(data.p, (size_t)data.n)) {
+            json_out_text(o, names[field + 1], "utf8");
+        }
     } else {
         json_out_base64(o, names[field], data);
         json_out_text(o, names[field + 1], "base64");
@@ -82,112 +95,167 @@ void record_json_write(struct json_out *o, const struct rest_read_record *r,
 }
 
 /* ---- reading ------------------------------------------------------------- */
-static bool read_data(struct rest_call *call, const struct json_in *fields,
-                      enum field field, struct wire_bytes *out)
+static bool reject(struct record_reader *r, const char *why)
 {
-    struct json_in value = fields[field];
-    struct wire_str text;
-    int encoding =
-        json_in_is_set(value) && json_in_type(value) != JSON_IN_STRING
-            ? RECORD_JSON
-            : RECORD_UTF8;
-    if (json_in_is_set(fields[field + 1])) {
-        encoding = json_in_choice(fields[field + 1], RECORD_ENCODINGS);
-    }
-    if (encoding < 0) {
-        rest_fail(call, HTTP_BAD_REQUEST,
-                  "The field `%s` must be one of " RECORD_ENCODINGS ".",
-                  names[field + 1]);
-        return false;
-    }
-    if (encoding == RECORD_JSON && value.p != NULL) {
-        *out = (struct wire_bytes){(const uint8_t *)value.p, (int32_t)value.n};
-    } else if (!json_in_is_set(value)) {
-        *out = (struct wire_bytes){NULL, -1};
-    } else if (encoding == RECORD_UTF8 &&
-               json_in_string(value, &call->arena, &text)) {
-        *out = (struct wire_bytes){(const uint8_t *)text.p, text.n};
-    } else if (encoding == RECORD_UTF8 ||
-               !json_in_base64(value, &call->arena, out)) {
-        rest_fail(call, HTTP_BAD_REQUEST,
-                  "The field `%s` must be a string%s, as `%s` says.",
-                  names[field],
-                  encoding == RECORD_UTF8 ? "" : " of padded base64",
-                  names[field + 1]);
-        return false;
+    r->why = why;
+    return false;
+}
+
+static bool invalid(struct record_reader *r, enum field field,
+                    const char *expected)
+{
+    return reject(
+        r,
+        arena_printf(r->arena, "the field %s has an invalid value: expected %s",
+                     names[field], expected));
+}
+
+/* Rejects other fields, because a misspelled one would be silently lost. */
+static bool read_fields(struct record_reader *r, struct json_in object,
+                        const char *known, struct json_in *fields)
+{
+    for (struct json_in name, item = {0}; json_in_next(object, &name, &item);) {
+        int i = json_in_choice(name, known);
+        if (i < 0 || fields[i].p != NULL) {
+            int n = name.n > NAME_SHOWN_MAX ? NAME_SHOWN_MAX : (int)name.n - 2;
+            const char *fault = i < 0 ? "unknown" : "duplicate",
+                       *p = name.p + 1;
+            const char *what =
+                r->command_line
+                    ? arena_printf(r->arena, "%s field %.*s", fault, n, p)
+                    : arena_printf(r->arena, "the field \"%.*s\" is %s", n, p,
+                                   fault);
+            return reject(
+                r, arena_printf(r->arena, "%s; expected %s", what, known));
+        }
+        fields[i] = item;
     }
     return true;
 }
 
-static bool reject(struct rest_call *call, const char *why)
+/* `prefixed`: unless an encoding is named, "base64:" marks binary data. */
+static bool read_data(struct record_reader *r, const struct json_in *fields,
+                      enum field field, bool prefixed, struct wire_bytes *out)
 {
-    rest_fail(call, HTTP_BAD_REQUEST, "%s", why);
-    return false;
+    struct json_in value = fields[field];
+    struct wire_str text;
+    bool named = json_in_is_set(fields[field + 1]);
+    int encoding =
+        named ? json_in_choice(fields[field + 1], RECORD_ENCODINGS)
+        : json_in_is_set(value) && json_in_type(value) != JSON_IN_STRING
+            ? RECORD_JSON
+            : RECORD_UTF8;
+    if (encoding < 0) {
+        return invalid(r, field + 1, RECORD_ENCODINGS);
+    }
+    if (encoding == RECORD_JSON && value.p != NULL) {
+        value = r->command_line && !named ? json_in_compact(value, r->arena)
+                                          : value;
+        *out = (struct wire_bytes){(const uint8_t *)value.p, (int32_t)value.n};
+    } else if (!json_in_is_set(value)) {
+        *out = (struct wire_bytes){NULL, -1};
+    } else if (encoding == RECORD_BASE64) {
+        return json_in_base64(value, r->arena, out) ||
+               invalid(r, field, "a string of padded base64");
+    } else if (!json_in_string(value, r->arena, &text)) {
+        return invalid(r, field, "a string");
+    } else if (prefixed && !named &&
+               base64_has_prefix(text.p, (size_t)text.n)) {
+        size_t n = (size_t)text.n;
+        void *bytes = arena_copy(r->arena, text.p, n);
+        if (!base64_read_prefixed(bytes, &n)) {
+            return invalid(r, field, "padded base64 after \"base64:\"");
+        }
+        *out = (struct wire_bytes){bytes, (int32_t)n};
+    } else {
+        *out = (struct wire_bytes){(const uint8_t *)text.p, text.n};
+    }
+    return true;
 }
 
-static bool read_header(struct rest_call *call, struct json_in json,
-                        struct record_header *out)
+/* {"key": ..., "value": ...}, [name, value], or the member `name` of an object.
+ */
+static bool read_header(struct record_reader *r, struct json_in name,
+                        struct json_in item, struct record_header *out)
 {
-    struct json_in fields[N_FIELDS] = {{0}};
+    struct json_in fields[N_FIELDS] = {[KEY] = name};
     struct wire_bytes key, value;
-    if (!rest_fields(call, json, HEADER_FIELDS, fields) ||
-        !read_data(call, fields, KEY, &key) ||
-        !read_data(call, fields, VALUE, &value)) {
+    bool object = name.p == NULL && json_in_type(item) == JSON_IN_OBJECT;
+    if (name.p != NULL) {
+        fields[VALUE] = item;
+    } else if (!object && json_in_count(item) == 2) {
+        (void)json_in_next(item, NULL, &fields[KEY]);
+        fields[VALUE] = fields[KEY];
+        (void)json_in_next(item, NULL, &fields[VALUE]);
+    }
+    if ((object && !read_fields(r, item, HEADER_FIELDS, fields)) ||
+        !read_data(r, fields, KEY, !object, &key) ||
+        !read_data(r, fields, VALUE, !object, &value)) {
         return false;
     }
     *out = (struct record_header){key.p, key.n, value.p, value.n};
-    return key.n >= 0 || reject(call, "A header needs a `key`.");
+    return (object ? key.n >= 0
+                   : json_in_type(fields[KEY]) == JSON_IN_STRING) ||
+           reject(r,
+                  "a header must be [name, value] or an object with a `key`");
 }
 
-static bool read_headers(struct rest_call *call, struct json_in list,
+static bool read_headers(struct record_reader *r, struct json_in list,
                          struct rest_record *out)
 {
     int32_t n = json_in_count(list);
-    if (json_in_is_set(list) && json_in_type(list) != JSON_IN_ARRAY) {
-        return reject(call,
-                      "The field `headers` must be an array of objects with "
-                      "`key` and `value`.");
+    bool by_name = r->command_line && json_in_type(list) == JSON_IN_OBJECT;
+    if (json_in_is_set(list) && json_in_type(list) != JSON_IN_ARRAY &&
+        !by_name) {
+        return invalid(r, HEADERS, "an array");
     }
     if (n > LIMIT_REST_RECORD_HEADERS) {
-        return reject(call,
-                      "A record has too many headers. Send fewer, or use a "
-                      "Kafka client.");
+        return reject(r, "the record has too many headers; use a Kafka client");
     }
-    out->headers = REST_NEW(call, struct record_header, n);
-    for (struct json_in item = {0}; json_in_next(list, NULL, &item);) {
-        if (!read_header(call, item, &out->headers[out->n_headers++])) {
-            return false;
+    out->headers = arena_array(r->arena, (size_t)n, sizeof *out->headers);
+    for (struct json_in name, item = {0}; json_in_next(list, &name, &item);) {
+        if (!read_header(r, name, item, &out->headers[out->n_headers++])) {
+            return reject(
+                r, arena_printf(r->arena,
+                                "the field headers has an invalid value: %s",
+                                r->why));
         }
     }
     return true;
 }
 
-bool record_json_read(struct rest_call *call, struct json_in json,
+bool record_json_read(struct record_reader *r, struct json_in json,
                       struct rest_record *out)
 {
     struct json_in fields[N_FIELDS] = {{0}};
     int64_t partition = -1;
     *out = (struct rest_record){.timestamp = -1};
-    if (!rest_fields(call, json, RECORD_FIELDS, fields)) {
+    if (json_in_type(json) != JSON_IN_OBJECT) {
+        return reject(r, "it is not a JSON object");
+    }
+    if (!read_fields(r, json, RECORD_FIELDS, fields)) {
         return false;
     }
-    if (fields[VALUE].p == NULL) {
+    if (fields[VALUE].p == NULL && !r->command_line) {
         return reject(
-            call, "A record needs a `value`. For a tombstone, set it to null.");
+            r, "a record needs a `value`; for a tombstone, set it to null");
     }
-    if (json_in_is_set(fields[PARTITION]) &&
-        !json_in_int(fields[PARTITION], 0, INT32_MAX, &partition)) {
-        return reject(
-            call, "The field `partition` must be the number of a partition.");
+    if ((r->command_line &&
+         json_in_type(fields[PARTITION]) == JSON_IN_STRING) ||
+        (json_in_is_set(fields[PARTITION]) &&
+         !json_in_int(fields[PARTITION], 0, INT32_MAX, &partition))) {
+        return invalid(r, PARTITION, "the number of a partition");
     }
-    if (json_in_is_set(fields[TIMESTAMP]) &&
+    if (!r->ignores_timestamp && json_in_is_set(fields[TIMESTAMP]) &&
         !json_in_int(fields[TIMESTAMP], -1, INT64_MAX, &out->timestamp)) {
-        return reject(call,
-                      "The field `timestamp` must be an integer: milliseconds "
-                      "since 1970.");
+        return invalid(r, TIMESTAMP, "milliseconds since 1970");
     }
     out->partition = (int32_t)partition;
-    return read_data(call, fields, KEY, &out->key) &&
-           read_data(call, fields, VALUE, &out->value) &&
-           read_headers(call, fields[HEADERS], out);
+    /* Only `consume --json` exports a topic, and it never quotes an offset. */
+    bool prefixed =
+        fields[TOPIC].p != NULL ||
+        (r->command_line && json_in_type(fields[OFFSET]) != JSON_IN_STRING);
+    return read_data(r, fields, KEY, prefixed, &out->key) &&
+           read_data(r, fields, VALUE, prefixed, &out->value) &&
+           read_headers(r, fields[HEADERS], out);
 }

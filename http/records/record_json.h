@@ -1,4 +1,9 @@
-/* Records in the JSON form of the native API (http/v1/openapi.yaml). Pure.
+/* Records as JSON, for the native API (http/v1/openapi.yaml), the console and
+ * `produce --json`. Pure.
+ *
+ * There are two formats, and the reader accepts both. The API marks binary data
+ * with "value_encoding", and a header is an object. `consume --json` marks it
+ * with the prefix "base64:", and a header is [name, value].
  *
  * Invariant: reading a written record gives the same bytes. */
 #ifndef HTTP_RECORDS_RECORD_JSON_H
@@ -14,8 +19,16 @@ enum record_encoding { RECORD_JSON, RECORD_UTF8, RECORD_BASE64 };
 /* Writes the record's members into an open object. */
 void record_json_write(struct json_out *o, const struct rest_read_record *r,
                        enum record_encoding encoding);
-/* False: the call has ended with status 400. */
-bool record_json_read(struct rest_call *call, struct json_in json,
+
+struct record_reader {
+    struct arena *arena; /* a record points into this and into its JSON */
+    /* The defaults of `produce --json` for hand-written records: "base64:"
+     * marks binary data, JSON values are compacted, and `value` is optional. */
+    bool command_line;
+    bool ignores_timestamp;
+    const char *why; /* after a failure: the reason, as a clause */
+};
+bool record_json_read(struct record_reader *r, struct json_in json,
                       struct rest_record *out);
 
 #endif

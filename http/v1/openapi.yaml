@@ -434,14 +434,24 @@ components:
       properties:
         partition: {$ref: "#/components/schemas/OptionalInteger"}
         offset: {description: "Ignored by produce, so that a consumed record can be sent again."}
+        topic:
+          description: |
+            Marks a record from `flotilla consume --json`, in which a string that begins with
+            `base64:` is binary data. Its value is ignored.
+        delivery_count: {description: Ignored by produce.}
         timestamp: {$ref: "#/components/schemas/OptionalInteger"}
         key: {$ref: "#/components/schemas/Data"}
         key_encoding: {$ref: "#/components/schemas/Encoding"}
         value: {$ref: "#/components/schemas/Data"}
         value_encoding: {$ref: "#/components/schemas/Encoding"}
-        headers: {type: [array, "null"], items: {$ref: "#/components/schemas/Header"}}
+        headers:
+          type: [array, "null"]
+          items:
+            anyOf:
+              - $ref: "#/components/schemas/Header"
+              - {type: array, minItems: 2, maxItems: 2, description: "Produce only: a name and a value."}
     Record:
-      description: An encoding is left out if it is `utf8`.
+      description: "The encoding `utf8` is left out, unless the text begins with `base64:`."
       allOf:
         - $ref: "#/components/schemas/NewRecord"
         - required: [partition, offset, timestamp, key, value, headers]

@@ -1,4 +1,6 @@
 /* /v1/topics/{topic}/records: produce, consume and follow. */
+#include <ctype.h>
+
 #include "http/limits.h"
 #include "http/records/record_json.h"
 #include "http/v1/v1.h"
@@ -85,10 +87,13 @@ static void read_records(struct rest_call *call)
         return;
     }
     job->records = REST_NEW(call, struct rest_record, n);
+    struct record_reader reader = {.arena = &call->arena};
     call->item.list = "records";
     for (struct json_in item = {0}; json_in_next(list, NULL, &item);
          call->item.index++) {
-        if (!record_json_read(call, item, &job->records[job->n_records++])) {
+        if (!record_json_read(&reader, item, &job->records[job->n_records++])) {
+            rest_fail(call, HTTP_BAD_REQUEST, "%c%s.", toupper(reader.why[0]),
+                      reader.why + 1);
             return;
         }
     }

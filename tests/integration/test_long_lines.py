@@ -7,7 +7,7 @@ import pytest
 from command_line import tool
 
 MIB = 1 << 20
-FAILED, PARTLY = 1, 5
+PARTLY = 5
 
 
 @pytest.fixture
@@ -62,12 +62,12 @@ def test_a_long_file_is_named_and_a_large_record_still_fits(cluster, tmp_path):
     assert tool(cluster, "consume t -o beginning -e -f %S").stdout.strip() == str(31 * MIB)
 
 
-def test_json_that_does_not_fit_into_memory_fails_at_once(cluster, tmp_path):
-    limit = address_space(cluster, 400)
+def test_json_with_millions_of_values_needs_little_memory(cluster, tmp_path):
+    limit = address_space(cluster, 1024)
     if limit == resource.RLIM_INFINITY:
         pytest.skip("this build cannot run with a limited address space")
     path = tmp_path / "dump"
     path.write_text('{"value":[' + "{}," * (10 * MIB) + "{}]}\n")
     done = produce(cluster, "-l %s --json" % path, limit)
-    assert done.returncode == FAILED, done.stderr
-    assert "Line 1 cannot be parsed as JSON: out of memory" in done.stderr
+    assert done.returncode == 0, done.stderr
+    assert tool(cluster, "consume t -o beginning -e -f %S").stdout.strip() == str(30 * MIB + 4)

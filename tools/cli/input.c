@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "tools/cli/output.h"
+#include "base/utf8.h"
 
 #define CHUNK (64 << 10)
 #define READ_MAX (1 << 20)
@@ -434,7 +434,7 @@ const char *input_doubt(struct input *in, const char *line, size_t n)
                "to convert it, or --encoding " INPUT_BYTES
                " to suppress this warning";
     }
-    if (!in->noted_bytes && !output_is_text(line, n)) {
+    if (!in->noted_bytes && !utf8_is_valid(line, n)) {
         in->noted_bytes = true;
         return "is not valid UTF-8 and is written unchanged. Use --encoding "
                "(for example WINDOWS-1252) to convert it, or "

@@ -7,7 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/digest.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 
 /* What output_text made a JSON string of. */
 static void cell_string(const json_t *value, char *out, size_t size)
@@ -148,76 +150,24 @@ void output_deletions(const struct cli *cli, json_t *rows, const char *kind)
     }
 }
 
-#define BASE64 "base64:"
-static const char digits[] =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
-static json_t *base64(const uint8_t *p, size_t n)
-{
-    char *out = mem_alloc(sizeof BASE64 + 4 * (n / 3 + 1));
-    size_t at = sizeof BASE64 - 1;
-    memcpy(out, BASE64, at);
-    for (size_t i = 0; i < n; i += 3) {
-        uint32_t v = (uint32_t)p[i] << 16;
-        v |= i + 1 < n ? (uint32_t)p[i + 1] << 8 : 0;
-        v |= i + 2 < n ? p[i + 2] : 0;
-        out[at++] = digits[v >> 18];
-        out[at++] = digits[v >> 12 & 63];
-        out[at++] = i + 1 < n ? digits[v >> 6 & 63] : '=';
-        out[at++] = i + 2 < n ? digits[v & 63] : '=';
-    }
-    json_t *json = json_stringn(out, at);
-    mem_free(out);
-    return json;
-}
-
-bool output_is_text(const void *data, size_t size)
-{
-    json_t *text = json_stringn(data, size);
-    json_decref(text);
-    return text != NULL;
-}
-
 json_t *output_bytes(const void *data, size_t size)
 {
-    size_t n = sizeof BASE64 - 1;
     if (data == NULL) {
         return json_null();
     }
-    bool marked = size >= n && memcmp(data, BASE64, n) == 0;
-    json_t *text = marked ? NULL : json_stringn(data, size);
-    return text != NULL ? text : base64(data, size);
+    if (!base64_has_prefix(data, size) && utf8_is_valid(data, size)) {
+        return json_stringn_nocheck(data, size);
+    }
+    char *text = mem_alloc(BASE64_PREFIX_SIZE + BASE64_SIZE(size));
+    base64_write(data, size, stpcpy(text, BASE64_PREFIX));
+    json_t *json = json_string_nocheck(text);
+    mem_free(text);
+    return json;
 }
 
 json_t *output_text(const char *text)
 {
     return output_bytes(text, text != NULL ? strlen(text) : 0);
-}
-
-static bool base64_read(const char *text, size_t n, uint8_t *out, size_t *size)
-{
-    uint32_t v = 0;
-    unsigned bits = 0;
-    *size = 0;
-    if (n % 4 != 0) {
-        return false;
-    }
-    while (n > 0 && text[n - 1] == '=') {
-        n--;
-    }
-    for (size_t i = 0; i < n; i++) {
-        const char *digit = text[i] == '\0' ? NULL : strchr(digits, text[i]);
-        if (digit == NULL) {
-            return false;
-        }
-        v = (v << 6 | (uint32_t)(digit - digits)) & 0xffffff;
-        bits += 6;
-        if (bits >= 8) {
-            bits -= 8;
-            out[(*size)++] = (uint8_t)(v >> bits);
-        }
-    }
-    return true;
 }
 
 bool output_bytes_read(const json_t *value, void **data, size_t *size)
@@ -241,10 +191,5 @@ bool output_bytes_read(const json_t *value, void **data, size_t *size)
     }
     *data = out;
     *size = n;
-    if (strncmp(text, BASE64, sizeof BASE64 - 1) == 0) {
-        text += sizeof BASE64 - 1;
-        return base64_read(text, n - (sizeof BASE64 - 1), out, size);
-    }
-    memcpy(out, text, n);
-    return true;
+    return base64_read_prefixed(memcpy(out, text, n), size);
 }

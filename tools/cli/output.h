@@ -27,8 +27,6 @@ void output_deletions(const struct cli *cli, json_t *rows, const char *kind);
 json_t *output_sorted(json_t *rows, const char *key);
 /* One value, pretty on a terminal. */
 void output_json(json_t *value);
-/* Whether the bytes are UTF-8. */
-bool output_is_text(const void *data, size_t size);
 /* A JSON string of bytes: as text when they are UTF-8 (and do not begin with
  * "base64:"), else "base64:..."; NULL gives null. */
 json_t *output_bytes(const void *data, size_t size);

@@ -6,9 +6,9 @@ import { request } from "./http";
 /** A key and a value. Each is text, unless its encoding says otherwise. */
 export interface Pair {
   key: string | null;
-  key_encoding?: "base64";
+  key_encoding?: "base64" | "utf8";
   value: string | null;
-  value_encoding?: "base64";
+  value_encoding?: "base64" | "utf8";
 }
 
 export type Side = "key" | "value";

@@ -2,6 +2,7 @@
 
 import io
 import json
+import re
 from decimal import Decimal
 
 import fastavro
@@ -51,6 +52,32 @@ def test_unusual_records_survive_view_export_and_resend(console, cluster):
     originals = contents(cluster.read("unusual", 4))
     assert contents(cluster.read("resent", 4)) == originals
     assert contents(cluster.read("imported", 4)) == originals
+
+
+def test_every_export_imports_everywhere(console, cluster):
+    texts = "base64:aGk=", "base64:!", '{ "a": "\\u00fc" }', '"base64:aGk="', "null"
+    records = [*UNUSUAL, *({"key": t, "value": t, "headers": [(t, t)]} for t in texts)]
+    cluster.topic("exported", records)
+    cluster.topic("copies")
+    console.open("topics/exported")
+    printed = cluster.call("consume exported -e --json").decode().splitlines()
+    exports = [printed, [line[:-1] + ',"delivery_count":1}' for line in printed]]
+    exports.append([*map(json.dumps, export(console))])
+    exports.append([re.sub(r', "\w+_encoding": "utf8"', "", line) for line in exports[-1]])
+    for encoding in "utf8", "base64", "json":
+        url = f"{console.url}/v1/topics/exported/records?from=earliest&encoding={encoding}"
+        page = console.page.request.get(url).text()
+        exports.append(re.findall(r'\{"partition":.*?\]\}(?=,\{"partition"|\],"cursor")', page))
+    for lines in exports:
+        cluster.call("produce copies --json --keep-timestamps", stdin="\n".join(lines).encode())
+        response = console.page.request.post(
+            f"{console.url}/v1/topics/copies/records",
+            data=f'{{"records":[{",".join(lines)}]}}'.encode(),
+            headers={"Content-Type": "application/json"},
+        )
+        assert response.ok, response.text()
+    expected = contents(cluster.read("exported", len(records))) * 2 * len(exports)
+    assert contents(cluster.read("copies", len(expected))) == expected
 
 
 def test_seek_search_and_export_beyond_one_page(console, cluster):

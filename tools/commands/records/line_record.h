@@ -5,14 +5,16 @@
 #include <librdkafka/rdkafka.h>
 #include <stdbool.h>
 
+#include "base/arena.h"
+
 struct line_record {
-    void *key, *value; /* NULL: null */
+    const void *key, *value; /* NULL: null */
     size_t key_n, value_n;
     rd_kafka_headers_t *headers; /* NULL: none */
     int32_t partition;           /* RD_KAFKA_PARTITION_UA: by key */
     bool keeps_timestamp;        /* set by the caller: read that JSON field */
     int64_t timestamp;           /* 0: none */
-    bool owned;                  /* key and value are freed with it */
+    struct arena arena;          /* for what is decoded from JSON */
 };
 
 /* How a line of text is read. */
@@ -28,7 +30,7 @@ struct line_form {
  * reason in `why`. */
 bool line_record_from_text(char *line, size_t n, const struct line_form *form,
                            struct line_record *r, char *why, size_t why_size);
-/* Parses a line in the format of `consume --json`. Its headers are added to
+/* Parses a line of JSON; `r` may point into it. Its headers are added to
  * those in `r`, and its partition applies only if `r` has none. On failure,
  * returns false with the reason in `why`. Always call line_record_free. */
 bool line_record_from_json(const char *line, size_t n, struct line_record *r,

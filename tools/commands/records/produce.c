@@ -8,13 +8,12 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 #include "tools/client/channel.h"
 #include "tools/client/client.h"
 #include "tools/cli/input.h"
 #include "tools/cli/interrupt.h"
-#include "tools/cli/json_text.h"
 #include "tools/commands/records/line_record.h"
-#include "tools/cli/output.h"
 #include "tools/cli/progress.h"
 #include "tools/query/where.h"
 
@@ -55,7 +54,8 @@ const char produce_more[] =
     "[name, value]) and partition. null is a null, \"base64:...\" is binary\n"
     "data, and other JSON values are written verbatim. The fields topic and\n"
     "offset are ignored, and so is timestamp without --keep-timestamps. A\n"
-    "copy of a topic needs as many partitions as the original.\n"
+    "copy of a topic needs as many partitions as the original. Records from\n"
+    "the REST API and the console's exports are accepted too.\n"
     "Examples:\n"
     "  echo 'k1:hello' | flotilla produce greetings -K :\n"
     "  flotilla produce orders -l monday.tsv -l tuesday.tsv -K '\\t'\n"
@@ -88,7 +88,6 @@ struct producing {
     bool stalled;      /* nothing was answered for longer than --wait */
     int n_inputs;
     struct input *inputs;
-    const struct input *current;
     struct progress progress;
     int64_t read; /* bytes of the inputs before this one */
     int64_t delivered, failed;
@@ -162,7 +161,7 @@ static void send_record(struct producing *p, const struct line_record *r)
             p->rk, RD_KAFKA_V_RKT(p->topic), RD_KAFKA_V_PARTITION(r->partition),
             RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
             RD_KAFKA_V_KEY(key, key_n), RD_KAFKA_V_TIMESTAMP(timestamp),
-            RD_KAFKA_V_VALUE(r->value, r->value_n),
+            RD_KAFKA_V_VALUE((void *)(uintptr_t)r->value, r->value_n),
             RD_KAFKA_V_HEADERS(r->headers), RD_KAFKA_V_OPAQUE((void *)p->line),
             RD_KAFKA_V_END);
         if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
@@ -233,7 +232,7 @@ static void tell_lines(const struct producing *p, const struct input *in,
         lines++;
         data++;
     }
-    if (lines > 1 && isatty(STDERR_FILENO) && output_is_text(end - n, n)) {
+    if (lines > 1 && isatty(STDERR_FILENO) && utf8_is_valid(end - n, n)) {
         cli_fail(p->cli, EXIT_DONE,
                  "%s is written as one record of %lld lines. Use -l %s to "
                  "write one record per line.",
@@ -432,41 +431,21 @@ static size_t line_max(const struct producing *p)
     return max < INPUT_LINE_MAX ? max : INPUT_LINE_MAX;
 }
 
-static int finish(struct producing *p);
-
-static noreturn void end_without_memory(void *arg)
-{
-    struct producing *p = arg;
-    char name[300];
-    cli_fail(p->cli, EXIT_FAILED,
-             "%s cannot be parsed as JSON: out of memory. This line and the "
-             "following lines were not written.",
-             line_name(p, p->current, name, sizeof name));
-    (void)finish(p);
-    fflush(stdout);
-    _exit(p->delivered > 0 ? EXIT_PARTLY : EXIT_FAILED);
-}
-
 static bool send_inputs(struct producing *p)
 {
     bool ok = true;
-    if (p->json) {
-        json_text_on_no_memory(end_without_memory, p);
-    }
     begin_progress(p);
     interrupt_catch(true); /* it ends the input; what was read is written */
     for (int i = 0; ok && i < p->n_inputs && !p->stalled; i++) {
         p->inputs[i].attend = attend;
         p->inputs[i].arg = p;
         p->inputs[i].line_max = line_max(p);
-        p->current = &p->inputs[i];
         if (interrupt_came()) {
             input_cut(&p->inputs[i]);
         }
         ok = (p->whole ? send_whole : send_lines)(p, &p->inputs[i]);
         input_release(&p->inputs[i]);
     }
-    json_text_on_no_memory(NULL, NULL);
     return ok;
 }
 

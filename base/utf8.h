@@ -1,0 +1,15 @@
+/* UTF-8 as in RFC 3629: no overlong forms and no surrogates. Pure. */
+#ifndef BASE_UTF8_H
+#define BASE_UTF8_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* The size of the first character, or 0 if it is invalid. size > 0. */
+size_t utf8_char_size(const void *text, size_t size);
+bool utf8_is_valid(const void *text, size_t size);
+/* Encodes a code point, and returns its size: at most 4 bytes. */
+size_t utf8_write(uint32_t code, char *out);
+
+#endif
