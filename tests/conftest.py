@@ -53,13 +53,5 @@ def port(first_port):
 @pytest.fixture
 def start_cluster(build, port):
     """start_cluster(n, "key=value", ...) starts n brokers and stops them after the test."""
-    clusters = contextlib.ExitStack()
-
-    def start(n=3, *settings):
-        cluster = Members(build, n, port, settings)
-        clusters.callback(cluster.close, failed=True)  # pytest shows the logs only on a failure
-        cluster.start()
-        return cluster
-
-    with clusters:
-        yield start
+    with contextlib.ExitStack() as stack:
+        yield lambda n=3, *settings: stack.enter_context(Members(build, n, port, settings))

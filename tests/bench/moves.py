@@ -22,7 +22,8 @@ sys.path.insert(0, HERE)
 sys.path.insert(0, os.path.join(HERE, "..", "harness"))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "protocol"))
 from confluent import ck, need_confluent  # noqa: E402
-from harness import Cluster, run  # noqa: E402
+from harness import run  # noqa: E402
+from launcher import Cluster  # noqa: E402
 from scale import Table  # noqa: E402
 
 BROKERS = 5
@@ -207,8 +208,7 @@ class Moves:
                 {"copy": self.copy, "latency": self.latency}[part]()
             self.table.print()
         finally:
-            self.cluster.stop()
-            self.cluster.remove()
+            self.cluster.close()
         return self.table.missed()
 
 

@@ -61,9 +61,6 @@ class Flotilla(Members):
     def __init__(self, options):
         super().__init__(options.build, 3, options.port, SETTINGS)
 
-    def pids(self):
-        return [self.pid(node) for node in self.ports]
-
 
 class Queues:
     """The workloads on one cluster. Each run has a new share group."""

@@ -9,7 +9,6 @@ link, so the capacity is that of one of two simultaneous TCP streams. Run it und
 import argparse
 import contextlib
 import json
-import os
 import subprocess
 import sys
 import tempfile
@@ -17,8 +16,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
-from crashes import BrokerProcess
-from harness import ROOT, die_with_parent, run, until
+from harness import die_with_parent, run, until
+from launcher import Cluster
 
 REGIONS = (1, 2, 3)
 RECORD_BYTES = 10000
@@ -61,12 +60,12 @@ class Regions(contextlib.ExitStack):
         self.folder = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="flotilla-")))
         self.inside = {}
 
-    def spawn(self, words, stdout=subprocess.DEVNULL, kind=subprocess.Popen, stderr=None):
-        process = kind(
+    def spawn(self, words, stdout=subprocess.DEVNULL):
+        process = subprocess.Popen(
             words,
             stdin=subprocess.PIPE,
             stdout=stdout,
-            stderr=stderr or subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
             preexec_fn=die_with_parent,
         )
         self.enter_context(process)
@@ -105,26 +104,23 @@ class Regions(contextlib.ExitStack):
         results = [[float(word) for word in s.stdout.read().split()] for s in streams]
         return max(rate for rate, _ in results), min(ms for _, ms in results)
 
-    def start_broker(self, binary, region):
+    def start_broker(self, cluster, region):
         settings = {
-            "node.id": region,
             "broker.rack": f"region-{region}",
             "listeners": f"PLAINTEXT://{address(region)}:9092",
             "peer.listener": f"{address(region)}:9093",
             "seeds": ",".join(f"{address(r)}:9093" for r in REGIONS),
-            "log.dirs": self.folder / f"data{region}",
         }
-        defines = [word for key, value in settings.items() for word in ("-D", f"{key}={value}")]
-        words = [*self.inside[region], binary, "server", *defines]
-        with open(self.folder / "log", "ab") as log:
-            self.spawn(words, kind=BrokerProcess, stderr=log)
+        cluster.configure(region, settings)
+        cluster.spawn(region, [*self.inside[region], *cluster.server_command(region)])
 
 
 def measure(regions, options):
-    binary = os.path.join(ROOT, options.build, "flotilla")
+    cluster = Cluster(options.build, len(REGIONS), dev=False)
+    regions.callback(cluster.close)
 
     def tool(line):
-        words = [*regions.inside[1], binary, *line.split(), "-b", f"{address(1)}:9092"]
+        words = [*regions.inside[1], cluster.binary, *line.split(), "-b", f"{address(1)}:9092"]
         return run(words, timeout=600)
 
     def partition():
@@ -132,7 +128,7 @@ def measure(regions, options):
 
     capacity, round_trip = regions.capacity(options.seconds)
     for region in REGIONS:
-        regions.start_broker(binary, region)
+        regions.start_broker(cluster, region)
     tool("cluster health --until-healthy --wait 120")
     until(lambda: len(json.loads(tool("node list -o json"))) == 3, lambda: "a broker is missing")
     tool("topic create long -p 1 -r 3 --config leader.racks=region-1")
@@ -145,7 +141,7 @@ def measure(regions, options):
     print(f"capacity to one follower  {capacity:7.1f} MB/s")
     print(f"one partition, acks=all   {rate:7.1f} MB/s ({rate / capacity:.0%} of the capacity)")
     print(f"1 MiB per round trip is   {2**20 / 1000 / round_trip:7.1f} MB/s")
-    log = (regions.folder / "log").read_text().splitlines()
+    log = cluster.whole_log().splitlines()
     if unfit := [line for line in log if "unfit to lead" in line]:
         sys.exit("\n".join(unfit))
 
@@ -158,6 +154,7 @@ def main():
     options = parser.parse_args()
     if json.loads(run(["ip", "-json", "route"]) or "[]"):
         parser.error("this needs an empty network namespace: use `make bench-regions`")
+    run(["ip", "link", "set", "lo", "up"])
     run(["ip", "link", "add", "backbone", "up", "type", "bridge"])
     with Regions() as regions:
         for region in REGIONS:

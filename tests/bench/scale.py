@@ -20,6 +20,7 @@ sys.path.insert(0, HERE)
 sys.path.insert(0, os.path.join(HERE, "..", "harness"))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "protocol"))
 import harness  # noqa: E402
+import launcher  # noqa: E402
 import scale_wire as wire  # noqa: E402
 
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -89,8 +90,8 @@ class Scale:
         self.n = options.partitions
         self.aims = next((a for most, a in AIMS if self.n <= most), None)
         self.table = Table()
-        self.cluster = harness.Cluster(options.build, port=options.port,
-                                       defines=options.define)
+        self.cluster = launcher.Cluster(options.build, port=options.port,
+                                        defines=options.define)
 
     def address(self, node):
         return "127.0.0.1:%d" % (self.cluster.port + node - 1)

@@ -6,25 +6,20 @@ import tempfile
 
 import harness
 import kafka_peer
+import launcher
 import release
 
 NATS_VERSION = "2.15.2"
 NATS_ROUTES = 3
 
 
-class Flotilla(harness.Cluster):
+class Flotilla(launcher.Cluster):
     name, wire = "flotilla", "kafka"
     flush_delay = 2.1  # seconds until the last records are written to segments
 
     def __init__(self, options):
         super().__init__(options.build, port=options.port)
         self.dir = self.data
-
-    def start(self):
-        super().start()
-
-    def pids(self):
-        return [self.pid(i) for i in range(1, self.n + 1)]
 
     def stop(self):
         super().stop()

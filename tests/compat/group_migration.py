@@ -136,8 +136,7 @@ class Migration:
             if i == 1:
                 state = self.kafka("--group", self.group, "--state")
                 node = int(state[0][2].strip("()"))
-                pid = self.cluster.kill(node)
-                self.cluster.wait_dead(node, pid)
+                self.cluster.end(node)
                 now[i].wait()
                 self.cluster.restart(node)
                 self.cluster.wait_all()

@@ -14,8 +14,9 @@ import subprocess
 
 import suite_kafka_python
 from fetch import once
-from harness import Cluster, expect, run, until
+from harness import expect, run, until
 from kafka_path import jars
+from launcher import Cluster
 from suite_programs import PROGRAMS, hash_of, node
 
 CODECS = ("gzip", "snappy", "lz4", "zstd")
@@ -126,10 +127,7 @@ class Codecs:
                 self.read_by(name, command, [c for c in written
                                              if c not in lacks()])
         finally:
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
 
     def tool(self, *args, stdin=None):
         return run([self.cluster.binary, *args, "-b", self.cluster.bootstrap],

@@ -11,7 +11,8 @@ import time
 import urllib.error
 import urllib.request
 
-from harness import Cluster, Failed, expect, run, tail
+from harness import Failed, expect, run, tail
+from launcher import Cluster
 from kafka_path import jars
 from kept import Kept
 
@@ -115,10 +116,7 @@ class Frameworks:
                     self.cluster.start(), None)[1]):
                 part(*args)
         finally:
-            self.cluster.stop()
-            if self.suite.failed > failed:
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.suite.failed > failed)
 
     def fetch(self):
         if self.name == "connect":
@@ -210,8 +208,7 @@ class Frameworks:
             at_kill = len(self.committed(0))
             expect(at_kill < LINES, "all was written before the kill")
             self.committed(at_kill + LINES // 10)
-            pid = self.cluster.kill(2)
-            self.cluster.wait_dead(2, pid)
+            self.cluster.end(2)
             self.committed(at_kill + LINES // 5)
             self.cluster.restart(2)
             got = self.committed(LINES)
@@ -327,7 +324,6 @@ class Frameworks:
         workers[1].wait()
         workers[1] = self.instance(props[1], main)
         self.committed(echoed + KILL_EVERY, "echo", "%o", 2)
-        pid = self.cluster.kill(2)
-        self.cluster.wait_dead(2, pid)
+        self.cluster.end(2)
         time.sleep(DOWN_S)
         self.cluster.restart(2)

@@ -12,8 +12,9 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Cluster, Failed, comes_to, die_with_parent, expect, run, tail, until
+from harness import Failed, comes_to, die_with_parent, expect, run, tail, until
 from kafka_path import jars
+from launcher import Cluster
 
 WORKERS = 4
 PARTITIONS = 6
@@ -104,10 +105,7 @@ class Copier:
             for worker in self.workers:
                 self.end(worker)
             self.end(self.follower and self.follower.process)
-            self.cluster.stop()
-            if suite.failed:
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(suite.failed)
 
     def fetch(self):
         self.jars = jars()
@@ -179,8 +177,7 @@ class Copier:
             if not node or node < 0:
                 return
             self.killed_at = time.monotonic()
-            pid = self.cluster.kill(node)
-            self.cluster.wait_dead(node, pid)
+            self.cluster.end(node)
             time.sleep(DOWN_S)
             self.cluster.restart(node)
             self.tool("cluster", "health", "--until-healthy", "--wait", "60",

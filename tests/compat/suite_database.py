@@ -152,7 +152,7 @@ class Database(Frameworks):
         owner.kill()
         owner.wait()
         new_rows_arrive()
-        self.cluster.wait_dead(2, self.cluster.kill(2))
+        self.cluster.end(2)
         new_rows_arrive()
         self.cluster.restart(2)
 

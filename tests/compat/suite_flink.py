@@ -5,7 +5,8 @@ import subprocess
 import time
 
 from fetch import maven_jars, once
-from harness import Cluster, expect, run, tail
+from harness import expect, run, tail
+from launcher import Cluster
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCES = os.path.join(HERE, "programs", "flink")
@@ -46,10 +47,7 @@ class Flink:
                           "broker is killed" % naming.lower(), self.sink,
                           naming)
         finally:
-            self.cluster.stop()
-            if suite.failed:
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(suite.failed)
 
     def fetch(self):
         digest = run(["sh", "-c", "cat \"$0\"/* | sha256sum", SOURCES])
@@ -91,8 +89,7 @@ class Flink:
                 time.sleep(0.2)
             time.sleep(KILL_AFTER_S)
             expect(job.poll() is None, "it ended early: " + told())
-            pid = self.cluster.kill(2)
-            self.cluster.wait_dead(2, pid)
+            self.cluster.end(2)
             time.sleep(DOWN_S)
             self.cluster.restart(2)
             try:

@@ -8,8 +8,9 @@ import time
 
 from group_explain import Explain
 from group_migration import STRATEGIES, Migration
-from harness import Cluster, Failed, comes_to, die_with_parent, expect, run, tail, venv_python
+from harness import Failed, comes_to, die_with_parent, expect, run, tail, venv_python
 from kafka_path import jars
+from launcher import Cluster
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PROGRAMS = os.path.join(HERE, "programs")
@@ -57,10 +58,7 @@ class Groups:
                         "protocol, there and back" % name,
                         moves.there_and_back, name)
         finally:
-            self.cluster.stop()
-            if suite.failed > failed:
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(suite.failed > failed)
 
     def fetch(self):
         self.python = venv_python(self.build, ["confluent-kafka"])
@@ -99,8 +97,7 @@ class Groups:
             lost.wait()
             self.produce(topic)
             self.stable(name, MEMBERS)
-            pid = self.cluster.kill(2)
-            self.cluster.wait_dead(2, pid)
+            self.cluster.end(2)
             self.produce(topic)
             time.sleep(DOWN_S)
             self.cluster.restart(2)

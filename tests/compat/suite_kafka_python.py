@@ -6,7 +6,8 @@ import time
 import xml.etree.ElementTree as ElementTree
 
 from fetch import once
-from harness import Cluster, Failed, expect, run, tail
+from harness import Failed, expect, run, tail
+from launcher import Cluster
 from kept import Kept
 
 VERSION = "3.0.12"
@@ -83,10 +84,7 @@ class KafkaPython:
                 self.report.check("all ran on brokers: %d" % n, tests,
                                   cluster)
         finally:
-            cluster.stop()
-            if self.suite.failed > failed:
-                print(cluster.logs())
-            cluster.remove()
+            cluster.close(self.suite.failed > failed)
 
     def fetch(self):
         self.folder = once("kafka-python-" + VERSION, fetch)

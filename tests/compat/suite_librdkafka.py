@@ -11,7 +11,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from fetch import cache, once, script
-from harness import Cluster, Failed, expect, run
+from harness import Failed, expect, run
+from launcher import Cluster
 from kafka_path import kafka_path
 from kept import Kept
 
@@ -289,8 +290,7 @@ class Killer:
         try:
             while not self.stop.wait(KILL_EVERY_S - DOWN_S):
                 node = 1 + self.kills % self.cluster.n
-                pid = self.cluster.kill(node)
-                self.cluster.wait_dead(node, pid)
+                self.cluster.end(node)
                 time.sleep(DOWN_S)
                 self.cluster.restart(node)
                 self.kills += 1

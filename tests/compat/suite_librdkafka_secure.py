@@ -19,7 +19,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import messages
 from fetch import cache
-from harness import ROOT, Report, expect, free_ports, run
+from harness import Report, expect, free_ports, run
 from kafka_peer import KafkaPeer
 from kept import Kept
 from suite_librdkafka import TESTS, Librdkafka, Plan
@@ -68,11 +68,11 @@ class Ours(Brokers):
             "num.partitions": 4,
         }
 
-    def wait(self, i):
+    def start(self):
         """A broker that is woken must not take the client's processor: with the answer
         there within its first SSL_connect, librdkafka tells another error than 0097 wants."""
-        super().wait(i)
-        for thread in os.listdir("/proc/%d/task" % self.processes[i].pid):
+        super().start()
+        for thread in (t for pid in self.pids() for t in os.listdir("/proc/%d/task" % pid)):
             with contextlib.suppress(ProcessLookupError):
                 os.sched_setscheduler(int(thread), os.SCHED_BATCH, os.sched_param(0))
 
@@ -81,13 +81,13 @@ class Kafka(KafkaPeer):
     """With the listeners and settings of `Ours`; brokers come by their certificates."""
 
     def __init__(self, build, like):
-        super().__init__(build, N, max(like.ports) + 1)
+        super().__init__(build, N, like.next_port)
         self.like = like
         self.machine += ("-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file://" + like.keys,)
 
     def properties(self, i):
         own = ("peer.listener", "seeds", "admin.listener", "shards", "log.dirs")
-        s = {k: v for k, v in self.like.settings(i).items() if k not in own}
+        s = {k: v for k, v in self.like.settings(i + 1).items() if k not in own}
         s["listeners"] += ",READY://127.0.0.1:%d" % (self.port + i)  # KafkaPeer.wait
         s["listeners"] += ",CONTROLLER://127.0.0.1:%d" % (self.port + N + i)
         s["listener.security.protocol.map"] += ",READY:PLAINTEXT,CONTROLLER:SSL"
@@ -164,7 +164,7 @@ class LibrdkafkaSecure(Librdkafka):
     def __init__(self, report, build, port, only=None, peer="ours"):
         super().__init__(report, build, port, True, only=only, jobs=1)
         self.kept = Kept("librdkafka-secure")
-        self.brokers = Ours(os.path.join(ROOT, build, "flotilla"), port)
+        self.brokers = Ours(build, port)
         self.running = self.brokers if peer == "ours" else Kafka(build, self.brokers)
 
     def run_all(self):
@@ -195,7 +195,7 @@ class LibrdkafkaSecure(Librdkafka):
             self.running.start(timeout=600)
         self.env = certificates(self.brokers.authority) | {"SSL_password": PASSWORD}
         self.env |= self.provider.urls()
-        make_user(self.brokers.port("PLAINTEXT", 0))
+        make_user(self.brokers.port_of("PLAINTEXT", 1))
 
     def client(self, listener):
         settings = {"metadata.broker.list": self.bootstrap, "test.timeout.multiplier": 2}
@@ -228,7 +228,7 @@ class LibrdkafkaSecure(Librdkafka):
 
     def run_line(self, p, second=False):
         """One at a time: ACLs of one test would count for another."""
-        self.bootstrap = self.brokers.bootstrap("SASL_SSL" if p.how == "OIDC" else p.how)
+        self.bootstrap = self.brokers.servers("SASL_SSL" if p.how == "OIDC" else p.how)
         self.conf = os.path.join(self.outputs, p.how + ".conf")
         with open(self.conf, "w") as f:
             f.writelines("%s=%s\n" % item for item in self.client(p.how).items())

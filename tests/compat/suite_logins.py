@@ -34,7 +34,7 @@ from raw_login import RawLogin, Refused
 from realm import REALM, Realm
 from suite_clients import Java
 from suite_programs import PROGRAMS, hash_of, node
-from suite_security import JAAS, PLAIN, SCRAM, Brokers, Security
+from suite_security import JAAS, NODES, PLAIN, SCRAM, Brokers, Security
 
 N = 3
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI", "token")
@@ -52,9 +52,9 @@ ALL = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER,GSSAPI"
 class Guarded(Brokers):
     """Three brokers that take Kerberos as well."""
 
-    def __init__(self, flotilla, port):
-        super().__init__(flotilla, port)
-        self.realm = Realm(os.path.join(self.folder, "realm"), self.ports[-1] + 1, SKEW_S)
+    def __init__(self, build, port):
+        super().__init__(build, port)
+        self.realm = Realm(os.path.join(self.data, "realm"), self.next_port, SKEW_S)
         self.env = self.realm.env
         self.realm.start()
         self.keytab = self.realm.keytab("kafka/localhost")
@@ -102,14 +102,10 @@ class Logins(Security):
                 check("a wrong password takes as long for nobody", self.refusal_times)
         finally:
             if self.brokers is not None:
-                self.brokers.stop()
-                if suite.failed:
-                    for i in range(N):
-                        print("broker %d: %s" % (i + 1, self.brokers.log(i)[-3000:]))
-                self.brokers.remove()
+                self.brokers.close(suite.failed)
 
     def start(self):
-        self.brokers = Guarded(self.flotilla, self.port)
+        self.brokers = Guarded(self.build, self.port)
         self.brokers.start()
 
     def users(self):
@@ -124,7 +120,7 @@ class Logins(Security):
         jaas = SCRAM + 'username="alice" password="looking-glass";'
         file = self.client("SASL_SSL", "sasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=%s\n" % jaas)
         out = self.java.tool(
-            *("DelegationTokenCommand", "--bootstrap-server", self.brokers.bootstrap("SASL_SSL")),
+            *("DelegationTokenCommand", "--bootstrap-server", self.brokers.servers("SASL_SSL")),
             *("--command-config", file, "--create", "--max-life-time-period", "-1"),
         ).decode()
         self.delegated = re.search(r"^(\S+)\s+(\S+==)\s+User:alice\s", out, re.M).groups()
@@ -139,7 +135,7 @@ class Logins(Security):
     def properties(self, mechanism):
         """As Java has them, in a file."""
         user, password = self.who(mechanism)
-        path = os.path.join(self.brokers.folder, mechanism + ".properties")
+        path = os.path.join(self.brokers.data, mechanism + ".properties")
         if mechanism == "OAUTHBEARER":
             os.replace(self.token_file(self.token), path)
             del os.environ["JDK_JAVA_OPTIONS"]
@@ -164,7 +160,7 @@ class Logins(Security):
     def java_options(self):
         """Kerberos, and the file that a token may come from."""
         allowed = "-Dorg.apache.kafka.sasl.oauthbearer.allowed.%s=file://%s"
-        token = os.path.join(self.brokers.folder, "token")
+        token = os.path.join(self.brokers.data, "token")
         krb5 = "-Djava.security.krb5.conf=" + self.brokers.realm.config
         return " ".join([krb5, *(allowed % (k, token) for k in ("urls", "files"))])
 
@@ -173,7 +169,7 @@ class Logins(Security):
         os.environ["JDK_JAVA_OPTIONS"] = self.java_options()
         try:
             out = self.java.tool(
-                *("TopicCommand", "--bootstrap-server", self.brokers.bootstrap("SASL_SSL")),
+                *("TopicCommand", "--bootstrap-server", self.brokers.servers("SASL_SSL")),
                 *("--command-config", properties, "--list"),
             )
         finally:
@@ -187,7 +183,7 @@ class Logins(Security):
             out = run(
                 ["java", "-Xmx256m", "-XX:+UseSerialGC", *self.java_options().split()]
                 + ["-cp", os.path.join(jars(), "*"), os.path.join(PROGRAMS, "java", "Login.java")]
-                + [self.brokers.bootstrap("SASL_SSL"), "logins", *files],
+                + [self.brokers.servers("SASL_SSL"), "logins", *files],
                 timeout=500,
             )
             self.java_told = dict(line.split(" ", 1) for line in out.decode().splitlines())
@@ -220,7 +216,7 @@ class Logins(Security):
         """By Java's own file; the first two verbs speak by the client library, the
         others by themselves."""
         at = ["--command-config", self.properties(mechanism)]
-        at += ["-b", self.brokers.bootstrap("SASL_SSL")]
+        at += ["-b", self.brokers.servers("SASL_SSL")]
         env = self.kerberos()
         topic = "flotilla-" + mechanism.lower()
         self.create(topic)
@@ -234,7 +230,7 @@ class Logins(Security):
         name = "SCRAM-SHA-512" if mechanism == "token" else mechanism
         return json.dumps(
             {
-                "bootstrap": self.brokers.bootstrap("SASL_SSL"),
+                "bootstrap": self.brokers.servers("SASL_SSL"),
                 "ca": self.brokers.authority.file,
                 "mechanism": name,
                 "user": "kerry" if mechanism == "GSSAPI" else user,
@@ -346,7 +342,7 @@ class Logins(Security):
             for secret, status in (("se=cret", 0), ("other", 1)):
                 jaas = login % (secret, self.brokers.authority.file)
                 file = self.client("SASL_SSL", text % (url, jaas))
-                at = ["--command-config", file, "-b", self.brokers.bootstrap("SASL_SSL")]
+                at = ["--command-config", file, "-b", self.brokers.servers("SASL_SSL")]
                 run([self.flotilla, "topic", "list", *at], status=status)
                 run([self.flotilla, "node", "list", "--wait", "3", *at], status=status)
             expect(asked[0] == ("/tokens", "grant_type=client_credentials&scope=a%20b"), asked)
@@ -362,7 +358,7 @@ class Logins(Security):
         command = ["kcat", "-L", "-m", "5", *how]
         if "FAKETIME" in env:  # librdkafka waits by a clock that must be right
             program = os.path.join(os.path.dirname(PROGRAMS), "raw_login.py")
-            command = ["/usr/bin/python3", program, str(self.brokers.port("SASL_SSL", 0))]
+            command = ["/usr/bin/python3", program, str(self.brokers.port_of("SASL_SSL", 1))]
             command.append(self.brokers.authority.file)
         elif status != 0:
             kcat_is_refused(how, env)
@@ -372,14 +368,14 @@ class Logins(Security):
 
     def raw_ticket(self):
         program = os.path.join(os.path.dirname(PROGRAMS), "raw_login.py")
-        command = ["/usr/bin/python3", program, str(self.brokers.port("SASL_SSL", 0))]
+        command = ["/usr/bin/python3", program, str(self.brokers.port_of("SASL_SSL", 1))]
         command += [self.brokers.authority.file, "raw"]
         run(command, env=self.brokers.realm.as_user("kerry"), timeout=60)
 
     def is_told(self, why):
         until(
             lambda: any("rejected a Kerberos ticket" in log and why in log for log in self.logs()),
-            lambda: "no broker says: %s\n%s" % (why, self.brokers.log(0)[-800:]),
+            lambda: "no broker says: %s\n%s" % (why, self.brokers.whole_log(1)[-800:]),
             10,
         )
 
@@ -442,7 +438,7 @@ class Logins(Security):
         """Somebody who writes all the time; steady_end says how it went."""
         user, password = self.who(mechanism)
         config = {
-            "bootstrap.servers": self.brokers.bootstrap("SASL_SSL"),
+            "bootstrap.servers": self.brokers.servers("SASL_SSL"),
             "security.protocol": "sasl_ssl",
             "ssl.ca.location": self.brokers.authority.file,
             "sasl.mechanism": mechanism,
@@ -471,7 +467,7 @@ class Logins(Security):
         return told["written"], max(wait for begun, wait in told["waits"] if begun >= since)
 
     def login(self, i):
-        return RawLogin(self.brokers.port("SASL_SSL", i), self.brokers.authority.file)
+        return RawLogin(self.brokers.port_of("SASL_SSL", i), self.brokers.authority.file)
 
     def lets_in(self, i, user, password):
         with self.login(i) as c:
@@ -492,7 +488,7 @@ class Logins(Security):
             return old
 
         with ThreadPoolExecutor(N) as pool:
-            seen = list(pool.map(look, range(N)))
+            seen = list(pool.map(look, NODES))
         expect(max(seen) <= CHANGE_S, "%s: the old one is seen for %r s" % (what, seen))
         return "%s %.2f s" % (what, max(seen))
 
@@ -502,25 +498,25 @@ class Logins(Security):
         self.acl("allow", "alice", "read", "topic:guarded")
         self.acl("allow", "bob", "read", "topic:guarded")
         others = [self.steady(m, "steady") for m in ("PLAIN", "SCRAM-SHA-256")]
-        inside = [self.login(i) for i in range(N)]
+        inside = {i: self.login(i) for i in NODES}
         told = []
         try:
-            for c in inside:
+            for c in inside.values():
                 c.scram("bob", "builder")
                 expect(c.topic_error("guarded") == 0, "bob may read")
             since = time.monotonic()
             self.user("create", "bob", stdin=b"breaker\n")
             told.append(self.effective("a password", lambda i: self.lets_in(i, "bob", "breaker")))
-            expect(not any(self.lets_in(i, "bob", "builder") for i in range(N)), "the old one")
+            expect(not any(self.lets_in(i, "bob", "builder") for i in NODES), "the old one")
             self.acl("remove", "bob", "read", "topic:guarded")
             told.append(self.effective("a right", lambda i: inside[i].topic_error("guarded") == 29))
-            before = [self.shown(i) for i in range(N)]
-            files = [self.brokers.authority.sign("next-%d" % i) for i in range(N)]
-            for i in range(N):
+            before = {i: self.shown(i) for i in NODES}
+            files = {i: self.brokers.authority.sign("next-%d" % i) for i in NODES}
+            for i in NODES:
                 os.replace(files[i], self.brokers.authority.path("broker-%d.pem" % i))
             told.append(self.effective("certificates", lambda i: self.shown(i) != before[i]))
         finally:
-            for c in inside:
+            for c in inside.values():
                 c.s.close()
         ends = [self.steady_end(one, since) for one in others]
         expect(max(longest for _, longest in ends) < NOTICE_S, "others noticed: %r" % ends)
@@ -532,11 +528,11 @@ class Logins(Security):
 
     def begun_before(self):
         self.user("create", "late", stdin=b"before\n")
-        until(lambda: self.lets_in(0, "late", "before"), lambda: "the user is not there")
-        with self.login(0) as c:
+        until(lambda: self.lets_in(1, "late", "before"), lambda: "the user is not there")
+        with self.login(1) as c:
             first = c.scram_first("late")
             self.user("create", "late", stdin=b"after\n")
-            until(lambda: self.lets_in(0, "late", "after"), lambda: "the password stays")
+            until(lambda: self.lets_in(1, "late", "after"), lambda: "the password stays")
             try:
                 c.scram_final(first, "before")
             except Refused as e:
@@ -546,12 +542,12 @@ class Logins(Security):
 
     # ---- a crowd -------------------------------------------------------------
     def memory(self, i):
-        with open("/proc/%d/status" % self.brokers.processes[i].pid) as f:
+        with open("/proc/%d/status" % self.brokers.pid(i)) as f:
             return int(re.search(r"VmRSS:\s+(\d+)", f.read()).group(1)) >> 10
 
     def half_open(self, i):
         """The beginning of a handshake, and no more."""
-        s = socket.create_connection(("localhost", self.brokers.port("SASL_SSL", i)), 20)
+        s = socket.create_connection(("localhost", self.brokers.port_of("SASL_SSL", i)), 20)
         s.sendall(b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03" + os.urandom(20))
         return s
 
@@ -578,7 +574,7 @@ class Logins(Security):
 
     def answers(self, user):
         """Seconds until the server's first answer."""
-        with self.login(0) as c:
+        with self.login(1) as c:
             c.choose("SCRAM-SHA-256")
             begun = time.monotonic()
             c.say(b"n,,n=%s,r=abcdefghijkl" % user.encode())
@@ -586,18 +582,18 @@ class Logins(Security):
 
     def crowd(self):
         others = [self.steady(m, "steady") for m in ("PLAIN", "SCRAM-SHA-256")]
-        before = [self.memory(i) for i in range(N)]
+        before = [self.memory(i) for i in NODES]
         since = time.monotonic()
         open_ones = []
         try:
             for k in range(CROWD):
-                open_ones.append(self.half_open(k % N))
+                open_ones.append(self.half_open(NODES[k % N]))
             problems = []
 
             def many(first):
                 try:
                     for number in range(first, first + 50):
-                        self.stranger(number % N, number)
+                        self.stranger(NODES[number % N], number)
                 except Exception as e:
                     problems.append(repr(e))
 
@@ -609,7 +605,7 @@ class Logins(Security):
             for t in threads:
                 t.join()
             expect(not problems, problems[:1])
-            after = [self.memory(i) for i in range(N)]
+            after = [self.memory(i) for i in NODES]
         finally:
             for s in open_ones:
                 s.close()
@@ -629,12 +625,12 @@ class Logins(Security):
     def guesses(self):
         """Each takes the work of a right one. Counted, not timed: how many of them are
         answered before somebody who comes later, from another address."""
-        at = (self.brokers.port("SASL_SSL", 0), self.brokers.authority.file)
+        at = (self.brokers.port_of("SASL_SSL", 1), self.brokers.authority.file)
         with contextlib.ExitStack() as held:
             guessers = [
                 held.enter_context(RawLogin(*at, source=("127.0.0.2", 0))) for _ in range(GUESSES)
             ]
-            alice = held.enter_context(self.login(0))
+            alice = held.enter_context(self.login(1))
             answered = select.poll()
             for c in (*guessers, alice):
                 c.choose("PLAIN")
@@ -649,7 +645,7 @@ class Logins(Security):
     # ---- who exists ----------------------------------------------------------
     def refusal(self, mechanism, user):
         """Seconds from the message with the wrong password to its refusal, and the words."""
-        with self.login(0) as c:
+        with self.login(1) as c:
             if mechanism == "PLAIN":
                 c.choose(mechanism)
                 message = b"\0%s\0wrong" % user.encode()

@@ -7,8 +7,9 @@ import shutil
 import subprocess
 import tempfile
 
-from harness import Cluster, Failed, expect, run, tail, until
+from harness import Failed, expect, run, tail, until
 from kafka_path import jars
+from launcher import Cluster
 
 RECORDS = 6000  # in each of three parts
 PARTITIONS = 4
@@ -74,10 +75,7 @@ class Mirror:
         finally:
             self.end()
             for cluster in (self.a, self.b):
-                cluster.stop()
-                if suite.failed:
-                    print(cluster.logs())
-                cluster.remove()
+                cluster.close(suite.failed)
         if not suite.failed:
             shutil.rmtree(self.folder, ignore_errors=True)
 
@@ -202,8 +200,7 @@ class Mirror:
 
     def killed(self):
         for cluster in (self.a, self.b):
-            pid = cluster.kill(2)
-            cluster.wait_dead(2, pid)
+            cluster.end(2)
             self.write()
             cluster.restart(2)
         self.end()

@@ -7,7 +7,8 @@ import tempfile
 import time
 
 from fetch import once, script
-from harness import Cluster, expect, run, tail
+from harness import expect, run, tail
+from launcher import Cluster
 from kept import Kept, judge
 
 # these must be there before, with one partition each

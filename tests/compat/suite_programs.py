@@ -9,7 +9,8 @@ import threading
 import time
 
 from fetch import once
-from harness import Cluster, Failed, expect, run, tail
+from harness import Failed, expect, run, tail
+from launcher import Cluster
 from kept import Kept
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -135,8 +136,7 @@ class Program:
 
     def kill_one(self):
         try:
-            pid = self.cluster.kill(2)
-            self.cluster.wait_dead(2, pid)
+            self.cluster.end(2)
             time.sleep(DOWN_S)
             self.cluster.restart(2)
             self.killed += 1

@@ -4,7 +4,8 @@ import os
 import socket
 import time
 
-from harness import Cluster, expect, run, until, venv_python
+from harness import expect, run, until, venv_python
+from launcher import Cluster
 from messages import Closed, Connection, load
 from suite_clients import Java
 
@@ -47,10 +48,7 @@ class Quotas:
             check("connection_creation_rate", self.addresses)
             check("limits of one listener", self.listener)
         finally:
-            self.cluster.stop()
-            if suite.failed:
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(suite.failed)
 
     def install(self):
         self.python = venv_python(self.build, ["confluent-kafka"])
@@ -228,8 +226,7 @@ class Quotas:
         finally:
             for c in held:
                 c.close()
-            one.stop()
-            one.remove()
+            one.close()
 
     def mutations(self):
         self.set("controller_mutation_rate=1")

@@ -5,7 +5,6 @@ passwords that change while clients go on."""
 import json
 import os
 import re
-import shutil
 import signal
 import socket
 import ssl
@@ -15,10 +14,8 @@ import time
 import urllib.request
 
 import access_table
-from crashes import BrokerProcess, DevProcess
 from harness import (
     LEARNT_S,
-    Failed,
     Lines,
     comes_to,
     die_with_parent,
@@ -30,10 +27,12 @@ from harness import (
     until,
     venv_python,
 )
+from launcher import Cluster
 from suite_clients import Java
 from tokens import Issuer
 
 N = 3
+NODES = range(1, N + 1)
 LINES = 20000
 PROTOCOLS = ("PLAINTEXT", "SSL", "MUTUAL", "SASL_SSL")
 JAAS = "org.apache.kafka.common.security.%s required "
@@ -82,61 +81,34 @@ class Authority:
         return whole
 
 
-def free_each(first, n):
-    """The first n ports from `first` on that nobody has, in a row or not."""
-    ports = []
-    for port in range(first, first + 2000):
-        try:
-            with socket.socket() as s:
-                s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                s.bind(("127.0.0.1", port))
-            ports.append(port)
-        except OSError:
-            continue
-        if len(ports) == n:
-            return ports
-    raise Failed("no %d free ports above %d" % (n, first))
+class Brokers(Cluster):
+    """Three brokers with a listener for each protocol."""
 
+    BLOCKS = (PROTOCOLS[0], "peer", "admin", *PROTOCOLS[1:])
+    ports_per_broker = len(BLOCKS)
 
-class Brokers:
-    """Three processes with a listener of each protocol; broker i's is at
-    port(PROTOCOL, i)."""
-
-    env = None  # of their processes; None: this one's
-
-    def __init__(self, flotilla, port):
-        self.flotilla = flotilla
-        self.folder = tempfile.mkdtemp(prefix="flotilla-security-")
-        self.ports = free_each(port, N * (len(PROTOCOLS) + 2))
-        self.authority = Authority(self.folder)
-        self.issuer = Issuer(self.folder)
-        self.keys = os.path.join(self.folder, "keys.json")
+    def __init__(self, build, port):
+        super().__init__(build, N, port, dev=False)
+        self.authority = Authority(self.data)
+        self.issuer = Issuer(self.data)
+        self.keys = os.path.join(self.data, "keys.json")
         self.issuer.publish(self.keys)
-        self.processes, self.logs = [None] * N, [None] * N
 
-    def port(self, protocol, i):
-        return self.ports[PROTOCOLS.index(protocol) * N + i]
+    def port_of(self, listener, i):
+        return self.ports[i] + self.BLOCKS.index(listener) * N
 
-    def bootstrap(self, protocol):
-        return ",".join("localhost:%d" % self.port(protocol, i) for i in range(N))
-
-    def admin(self, i):
-        return self.ports[(len(PROTOCOLS) + 1) * N + i]
+    def servers(self, protocol):
+        return ",".join("localhost:%d" % self.port_of(protocol, i) for i in NODES)
 
     def settings(self, i):
         own = self.authority.sign("broker-%d" % i)
-        peers = ["127.0.0.1:%d" % self.ports[len(PROTOCOLS) * N + k] for k in range(N)]
-        return {
-            "node.id": i + 1,
+        return super().settings(i) | {
             "listeners": ",".join(
-                "%s://localhost:%d" % (name, self.port(name, i)) for name in PROTOCOLS
+                "%s://localhost:%d" % (name, self.port_of(name, i)) for name in PROTOCOLS
             ),
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SSL:SSL,MUTUAL:SSL,"
             "SASL_SSL:SASL_SSL",
-            "peer.listener": peers[i],
-            "seeds": ",".join(peers),
-            "admin.listener": "127.0.0.1:%d" % self.admin(i),
-            "log.dirs": os.path.join(self.folder, str(i), "data"),
+            "admin.listener": "127.0.0.1:%d" % self.port_of("admin", i),
             "shards": 1,
             "default.replication.factor": N,
             "offsets.topic.replication.factor": N,
@@ -158,61 +130,12 @@ class Brokers:
             "allow.everyone.if.no.acl.found": "true",
         }
 
-    def write(self, i):
-        config = self.settings(i)
-        os.makedirs(os.path.join(self.folder, str(i)), exist_ok=True)
-        with open(self.properties(i), "w") as f:
-            f.writelines("%s=%s\n" % item for item in config.items())
-
-    def properties(self, i):
-        return os.path.join(self.folder, str(i), "server.properties")
-
-    def begin(self, i):
-        self.processes[i] = BrokerProcess(
-            [self.flotilla, "server", "--config", self.properties(i)],
-            stdout=subprocess.PIPE,
-            stderr=open(os.path.join(self.folder, str(i), "log"), "ab"),
-            env=self.env,
-            preexec_fn=die_with_parent,
-        )
-        self.logs[i] = Lines(self.processes[i].stdout)
-
-    def wait(self, i):
-        line = self.logs[i].next(60)
-        expect(line is not None and line.startswith("ready: "), "%r\n%s" % (line, self.log(i)))
-
-    def log(self, i):
-        with open(os.path.join(self.folder, str(i), "log")) as f:
-            return f.read()
-
-    def start(self):
-        for i in range(N):
-            self.write(i)
-            self.begin(i)
-        for i in range(N):
-            self.wait(i)
-
-    def kill(self, i):
-        self.processes[i].send_signal(signal.SIGKILL)
-        self.processes[i].wait()
-
-    def stop(self):
-        for p in self.processes:
-            if p is not None and p.poll() is None:
-                p.terminate()
-        for p in self.processes:
-            if p is not None:
-                p.wait(60)
-
-    def remove(self):
-        shutil.rmtree(self.folder, ignore_errors=True)
-
 
 class Security:
     def __init__(self, report, build, port):
         self.report, self.build, self.port = report, build, port
         self.flotilla = os.path.abspath(os.path.join(build, "flotilla"))
-        self.brokers = Brokers(self.flotilla, port)
+        self.brokers = Brokers(build, port)
         self.lines = os.path.join(build, "lines-%d.txt" % LINES)
         self.java = Java(report, type("At", (), {"bootstrap": ""}), N, 0)
 
@@ -257,28 +180,24 @@ class Security:
             check("flotilla dev --secure: everybody by its files", self.dev_secure)
             access_table.ours(self.report, self.build, self.port + 40)
         finally:
-            self.brokers.stop()
-            if suite.failed:
-                for i in range(N):
-                    print("broker %d: %s" % (i + 1, self.brokers.log(i)[-3000:]))
-            self.brokers.remove()
+            self.brokers.close(suite.failed)
 
     # ---- kcat ----------------------------------------------------------------
     def trust(self):
         return ["-X", "ssl.ca.location=" + self.brokers.authority.file]
 
     def ssl(self):
-        return ["-b", self.brokers.bootstrap("SSL"), "-X", "security.protocol=ssl", *self.trust()]
+        return ["-b", self.brokers.servers("SSL"), "-X", "security.protocol=ssl", *self.trust()]
 
     def sasl(self, mechanism, user, password):
         return [
-            *("-b", self.brokers.bootstrap("SASL_SSL"), "-X", "security.protocol=sasl_ssl"),
+            *("-b", self.brokers.servers("SASL_SSL"), "-X", "security.protocol=sasl_ssl"),
             *("-X", "sasl.mechanism=" + mechanism, "-X", "sasl.username=" + user),
             *("-X", "sasl.password=" + password, *self.trust()),
         ]
 
     def create(self, topic):
-        plain = self.brokers.bootstrap("PLAINTEXT")
+        plain = self.brokers.servers("PLAINTEXT")
         run([self.flotilla, "topic", "create", topic, "-p", "6", "-r", "3", "-b", plain])
 
     def produce(self, topic, how):
@@ -303,24 +222,24 @@ class Security:
         self.create(topic)
         producer = self.produce(topic, how)
         if killed is not None:
-            self.brokers.kill(killed)
+            self.brokers.end(killed)
         _, err = producer.communicate(timeout=120)
         expect(producer.returncode == 0, err.decode()[-600:])
         note = self.read(topic, how)
         if killed is not None:
-            self.brokers.begin(killed)
-            self.brokers.wait(killed)
+            self.brokers.restart(killed)
+            self.brokers.wait_ready(killed)
         return note
 
     def kcat_ssl(self):
-        return self.round_trip("ssl", self.ssl(), killed=0)
+        return self.round_trip("ssl", self.ssl(), killed=1)
 
     def kcat_sasl(self, mechanism):
         user = ("admin", "sesame") if mechanism == "PLAIN" else ("alice", "wonder=land,")
         return self.round_trip(mechanism, self.sasl(mechanism, *user))
 
     def mutual(self):
-        at = ["-b", self.brokers.bootstrap("MUTUAL"), "-X", "security.protocol=ssl", *self.trust()]
+        at = ["-b", self.brokers.servers("MUTUAL"), "-X", "security.protocol=ssl", *self.trust()]
         own = self.brokers.authority.sign("alice")
         kcat_is_refused(at)
         out = run(
@@ -334,14 +253,14 @@ class Security:
             kcat_is_refused([*at, *shows])
         for why in ("presented no certificate", "no rule of ssl.principal", "neither a subject"):
             until(
-                lambda why=why: any(why in self.brokers.log(i) for i in range(N)),
+                lambda why=why: any(why in self.brokers.whole_log(i) for i in NODES),
                 lambda why=why: "no broker says of a client it refused: " + why,
             )
 
     # ---- Kafka's tools -------------------------------------------------------
     def client(self, protocol, jaas):
         """Java's properties, in a file."""
-        path = os.path.join(self.brokers.folder, "client.properties")
+        path = os.path.join(self.brokers.data, "client.properties")
         with open(path, "w") as f:
             f.write("security.protocol=%s\nssl.truststore.type=PEM\n" % protocol)
             f.write("ssl.truststore.location=%s\n" % self.brokers.authority.file)
@@ -360,7 +279,7 @@ class Security:
         return self.java.main(
             "kafka.admin.ConfigCommand",
             "--bootstrap-server",
-            self.brokers.bootstrap("SASL_SSL"),
+            self.brokers.servers("SASL_SSL"),
             "--command-config",
             self.admin_client(),
             *args,
@@ -391,9 +310,9 @@ class Security:
         self.create(topic)
         with open(self.lines, "rb") as f:
             lines = f.read().splitlines()[:2000]
-        at = ("--bootstrap-server", self.brokers.bootstrap(protocol), "--topic", topic)
+        at = ("--bootstrap-server", self.brokers.servers(protocol), "--topic", topic)
         if killed is not None:
-            self.brokers.kill(killed)
+            self.brokers.end(killed)
         self.java.tool(
             "ConsoleProducer", *at, "--command-config", file, stdin=b"\n".join(lines) + b"\n"
         )
@@ -404,11 +323,11 @@ class Security:
         ).splitlines()
         expect(sorted(out) == sorted(lines), "%d of 2000 lines" % len(out))
         if killed is not None:
-            self.brokers.begin(killed)
-            self.brokers.wait(killed)
+            self.brokers.restart(killed)
+            self.brokers.wait_ready(killed)
 
     def console_killed(self):
-        self.console("SASL_SSL", self.alice(), killed=1)
+        self.console("SASL_SSL", self.alice(), killed=2)
 
     # ---- who is let in -------------------------------------------------------
     def lists(self, how):
@@ -418,8 +337,8 @@ class Security:
         kcat_is_refused(self.sasl("PLAIN", "admin", "other"))
         kcat_is_refused(self.sasl("SCRAM-SHA-256", "alice", "other"))
         kcat_is_refused(self.sasl("SCRAM-SHA-256", "nobody", "other"))
-        kcat_is_refused(["-b", self.brokers.bootstrap("SASL_SSL")])
-        kcat_is_refused(["-b", self.brokers.bootstrap("SSL"), "-X", "security.protocol=ssl"])
+        kcat_is_refused(["-b", self.brokers.servers("SASL_SSL")])
+        kcat_is_refused(["-b", self.brokers.servers("SSL"), "-X", "security.protocol=ssl"])
 
     def verbs(self):
         how = self.sasl("SCRAM-SHA-512", "alice", "wonder=land,")
@@ -448,7 +367,7 @@ class Security:
     # ---- ACLs ----------------------------------------------------------------
     # Who may do what with topics that begin with "acl-": alice writes, bob not.
     def acl_command(self, *args):
-        at = ("--bootstrap-server", self.brokers.bootstrap("SASL_SSL"))
+        at = ("--bootstrap-server", self.brokers.servers("SASL_SSL"))
         how = ("--command-config", self.admin_client())
         return self.java.tool("AclCommand", *at, *how, *args).decode()
 
@@ -480,12 +399,12 @@ class Security:
         listed = self.acl("list", "--user", "alice")
         expect("alice" in listed and listed == self.acl("list", "--user", "User:alice"), listed)
         # known everywhere when it was answered
-        for i in range(N):
-            at = "localhost:%d" % self.brokers.port("SASL_SSL", i)
+        for i in NODES:
+            at = "localhost:%d" % self.brokers.port_of("SASL_SSL", i)
             for how, seen in ((self.as_alice(), True), (self.as_bob(), False)):
                 out = run(["kcat", "-L", "-J", *how, "-b", at])
                 names = [t["topic"] for t in json.loads(out)["topics"]]
-                expect(("acl-orders" in names) == seen, "%r of broker %d" % (names, i + 1))
+                expect(("acl-orders" in names) == seen, "%r of broker %d" % (names, i))
 
     def writes(self, how, topic="acl-orders", line=b"x"):
         """None, or what the producer was told."""
@@ -499,16 +418,16 @@ class Security:
 
     def acls_killed(self):
         producer = self.produce("acl-orders", self.as_alice())
-        self.brokers.kill(2)
+        self.brokers.end(3)
         told = self.writes(self.as_bob())
         expect(told is not None and "uthoriz" in told, repr(told))
         _, err = producer.communicate(timeout=120)
         expect(producer.returncode == 0, err.decode()[-600:])
-        self.brokers.begin(2)
-        self.brokers.wait(2)
+        self.brokers.restart(3)
+        self.brokers.wait_ready(3)
         # also by a broker that has read them from its files
         told = self.writes(
-            [*self.as_bob(), "-b", "localhost:%d" % self.brokers.port("SASL_SSL", 2)]
+            [*self.as_bob(), "-b", "localhost:%d" % self.brokers.port_of("SASL_SSL", 3)]
         )
         expect(told is not None and "uthoriz" in told, repr(told))
         return self.read("acl-orders", self.ssl())
@@ -539,7 +458,7 @@ class Security:
         jaas = SCRAM + 'username="bob" password="builder";'
         file = self.client("SASL_SSL", "sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=%s\n" % jaas)
         args = (
-            *("consumer.ConsoleConsumer", "--bootstrap-server", self.brokers.bootstrap("SASL_SSL")),
+            *("consumer.ConsoleConsumer", "--bootstrap-server", self.brokers.servers("SASL_SSL")),
             *("--topic", "acl-orders", "--group", "acl-readers", "--command-config", file),
             *("--from-beginning", "--max-messages", "100", "--timeout-ms", "30000"),
         )
@@ -681,7 +600,7 @@ class Security:
     # ---- tokens --------------------------------------------------------------
     def token_file(self, token):
         """Properties for Java's own login, which reads the token from a file."""
-        path = os.path.join(self.brokers.folder, "token")
+        path = os.path.join(self.brokers.data, "token")
         with open(path, "w") as f:
             f.write(token)
         oauth = "org.apache.kafka.common.security.oauthbearer."
@@ -700,7 +619,7 @@ class Security:
         file = self.token_file(token)
         try:
             return self.java.tool(
-                *("AclCommand", "--bootstrap-server", self.brokers.bootstrap("SASL_SSL")),
+                *("AclCommand", "--bootstrap-server", self.brokers.servers("SASL_SSL")),
                 *("--command-config", file, "--list"),
                 **more,
             ).decode()
@@ -717,19 +636,19 @@ class Security:
         client = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs")
         out = run(
             [venv_python(self.build, ["confluent-kafka"]), client + "/token_client.py"]
-            + [self.brokers.bootstrap("SASL_SSL"), self.brokers.authority.file]
-            + [self.brokers.folder, "tom", "tokens", "55", "25"],
+            + [self.brokers.servers("SASL_SSL"), self.brokers.authority.file]
+            + [self.brokers.data, "tom", "tokens", "55", "25"],
             timeout=120,
         )
         told = json.loads(out)
         expect(told["written"] > 100 and told["left"] == 0, repr(told)[:600])
         expect(told["tokens"] >= 3 and not told["errors"], repr(told)[:600])
-        logs = [self.brokers.log(i) for i in range(N)]
+        logs = [self.brokers.whole_log(i) for i in NODES]
         expect(not any("SASL session expired" in log for log in logs), "a login expired")
         return "%d records, %d tokens" % (told["written"], told["tokens"])
 
     def token_refused(self):
-        good, other = self.brokers.issuer, Issuer(self.brokers.folder, "other")
+        good, other = self.brokers.issuer, Issuer(self.brokers.data, "other")
         for token, why in (
             (other.token("admin", aud="kafka"), "signature is invalid"),
             (good.token("admin", aud="others"), "sasl.oauthbearer.expected.audience"),
@@ -745,7 +664,7 @@ class Security:
         """Made, shown, used, renewed and ended by Kafka's own tool."""
 
         def command(file, *args, **more):
-            at = ("--bootstrap-server", self.brokers.bootstrap("SASL_SSL"))
+            at = ("--bootstrap-server", self.brokers.servers("SASL_SSL"))
             return self.java.tool(
                 "DelegationTokenCommand", *at, "--command-config", file, *args, **more
             ).decode()
@@ -764,7 +683,7 @@ class Security:
         command(file, "--renew", "--renew-time-period", "-1", "--hmac", secret)
         with_it = 'username="%s" password="%s" tokenauth="true";' % (identity, secret)
         by_token = config % (JAAS % "scram.ScramLoginModule" + with_it)
-        lists = ("TopicCommand", "--bootstrap-server", self.brokers.bootstrap("SASL_SSL"))
+        lists = ("TopicCommand", "--bootstrap-server", self.brokers.servers("SASL_SSL"))
         out = self.java.tool(
             *lists, "--command-config", self.client("SASL_SSL", by_token), "--list"
         ).decode()
@@ -776,7 +695,7 @@ class Security:
         )
 
     def logs(self):
-        return [self.brokers.log(i) for i in range(N)]
+        return [self.brokers.whole_log(i) for i in NODES]
 
     # ---- who changed what ----------------------------------------------------
     def changes(self, *more):
@@ -786,7 +705,7 @@ class Security:
     def audit(self):
         """By Kafka's tools, ours and a client that may not; told by each broker, one
         of which was killed and has read it from its files."""
-        self.brokers.kill(0)
+        self.brokers.end(1)
         self.user("create", "erin", stdin=b"quiet!word\n")
         self.acl("deny", "erin", "alter", "cluster")
         erin = self.sasl("SCRAM-SHA-512", "erin", "quiet!word")
@@ -798,8 +717,8 @@ class Security:
             lambda: "no broker tells who was denied",
             10,
         )
-        self.brokers.begin(0)
-        self.brokers.wait(0)
+        self.brokers.restart(1)
+        self.brokers.wait_ready(1)
         wanted = (
             ("ANONYMOUS", "create", "topic:acl-orders"),
             ("admin", "set", "user:alice"),
@@ -808,10 +727,10 @@ class Security:
             ("admin", "add-acl", "cluster"),
         )
         told = []
-        for i in range(N):
-            rows = self.changes("-b", "localhost:%d" % self.brokers.port("SASL_SSL", i))
+        for i in NODES:
+            rows = self.changes("-b", "localhost:%d" % self.brokers.port_of("SASL_SSL", i))
             have = {(r["user"], r["action"], r["resource"]) for r in rows}
-            expect(all(w in have for w in wanted), "broker %d: %r" % (i + 1, have))
+            expect(all(w in have for w in wanted), "broker %d: %r" % (i, have))
             expect({r["from"] for r in rows if r["user"] == "admin"} == {"127.0.0.1"}, repr(rows))
             expect("mallory" not in repr(rows), "what was denied is told as a change")
             told.append(rows)
@@ -826,13 +745,13 @@ class Security:
     def shown(self, i):
         """What broker i shows to who connects now."""
         context = ssl.create_default_context(cafile=self.brokers.authority.file)
-        port = self.brokers.port("SSL", i)
+        port = self.brokers.port_of("SSL", i)
         with socket.create_connection(("localhost", port), 10) as plain:
             with context.wrap_socket(plain, server_hostname="localhost") as s:
                 return s.getpeercert()["serialNumber"]
 
     def expiry(self, i):
-        url = "http://127.0.0.1:%d/metrics" % self.brokers.admin(i)
+        url = "http://127.0.0.1:%d/metrics" % self.brokers.port_of("admin", i)
         with urllib.request.urlopen(url, timeout=10) as answer:
             text = answer.read().decode()
         found = re.search(r'expiry_timestamp_seconds{listener="SSL"} (\S+)', text)
@@ -840,14 +759,14 @@ class Security:
         return (float(found.group(1)) - time.time()) / 86400
 
     def exchange(self):
-        before = [self.shown(i) for i in range(N)]
+        before = {i: self.shown(i) for i in NODES}
         self.create("exchange")
         producer = self.produce("exchange", self.ssl())
-        for i in range(N):
+        for i in NODES:
             self.brokers.authority.sign("broker-%d" % i, days=20)
         begun = time.monotonic()
         until(
-            lambda: all(self.shown(i) != before[i] for i in range(N)),
+            lambda: all(self.shown(i) != before[i] for i in NODES),
             lambda: "the old certificates are shown",
             seconds=20,
         )
@@ -855,8 +774,8 @@ class Security:
         _, err = producer.communicate(timeout=120)
         expect(producer.returncode == 0, err.decode()[-600:])
         self.read("exchange", self.ssl())
-        expect(19 < self.expiry(0) < 20.1, "%f days left" % self.expiry(0))
-        until(lambda: "expires soon" in self.brokers.log(0), lambda: "nobody warns of its end", 10)
+        expect(19 < self.expiry(1) < 20.1, "%f days left" % self.expiry(1))
+        self.brokers.wait_log(1, "expires soon", 10)
         return "%.1f s" % took
 
     def without_rights(self, properties, topic):
@@ -879,20 +798,13 @@ class Security:
         expect(text.startswith("3: ") and "Topic none does not exist" in text, text)
 
     def dev_secure(self):
-        data = os.path.join(self.brokers.folder, "dev {n}")  # as people name folders
-        port = free_ports(self.port + 200, 6)
+        data = os.path.join(self.brokers.data, "dev {n}")  # as people name folders
+        dev = Cluster(self.build, N, self.port + 200, ["admin.listener="], data)
+        dev.more = ["--secure"]
         java, kcat = (os.path.join(data, name) for name in ("client.properties", "kcat.conf"))
         for topic in ("first", "second"):  # it starts twice
-            dev = DevProcess(
-                [self.flotilla, "dev", "--secure", "--port", str(port), "--data", data]
-                + ["-D", "admin.listener="],
-                stdout=subprocess.PIPE,
-                preexec_fn=die_with_parent,
-            )
+            at = dev.start()
             try:
-                line = Lines(dev.stdout).next(60)
-                expect(line is not None and line.startswith("ready: "), repr(line))
-                at = line[len("ready: ") :]
                 self.java.tool(
                     *("TopicCommand", "--bootstrap-server", at, "--command-config", java),
                     *("--create", "--topic", topic),
@@ -906,16 +818,16 @@ class Security:
                 run([self.flotilla, "topic", "list", "--command-config", java, *wrong], status=1)
                 self.without_rights(java, topic)
             finally:
-                dev.terminate()
-                dev.wait(60)
+                dev.stop()
         for name in ("password", "client.properties", "kcat.conf", "broker-1/server.properties"):
             mode = os.stat(os.path.join(data, name)).st_mode
             expect(mode & 0o077 == 0, "others read %s" % name)
 
     def checked(self, *settings):
         """The warnings of a start with these settings, which --strict-config takes."""
-        port, peer, admin = free_each(max(self.brokers.ports) + 1, 3)
-        usual = ["log.dirs=" + os.path.join(self.brokers.folder, "checked", "data")]
+        port = free_ports(self.brokers.next_port, 3)
+        peer, admin = port + 1, port + 2
+        usual = ["log.dirs=" + os.path.join(self.brokers.data, "checked", "data")]
         usual += ["admin.listener=", "peer.listener=127.0.0.1:{peer}"]
         args = [self.flotilla, "server", "--check", "--strict-config"]
         for key, value in dict(s.split("=", 1) for s in (*usual, *settings)).items():
@@ -926,7 +838,7 @@ class Security:
 
     def warnings(self):
         authority = self.brokers.authority
-        tls = ["ssl.keystore.location=" + authority.path("broker-0.pem")]
+        tls = ["ssl.keystore.location=" + authority.path("broker-1.pem")]
         tls += ["ssl.truststore.location=" + authority.file]
         local, peers = "listeners=PLAINTEXT://localhost:{port}", "peer.listener=:{peer}"
         sasl = ["listeners=SASL_PLAINTEXT://:{port}", "sasl.enabled.mechanisms=SCRAM-SHA-256"]
@@ -949,12 +861,13 @@ class Security:
 
     def readable_secrets(self):
         """The configuration is such a file itself when a password is in it."""
-        port, peer = free_each(max(self.brokers.ports) + 1, 2)
+        port = free_ports(self.brokers.next_port, 2)
+        peer = port + 1
         with tempfile.NamedTemporaryFile("w", dir="/tmp", suffix=".properties") as f:
             f.write("listeners=SASL_PLAINTEXT://localhost:%d\nadmin.listener=\n" % port)
             f.write("sasl.enabled.mechanisms=SCRAM-SHA-256\n")
             f.write("peer.listener=localhost:%d\ndelegation.token.secret.key=hush\n" % peer)
-            f.write("log.dirs=%s/checked/data\n" % self.brokers.folder)
+            f.write("log.dirs=%s/checked/data\n" % self.brokers.data)
             f.flush()
             args = [self.flotilla, "server", "--check", "--config", f.name]
             for mode, more, refused in (
@@ -970,7 +883,7 @@ class Security:
 
     def older_store(self):
         """Encrypted by RC2 and 3DES."""
-        own, store = (self.brokers.authority.path(name) for name in ("broker-0.pem", "old.p12"))
+        own, store = (self.brokers.authority.path(name) for name in ("broker-1.pem", "old.p12"))
         export = ["openssl", "pkcs12", "-export", "-legacy", "-passout", "pass:sesame"]
         run([*export, "-in", own, "-out", store])
         self.checked(
@@ -980,16 +893,12 @@ class Security:
         )
 
     def bad_certificate(self):
-        before = self.shown(2)
-        file = self.brokers.authority.path("broker-2.pem")
+        before = self.shown(3)
+        file = self.brokers.authority.path("broker-3.pem")
         with open(file, "w") as f:
             f.write("nonsense\n")
-        self.brokers.processes[2].send_signal(signal.SIGHUP)
-        until(
-            lambda: "cannot reload the certificate" in self.brokers.log(2),
-            lambda: self.brokers.log(2)[-600:],
-            seconds=20,
-        )
-        expect(self.shown(2) == before, "another certificate is shown")
+        self.brokers.kill(3, signal.SIGHUP)
+        self.brokers.wait_log(3, "cannot reload the certificate", 20)
+        expect(self.shown(3) == before, "another certificate is shown")
         out = json.loads(run([self.flotilla, "cluster", "status", "-o", "json", *self.ssl()]))
         expect(len(out["brokers"]) == N, repr(out))

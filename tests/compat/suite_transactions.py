@@ -13,7 +13,6 @@ import time
 import messages
 from delayed_end import delayed_end
 from harness import (
-    Cluster,
     Failed,
     comes_to,
     die_with_parent,
@@ -24,6 +23,7 @@ from harness import (
     venv_python,
 )
 from kafka_path import jars, kafka_path
+from launcher import Cluster
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PROGRAMS = os.path.join(HERE, "programs")
@@ -148,10 +148,7 @@ class Transactions:
                 self.report.check("a delayed EndTxn does not end the next "
                                   "transaction", delayed_end, self.cluster)
         finally:
-            self.cluster.stop()
-            if suite.failed > failed:
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(suite.failed > failed)
 
     def fetch(self):
         self.python = venv_python(self.build, ["confluent-kafka"])
@@ -343,8 +340,7 @@ class Transactions:
     def kill_one(self):
         """Once some of the work is done."""
         time.sleep(DOWN_S)
-        pid = self.cluster.kill(2)
-        self.cluster.wait_dead(2, pid)
+        self.cluster.end(2)
         time.sleep(DOWN_S)
         self.cluster.restart(2)
         self.cluster.wait_all()

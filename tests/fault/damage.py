@@ -20,7 +20,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "harness"))
 from confluent import ck, ka, need_confluent  # noqa: E402
 import crashes
-from harness import Cluster, Failed, Report, expect, run, until  # noqa: E402
+from harness import Failed, Report, expect, run  # noqa: E402
+from launcher import Cluster  # noqa: E402
 
 TOPIC = "damage"
 PARTITIONS = 4
@@ -88,13 +89,6 @@ def flip(cluster, node, rng):
     return files
 
 
-def halted(cluster, node, size):
-    """The broker's last words, if it ended itself."""
-    with open(cluster.path(node, "broker.log"), "rb") as f:
-        f.seek(size)
-        return f.read().decode(errors="replace")
-
-
 def damaged_dirs(cluster, node):
     bad = []
     base = os.path.join(cluster.data, "broker-%d" % node)
@@ -139,19 +133,14 @@ class Rounds:
         rng = random.Random(self.seed * 1000 + number)
         node = 1 + number % 3
         time.sleep(3)  # much is settled, some is only in the log
-        pid = c.kill(node, signal.SIGKILL if number % 2 else signal.SIGTERM)
-        c.wait_dead(node, pid)
+        c.end(node, signal.SIGKILL if number % 2 else signal.SIGTERM)
         self.files += flip(c, node, rng)
         produce(c, self.values, BATCHES)
         self.values += BATCHES
-        size = os.path.getsize(c.path(node, "broker.log"))
-        c.restart(node)
-        process = c.started_by_hand[node]
-        until(lambda: process.poll() is not None or
-              "ready: " in halted(c, node, size),
-              lambda: "it neither serves nor halts:\n" + halted(c, node, size))
+        process = c.restart(node)
+        c.wait_log_or_exit(node, "ready: ")
         if process.poll() is not None:
-            words = halted(c, node, size)
+            words = c.log(node)
             expect(re.search("vote|term", words),
                    "broker %d ended without a good reason:\n%s" % (
                        node, words[-2000:]))
@@ -168,8 +157,7 @@ class Rounds:
             time.sleep(1)
         # It counts: the others lose one, and what is written is committed.
         other = 1 + node % 3
-        pid = c.kill(other)
-        c.wait_dead(other, pid)
+        c.end(other)
         produce(c, self.values, BATCHES)
         self.values += BATCHES
         read_all(c, self.values)

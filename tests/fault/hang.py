@@ -19,7 +19,8 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "harness"))
-from harness import Cluster, Report, expect, run, until  # noqa: E402
+from harness import Report, expect, run, until  # noqa: E402
+from launcher import Cluster  # noqa: E402
 
 TOPIC = "held"
 PARTITIONS = 8

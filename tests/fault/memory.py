@@ -19,7 +19,8 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "harness"))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "protocol"))
-from harness import Cluster, Failed, Report, expect, run, until  # noqa: E402
+from harness import Failed, Report, expect, run, until  # noqa: E402
+from launcher import Cluster  # noqa: E402
 from suite_wire import batch, read_frame, text  # noqa: E402
 
 MIB = 1 << 20
@@ -114,8 +115,7 @@ class Memory:
             (int(g) for g in m.groups())
 
     def stop(self):
-        self.cluster.stop()
-        self.cluster.remove()
+        self.cluster.close()
 
     def tool(self, *args, timeout=120):
         return run([self.binary] + list(args) +
@@ -333,8 +333,7 @@ class Memory:
             s.close()
 
     def dead_follower(self, seconds):
-        pid = self.cluster.kill(2)
-        self.cluster.wait_dead(2, pid)
+        self.cluster.end(2)
         self.load(seconds)
 
     def paused_follower(self, seconds):

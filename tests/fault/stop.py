@@ -20,7 +20,8 @@ import traceback
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "harness"))
 from confluent import ck, ka, need_confluent  # noqa: E402
-from harness import ROOT, Cluster, Report, expect  # noqa: E402
+from harness import ROOT, Report, expect  # noqa: E402
+from launcher import Cluster  # noqa: E402
 
 TOPIC = "steady"
 KEPT = 6  # topics that are there at once
@@ -245,8 +246,7 @@ def main():
         cluster.stop()
         report.check("the end", stops.no_errors_anywhere)
     finally:
-        cluster.stop()
-        cluster.remove()
+        cluster.close()
     return report.finish()
 
 

@@ -15,7 +15,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "harness"))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "protocol"))
 import messages
-from harness import Cluster, Report, comes_to, expect, run, until
+from harness import Report, comes_to, expect, run, until
+from launcher import Cluster
 from suite_wire import batch
 
 TOLD_EVERY = 1.2  # seconds: a broker logs stalls once a second
@@ -340,8 +341,7 @@ class Turns:
             if self.args.case in "order":
                 self.report.check("order behind a large request", self.in_order)
         finally:
-            self.cluster.stop()
-            self.cluster.remove()
+            self.cluster.close()
 
     def print_table(self):
         print(f"\n{'REQUEST':42} {'SECONDS':>8} {'LONGEST TURN':>12} "

@@ -1,7 +1,7 @@
 """Broker processes whose crash fails the test, even if the rest of the cluster hides it.
 
-Start every broker as a BrokerProcess, and `flotilla dev` as a DevProcess. pytest and Report
-call take() after each test. A crash that nobody has taken fails the program when it exits.
+The launcher starts brokers as a BrokerProcess, and `flotilla dev` as a DevProcess. pytest and
+Report call take() after each test. A crash that nobody has taken fails the program when it exits.
 """
 
 import atexit
@@ -59,6 +59,16 @@ class BrokerProcess(subprocess.Popen):
         status = super().wait(timeout)
         self.check()  # while its log still exists
         return status
+
+    def wait_or_kill(self, timeout):
+        """A shutdown that hangs counts as a crash."""
+        try:
+            self.wait(timeout)
+        except subprocess.TimeoutExpired:
+            self.kill()
+            status = self.wait()
+            with _lock:
+                _crashes.append((status, f"{self.args} did not stop within {timeout} s"))
 
     def check(self):
         with _lock:

@@ -1,16 +1,14 @@
-"""What the conformance suites and the kill test share: a cluster of real
-processes, child commands with time-outs, checks that are counted."""
+"""What the conformance suites and the kill test share: free ports,
+child commands with time-outs, checks that are counted."""
 import ctypes
 import fcntl
 import os
 import queue
 import re
-import shutil
 import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import textwrap
 import threading
 import time
@@ -73,7 +71,8 @@ def until(condition, text, seconds=60, pause=0.1):
         value = condition()
         if value:
             return value
-        expect(time.monotonic() < end, text())
+        if time.monotonic() >= end:
+            raise Failed(text())
         time.sleep(pause)
 
 
@@ -257,164 +256,6 @@ def free_ports(first, n):
         except OSError:
             pass
     raise Failed("no %d free ports in a row above %d" % (n, first))
-
-
-class Cluster:
-    """`flotilla dev` and its brokers; broker N listens on port + N - 1."""
-    more = ()  # options of `flotilla dev`
-
-    def __init__(self, build, n=3, port=29092, defines=(), data=None):
-        self.binary = os.path.join(ROOT, build, "flotilla")
-        self.tool = self.binary  # what asks the brokers
-        self.n = n
-        if data and os.path.exists(os.path.join(data, "broker-1")):
-            self.port = port  # brokers keep their addresses
-        else:
-            self.port = free_ports(port, 2 * n)
-        self.defines = list(defines)
-        self.keep = data is not None
-        self.data = data or tempfile.mkdtemp(prefix="flotilla-test-")
-        self.dev = None
-        self.started_by_hand = {}
-
-    @property
-    def bootstrap(self):
-        return ",".join("127.0.0.1:%d" % (self.port + i)
-                        for i in range(self.n))
-
-    def start(self, timeout=60):
-        args = [self.binary, "dev", "-n", str(self.n), "--port",
-                str(self.port), "--data", self.data, *self.more,
-                # as brokers have it that were not started by `flotilla dev`
-                "-D", "group.initial.rebalance.delay.ms=3000"]
-        if "release-" not in self.binary:  # earlier releases do not have the key
-            args += ["-D", "topic.delete.grace.ms=0"]
-        for d in self.defines:
-            args += ["-D", d]
-        begun = time.monotonic()
-        self.dev = crashes.DevProcess(args, stdout=subprocess.PIPE,
-                                      start_new_session=True,
-                                      preexec_fn=die_with_parent)
-        self.err = Lines(self.dev.stderr_lines())
-        line = Lines(self.dev.stdout).next(timeout)
-        if line is None or not line.startswith("ready: "):
-            self.stop()
-            raise Failed("`flotilla dev` is not ready: %r\n%s" % (
-                line, self.logs()))
-        self.start_seconds = time.monotonic() - begun
-        return line[len("ready: "):]
-
-    def logs(self, n=1500):
-        text = ""
-        line = self.err.next(0.2)
-        while line is not None:
-            text += "dev: %s\n" % line
-            line = self.err.next(0.2)
-        for i in range(1, self.n + 1):
-            try:
-                with open(self.path(i, "broker.log"), "rb") as f:
-                    text += "broker %d: …%s\n" % (i, tail(f.read(), n))
-            except OSError:
-                pass
-        return text
-
-    def path(self, node, name):
-        return os.path.join(self.data, "broker-%d" % node, name)
-
-    def pid(self, node):
-        try:
-            with open(self.path(node, "pid")) as f:
-                pid = int(f.read().strip() or 0)
-            os.kill(pid, 0)
-            return pid
-        except (OSError, ValueError):
-            return 0
-
-    def kill(self, node, signo=signal.SIGKILL):
-        pid = self.pid(node)
-        expect(pid > 0, "broker %d has no process" % node)
-        os.kill(pid, signo)
-        return pid
-
-    def wait_dead(self, node, pid, timeout=40):
-        """Until the process is gone (a zombie of dev's counts as gone)."""
-        end = time.monotonic() + timeout
-        while time.monotonic() < end:
-            by_hand = self.started_by_hand.get(node)
-            if by_hand is not None and by_hand.pid == pid:
-                if by_hand.poll() is not None:
-                    return
-            else:
-                try:
-                    with open("/proc/%d/stat" % pid) as f:
-                        stat = f.read().rsplit(")", 1)[1].split()
-                    # while threads of it end, its files are locked
-                    if stat[0] == "Z" and int(stat[17]) <= 1:
-                        return
-                except OSError:
-                    return
-            time.sleep(0.01)
-        raise Failed("broker %d (process %d) did not end in %d s" % (
-            node, pid, timeout))
-
-    def restart(self, node, *defines):
-        """`flotilla server` on what dev wrote, as a user would; `defines` are
-        settings that win over it."""
-        log = open(self.path(node, "broker.log"), "ab")
-        self.started_by_hand[node] = crashes.BrokerProcess(
-            [self.binary, "server", "--config",
-             self.path(node, "server.properties"),
-             *[a for d in defines for a in ("-D", d)]],
-            stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-            start_new_session=True, preexec_fn=die_with_parent)
-        log.close()
-
-    def wait_all(self, timeout=60):
-        """Until every broker tells of n brokers and a controller."""
-        end = time.monotonic() + timeout
-        seen = None
-        while time.monotonic() < end:
-            seen = [self._status(i) for i in range(self.n)]
-            if all(s == (self.n, True) for s in seen):
-                return
-            time.sleep(0.1)
-        raise Failed("brokers do not know each other after %d s: %r\n%s" % (
-            timeout, seen, self.logs()))
-
-    def _status(self, i):
-        try:
-            import json
-            out = subprocess.run(
-                [self.tool, "cluster", "status", "-o", "json", "--wait",
-                 "2", "-b", "127.0.0.1:%d" % (self.port + i)],
-                stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
-                timeout=10).stdout
-            status = json.loads(out)
-            return len(status["brokers"]), status["controller"] >= 0
-        except (ValueError, KeyError, subprocess.TimeoutExpired):
-            return None
-
-    def stop(self):
-        processes = list(self.started_by_hand.values())
-        if self.dev is not None:
-            processes.append(self.dev)
-        for p in processes:
-            if p.poll() is None:
-                p.terminate()
-        status = None
-        for p in processes:
-            try:
-                p.wait(40)
-            except subprocess.TimeoutExpired:
-                p.kill()
-                p.wait()
-        if self.dev is not None:
-            status = self.dev.returncode
-        return status
-
-    def remove(self):
-        if not self.keep:
-            shutil.rmtree(self.data, ignore_errors=True)
 
 
 class External:

@@ -1,26 +1,20 @@
-"""A cluster whose brokers join and leave, and what the tests of that ask it."""
+"""`flotilla` commands against a test cluster, and brokers that join it."""
 
 import json
 import os
-import signal
 import subprocess
 
-import crashes
-from harness import Cluster, expect, free_ports, run, until
+from harness import expect, free_ports, run, until
+from launcher import Cluster
 
 # A busy machine must not look like a dead broker. A kill closes connections at once.
 TOLERATE_STALLS = "peer.silence.ms=10000"
 
 
 class Members(Cluster):
-    def __init__(self, build, n, port, defines=()):
-        super().__init__(build, n, port, ["offsets.topic.replication.factor=3", *defines])
-        self.ports = {i + 1: self.port + i for i in range(n)}
-        self.next_port = self.port + 2 * n
-
-    @property
-    def bootstrap(self):
-        return ",".join("127.0.0.1:%d" % port for port in self.ports.values())
+    def __init__(self, build, n, port, defines=(), **options):
+        defines = ["offsets.topic.replication.factor=3", *defines]
+        super().__init__(build, n, port, defines, **options)
 
     def command(self, verb):
         return [self.binary, *verb.split(), "-b", self.bootstrap]
@@ -50,7 +44,7 @@ class Members(Cluster):
     def wait_state(self, node, state):
         until(
             lambda: self.nodes().get(node, {}).get("state") == state,
-            lambda: self.log(node),
+            self.logs,
             pause=0.3,
         )
 
@@ -63,14 +57,6 @@ class Members(Cluster):
     def healthy(self):
         self.call("cluster health --until-healthy --wait 120")
 
-    def log(self, node):
-        with open(self.path(node, "broker.log"), encoding="utf-8") as log:
-            return log.read()[-3000:]
-
-    def properties(self, node, name="server.properties"):
-        with open(self.path(node, name), encoding="utf-8") as f:
-            return dict(line.strip().split("=", 1) for line in f if "=" in line)
-
     def fill(self, topic, mb):
         """Random bytes, spread evenly over the partitions."""
         n = len(self.partitions(topic))
@@ -80,34 +66,10 @@ class Members(Cluster):
 
     def join(self, node, *defines):
         """A new broker, with the first ones as its seeds."""
-        port = free_ports(self.next_port, 2)
-        self.next_port = port + 2
-        os.mkdir(self.path(node, ""))
-        with open(self.path(node, "server.properties"), "w", encoding="utf-8") as f:
-            f.writelines(
-                line + "\n"
-                for line in (
-                    *self.defines,
-                    "node.id=%d" % node,
-                    "listeners=PLAINTEXT://127.0.0.1:%d" % port,
-                    "peer.listener=127.0.0.1:%d" % (port + 1),
-                    "admin.listener=",
-                    "log.dirs=" + self.path(node, "data"),
-                    "seeds=" + self.properties(1)["seeds"],
-                    *defines,
-                )
-            )
+        self.ports[node] = free_ports(self.next_port, 2)
+        self.next_port = self.ports[node] + 2
+        own = {"peer.listener": self.address(node, 1), "seeds": self.properties(1)["seeds"]}
+        self.configure(node, self.settings(node) | own | dict(d.split("=", 1) for d in defines))
         self.restart(node)
+        self.wait_ready(node)
         self.wait_state(node, "up")
-        self.ports[node] = port
-
-    def end(self, node, signo=signal.SIGKILL):
-        self.wait_dead(node, self.kill(node, signo))
-
-    def close(self, failed):
-        self.stop()
-        if failed:
-            print(self.logs())
-        self.remove()
-        crashed = crashes.take()
-        expect(not crashed, crashed)

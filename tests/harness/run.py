@@ -12,7 +12,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "protocol"))
 
 import bad_requests
-from harness import ROOT, Cluster, External, Failed, Report
+from harness import ROOT, External, Failed, Report
+from launcher import Cluster
 from suite_clients import Java, confluent
 from suite_codecs import Codecs
 from suite_connect import Frameworks

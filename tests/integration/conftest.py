@@ -1,11 +1,14 @@
 """Fixtures for the tests that start nodes as the container image does."""
 
+import signal
+
 import pytest
 from containers import Containers
 
 
 @pytest.fixture
-def containers(flotilla, tmp_path, port):
-    nodes = Containers(flotilla, tmp_path, port)
+def containers(build, tmp_path, port):
+    nodes = Containers(build, tmp_path, port)
     yield nodes
-    nodes.close()
+    nodes.cluster.stop(signal.SIGKILL)
+    nodes.cluster.close(failed=True)

@@ -6,68 +6,40 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from crashes import BrokerProcess
-from harness import ROOT, die_with_parent, until
+from harness import ROOT
+from launcher import Cluster
 
 ENTRY = os.path.join(ROOT, "deploy/image/root/etc/kafka/docker/run")
-HOST = "127.0.0.1"
 CLIENT, INTERNAL, PEER, ADMIN = range(4)  # the ports of each node
 
 
 class Containers:
     """Up to ten nodes, numbered from 0, each with four ports and a data directory."""
 
-    def __init__(self, binary: str, folder: Path, port: int) -> None:
-        self.binary, self.folder, self.port = binary, folder, port
-        self.processes: dict[int, subprocess.Popen[bytes]] = {}
-
-    def address(self, node: int, kind: int = CLIENT) -> str:
-        return f"{HOST}:{self.port + 4 * node + kind}"
+    def __init__(self, build: str, folder: Path, port: int) -> None:
+        self.folder = folder
+        self.cluster = cluster = Cluster(build, 10, port, data=str(folder), dev=False)
+        cluster.ports = {node: port + 4 * node for node in range(10)}
+        self.address, self.log, self.stop = cluster.address, cluster.log, cluster.end
+        self.wait_log, self.wait_ready = cluster.wait_log, cluster.wait_ready
+        self.binary, self.processes = cluster.binary, cluster.started_by_hand
 
     def start(self, node: int, **variables: object) -> None:
-        home = self.folder / f"node-{node}"
-        home.mkdir(exist_ok=True)
         environment = {
             "PATH": os.path.dirname(self.binary) + os.pathsep + os.environ["PATH"],
-            "KAFKA_LOG_DIRS": home / "data",
+            "KAFKA_LOG_DIRS": self.cluster.path(node, "data"),
             "FLOTILLA_ADMIN_LISTENER": self.address(node, ADMIN),
             "FLOTILLA_SHARDS": 1,
             "KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS": 1,
             "KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": 0,
             **variables,
         }
-        with open(home / "log", "wb") as log:
-            self.processes[node] = BrokerProcess(
-                ["bash", ENTRY],
-                env={name: str(value) for name, value in environment.items()},
-                stdout=log,
-                stderr=log,
-                preexec_fn=die_with_parent,  # noqa: PLW1509
-            )
-
-    def log(self, node: int) -> str:
-        """Everything that the node has printed since its latest start."""
-        return (self.folder / f"node-{node}" / "log").read_text()
-
-    def wait_log(self, node: int, text: str) -> None:
-        until(
-            lambda: text in self.log(node) or self.processes[node].poll() is not None,
-            lambda: f"node {node} never logged {text!r}",
-        )
-        assert text in self.log(node), f"node {node} exited: {self.log(node)[-1500:]}"
-
-    def wait_ready(self, *nodes: int) -> None:
-        for node in nodes:
-            self.wait_log(node, "ready: ")
+        self.cluster.spawn(node, ["bash", ENTRY], env={k: str(v) for k, v in environment.items()})
 
     def failure(self, node: int) -> str:
         """The log of a node that must not start."""
         assert self.processes[node].wait(timeout=60) == 1
         return self.log(node)
-
-    def stop(self, node: int) -> None:
-        self.processes[node].kill()
-        self.processes.pop(node).wait()
 
     def run(
         self, node: int, command: str, *more: object, stdin: str = "", kind: int = CLIENT
@@ -92,8 +64,3 @@ class Containers:
                 return response.status, response.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
-
-    def close(self) -> None:
-        for node in list(self.processes):
-            self.stop(node)
-            print(f"---- node {node}\n{self.log(node)[-4000:]}")  # shown if the test failed

@@ -5,79 +5,48 @@ import os
 import shutil
 import signal
 import subprocess
+from pathlib import Path
 
 import pytest
-from crashes import BrokerProcess
-from harness import die_with_parent, until
+from launcher import Cluster
 
 ORIGINALS = (1, 2, 3)
 COPIES = (4, 5, 6)
 
 
-class Machines:
+class Machines(Cluster):
     """Machine n has its own ports and directory. Machines 4 to 6 run brokers 1 to 3."""
 
-    def __init__(self, flotilla, port, folder):
-        self.flotilla, self.port, self.folder = flotilla, port, folder
-        self.processes = {}
+    def directory(self, n):
+        return Path(self.path(n, "data"))
 
-    def data(self, n):
-        return self.folder / str(n) / "data"
-
-    def log(self, n):
-        return (self.folder / f"{n}.log").read_text()
-
-    def start(self, *machines, seeds=ORIGINALS):
+    def launch(self, *machines, seeds=ORIGINALS):
         for n in machines:
-            settings = {
-                "node.id": (n - 1) % 3 + 1,
-                "listeners": f"PLAINTEXT://127.0.0.1:{self.port + n}",
-                "peer.listener": f"127.0.0.1:{self.port + 10 + n}",
-                "admin.listener": "",
-                "seeds": ",".join(f"127.0.0.1:{self.port + 10 + s}" for s in seeds),
-                "log.dirs": self.data(n),
-                "shards": 2,
-                "wal.file.bytes": 4 << 20,
-                "wal.bytes.max": 32 << 20,
-                "default.replication.factor": len(seeds),
-            }
-            with open(self.folder / f"{n}.log", "w") as log:
-                self.processes[n] = BrokerProcess(
-                    [self.flotilla, "server", *(f"-D{k}={v}" for k, v in settings.items())],
-                    stdout=log, stderr=log, preexec_fn=die_with_parent)
+            self.configure(n, {"node.id": (n - 1) % 3 + 1, "seeds": self.seeds(seeds)})
+            self.restart(n)
 
     def serves(self, n):
-        """Waits until the broker is ready or has ended."""
-        process = self.processes[n]
-        until(lambda: "ready: " in self.log(n) or process.poll() is not None, lambda: self.log(n))
-        return process.poll() is None
+        return self.wait_log_or_exit(n, "ready: ")
 
     def run(self, *machines, seeds=ORIGINALS):
-        self.start(*machines, seeds=seeds)
-        for n in machines:
-            assert self.serves(n), self.log(n)
-
-    def stop(self, *machines, how=signal.SIGTERM):
-        for n in machines:
-            self.processes[n].send_signal(how)
-        for n in machines:
-            self.processes[n].wait(60)
+        self.launch(*machines, seeds=seeds)
+        self.wait_ready(*machines)
 
     def copy(self, source, target):
-        shutil.rmtree(self.data(target), ignore_errors=True)
-        shutil.copytree(self.data(source), self.data(target),
+        shutil.rmtree(self.directory(target), ignore_errors=True)
+        shutil.copytree(self.directory(source), self.directory(target),
                         ignore=shutil.ignore_patterns("admin.socket"))
 
     def call(self, n, command, stdin=""):
         done = subprocess.run(
-            [self.flotilla, *command.split(), "-b", f"127.0.0.1:{self.port + n}"],
+            [self.binary, *command.split(), "-b", self.address(n)],
             input=stdin, capture_output=True, text=True, timeout=180, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
     def fork(self, n, name="staging"):
         return subprocess.run(
-            [self.flotilla, "cluster", "fork", name, "--yes", f"-Dlog.dirs={self.data(n)}"],
+            [self.binary, "cluster", "fork", name, "--yes", f"-Dlog.dirs={self.directory(n)}"],
             capture_output=True, text=True, timeout=60, check=False)
 
     def healthy(self, n):
@@ -95,27 +64,26 @@ class Machines:
     def listed(self, n):
         """The machines to which the broker on machine n sends clients."""
         text = json.dumps(self.status(n)["brokers"])
-        return tuple(m for m in ORIGINALS + COPIES if str(self.port + m) in text)
+        return tuple(m for m in ORIGINALS + COPIES if str(self.ports[m]) in text)
 
 
 @pytest.fixture
-def machines(flotilla, port, tmp_path):
+def machines(build, port):
     """Three running brokers with the records 0 to 99 in topic t."""
-    m = Machines(flotilla, port, tmp_path)
+    wal = [f"wal.file.bytes={4 << 20}", f"wal.bytes.max={32 << 20}"]
+    m = Machines(build, 6, port, ["shards=2", "default.replication.factor=3", *wal], dev=False)
     try:
         m.run(*ORIGINALS)
         m.call(1, "topic create t -p 8")
         m.write(1, range(100))
         yield m
     finally:
-        m.stop(*m.processes, how=signal.SIGKILL)
-        for n in m.processes:
-            print(f"machine {n}:\n{m.log(n)[-3000:]}")
-        shutil.rmtree(tmp_path)
+        m.stop(signal.SIGKILL)
+        m.close(failed=True)
 
 
 def back_up_all(m):
-    m.stop(*ORIGINALS)
+    m.end_all(ORIGINALS, signal.SIGTERM)
     for n in ORIGINALS:
         m.copy(n, n + 3)
 
@@ -128,10 +96,10 @@ def test_copies_do_not_displace_live_brokers_and_can_be_forked(machines):
     m.healthy(1)
 
     for copies, seeds in (((6,), ORIGINALS), (COPIES, COPIES)):
-        m.start(*copies, seeds=seeds)
+        m.launch(*copies, seeds=seeds)
         for n in copies:
             assert not m.serves(n)
-            assert m.processes[n].returncode == 1
+            assert m.started_by_hand[n].returncode == 1
             assert f"Broker {n - 3} is already running" in m.log(n)
             assert "flotilla cluster fork" in m.log(n)
         assert [m.listed(n) for n in ORIGINALS] == [ORIGINALS] * 3
@@ -159,14 +127,14 @@ def test_all_brokers_are_restored_at_new_addresses(machines):
 
 def test_files_copied_at_different_times_are_explained(machines):
     m = machines
-    m.stop(*ORIGINALS)
+    m.end_all(ORIGINALS, signal.SIGTERM)
     m.copy(1, 4)
     m.run(*ORIGINALS)
     m.write(1, range(100, 200))
-    m.stop(*ORIGINALS)
-    for checkpoint in m.data(1).glob("shard-0/checkpoint-*"):
-        shutil.copy(checkpoint, m.data(4) / "shard-0")
-    m.start(4, seeds=COPIES)
+    m.end_all(ORIGINALS, signal.SIGTERM)
+    for checkpoint in m.directory(1).glob("shard-0/checkpoint-*"):
+        shutil.copy(checkpoint, m.directory(4) / "shard-0")
+    m.launch(4, seeds=COPIES)
     assert not m.serves(4)
     assert "copied the files one by one" in m.log(4)
     assert "atomic snapshot" in m.log(4)
@@ -174,11 +142,9 @@ def test_files_copied_at_different_times_are_explained(machines):
 
 def snapshot(m, source, target):
     """Copies the directory of a running broker as of one moment."""
-    process = m.processes[source]
-    process.send_signal(signal.SIGSTOP)
-    os.waitpid(process.pid, os.WUNTRACED)
+    os.waitpid(m.kill(source, signal.SIGSTOP), os.WUNTRACED)
     m.copy(source, target)
-    process.send_signal(signal.SIGCONT)
+    m.kill(source, signal.SIGCONT)
 
 
 @pytest.mark.parametrize("case", [
@@ -189,30 +155,30 @@ def snapshot(m, source, target):
 def test_restored_broker_does_not_outvote_the_broker_with_the_records(machines, case):
     m = machines
     if case == "earlier run":
-        m.stop(3)
+        m.end(3, signal.SIGTERM)
         m.copy(3, 6)
         m.run(3)
     else:
         snapshot(m, 3, 6)
     m.call(1, "topic create late -p 8")  # the backup has no replicas of it
     m.healthy(1)
-    m.stop(2)
+    m.end(2, signal.SIGTERM)
     m.write(1, range(100, 200))
     m.write(1, range(100), "late")
-    m.stop(3, how=signal.SIGKILL)
+    m.end(3)
     m.copy(6, 3)
     if case == "witness restarted":
-        m.stop(1)
-        m.start(1)
-        until(lambda: "cannot connect to peer" in m.log(1), lambda: m.log(1))
+        m.end(1, signal.SIGTERM)
+        m.launch(1)
+        m.wait_log(1, "cannot connect to peer")
     m.run(2, 3)
     m.healthy(1)
     assert m.read(1) == list(range(200))
     assert m.read(1, "late") == list(range(100))
     assert "was rolled back: broker" in m.log(3)
 
-    until(lambda: "have caught up after the rollback" in m.log(3), lambda: m.log(3))
-    m.stop(1, how=signal.SIGKILL)  # broker 3 votes again
+    m.wait_log(3, "have caught up after the rollback")
+    m.end(1)  # broker 3 votes again
     m.write(2, [200])
     assert m.read(2) == list(range(201))
 
@@ -223,11 +189,11 @@ def test_backups_of_different_ages_are_restored_together(machines):
     for n in ORIGINALS:
         m.write(1, range(100 * n, 100 * n + 100))
         m.healthy(1)
-        m.stop(n)
+        m.end(n, signal.SIGTERM)
         m.copy(n, n + 3)
         m.run(n)
         m.healthy(1)
-    m.stop(*ORIGINALS)
+    m.end_all(ORIGINALS, signal.SIGTERM)
     m.run(*COPIES, seeds=COPIES)
     m.healthy(4)
     assert m.read(4) == list(range(400))
@@ -239,7 +205,7 @@ def test_crashes_are_not_taken_for_rollbacks(machines):
     m = machines
     for i, victims in enumerate([(1,), (2, 3), ORIGINALS, (3,), ORIGINALS]):
         m.write(1, [100 + i])
-        m.stop(*victims, how=signal.SIGKILL)
+        m.end_all(victims)
         m.run(*victims)
         assert not any("rolled back" in m.log(n) for n in ORIGINALS)
     assert m.read(1) == list(range(105))

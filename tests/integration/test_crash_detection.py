@@ -8,6 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import crashes
 import pytest
 from harness import ROOT, Failed, comes_to, until
 
@@ -46,6 +47,12 @@ def test_restart_does_not_hide_a_crash(start_cluster):
     cluster.restart(1)
     with pytest.raises(Failed, match="server.properties crashed: Aborted"):
         cluster.close(failed=False)
+
+
+def test_hanging_shutdown_is_reported():
+    with crashes.BrokerProcess(["cat"], stdin=subprocess.PIPE) as process:
+        process.wait_or_kill(0)
+    assert "did not stop" in crashes.take()
 
 
 @pytest.mark.parametrize(

@@ -179,11 +179,7 @@ def reader(build, port, tmp_path):
     reader = Reader(Members(build, 3, port, ["admin.listener="]), tmp_path)
     yield reader
     reader.close()
-    reader.cluster.stop()
-    for node in reader.cluster.ports:
-        with contextlib.suppress(FileNotFoundError):
-            print(f"broker {node}:", reader.cluster.log(node))  # shown if the test failed
-    reader.cluster.remove()
+    reader.cluster.close(failed=True)
 
 
 @pytest.fixture

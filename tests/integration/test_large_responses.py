@@ -94,12 +94,8 @@ def test_clients_that_leave_or_never_read_do_not_block_large_responses(client):
     never_reads.close()
 
 
-def broker_log(client):
-    return Path(client.cluster.path(1, "broker.log")).read_text()
-
-
 def logged_bound(client):
-    return int(re.search(r"bytes_max=(\d+)", broker_log(client))[1])
+    return int(re.search(r"bytes_max=(\d+)", client.cluster.whole_log(1))[1])
 
 
 @pytest.mark.parametrize("api, version, fields", [
@@ -116,7 +112,7 @@ def test_an_oversized_response_stays_within_the_logged_bound(start_cluster, api,
 
     assert peak_memory(client) < logged_bound(client)
     assert closed
-    comes_to(lambda: broker_log(client), lambda log: "exceed response.memory.bytes" in log)
+    comes_to(lambda: client.cluster.whole_log(1), lambda log: "exceed response.memory.bytes" in log)
 
 
 def test_descriptions_of_one_large_group_stay_within_the_logged_bound(start_cluster):

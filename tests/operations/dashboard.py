@@ -19,7 +19,8 @@ import urllib.parse
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 
-from harness import ROOT, Cluster, die_with_parent, until, venv_python
+from harness import ROOT, die_with_parent, until, venv_python
+from launcher import Cluster
 from suite_monitoring import Prometheus
 
 try:
@@ -99,8 +100,7 @@ class Life:
     def go_on(self, total):
         """A third of the time all is well, a third broker 2 is away."""
         time.sleep(total / 3)
-        pid = self.cluster.kill(2)
-        self.cluster.wait_dead(2, pid)
+        self.cluster.end(2)
         time.sleep(total / 3)
         self.cluster.restart(2)
         end = time.monotonic() + total / 3
@@ -113,8 +113,7 @@ class Life:
         for child in self.children:
             child.kill()
             child.wait()
-        self.cluster.stop()
-        self.cluster.remove()
+        self.cluster.close()
 
 
 # ---- the pictures ------------------------------------------------------------

@@ -20,7 +20,8 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 
 from confluent import ck, ka, need_confluent
-from harness import LEARNT_S, Cluster, Failed, Report, comes_to, expect, run, tail
+from harness import LEARNT_S, Failed, Report, comes_to, expect, run, tail
+from launcher import Cluster
 
 PARTITIONS = 12
 PRODUCERS = 5
@@ -257,8 +258,7 @@ class KillTest:
             node = self.leader_of(0)
         before = self.acked()
         killed = now()
-        pid = self.cluster.kill(node)
-        self.cluster.wait_dead(node, pid)
+        self.cluster.end(node)
         time.sleep(DEAD_S)
         if not self.made_while_down:
             self.made_while_down = True
@@ -317,8 +317,7 @@ class KillTest:
         for partition, nodes in before.items():
             self.move(partition, nodes, "--no-wait")
         node = before[0][0]
-        pid = self.cluster.kill(node)
-        self.cluster.wait_dead(node, pid)
+        self.cluster.end(node)
         self.cluster.restart(node)
         self.cluster.wait_all()
         self.wait_in_sync()
@@ -343,8 +342,7 @@ class KillTest:
         self.calm()
         for node in (1, 2, 3):
             begun = now()
-            pid = self.cluster.kill(node, signal.SIGTERM)
-            self.cluster.wait_dead(node, pid)
+            self.cluster.end(node, signal.SIGTERM)
             stopped = now()
             time.sleep(0.5)
             started = now()

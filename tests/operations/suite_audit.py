@@ -2,18 +2,17 @@
 groups and offsets, aborted transactions, elections, moves between directories."""
 
 import json
-import os
 
 import messages
-from harness import ROOT, expect, run, until
-from suite_security import Brokers, N
+from harness import expect, run, until
+from suite_security import NODES, Brokers
 
 ADMIN, NOBODY = "admin", "ANONYMOUS"
 
 
 class Sharded(Brokers):
     def dirs(self, i):
-        return [os.path.join(self.folder, str(i), name) for name in ("data", "more")]
+        return [self.path(i, name) for name in ("data", "more")]
 
     def settings(self, i):
         return super().settings(i) | {
@@ -27,7 +26,7 @@ class Sharded(Brokers):
 class Audit:
     def __init__(self, report, build, port):
         self.report = report
-        self.brokers = Sharded(os.path.join(ROOT, build, "flotilla"), port)
+        self.brokers = Sharded(build, port)
         self.apis = messages.load()
 
     def all(self):
@@ -43,23 +42,19 @@ class Audit:
             check("a replica goes to another directory", self.directory)
             check("records are deleted while the metadata have no majority", self.alone)
         finally:
-            self.brokers.stop()
-            if suite.failed:
-                for i in range(N):
-                    print("broker %d: %s" % (i + 1, self.brokers.log(i)[-3000:]))
-            self.brokers.remove()
+            self.brokers.close(suite.failed)
 
     def verb(self, *args, stdin=None):
-        how = ["-b", self.brokers.bootstrap("SASL_SSL")]
+        how = ["-b", self.brokers.servers("SASL_SSL")]
         for setting in (
             *("security.protocol=sasl_ssl", "ssl.ca.location=" + self.brokers.authority.file),
             *("sasl.mechanism=PLAIN", "sasl.username=" + ADMIN, "sasl.password=sesame"),
         ):
             how += ["-X", setting]
-        return run([self.brokers.flotilla, *args, *how], stdin=stdin)
+        return run([self.brokers.binary, *args, *how], stdin=stdin)
 
     def ask(self, i, name, version, values):
-        c = messages.Connection("localhost", self.brokers.port("PLAINTEXT", i), self.apis)
+        c = messages.Connection("localhost", self.brokers.port_of("PLAINTEXT", i), self.apis)
         try:
             return c.ask(name, version, values)
         finally:
@@ -70,7 +65,7 @@ class Audit:
         last = []
 
         def good():
-            last[:] = [self.ask(k, name, version, values) for k in range(N) if i in (None, k)]
+            last[:] = [self.ask(k, name, version, values) for k in NODES if i in (None, k)]
             return next((a for a in last if not any(errors(a))), None)
 
         return until(good, lambda: repr(last))
@@ -95,7 +90,7 @@ class Audit:
         topic["assignments"] = [
             {"partition_index": p, "broker_ids": nodes} for p, nodes in enumerate(replicas)
         ]
-        self.done(0, "create_topics", 5, {"topics": [topic], "timeout_ms": 50000})
+        self.done(1, "create_topics", 5, {"topics": [topic], "timeout_ms": 50000})
         for p in range(len(replicas)):
             self.verb("produce", name, "-p", str(p), stdin=b"a\nb\nc\nd\n")
 
@@ -116,7 +111,7 @@ class Audit:
         self.told(ADMIN, "trim", "topic:orders", "0<2", "1<2", "2<2", "0<3")
 
     def groups(self):
-        self.done(0, "find_coordinator", 1, {"key": "shop", "key_type": 0})
+        self.done(1, "find_coordinator", 1, {"key": "shop", "key_type": 0})
         topics = [
             {"name": name, "partitions": [{"partition_index": 0, "committed_offset": 3}]}
             for name in ("orders", "single")
@@ -128,7 +123,7 @@ class Audit:
         self.told(ADMIN, "delete-group", "group:shop")
 
     def transactions(self):
-        self.done(0, "find_coordinator", 1, {"key": "till", "key_type": 1})
+        self.done(1, "find_coordinator", 1, {"key": "till", "key_type": 1})
         begin = {"transactional_id": "till", "transaction_timeout_ms": 600000}
         producer = self.done(None, "init_producer_id", 1, begin)
         add = {"v3_and_below_" + k: producer[k] for k in ("producer_id", "producer_epoch")}
@@ -139,14 +134,14 @@ class Audit:
         self.told(ADMIN, "abort-txn", "transactional-id:till")
         marker = {"producer_id": 77, "producer_epoch": 0, "transaction_result": False}
         marker |= {"topics": [{"name": "single", "partition_indexes": [0]}], "coordinator_epoch": 0}
-        self.done(0, "write_txn_markers", 1, {"markers": [marker]})
+        self.done(1, "write_txn_markers", 1, {"markers": [marker]})
         self.told(NOBODY, "abort-txn", "topic:single", "0:producer=77")
 
     def election(self):
         """Leaderships return by themselves: only who asks before that has elected one."""
         self.create("led", [1, 2, 3])
         order = [1, 2, 3]
-        c = messages.Connection("localhost", self.brokers.port("PLAINTEXT", 0), self.apis)
+        c = messages.Connection("localhost", self.brokers.port_of("PLAINTEXT", 1), self.apis)
 
         def elected():
             order.append(order.pop(0))
@@ -163,21 +158,19 @@ class Audit:
         self.told(NOBODY, "elect", "topic:led", "0")
 
     def directory(self):
-        path = self.brokers.dirs(1)[1]
+        path = self.brokers.dirs(2)[1]
         dirs = [{"path": path, "topics": [{"name": "orders", "partitions": [1]}]}]
-        self.done(1, "alter_replica_log_dirs", 1, {"dirs": dirs})
+        self.done(2, "alter_replica_log_dirs", 1, {"dirs": dirs})
         self.told(NOBODY, "move-dir", "topic:orders", "1>2:" + path)
 
     def alone(self):
-        for i in (1, 2):
-            self.brokers.kill(i)
-        self.delete_records(0, "single", 2)
+        self.brokers.end_all((2, 3))
+        self.delete_records(1, "single", 2)
         line = 'applied on this broker: trim" resource="topic:single" detail="0<2"'
-        until(lambda: line in self.brokers.log(0), lambda: "its broker's log does not tell")
-        for i in (1, 2):
-            self.brokers.begin(i)
-        for i in (1, 2):
-            self.brokers.wait(i)
+        until(lambda: line in self.brokers.whole_log(1), lambda: "its broker's log does not tell")
+        for i in (2, 3):
+            self.brokers.restart(i)
+        self.brokers.wait_ready(2, 3)
         self.told(NOBODY, "trim", "topic:single", "0<2")
 
 

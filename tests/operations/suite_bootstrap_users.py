@@ -6,9 +6,9 @@ import os
 import re
 import subprocess
 
-from harness import ROOT, expect, run
+from harness import expect, run
 from raw_login import RawLogin, Refused
-from suite_security import PLAIN, Brokers, N
+from suite_security import NODES, PLAIN, Brokers
 
 JAAS = "listener.name.sasl_ssl.plain.sasl.jaas.config"
 
@@ -16,38 +16,35 @@ JAAS = "listener.name.sasl_ssl.plain.sasl.jaas.config"
 class Closed(Brokers):
     """One listener, which takes SCRAM alone; no password in the configuration."""
 
-    def __init__(self, flotilla, port):
-        super().__init__(flotilla, port)
-        self.users = os.path.join(self.folder, "users")
-        self.more = {}
+    def __init__(self, build, port):
+        super().__init__(build, port)
+        self.users = os.path.join(self.data, "users")
 
     def settings(self, i):
         settings = {k: v for k, v in super().settings(i).items() if "listener.name." not in k}
         return settings | {
-            "listeners": "SASL_SSL://localhost:%d" % self.port("SASL_SSL", i),
+            "listeners": "SASL_SSL://localhost:%d" % self.port_of("SASL_SSL", i),
             "sasl.enabled.mechanisms": "SCRAM-SHA-256",
             "super.users": "User:admin",
             "allow.everyone.if.no.acl.found": "false",
             "bootstrap.users.file": self.users,
-            **self.more,
         }
 
     def put_users(self, text):
         with open(self.users, "w", encoding="utf-8") as f:
             f.write(text)
 
-    def restart(self, i, more):
-        self.more = more
-        self.kill(i)
-        self.write(i)
-        self.begin(i)
-        self.wait(i)
+    def reconfigure(self, i, changes):
+        self.end(i)
+        self.configure(i, changes)
+        self.restart(i)
+        self.wait_ready(i)
 
 
 class FirstUsers:
     def __init__(self, report, build, port):
         self.report = report
-        self.brokers = Closed(os.path.join(ROOT, build, "flotilla"), port)
+        self.brokers = Closed(build, port)
 
     def all(self):
         self.report.suite("first users")
@@ -60,14 +57,13 @@ class FirstUsers:
             check("the file counts no more afterwards", self.once)
             check("the way back in after a lost password", self.lost)
         finally:
-            self.brokers.stop()
-            self.brokers.remove()
+            self.brokers.close()
 
     def connect(self, i):
-        return RawLogin(self.brokers.port("SASL_SSL", i), self.brokers.authority.file)
+        return RawLogin(self.brokers.port_of("SASL_SSL", i), self.brokers.authority.file)
 
     def expect_in(self, user, password, wanted=True):
-        for i in range(N):
+        for i in NODES:
             try:
                 with self.connect(i) as c:
                     c.scram(user, password)
@@ -80,13 +76,13 @@ class FirstUsers:
         """As admin, at the first broker."""
         how = ["security.protocol=sasl_ssl", "ssl.ca.location=" + self.brokers.authority.file]
         how += ["sasl.mechanism=" + mechanism, "sasl.username=admin", "sasl.password=" + password]
-        at = "localhost:%d" % self.brokers.port("SASL_SSL", 0)
+        at = "localhost:%d" % self.brokers.port_of("SASL_SSL", 1)
         options = [word for one in how for word in ("-X", one)]
-        run([self.brokers.flotilla, "user", *args, "-b", at, *options], stdin=stdin)
+        run([self.brokers.binary, "user", *args, "-b", at, *options], stdin=stdin)
 
     def bad_files(self):
-        self.brokers.write(0)
-        server = [self.brokers.flotilla, "server", "--config", self.brokers.properties(0)]
+        self.brokers.configure(1)
+        server = self.brokers.server_command(1)
         for text, why in (
             (None, "cannot be read"),
             ("# nobody\n", "contains no users"),
@@ -113,7 +109,7 @@ class FirstUsers:
     def salts(self):
         self.user("SCRAM-SHA-256", "open sesame", "create", "bob", stdin=b"builder")
         for user in ("admin", "bob", "nobody"):
-            with self.connect(0) as c:
+            with self.connect(1) as c:
                 told = dict(part.split("=", 1) for part in c.scram_first(user).split(","))
             salt = base64.b64decode(told["s"])
             expect(re.fullmatch(rb"[0-9a-z]{16,26}", salt), "%s has the salt %r" % (user, salt))
@@ -122,8 +118,7 @@ class FirstUsers:
     def once(self):
         self.user("SCRAM-SHA-256", "open sesame", "delete", "alice", "--yes")
         self.brokers.put_users("admin=other\nalice=back\n")
-        for i in range(N):
-            self.brokers.kill(i)
+        self.brokers.end_all(NODES)
         self.brokers.start()
         self.expect_in("admin", "open sesame")
         self.expect_in("alice", "back", False)
@@ -132,8 +127,8 @@ class FirstUsers:
         """As docs/security.md tells it; the file is gone by now."""
         os.remove(self.brokers.users)
         rescue = {"sasl.enabled.mechanisms": "SCRAM-SHA-256,PLAIN"}
-        self.brokers.restart(0, rescue | {JAAS: PLAIN + 'user_admin="for now";'})
+        self.brokers.reconfigure(1, rescue | {JAAS: PLAIN + 'user_admin="for now";'})
         self.user("PLAIN", "for now", "create", "admin", stdin=b"found")
-        self.brokers.restart(0, {})
+        self.brokers.reconfigure(1, {})
         self.expect_in("admin", "found")
         self.expect_in("admin", "open sesame", False)

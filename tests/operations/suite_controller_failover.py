@@ -5,7 +5,8 @@ import socket
 import struct
 import threading
 
-from harness import Cluster, expect, run
+from harness import expect, run
+from launcher import Cluster
 
 NOT_LEADER = 6
 DELETE_RECORDS = 21
@@ -127,10 +128,7 @@ class Moves:
                 check("a leader is killed: topic trim", self.killed,
                       self.leader, "topic trim orders --before 1 --yes")
         finally:
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
         check("an answer is lost, or names another leader", self.answers)
 
     def call(self, verb, status=0, stdin=None):
@@ -175,8 +173,7 @@ class Moves:
                 expect(self.between.lose is None, verb + ": nothing was lost")
         finally:
             self.between.close()
-            self.cluster.stop()
-            self.cluster.remove()
+            self.cluster.close()
 
     def trims(self):
         """Once, though it is asked twice: +1 is no +2."""

@@ -7,7 +7,8 @@ import signal
 import tempfile
 
 import messages
-from harness import LEARNT_S, Cluster, Failed, comes_to, expect, run, until
+from harness import LEARNT_S, Failed, comes_to, expect, run, until
+from launcher import Cluster
 from suite_clients import Java
 
 TOPIC = "spread"
@@ -37,10 +38,7 @@ class Disks:
                 check("all is there when it is back", self.back)
                 check("every line is there", self.read)
         finally:
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs(3000))
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
 
     def start(self):
         self.cluster.start()
@@ -50,9 +48,7 @@ class Disks:
 
     def again(self, node):
         """The broker is stopped and started with both directories."""
-        pid = self.cluster.pid(node)
-        self.cluster.kill(node, signal.SIGTERM)
-        self.cluster.wait_dead(node, pid)
+        self.cluster.end(node, signal.SIGTERM)
         self.cluster.restart(node, "log.dirs=" + ",".join(self.dirs(node)))
         self.cluster.wait_all()
 

@@ -9,15 +9,13 @@ import threading
 
 from harness import (
     LEARNT_S,
-    Cluster,
     comes_to,
-    command_name,
     die_with_parent,
     expect,
-    free_ports,
     run,
     until,
 )
+from members import Members
 
 TOPIC = "orders"
 REFUSED, NOT_FOUND, TIMED_OUT = 4, 3, 124
@@ -53,8 +51,9 @@ class Writer:
 class Drain:
     def __init__(self, report, build, port):
         self.report = report
-        self.cluster = Cluster(build, 5, port, ["offsets.topic.replication.factor=3"])
-        self.flotilla = self.cluster.binary
+        self.cluster = Members(build, 5, port)
+        self.flotilla, self.refused = self.cluster.binary, self.cluster.refused
+        self.nodes, self.replicas = self.cluster.nodes, self.cluster.replicas
 
     def all(self):
         self.report.suite("drain")
@@ -79,28 +78,12 @@ class Drain:
                 check("the old directory is refused", self.old_directory)
                 check("every line is there once, in order", self.read)
         finally:
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
 
     # ---- asking ----
     def call(self, verb, status=0, timeout=180, at=None):
         to = self.cluster.bootstrap if at is None else at
         return run([self.flotilla, *verb.split(), "-b", to], status=status, timeout=timeout)
-
-    def refused(self, verb, status, text):
-        args = [self.flotilla, *verb.split(), "-b", self.cluster.bootstrap]
-        done = subprocess.run(args, capture_output=True, timeout=60)
-        expect(done.returncode == status and text in done.stderr.decode(),
-               "%s: %d, %r" % (command_name(args), done.returncode, done.stderr))
-
-    def nodes(self):
-        return {n["node"]: n for n in json.loads(self.call("node list -o json"))}
-
-    def replicas(self, topic):
-        told = json.loads(self.call("topic describe %s -o json" % topic))
-        return [p["replicas"] for p in told["partitions"]]
 
     def replicas_become(self, topic, holds):
         """Verbs that wait watch one broker; `topic describe` asks any."""
@@ -115,10 +98,6 @@ class Drain:
             [self.flotilla, "cluster", "health", "-o", "json", "-b", self.cluster.bootstrap],
             stdout=subprocess.PIPE, timeout=60, check=False)
         return done.returncode, json.loads(done.stdout)["reasons"]
-
-    def log(self, node):
-        with open(self.cluster.path(node, "broker.log"), encoding="utf-8") as log:
-            return log.read()[-1500:]
 
     def healthy(self):
         self.call("cluster health --until-healthy --wait 60")
@@ -187,7 +166,7 @@ class Drain:
              self.cluster.bootstrap], stderr=subprocess.PIPE)
         line = watch.stderr.readline().decode()
         expect("stop it" in line, line)
-        self.cluster.wait_dead(2, self.cluster.kill(2, signal.SIGTERM))
+        self.cluster.end(2, signal.SIGTERM)
         _, err = watch.communicate(timeout=60)
         expect(watch.returncode == 0, "status %d, %r" % (watch.returncode, err))
         expect(2 not in self.nodes(), repr(self.nodes()))
@@ -195,7 +174,7 @@ class Drain:
 
     def only_copy(self):
         self.call("topic create one -p 4 -r 1")
-        self.cluster.wait_dead(5, self.cluster.kill(5))
+        self.cluster.end(5)
         until(lambda: self.nodes()[5]["state"] == "down", lambda: repr(self.nodes()[5]))
         self.refused("node remove 5 --yes", REFUSED, "only replica")
         self.refused("node remove 5 --yes", REFUSED, "`flotilla topic delete one`")
@@ -212,7 +191,7 @@ class Drain:
         self.refused("node undrain 9", NOT_FOUND, "9")
         self.cluster.restart(5)
         status = self.cluster.started_by_hand[5].wait(60)
-        expect(status == 1 and "node undrain 5" in self.log(5), "status %r" % status)
+        expect(status == 1 and "node undrain 5" in self.cluster.log(5), "status %r" % status)
         self.call("node undrain 5")
         self.cluster.restart(5)
         until(lambda: self.nodes().get(5, {}).get("state") == "up", lambda: repr(self.nodes()))
@@ -221,16 +200,7 @@ class Drain:
 
     def join(self):
         """With a single seed, and another id and directory than any before."""
-        with open(self.cluster.path(1, "server.properties"), encoding="utf-8") as f:
-            settings = dict(line.strip().split("=", 1) for line in f if "=" in line)
-        port = free_ports(self.cluster.port + 2 * self.cluster.n, 2)
-        os.mkdir(os.path.join(self.cluster.data, "broker-6"))
-        with open(self.cluster.path(6, "server.properties"), "w", encoding="utf-8") as f:
-            f.write("node.id=6\nlisteners=PLAINTEXT://127.0.0.1:%d\n"
-                    "peer.listener=127.0.0.1:%d\nadmin.listener=\nlog.dirs=%s\nseeds=%s\n" % (
-                        port, port + 1, self.cluster.path(6, "data"), settings["peer.listener"]))
-        self.cluster.restart(6)
-        until(lambda: self.nodes().get(6, {}).get("state") == "up", lambda: self.log(6))
+        self.cluster.join(6, "seeds=" + self.cluster.seeds([1]))
         self.missed(6)
         self.call("topic create joined -p 5 -r 3")
         expect(any(6 in r for r in self.replicas("joined")), repr(self.replicas("joined")))
@@ -238,7 +208,7 @@ class Drain:
     def missed(self, node):
         """A broker without replicas is missed, too, unless it was drained."""
         self.healthy()
-        self.cluster.wait_dead(node, self.cluster.kill(node))
+        self.cluster.end(node)
         until(lambda: self.nodes()[node]["state"] == "down", lambda: repr(self.nodes()))
         self.health_becomes(["broker %d is down" % node])
         self.call("node drain %d --data" % node)
@@ -262,10 +232,10 @@ class Drain:
 
     def wiped(self):
         self.refused("node replace-disk 3 --yes", REFUSED, "is running")
-        self.cluster.wait_dead(3, self.cluster.kill(3))
+        self.cluster.end(3)
         os.rename(self.cluster.path(3, "data"), self.cluster.path(3, "lost"))
         self.cluster.restart(3)
-        until(lambda: "flotilla node replace-disk 3" in self.log(3), lambda: self.log(3))
+        self.cluster.wait_log(3, "flotilla node replace-disk 3")
         expect(self.cluster.started_by_hand[3].poll() is None, "it has ended")
         expect(self.nodes()[3]["state"] == "down", repr(self.nodes()[3]))
 
@@ -299,12 +269,12 @@ class Drain:
         self.replicas_become("new", lambda held: held[0] == [1, 4, 3])
 
     def old_directory(self):
-        self.cluster.wait_dead(3, self.cluster.kill(3))
+        self.cluster.end(3)
         os.rename(self.cluster.path(3, "data"), self.cluster.path(3, "new"))
         os.rename(self.cluster.path(3, "lost"), self.cluster.path(3, "data"))
         self.cluster.restart(3)
-        expect(self.cluster.started_by_hand[3].wait(60) == 1, self.log(3))
-        expect("another data directory" in self.log(3), self.log(3))
+        expect(self.cluster.started_by_hand[3].wait(60) == 1, self.cluster.log(3))
+        expect("another data directory" in self.cluster.log(3), self.cluster.log(3))
         os.rename(self.cluster.path(3, "data"), self.cluster.path(3, "lost"))
         os.rename(self.cluster.path(3, "new"), self.cluster.path(3, "data"))
         self.cluster.restart(3)

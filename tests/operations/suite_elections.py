@@ -1,7 +1,8 @@
 """A broker is lost, forgotten and comes back: what ElectLeaders and
 UnregisterBroker answer on the way. Brokers of its own."""
 import messages
-from harness import Cluster, comes_to, expect, until
+from harness import comes_to, expect, until
+from launcher import Cluster
 
 TOPIC = "elections"
 
@@ -23,10 +24,7 @@ class Elections:
                 check("the broker is forgotten", self.forgotten)
                 check("it comes back, and leads again", self.back)
         finally:
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
 
     def at(self, node, name, version, values):
         c = messages.Connection("127.0.0.1", self.cluster.port + node - 1,
@@ -72,8 +70,7 @@ class Elections:
     def lost(self):
         running = self.at(1, "unregister_broker", 0, {"broker_id": 3})
         expect(running["error_code"] == 42, "of a running one: %r" % running)
-        pid = self.cluster.kill(3)
-        self.cluster.wait_dead(3, pid)
+        self.cluster.end(3)
         until(lambda: not any(leader in (3, -1)
                               for leader, _ in self.leaders()),
               lambda: repr(self.leaders()))

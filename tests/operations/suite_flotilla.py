@@ -20,7 +20,6 @@ from crashes import BrokerProcess, DevProcess
 from harness import (
     LEARNT_S,
     ROOT,
-    Cluster,
     Failed,
     Lines,
     comes_to,
@@ -30,6 +29,7 @@ from harness import (
     tail,
     until,
 )
+from launcher import Cluster
 
 PORT = 28900  # of brokers started here, up to 99 more
 
@@ -1581,6 +1581,9 @@ class Starting:
         expect(77 not in [n["node"] for n in json.loads(told)], told)
         return said
 
+    def single(self, *defines):
+        return Cluster(os.path.dirname(self.flotilla), 1, PORT + 97, defines, dev=False)
+
     def ports(self):
         return ["-D", "listeners=PLAINTEXT://127.0.0.1:%d" % (PORT + 97),
                 "-D", "peer.listener=127.0.0.1:%d" % (PORT + 98)]
@@ -1718,13 +1721,9 @@ class Starting:
         if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=24m", "none",
                            d], stderr=subprocess.DEVNULL).returncode != 0:
             return "not tried: no tmpfs may be mounted here"
-        at = ["-b", "127.0.0.1:%d" % (PORT + 97)]
-        args = [self.flotilla, "server", "-D", "log.dirs=%s/data" % d]
-        with open(d + ".log", "wb") as log:
-            server = BrokerProcess(args + self.ports(), stderr=log,
-                                   stdout=subprocess.PIPE)
+        one = self.single("log.dirs=%s/data" % d)
         try:
-            expect(server.stdout.readline().startswith(b"ready: "), "ready")
+            at = ["-b", one.start()]
             run([self.flotilla, "topic", "create", "full"] + at)
             subprocess.run([self.flotilla, "bench", "produce", "full", "-n",
                             "40000", "--wait", "6"] + at, timeout=120,
@@ -1739,14 +1738,14 @@ class Starting:
                  "--yes"] + at)
             run([self.flotilla, "produce", "full", "--wait", "60"] + at,
                 stdin=b"again\n")
-            expect(server.poll() is None, "it ended")
-            with open(d + ".log") as f:
-                told = [line for line in f if "disk is full" in line]
+            expect(one.pid(1), "it ended")
+            told = [line for line in one.log(1).split("\n") if "disk is full" in line]
             expect(0 < len(told) < 5, "told %d times" % len(told))
         finally:
-            server.terminate()
-            status = server.wait(30)
+            one.stop()
             subprocess.run(["umount", d])
+            one.remove()
+        status = one.started_by_hand[1].returncode
         expect(status == 0, "status %d" % status)
         return told[0].strip()
 
@@ -1758,13 +1757,9 @@ class Starting:
                            "size=400m,nr_inodes=60", "none", d],
                           stderr=subprocess.DEVNULL).returncode != 0:
             return "not tried: no tmpfs may be mounted here"
-        at = ["-b", "127.0.0.1:%d" % (PORT + 97)]
-        server = BrokerProcess(
-            [self.flotilla, "server", "-D", "log.dirs=%s/data" % d, "-D",
-             "settle.interval.ms=100"] + self.ports(),
-            stderr=subprocess.DEVNULL, stdout=subprocess.PIPE)
+        one = self.single("log.dirs=%s/data" % d, "settle.interval.ms=100")
         try:
-            expect(server.stdout.readline().startswith(b"ready: "), "ready")
+            at = ["-b", one.start()]
             run([self.flotilla, "topic", "create", "many", "-p", "80"] + at)
             subprocess.run(
                 [self.flotilla, "produce", "many", "-K", ":", "--wait", "3"] +
@@ -1777,9 +1772,9 @@ class Starting:
             run([self.flotilla, "produce", "many", "--wait", "60"] + at,
                 stdin=b"again\n")
         finally:
-            server.terminate()
-            server.wait(30)
+            one.stop()
             subprocess.run(["umount", d])
+            one.remove()
 
     def one_full_disk(self):
         """The others lead what its broker led, and take all records, until it
@@ -1854,12 +1849,10 @@ class Starting:
     def empty_directory(self):
         """It waits, says for what, and takes no part."""
         node = self.cluster.n
-        pid = self.cluster.kill(node, 15)
-        self.cluster.wait_dead(node, pid)
-        server = BrokerProcess(
-            [self.flotilla, "server", "--config",
-             self.cluster.path(node, "server.properties"),
-             "-D", "log.dirs=%s/data" % self.scratch()],
+        self.cluster.end(node, 15)
+        server = self.cluster.spawn(
+            node, self.cluster.server_command(node) +
+            ["-D", "log.dirs=%s/data" % self.scratch()],
             stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         try:
             told = line_with(server, b"node replace-disk %d" % node)
@@ -1976,8 +1969,7 @@ class Dev:
             expect(c.dev.wait(30) == 0, "status %r" % c.dev.returncode)
             expect(not any(c.pid(n) for n in (1, 2, 3)), "brokers live on")
         finally:
-            c.stop()
-            c.remove()
+            c.close()
 
     def deaths(self):
         c = self.cluster()
@@ -2011,8 +2003,7 @@ class Dev:
                 c.kill(node)
             expect(c.dev.wait(60) == 1, "status %r" % c.dev.returncode)
         finally:
-            c.stop()
-            c.remove()
+            c.close()
 
     def orphans(self):
         c = self.cluster()
@@ -2024,8 +2015,7 @@ class Dev:
             for node, pid in pids.items():
                 c.wait_dead(node, pid)
         finally:
-            c.stop()
-            c.remove()
+            c.close()
 
     def second(self):
         c = self.cluster()
@@ -2044,8 +2034,7 @@ class Dev:
             run([self.flotilla, "cluster", "status", "-b", c.bootstrap])
             shutil.rmtree(other)
         finally:
-            c.stop()
-            c.remove()
+            c.close()
 
     def comma(self):
         with tempfile.TemporaryDirectory(prefix="flotilla-comma-") as d:
@@ -2107,13 +2096,12 @@ class Dev:
             run([self.flotilla, "produce", "kept"] + at, stdin=b"a\n")
             node = json.loads(run([self.flotilla, "cluster", "status", "-o", "json"] +
                                   at))["controller"]
-            c.wait_dead(node, c.kill(node, signal.SIGTERM))
+            c.end(node, signal.SIGTERM)
             shutil.rmtree(c.path(node, "data"))
             c.restart(node)
             run([self.flotilla, "node", "replace-disk", str(node), "--yes", "--wait", "50"] + at)
         finally:
-            c.stop()
-            c.remove()
+            c.close()
 
     def ephemeral(self):
         d = tempfile.mkdtemp(prefix="flotilla-ephemeral-")
@@ -2151,8 +2139,7 @@ class Dev:
                        done.stderr, repr(done))
             self.alone(c)
         finally:
-            c.stop()
-            c.remove()
+            c.close()
 
     def verify(self, c):
         """log verify, and where it says that a byte is wrong."""
@@ -2182,17 +2169,9 @@ class Dev:
 
     def alone(self, c):
         """One of three cannot serve, and says what it waits for."""
-        server = BrokerProcess(
-            [self.flotilla, "server", "--config",
-             c.path(1, "server.properties")], stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE)
-        try:
-            end = time.monotonic() + 30
-            text = b""
-            while b"not ready yet" not in text and time.monotonic() < end:
-                text = server.stderr.readline()
-            expect(b"a majority of the metadata voters" in text, text)
-        finally:
-            server.terminate()
-            server.communicate(timeout=30)
+        server = c.restart(1)
+        c.wait_log(1, "not ready yet", 30)
+        c.stop()
+        text = c.log(1).split("not ready yet")[1].split("\n")[0]
+        expect("a majority of the metadata voters" in text, text)
         expect(server.returncode == 0, "status %d" % server.returncode)

@@ -9,7 +9,8 @@ import tempfile
 import time
 
 import messages
-from harness import LEARNT_S, Cluster, Failed, comes_to, expect, free_ports, run, until
+from harness import LEARNT_S, Failed, comes_to, expect, free_ports, run, until
+from launcher import Cluster
 from suite_wire import batch
 
 TOPIC = "state"
@@ -41,15 +42,11 @@ class State:
                 check("a broker that comes back elsewhere is found", self.moves)
                 check("so are all that come back elsewhere at once",
                       self.all_move)
-                self.cluster.stop()
-                self.cluster.remove()
+                self.cluster.close()
                 check("full disks leave room for what makes room",
                       self.full_disks)
         finally:
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
 
     def tool(self, *args, node=1, status=0, timeout=120):
         return run([self.cluster.binary, *args, "-b", "127.0.0.1:%d" % (
@@ -135,7 +132,7 @@ class State:
                   "min.insync.replicas=5")
         expect(self.produced("odd") == 0, "more than there are is not all")
         self.takes("strict")
-        self.cluster.wait_dead(3, self.cluster.kill(3))
+        self.cluster.end(3)
         comes_to(lambda: [self.first_of(node, "strict") for node in (1, 2)],
                  lambda told: all(3 not in p["isr_nodes"] and
                                   p["leader_id"] in (1, 2) for p in told), 10)
@@ -179,7 +176,7 @@ class State:
     def moves(self):
         """The others have only its old address."""
         port = free_ports(self.cluster.port + 40, 1)
-        self.cluster.wait_dead(3, self.cluster.kill(3))
+        self.cluster.end(3)
         time.sleep(2)  # by now it is dialled rarely
         self.cluster.restart(3, "peer.listener=127.0.0.1:%d" % port)
         self.well()

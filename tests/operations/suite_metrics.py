@@ -67,8 +67,7 @@ class Metrics(Monitoring):
                 check("failed logins and an offline directory", self.failures)
                 check("no metric is left out", self.complete)
         finally:
-            self.cluster.stop()
-            self.cluster.remove()
+            self.cluster.close()
 
     def agree(self, node, witness, since=None):
         """Waits until each series is, or has grown since then by, what `witness()` has for
@@ -251,7 +250,7 @@ class Metrics(Monitoring):
         self.agree(1, lambda: grown, before)
 
     def killed(self):
-        self.cluster.wait_dead(3, self.cluster.kill(3))
+        self.cluster.end(3)
         self.topology(up=(1, 2))
         before = self.metrics(1)
         for _ in range(100):
@@ -403,7 +402,7 @@ class Metrics(Monitoring):
             agree(lambda: {series("partitions", "faulted"): 1})
 
     def restart(self, node, *settings):
-        self.cluster.wait_dead(node, self.cluster.kill(node, signal.SIGTERM))
+        self.cluster.end(node, signal.SIGTERM)
         self.cluster.restart(node, *settings)
         self.tool("cluster", "health", "--until-healthy", "--wait", "60")
 

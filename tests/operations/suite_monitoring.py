@@ -14,7 +14,8 @@ import urllib.parse
 
 import fetch
 import messages
-from harness import Cluster, die_with_parent, expect, run, until
+from harness import die_with_parent, expect, run, until
+from launcher import Cluster
 from members import Members
 
 SAMPLE = re.compile(r'([a-z_]+)(?:\{(.*)\})? (\S+)')
@@ -138,10 +139,7 @@ class Monitoring:
                     check("10,000 partitions", self.many)
                     check("scraping them holds no producer up", self.unhindered)
         finally:
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
 
     # ---- asking ------------------------------------------------------------
     def get(self, node, path, method="GET"):
@@ -282,8 +280,7 @@ class Monitoring:
 
     def ready(self):
         """Broker 3 was away while much was written; then 2 is killed."""
-        pid = self.cluster.kill(3)
-        self.cluster.wait_dead(3, pid)
+        self.cluster.end(3)
         self.tool("bench", "produce", "lines", "-n", "100000", "-s", "1024")
         self.cluster.restart(3)
         said = set()
@@ -307,8 +304,7 @@ class Monitoring:
             behind = [p for p in topic["partitions"]
                       if p["leader_id"] == node and 3 not in p["isr_nodes"]]
             expect(not behind, "ready, but not in sync: %r" % behind)
-        pid = self.cluster.kill(2)
-        self.cluster.wait_dead(2, pid)
+        self.cluster.end(2)
         until(lambda: self.metrics(1)["flotilla_brokers", "down"] == 1 and
               sum(self.metrics(n)["flotilla_under_replicated_partitions",]
                   for n in (1, 3)) > 0,
@@ -337,8 +333,7 @@ class Monitoring:
             told = prometheus.watch(15)
             expect(told == set(), "all is well, but %r" % told)
             empty = prometheus.empty_panels()
-            pid = self.cluster.kill(2)
-            self.cluster.wait_dead(2, pid)
+            self.cluster.end(2)
             told = prometheus.watch(25)
             expect(told == {"FlotillaBrokerDown",
                             "FlotillaPartitionsUnderReplicated"}, repr(told))

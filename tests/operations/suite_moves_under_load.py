@@ -8,7 +8,8 @@ import tempfile
 import threading
 import time
 
-from harness import Cluster, expect, run, until
+from harness import expect, run, until
+from launcher import Cluster
 from suite_clients import Java
 
 WRITERS = 2
@@ -56,10 +57,7 @@ class MovesUnderLoad:
                 check("partitions move while a broker is down", self.down)
         finally:
             self.end()
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
 
     def call(self, verb, status=0):
         return run([self.cluster.binary, *verb.split(), "-b", self.cluster.bootstrap],
@@ -106,7 +104,7 @@ class MovesUnderLoad:
         return "%.0f MB/s, longest call %.1f s" % (rate / 1e6, self.longest(begun))
 
     def back(self):
-        self.cluster.wait_dead(3, self.cluster.kill(3))
+        self.cluster.end(3)
         time.sleep(10)  # of load that it lacks
         begun = time.monotonic()
         self.cluster.restart(3)
@@ -119,7 +117,7 @@ class MovesUnderLoad:
         """Kafka's tool asks each broker that has a replica of what it moves, and fails
         if one of them is down; ours asks none in particular, and takes those replicas
         off it."""
-        self.cluster.wait_dead(4, self.cluster.kill(4))
+        self.cluster.end(4)
         self.call("plan limit 50MB")
         self.call("partition move big/0 --to 1,2,3 --wait 60")
         with tempfile.NamedTemporaryFile("w", suffix=".json") as f:

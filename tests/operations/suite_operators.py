@@ -2,11 +2,10 @@
 file: they work as far as the rights go, and take nothing that is hidden for absent."""
 
 import json
-import os
 import subprocess
 
-from harness import LEARNT_S, ROOT, comes_to, expect, run, until
-from suite_security import Brokers
+from harness import LEARNT_S, comes_to, expect, run, until
+from suite_security import NODES, Brokers
 
 REFUSED = 4
 ADVICE = "describe 'topic:*'"
@@ -15,7 +14,7 @@ ADVICE = "describe 'topic:*'"
 class Operators:
     def __init__(self, report, build, port):
         self.report = report
-        self.brokers = Brokers(os.path.join(ROOT, build, "flotilla"), port)
+        self.brokers = Brokers(build, port)
         self.pem = self.brokers.authority.sign("alice")
         self.store = self.brokers.authority.path("alice.p12")
 
@@ -33,11 +32,10 @@ class Operators:
             check("a broker that does not answer is not said to run", self.silent)
             check("what nobody leads is not said to have a leader", self.unled)
         finally:
-            self.brokers.stop()
-            self.brokers.remove()
+            self.brokers.close()
 
     def call(self, verb, how):
-        args = [self.brokers.flotilla, *verb.split(), *how]
+        args = [self.brokers.binary, *verb.split(), *how]
         return subprocess.run(args, capture_output=True, text=True, timeout=90, check=False)
 
     def says(self, verb, how, status, words=""):
@@ -47,20 +45,20 @@ class Operators:
         return done
 
     def admin(self):
-        return ["-b", self.brokers.bootstrap("PLAINTEXT")]
+        return ["-b", self.brokers.servers("PLAINTEXT")]
 
     def third(self):
-        return ["-b", "localhost:%d" % self.brokers.port("PLAINTEXT", 2)]
+        return ["-b", "localhost:%d" % self.brokers.port_of("PLAINTEXT", 3)]
 
     def alice(self, *own):
         how = ["security.protocol=ssl", "ssl.ca.location=" + self.brokers.authority.file]
         how += own or ("ssl.certificate.location=" + self.pem, "ssl.key.location=" + self.pem)
-        return ["-b", self.brokers.bootstrap("MUTUAL"), *(w for x in how for w in ("-X", x))]
+        return ["-b", self.brokers.servers("MUTUAL"), *(w for x in how for w in ("-X", x))]
 
     def sees_orders(self, wanted):
         """At every broker."""
-        for i in range(3):
-            at = ["-b", "localhost:%d" % self.brokers.port("MUTUAL", i), *self.alice()[2:]]
+        for i in NODES:
+            at = ["-b", "localhost:%d" % self.brokers.port_of("MUTUAL", i), *self.alice()[2:]]
             until(
                 lambda at=at: ("orders" in self.call("topic list", at).stdout) == wanted,
                 lambda: "the ACL does not count",
@@ -149,10 +147,7 @@ class Operators:
     def silent(self):
         """Without a majority nobody declares them down."""
         self.says("node replace-disk 2 --dry-run", self.admin(), REFUSED, "Broker 2 is running")
-        for i in (0, 1):
-            self.brokers.processes[i].kill()
-        for i in (0, 1):
-            self.brokers.processes[i].wait()
+        self.brokers.end_all((1, 2))
         said = self.says("node replace-disk 2 --dry-run", self.third(), REFUSED).stderr
         expect("Broker 2 is running" not in said, said)
         self.says("cluster balance --wait 1", self.third(), 124, "No controller responds")

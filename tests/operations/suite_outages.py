@@ -8,7 +8,8 @@ import subprocess
 import time
 
 import messages
-from harness import LEARNT_S, Cluster, Lines, comes_to, expect, run, until
+from harness import LEARNT_S, Lines, comes_to, expect, run, until
+from launcher import Cluster
 
 PARTLY, TIMED_OUT = 5, 124
 LEADER_NOT_AVAILABLE = 5
@@ -48,8 +49,7 @@ class Outages:
                 check("leaders are back with the majority", self.back)
                 check("the tool sees a lost majority where no controller is left", self.minority)
         finally:
-            self.cluster.stop()
-            self.cluster.remove()
+            self.cluster.close()
 
     def args(self, verb, node=None):
         at = "127.0.0.1:%d" % (self.cluster.port + node - 1) if node else self.cluster.bootstrap
@@ -204,7 +204,7 @@ class Outages:
         """Broker 5 takes the majority of the group's offsets with it, not that of the topic."""
         with self.reader("kept -g late0 --wait 5") as (child, lines):
             expect(lines.next(30) == "a", "nothing was read")
-            self.cluster.wait_dead(5, self.cluster.kill(5))
+            self.cluster.end(5)
 
             def is_over():
                 self.call("produce kept", stdin=b"b\n")

@@ -8,9 +8,9 @@ import subprocess
 import threading
 import time
 
-from crashes import BrokerProcess
-from harness import die_with_parent, expect, run, until
-from suite_security import Authority, Brokers, N
+from harness import die_with_parent, expect, free_ports, run, until
+from launcher import Cluster
+from suite_security import NODES, Authority, N
 
 TOPIC = "peers"
 
@@ -53,14 +53,14 @@ class Load:
         return "%d lines" % self.count
 
 
-class Peers(Brokers):
+class Peers(Cluster):
     """Two shards each, so that connections between them move."""
 
-    def __init__(self, flotilla, port):
-        super().__init__(flotilla, port)
-        self.other = Authority(os.path.join(self.folder, "other"))
-        self.peers = ["127.0.0.1:%d" % self.ports[4 * N + i] for i in range(N)]
-        self.trusted = os.path.join(self.folder, "trusted.pem")
+    def __init__(self, build, port):
+        super().__init__(build, N, port, ["shards=2", f"default.replication.factor={N}"], dev=False)
+        self.authority = Authority(self.data)
+        self.other = Authority(os.path.join(self.data, "other"))
+        self.trusted = os.path.join(self.data, "trusted.pem")
         self.trust(self.authority)
 
     def trust(self, *authorities):
@@ -70,46 +70,31 @@ class Peers(Brokers):
                     out.write(f.read())
         os.rename(self.trusted + ".new", self.trusted)
 
-    def write(self, i, tls="off", own=None, node=None):
-        config = {
-            "node.id": node or i + 1,
-            "listeners": "PLAINTEXT://localhost:%d" % self.port("PLAINTEXT", i),
-            "peer.listener": self.peers[i] if node is None else "127.0.0.1:%d" % self.admin(1),
-            "seeds": ",".join(self.peers),
-            "admin.listener": "",
-            "log.dirs": os.path.join(self.folder, str(node or i), "data"),
-            "shards": 2,
-            "default.replication.factor": N,
-            "peer.tls": tls,
+    def tls_settings(self, tls, keystore):
+        stores = {
+            "listener.name.peer.ssl.keystore.location": keystore,
+            "listener.name.peer.ssl.truststore.location": self.trusted,
         }
-        if node is not None:
-            config["listeners"] = "PLAINTEXT://localhost:%d" % self.admin(0)
-        if tls != "off":
-            config["listener.name.peer.ssl.keystore.location"] = own or self.own(i)
-            config["listener.name.peer.ssl.truststore.location"] = self.trusted
-        os.makedirs(os.path.join(self.folder, str(node or i)), exist_ok=True)
-        with open(self.properties(node or i), "w") as f:
-            f.writelines("%s=%s\n" % item for item in config.items())
+        return {"peer.tls": tls} | (stores if tls != "off" else {})
 
     def own(self, i):
         return self.authority.path("broker-%d.pem" % i)
 
     def healthy(self):
-        at = ["-b", self.bootstrap("PLAINTEXT")]
-        run([self.flotilla, "cluster", "health", "--until-healthy", "--wait", "60", *at], 70)
+        at = ["-b", self.bootstrap]
+        run([self.binary, "cluster", "health", "--until-healthy", "--wait", "60", *at], 70)
 
-    def restart(self, i, tls):
-        self.write(i, tls)
-        self.processes[i].terminate()
-        self.processes[i].wait(60)
-        self.begin(i)
-        self.wait(i)
+    def switch(self, i, tls):
+        self.configure(i, self.tls_settings(tls, self.own(i)))
+        self.end(i, signal.SIGTERM)
+        self.restart(i)
+        self.wait_ready(i)
         self.healthy()
 
     def says(self, i, text, times=1):
         until(
-            lambda: self.log(i).count(text) >= times,
-            lambda: "%d does not say %r %d times:\n%s" % (i, text, times, self.log(i)[-900:]),
+            lambda: self.whole_log(i).count(text) >= times,
+            lambda: "%d does not say %r %d times:\n%s" % (i, text, times, self.whole_log(i)[-900:]),
             seconds=20,
         )
 
@@ -118,14 +103,14 @@ class PeerTls:
     def __init__(self, report, build, port):
         self.report = report
         self.flotilla = os.path.abspath(os.path.join(build, "flotilla"))
-        self.brokers = Peers(self.flotilla, port)
+        self.brokers = Peers(build, port)
         self.load = None
 
     def all(self):
         suite = self.report.suite("security between brokers")
         check = self.report.check
         try:
-            for i in range(N):
+            for i in NODES:
                 self.brokers.authority.sign("broker-%d" % i)
             if not check("start of three brokers in plain text", self.start):
                 return
@@ -135,24 +120,20 @@ class PeerTls:
             check("a broker without a certificate is refused", self.plain_refused)
             check("a broker with a stranger's certificate is refused", self.stranger_refused)
         finally:
-            self.brokers.stop()
-            if suite.failed:
-                for i in range(N):
-                    print("broker %d: %s" % (i + 1, self.brokers.log(i)[-3000:]))
-            self.brokers.remove()
+            self.brokers.close(suite.failed)
 
     def start(self):
         self.brokers.start()
-        at = ["-b", self.brokers.bootstrap("PLAINTEXT")]
+        at = ["-b", self.brokers.bootstrap]
         run([self.flotilla, "topic", "create", TOPIC, "-p", "6", "-r", "3", *at])
-        self.load = Load(self.flotilla, self.brokers.bootstrap("PLAINTEXT"))
+        self.load = Load(self.flotilla, self.brokers.bootstrap)
 
     def to_tls(self):
         for tls in ("accept", "required"):
-            for i in range(N):
-                self.brokers.restart(i, tls)
-        for i in range(N):
-            last = self.brokers.log(i).rsplit('"starting" node=', 1)[-1]
+            for i in NODES:
+                self.brokers.switch(i, tls)
+        for i in NODES:
+            last = self.brokers.log(i)
             expect("tls=yes" in last and "tls=no" not in last, last[-900:])
 
     def to_other(self):
@@ -161,39 +142,30 @@ class PeerTls:
         b = self.brokers
         used = 'loaded a new certificate" listener=peer'
         b.trust(b.authority, b.other)
-        for i in range(N):
+        for i in NODES:
             b.says(i, used, 1)
-        for i in range(N):
+        for i in NODES:
             os.rename(b.other.sign("broker-%d" % i), b.own(i))
             b.says(i, used, 2)
         b.trust(b.other)
-        for i in range(N):
+        for i in NODES:
             b.says(i, used, 3)
-        for i in range(N):
-            b.kill(i)
-            b.begin(i)
-            b.wait(i)
+        for i in NODES:
+            b.end(i)
+            b.restart(i)
+            b.wait_ready(i)
             b.healthy()
 
     def refused(self, tls, own, why):
         """A fourth process that wants to join hears `why`, and is not let in."""
         b = self.brokers
         node = 9
-        b.write(0, tls, own, node)
-        log = os.path.join(b.folder, str(node), "log")
-        process = BrokerProcess(
-            [self.flotilla, "server", "--config", b.properties(node)],
-            stdout=subprocess.DEVNULL,
-            stderr=open(log, "wb"),
-            preexec_fn=die_with_parent,
-        )
-
-        def said():
-            with open(log) as f:
-                return f.read()
-
+        b.ports[node] = free_ports(b.next_port, N + 1)
+        b.configure(node, b.tls_settings(tls, own) | {"seeds": b.seeds(NODES)})
+        del b.ports[node]  # clients must not use it
+        process = b.restart(node)
         try:
-            until(lambda: why in said(), lambda: said()[-900:], seconds=20)
+            b.wait_log(node, why, 20)
             begun = time.monotonic()
             until(lambda: time.monotonic() - begun > 2 or b"\n9 " in self.nodes(), str, 10)
             expect(b"\n9 " not in self.nodes(), "it was let in")
@@ -202,12 +174,12 @@ class PeerTls:
             process.wait()
 
     def nodes(self):
-        return run([self.flotilla, "node", "list", "-b", self.brokers.bootstrap("PLAINTEXT")])
+        return run([self.flotilla, "node", "list", "-b", self.brokers.bootstrap])
 
     def plain_refused(self):
         self.refused("off", None, "requires TLS (peer.tls=required)")
-        self.brokers.says(0, 'rejected a peer connection" address=127.0.0.1 ')
+        self.brokers.says(1, 'rejected a peer connection" address=127.0.0.1 ')
 
     def stranger_refused(self):
-        stranger = Authority(os.path.join(self.brokers.folder, "stranger")).sign("stranger")
+        stranger = Authority(os.path.join(self.brokers.data, "stranger")).sign("stranger")
         self.refused("required", stranger, "rejected the certificate of this broker")

@@ -9,7 +9,8 @@ import subprocess
 import tempfile
 import time
 
-from harness import LEARNT_S, Cluster, comes_to, expect, free_ports, run, until
+from harness import LEARNT_S, comes_to, expect, free_ports, run, until
+from launcher import Cluster
 
 NOT_FOUND, USAGE, TIMED_OUT = 3, 2, 124
 LINES, WIDTH = 30000, 1000
@@ -38,10 +39,7 @@ class Plans:
                 check("every line is there", self.read)
                 check("a move says that it waits for room", self.room)
         finally:
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
 
     def call(self, verb, status=0):
         return run([self.cluster.binary, *verb.split(), "-b", self.cluster.bootstrap],
@@ -157,7 +155,7 @@ class Plans:
         self.call("partition move behind --to 1,2,3 --wait 60")
         for partition in range(70):
             self.call(f"produce many -p {partition} -l {__file__}")
-        c.wait_dead(1, c.kill(1, signal.SIGTERM))  # so that they are in files only
+        c.end(1, signal.SIGTERM)  # so that they are in files only
         c.restart(1)
         self.call("cluster health --until-healthy --wait 60")
         self.call("plan limit 1KB")
@@ -175,8 +173,7 @@ class Plans:
         self.call("plan limit auto")
 
     def transfers(self, node):
-        with open(self.cluster.path(node, "broker.log"), encoding="utf-8") as log:
-            text = log.read()
+        text = self.cluster.whole_log(node)
         started, completed, cancelled = (
             text.count('msg="state transfer %s"' % event)
             for event in ("started", "completed", "cancelled"))
@@ -184,7 +181,7 @@ class Plans:
 
     def repair(self):
         self.call("config set broker.dead.after.ms=4000 cluster.upkeep=repair")
-        self.cluster.wait_dead(4, self.cluster.kill(4))
+        self.cluster.end(4)
         died = time.monotonic()
         until(lambda: self.replicas(4) == 0, lambda: repr(self.plans()))
         expect(time.monotonic() - died >= 4, "it was not dead yet")

@@ -5,7 +5,8 @@ import os
 import shutil
 import signal
 
-from harness import Cluster, expect, run, until
+from harness import expect, run, until
+from launcher import Cluster
 
 TOPIC = "kept"
 REFUSED, PARTLY = 4, 5
@@ -28,10 +29,7 @@ class Recover:
                 check("partitions go on from what is left", self.partitions)
                 check("every line is there", self.read)
         finally:
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
 
     def call(self, verb, status=0, timeout=120):
         return run([self.cluster.binary, *verb.split(), "-b", self.cluster.bootstrap],
@@ -58,7 +56,7 @@ class Recover:
     def lose(self):
         """Stopped first, so that the third has all that was acknowledged."""
         for node in (1, 2, 3):
-            self.cluster.wait_dead(node, self.cluster.kill(node, signal.SIGTERM))
+            self.cluster.end(node, signal.SIGTERM)
         for node in (1, 2):
             shutil.rmtree(self.cluster.path(node, "data"))
         for node in (1, 2, 3):
@@ -67,7 +65,7 @@ class Recover:
         self.offline(status=REFUSED)  # it runs
 
     def metadata(self):
-        self.cluster.wait_dead(3, self.cluster.kill(3, signal.SIGTERM))
+        self.cluster.end(3, signal.SIGTERM)
         self.offline()
         self.cluster.restart(3)
         self.call("cluster status --wait 60")
@@ -115,10 +113,7 @@ class RecoverFrom:
                 check("what is left is told", self.tell)
                 check("the one that has more goes on", self.partitions)
         finally:
-            self.cluster.stop()
-            if self.report.failed():
-                print(self.cluster.logs())
-            self.cluster.remove()
+            self.cluster.close(self.report.failed())
 
     def call(self, verb, status=0, timeout=120):
         return run([self.cluster.binary, *verb.split(), "-b", self.cluster.bootstrap],
@@ -132,7 +127,7 @@ class RecoverFrom:
             self.call("produce %s -l %s" % (topic, lines))
 
     def stop(self, node):
-        self.cluster.wait_dead(node, self.cluster.kill(node, signal.SIGTERM))
+        self.cluster.end(node, signal.SIGTERM)
 
     def start(self):
         self.cluster.start()

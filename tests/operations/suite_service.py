@@ -7,78 +7,61 @@ import signal
 import socket
 import subprocess
 import tarfile
-import tempfile
 
-from crashes import BrokerProcess
-from harness import Lines, die_with_parent, expect, free_ports, run
+from harness import Lines, expect, free_ports, run
+from launcher import Cluster
 
 LIMIT_S = 30
 READY = "Transitioning from RECOVERY to RUNNING"
 
 
-class Service:
+class Service(Cluster):
     """One broker in a scratch folder, with its configuration as a dict."""
 
-    def __init__(self, flotilla, port, **more):
-        self.flotilla = flotilla
-        self.data = tempfile.mkdtemp(prefix="flotilla-service-")
-        self.file = os.path.join(self.data, "server.properties")
+    ports_per_broker = 3
+
+    def __init__(self, build, port, **more):
+        super().__init__(build, 1, port, dev=False)
+        self.file = self.path(1, "server.properties")
         self.before = ()  # a command that starts it
-        self.port = free_ports(port, 3)
-        self.config = {
-            "node.id": 1,
-            "listeners": "PLAINTEXT://127.0.0.1:%d" % self.port,
-            "peer.listener": "127.0.0.1:%d" % (self.port + 1),
-            "admin.listener": "127.0.0.1:%d" % (self.port + 2),
-            "log.dirs": os.path.join(self.data, "data"),
-        }
+        self.config = self.settings(1) | {"admin.listener": self.address(1, 2)}
+        self.env = dict(os.environ, NOTIFY_SOCKET=os.path.join(self.data, "notify"))
         self.config.update({k.replace("_", "."): v for k, v in more.items()})
         self.notified = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self.notified.bind(os.path.join(self.data, "notify"))
         self.notified.settimeout(LIMIT_S)
 
     def __enter__(self):
-        self.write()
-        self.process = BrokerProcess(
-            [*self.before, self.flotilla, "server", "--config", self.file],
-            env=dict(os.environ, NOTIFY_SOCKET=os.path.join(self.data, "notify")),
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.PIPE,
-            preexec_fn=die_with_parent,
-        )
-        self.log = Lines(self.process.stderr)
+        self.configure(1, self.config)
+        command = [*self.before, *self.server_command(1)]
+        self.process = self.spawn(1, command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+        self.lines = Lines(self.process.stderr)
         return self
 
     def __exit__(self, *_):
-        if self.process.poll() is None:
-            self.process.kill()
-        self.process.wait()
+        self.stop(signal.SIGKILL)
         self.notified.close()
-        run(["rm", "-r", self.data])
-
-    def write(self):
-        with open(self.file, "w") as f:
-            f.writelines("%s=%s\n" % item for item in self.config.items())
+        self.close()
 
     def until(self, word):
         """The log's lines up to one with this word."""
         lines = []
         while not lines or word not in lines[-1]:
-            line = self.log.next(LIMIT_S)
+            line = self.lines.next(LIMIT_S)
             expect(line is not None, "no %r in %s" % (word, "\n".join(lines)))
             lines.append(line)
         return lines
 
     def hang_up(self, **changes):
         self.config.update({k.replace("_", "."): v for k, v in changes.items()})
-        self.write()
+        self.configure(1, self.config)
         self.process.send_signal(signal.SIGHUP)
 
-    def end(self):
+    def shut_down(self):
         """Ends it in order; what the log still says."""
         self.process.send_signal(signal.SIGTERM)
         lines = []
-        while (line := self.log.next(LIMIT_S)) is not None:
+        while (line := self.lines.next(LIMIT_S)) is not None:
             lines.append(line)
         status = self.process.wait(LIMIT_S)
         expect(status == 0, "status %d" % status)
@@ -87,7 +70,7 @@ class Service:
     def get(self, key):
         """What the broker says that counts."""
         told = run(
-            [self.flotilla, "config", "get", "-n", "1", "--all", "-o", "json", key]
+            [self.binary, "config", "get", "-n", "1", "--all", "-o", "json", key]
             + ["-b", "127.0.0.1:%d" % self.port]
         )
         return json.loads(told)[0]["value"]
@@ -104,7 +87,7 @@ class Services:
     def __init__(self, report, build, port):
         self.report = report
         self.flotilla = os.path.abspath(os.path.join(build, "flotilla"))
-        self.port = port
+        self.build, self.port = build, port
 
     def all(self):
         self.report.suite("service")
@@ -123,8 +106,8 @@ class Services:
         check("it is a started service while it waits for its seeds", self.notify_waiting)
 
     def json_log(self):
-        with Service(self.flotilla, self.port, log_format="json") as s:
-            lines = s.until(READY) + s.end()
+        with Service(self.build, self.port, log_format="json") as s:
+            lines = s.until(READY) + s.shut_down()
         for line in lines:
             o = json.loads(line)
             expect(list(o)[:4] == ["time", "level", "component", "message"], line)
@@ -132,12 +115,12 @@ class Services:
         expect(starts["node"] == 1 and starts["data"] == s.config["log.dirs"], repr(starts))
 
     def json_refusal(self):
-        with Service(self.flotilla, self.port, log_format="json", num_partitions="many") as s:
+        with Service(self.build, self.port, log_format="json", num_partitions="many") as s:
             told = json.loads(s.until("many")[-1])
             expect(told["level"] == "error" and s.process.wait(LIMIT_S) == 1, repr(told))
 
     def reload(self):
-        with Service(self.flotilla, self.port, log_retention_hours=5) as s:
+        with Service(self.build, self.port, log_retention_hours=5) as s:
             s.until(READY)
             expect(s.get("log.retention.ms") == "18000000", s.get("log.retention.ms"))
             s.hang_up(log_retention_hours=6, num_partitions=4, message_max_bytes=5000)
@@ -150,10 +133,10 @@ class Services:
             expect(s.get("num.partitions") == "1", s.get("num.partitions"))
             s.hang_up(num_partitions=1, log_level="error")
             s.until("key=log.level value=error")
-            expect(s.end() == [], "lines below the level")
+            expect(s.shut_down() == [], "lines below the level")
 
     def reload_broken(self):
-        with Service(self.flotilla, self.port, socket_request_max_bytes=4000000) as s:
+        with Service(self.build, self.port, socket_request_max_bytes=4000000) as s:
             s.until(READY)
             s.hang_up(message_max_bytes=5000, log_roll_ms="soon")
             expect("soon" in s.until("nothing was changed")[-1], "does not say why")
@@ -170,17 +153,17 @@ class Services:
             os.unlink(s.file)
             s.process.send_signal(signal.SIGHUP)
             expect(s.file in s.until("nothing was changed")[-1], "does not say why")
-            s.end()
+            s.shut_down()
 
     def strangers(self):
-        s = Service(self.flotilla, self.port)
+        s = Service(self.build, self.port)
         s.before = ("prlimit", "--nofile=256")
         with s:
             s.until(READY)
             idle = [socket.create_connection(("127.0.0.1", s.port + 1)) for _ in range(300)]
             expect(idle[-1].recv(1) == b"", "the last one is answered")
             s.get("node.id")
-            lines = s.end()
+            lines = s.shut_down()
         for one in idle:
             one.close()
         expect(not any("too many open files" in line for line in lines), "\n".join(lines))
@@ -189,32 +172,32 @@ class Services:
         run([self.flotilla, "config", "set", "-b", "127.0.0.1:%d" % s.port, *settings])
 
     def reload_hidden(self):
-        with Service(self.flotilla, self.port) as s:
+        with Service(self.build, self.port) as s:
             s.until(READY)
             self.set(s, "message.max.bytes=7000")
             s.hang_up(message_max_bytes=5000)
             s.until("key=message.max.bytes value=7000")
             expect(s.get("message.max.bytes") == "7000", s.get("message.max.bytes"))
-            s.end()
+            s.shut_down()
 
     def dynamic_log(self):
-        with Service(self.flotilla, self.port) as s:
+        with Service(self.build, self.port) as s:
             s.until(READY)
             self.set(s, "log.format=json", "log.level=info")
             s.hang_up(message_max_bytes=5000)
             expect(json.loads(s.until("5000")[-1])["key"] == "message.max.bytes", "no object")
             self.set(s, "log.level=error")
-            expect(s.end() == [], "lines below the level")
+            expect(s.shut_down() == [], "lines below the level")
 
     def notify(self):
-        with Service(self.flotilla, self.port) as s:
+        with Service(self.build, self.port) as s:
             told = s.told("READY=1")[-1]
             expect("STATUS=Serving clients at 127.0.0.1:%d" % s.port in told, told)
             s.hang_up(message_max_bytes=5000)
             expect("MONOTONIC_USEC=" in s.told("RELOADING=1")[-1], "no time")
             s.told("READY=1")
             expect(s.get("message.max.bytes") == "5000", s.get("message.max.bytes"))
-            s.end()
+            s.shut_down()
             s.told("STOPPING=1")
 
     def read_bundle(self, s, *more):
@@ -232,7 +215,7 @@ class Services:
         return {name.removeprefix("flotilla-debug/"): text for name, text in files.items()}, said
 
     def bundle(self):
-        with Service(self.flotilla, self.port) as s:
+        with Service(self.build, self.port) as s:
             s.until(READY)
             run([self.flotilla, "topic", "create", "orders", "-b", "127.0.0.1:%d" % s.port])
             log = os.path.join(s.data, "log")
@@ -242,7 +225,7 @@ class Services:
                 f.write("ssl.key.password=hush-hush\n#ssl.key.password=former-phrase\n")
                 f.write('sasl.jaas.config=a.B required \\\n password="open-sesame";\n')
             files, said = self.read_bundle(s, "--log", log, "-X", "sasl.password=option")
-            s.end()
+            s.shut_down()
         expect(said == "nothing is missing\n", said)
         for secret in ("hush-hush", "open-sesame", "former-phrase"):
             names = [name for name, text in files.items() if secret in text]
@@ -265,7 +248,7 @@ class Services:
     def bundle_login(self):
         """The file is as Windows saves it, and a pipe, which can be read only once."""
         jaas = "org.apache.kafka.common.security.plain.PlainLoginModule required "
-        s = Service(self.flotilla, self.port, sasl_enabled_mechanisms="PLAIN")
+        s = Service(self.build, self.port, sasl_enabled_mechanisms="PLAIN")
         s.config["listeners"] = "SASL_" + s.config["listeners"]
         s.config["plain.sasl.jaas.config"] = jaas + 'user_admin="hush-hush";'
         file = "security.protocol = SASL_PLAINTEXT\r\nsasl.mechanism=GSSAPI\r\n"
@@ -287,9 +270,9 @@ class Services:
         expect('"cluster", "status"' in started and "hush" not in started, started[-600:])
 
     def bundle_dead(self):
-        with Service(self.flotilla, self.port) as s:
+        with Service(self.build, self.port) as s:
             s.until(READY)
-            s.end()
+            s.shut_down()
             files, said = self.read_bundle(s, "--wait", "1", "--log", s.file)
         for word in ("No broker responds", "no broker responds for the data",
                          "no broker is running"):
@@ -297,11 +280,11 @@ class Services:
         expect("node.id=1" in files["broker/server.properties"], repr(files))
 
     def notify_waiting(self):
-        s = Service(self.flotilla, self.port)
+        s = Service(self.build, self.port)
         other = "127.0.0.1:%d" % free_ports(s.port + 40, 1)
         s.config["seeds"] = s.config["peer.listener"] + "," + other
         with s:
             told = s.told("READY=1")[-1]
             expect("STATUS=Not ready yet" in told and other in told, told)
-            s.end()
+            s.shut_down()
         return told.split("STATUS=")[1]

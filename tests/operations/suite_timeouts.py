@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import messages
 from delayed_end import NAME, Client
-from harness import LEARNT_S, Cluster, comes_to, expect, run, until
+from harness import LEARNT_S, comes_to, expect, run, until
+from launcher import Cluster
 
 WAIT = 3
 # beyond --wait, on a machine that does other things
@@ -59,8 +60,7 @@ class Waits:
                 check("no majority: the dead are not listed as up", self.dead_majority)
                 check("no majority: nor are they in sync, or lead", self.dead_replicas)
         finally:
-            self.cluster.stop()
-            self.cluster.remove()
+            self.cluster.close()
         check("a setting that lets nobody in any more is read back", self.shut_out)
 
     def start(self):
@@ -194,7 +194,7 @@ class Waits:
         run([self.flotilla, "topic", "create", "alone", "-p", "3", "-r", "1"] + at)
         for p in "012":
             run([self.flotilla, "produce", "alone", "-p", p] + at, stdin=b"a\nb\n")
-        self.cluster.wait_dead(3, self.cluster.kill(3))
+        self.cluster.end(3)
         out = run([self.flotilla, "topic", "trim", "alone", "--before", "end", "--yes",
                    "-o", "json", "--wait", str(WAIT)] + at, status=5)
         rows = json.loads(out)
@@ -216,7 +216,7 @@ class Waits:
                  lambda out: b", 2 below min.insync.replicas\n" in out, LEARNT_S)
 
     def minority(self):
-        self.cluster.wait_dead(2, self.cluster.kill(2))
+        self.cluster.end(2)
         one = "127.0.0.1:%d" % self.cluster.port
         self.each([(v, one, 124, "within %d s" % WAIT, "a broker responds at",
                     "cluster health") for v in MAJORITY.split("\n")])
@@ -265,5 +265,4 @@ class Waits:
             run([self.flotilla, "config", "set", "-u", "max.connections.per.ip",
                  "-b", one.bootstrap])
         finally:
-            one.stop()
-            one.remove()
+            one.close()

@@ -190,8 +190,7 @@ class UpgradeTest(KillTest):
         self.cluster.binary = binary
         begun, before = now(), self.acked()
         for node in (1, 2, 3):
-            pid = self.cluster.kill(node, signal.SIGTERM)
-            self.cluster.wait_dead(node, pid)
+            self.cluster.end(node, signal.SIGTERM)
             self.cluster.restart(node)
             self.healthy()
         errors = self.errors()
@@ -259,19 +258,14 @@ class UpgradeTest(KillTest):
     def swap(self, node, binary):
         """Stopped, and started with another release."""
         self.cluster.binary = binary
-        pid = self.cluster.kill(node, signal.SIGTERM)
-        self.cluster.wait_dead(node, pid)
+        self.cluster.end(node, signal.SIGTERM)
         self.cluster.restart(node)
 
     def old_is_refused(self):
         """By the data itself: it does not need its peers to know."""
-        log = self.cluster.path(3, "broker.log")
-        begun = os.path.getsize(log)
         self.swap(3, self.old)
         status = self.cluster.started_by_hand[3].wait(HEALTHY_S)
-        with open(log, encoding="utf-8", errors="replace") as f:
-            f.seek(begun)
-            said = f.read()
+        said = self.cluster.log(3)
         expect(status == 1 and "written by a newer" in said and
                "nothing was changed" in said, "%r: %s" % (status, said[-1000:]))
         self.cluster.binary = self.new

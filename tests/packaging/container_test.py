@@ -27,9 +27,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from confluent import ka, need_confluent
 from engine import Engine, compose_command, docker
-from harness import ROOT, Cluster, expect, run, until
+from harness import ROOT, expect, run, until
 from kafka_path import jars
 from kill_test import CLIENT, KillTest, now
+from launcher import Cluster
 
 COMPOSE = os.path.join(ROOT, "deploy", "compose.yaml")
 CONSOLE = os.path.join(ROOT, "deploy", "console.yaml")
@@ -343,7 +344,7 @@ class ContainerTest(KillTest):
 
     def again(self, node):
         before, killed = self.acked(), now()
-        self.cluster.wait_dead(node, self.cluster.kill(node))
+        self.cluster.end(node)
         until(lambda: self.acked() > before + 1000, lambda: "two brokers acknowledge nothing")
         self.cluster.restart(node)
         self.cluster.wait_all()

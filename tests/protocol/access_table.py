@@ -12,10 +12,7 @@ The last line is "N passed, M failed"; the status is 0 when all passed."""
 import argparse
 import json
 import os
-import shutil
-import subprocess
 import sys
-import tempfile
 import uuid
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
@@ -23,9 +20,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import messages
 from access_cases import CASES, OWN_CASES, USERS
 from bad_requests import first_code, wait
-from crashes import BrokerProcess
-from harness import ROOT, Failed, Lines, Report, die_with_parent, expect, free_ports
+from harness import Failed, Report, expect, free_ports
 from kafka_peer import KafkaPeer
+from launcher import Cluster
 from rosters import KAFKA_SETTINGS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -60,6 +57,8 @@ SKIPPED = (
 class Kafka(KafkaPeer):
     """With a listener for those who are somebody, beside that of ANONYMOUS."""
 
+    close = KafkaPeer.stop
+
     def __init__(self, build, port):
         super().__init__(build, defines=KAFKA_SETTINGS)
         self.port = free_ports(port, 3)
@@ -87,41 +86,15 @@ class Kafka(KafkaPeer):
         return "\n".join(lines) + "\n" + SETTINGS
 
 
-class Ours:
+class Ours(Cluster):
+    ports_per_broker = 3
+
     def __init__(self, build, port):
-        self.binary = os.path.join(ROOT, build, "flotilla")
-        self.port = free_ports(port, 4)
+        super().__init__(build, 1, port, ["shards=1", *SETTINGS.splitlines()], dev=False)
         self.known = self.port + 2
-        self.dir = tempfile.mkdtemp(prefix="flotilla-access-")
-        self.process = None
-
-    def start(self):
-        file = os.path.join(self.dir, "server.properties")
-        with open(file, "w", encoding="utf-8") as f:
-            f.write(
-                "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:%d,SASL_PLAINTEXT://127.0.0.1:%d\n"
-                "peer.listener=127.0.0.1:%d\nadmin.listener=127.0.0.1:%d\nlog.dirs=%s/data\n"
-                "shards=1\n%s"
-                % (self.port, self.known, self.port + 1, self.port + 3, self.dir, SETTINGS)
-            )
-        with open(os.path.join(self.dir, "log"), "wb") as log:
-            self.process = BrokerProcess(
-                [self.binary, "server", "--config", file],
-                stdout=subprocess.PIPE,
-                stderr=log,
-                preexec_fn=die_with_parent,
-            )
-        line = Lines(self.process.stdout).next(60)
-        expect(line is not None and line.startswith("ready: "), "%r\n%s" % (line, self.log()))
-
-    def log(self):
-        with open(os.path.join(self.dir, "log"), encoding="utf-8") as f:
-            return f.read()[-2000:]
-
-    def stop(self):
-        self.process.terminate()
-        self.process.wait(60)
-        shutil.rmtree(self.dir, ignore_errors=True)
+        self.defines.append(
+            f"listeners=PLAINTEXT://{self.address(1)},SASL_PLAINTEXT://{self.address(1, 2)}"
+        )
 
 
 # ---- what an answer says ----------------------------------------------------
@@ -361,7 +334,7 @@ def ours(report, build, port):
         if report.check("start", broker.start):
             run(report, broker, arguments([]))
     finally:
-        broker.stop()
+        broker.close()
 
 
 def main():
@@ -373,7 +346,7 @@ def main():
     try:
         run(report, broker, options)
     finally:
-        broker.stop()
+        broker.close()
     return report.finish()
 
 

@@ -19,7 +19,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import messages
 from bad_requests_table import BASE, TABLE
-from harness import Cluster, Failed, Report, expect
+from harness import Failed, Report, expect
+from launcher import Cluster
 from kafka_peer import KafkaPeer
 from rosters import KAFKA_SETTINGS
 from suite_wire import batch
@@ -417,8 +418,7 @@ def ours(report, build, port=28092):
         if report.check("start", cluster.start):
             run(report, ("127.0.0.1", cluster.port), arguments([]))
     finally:
-        cluster.stop()
-        cluster.remove()
+        cluster.close()
 
 
 def main():

@@ -3,7 +3,6 @@ connection closed, within bounded memory, and the broker goes on. So it does bes
 requests that wait."""
 
 import contextlib
-import os
 import threading
 
 import messages
@@ -50,8 +49,8 @@ def joining(protocols):
 class Repeats:
     def __init__(self, report, build, port):
         self.report = report
-        self.flotilla, self.port = os.path.abspath(os.path.join(build, "flotilla")), port
-        self.service = Service(self.flotilla, port)
+        self.build, self.port = build, port
+        self.service = Service(self.build, port)
         self.apis = messages.load()
 
     def all(self):
@@ -64,7 +63,7 @@ class Repeats:
                 self.report.check("offsets of a group with a long name", self.long_name)
                 self.report.check("a member with thousands of protocols", self.protocols)
         more = {"request_memory_bytes": MEMORY, "group_initial_rebalance_delay_ms": 0}
-        self.service = Service(self.flotilla, self.port, **more)
+        self.service = Service(self.build, self.port, **more)
         with self.service:
             if self.report.check("the offsets' topic is internal, whoever makes it", self.internal):
                 self.report.check("large fetches that wait", self.fetches_wait)
@@ -84,7 +83,7 @@ class Repeats:
         s = self.service
         s.until(READY)
         at = "127.0.0.1:%d" % s.port
-        run([s.flotilla, "topic", "create", "t", "-p", str(PARTITIONS), "-b", at])
+        run([s.binary, "topic", "create", "t", "-p", str(PARTITIONS), "-b", at])
         for kind in (0, 1):
             self.done("find_coordinator", 3, {"key": "x", "key_type": kind})
         self.done("init_producer_id", 2, {"transactional_id": "x", "transaction_timeout_ms": 60000})

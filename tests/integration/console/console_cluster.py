@@ -40,15 +40,9 @@ class ConsoleCluster(Members):
         super().__init__(build, 3, tens * 10 + 1, (*SETTINGS, *addresses, *settings))
 
     def __enter__(self):
-        self.start()
+        super().__enter__()
         self.add_user("admin")
         return self
-
-    def __exit__(self, *_):
-        self.close(failed=True)
-
-    def address(self, node, shift=0):
-        return f"127.0.0.1:{self.ports[node] + shift}"
 
     def url(self, node=1):
         return f"http://{self.address(node, 30)}"

@@ -118,4 +118,4 @@ def test_registry_over_tls_and_a_stop_during_a_lookup(start_cluster, port, tmp_p
             waiting.sendall(f"GET {path} HTTP/1.1\r\nHost: {address}\r\n\r\n".encode())
             comes_to(lambda: len(registry.requests), lambda n: n == 2)
             single.end(1, signal.SIGTERM)
-        assert "stopped" in single.log(1)
+        assert "stopped" in single.log(1)[-3000:]

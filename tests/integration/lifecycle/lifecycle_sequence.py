@@ -91,7 +91,7 @@ def run_on_new_clusters(build, port, seed, stack):
         if w.standby.running:
             print(tool(w.standby, f"link status {LINK} -o wide --wait 5").stdout)
         for site in sites:
-            print(f"{site.name}:\n{site.logs(6000) if site.dev else ''}")
+            print(f"{site.name}:\n{site.logs(6000)}")
         raise
     return w.events
 

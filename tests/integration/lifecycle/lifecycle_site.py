@@ -122,8 +122,9 @@ class LifecycleSite(Site):
         self.running = set(self.ports)
 
     def stop_brokers(self, nodes=None, how=signal.SIGKILL):
-        for node, pid in [(node, self.kill(node, how)) for node in nodes or self.running]:
-            self.wait_dead(node, pid)
+        nodes = list(nodes or self.running)
+        self.end_all(nodes, how)
+        for node in nodes:
             self.running.remove(node)
             self.disconnect(node)
         if not self.running:
@@ -203,7 +204,7 @@ class LifecycleSite(Site):
         fields = {"group_id": group, "topics": [{"name": topic, "partition_indexes": [index]}]}
         return self.try_request("offset_fetch", 5, fields)["committed_offset"]
 
-    def settings(self, node, topic, keys):
+    def topic_settings(self, node, topic, keys):
         resource = {"resource_type": TOPIC_RESOURCE, "resource_name": topic}
         fields = {"resources": [resource | {"configuration_keys": list(keys)}]}
         configs = self.try_request("describe_configs", 1, fields, [node])["configs"]

@@ -74,7 +74,7 @@ def compare(site, name, topic, final=False):
 
 def compare_metadata(site, name, topic, group_limits=None):
     for node in site.running:
-        if (settings := site.settings(node, name, topic.settings)) != topic.settings:
+        if (settings := site.topic_settings(node, name, topic.settings)) != topic.settings:
             raise Differs(f"{name} on {site.name} has {settings}, not {topic.settings}")
     for index, log in enumerate(topic.logs):
         offset = site.group_offset(GROUP, name, index)

@@ -3,7 +3,6 @@
 import json
 import shlex
 from contextlib import closing
-from pathlib import Path
 
 from client_retries import commit_offsets, fetch_committed, retrying
 from command_line import tool
@@ -30,13 +29,6 @@ class Site(Members):
         ]
         super().__init__(build, n, port, [*defaults, *settings])
 
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *_):
-        self.close(failed=True)  # pytest shows the logs only for a failed test
-
     def run(self, line, status=0):
         done = tool(self, line)
         assert done.returncode == status, done.stdout + done.stderr
@@ -44,9 +36,6 @@ class Site(Members):
 
     def json(self, line, status=0):
         return json.loads(self.run(f"{line} -o json", status).stdout)
-
-    def whole_log(self):
-        return "".join(Path(self.path(node, "broker.log")).read_text() for node in self.ports)
 
     def client(self, kind, **settings):
         dotted = {key.replace("_", "."): value for key, value in settings.items()}

@@ -49,11 +49,9 @@ def kafka(build, first_port, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def target(build, first_port):
-    cluster = Members(build, 3, first_port + 700, ["group.initial.rebalance.delay.ms=0"])
-    cluster.start()
-    yield cluster
-    logs = "".join(Path(cluster.path(node, "broker.log")).read_text() for node in cluster.ports)
-    cluster.close(failed=True)
+    with Members(build, 3, first_port + 700, ["group.initial.rebalance.delay.ms=0"]) as cluster:
+        yield cluster
+        logs = cluster.whole_log()
     assert PASSWORD not in logs and "PRIVATE KEY" not in logs
 
 

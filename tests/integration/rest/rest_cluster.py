@@ -32,13 +32,6 @@ class RestCluster(Members):
         own += ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3"]
         super().__init__(build, n, port, [*own, TOLERATE_STALLS, *settings])
 
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *_):
-        self.close(failed=True)
-
     def client(self, tls=None, ports=None, **options):
         client = httpx.Client(
             base_url=f"{'https' if tls else 'http'}://127.0.0.1/v1",

@@ -3,7 +3,6 @@
 import os
 import shlex
 import subprocess
-from pathlib import Path
 
 import pytest
 from harness import ROOT
@@ -32,6 +31,6 @@ def test_topic_commands_send_only_what_the_broker_knows(build, flotilla, port, c
             topic(f"delete orders --yes {options}", 3)
         for line in "list --deleted", "undelete orders":
             assert "does not keep deleted topics" in topic(line, 1)
-        assert "not offered" not in Path(cluster.path(1, "broker.log")).read_text()
+        assert "not offered" not in cluster.whole_log()
     finally:
         cluster.close(failed=True)

@@ -19,10 +19,8 @@ def cluster(build, first_port):
         "group.initial.rebalance.delay.ms=0",
         TOLERATE_STALLS,
     ]
-    brokers = Members(build, 3, free_ports(first_port, 40), settings)
-    brokers.start()
-    yield brokers
-    brokers.close(failed=True)
+    with Members(build, 3, free_ports(first_port, 40), settings) as brokers:
+        yield brokers
 
 
 def deleted_ids(cluster, name):
