@@ -66,21 +66,23 @@ static void members(struct page *p, const struct broker_stats *n)
 static void committed(struct page *p, const struct broker_stats *n)
 {
     for (size_t i = 0; i < n->lags.n; i++) {
-        const struct lag_row *row = n->lags.row_of[i];
+        const struct lag_row *row = n->lags.partitions[i].row;
         const struct end *end = &n->lags.ends[i];
-        tell_count(p, (uint64_t)end->offset.v, row->group,
-                   text_of(end->id.partition), row->topic);
+        if (end->offset.v >= 0) {
+            tell_count(p, (uint64_t)end->offset.v, row->group,
+                       text_of(end->id.partition), row->topic);
+        }
     }
 }
 
 static void lag(struct page *p, const struct broker_stats *n)
 {
     for (size_t i = 0; i < n->lags.n; i++) {
-        const struct lag_row *row = n->lags.row_of[i];
+        const struct lag_row *row = n->lags.partitions[i].row;
         const struct end *end = &n->lags.ends[i];
-        int64_t records = end->high_watermark.v - end->offset.v;
-        if (end->high_watermark.v >= 0) {
-            tell_count(p, (uint64_t)(records < 0 ? 0 : records), row->group,
+        int64_t records = n->lags.partitions[i].records;
+        if (records >= 0 && end->offset.v >= 0) {
+            tell_count(p, (uint64_t)records, row->group,
                        text_of(end->id.partition), row->topic);
         }
     }

@@ -8,6 +8,7 @@
 #include "broker/peers/peer_status.h"
 #include "http/front.h"
 #include "net/front.h"
+#include "raft/limits.h"
 
 #define ANSWER_MS 5000
 #define ENDS_MS 1000
@@ -28,12 +29,12 @@ struct shard_place {
     enum {
         STAGE_GROUPS,
         STAGE_TOPICS,
-        STAGE_LEADERLESS,
+        STAGE_HEALTH,
         STAGE_LINKS,
         STAGE_LAGS
     } stage;
     uint32_t group;
-    struct topics_place topics, leaderless, links;
+    struct topics_place topics, links;
 };
 
 struct gathering {
@@ -213,6 +214,17 @@ static void request_ends(struct env_post *post)
     end_offsets_request(g->admin->options.broker, &g->ends);
 }
 
+/* Returns true when the cluster's health is complete. */
+static bool check_health(struct broker_stats *n, struct broker_shard *s)
+{
+    int work = 1;
+    n->cluster.health.arena = &n->arena;
+    for (int left = LIMIT_TURN_STEPS; left > 0 && work > 0; left -= work) {
+        work = shard_health_step(s, &n->cluster);
+    }
+    return work == 0;
+}
+
 /* Adds the next part of the shard's statistics. Returns false when it is
  * done. */
 static bool add_more(struct gathering *g, struct broker_shard *s)
@@ -230,9 +242,8 @@ static bool add_more(struct gathering *g, struct broker_shard *s)
         case STAGE_TOPICS:
             done = topics_add(&n->topics, s, &at->topics);
             break;
-        case STAGE_LEADERLESS:
-            done = g->shard != 0 ||
-                   topics_count_leaderless(&n->leaderless, s, &at->leaderless);
+        case STAGE_HEALTH:
+            done = g->shard != 0 || check_health(n, s);
             break;
         case STAGE_LINKS:
             done = link_stats_add(&n->links, s, &at->links);
@@ -354,6 +365,7 @@ void broker_stats_free(struct broker_stats *n)
 {
     if (n != NULL) {
         net_stats_free(n->net);
+        arena_free(&n->arena);
         lags_free(&n->lags);
         link_stats_free(&n->links);
         topics_free(&n->topics);

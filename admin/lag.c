@@ -35,7 +35,7 @@ static void add_group(void *arg, struct wire_str name, uint32_t n_members)
 }
 
 static struct lag_row *row_get(struct lags *l, struct wire_str group,
-                               struct wire_str topic)
+                               struct wire_str topic, int32_t n_partitions)
 {
     char *g = page_label(group.p, (size_t)group.n);
     size_t n = strlen(g) + 1, size = n + (size_t)topic.n;
@@ -54,36 +54,40 @@ static struct lag_row *row_get(struct lags *l, struct wire_str group,
     row->key = key;
     row->group = key;
     row->topic = key + n;
-    row->oldest_ms = -1;
+    row->partitions[LAG_UNKNOWN] = n_partitions;
     HASH_ADD_KEYPTR(hh, l->rows, row->key, size, row);
     return row;
 }
 
-static void add_offset(void *arg, struct wire_str group, struct wire_str topic,
-                       int32_t partition, kafka_offset offset)
+static void add_offset(void *arg, const struct coordinator_position *p)
 {
     struct adding *a = arg;
     struct lags *l = a->lags;
+    int32_t partition = p->partition;
     const struct image_topic *t =
-        image_topic(a->shard->image, topic.p, (size_t)topic.n);
+        image_topic(a->shard->image, p->topic.p, (size_t)p->topic.n);
     if (t == NULL || partition < 0 || partition >= t->n_partitions) {
         return; /* deleted; the offset will be, too */
     }
-    struct lag_row *row =
-        l->n == LIMIT_LAG_OFFSETS ? NULL : row_get(l, group, topic);
+    struct lag_row *row = l->n - l->n_uncommitted == LIMIT_LAG_OFFSETS
+                              ? NULL
+                              : row_get(l, p->group, p->topic, t->n_partitions);
     if (row == NULL) {
-        l->left_out++;
+        l->left_out += p->committed_ms >= 0;
         return;
     }
     if (is_full(l->n)) {
         l->ends = mem_realloc(l->ends, (2 * l->n + 1) * sizeof *l->ends);
-        l->row_of = mem_realloc(l->row_of, (2 * l->n + 1) * sizeof *l->row_of);
+        l->partitions =
+            mem_realloc(l->partitions, (2 * l->n + 1) * sizeof *l->partitions);
     }
     struct end *end = &l->ends[l->n];
     int32_t epoch;
-    l->row_of[l->n++] = row;
+    l->n_uncommitted += p->committed_ms < 0;
+    l->partitions[l->n++] = (struct lag_partition){
+        row, p->committed_ms, p->moved_ms, p->silent_ms, -1};
     *end = (struct end){.id = {.topic = t->id, .partition = partition},
-                        .offset = offset};
+                        .offset = p->offset};
     shard_leader_of(a->shard, t, partition, &end->leader, &epoch);
 }
 
@@ -99,9 +103,10 @@ static void add_share_topic(void *arg, struct wire_str group,
 
 bool lags_add(struct lags *l, struct broker_shard *s)
 {
-    static const struct group_stats_visitor watcher = {
+    const struct group_stats_visitor watcher = {
         .group = add_group,
         .offset = add_offset,
+        .uncommitted = l->n < LIMIT_LAG_OFFSETS && l->left_out == 0,
         .share_topic = add_share_topic};
     const struct image_topic *t =
         image_topic(s->image, OFFSETS_TOPIC, strlen(OFFSETS_TOPIC));
@@ -122,17 +127,24 @@ void lags_count(struct lags *l, int64_t now_ms)
     l->now_ms = now_ms;
     for (size_t i = 0; i < l->n; i++) {
         const struct end *end = &l->ends[i];
-        struct lag_row *row = l->row_of[i];
-        if (end->high_watermark.v < 0) {
-            continue; /* no leader, or it did not respond */
+        struct lag_partition *p = &l->partitions[i];
+        struct lag_row *row = p->row;
+        int64_t age_ms = lag_age_ms(end->timestamp_ms, now_ms);
+        const struct lag_facts facts = {
+            end->offset.v,         p->committed_ms, p->moved_ms,
+            p->silent_ms,          end->start,      end->stable,
+            end->high_watermark.v, end->unread,     age_ms};
+        struct lag lag = lag_of_consumer(&facts, LAG_STUCK_MS, NULL);
+        if (lag.state == LAG_UNKNOWN) {
+            continue;
         }
+        p->records = lag.records > 0 ? lag.records : 0;
         row->known = true;
-        if (end->offset.v < end->high_watermark.v) {
-            row->records += (uint64_t)(end->high_watermark.v - end->offset.v);
-        }
-        if (end->timestamp_ms >= 0 &&
-            (row->oldest_ms < 0 || end->timestamp_ms < row->oldest_ms)) {
-            row->oldest_ms = end->timestamp_ms;
+        row->partitions[LAG_UNKNOWN]--;
+        row->partitions[lag.state]++;
+        row->records += (uint64_t)p->records;
+        if (p->records > 0 && age_ms > row->age_ms) {
+            row->age_ms = age_ms;
         }
     }
 }
@@ -152,6 +164,6 @@ void lags_free(struct lags *l)
     group_stats_cursor_free(&l->place);
     mem_free(l->groups);
     mem_free(l->ends);
-    mem_free(l->row_of);
+    mem_free(l->partitions);
     *l = (struct lags){0};
 }

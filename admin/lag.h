@@ -6,16 +6,23 @@
 
 #include "admin/queues.h"
 #include "base/hash.h"
+#include "broker/lag.h"
 #include "broker/peers/end_offsets.h"
 #include "broker/shard/shard.h"
 
 struct lag_row { /* a group's topic */
     char *key;   /* group, NUL, topic */
     const char *group, *topic;
-    bool known; /* at least one partition's leader responded */
+    bool known; /* in at least one partition */
     uint64_t records;
-    int64_t oldest_ms; /* timestamp of the oldest unread record; -1: none */
+    int64_t age_ms; /* of the oldest unread record */
+    int32_t partitions[LAG_STATES];
     UT_hash_handle hh;
+};
+struct lag_partition {
+    struct lag_row *row;
+    int64_t committed_ms, moved_ms, silent_ms;
+    int64_t records; /* -1: unknown */
 };
 struct lag_group {
     char *name;
@@ -25,9 +32,9 @@ struct lags {
     struct lag_row *rows; /* uthash, by key */
     struct lag_group *groups;
     size_t n_groups;
-    struct end *ends; /* committed offsets */
-    struct lag_row **row_of;
-    size_t n;
+    struct end *ends; /* one for each of `partitions` */
+    struct lag_partition *partitions;
+    size_t n, n_uncommitted;
     uint64_t left_out; /* beyond the limits */
     int64_t now_ms;    /* wall clock when the leaders had responded */
     struct queues queues;

@@ -298,7 +298,7 @@ static void leaders(struct page *p, const struct broker_stats *n)
 
 static void leaderless(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->leaderless);
+    tell_count(p, (uint64_t)n->cluster.health.leaderless.n);
 }
 
 static void under_replicated(struct page *p, const struct broker_stats *n)
@@ -314,6 +314,18 @@ static void elections(struct page *p, const struct broker_stats *n)
 static void terms(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.terms);
+}
+
+static void cluster_problems(struct page *p, const struct broker_stats *n)
+{
+    bool found[PROBLEM_KINDS] = {false};
+    for (const struct problem *q = n->cluster.health.problems; q != NULL;
+         q = q->next) {
+        found[q->kind] = true;
+    }
+    for (int i = 0; n->brokers > 0 && i < PROBLEM_KINDS; i++) {
+        tell_count(p, found[i], problem_kind_names[i]);
+    }
 }
 
 /* ---- groups -------------------------------------------------------------- */
@@ -344,9 +356,28 @@ static void group_lag_seconds(struct page *p, const struct broker_stats *n)
 {
     EACH_LAG(row, n)
     {
-        int64_t age = row->oldest_ms < 0 ? 0 : n->lags.now_ms - row->oldest_ms;
         if (row->known) {
-            tell_number(p, SECONDS(age < 0 ? 0 : age), row->group, row->topic);
+            tell_number(p, SECONDS(row->age_ms), row->group, row->topic);
+        }
+    }
+}
+
+static void group_partitions(struct page *p, const struct broker_stats *n)
+{
+    EACH_LAG(row, n)
+    {
+        for (int i = 0; i < LAG_STATES; i++) {
+            if (row->partitions[i] > 0) {
+                tell_count(p, (uint64_t)row->partitions[i], row->group,
+                           row->topic, lag_state_names[i]);
+            }
+        }
+    }
+    for (const struct queue_row *r = n->lags.queues.rows; r != NULL;
+         r = r->next) {
+        if (r->n_known < r->n_partitions) {
+            tell_count(p, (uint64_t)(r->n_partitions - r->n_known), r->group,
+                       r->topic, lag_state_names[LAG_UNKNOWN]);
         }
     }
 }
@@ -465,6 +496,10 @@ const struct metric metrics[] = {
      "1 if this broker is the controller.", controller},
     {"flotilla_brokers", GAUGE, {"state"}, "max", "Brokers",
      "Brokers that are up and down, as seen by this broker.", brokers},
+    {"flotilla_cluster_problem", GAUGE, {"kind"}, "max", NULL,
+     "1 for each kind of problem that makes the cluster unhealthy, as this "
+     "broker sees it. `flotilla cluster health` has the details.",
+     cluster_problems},
     {"flotilla_broker_unfit", GAUGE, {"broker", "cause"}, "max", NULL,
      "1 for each broker that is unfit to lead, until its backoff ends. Absent "
      "for the others.", unfit},
@@ -551,8 +586,13 @@ const struct metric metrics[] = {
     {"flotilla_group_lag", GAUGE, {"group", "topic"}, "max",
      "Records that groups have not read",
      "Records that a consumer group has not read, as reported by its "
-     "coordinator. Partitions whose leader does not respond are omitted.",
-     group_lag},
+     "coordinator. It is a lower bound while flotilla_group_partitions has "
+     "the state unknown.", group_lag},
+    {"flotilla_group_partitions", GAUGE, {"group", "topic", "state"}, "max",
+     NULL,
+     "Partitions of a consumer group's topic, by the state that `flotilla "
+     "group explain` shows. For a share group, only those whose backlog is "
+     "unknown.", group_partitions},
     {"flotilla_group_lag_seconds", GAUGE, {"group", "topic"}, "max",
      "Age of the oldest record that a group has not read",
      "Age of the oldest record that a consumer group has not read, or 0 if "

@@ -3,6 +3,7 @@
 #include "admin/limits.h"
 #include "admin/page.h"
 #include "base/mem.h"
+#include "broker/lag.h"
 #include "broker/share/share_calls.h"
 #include "broker/share/share_route.h"
 
@@ -102,6 +103,8 @@ static void described(struct share_call *call)
     if (q->queues != NULL && call->error == KAFKA_NONE) {
         add_stats(&in->row->sum, &call->stats);
         in->row->n_reported++;
+        in->row->n_known +=
+            lag_of_share(&call->stats, 0, true, 0, NULL).state != LAG_UNKNOWN;
         q->queues->left_out--;
     }
     mem_free(in);

@@ -14,6 +14,7 @@ struct queue_row {
     struct wire_str group_id;
     struct uuid topic_id;
     int32_t n_partitions, n_reported;
+    int32_t n_known;        /* partitions whose backlog is in the sum */
     struct share_stats sum; /* without offsets and epoch */
 };
 

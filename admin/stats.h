@@ -6,6 +6,7 @@
 #include "admin/link_stats.h"
 #include "admin/topics.h"
 #include "base/env/env.h"
+#include "broker/cluster_health.h"
 #include "broker/health.h"
 #include "broker/peers/fitness.h"
 #include "config/listeners.h"
@@ -36,7 +37,8 @@ struct broker_stats {
     struct topics topics;
     struct lags lags;
     struct link_stats links;
-    uint64_t leaderless; /* of the whole cluster, as this broker knows */
+    struct health_walk cluster;
+    struct arena arena; /* of `cluster` */
     /* the file system of the data */
     uint64_t disk_bytes, disk_available;
     uint32_t offline_dirs;

@@ -192,25 +192,6 @@ bool topics_add(struct topics *t, struct broker_shard *s,
     return false;
 }
 
-bool topics_count_leaderless(uint64_t *leaderless, const struct broker_shard *s,
-                             struct topics_place *at)
-{
-    for (int left = PARTITIONS_AT_ONCE; left > 0; left -= TOPIC_WORK) {
-        const struct image_topic *topic = topics_place_topic(s, at);
-        if (topic == NULL) {
-            return true;
-        }
-        for (; at->partition < topic->n_partitions && left > 0; left--) {
-            node_id leader;
-            int32_t epoch;
-            shard_leader_of(s, topic, at->partition++, &leader, &epoch);
-            *leaderless += leader < 0;
-        }
-        at->ended = at->partition == topic->n_partitions;
-    }
-    return false;
-}
-
 void topics_free(struct topics *t)
 {
     while (t->rows != NULL) {

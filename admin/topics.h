@@ -57,8 +57,5 @@ const struct image_topic *topics_place_topic(const struct broker_shard *s,
  * Runs on its thread. */
 bool topics_add(struct topics *topics, struct broker_shard *s,
                 struct topics_place *at);
-/* The same for partitions of the whole cluster that have no leader. */
-bool topics_count_leaderless(uint64_t *leaderless, const struct broker_shard *s,
-                             struct topics_place *at);
 
 #endif

@@ -24,6 +24,7 @@ struct broker {
     struct reconfiguring *reconfiguring; /* under way */
     struct env *env;                     /* of shard 0 */
     struct identity identity;
+    atomic_bool controller_lost; /* it does not respond to heartbeats */
     atomic_int corrupt_replicas; /* that no other replica could repair */
     struct layout layout;        /* of the shards' directories */
     struct broker_shard *shards[BROKER_SHARDS_MAX];

@@ -5,11 +5,10 @@
 
 #include "base/assert.h"
 #include "broker/broker_impl.h"
+#include "broker/cluster_health.h"
 #include "broker/peers/fitness_text.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/placement/replace_disk.h"
-
-#define EXAMPLES_MAX 3 /* replicas named in a reason */
 
 static bool has_local_replica(const struct broker *b,
                               const struct image_partition *p)
@@ -81,19 +80,14 @@ void health_update_in_sync(struct broker *b)
 static void name_behind(const struct broker *b, char *out, size_t size)
 {
     struct partition_cursor at = {0, 0};
-    size_t used = 0;
-    out[0] = '\0';
-    for (int n = 0; next_behind(b, &at); n++, at.partition++) {
-        const struct image_topic *const *topics = NULL;
-        image_topics(b->shards[0]->image, &topics);
-        if (n == EXAMPLES_MAX) {
-            snprintf(out + used, size - used, ", ...");
-            return;
-        }
-        used += (size_t)snprintf(out + used, size - used, "%s%.100s/%d",
-                                 n > 0 ? ", " : "", topics[at.topic]->name,
-                                 (int)at.partition);
+    struct partition_examples e = {0};
+    const struct image_topic *const *topics = NULL;
+    image_topics(b->shards[0]->image, &topics);
+    for (; e.n <= PARTITION_EXAMPLES_MAX && next_behind(b, &at);
+         at.partition++) {
+        partition_examples_add(&e, topics[at.topic]->name, at.partition);
     }
+    snprintf(out, size, "%s", e.names + strlen(": "));
 }
 
 static void check_service(const struct broker *b, struct health_check *c)

@@ -324,13 +324,26 @@ struct coordinator_offset_delete {
 };
 void coordinator_offset_delete(struct coordinator *c,
                                struct coordinator_offset_delete *req);
+/* A group's position in a partition. Times are ages; -1: there is none. */
+struct coordinator_position {
+    struct wire_str group, topic;
+    int32_t partition;
+    kafka_offset offset;
+    int64_t committed_ms;
+    int64_t moved_ms;    /* the same offset has been committed since */
+    int64_t silent_ms;   /* the last heartbeat of the member that owns it */
+    bool in_transaction; /* an open one will move it, or not */
+};
 /* For metrics: the groups of a partition of __consumer_offsets, each
  * followed by its offsets, those that are being committed among them. Nothing
  * when this shard does not lead it, or has not read it yet. */
 struct group_stats_visitor {
     void (*group)(void *arg, struct wire_str id, uint32_t n_members);
-    void (*offset)(void *arg, struct wire_str group, struct wire_str topic,
-                   int32_t partition, kafka_offset offset);
+    void (*member)(void *arg, struct wire_str id, int64_t silent_ms);
+    void (*offset)(void *arg, const struct coordinator_position *position);
+    /* Also visits the partitions without an offset, in the topics that the
+     * group has offsets or assignments for. */
+    bool uncommitted;
     /* A share group has topics in place of offsets. All of one group's come in
      * the same call, even if they exceed `*left`. */
     void (*share_topic)(void *arg, struct wire_str group,
@@ -340,6 +353,7 @@ struct group_stats_visitor {
 struct group_stats_cursor {
     bool begun, in_group;
     struct buffer group, offset;
+    struct group_topic *topics; /* of the current group */
 };
 void group_stats_cursor_free(struct group_stats_cursor *at); /* and zeroes it */
 /* Tells at most `*left` groups and offsets, and counts that down. True at the
@@ -350,23 +364,12 @@ bool coordinator_group_stats(struct coordinator *c, int32_t index,
                              struct group_stats_cursor *at, int *left,
                              const struct group_stats_visitor *visitor,
                              void *arg);
-/* The same of one group, with what may explain why it does not get on; times in
- * milliseconds ago. NONE, GROUP_ID_NOT_FOUND, or why it is not known here. */
-struct coordinator_explained {
-    struct wire_str topic;
-    int32_t partition;
-    kafka_offset offset;
-    int64_t committed_ms;
-    int64_t moved_ms;    /* the same offset has been committed since */
-    bool in_transaction; /* an open one will move it, or not */
-};
-struct coordinator_explainer {
-    void (*member)(void *arg, struct wire_str id, int64_t silent_ms);
-    void (*offset)(void *arg, const struct coordinator_explained *offset);
-};
-enum kafka_error coordinator_explain(
-    struct coordinator *c, int32_t index, struct wire_str group_id,
-    const struct coordinator_explainer *explainer, void *arg);
+/* Visits one whole group. Returns NONE, GROUP_ID_NOT_FOUND, or the reason why
+ * this shard does not coordinate it. */
+enum kafka_error coordinator_explain(struct coordinator *c, int32_t index,
+                                     struct wire_str group_id,
+                                     const struct group_stats_visitor *visitor,
+                                     void *arg);
 /* A topic was deleted: its offsets are dropped (tombstones by the leader). */
 void coordinator_topic_deleted(struct coordinator *c, const char *topic);
 /* A topic was renamed, deleted with a grace period or undeleted; such a topic

@@ -3,17 +3,31 @@
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 
+/* Takes the batch's timestamp, or skips a marker and returns false. */
+static bool take_batch(struct partition_timestamp *req, kafka_offset base,
+                       int16_t attributes, int64_t timestamp_ms)
+{
+    req->is_marker = (attributes & BATCH_CONTROL) != 0;
+    if (req->is_marker && req->skip_markers-- > 0) {
+        req->from.v = base.v + 1;
+        return false;
+    }
+    req->timestamp_ms = timestamp_ms;
+    return true;
+}
+
 static void lookup_run(struct env_work *work)
 {
     struct partition_timestamp *req = work->arg;
     struct side_entry e;
     uint64_t slot;
     req->status = segment_view_open(req->view, false);
-    if (req->status == ERR_OK) {
+    while (req->status == ERR_OK) {
         req->status = segment_find_offset(req->view, req->from, &slot, &e);
-    }
-    if (req->status == ERR_OK) {
-        req->timestamp_ms = e.max_timestamp;
+        if (req->status == ERR_OK &&
+            take_batch(req, e.base_offset, e.attributes, e.max_timestamp)) {
+            return;
+        }
     }
 }
 
@@ -22,8 +36,8 @@ static bool lookup(struct partition_timestamp *req);
 static void cache_result(struct partition_timestamp *req)
 {
     struct partition *p = req->partition;
-    p->timestamp_cache.offset = req->offset;
-    p->timestamp_cache.timestamp_ms = req->timestamp_ms;
+    p->timestamp_cache.offset = req->from;
+    p->timestamp_cache.timestamp_ms = req->is_marker ? -1 : req->timestamp_ms;
 }
 
 static void lookup_done(struct env_work *work)
@@ -34,9 +48,10 @@ static void lookup_done(struct env_work *work)
     partition_view_give(p, req->view);
     mem_free(req->view);
     req->view = NULL;
-    /* compaction may have left nothing there */
-    if (req->status == ERR_NOT_FOUND && end.v > req->from.v) {
-        req->from = end;
+    /* The rest of the segment was compacted away, or has only markers. */
+    if (req->status == ERR_NOT_FOUND &&
+        (end.v > req->from.v || req->is_marker)) {
+        req->from = end.v > p->log_start.v ? end : p->log_start;
         if (!lookup(req)) {
             return;
         }
@@ -52,15 +67,22 @@ static void lookup_done(struct env_work *work)
 static bool lookup(struct partition_timestamp *req)
 {
     struct partition *p = req->partition;
-    uint32_t i = ring_find_offset(&p->ring, req->from);
-    const struct log_entry *e =
-        i < ring_count(&p->ring) ? ring_at(&p->ring, i) : NULL;
-    if (req->from.v >= flush_state(&p->flush)->next.v ||
-        (e != NULL && e->base_offset.v <= req->from.v)) {
-        req->status = e != NULL ? ERR_OK : ERR_NOT_FOUND;
-        req->timestamp_ms = e != NULL ? e->max_timestamp : -1;
-        return true;
+    for (;;) {
+        uint32_t i = ring_find_offset(&p->ring, req->from);
+        const struct log_entry *e =
+            i < ring_count(&p->ring) ? ring_at(&p->ring, i) : NULL;
+        bool ended = req->from.v >= p->high_watermark.v;
+        if (!ended && req->from.v < flush_state(&p->flush)->next.v &&
+            (e == NULL || e->base_offset.v > req->from.v)) {
+            break;
+        }
+        req->status = ended || e == NULL ? ERR_NOT_FOUND : ERR_OK;
+        if (req->status != ERR_OK ||
+            take_batch(req, e->base_offset, e->attributes, e->max_timestamp)) {
+            return true;
+        }
     }
+    req->is_marker = false;
     size_t segment = partition_segment_find(p, req->from);
     req->view = mem_zalloc(sizeof *req->view);
     partition_view_take(p, segment, req->view);
@@ -87,8 +109,7 @@ bool partition_timestamp_at(struct partition *p,
         return true;
     }
     if (p->timestamp_cache.timestamp_ms >= 0 &&
-        p->timestamp_cache.offset.v == req->offset.v &&
-        req->offset.v >= p->log_start.v) {
+        p->timestamp_cache.offset.v == req->from.v) {
         req->timestamp_ms = p->timestamp_cache.timestamp_ms;
         return true;
     }

@@ -386,10 +386,12 @@ struct partition_timestamp {
     kafka_offset offset;
     void (*cb)(struct partition_timestamp *req);
     void *arg;
+    int skip_markers;     /* skips up to this many transaction markers */
     int64_t timestamp_ms; /* out */
+    kafka_offset from;    /* out: where the search ended */
     /* private */
     struct partition *partition;
-    kafka_offset from;
+    bool is_marker;
     struct segment_view *view;
     enum err status;
     struct env_work work;

@@ -14,6 +14,8 @@
 #define REQUEST_ENTRY_BYTES 28
 #define RESPONSE_ENTRY_BYTES 16
 #define LOG_BYTES 16
+#define BOUNDS_BYTES 24
+#define MARKERS_MAX 256 /* in a row; further ones count as records */
 /* Per shard: partitions handled in one event loop iteration, and timestamp
  * lookups in flight. */
 #define PARTITIONS_PER_STEP 1000
@@ -65,6 +67,11 @@ static void respond(struct serving *s)
     for (size_t i = 0; i < s->n; i++) {
         codec_put_u8(&b, (uint8_t)s->ends[i].majority);
     }
+    for (size_t i = 0; i < s->n; i++) {
+        codec_put_u64(&b, (uint64_t)s->ends[i].start);
+        codec_put_u64(&b, (uint64_t)s->ends[i].stable);
+        codec_put_u64(&b, (uint64_t)s->ends[i].unread);
+    }
     rpc_respond(s->request, ERR_OK, b.data, b.size);
     buffer_free(&b);
     mem_free(s->ends);
@@ -95,6 +102,7 @@ static void lookup_done(struct partition_timestamp *lookup)
     struct lookup_slot *m = lookup->arg;
     struct part *part = m->part;
     m->end->timestamp_ms = lookup->timestamp_ms;
+    m->end->unread = lookup->from.v;
     m->used = false;
     part->n_used--;
     if (!part->posted) {
@@ -145,12 +153,17 @@ static void read_end(struct part *part, struct end *end)
         m++;
     }
     end->high_watermark = partition_high_watermark(p);
+    end->start = partition_log_start(p).v;
+    end->stable = partition_last_stable(p).v;
     m->part = part;
     m->end = end;
-    m->lookup = (struct partition_timestamp){
-        .offset = end->offset, .cb = lookup_done, .arg = m};
+    m->lookup = (struct partition_timestamp){.offset = end->offset,
+                                             .skip_markers = MARKERS_MAX,
+                                             .cb = lookup_done,
+                                             .arg = m};
     if (partition_timestamp_at(p, &m->lookup)) {
         end->timestamp_ms = m->lookup.timestamp_ms;
+        end->unread = m->lookup.from.v;
     } else {
         m->used = true;
         part->n_used++;
@@ -264,6 +277,9 @@ static void on_response(struct rpc_call *rpc, enum err status,
     const uint8_t *majorities = logs.left >= (size_t)n * (LOG_BYTES + 1)
                                     ? logs.at + (size_t)n * LOG_BYTES
                                     : NULL;
+    bool has_bounds = logs.left >= (size_t)n * (LOG_BYTES + 1 + BOUNDS_BYTES);
+    size_t skip = has_bounds ? (size_t)n * (LOG_BYTES + 1) : 0;
+    struct reader bounds = codec_reader(logs.at + skip, logs.left - skip);
     for (size_t i = call->first; i < call->behind && n > 0 && codec_ok(&r);
          i++) {
         struct end *end = &query->ends[i];
@@ -274,6 +290,9 @@ static void on_response(struct rpc_call *rpc, enum err status,
             end->last.v = has_logs ? codec_get_u64(&logs) : 0;
             end->majority = majorities == NULL ? MAJORITY_UNKNOWN
                                                : majority_read(*majorities++);
+            end->start = has_bounds ? (int64_t)codec_get_u64(&bounds) : -1;
+            end->stable = has_bounds ? (int64_t)codec_get_u64(&bounds) : -1;
+            end->unread = has_bounds ? (int64_t)codec_get_u64(&bounds) : -1;
             n--;
         }
     }

@@ -11,8 +11,9 @@
  *             n x (i64 high watermark, i64 timestamp)
  *             n x (u64 term, u64 index) of the log's last entry
  *             n x u8 enum majority
+ *             n x (i64 log start, i64 last stable, i64 first unread offset)
  *
- * Older releases omit the last two arrays, and later ones may append to both
+ * Older releases omit up to three arrays, and later ones may append to both
  * messages. A release without this RPC rejects it, and its partitions stay
  * unknown. */
 #ifndef BROKER_PEERS_END_OFFSETS_H
@@ -30,8 +31,10 @@ struct end {
     kafka_offset offset;
     /* out */
     kafka_offset high_watermark; /* -1: not known */
-    /* of the first record at or after `offset`; -1: none */
-    int64_t timestamp_ms;
+    int64_t start, stable;       /* log start, last stable; -1: not known */
+    /* The first record from `offset` on that is no transaction marker. Without
+     * one, they are the high watermark and -1. */
+    int64_t unread, timestamp_ms;
     /* The last entry of the replica's log, whether it leads or not; 0: unknown.
      * Index 1 in term 0: the replica was never created, because its move was
      * cancelled. */

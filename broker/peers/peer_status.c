@@ -126,6 +126,7 @@ static void own_renew(struct peer_status_exchange *desk)
     peer_report_free(&desk->own);
     desk->own.version = version;
     desk->own.full = data_dirs_any_full(b->dirs);
+    desk->own.corrupt = atomic_load(&b->corrupt_replicas) > 0;
     desk->own.slow = copy_rate_is_slow(b);
     desk->own.busy = copy_rate_is_busy(b);
     DL_FOREACH(desk->neighbours, other)
@@ -306,6 +307,8 @@ static void exchange_tick(struct peer_status_exchange *desk)
     desk->own_changed =
         desk->own_changed ||
         desk->own.full != data_dirs_any_full(desk->broker->dirs) ||
+        desk->own.corrupt !=
+            (atomic_load(&desk->broker->corrupt_replicas) > 0) ||
         desk->own.slow != copy_rate_is_slow(desk->broker) ||
         desk->own.busy != copy_rate_is_busy(desk->broker);
     desk->ticks++;
@@ -321,6 +324,9 @@ static void exchange_tick(struct peer_status_exchange *desk)
         }
     }
     exchange_publish(desk);
+    atomic_store(&desk->broker->controller_lost,
+                 desk->broker->metadata == NULL ||
+                     !metadata_is_heard(desk->broker->metadata));
     health_update_in_sync(desk->broker);
 }
 

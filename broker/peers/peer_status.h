@@ -13,7 +13,8 @@
  * in partitions which are not named, for they are too many. u32 n, n times: 16
  * topic id, i32 partition, u8 n, n times i32 brokers. u8: 1, its disk is full.
  * Which older releases leave out (copy_rate.h): u8 1, its producers wait; u8 1,
- * it has some. Later versions may append to both. */
+ * it has some. u8 1, it has corrupt replicas. Later versions may append to
+ * both. */
 #ifndef BROKER_PEERS_PEER_STATUS_H
 #define BROKER_PEERS_PEER_STATUS_H
 
@@ -48,6 +49,7 @@ struct peer_report {
     bool full; /* its disk is full, so it rejects clients' records */
     bool slow; /* its produce latency has risen since replicas began to move */
     bool busy; /* it has producers */
+    bool corrupt; /* it has replicas that no other replica could repair */
 };
 void peer_report_free(struct peer_report *word); /* frees only the contents */
 void peer_status_nodes_add(struct peer_status_nodes *nodes, node_id node);
@@ -97,6 +99,7 @@ struct fitness peer_status_fitness(const struct peer_status_view *view,
 bool peer_status_is_stale(const struct peer_status_view *view, node_id node);
 /* Whether the broker reported a full disk. */
 bool peer_status_is_full(const struct peer_status_view *view, node_id node);
+bool peer_status_is_corrupt(const struct peer_status_view *view, node_id node);
 bool peer_status_any_full(const struct peer_status_view *view);
 bool peer_status_any_slow(const struct peer_status_view *view);
 bool peer_status_any_busy(const struct peer_status_view *view);

@@ -1,34 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Broker } from "../src/model/cluster";
-import { findings } from "../src/model/health";
-import { type Evidence, explain } from "../src/model/lag";
+import { warnings } from "../src/model/health";
 import { intervalsOf, percentile, type Reading, ratesOf } from "../src/model/rates";
-import type { Topic } from "../src/model/topics";
-
-test("reasons for lag", () => {
-  const behind = {
-    committed: 5n,
-    end: 9n,
-    unreadMs: 60_000,
-    committedMs: 0,
-    movedMs: 0,
-    owner: {},
-  };
-  const cases: [Evidence, RegExp][] = [
-    [{}, /^Slow/],
-    [{ end: 5n, owner: undefined }, /^Caught up/],
-    [{ unreadMs: 1000, movedMs: 60_000 }, /^Keeping up/],
-    [{ owner: undefined }, /^No consumer/],
-    [{ end: undefined }, /^Unknown/],
-    [{ end: 4n }, /^Stuck.*beyond the end/],
-    [{ movedMs: 60_000 }, /^Stuck.*repeatedly/],
-    [{ movedMs: 60_000, committedMs: 60_000 }, /^Stuck.*No commit for 1 min/],
-    [{ blocker: { owner: "writer", first: 5n } }, /^Blocked.*writer/],
-  ];
-  for (const [change, expected] of cases)
-    assert.match(explain({ ...behind, ...change }).join(), expected);
-});
 
 function reading(started_ms: string, uptime_ms: string, bytes_in: string, counts: number[]) {
   return {
@@ -52,25 +26,14 @@ test("rates and percentiles cover only the interval, and never a restart", () =>
   assert.deepEqual(intervalsOf([before], [{ ...after, started_ms: "2" }]), []);
 });
 
-test("health findings, most urgent first", () => {
-  const brokers = [
-    { id: 1, state: "up", disks: [{ broker: 1, state: "online", used: 0.95 }] },
-    { id: 2, state: "up", disks: [{ broker: 2, state: "full" }] },
-    { id: 3, state: "down" },
-    { id: 4, state: "down", drain: "replicas" },
-  ] as Broker[];
-  const topics = [
-    { partitions: [{ topic: "t", replicas: [1, 2, 3], isr: [1, 2], state: "under-replicated" }] },
-  ] as Topic[];
-  assert.deepEqual(
-    findings(brokers, null, topics, new Map([["t", 3]])).map(({ title }) => title),
-    [
-      "The cluster has no controller.",
-      "Broker 2 has a full disk.",
-      "Broker 3 is down.",
-      "1 partition is below min.insync.replicas.",
-      "Broker 1 is low on disk space.",
-      "1 partition is under-replicated.",
-    ],
-  );
+test("warnings about disks", () => {
+  const disks = [
+    { path: "/a", used: 0.5 },
+    { path: "/b", used: 0.95, free: 5 },
+    { path: "/c", state: "offline" },
+  ];
+  assert.deepEqual(warnings({ id: 1, disks } as Broker), [
+    "broker 1 is low on disk space: /b has 5 B free",
+    "broker 1 has an offline log directory: /c",
+  ]);
 });

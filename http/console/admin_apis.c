@@ -5,6 +5,7 @@
 #include "http/console/console_impl.h"
 #include "http/console/message_json.h"
 #include "http/limits.h"
+#include "net/api/groups/explain_group.h"
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
 #include "schema/describe_acls.h"
@@ -65,6 +66,11 @@ struct admin_call {
 static void write_response(struct rest_call *call)
 {
     const struct admin_call *a = call->state;
+    if (a->api->key == API_EXPLAIN_GROUP) { /* the coordinator may be older */
+        struct explain_group_response r =
+            *(const struct explain_group_response *)a->response;
+        (void)explain_group_complete(&r, LAG_STUCK_MS, &call->arena);
+    }
     message_to_json(a->api->response, a->version, a->response, &call->out);
 }
 

@@ -1,8 +1,8 @@
 /* /v1/groups: groups and their members. */
+#include "coordinator/classic_assignment.h"
 #include "http/limits.h"
 #include "http/v1/v1.h"
 #include "schema/consumer_group_describe.h"
-#include "schema/consumer_protocol.h"
 #include "schema/delete_groups.h"
 #include "schema/describe_groups.h"
 #include "schema/list_groups.h"
@@ -68,18 +68,13 @@ static void write_assigned(struct json_out *o, struct wire_str topic,
     json_out_end(o);
 }
 
-/* Clients write these bytes. Every version starts with the fields of 0. */
 static void write_classic_assignment(struct json_out *o,
                                      struct wire_bytes bytes)
 {
-    struct consumer_protocol_assignment a;
-    struct wire_reader r;
     struct arena arena;
     arena_init(&arena, LIMIT_REST_MEMORY);
-    wire_reader_init(&r, bytes.p, (size_t)bytes.n);
-    (void)wire_read_i16(&r);
-    consumer_protocol_assignment_decode(&r, 0, &arena, &a);
-    for (int32_t i = 0; r.err == ERR_OK && i < a.n_assigned_partitions; i++) {
+    struct consumer_protocol_assignment a = classic_assignment(bytes, &arena);
+    for (int32_t i = 0; i < a.n_assigned_partitions; i++) {
         write_assigned(o, a.assigned_partitions[i].topic,
                        a.assigned_partitions[i].partitions,
                        a.assigned_partitions[i].n_partitions);
@@ -100,8 +95,7 @@ static void write_classic(struct rest_call *call)
     json_out_array(o, "members");
     for (int32_t i = 0; i < g->n_members; i++) {
         write_member(o, &g->members[i]);
-        if (wire_str_is(g->protocol_type, "consumer") &&
-            g->members[i].member_assignment.n > 0) {
+        if (wire_str_is(g->protocol_type, "consumer")) {
             write_classic_assignment(o, g->members[i].member_assignment);
         }
         json_out_end(o);

@@ -3,7 +3,7 @@
 #include "http/records/read.h"
 #include "http/records/topic.h"
 #include "http/v1/v1.h"
-#include "schema/list_offsets.h"
+#include "net/api/groups/explain_group.h"
 #include "schema/offset_commit.h"
 #include "schema/offset_delete.h"
 #include "schema/offset_fetch.h"
@@ -18,75 +18,65 @@ static bool failed(struct rest_call *call, int16_t code, const char *action)
 /* ---- list ---------------------------------------------------------------- */
 struct listing {
     const struct offset_fetch_response *committed;
-    const struct list_offsets_response *ends;
-    size_t n_rows;
+    struct explain_group_response lags;
 };
 
-static void write_row(struct json_out *o, struct wire_str topic,
-                      const struct offset_fetch_response_partition *p,
-                      int64_t end)
+static void write_row(struct json_out *o, const struct listing *l,
+                      struct wire_str topic,
+                      const struct offset_fetch_response_partition *p)
 {
-    int64_t offset = p->committed_offset;
+    const struct explain_group_response_offset *e =
+        explain_group_find(&l->lags, topic, p->partition_index);
     json_out_object(o, NULL);
     json_out_str(o, "topic", topic);
     json_out_int(o, "partition", p->partition_index);
-    json_out_int64(o, "offset", offset);
+    json_out_int64(o, "offset", p->committed_offset);
     json_out_str(o, "metadata", p->metadata);
-    v1_write_offset(o, "end_offset", end);
+    v1_write_offset(o, "end_offset", e->end);
     v1_write_offset(o, "lag",
-                    end < 0 || offset < 0 ? -1
-                    : end > offset        ? end - offset
-                                          : 0);
+                    wire_str_is(e->state, "unknown") ? -1
+                    : e->lag > 0                     ? e->lag
+                                                     : 0);
+    json_out_str(o, "state", e->state);
+    json_out_str(o, "why", e->why);
     json_out_end(o);
 }
 
 static void write_list(struct rest_call *call)
 {
-    const struct listing *l = call->state;
-    v1_sort_offsets(l->ends);
+    struct listing *l = call->state;
+    struct group_lag total =
+        explain_group_complete(&l->lags, LAG_STUCK_MS, &call->arena);
     json_out_object(&call->out, NULL);
+    json_out_int64(&call->out, "lag", total.records);
+    json_out_int(&call->out, "unknown_partitions", total.n_unknown);
     json_out_array(&call->out, "offsets");
     for (int32_t i = 0; i < l->committed->n_topics; i++) {
         const struct offset_fetch_response_topic *t = &l->committed->topics[i];
         for (int32_t j = 0; j < t->n_partitions; j++) {
-            write_row(&call->out, t->name, &t->partitions[j],
-                      v1_offset_of(l->ends, t->name,
-                                   t->partitions[j].partition_index));
+            write_row(&call->out, l, t->name, &t->partitions[j]);
         }
     }
 }
 
-static void on_ends(struct rest_call *call, const void *response)
+static void on_explained(struct rest_call *call, const void *response)
 {
     struct listing *l = call->state;
-    l->ends = response;
-    v1_respond_rows(call, l->n_rows, write_list);
+    l->lags = *(const struct explain_group_response *)response;
+    if (l->lags.error_code == KAFKA_GROUP_ID_NOT_FOUND ||
+        !failed(call, l->lags.error_code, "read")) {
+        v1_respond_rows(call, (size_t)l->lags.n_offsets, write_list);
+    }
 }
 
 static void on_fetched(struct rest_call *call, const void *response)
 {
-    const struct offset_fetch_response *r = response;
-    if (failed(call, r->error_code, "read")) {
-        return;
-    }
     struct listing *l = call->state = REST_NEW(call, struct listing, 1);
-    struct list_offsets_request_topic *topics =
-        REST_NEW(call, struct list_offsets_request_topic, r->n_topics);
-    l->committed = r;
-    for (int32_t i = 0; i < r->n_topics; i++) {
-        const struct offset_fetch_response_topic *t = &r->topics[i];
-        topics[i].name = t->name;
-        topics[i].partitions = REST_NEW(
-            call, struct list_offsets_request_partition, t->n_partitions);
-        topics[i].n_partitions = t->n_partitions;
-        for (int32_t j = 0; j < t->n_partitions; j++, l->n_rows++) {
-            topics[i].partitions[j] = (struct list_offsets_request_partition){
-                .partition_index = t->partitions[j].partition_index,
-                .current_leader_epoch = -1,
-                .timestamp = REST_LATEST};
-        }
+    struct explain_group_request in = {rest_path(call, "group"), LAG_STUCK_MS};
+    l->committed = response;
+    if (!failed(call, l->committed->error_code, "read")) {
+        rest_kafka(call, API_EXPLAIN_GROUP, 0, &in, on_explained);
     }
-    v1_list_offsets(call, topics, r->n_topics, on_ends);
 }
 
 void v1_offset_list(struct rest_call *call)

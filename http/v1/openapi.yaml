@@ -280,8 +280,12 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [offsets]
+                required: [lag, unknown_partitions, offsets]
                 properties:
+                  lag: {$ref: "#/components/schemas/Integer"}
+                  unknown_partitions:
+                    type: integer
+                    description: Partitions that `lag` omits, because they have no leader or no committed offset.
                   offsets: {type: array, items: {$ref: "#/components/schemas/Offset"}}
         default: {$ref: "#/components/responses/Error"}
     post:
@@ -326,6 +330,30 @@ paths:
       summary: Delete a group's offsets for one topic
       responses:
         "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/cluster/health:
+    get:
+      operationId: getHealth
+      summary: Show whether the cluster is healthy, and why not
+      responses:
+        "200":
+          description: This broker's view, healthy or not. Only topics that the user may describe count.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [healthy, brokers, brokers_up, problems]
+                properties:
+                  healthy: {type: boolean}
+                  brokers: {type: integer}
+                  brokers_up: {type: integer}
+                  problems:
+                    type: array
+                    items:
+                      type: object
+                      required: [kind, reason]
+                      properties: {kind: {type: string}, reason: {type: string}}
         default: {$ref: "#/components/responses/Error"}
 
   /v1/session:
@@ -549,7 +577,7 @@ components:
               partitions: {type: array, items: {type: integer}}
     Offset:
       type: object
-      required: [topic, partition, offset, metadata, end_offset, lag]
+      required: [topic, partition, offset, metadata, end_offset, lag, state, why]
       properties:
         topic: {type: string}
         partition: {type: integer}
@@ -557,3 +585,5 @@ components:
         metadata: {type: [string, "null"]}
         end_offset: {$ref: "#/components/schemas/OptionalInteger"}
         lag: {$ref: "#/components/schemas/OptionalInteger"}
+        state: {type: string, enum: [read, current, slow, unknown, gone, waits, stuck]}
+        why: {type: string}

@@ -4,6 +4,7 @@
 
 #include "http/limits.h"
 #include "http/records/topic.h"
+#include "schema/describe_cluster.h"
 #include "schema/list_offsets.h"
 
 #define ROW_BYTES 128
@@ -16,6 +17,32 @@ static void get_openapi(struct rest_call *call)
     call->content_type = "application/yaml";
     buffer_append(&call->out.text, text, sizeof text);
     rest_respond(call, HTTP_OK);
+}
+
+static void on_health(struct rest_call *call, const void *response)
+{
+    const struct describe_cluster_response *r = response;
+    struct json_out *o = &call->out;
+    json_out_object(o, NULL);
+    json_out_bool(o, "healthy", r->n_problems == 0);
+    json_out_int(o, "brokers", r->n_brokers);
+    json_out_int(o, "brokers_up", r->brokers_up);
+    json_out_array(o, "problems");
+    for (int i = 0; i < r->n_problems; i++) {
+        json_out_object(o, NULL);
+        json_out_str(o, "kind", r->problems[i].kind);
+        json_out_str(o, "reason", r->problems[i].reason);
+        json_out_end(o);
+    }
+    rest_respond_ok(call);
+}
+
+static void get_health(struct rest_call *call)
+{
+    struct describe_cluster_request in = {.endpoint_type = 1,
+                                          .include_fenced_brokers = true,
+                                          .include_health = true};
+    rest_kafka(call, API_DESCRIBE_CLUSTER, 2, &in, on_health);
 }
 
 static const struct rest_route routes[] = {
@@ -35,6 +62,7 @@ static const struct rest_route routes[] = {
     {"POST", "/v1/groups/{group}/offsets", v1_offset_commit, REST_NO_QUERY},
     {"DELETE", "/v1/groups/{group}/offsets/{topic}", v1_offset_delete,
      REST_NO_QUERY},
+    {"GET", "/v1/cluster/health", get_health, 0},
     {"GET", "/v1/session", v1_session_describe, REST_PUBLIC},
     {"POST", "/v1/session", v1_session_create, REST_PUBLIC},
     {"DELETE", "/v1/session", v1_session_delete, REST_PUBLIC},

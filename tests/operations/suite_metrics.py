@@ -285,6 +285,8 @@ class Metrics(Monitoring):
         told = {
             ("flotilla_group_members", "readers"): 0,
             ("flotilla_group_lag", "readers", TOPIC): 7,
+            ("flotilla_group_partitions", "readers", TOPIC, "gone"): 1,
+            ("flotilla_cluster_problem", "broker-down"): 0,
             "flotilla_group_offsets_left_out": 0,
         }
         self.agree(node, lambda: told)

@@ -2,7 +2,7 @@ import { Fragment } from "preact";
 import { loadSettings, logOut, type Session } from "../api/session";
 import { useQuery } from "../lib/query";
 import { link } from "../lib/router";
-import { useCluster } from "../model/cluster";
+import { useHealth } from "../model/health";
 import { useHistory } from "../model/traffic";
 import { Button } from "../ui/controls";
 import { openDialog, useSubmit } from "../ui/Dialog";
@@ -37,7 +37,7 @@ function Account({ session: { user, method } }: { session: Session }) {
 
 export function Sidebar({ session, current }: { session: Session; current?: string }) {
   const settings = useQuery(["settings"], loadSettings, 0);
-  const down = useCluster().data?.brokers.filter((broker) => broker.is_fenced).length ?? 0;
+  const down = useHealth().data?.down ?? 0;
   useHistory(); // keeps the charts' history growing on every page
   return (
     <aside class="sidebar" aria-label="Sidebar">

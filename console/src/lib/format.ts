@@ -69,3 +69,7 @@ export function words(name: string): string {
     .toLowerCase();
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
+
+/** Turns a phrase of the broker into a sentence. */
+export const sentence = (text: string) =>
+  text && `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;

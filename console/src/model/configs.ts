@@ -1,6 +1,6 @@
 // The configuration of topics, brokers and groups.
 
-import { admin, adminUnchecked, check, type ResponseOf } from "../api/admin";
+import { admin, check, type ResponseOf } from "../api/admin";
 
 /** Kafka's resource types. The broker with an empty name holds the defaults of all brokers. */
 export const TOPIC = 2;
@@ -61,18 +61,5 @@ export async function setConfig(resource: Resource, name: string, value: string 
     "incremental_alter_configs",
     { resources: [{ resource_type: resource.type, resource_name: resource.name, configs }] },
     ownerOf(resource),
-  );
-}
-
-/** `min.insync.replicas` of those topics whose configuration the user may see. */
-export async function loadMinIsr(topics: string[]): Promise<Map<string, number>> {
-  const resources = topics.map((name) => ({
-    resource_type: TOPIC,
-    resource_name: name,
-    configuration_keys: ["min.insync.replicas"],
-  }));
-  const { results } = await adminUnchecked("describe_configs", { resources });
-  return new Map(
-    results.map((result) => [result.resource_name, Number(result.configs[0]?.value ?? 0)]),
   );
 }

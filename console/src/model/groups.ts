@@ -3,12 +3,14 @@
 import { admin, adminUnchecked, amount, check, offset } from "../api/admin";
 import { optional } from "../api/http";
 import { knownSum, mapConcurrently, max } from "../lib/collections";
-import { duration, examples } from "../lib/format";
+import { count, examples, sentence } from "../lib/format";
 import { useQuery } from "../lib/query";
-import { explain, mostUrgent, STUCK_MS, type Verdict } from "./lag";
 import { type Listing, loadMembership, type Member, type Membership } from "./members";
 import { type PartitionId, partitionName } from "./topics";
 import { loadOpenTransactions } from "./transactions";
+
+/** The states that the broker reports, from the most to the least urgent. */
+export const VERDICTS = "stuck waits archiving gone slow unknown delayed current read".split(" ");
 
 export type Deliveries = Record<
   "inFlight" | "waiting" | "redeliveries" | "deadLetters" | "discarded" | "expired",
@@ -22,7 +24,7 @@ export interface Progress extends PartitionId {
   lag?: number;
   lagMs?: number;
   owner?: Member;
-  verdict: Verdict;
+  verdict: string;
   reason: string;
   deliveries?: Deliveries;
 }
@@ -37,9 +39,12 @@ export function summarize(progress: Progress[] = []) {
     /** `lag` is only a lower bound, because it leaves out partitions. */
     partial: progress.some((p) => p.lag === undefined) && progress.some((p) => p.lag !== undefined),
     lagMs: max(progress, (p) => p.lagMs),
-    worst: mostUrgent(progress),
+    worst: VERDICTS.map((verdict) => progress.find((p) => p.verdict === verdict)).find(Boolean),
   };
 }
+
+export type Lag = { lag?: number; partial?: boolean };
+export const lagText = ({ lag, partial }: Lag) => `${count(lag)}${partial ? " or more" : ""}`;
 
 export async function loadListing() {
   const response = await adminUnchecked("list_groups", {});
@@ -61,65 +66,24 @@ async function loadCommitProgress(name: string, members: Member[]): Promise<Prog
   const silences = new Map(explained.members.map((m) => [m.member_id, amount(m.silent_ms)]));
   for (const member of members) member.silentMs = silences.get(member.id);
   const owners = ownersOf(members);
-  const offsets = new Map(explained.offsets.map((o) => [partitionName(o), o]));
-  const behind = explained.offsets.filter(
-    (o) =>
-      o.offset !== o.end &&
-      owners.has(partitionName(o)) &&
-      (amount(o.unread_ms) ?? STUCK_MS) >= STUCK_MS,
+  const open = await optional(
+    loadOpenTransactions(explained.offsets.filter((o) => o.state === "waits")),
   );
-  const open = await optional(loadOpenTransactions(behind));
-  const uncommitted = members
-    .flatMap((member) => member.assigned)
-    .filter((p) => !offsets.has(partitionName(p)));
-  return [...explained.offsets, ...uncommitted].map(({ topic, partition }) => {
-    const key = partitionName({ topic, partition });
-    const [known, owner] = [offsets.get(key), owners.get(key)];
-    const [committed, end, unreadMs] = [
-      offset(known?.offset),
-      offset(known?.end),
-      amount(known?.unread_ms),
-    ];
-    const blocker = open?.find((t) => partitionName(t) === key && t.first <= (committed ?? -1n));
-    const [verdict, reason] = explain({
-      committed,
-      end,
-      owner,
-      blocker,
-      unreadMs,
-      committedMs: amount(known?.committed_ms),
-      movedMs: amount(known?.moved_ms),
-    });
-    const lag =
-      committed === undefined || end === undefined
-        ? undefined
-        : Math.max(Number(end - committed), 0);
+  return explained.offsets.map((o) => {
+    const key = partitionName(o);
+    const blocker = open?.find((t) => partitionName(t) === key && t.first === offset(o.stable));
     return {
-      topic,
-      partition,
-      committed,
-      end,
-      owner,
-      lag,
-      lagMs: lag === 0 ? 0 : unreadMs,
-      verdict,
-      reason,
+      topic: o.topic,
+      partition: o.partition,
+      committed: offset(o.offset),
+      end: offset(o.end),
+      owner: owners.get(key),
+      lag: o.state === "unknown" ? undefined : (amount(o.lag) ?? 0),
+      lagMs: o.state === "read" ? 0 : amount(o.unread_ms),
+      verdict: o.state,
+      reason: sentence(blocker ? `${o.why} (${blocker.owner})` : o.why),
     };
   });
-}
-
-function explainBacklog(
-  lag: number | undefined,
-  lagMs: number | undefined,
-  assigned: boolean,
-): [Verdict, string] {
-  if (lag === undefined)
-    return ["Unknown", "No member has fetched from this partition yet, or it has no leader."];
-  if (lag === 0) return ["Caught up", ""];
-  if (!assigned) return ["No consumer", "Not assigned to a member."];
-  return (lagMs ?? 0) < STUCK_MS
-    ? ["Keeping up", ""]
-    : ["Slow", `The oldest unfinished record is ${duration(lagMs)} old.`];
 }
 
 async function loadShareProgress(name: string, members: Member[]): Promise<Progress[]> {
@@ -127,15 +91,18 @@ async function loadShareProgress(name: string, members: Member[]): Promise<Progr
     groups: [{ group_id: name, topics: null }],
   });
   const topics = check(groups[0]).topics.map((topic) => topic.topic_name);
-  const state = check(await adminUnchecked("describe_share_state", { group_id: name, topics }));
-  const owners = ownersOf(members);
+  const readers = topics.map(
+    (t) => members.filter((m) => m.assigned.some((p) => p.topic === t)).length,
+  );
+  const state = check(
+    await adminUnchecked("describe_share_state", { group_id: name, topics, members: readers }),
+  );
   return state.topics.flatMap((topic) =>
     topic.partitions.map((reported) => {
       const id = { topic: topic.name, partition: reported.partition_index };
       const p: Partial<typeof reported> = reported.error ? {} : reported;
-      const [lag, oldest] = [amount(p.lag), amount(p.oldest_timestamp)];
+      const [lag, oldest] = [p.state === "read" ? 0 : amount(p.lag), amount(p.oldest_timestamp)];
       const lagMs = lag === 0 ? 0 : oldest && Math.max(Date.now() - oldest, 0);
-      const [verdict, reason] = explainBacklog(lag, lagMs, owners.has(partitionName(id)));
       const deliveries = {
         inFlight: amount(p.in_flight),
         waiting: amount(p.waiting),
@@ -150,8 +117,8 @@ async function loadShareProgress(name: string, members: Member[]): Promise<Progr
         end: offset(p.end_offset),
         lag,
         lagMs,
-        verdict,
-        reason,
+        verdict: reported.state,
+        reason: sentence(reported.why),
         deliveries,
       };
     }),

@@ -99,6 +99,11 @@ export async function loadOpenTransactions(partitions: PartitionId[]): Promise<O
   const listed = await optional(
     adminUnchecked("list_transactions", { producer_id_filters: open.map((t) => t.producer) }),
   );
-  const ids = new Map(listed?.transaction_states.map((t) => [t.producer_id, t.transactional_id]));
+  const ids = new Map(
+    listed?.transaction_states.map((t) => [
+      t.producer_id,
+      `transactional id ${t.transactional_id}`,
+    ]),
+  );
   return open.map((t) => ({ ...t, owner: ids.get(t.producer) ?? `producer ${t.producer}` }));
 }

@@ -1,7 +1,9 @@
+#include "broker/cluster_health.h"
 #include "broker/peers/fitness_text.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "net/api/api.h"
+#include "net/api/walk.h"
 #include "schema/describe_cluster.h"
 
 static void add_fitness(struct request *rq, node_id node,
@@ -16,6 +18,51 @@ static void add_fitness(struct request *rq, node_id node,
         out->is_faulty = fitness_is_faulty(f);
         out->is_demoted = f.demoted;
     }
+}
+
+struct health_call {
+    struct api_walk walk;
+    struct health_walk check;
+    struct describe_cluster_response out;
+};
+
+static bool is_visible(void *rq, const struct image_topic *topic)
+{
+    return (access_topic_operations(rq, wire_str_of(topic->name)) &
+            (1 << ACCESS_DESCRIBE)) != 0;
+}
+
+static int health_step(struct api_walk *walk)
+{
+    return shard_health_step(walk->rq->shard,
+                             &((struct health_call *)walk)->check);
+}
+
+static void health_done(struct api_walk *walk)
+{
+    struct health_call *call = (struct health_call *)walk;
+    struct describe_cluster_response *out = &call->out;
+    const struct cluster_health *h = &call->check.health;
+    out->brokers_up = h->brokers_up;
+    out->problems =
+        api_alloc(walk->rq, (size_t)h->n_problems, sizeof *out->problems);
+    for (const struct problem *p = h->problems; p != NULL; p = p->next) {
+        out->problems[out->n_problems++] =
+            (struct describe_cluster_response_problem){
+                wire_str_of(problem_kind_names[p->kind]), p->broker,
+                wire_str_of(p->reason)};
+    }
+    request_respond(walk->rq, &describe_cluster_response_message, out);
+}
+
+static void respond_with_health(struct request *rq,
+                                const struct describe_cluster_response *out)
+{
+    struct health_call *call = api_alloc(rq, 1, sizeof *call);
+    call->out = *out;
+    call->check = (struct health_walk){
+        .health.arena = &rq->arena, .visible = is_visible, .arg = rq};
+    api_walk_begin(&call->walk, rq, health_step, health_done);
 }
 
 void api_describe_cluster(struct request *rq)
@@ -68,5 +115,9 @@ void api_describe_cluster(struct request *rq)
     if (in.include_cluster_authorized_operations) {
         out.cluster_authorized_operations = access_cluster_operations(rq);
     }
-    request_respond(rq, &describe_cluster_response_message, &out);
+    if (in.include_health && rq->client->view != VIEW_GATEWAY) {
+        respond_with_health(rq, &out);
+    } else {
+        request_respond(rq, &describe_cluster_response_message, &out);
+    }
 }

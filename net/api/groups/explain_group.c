@@ -2,9 +2,12 @@
  * coordinator supplies the times of heartbeats and commits. The partition
  * leaders then supply the end offsets, and the age of the first unread
  * record. */
+#include "net/api/groups/explain_group.h"
+
+#include <stdlib.h>
+
 #include "broker/peers/end_offsets.h"
 #include "net/route/group_api.h"
-#include "schema/explain_group.h"
 
 #define ENDS_MS 2000
 #define FIRST_ROOM 64
@@ -22,6 +25,68 @@ struct explain_call {
     struct shard_task task; /* to shard 0, which queries the leaders */
     struct end_offsets_query asked;
 };
+
+/* ---- responses ----------------------------------------------------------- */
+static int row_order(const void *a, const void *b)
+{
+    const offset *x = a, *y = b;
+    int32_t n = x->topic.n < y->topic.n ? x->topic.n : y->topic.n;
+    int order = n > 0 ? memcmp(x->topic.p, y->topic.p, (size_t)n) : 0;
+    order = order != 0 ? order : x->topic.n - y->topic.n;
+    return order != 0
+               ? order
+               : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static void conclude(offset *o, int64_t stuck_ms, struct arena *text)
+{
+    const struct lag_facts facts = {
+        o->offset, o->committed_ms, o->moved_ms, o->silent_ms, o->start,
+        o->stable, o->end,          o->unread,   o->unread_ms};
+    struct lag lag = lag_of_consumer(&facts, stuck_ms, text);
+    o->lag = lag.records;
+    o->state = wire_str_of(lag_state_names[lag.state]);
+    o->why = wire_str_of(lag.why);
+    if (lag.records <= 0) {
+        o->unread_ms = -1;
+    }
+}
+
+struct group_lag explain_group_complete(struct explain_group_response *r,
+                                        int64_t stuck_ms, struct arena *text)
+{
+    struct group_lag total = {0};
+    for (int i = 0; i < r->n_offsets; i++) {
+        offset *o = &r->offsets[i];
+        if (o->state.n <= 0) {
+            o->silent_ms = r->n_members > 0 ? o->silent_ms : -1;
+            conclude(o, stuck_ms, text);
+        }
+        total.records += o->lag > 0 ? o->lag : 0;
+        total.n_unknown += wire_str_is(o->state, "unknown");
+    }
+    if (r->n_offsets > 1) {
+        qsort(r->offsets, (size_t)r->n_offsets, sizeof(offset), row_order);
+    }
+    return total;
+}
+
+const offset *explain_group_find(const struct explain_group_response *r,
+                                 struct wire_str topic, int32_t partition)
+{
+    static const offset unknown = {.end = -1,
+                                   .unread_ms = -1,
+                                   .committed_ms = -1,
+                                   .moved_ms = -1,
+                                   .state = {"unknown", 7},
+                                   .why = {"", 0}};
+    const offset key = {.topic = topic, .partition = partition}, *o = NULL;
+    if (r->n_offsets > 0) {
+        o = bsearch(&key, r->offsets, (size_t)r->n_offsets, sizeof key,
+                    row_order);
+    }
+    return o != NULL ? o : &unknown;
+}
 
 /* ---- at the coordinator's shard ------------------------------------------ */
 /* Grows an array in the step's memory, to hold one more element. */
@@ -49,7 +114,7 @@ static void add_member(void *arg, struct wire_str id, int64_t silent_ms)
         .member_id = group_api_keep(&call->step, id), .silent_ms = silent_ms};
 }
 
-static void add_offset(void *arg, const struct coordinator_explained *e)
+static void add_offset(void *arg, const struct coordinator_position *e)
 {
     struct explain_call *call = arg;
     struct explain_group_response *out = &call->out;
@@ -59,8 +124,7 @@ static void add_offset(void *arg, const struct coordinator_explained *e)
         (offset){.topic = group_api_keep(&call->step, e->topic),
                  .partition = e->partition,
                  .offset = e->offset.v,
-                 .end = -1,
-                 .unread_ms = -1,
+                 .silent_ms = e->silent_ms,
                  .committed_ms = e->committed_ms,
                  .moved_ms = e->moved_ms,
                  .in_transaction = e->in_transaction};
@@ -68,8 +132,8 @@ static void add_offset(void *arg, const struct coordinator_explained *e)
 
 static void start(struct group_step *step, struct coordinator *c)
 {
-    static const struct coordinator_explainer explainer = {add_member,
-                                                           add_offset};
+    static const struct group_stats_visitor explainer = {
+        .member = add_member, .offset = add_offset, .uncommitted = true};
     struct explain_call *call = (struct explain_call *)step;
     call->out.n_members = call->members_room = 0;
     call->out.n_offsets = call->offsets_room = 0;
@@ -100,10 +164,11 @@ static void ends_back(struct shard_task *task)
         const struct end *end = &call->asked.ends[i];
         offset *o = &call->out.offsets[i];
         o->end = end->high_watermark.v;
-        if (end->high_watermark.v > o->offset && end->timestamp_ms >= 0) {
-            o->unread_ms =
-                now_ms > end->timestamp_ms ? now_ms - end->timestamp_ms : 0;
-        }
+        o->start = end->start;
+        o->stable = end->stable;
+        o->unread = end->unread;
+        o->unread_ms = lag_age_ms(end->timestamp_ms, now_ms);
+        conclude(o, call->in.stuck_ms, &rq->arena);
     }
     request_respond(rq, &explain_group_response_message, &call->out);
 }
@@ -124,9 +189,7 @@ static void fill_ends(struct explain_call *call, struct request *rq)
         }
         ends[n] =
             (struct end){.id = {.topic = topic->id, .partition = o->partition},
-                         .offset = {o->offset},
-                         .high_watermark = {-1},
-                         .timestamp_ms = -1};
+                         .offset = {o->offset}};
         shard_leader_of(rq->shard, topic, o->partition, &ends[n].leader,
                         &epoch);
         out->offsets[n++] = *o;

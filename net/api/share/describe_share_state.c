@@ -4,6 +4,7 @@
 #include "schema/describe_share_state.h"
 
 #include "base/mem.h"
+#include "broker/lag.h"
 #include "broker/share/share_calls.h"
 #include "net/api/api.h"
 #include "net/api/walk.h"
@@ -25,6 +26,7 @@ struct inquiry {
     struct share_call call;
     struct description *description;
     struct describe_share_state_response_partition *out;
+    bool assigned;
 };
 
 static void respond_if_complete(struct description *d)
@@ -45,6 +47,10 @@ static void described(struct share_call *call)
     struct description *d = q->description;
     const struct share_stats *s =
         call->error == KAFKA_NONE ? &call->stats : &unknown;
+    struct request *rq = d->walk.rq;
+    struct lag lag =
+        lag_of_share(s, lag_age_ms(s->oldest_timestamp, env_wall_ms(rq->env)),
+                     q->assigned, LAG_STUCK_MS, &rq->arena);
     *q->out = (struct describe_share_state_response_partition){
         .partition_index = call->partition.partition,
         .error_code = (int16_t)call->error,
@@ -60,6 +66,8 @@ static void described(struct share_call *call)
         .dead_letters = s->dead_letters,
         .discarded = s->discarded,
         .expired = s->expired,
+        .state = wire_str_of(lag_state_names[lag.state]),
+        .why = wire_str_of(lag.why),
     };
     mem_free(q);
     d->n_pending--;
@@ -75,7 +83,9 @@ static int next_partition(struct description *d)
     }
     struct inquiry *q = mem_alloc(sizeof *q);
     q->description = d;
-    q->out = &d->out.topics[d->out.n_topics - 1].partitions[d->next.partition];
+    int32_t t = d->out.n_topics - 1;
+    q->assigned = t >= d->in.n_members || d->in.members[t] > 0;
+    q->out = &d->out.topics[t].partitions[d->next.partition];
     q->call = (struct share_call){
         .kind = SHARE_CALL_DESCRIBE,
         .group = d->in.group_id,

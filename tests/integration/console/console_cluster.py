@@ -34,9 +34,13 @@ class ConsoleCluster(Members):
 
     def __init__(self, build, first_port, *settings):
         # The ports of broker N end in N, so that `flotilla dev` can fill them in.
-        tens = free_ports(first_port - first_port % 10, 40) // 10
+        tens = free_ports(first_port - first_port % 10, 50) // 10
         listeners = f"PLAINTEXT://127.0.0.1:{tens}{{n}},SASL_PLAINTEXT://127.0.0.1:{tens + 2}{{n}}"
-        addresses = f"listeners={listeners}", f"http.listener=127.0.0.1:{tens + 3}1"
+        addresses = (
+            f"listeners={listeners}",
+            f"http.listener=127.0.0.1:{tens + 3}1",
+            f"admin.listener=127.0.0.1:{tens + 4}1",
+        )
         super().__init__(build, 3, tens * 10 + 1, (*SETTINGS, *addresses, *settings))
 
     def __enter__(self):

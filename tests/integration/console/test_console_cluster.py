@@ -121,7 +121,7 @@ def test_a_dead_broker_is_reported_and_the_rest_keeps_working(console, cluster):
     try:
         console.open("")
         console.shows("Broker 3 is down")
-        console.shows("1 partition is offline")
+        console.shows("1 partition without a leader")
         expect(console.stat("Brokers")).to_have_text("2 of 3")
         console.open("topics/fragile")
         console.shows("Records are missing")
@@ -131,7 +131,7 @@ def test_a_dead_broker_is_reported_and_the_rest_keeps_working(console, cluster):
         cluster.healthy()
     console.open("")
     expect(console.stat("Brokers")).to_have_text("3 of 3")
-    expect(console.region("Health")).not_to_contain_text("offline")
+    expect(console.region("Health")).not_to_contain_text("without a leader")
 
 
 @pytest.mark.slow

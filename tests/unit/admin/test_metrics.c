@@ -24,11 +24,12 @@ static void add_lag(struct lags *l)
     memcpy(row->key, "g\0t", 4);
     row->group = row->key;
     row->topic = row->key + 2;
-    row->oldest_ms = -1;
+    row->partitions[LAG_UNKNOWN] = 2;
     HASH_ADD_KEYPTR(hh, l->rows, row->key, 3, row);
     l->ends = mem_zalloc(2 * sizeof *l->ends);
-    l->row_of = mem_zalloc(2 * sizeof *l->row_of);
-    l->row_of[0] = l->row_of[1] = row;
+    l->partitions = mem_zalloc(2 * sizeof *l->partitions);
+    l->partitions[0] = l->partitions[1] =
+        (struct lag_partition){.row = row, .records = -1};
     l->ends[0] = (struct end){
         .offset = {10}, .high_watermark = {15}, .timestamp_ms = 1000};
     l->ends[1] = (struct end){.id = {.partition = 1},
@@ -38,7 +39,7 @@ static void add_lag(struct lags *l)
     l->n = 2;
     lags_count(l, 3000);
     ck_assert_uint_eq(row->records, 5);
-    ck_assert_int_eq(row->oldest_ms, 1000);
+    ck_assert_int_eq(row->age_ms, 2000);
     l->groups = mem_zalloc(sizeof *l->groups);
     l->groups[0] = (struct lag_group){mem_strdup("g"), 2};
     l->n_groups = 1;
@@ -91,7 +92,12 @@ static struct broker_stats *some_numbers(void)
     n->brokers_up = 2;
     n->unfit[n->n_unfit++] =
         (struct unfit_broker){3, {FITNESS_DISK_SLOW, .demoted = true}};
-    n->leaderless = 1;
+    n->cluster.health.leaderless.n = 1;
+    for (int i = 0; i < PROBLEM_KINDS; i++) {
+        struct problem p = {.kind = (enum problem_kind)i,
+                            .next = n->cluster.health.problems};
+        n->cluster.health.problems = arena_copy(&n->arena, &p, sizeof p);
+    }
     n->disk_bytes = 200;
     n->disk_available = 100;
     n->process = (struct env_usage){1, 2, 3, 4};

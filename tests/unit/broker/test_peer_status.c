@@ -120,20 +120,20 @@ static void put_through(struct peer_report *word)
 {
     struct buffer b = {0};
     struct peer_report out;
-    word->busy = true;
+    word->busy = word->corrupt = true;
     peer_report_encode(word, &b);
-    size_t older = b.size - 2; /* a release that says nothing of producers */
+    size_t older = b.size - 3; /* a release that says nothing of producers */
     for (size_t size = 0; size < older; size++) {
         ck_assert_int_eq(peer_report_decode(b.data, size, &out), ERR_INVALID);
         ck_assert(out.n_lags == 0 && out.lags == NULL);
     }
     ck_assert_int_eq(peer_report_decode(b.data, older, &out), ERR_OK);
-    ck_assert(!out.slow && !out.busy);
+    ck_assert(!out.slow && !out.busy && !out.corrupt);
     peer_report_free(&out);
     buffer_append(&b, "later", 5); /* a newer release says more */
     ck_assert_int_eq(peer_report_decode(b.data, b.size, &out), ERR_OK);
     ck_assert_uint_eq(out.version, word->version);
-    ck_assert(out.busy);
+    ck_assert(out.busy && out.corrupt);
     ck_assert_int_eq(out.reaches.n, word->reaches.n);
     ck_assert_int_eq(out.n_lags, word->n_lags);
     ck_assert_int_eq(

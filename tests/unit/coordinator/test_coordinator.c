@@ -1300,14 +1300,12 @@ static void watched_group(void *arg, struct wire_str id, uint32_t n_members)
     snprintf(watched + n, sizeof watched - n, "%.*s( ", (int)id.n, id.p);
 }
 
-static void watched_offset(void *arg, struct wire_str group,
-                           struct wire_str topic, int32_t partition,
-                           kafka_offset offset)
+static void watched_offset(void *arg, const struct coordinator_position *p)
 {
     size_t n = strlen(watched);
-    (void)arg, (void)topic, (void)offset;
-    snprintf(watched + n, sizeof watched - n, "%.*s/%d ", (int)group.n, group.p,
-             (int)partition);
+    (void)arg;
+    snprintf(watched + n, sizeof watched - n, "%.*s/%d ", (int)p->group.n,
+             p->group.p, (int)p->partition);
 }
 
 static bool watch(struct group_stats_cursor *at, int most)

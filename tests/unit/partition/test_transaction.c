@@ -75,6 +75,47 @@ static void txn_world_begin(uint64_t seed)
     world_begin(seed);
 }
 
+static void lookup_done(struct partition_timestamp *req)
+{
+    (void)req;
+}
+
+static void call_lookup(struct env *env, void *req)
+{
+    (void)env;
+    if (partition_timestamp_at(w.p, req)) {
+        lookup_done(req);
+    }
+}
+
+/* In memory, in one segment and across segments. */
+START_TEST(test_transaction__lag_skips_markers)
+{
+    static const int64_t unread[] = {0, 1, 4, 4, 4, 5, 8, 8, 8};
+    txn_world_begin(1);
+    w.config.segment_bytes = 150 << _i;
+    partition_configure(w.p, &w.config);
+    for (int64_t pid = 1; pid <= 3; pid += 2) {
+        (void)write(pid, 0, 0, 1);
+        (void)write(pid + 1, 0, 0, 1);
+        end(pid, 0, true);
+        end(pid + 1, 0, false);
+    }
+    for (int pass = 0; pass < 2; pass++) {
+        for (int i = 0; i <= 8; i++) {
+            struct partition_timestamp req = {
+                .offset = {i}, .skip_markers = 2, .cb = lookup_done};
+            sim_node_call(w.node, 0, call_lookup, &req);
+            run();
+            ck_assert_int_eq(req.from.v, unread[i]);
+            ck_assert_int_eq(req.timestamp_ms < 0, unread[i] == 8);
+        }
+        settle_and_evict();
+    }
+    world_end();
+}
+END_TEST
+
 /* ---- reading, as Kafka's consumer does ----------------------------------- */
 #define READ_MAX 20000
 
@@ -1045,6 +1086,7 @@ int main(void)
     tcase_add_test(waits, test_transaction__nobody_waits_any_more);
     tcase_add_test(waits, test_transaction__nobody_waits_for_ever);
     suite_add_tcase(s, seen);
+    tcase_add_loop_test(seen, test_transaction__lag_skips_markers, 0, 4);
     tcase_add_test(seen, test_transaction__delayed_marker_jepsen_bufstream);
     tcase_add_test(seen,
                    test_transaction__abort_spares_the_next_epoch_redpanda_3232);

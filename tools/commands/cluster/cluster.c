@@ -1,17 +1,16 @@
 #include "tools/commands/cluster/cluster.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/cluster_health.h"
 #include "tools/client/address.h"
 #include "tools/commands/cluster/broker_self.h"
 #include "tools/commands/partition/surviving_replicas.h"
 #include "tools/client/client.h"
 #include "tools/commands/cluster/cluster_level.h"
-#include "tools/commands/cluster/health_fitness.h"
 #include "tools/commands/cluster/health_warnings.h"
 #include "tools/commands/cluster/local_health.h"
 #include "tools/commands/cluster/min_isr.h"
@@ -35,10 +34,6 @@ static int probe_ms(const struct cli *cli)
     return left < PROBE_MS ? left : PROBE_MS;
 }
 
-struct totals {
-    int partitions, leaderless, under_replicated, under_min_isr;
-};
-
 /* How many partitions `node` leads and holds; both counted over all topics. */
 static void count_node(const struct rd_kafka_metadata *m, int32_t node,
                        int *leads, int *replicas)
@@ -56,21 +51,20 @@ static void count_node(const struct rd_kafka_metadata *m, int32_t node,
     }
 }
 
-static struct totals count_all(const struct rd_kafka_metadata *m,
-                               const int *min_isr)
+static void add_partitions(struct cluster_health *h,
+                           const struct rd_kafka_metadata *m,
+                           const int *min_isr)
 {
-    struct totals sum = {0, 0, 0, 0};
     for (int t = 0; t < m->topic_cnt; t++) {
         for (int i = 0; i < m->topics[t].partition_cnt; i++) {
             const struct rd_kafka_metadata_partition *p =
                 &m->topics[t].partitions[i];
-            sum.partitions++;
-            sum.leaderless += p->leader < 0;
-            sum.under_replicated += p->isr_cnt < p->replica_cnt;
-            sum.under_min_isr += min_isr_lacks(min_isr[t], p);
+            cluster_health_add_partition(
+                h, m->topics[t].topic, p->id,
+                (struct partition_facts){p->leader >= 0, p->replica_cnt,
+                                         p->isr_cnt, min_isr[t]});
         }
     }
-    return sum;
 }
 
 static int compare_brokers(const void *a, const void *b)
@@ -226,17 +220,19 @@ static int32_t find_controller(const struct cli *cli, rd_kafka_t *rk,
 
 static json_t *status_json(const struct cli *cli, rd_kafka_t *rk,
                            const struct rd_kafka_metadata *m,
-                           const int *min_isr, const json_t *dead)
+                           struct cluster_health *h, const json_t *dead)
 {
     char *id = rd_kafka_clusterid(rk, 1000);
     int32_t controller =
         json_array_size(dead) > 0 ? -1 : find_controller(cli, rk, m);
-    struct totals sum = count_all(m, min_isr);
+    int *min_isr = min_isr_find(cli, rk, m);
+    add_partitions(h, m, min_isr);
+    mem_free(min_isr);
     json_t *all = json_pack(
         "{s:s?, s:i, s:i, s:i, s:i, s:i, s:i, s:o}", "cluster", id,
         "controller", (int)controller, "topics", m->topic_cnt, "partitions",
-        sum.partitions, "leaderless", sum.leaderless, "under_replicated",
-        sum.under_replicated, "under_min_isr", sum.under_min_isr, "brokers",
+        h->partitions, "leaderless", h->leaderless.n, "under_replicated",
+        h->under_replicated.n, "under_min_isr", h->under_min_isr.n, "brokers",
         broker_rows(cli, m, controller));
     rd_kafka_mem_free(rk, id);
     return all;
@@ -278,14 +274,13 @@ int cluster_status_run(struct cli *cli)
         rk != NULL ? move_state_metadata(cli, rk, &status) : NULL;
     if (m != NULL) {
         json_t *dead = unreachable_brokers_report(cli, m);
-        int *min_isr = min_isr_find(cli, rk, m);
-        json_t *all = status_json(cli, rk, m, min_isr, dead);
+        json_t *all =
+            status_json(cli, rk, m, &(struct cluster_health){0}, dead);
         mark_dead(all, dead);
         add_level(cli, m, all);
         node_tell_hidden(cli);
         print_status(cli, all);
         json_decref(all);
-        mem_free(min_isr);
         rd_kafka_metadata_destroy(m);
     }
     client_free(rk);
@@ -296,7 +291,6 @@ int cluster_status_run(struct cli *cli)
 
 #define HEALTH_AGAIN_MS 500
 #define NEARLY_FULL 20 /* of so many parts one is free */
-#define EXAMPLES_MAX 3 /* partitions named in a reason */
 
 const struct cli_option cluster_health_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -325,59 +319,12 @@ const char cluster_health_more[] =
     "KAFKA_LOG_DIRS or -D log.dirs=DIR, or else from the usual locations. The\n"
     "exit status is 0 or 1.\n";
 
-__attribute__((format(printf, 2, 3))) static void add_reason(json_t *reasons,
-                                                             const char *format,
-                                                             ...)
+/* NULL if they are all of deleted topics, or of ones hidden from the user. */
+static const char *corrupt_partitions(const struct cli *cli,
+                                      const struct rd_kafka_metadata *m,
+                                      int node, struct arena *text)
 {
-    char text[600];
-    va_list args;
-    va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-    json_array_append_new(reasons, output_text(text));
-}
-
-/* What a partition may lack. */
-enum lack { NO_LEADER, NOT_IN_SYNC, BELOW_MIN_ISR };
-
-static bool lacks(const struct rd_kafka_metadata_partition *p, int min_isr,
-                  enum lack lack)
-{
-    return lack == NO_LEADER     ? p->leader < 0
-           : lack == NOT_IN_SYNC ? p->isr_cnt < p->replica_cnt
-                                 : min_isr_lacks(min_isr, p);
-}
-
-/* "7 partitions have no leader: orders/3, orders/9, ..." */
-static void add_partitions(json_t *reasons, const struct rd_kafka_metadata *m,
-                           const int *min_isr, enum lack lack, const char *what)
-{
-    char names[400] = "";
-    int n = 0;
-    for (int t = 0; t < m->topic_cnt; t++) {
-        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
-            size_t used = strlen(names);
-            if (!lacks(&m->topics[t].partitions[i], min_isr[t], lack)) {
-                continue;
-            }
-            if (n++ < EXAMPLES_MAX) {
-                snprintf(names + used, sizeof names - used, "%s%.100s/%d",
-                         n > 1 ? ", " : "", m->topics[t].topic,
-                         m->topics[t].partitions[i].id);
-            }
-        }
-    }
-    if (n > 0) {
-        add_reason(reasons, "%d partition%s %s: %s%s", n, n == 1 ? "" : "s",
-                   what, names, n > EXAMPLES_MAX ? ", ..." : "");
-    }
-}
-
-static void add_corruption(const struct cli *cli, json_t *reasons,
-                           const struct rd_kafka_metadata *m, int node)
-{
-    char names[400] = "";
-    int n = 0;
+    struct partition_examples found = {0};
     size_t i, k;
     json_t *rows = json_array(), *row, *replica;
     for (int t = 0; t < m->topic_cnt; t++) {
@@ -392,27 +339,16 @@ static void add_corruption(const struct cli *cli, json_t *reasons,
     {
         json_array_foreach(json_object_get(row, "left"), k, replica)
         {
-            size_t used = strlen(names);
             if (json_integer_value(json_object_get(replica, "node")) == node &&
-                json_is_string(json_object_get(replica, "problem")) &&
-                n++ < EXAMPLES_MAX) {
-                snprintf(
-                    names + used, sizeof names - used, "%s %.100s/%d",
-                    n > 1 ? "," : ":",
-                    json_string_value(json_object_get(row, "topic")),
+                json_is_string(json_object_get(replica, "problem"))) {
+                partition_examples_add(
+                    &found, json_string_value(json_object_get(row, "topic")),
                     (int)json_integer_value(json_object_get(row, "partition")));
             }
         }
     }
     json_decref(rows);
-    if (n >
-        0) { /* else of deleted topics, or of ones that the user cannot see */
-        add_reason(
-            reasons,
-            "broker %d has corrupt data that no other replica has repaired "
-            "(see `flotilla partition force-recover --dry-run`)%s%s",
-            node, names, n > EXAMPLES_MAX ? ", ..." : "");
-    }
+    return found.n > 0 ? arena_strdup(text, found.names) : NULL;
 }
 
 /* A broker that is drained is cordoned with any disk. */
@@ -425,47 +361,63 @@ static bool disk_is_full(const struct cli *cli, const char *address, int node,
             !set.cordoned || disk->available < disk->bytes / NEARLY_FULL);
 }
 
+struct findings {
+    struct health_check check;
+    struct cluster_health health;
+    json_t *unreachable; /* reasons that only a client can find */
+    json_t *offline;     /* log directories */
+};
+
+static void add_reason(json_t *reasons, struct findings *f, int node,
+                       const char *what, const char *detail, const char *end)
+{
+    json_array_append_new(
+        reasons, output_text(arena_printf(f->health.arena, "broker %d %s%s%s",
+                                          node, what, detail, end)));
+}
+
 /* The cluster takes a while to see that one is gone; and it does not see
  * whether clients reach one by the address that it tells them. */
-static void add_ailing(const struct cli *cli, json_t *reasons, json_t *offline,
-                       const struct rd_kafka_metadata *m, const json_t *brokers,
-                       json_t *broker, int timeout_ms)
+static void add_ailing(struct findings *f, const json_t *brokers,
+                       json_t *broker, struct broker_facts *facts)
 {
+    const struct cli *cli = f->check.cli;
+    int timeout_ms = probe_ms(cli), node = facts->node;
     char address[ADDRESS_TEXT_SIZE], why[512];
     struct probe probe;
     const char *host = json_string_value(json_object_get(broker, "host"));
     address_write(host,
                   (int)json_integer_value(json_object_get(broker, "port")),
                   address);
-    int node = (int)json_integer_value(json_object_get(broker, "node"));
     if (!probe_broker(cli, address, timeout_ms, &probe, why, sizeof why)) {
-        add_reason(reasons, "broker %d does not respond (%s)", node, why);
+        add_reason(f->unreachable, f, node, "does not respond (", why, ")");
         return;
     }
     if (broker_self_is_misdirected(cli, brokers, broker, timeout_ms, why,
                                    sizeof why)) {
-        add_reason(reasons, "broker %d %s: check advertised.listeners", node,
-                   why);
+        add_reason(f->unreachable, f, node, "", why,
+                   ": check advertised.listeners");
         return;
     }
     if (broker_self_has_corruption(cli, address, timeout_ms)) {
-        add_corruption(cli, reasons, m, node);
+        facts->corrupt =
+            corrupt_partitions(cli, f->check.metadata, node, f->health.arena);
     }
     struct probe_disk disk;
     if (!probe_disk(cli, address, timeout_ms, &disk)) {
         return;
     }
     if (disk.offline[0] != '\0') {
-        add_reason(offline, "broker %d has an offline log directory: %s", node,
-                   disk.offline);
+        add_reason(f->offline, f, node,
+                   "has an offline log directory: ", disk.offline, "");
     }
     if (disk_is_full(cli, address, node, timeout_ms, &disk)) {
-        add_reason(
-            reasons,
-            "broker %d rejects writes because its disk is full: %lld of %lld "
+        facts->disk_full = arena_printf(
+            f->health.arena,
+            ": %lld of %lld "
             "MiB are free (free some space, for example with `flotilla topic "
             "trim`)%s",
-            node, (long long)disk.available >> 20, (long long)disk.bytes >> 20,
+            (long long)disk.available >> 20, (long long)disk.bytes >> 20,
             disk.available > disk.bytes / 8
                 ? "; also check its inodes (`df -i`) and disk quota (`quota`)"
                 : "");
@@ -489,32 +441,58 @@ static bool is_missed(const struct cli *cli, json_t *broker)
            set.drain < DRAIN_REPLICAS;
 }
 
-static json_t *reasons_of(const struct cli *cli,
-                          const struct rd_kafka_metadata *m, const int *min_isr,
-                          json_t *all)
+static void add_brokers(struct findings *f, const json_t *brokers)
 {
-    json_t *reasons = json_array(), *offline = json_array();
+    const struct cli *cli = f->check.cli;
+    char why[256];
     size_t i;
     json_t *row;
-    if (json_integer_value(json_object_get(all, "controller")) < 0) {
-        add_reason(reasons, "the cluster has no controller");
+    struct nodes nodes;
+    bool listed = nodes_ask_brokers(cli, client_addresses(cli), probe_ms(cli),
+                                    &nodes, why, sizeof why);
+    if (listed) {
+        nodes_ask_isolated(cli, &nodes);
     }
-    json_array_foreach(json_object_get(all, "brokers"), i, row)
+    json_array_foreach(brokers, i, row)
     {
-        if (is_up(row)) {
-            add_ailing(cli, reasons, offline, m,
-                       json_object_get(all, "brokers"), row, probe_ms(cli));
-        } else if (is_missed(cli, row)) {
-            add_reason(reasons, "broker %d is down",
-                       (int)json_integer_value(json_object_get(row, "node")));
+        struct broker_facts facts = {
+            .node = (int)json_integer_value(json_object_get(row, "node")),
+            .up = is_up(row),
+            .drained = !is_up(row) && !is_missed(cli, row)};
+        const struct node *n = listed ? nodes_find(&nodes, facts.node) : NULL;
+        if (n != NULL && n->fitness.faulty) {
+            facts.unfit_cause = n->fitness.cause;
+            facts.unfit_detail = n->fitness.detail;
+        } else if (n != NULL && n->fitness.cause[0] != '\0' && n->up) {
+            health_warn(&f->check, "Broker %d is unfit to lead (%s): %s.",
+                        (int)n->id, n->fitness.cause, n->fitness.detail);
         }
+        if (facts.up) {
+            add_ailing(f, brokers, row, &facts);
+        }
+        cluster_health_add_broker(&f->health, &facts);
     }
-    add_partitions(reasons, m, min_isr, NO_LEADER, "without a leader");
-    add_partitions(reasons, m, min_isr, NOT_IN_SYNC,
-                   "with replicas that are not in sync");
-    add_partitions(
-        reasons, m, min_isr, BELOW_MIN_ISR,
-        "below min.insync.replicas, so acks=all writes are rejected");
+    if (listed) {
+        nodes_free(&nodes);
+    }
+}
+
+static json_t *reasons_of(struct findings *f, json_t *all)
+{
+    const struct cli *cli = f->check.cli;
+    json_t *reasons = f->unreachable = json_array();
+    json_t *offline = f->offline = json_array(), *row;
+    size_t i = 0;
+    add_brokers(f, json_object_get(all, "brokers"));
+    cluster_health_finish(&f->health, json_integer_value(json_object_get(
+                                          all, "controller")) >= 0);
+    /* Unreachable brokers stay ahead of the partitions that they affect. */
+    for (const struct problem *p = f->health.problems; p != NULL; p = p->next) {
+        json_array_insert_new(
+            reasons,
+            p->kind < PROBLEM_LEADERLESS ? i++ : json_array_size(reasons),
+            output_text(p->reason));
+    }
     if (json_array_size(reasons) > 0) {
         json_array_extend(reasons, offline);
     } else { /* no replica is missed there */
@@ -576,16 +554,16 @@ static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
         return NULL;
     }
     json_t *dead = unreachable_brokers_remove(cli, m);
-    int *min_isr = min_isr_find(cli, rk, m);
-    json_t *all = status_json(cli, rk, m, min_isr, dead);
-    json_t *reasons = reasons_of(cli, m, min_isr, all);
-    mark_dead(all, dead); /* the reasons say how they failed to answer */
-    mem_free(min_isr);
     const struct health_check check = {.cli = cli,
                                        .metadata = m,
                                        .timeout_ms = probe_ms(cli),
                                        .warnings = json_array()};
-    health_fitness_check(&check, reasons);
+    struct arena text = {0};
+    struct findings found = {.check = check, .health.arena = &text};
+    json_t *all = status_json(cli, rk, m, &found.health, dead);
+    json_t *reasons = reasons_of(&found, all);
+    mark_dead(all, dead); /* the reasons say how they failed to answer */
+    arena_free(&text);
     /* The metadata can be older than a restart, and a broker can be in sync
      * before it can serve. A rolling restart must wait for both. */
     if (json_array_size(reasons) == 0 && cli_has(cli, "until-healthy")) {

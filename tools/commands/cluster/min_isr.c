@@ -8,13 +8,6 @@
 
 #define KEY "min.insync.replicas"
 
-bool min_isr_lacks(int min_isr, const struct rd_kafka_metadata_partition *p)
-{
-    /* capped at the replication factor */
-    int wanted = min_isr < p->replica_cnt ? min_isr : p->replica_cnt;
-    return p->leader >= 0 && p->isr_cnt < wanted;
-}
-
 static bool all_in_sync(const struct rd_kafka_metadata_topic *t)
 {
     for (int i = 0; i < t->partition_cnt; i++) {

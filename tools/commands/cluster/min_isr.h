@@ -11,7 +11,5 @@
  * are in sync or the value is unavailable. Free the array with mem_free. */
 int *min_isr_find(const struct cli *cli, rd_kafka_t *rk,
                   const struct rd_kafka_metadata *m);
-/* Whether the partition has a leader but too few in-sync replicas. */
-bool min_isr_lacks(int min_isr, const struct rd_kafka_metadata_partition *p);
 
 #endif

@@ -184,7 +184,6 @@ bool group_call(const struct cli *cli, rd_kafka_t *rk,
     }
 }
 
-/* Uses librdkafka's state names, as `group describe` does. */
 static void add_group(json_t *rows, const struct list_groups_response_group *g,
                       const char *type)
 {
@@ -193,16 +192,12 @@ static void add_group(json_t *rows, const struct list_groups_response_group *g,
         snprintf(state, sizeof state, "%.*s", (int)g->group_state.n,
                  g->group_state.p);
     }
-    const char *shown = strcmp(type, "consumer") != 0
-                            ? state
-                            : rd_kafka_consumer_group_state_name(
-                                  rd_kafka_consumer_group_state_code(state));
     json_t *name = output_bytes(g->group_id.n > 0 ? g->group_id.p : "",
                                 (size_t)g->group_id.n);
     json_object_setn_new(rows, json_string_value(name),
                          json_string_length(name),
                          json_pack("{s:o, s:o, s:s}", "group", name, "state",
-                                   output_text(shown), "type", type));
+                                   output_text(state), "type", type));
 }
 
 static int16_t request_list(const void *arg, struct wire_call call,

@@ -3,8 +3,11 @@
 #include <string.h>
 
 #include "base/kafka_error.h"
+#include "coordinator/classic_assignment.h"
 #include "schema/api_versions.h"
 #include "schema/apis.h"
+#include "schema/consumer_group_describe.h"
+#include "schema/describe_groups.h"
 #include "schema/explain_group.h"
 #include "schema/share_group_describe.h"
 #include "schema/streams_group_describe.h"
@@ -47,6 +50,112 @@ static json_t *group_row(const struct coordinator_call *call, const char *type,
                      (int)call->node, "members");
 }
 
+static json_t *member_row(struct wire_str id, struct wire_str instance,
+                          struct wire_str client, struct wire_str host,
+                          json_t *partitions)
+{
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "member", text(id),
+                     "instance", text(instance), "client", text(client), "host",
+                     text(host), "partitions", partitions);
+}
+
+/* ---- consumer groups ----------------------------------------------------- */
+static json_t *classic_member(const struct describe_groups_response_member *m)
+{
+    struct arena arena;
+    json_t *partitions = json_array();
+    arena_init(&arena, CLASSIC_ASSIGNMENT_BYTES_MAX);
+    struct consumer_protocol_assignment a =
+        classic_assignment(m->member_assignment, &arena);
+    for (int i = 0; i < a.n_assigned_partitions; i++) {
+        add_numbered(partitions, a.assigned_partitions[i].topic, '/',
+                     a.assigned_partitions[i].partitions,
+                     a.assigned_partitions[i].n_partitions);
+    }
+    arena_free(&arena);
+    return member_row(m->member_id, m->group_instance_id, m->client_id,
+                      m->client_host, partitions);
+}
+
+static int16_t classic_error(const void *response)
+{
+    const struct describe_groups_response *r = response;
+    return r->n_groups == 1 ? r->groups->error_code
+                            : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
+}
+
+static int16_t describe_classic(const struct cli *cli, const char *name,
+                                json_t **group)
+{
+    struct wire_str id = wire_str_of(name);
+    const struct describe_groups_request in = {.groups = &id, .n_groups = 1};
+    struct describe_groups_response r;
+    struct coordinator_call call = {.name = name,
+                                    .api = API_DESCRIBE_GROUPS,
+                                    .version = 4,
+                                    .request = &in,
+                                    .response = &r,
+                                    .error_of = classic_error};
+    if (!coordinator_ask(cli, &call)) {
+        return call.error;
+    }
+    struct wire_str assignor = r.groups->protocol_data;
+    *group = group_row(&call, "consumer", r.groups->group_state,
+                       assignor.n > 0 ? assignor : WIRE_STR("-"));
+    for (int i = 0; i < r.groups->n_members; i++) {
+        json_array_append_new(json_object_get(*group, "members"),
+                              classic_member(&r.groups->members[i]));
+    }
+    coordinator_call_free(&call);
+    return KAFKA_NONE;
+}
+
+static json_t *consumer_member(
+    const struct consumer_group_describe_response_member *m)
+{
+    json_t *partitions = json_array();
+    for (int i = 0; i < m->assignment.n_topic_partitions; i++) {
+        const struct consumer_group_describe_response_topic_partitions *t =
+            &m->assignment.topic_partitions[i];
+        add_numbered(partitions, t->topic_name, '/', t->partitions,
+                     t->n_partitions);
+    }
+    return member_row(m->member_id, m->instance_id, m->client_id,
+                      m->client_host, partitions);
+}
+
+static int16_t consumer_error(const void *response)
+{
+    const struct consumer_group_describe_response *r = response;
+    return r->n_groups == 1 ? r->groups->error_code
+                            : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
+}
+
+/* NULL unless the group uses the consumer protocol (KIP-848). */
+static json_t *describe_consumer(const struct cli *cli, const char *name)
+{
+    struct wire_str id = wire_str_of(name);
+    const struct consumer_group_describe_request in = {.group_ids = &id,
+                                                       .n_group_ids = 1};
+    struct consumer_group_describe_response r;
+    struct coordinator_call call = {.name = name,
+                                    .api = API_CONSUMER_GROUP_DESCRIBE,
+                                    .request = &in,
+                                    .response = &r,
+                                    .error_of = consumer_error};
+    if (!coordinator_ask(cli, &call)) {
+        return NULL;
+    }
+    json_t *group = group_row(&call, "consumer", r.groups->group_state,
+                              r.groups->assignor_name);
+    for (int i = 0; i < r.groups->n_members; i++) {
+        json_array_append_new(json_object_get(group, "members"),
+                              consumer_member(&r.groups->members[i]));
+    }
+    coordinator_call_free(&call);
+    return group;
+}
+
 /* ---- share groups -------------------------------------------------------- */
 static json_t *share_member(
     const struct share_group_describe_response_member *m)
@@ -58,9 +167,8 @@ static json_t *share_member(
         add_numbered(partitions, t->topic_name, '/', t->partitions,
                      t->n_partitions);
     }
-    return json_pack("{s:o, s:n, s:o, s:o, s:o}", "member", text(m->member_id),
-                     "instance", "client", text(m->client_id), "host",
-                     text(m->client_host), "partitions", partitions);
+    return member_row(m->member_id, WIRE_NULL_STR, m->client_id, m->client_host,
+                      partitions);
 }
 
 static int16_t share_error(const void *response)
@@ -234,11 +342,6 @@ static int16_t check_api(const struct cli *cli, const char *name, int16_t api)
     return found ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
 }
 
-bool membership_has_api(const struct cli *cli, const char *name, int16_t api)
-{
-    return check_api(cli, name, api) == KAFKA_NONE;
-}
-
 static int fail(const struct cli *cli, const char *name, int16_t error)
 {
     const struct group_call wanted = {
@@ -272,6 +375,33 @@ int membership_describe(const struct cli *cli, const char *name,
         }
     }
     return is_undecided(error) ? fail(cli, name, error) : EXIT_DONE;
+}
+
+bool group_is_dead(const json_t *group)
+{
+    return strcmp(json_string_value(json_object_get(group, "state")), "Dead") ==
+           0;
+}
+
+json_t *membership_describe_any(const struct cli *cli, const char *name,
+                                int *status)
+{
+    struct membership other = {0};
+    json_t *group =
+        check_api(cli, name, API_CONSUMER_GROUP_DESCRIBE) == KAFKA_NONE
+            ? describe_consumer(cli, name)
+            : NULL;
+    int16_t error = group != NULL ? (int16_t)KAFKA_NONE
+                                  : describe_classic(cli, name, &group);
+    /* DescribeGroups reports groups of other types as dead. */
+    *status = group == NULL          ? fail(cli, name, error)
+              : group_is_dead(group) ? membership_describe(cli, name, &other)
+                                     : EXIT_DONE;
+    if (*status == EXIT_DONE && other.group == NULL) {
+        return group;
+    }
+    json_decref(group);
+    return other.group;
 }
 
 int membership_is_share(const struct cli *cli, const char *name, bool *share)

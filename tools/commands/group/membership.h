@@ -1,6 +1,5 @@
-/* Recognizes share groups and streams groups, which librdkafka does not know,
- * and describes their members. A broker is sent only requests that it
- * advertises. Blocking. Each int is an exit status, whose error was printed. */
+/* Finds the type of a group and describes its members. Blocking. Each int is an
+ * exit status, whose error was printed. */
 #ifndef TOOLS_COMMANDS_GROUP_MEMBERSHIP_H
 #define TOOLS_COMMANDS_GROUP_MEMBERSHIP_H
 
@@ -20,10 +19,13 @@ int membership_is_share(const struct cli *cli, const char *name, bool *share);
 int membership_check_support(const struct cli *cli, const char *name);
 /* Also fails if a group has this name. */
 int membership_check_new_share(const struct cli *cli, const char *name);
-/* Whether the group's coordinator advertises the API; prints nothing. */
-bool membership_has_api(const struct cli *cli, const char *name, int16_t api);
+/* The same object for a group of any type. A missing one has the state Dead.
+ * NULL: *status is set. */
+json_t *membership_describe_any(const struct cli *cli, const char *name,
+                                int *status);
 
 /* For a row of `group list` or the result of `group describe`. */
 bool group_has_type(const json_t *group, const char *type);
+bool group_is_dead(const json_t *group);
 
 #endif

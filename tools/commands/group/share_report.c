@@ -1,6 +1,9 @@
 #include "tools/commands/group/share_report.h"
 
 #include "base/mem.h"
+#include "broker/lag.h"
+#include "partition/share/share_call.h"
+#include "tools/commands/group/group_lag.h"
 #include "tools/commands/group/share_offsets.h"
 #include "tools/query/share_state.h"
 
@@ -10,9 +13,22 @@ static long long field(const json_t *row, const char *key)
     return json_integer_value(json_object_get(row, key));
 }
 
-static bool is_unknown(const json_t *row, const char *key)
+static int64_t optional(const json_t *row, const char *key)
 {
-    return json_is_null(json_object_get(row, key));
+    return json_is_null(json_object_get(row, key)) ? -1 : field(row, key);
+}
+
+static struct lag lag_of(const json_t *row, int64_t stuck_ms,
+                         struct arena *text)
+{
+    const struct share_stats stats = {.start_offset = optional(row, "start"),
+                                      .end_offset = optional(row, "end"),
+                                      .lag = field(row, "lag"),
+                                      .in_flight = field(row, "in_flight"),
+                                      .waiting = field(row, "waiting"),
+                                      .archiving = field(row, "archiving")};
+    return lag_of_share(&stats, 1000 * optional(row, "seconds"),
+                        field(row, "members") > 0, stuck_ms, text);
 }
 
 static long long total(const json_t *group, const char *key)
@@ -44,7 +60,14 @@ bool share_report_add(const struct cli *cli, json_t *group, int *status)
     json_t *rows = share_state_rows(cli, name, topics, n, status);
     mem_free(topics);
     rd_kafka_topic_partition_list_destroy(list);
+    int n_unknown = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        n_unknown +=
+            lag_of(json_array_get(rows, i), 0, NULL).state == LAG_UNKNOWN;
+    }
     if (rows != NULL) {
+        json_object_set_new(group, "unknown_partitions",
+                            json_integer(n_unknown));
         json_object_set_new(group, "offsets", rows);
         json_object_set_new(group, "lag", json_integer(total(group, "lag")));
     }
@@ -54,20 +77,11 @@ bool share_report_add(const struct cli *cli, json_t *group, int *status)
 /* ---- describe ------------------------------------------------------------ */
 static void print_summary(const struct cli *cli, const json_t *group)
 {
-    const json_t *rows = json_object_get(group, "offsets");
-    size_t n_unknown = 0;
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        n_unknown += is_unknown(json_array_get(rows, i), "lag");
-    }
-    cli_print(stdout, "%s: %s, share group, coordinator %lld, lag %lld",
+    cli_print(stdout, "%s: %s, share group, coordinator %lld, ",
               cli_argument(cli, 0),
               json_string_value(json_object_get(group, "state")),
-              field(group, "coordinator"), field(group, "lag"));
-    if (n_unknown > 0) {
-        printf(" (unknown in %zu of %zu partitions)", n_unknown,
-               json_array_size(rows));
-    }
-    putchar('\n');
+              field(group, "coordinator"));
+    group_lag_print(group);
     if (total(group, "discarded") > 0) {
         printf("Failed records discarded without a dead-letter topic: %lld\n",
                total(group, "discarded"));
@@ -135,58 +149,8 @@ static json_t *count_members(const json_t *group)
     return counts;
 }
 
-static void conclude(json_t *row, const char *state, json_t *why)
-{
-    json_object_set_new(row, "state", json_string(state));
-    json_object_set_new(row, "why", why);
-}
-
-/* For a partition that has members and a backlog. */
-static void diagnose_backlog(json_t *row, int64_t stuck_s)
-{
-    long long age = field(row, "seconds");
-    if (field(row, "available") == 0 && field(row, "waiting") > 0) {
-        conclude(row, "delayed",
-                 json_sprintf("%lld in a retry backoff or a delivery delay",
-                              field(row, "waiting")));
-    } else if (is_unknown(row, "seconds")) {
-        conclude(row, "slow",
-                 json_string("the age of the oldest record is unknown"));
-    } else if (age >= stuck_s && field(row, "in_flight") == 0) {
-        conclude(row, "stuck",
-                 json_sprintf("%lld available, but no member holds any now",
-                              field(row, "available")));
-    } else {
-        conclude(row, age < stuck_s ? "current" : "slow",
-                 json_sprintf("offset %lld is unfinished after %lld s; %lld in "
-                              "flight, %lld available",
-                              field(row, "start"), age, field(row, "in_flight"),
-                              field(row, "available")));
-    }
-}
-
-static void diagnose(json_t *row, int64_t stuck_s)
-{
-    if (is_unknown(row, "end")) {
-        conclude(row, "unknown", json_string("the leader does not respond"));
-    } else if (is_unknown(row, "start")) {
-        conclude(row, "unknown",
-                 json_string("no member has fetched from it yet"));
-    } else if (field(row, "lag") == 0) {
-        conclude(row, "read", json_string(""));
-    } else if (field(row, "archiving") > 0) {
-        conclude(row, "archiving",
-                 json_sprintf("%lld not yet in the dead-letter topic; if this "
-                              "lasts, the leader's log says why",
-                              field(row, "archiving")));
-    } else if (field(row, "members") == 0) {
-        conclude(row, "gone", json_string("not assigned to a member"));
-    } else {
-        diagnose_backlog(row, stuck_s);
-    }
-}
-
-void share_report_explain(const struct cli *cli, json_t *group, int64_t stuck_s)
+void share_report_explain(const struct cli *cli, json_t *group,
+                          int64_t stuck_ms)
 {
     static const struct output_column columns[] = {
         {"TOPIC", "topic", false, false},
@@ -206,7 +170,12 @@ void share_report_explain(const struct cli *cli, json_t *group, int64_t stuck_s)
                  json_string_value(json_object_get(row, "topic")),
                  field(row, "partition"));
         json_object_set_new(row, "members", json_integer(field(counts, name)));
-        diagnose(row, stuck_s);
+        struct arena text = {0};
+        struct lag lag = lag_of(row, stuck_ms, &text);
+        json_object_set_new(row, "state",
+                            json_string(lag_state_names[lag.state]));
+        json_object_set_new(row, "why", json_string(lag.why));
+        arena_free(&text);
     }
     json_decref(counts);
     if (cli_output(cli) == OUTPUT_JSON) {

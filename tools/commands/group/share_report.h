@@ -12,6 +12,6 @@ bool share_report_add(const struct cli *cli, json_t *group, int *status);
 void share_report_print(const struct cli *cli, json_t *group);
 /* Diagnoses each partition, and prints a table or JSON. */
 void share_report_explain(const struct cli *cli, json_t *group,
-                          int64_t stuck_s);
+                          int64_t stuck_ms);
 
 #endif

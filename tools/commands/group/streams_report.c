@@ -7,8 +7,7 @@
 
 /* A task has no input in a topic with fewer partitions than there are tasks. */
 static json_t *existing_partitions(const json_t *names,
-                                   const struct rd_kafka_metadata *m,
-                                   rd_kafka_topic_partition_list_t *read)
+                                   const struct rd_kafka_metadata *m)
 {
     json_t *existing = json_array();
     for (size_t i = 0; i < json_array_size(names); i++) {
@@ -20,7 +19,6 @@ static json_t *existing_partitions(const json_t *names,
         const struct rd_kafka_metadata_topic *t = client_find_topic(m, topic);
         if (t != NULL && partition < t->partition_cnt) {
             json_array_append(existing, name);
-            rd_kafka_topic_partition_list_add(read, topic, partition);
         }
         mem_free(topic);
     }
@@ -28,7 +26,7 @@ static json_t *existing_partitions(const json_t *names,
 }
 
 bool streams_report_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
-                        rd_kafka_topic_partition_list_t *read, int *status)
+                        int *status)
 {
     const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
     if (m == NULL) {
@@ -40,7 +38,7 @@ bool streams_report_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
     {
         json_object_set_new(
             item, "partitions",
-            existing_partitions(json_object_get(item, "partitions"), m, read));
+            existing_partitions(json_object_get(item, "partitions"), m));
     }
     json_array_foreach(json_object_get(group, "topics"), i, item)
     {

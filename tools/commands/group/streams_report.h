@@ -5,10 +5,10 @@
 
 #include "tools/client/client.h"
 
-/* Adds `missing_topics` to the group, and the inputs of its active tasks to
- * `read`. False: *status is set, and the error was printed. */
+/* Adds `missing_topics` to the group, and drops the inputs that do not
+ * exist. False: *status is set, and the error was printed. */
 bool streams_report_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
-                        rd_kafka_topic_partition_list_t *read, int *status);
+                        int *status);
 void streams_report_print(const struct cli *cli, json_t *group);
 /* Prints why a group is NotReady, and nothing for any other group. */
 void streams_report_print_problem(const json_t *group);

@@ -1,12 +1,10 @@
 import { sum } from "../../lib/collections";
-import { byteRate, bytes, compact, count, plural } from "../../lib/format";
-import { useQuery } from "../../lib/query";
+import { byteRate, bytes, compact, count, plural, sentence } from "../../lib/format";
 import { link } from "../../lib/router";
-import { type Broker, useBrokers, useCluster, useController } from "../../model/cluster";
-import { loadMinIsr } from "../../model/configs";
+import { type Broker, useBrokers, useCluster } from "../../model/cluster";
 import { useGroups, useListing } from "../../model/groups";
-import { findings } from "../../model/health";
-import { ITEMS_PER_REQUEST, type Topic, useTopics } from "../../model/topics";
+import { type Health, useHealth, warnings } from "../../model/health";
+import { type Topic, useTopics } from "../../model/topics";
 import { type Usage, useHistory, useTopicUsage } from "../../model/traffic";
 import { Button } from "../../ui/controls";
 import { openDialog } from "../../ui/Dialog";
@@ -23,47 +21,48 @@ const TOP = 5;
 interface Props {
   brokers: Broker[];
   topics: Topic[];
+  health: Health;
 }
 
-function Health({ brokers, topics }: Props) {
-  const degraded = topics
-    .filter((topic) => topic.underReplicated > 0)
-    .slice(0, ITEMS_PER_REQUEST)
-    .map((topic) => topic.name);
-  const minIsr = useQuery(["min isr", degraded], () => loadMinIsr(degraded), 30_000);
-  const found = findings(brokers, useController().data, topics, minIsr.data ?? new Map());
+function Problems({ brokers, health: { problems } }: Props) {
+  const warned = brokers.flatMap((b) =>
+    warnings(b).map((reason) => ({ kind: "warning", broker_id: b.id, reason })),
+  );
+  const target = (kind: string, id: number) =>
+    id >= 0
+      ? link(["brokers", id])
+      : kind === "no-controller"
+        ? link(["brokers"])
+        : link(["topics"], { show: "unhealthy" });
   return (
     <section class="stack" aria-label="Health">
-      {found.length === 0 && (
+      {problems.length === 0 && (
         <Notice tone="good" title="The cluster is healthy.">
           Every partition has a leader, and all replicas are in sync.
         </Notice>
       )}
-      {found.map(({ tone, title, detail, path }) => (
+      {[...problems, ...warned].map(({ kind, broker_id, reason }) => (
         <Notice
-          key={title + detail}
-          tone={tone}
-          title={title}
-          action={<a href={link(path, path[0] === "topics" ? { show: "unhealthy" } : {})}>View</a>}
-        >
-          {detail}
-        </Notice>
+          key={reason}
+          tone={kind === "warning" || kind === "under-replicated" ? "warn" : "bad"}
+          title={sentence(reason)}
+          action={<a href={target(kind, broker_id)}>View</a>}
+        />
       ))}
     </section>
   );
 }
 
-function Totals({ brokers, topics }: Props) {
+function Totals({ topics, health: { up, down } }: Props) {
   const load = useHistory().data?.at(-1)?.cluster;
   const usage = useTopicUsage().data;
   const groups = useListing().data?.groups;
   const own = topics.filter((topic) => !topic.internal);
-  const down = brokers.filter((broker) => broker.state !== "up").length;
   return (
     <Stats>
       <Stat
         label="Brokers"
-        value={`${brokers.length - down} of ${brokers.length}`}
+        value={`${up} of ${up + down}`}
         note={down ? `${down} down` : "all up"}
         tone={down ? "bad" : undefined}
       />
@@ -154,14 +153,17 @@ function LaggingGroups() {
 
 export function Overview() {
   const [cluster, brokers, topics] = [useCluster(), useBrokers(), useTopics()];
-  const data = brokers.data && topics.data && { brokers: brokers.data, topics: topics.data };
-  const error = brokers.error ?? topics.error;
+  const health = useHealth();
+  const data = brokers.data &&
+    topics.data &&
+    health.data && { health: health.data, brokers: brokers.data, topics: topics.data };
+  const error = brokers.error ?? topics.error ?? health.error;
   return (
     <Page title="Overview" about={`Cluster ${cluster.data?.cluster_id ?? ""}`}>
       <Loaded query={{ data, error }}>
         {(props) => (
           <>
-            {!error && <Health {...props} />}
+            {!error && <Problems {...props} />}
             <Totals {...props} />
             <LoadCharts />
             <div class="columns">

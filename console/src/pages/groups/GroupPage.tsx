@@ -3,7 +3,7 @@ import { knownSum, unique } from "../../lib/collections";
 import { count, duration, plural, words } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { configValues, GROUP } from "../../model/configs";
-import { type Deliveries, type Group, loadGroup, summarize } from "../../model/groups";
+import { type Deliveries, type Group, lagText, loadGroup, summarize } from "../../model/groups";
 import { partitionName } from "../../model/topics";
 import { Button } from "../../ui/controls";
 import { openDialog } from "../../ui/Dialog";
@@ -22,7 +22,11 @@ function Totals({ group: { type, progress, members, assignor } }: { group: Group
     <Stats>
       {type === "share" ? (
         <>
-          <Stat label="Backlog" value={count(lag)} note={`unfinished records${caveat}`} />
+          <Stat
+            label="Backlog"
+            value={lagText({ lag, partial })}
+            note={`unfinished records${caveat}`}
+          />
           <Stat label="In flight" value={total("inFlight")} note={`${total("waiting")} delayed`} />
           <Stat
             label="Oldest record"
@@ -38,7 +42,7 @@ function Totals({ group: { type, progress, members, assignor } }: { group: Group
         </>
       ) : (
         <>
-          <Stat label="Lag" value={count(lag)} note={`unread records${caveat}`} />
+          <Stat label="Lag" value={lagText({ lag, partial })} note={`unread records${caveat}`} />
           <Stat label="Behind by" value={duration(lagMs)} note="age of the oldest unread record" />
           <Stat
             label="Partitions"
@@ -62,7 +66,7 @@ function Diagnosis({ group: { progress } }: { group: Group }) {
   if (!worst || !tone || tone === "good") return null;
   const affected = progress.filter((p) => p.verdict === worst.verdict).length;
   return (
-    <Notice tone={tone} title={`${worst.verdict} in ${plural(affected, "partition")}.`}>
+    <Notice tone={tone} title={`${words(worst.verdict)} in ${plural(affected, "partition")}.`}>
       {partitionName(worst)}: {worst.reason}
     </Notice>
   );

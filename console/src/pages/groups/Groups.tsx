@@ -1,31 +1,44 @@
 import { unique } from "../../lib/collections";
 import { duration, examples, UNKNOWN, words } from "../../lib/format";
-import { type Group, summarize, useGroups, useListing } from "../../model/groups";
-import { VERDICTS, type Verdict } from "../../model/lag";
+import {
+  type Group,
+  type Lag,
+  lagText,
+  summarize,
+  useGroups,
+  useListing,
+  VERDICTS,
+} from "../../model/groups";
 import type { Listing } from "../../model/members";
 import { Card, Name, Page } from "../../ui/layout";
 import { Badge, Empty, Incomplete, Loaded, type Tone } from "../../ui/status";
 import { type Column, FilteredTable, numeric } from "../../ui/Table";
 
-export const VERDICT_TONES: Partial<Record<Verdict, Tone>> = {
-  Stuck: "bad",
-  Blocked: "bad",
-  "No consumer": "warn",
-  Slow: "warn",
-  "Keeping up": "good",
-  "Caught up": "good",
+export const VERDICT_TONES: Partial<Record<string, Tone>> = {
+  stuck: "bad",
+  waits: "bad",
+  archiving: "warn",
+  gone: "warn",
+  slow: "warn",
+  current: "good",
+  read: "good",
 };
 
-export function verdictColumn<T>(verdictOf: (row: T) => Verdict | undefined): Column<T> {
+export function verdictColumn<T>(verdictOf: (row: T) => string | undefined): Column<T> {
   return {
     title: "Progress",
-    value: (row) => VERDICTS.indexOf(verdictOf(row) ?? "Unknown"),
+    value: (row) => VERDICTS.indexOf(verdictOf(row) ?? "unknown"),
     cell: (row) => {
       const verdict = verdictOf(row);
-      return verdict ? <Badge tone={VERDICT_TONES[verdict]}>{verdict}</Badge> : UNKNOWN;
+      return verdict ? <Badge tone={VERDICT_TONES[verdict]}>{words(verdict)}</Badge> : UNKNOWN;
     },
   };
 }
+
+export const lagColumn = <T extends Lag>(title: string): Column<T> => ({
+  ...numeric(title, (row: T) => row.lag),
+  cell: lagText,
+});
 
 export const groupRow = (group: Listing & Partial<Group>) => ({
   ...group,
@@ -40,7 +53,7 @@ export const NAME_COLUMN: Column<Row> = {
 };
 
 export const LAG_COLUMNS: Column<Row>[] = [
-  numeric("Lag", (g) => g.lag),
+  lagColumn("Lag"),
   numeric("Behind by", (g) => g.lagMs, duration),
   verdictColumn((g) => g.worst?.verdict),
 ];

@@ -6,7 +6,7 @@ import { sum, unique } from "../../lib/collections";
 import { count, examples, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { link, navigate } from "../../lib/router";
-import { type Group, summarize } from "../../model/groups";
+import { type Group, lagText, summarize } from "../../model/groups";
 import { applyReset, planReset, type Step, type Target } from "../../model/reset";
 import { partitionName } from "../../model/topics";
 import { Input, Select } from "../../ui/controls";
@@ -149,7 +149,6 @@ export function ResetOffsets({ group }: { group: Group }) {
 }
 
 export function DeleteGroup({ group }: { group: Group }) {
-  const { lag, partial } = summarize(group.progress);
   const run = async () => {
     await admin("delete_groups", { groups_names: [group.name] });
     navigate(link(["groups"]));
@@ -172,7 +171,7 @@ export function DeleteGroup({ group }: { group: Group }) {
         facts={{
           Topics: examples(topicsOf(group), 10) || "none",
           Partitions: count(group.progress.length),
-          "Unread records": `${partial ? "at least " : ""}${count(lag)}`,
+          "Unread records": lagText(summarize(group.progress)),
         }}
       />
     </FormDialog>

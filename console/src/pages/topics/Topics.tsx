@@ -2,7 +2,7 @@ import { useMemo } from "preact/hooks";
 import { groupBy } from "../../lib/collections";
 import { byteRate, bytes, compact, count } from "../../lib/format";
 import { useParam } from "../../lib/router";
-import { type Group, summarize, useGroups } from "../../model/groups";
+import { type Group, type Lag, summarize, useGroups } from "../../model/groups";
 import { type Topic, useTopics } from "../../model/topics";
 import { type Usage, useTopicUsage } from "../../model/traffic";
 import { Button, Segments } from "../../ui/controls";
@@ -10,6 +10,7 @@ import { openDialog } from "../../ui/Dialog";
 import { Card, Name, Page } from "../../ui/layout";
 import { Badge, Empty, Loaded } from "../../ui/status";
 import { type Column, FilteredTable, numeric } from "../../ui/Table";
+import { lagColumn } from "../groups/Groups";
 import { CreateTopic } from "./dialogs";
 
 export function TopicState({ topic: { offline, underReplicated } }: { topic: Topic }) {
@@ -19,7 +20,7 @@ export function TopicState({ topic: { offline, underReplicated } }: { topic: Top
   return <Badge tone="good">Healthy</Badge>;
 }
 
-const COLUMNS: Column<Topic & { usage?: Usage; lag?: number }>[] = [
+const COLUMNS: Column<Topic & Lag & { usage?: Usage }>[] = [
   { title: "Topic", value: (t) => t.name, cell: (t) => <Name kind="topics" name={t.name} /> },
   {
     title: "State",
@@ -32,16 +33,19 @@ const COLUMNS: Column<Topic & { usage?: Usage; lag?: number }>[] = [
   numeric("Records/s", (t) => t.usage?.recordsIn, compact),
   numeric("Produced", (t) => t.usage?.bytesIn, byteRate),
   numeric("Consumed", (t) => t.usage?.bytesOut, byteRate),
-  numeric("Highest lag", (t) => t.lag),
+  lagColumn("Highest lag"),
 ];
 
-function highestLags(groups: Group[] = []): Map<string, number> {
-  const lags = new Map<string, number>();
+function highestLags(groups: Group[] = []): Map<string, Lag> {
+  const lags = new Map<string, Lag>();
   for (const [topic, progress] of groups.flatMap((group) => [
     ...groupBy(group.progress, (p) => p.topic),
   ])) {
-    const { lag } = summarize(progress);
-    if (lag !== undefined) lags.set(topic, Math.max(lag, lags.get(topic) ?? 0));
+    const [{ lag, partial }, other] = [summarize(progress), lags.get(topic)];
+    lags.set(topic, {
+      lag: Math.max(lag ?? 0, other?.lag ?? 0),
+      partial: partial || lag === undefined || other?.partial,
+    });
   }
   return lags;
 }
@@ -57,7 +61,7 @@ export function Topics() {
           ? t.offline + t.underReplicated > 0
           : t.internal === (show === "internal"),
       )
-      .map((t) => ({ ...t, usage: usage?.get(t.id), lag: lags.get(t.name) }));
+      .map((t) => ({ ...t, usage: usage?.get(t.id), ...lags.get(t.name) }));
   }, [topics.data, usage, groups, show]);
   return (
     <Page

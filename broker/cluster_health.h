@@ -1,0 +1,82 @@
+/* Whether the cluster is healthy, and why not. The rule is pure. A broker
+ * applies it to its metadata and peer status, for the metrics, the REST API and
+ * the console. `flotilla cluster health` applies it to what a client can
+ * observe, so that it also works without a majority and with Apache Kafka. */
+#ifndef BROKER_CLUSTER_HEALTH_H
+#define BROKER_CLUSTER_HEALTH_H
+
+#include "base/arena.h"
+#include "metadata/image/image.h"
+#include "metadata/limits.h"
+
+enum problem_kind { /* in the order of a report */
+                    PROBLEM_UNFIT,
+                    PROBLEM_NO_CONTROLLER,
+                    PROBLEM_BROKER_DOWN,
+                    PROBLEM_CORRUPT,
+                    PROBLEM_DISK_FULL,
+                    PROBLEM_LEADERLESS,
+                    PROBLEM_UNDER_REPLICATED,
+                    PROBLEM_UNDER_MIN_ISR,
+                    PROBLEM_KINDS
+};
+extern const char *const problem_kind_names[PROBLEM_KINDS];
+
+/* Counts partitions, and names the first few: ": orders/3, orders/9". */
+#define PARTITION_EXAMPLES_MAX 3
+struct partition_examples {
+    int n;
+    char names[400];
+};
+void partition_examples_add(struct partition_examples *e, const char *topic,
+                            int32_t partition);
+
+struct cluster_health { /* starts zeroed, except for `arena` */
+    struct arena *arena;
+    struct problem {
+        enum problem_kind kind;
+        node_id broker; /* -1: it is not about one broker */
+        const char *reason;
+        struct problem *next;
+    } * problems; /* NULL: healthy */
+    int n_problems, brokers_up, partitions;
+    struct partition_examples leaderless, under_replicated, under_min_isr;
+};
+
+struct broker_facts {
+    node_id node;
+    bool up;
+    bool drained; /* of all replicas, so that it may be stopped */
+    const char *unfit_cause, *unfit_detail; /* NULL: it has no fault */
+    /* NULL: it does not have this problem. Otherwise details, or "". */
+    const char *corrupt, *disk_full;
+};
+void cluster_health_add_broker(struct cluster_health *h,
+                               const struct broker_facts *b);
+/* The replicas that a move is still adding do not count. */
+struct partition_facts {
+    bool has_leader;
+    int replicas, in_sync, min_isr;
+};
+void cluster_health_add_partition(struct cluster_health *h, const char *topic,
+                                  int32_t partition, struct partition_facts p);
+void cluster_health_finish(struct cluster_health *h, bool has_controller);
+
+/* ---- a broker's view (shard/shard_health.c) ------------------------------ */
+struct broker_shard;
+struct health_walk {
+    struct cluster_health health;
+    /* Selects the topics that count. NULL: all. */
+    bool (*visible)(void *arg, const struct image_topic *topic);
+    void *arg;
+    /* private */
+    char topic[TOPIC_NAME_MAX + 2];
+    int32_t partition;
+    int n_missed;
+    node_id missed[LIMIT_BROKERS]; /* brokers that are down and have replicas */
+};
+/* Checks the next few partitions, on the shard's thread. Returns the work done,
+ * or 0 when `health` has become complete. */
+int shard_health_step(struct broker_shard *s, struct health_walk *w);
+
+#endif

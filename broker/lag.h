@@ -1,0 +1,51 @@
+/* The lag of a group in one partition, and its reason. The metrics, the REST
+ * API, the console and the command line all show these results. Pure. */
+#ifndef BROKER_LAG_H
+#define BROKER_LAG_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/arena.h"
+
+/* Consumers commit every few seconds, so a younger lag is normal. */
+#define LAG_STUCK_MS 30000
+
+enum lag_state {
+    LAG_READ,
+    LAG_CURRENT,
+    LAG_SLOW,
+    LAG_UNKNOWN,
+    LAG_GONE,
+    LAG_WAITS,
+    LAG_STUCK,
+    LAG_DELAYED,
+    LAG_ARCHIVING,
+    LAG_STATES
+};
+extern const char *const lag_state_names[LAG_STATES];
+
+/* Times are ages. -1: there is none, or it is unknown. */
+struct lag_facts {
+    int64_t committed;
+    int64_t committed_ms, moved_ms; /* the last commit; the last new offset */
+    int64_t silent_ms;              /* the last heartbeat of the owner */
+    int64_t start, stable, end;     /* log start, last stable, high watermark */
+    int64_t unread, unread_ms; /* the first unread record that is no marker */
+};
+
+struct lag {
+    enum lag_state state;
+    /* 0 if the state is unknown; negative for a commit beyond the end. */
+    int64_t records;
+    const char *why; /* in `text`; NULL if that is NULL */
+};
+struct lag lag_of_consumer(const struct lag_facts *f, int64_t stuck_ms,
+                           struct arena *text);
+struct share_stats;
+struct lag lag_of_share(const struct share_stats *s, int64_t age_ms,
+                        bool assigned, int64_t stuck_ms, struct arena *text);
+/* -1 without a timestamp, and 0 for one in the future. */
+int64_t lag_age_ms(int64_t timestamp_ms, int64_t now_ms);
+
+#endif

@@ -1,0 +1,115 @@
+/* Collects the facts for cluster_health.h from metadata and peer status. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/broker_impl.h"
+#include "broker/cluster_health.h"
+#include "broker/peers/fitness_text.h"
+#include "broker/peers/peer_status.h"
+#include "metadata/controller/dedicated_controllers.h"
+#include "metadata/image/config_effective.h"
+#include "metadata/placement/drain.h"
+
+#define PARTITIONS_PER_STEP 64
+
+/* Without a controller, no broker is declared down. */
+static bool is_up(const struct broker_shard *s, node_id node)
+{
+    return shard_broker_is_up(s, node) &&
+           (!atomic_load(&s->broker->controller_lost) ||
+            peer_status_is_reached(s->peer_status, node));
+}
+
+static bool is_missed(struct health_walk *w, node_id node)
+{
+    return peer_status_nodes_have(
+        &(struct peer_status_nodes){w->n_missed, w->missed}, node);
+}
+
+static bool is_being_added(const struct image_move *move, node_id node)
+{
+    for (int i = 0; move != NULL && i < move->n_origin; i++) {
+        if (move->origin[i].node == node) {
+            return false;
+        }
+    }
+    return move != NULL;
+}
+
+static void add_partition(struct broker_shard *s, struct health_walk *w,
+                          const struct image_topic *t)
+{
+    const struct partition_id id = {.topic = t->id, .partition = w->partition};
+    const struct image_partition *p = &t->partitions[id.partition];
+    const struct image_move *move = image_move(s->image, &id);
+    node_id leader;
+    int32_t epoch;
+    shard_leader_of(s, t, id.partition, &leader, &epoch);
+    struct partition_facts f = {.has_leader = is_up(s, leader)};
+    for (int i = 0; i < p->n_replicas; i++) {
+        node_id node = p->replicas[i].node;
+        bool up = is_up(s, node);
+        f.replicas += !is_being_added(move, node);
+        f.in_sync += up && shard_replica_is_in_sync(s, &id, leader, node);
+        if (!up && w->n_missed < LIMIT_BROKERS && !is_missed(w, node)) {
+            w->missed[w->n_missed++] = node;
+        }
+    }
+    if (f.in_sync < f.replicas) {
+        f.min_isr = atoi(config_topic_effective(
+            s->image, t, broker_current_config(s->broker),
+            broker_node(s->broker),
+            config_key_find(CONFIG_TOPIC, "min.insync.replicas"), &(int){0}));
+    }
+    cluster_health_add_partition(&w->health, t->name, id.partition, f);
+}
+
+static void add_broker(struct broker_shard *s, struct health_walk *w,
+                       node_id node)
+{
+    char detail[FITNESS_TEXT_SIZE];
+    struct fitness fitness = peer_status_fitness(s->peer_status, node);
+    struct broker_facts f = {
+        .node = node,
+        .up = is_up(s, node),
+        .drained = image_drain(s->image, node) >= DRAIN_REPLICAS &&
+                   !is_missed(w, node),
+        .corrupt = peer_status_is_corrupt(s->peer_status, node) ? "" : NULL,
+        .disk_full = peer_status_is_full(s->peer_status, node) ? "" : NULL};
+    if (fitness_is_faulty(fitness)) {
+        fitness_describe(fitness, detail, sizeof detail);
+        f.unfit_cause = fitness_cause_name(fitness.cause);
+        f.unfit_detail = detail;
+    }
+    cluster_health_add_broker(&w->health, &f);
+}
+
+int shard_health_step(struct broker_shard *s, struct health_walk *w)
+{
+    const struct image_topic *const *topics = NULL;
+    int at = image_topics_place(s->image, w->topic), work = 1;
+    if (at == image_topics(s->image, &topics)) {
+        const struct image_broker *const *brokers = NULL;
+        for (int i = 0, n = image_brokers(s->image, &brokers); i < n; i++) {
+            if (!is_dedicated_controller(brokers[i])) {
+                add_broker(s, w, brokers[i]->node);
+            }
+        }
+        cluster_health_finish(&w->health,
+                              !atomic_load(&s->broker->controller_lost));
+        return 0;
+    }
+    const struct image_topic *t = topics[at];
+    int32_t n =
+        w->visible == NULL || w->visible(w->arg, t) ? t->n_partitions : 0;
+    w->partition = strcmp(w->topic, t->name) == 0 ? w->partition : 0;
+    for (; w->partition < n && work <= PARTITIONS_PER_STEP;
+         w->partition++, work++) {
+        add_partition(s, w, t);
+    }
+    /* With a space appended, the name sorts just before the next topic. */
+    snprintf(w->topic, sizeof w->topic, "%s%s", t->name,
+             w->partition < n ? "" : " ");
+    return work;
+}

@@ -1,0 +1,251 @@
+#include "tools/commands/group/group_lag.h"
+
+#include <stdlib.h>
+
+#include "net/api/groups/explain_group.h"
+#include "schema/apis.h"
+#include "tools/client/coordinator_call.h"
+#include "tools/commands/group/group_call.h"
+#include "tools/commands/group/membership.h"
+#include "tools/commands/txn/txn_hanging.h"
+#include "tools/query/where.h"
+
+typedef struct explain_group_response_offset offset;
+
+struct report {
+    const struct cli *cli;
+    bool explain;
+    struct arena arena;
+    struct explain_group_response lags;
+    json_t *owners;       /* members, by "topic/partition" */
+    json_t *transactions; /* open ones, by topic; fetched on demand */
+};
+
+static long long field(const json_t *row, const char *key)
+{
+    return json_integer_value(json_object_get(row, key));
+}
+
+static json_t *number(int64_t n, int64_t unit)
+{
+    return n < 0 ? json_null() : json_integer(n / unit);
+}
+
+static void index_members(struct report *r, const json_t *group)
+{
+    size_t i, k;
+    json_t *member, *partition;
+    json_array_foreach(json_object_get(group, "members"), i, member)
+    {
+        const char *id = json_string_value(json_object_get(member, "member"));
+        for (int m = 0; r->explain && m < r->lags.n_members; m++) {
+            if (wire_str_is(r->lags.members[m].member_id, id)) {
+                json_object_set_new(member, "silent",
+                                    number(r->lags.members[m].silent_ms, 1000));
+            }
+        }
+        json_array_foreach(json_object_get(member, "partitions"), k, partition)
+        {
+            json_object_set(r->owners, json_string_value(partition), member);
+        }
+    }
+}
+
+static json_t *owner_of(struct report *r, const offset *o)
+{
+    return json_object_get(
+        r->owners, arena_printf(&r->arena, "%.*s/%d", o->topic.n, o->topic.p,
+                                o->partition));
+}
+
+/* An open transaction that starts at or before `last`, or NULL. */
+static json_t *open_transaction(struct report *r, const offset *o, int64_t last)
+{
+    size_t i;
+    json_t *t;
+    const char *topic = arena_printf(&r->arena, "%.*s", o->topic.n, o->topic.p);
+    if (json_object_get(r->transactions, topic) == NULL) {
+        t = txn_open_in(r->cli, topic);
+        json_object_set_new(r->transactions, topic,
+                            t != NULL ? t : json_null());
+    }
+    json_array_foreach(json_object_get(r->transactions, topic), i, t)
+    {
+        if (field(t, "partition") == o->partition &&
+            field(t, "first") <= last) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
+/* ---- Apache Kafka and earlier releases ----------------------------------- */
+static void add_assigned(struct report *r,
+                         rd_kafka_topic_partition_list_t *list)
+{
+    const char *name;
+    json_t *member;
+    json_object_foreach(r->owners, name, member)
+    {
+        char *topic = arena_strdup(&r->arena, name),
+             *slash = strrchr(topic, '/');
+        int32_t partition = (int32_t)strtol(slash + 1, NULL, 10);
+        *slash = '\0';
+        if (!rd_kafka_topic_partition_list_find(list, topic, partition)) {
+            rd_kafka_topic_partition_list_add(list, topic, partition);
+        }
+    }
+}
+
+/* Replaces the coordinator's rows, if any, with rows that have all facts. */
+static int collect(struct report *r, rd_kafka_t *rk)
+{
+    int status;
+    rd_kafka_topic_partition_list_t *list =
+        group_committed(r->cli, rk, cli_argument(r->cli, 0), &status);
+    if (list == NULL) {
+        return status;
+    }
+    add_assigned(r, list);
+    (void)explain_group_complete(&r->lags, 0, NULL); /* sorts */
+    offset *rows = arena_array(&r->arena, (size_t)list->cnt + 1, sizeof *rows);
+    const rd_kafka_topic_partition_t *p = list->elems;
+    for (int i = 0; i < list->cnt; i++) {
+        struct wire_str topic =
+            wire_str_of(arena_strdup(&r->arena, p[i].topic));
+        rows[i] = *explain_group_find(&r->lags, topic, p[i].partition);
+        rows[i].topic = topic;
+        rows[i].partition = p[i].partition;
+        rows[i].offset = p[i].offset;
+        rows[i].state = WIRE_NULL_STR;
+    }
+    (void)where_ask(r->cli, rk, RD_KAFKA_OFFSET_BEGINNING, list, false);
+    for (int i = 0; i < list->cnt; i++) {
+        rows[i].start = p[i].err ? -1 : p[i].offset;
+    }
+    (void)where_ask(r->cli, rk, RD_KAFKA_OFFSET_END, list, false);
+    for (offset *o = rows; o < rows + list->cnt; o++, p++) {
+        const json_t *owner = owner_of(r, o);
+        o->end = p->err || o->start < 0 ? -1
+                 : p->offset > o->end   ? p->offset
+                                        : o->end;
+        const json_t *t = r->explain && o->offset < o->end
+                              ? open_transaction(r, o, o->offset)
+                              : NULL;
+        o->stable = t != NULL ? field(t, "first") : -1;
+        o->silent_ms = owner != NULL ? 1000 * field(owner, "silent") : -1;
+    }
+    r->lags.offsets = rows;
+    r->lags.n_offsets = list->cnt;
+    rd_kafka_topic_partition_list_destroy(list);
+    return EXIT_DONE;
+}
+
+/* ---- output -------------------------------------------------------------- */
+/* Only the transaction coordinators know the id of a blocking transaction. */
+static json_t *why_of(struct report *r, const offset *o)
+{
+    const json_t *t = wire_str_is(o->state, "waits")
+                          ? open_transaction(r, o, o->stable)
+                          : NULL;
+    const char *id = json_string_value(json_object_get(t, "transaction"));
+    return id != NULL
+               ? json_sprintf("%.*s (transactional id %s)", o->why.n, o->why.p,
+                              id)
+               : json_sprintf(
+                     "%.*s%s", o->why.n, o->why.p,
+                     t != NULL ? ": see `flotilla txn list --hanging`" : "");
+}
+
+static json_t *row_of(struct report *r, const offset *o)
+{
+    json_t *row = json_pack(
+        "{s:o, s:i, s:o, s:o, s:o, s:o}", "topic",
+        output_bytes(o->topic.p, (size_t)o->topic.n), "partition", o->partition,
+        "committed", number(o->offset, 1), "end", number(o->end, 1), "lag",
+        wire_str_is(o->state, "unknown") ? json_null() : json_integer(o->lag),
+        "seconds",
+        number(wire_str_is(o->state, "read") ? 0 : o->unread_ms, 1000));
+    if (r->explain) {
+        json_object_update_new(
+            row, json_pack("{s:o, s:o, s:O?, s:s#, s:o}", "committed_ago",
+                           number(o->committed_ms, 1000), "moved_ago",
+                           number(o->moved_ms, 1000), "member",
+                           json_object_get(owner_of(r, o), "client"), "state",
+                           o->state.p, o->state.n, "why", why_of(r, o)));
+    }
+    return row;
+}
+
+static void add_rows(struct report *r, json_t *group, int64_t stuck_ms)
+{
+    struct group_lag total =
+        explain_group_complete(&r->lags, stuck_ms, &r->arena);
+    json_t *rows = json_array();
+    for (int i = 0; i < r->lags.n_offsets; i++) {
+        const offset *o = &r->lags.offsets[i];
+        if (o->offset >= 0 || owner_of(r, o) != NULL ||
+            (r->explain && wire_str_is(o->state, "unknown"))) {
+            json_array_append_new(rows, row_of(r, o));
+        }
+    }
+    json_object_update_new(
+        group,
+        json_pack("{s:I, s:i, s:o}", "lag", (json_int_t)total.records,
+                  "unknown_partitions", total.n_unknown, "offsets", rows));
+}
+
+static int16_t explain_error(const void *response)
+{
+    return ((const struct explain_group_response *)response)->error_code;
+}
+
+int group_lag_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
+                  int64_t stuck_ms)
+{
+    const char *name = cli_argument(cli, 0);
+    struct report r = {.cli = cli,
+                       .explain = stuck_ms != GROUP_LAG_ONLY,
+                       .owners = json_object(),
+                       .transactions = json_object()};
+    const struct explain_group_request in = {wire_str_of(name), stuck_ms};
+    struct coordinator_call call = {.name = name,
+                                    .api = API_EXPLAIN_GROUP,
+                                    .request = &in,
+                                    .response = &r.lags,
+                                    .error_of = explain_error};
+    bool explained = coordinator_try(cli, &call);
+    if (!explained) {
+        r.lags = (struct explain_group_response){0};
+    }
+    index_members(&r, group);
+    bool complete = r.lags.n_offsets > 0 && r.lags.offsets->state.n > 0;
+    int status = complete ? EXIT_DONE : collect(&r, rk);
+    if (status == EXIT_DONE && r.lags.n_offsets == 0 && group_is_dead(group)) {
+        status = client_no_group(cli, name);
+    } else if (status == EXIT_DONE && r.explain && !explained) {
+        status = cli_fail(cli, EXIT_REFUSED,
+                          "The coordinator of group %s cannot explain its lag: "
+                          "it runs an older release, or the coordinator is "
+                          "changing. Retry, or use `flotilla group describe`.",
+                          name);
+    }
+    add_rows(&r, group, stuck_ms);
+    if (explained) {
+        coordinator_call_free(&call);
+    }
+    json_decref(r.owners);
+    json_decref(r.transactions);
+    arena_free(&r.arena);
+    return status;
+}
+
+void group_lag_print(const json_t *group)
+{
+    long long n = field(group, "unknown_partitions");
+    printf("lag %lld", field(group, "lag"));
+    if (n > 0) {
+        printf(" or more (unknown in %lld partition%s)", n, n == 1 ? "" : "s");
+    }
+    putchar('\n');
+}
