@@ -13,6 +13,9 @@
 #define LIMIT_SOURCE_RESPONSE ((size_t)LIMIT_ENTRY_BYTES + ((size_t)2 << 20))
 /* Bytes of its decoded structs: Metadata of about 300,000 partitions. */
 #define LIMIT_SOURCE_DECODED ((size_t)32 << 20)
+/* The same for a command, which has its process to itself. */
+#define LIMIT_COMMAND_RESPONSE ((size_t)64 << 20)
+#define LIMIT_COMMAND_DECODED ((size_t)256 << 20)
 /* Bytes of a response during version negotiation and login. */
 #define LIMIT_SOURCE_LOGIN_RESPONSE ((size_t)64 << 10)
 /* Bytes of responses that one shard holds, for all links. Beyond it, Fetch

@@ -1,11 +1,13 @@
 #include "auth/kerberos/gss.h"
 
 #include <dlfcn.h>
+#include <stdatomic.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/env/memory_file.h"
 #include "base/mem.h"
 
 #define LIBRARY "libgssapi_krb5.so.2"
@@ -95,6 +97,12 @@ struct gss {
     /* NOLINTEND(bugprone-macro-parentheses) */
     credential_t credential;
     char *realm;
+    char cache[48]; /* the name of a private ticket cache, or "" */
+    int keytab_fd;  /* with such a cache: the keytab, in memory */
+    int (*init_context)(void **context);
+    int (*cc_resolve)(void *context, const char *name, void **cache);
+    int (*cc_destroy)(void *context, void *cache);
+    void (*free_context)(void *context);
 };
 
 struct gss_talk {
@@ -115,9 +123,12 @@ static bool load(struct gss *g)
     const struct {
         const char *name;
         void *to;
-    } functions[] = {
+    } functions[] = {{"krb5_init_context", &g->init_context},
+                     {"krb5_cc_resolve", &g->cc_resolve},
+                     {"krb5_cc_destroy", &g->cc_destroy},
+                     {"krb5_free_context", &g->free_context},
 #define X(name, arguments) {"gss_" #name, &g->name},
-        FUNCTIONS(X)
+                     FUNCTIONS(X)
 #undef X
     };
     bool all = true;
@@ -277,6 +288,46 @@ enum err gss_client_new(const char *principal, const char *keytab,
     return ERR_OK;
 }
 
+enum err gss_client_from_keytab(const char *principal, const void *keytab,
+                                size_t size, struct gss **out, char *why,
+                                size_t why_size)
+{
+    static atomic_ullong n_caches;
+    struct gss *g;
+    char path[48];
+    if (open_library(&g, why, why_size) != ERR_OK) {
+        return ERR_INVALID;
+    }
+    g->keytab_fd = memory_file_open(keytab, size);
+    snprintf(path, sizeof path, "FILE:/proc/self/fd/%d", g->keytab_fd);
+    snprintf(g->cache, sizeof g->cache, "MEMORY:flotilla-%llu",
+             atomic_fetch_add(&n_caches, 1));
+    const struct setting list[] = {{"client_keytab", path},
+                                   {"ccache", g->cache}};
+    snprintf(why, why_size, "the keytab cannot be held in memory");
+    if (g->keytab_fd < 0 ||
+
+        acquire(g, principal, &name_principal, FOR_CALLING,
+                &(struct settings){2, list}, why, why_size) != ERR_OK) {
+        gss_free(g);
+        return ERR_INVALID;
+    }
+    *out = g;
+    return ERR_OK;
+}
+
+static void destroy_private_cache(const struct gss *g)
+{
+    void *context, *cache;
+    if (g->init_context(&context) == 0) {
+        if (g->cc_resolve(context, g->cache, &cache) == 0) {
+            (void)g->cc_destroy(context, cache);
+        }
+        g->free_context(context);
+    }
+    memory_file_close(g->keytab_fd);
+}
+
 void gss_free(struct gss *g)
 {
     uint32_t minor;
@@ -285,6 +336,9 @@ void gss_free(struct gss *g)
     }
     if (g->credential != NULL) {
         (void)g->release_cred(&minor, &g->credential);
+    }
+    if (g->cache[0] != '\0') {
+        destroy_private_cache(g);
     }
     if (g->library != NULL) {
         (void)dlclose(g->library);

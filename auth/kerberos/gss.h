@@ -27,6 +27,12 @@ MUST_USE enum err gss_service_new(const struct gss_service *service,
  * principal. */
 MUST_USE enum err gss_client_new(const char *principal, const char *keytab,
                                  struct gss **out, char *why, size_t why_size);
+/* The same from a keytab's contents. It shares no tickets with the process or
+ * with other credentials. */
+MUST_USE enum err gss_client_from_keytab(const char *principal,
+                                         const void *keytab, size_t size,
+                                         struct gss **out, char *why,
+                                         size_t why_size);
 void gss_free(struct gss *g); /* accepts NULL */
 /* The default realm, or "" if there is none. */
 const char *gss_realm(const struct gss *g);

@@ -171,9 +171,10 @@ static void parse_response(struct https_get *g, bool ended)
         return;
     }
     g->status = answer.status;
-    if (answer.status / 100 == 3 && answer.location_size > 0) {
+    if (g->form == NULL && answer.status / 100 == 3 &&
+        answer.location_size > 0) {
         redirect(g, &answer);
-    } else if (answer.status != 200) {
+    } else if (g->form == NULL && answer.status != 200) {
         char why[64];
         snprintf(why, sizeof why, "the server returned HTTP status %d",
                  answer.status);
@@ -255,17 +256,26 @@ static void send_request(struct https_get *g)
     bool authorize = g->authorization != NULL && g->n_redirects == 0;
     const char *secret = authorize ? g->authorization : "";
     size_t target = strcspn(path, "#");
-    size_t room = strlen(g->url) + strlen(secret) + 200;
+    const char *form = g->form != NULL ? g->form : "";
+    char content[100] = "";
+    if (g->form != NULL) {
+        snprintf(content, sizeof content,
+                 "Content-Type: application/x-www-form-urlencoded\r\n"
+                 "Content-Length: %zu\r\n",
+                 strlen(form));
+    }
+    size_t room = strlen(g->url) + strlen(secret) + strlen(form) + 300;
     uint64_t now = env_now_ms(g->env);
     g->over = false;
     g->size = 0;
     g->request = mem_alloc(room);
     snprintf(g->request, room,
-             "GET %s%.*s HTTP/1.1\r\nHost: %.*s%s%s\r\n"
+             "%s %s%.*s HTTP/1.1\r\nHost: %.*s%s%s\r\n"
              "Accept: application/json, application/jwk-set+json, */*;q=0.1\r\n"
-             "User-Agent: flotilla\r\nConnection: close\r\n\r\n",
-             path[0] == '/' ? "" : "/", (int)target, path, (int)(path - host),
-             host, authorize ? "\r\nAuthorization: " : "", secret);
+             "User-Agent: flotilla\r\nConnection: close\r\n%s\r\n%s",
+             g->form != NULL ? "POST" : "GET", path[0] == '/' ? "" : "/",
+             (int)target, path, (int)(path - host), host,
+             authorize ? "\r\nAuthorization: " : "", secret, content, form);
     env_timer_start(&g->deadline, g->ends_ms > now ? g->ends_ms - now : 0);
     g->stream = https_url_is_plain(g->url)
                     ? env_stream_connect(g->env, address, &ops, g)
@@ -278,6 +288,7 @@ void https_get_begin(struct https_get *g, struct env_tls *tls,
     *g = (struct https_get){.cb = g->cb,
                             .arg = g->arg,
                             .authorization = g->authorization,
+                            .form = g->form,
                             .env = g->env,
                             .tls = tls,
                             .context = context,

@@ -14,6 +14,9 @@ struct https_get {
     void *arg;
     /* The Authorization header, or NULL. It is not sent after a redirect. */
     const char *authorization;
+    /* If not NULL, this form is sent by POST. No redirect is followed then, and
+     * `cb` gets the body whatever the status is. */
+    const char *form;
     int status; /* of the last response; 0: there was none */
     /* private */
     struct env *env;

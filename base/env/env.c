@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/env/env_impl.h"
 #include "base/env/env_peer.h"
+#include "base/env/env_redirect.h"
 #include "base/env/env_thread.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -548,6 +549,14 @@ void env_stream_start(struct env_stream *stream,
     stream->ops = ops;
     stream->arg = arg;
     stream->impl->start(stream);
+}
+
+void env_stream_redirect(struct env_stream *stream,
+                         const struct env_stream_ops *ops, void *arg)
+{
+    ASSERT(stream->ops != NULL);
+    stream->ops = ops;
+    stream->arg = arg;
 }
 
 void env_stream_resume(struct env_stream *stream)

@@ -10,9 +10,10 @@ struct env_uv_options {
      * alone. For one env of a process (shard 0). */
     void (*on_signal)(void *arg, int signo);
     void *arg;
-    unsigned shard; /* its number, for the log */
-    bool no_shard;  /* no client waits for it: long turns are not told of */
-    bool io_uring;  /* use it if the kernel allows it */
+    unsigned shard;     /* its number, for the log */
+    bool no_shard;      /* no client waits for it: long turns are not told of */
+    bool io_uring;      /* use it if the kernel allows it */
+    bool every_address; /* of a host name is tried, until one connects */
 };
 
 /* NULL options are all zero. Ignores SIGPIPE for the process. Never NULL. */

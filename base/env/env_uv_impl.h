@@ -133,6 +133,9 @@ typedef void (*uv_lookup_cb)(void *arg, const struct sockaddr *sa);
  * the env's thread, once, unless it was cancelled. */
 struct uv_lookup *uv_lookup_begin(struct uv_env *env, const char *host,
                                   uint16_t port, uv_lookup_cb done, void *arg);
+/* The `i`th further address that the latest lookup of a host has found. */
+bool uv_lookup_other(const char *host, uint16_t port, unsigned i,
+                     struct sockaddr_storage *sa);
 void uv_lookup_cancel(struct uv_lookup *lookup);
 /* The same, blocking, and only if this process never knew it. */
 bool uv_lookup_wait(const char *host, uint16_t port,

@@ -23,12 +23,20 @@
 /* Enough for the name service modules that the process may load. */
 #define STACK_BYTES ((size_t)1 << 20)
 
+#define OTHERS_MAX 8
+
+struct others {
+    struct sockaddr_in6 list[OTHERS_MAX]; /* or IPv4 */
+    unsigned n;
+};
+
 struct host_name {
     char host[LIMIT_ADDRESS];        /* "": free */
     struct sockaddr_storage address; /* the last resolved address */
     bool known;                      /* `address` is valid */
     bool restored; /* by env_uv_host_restore, and not confirmed since */
     bool queued, running, slow;
+    struct others others;
     uint64_t queued_ms;
     uint64_t asked; /* sequence number of the last request */
     struct uv_lookup *waiting;
@@ -178,7 +186,8 @@ static void on_timeout(struct env_timer *timer)
 
 /* ---- the threads --------------------------------------------------------- */
 /* Returns the result of getaddrinfo. */
-static int resolve(const char *host, struct sockaddr_storage *address)
+static int resolve(const char *host, struct sockaddr_storage *address,
+                   struct others *others)
 {
     struct addrinfo *list = NULL;
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
@@ -189,6 +198,12 @@ static int resolve(const char *host, struct sockaddr_storage *address)
     memset(address, 0, sizeof *address);
     const struct addrinfo *found = uv_address_choose(list);
     memcpy(address, found->ai_addr, found->ai_addrlen);
+    for (const struct addrinfo *a = list; a != NULL && others->n < OTHERS_MAX;
+         a = a->ai_next) {
+        if (a != found && a->ai_addrlen <= sizeof *others->list) {
+            memcpy(&others->list[others->n++], a->ai_addr, a->ai_addrlen);
+        }
+    }
     freeaddrinfo(list);
     return 0;
 }
@@ -205,8 +220,10 @@ static void name_resolve(struct host_name *n)
     n->running = true;
     n_slow += slow;
     pthread_mutex_unlock(&mutex);
-    int error = resolve(host, &address);
+    struct others others = {0};
+    int error = resolve(host, &address, &others);
     pthread_mutex_lock(&mutex);
+    n->others = others;
     n_slow -= slow;
     n->running = false;
     n->slow = (uv_hrtime() - from) / 1000000 > LIMIT_LOOKUP_MS;
@@ -312,6 +329,20 @@ struct uv_lookup *uv_lookup_begin(struct uv_env *env, const char *host,
     return l;
 }
 
+bool uv_lookup_other(const char *host, uint16_t port, unsigned i,
+                     struct sockaddr_storage *sa)
+{
+    pthread_mutex_lock(&mutex);
+    const struct host_name *n = name_find(host);
+    bool found = n != NULL && i < n->others.n;
+    if (found) {
+        memcpy(sa, &n->others.list[i], sizeof *n->others.list);
+        port_set(sa, port);
+    }
+    pthread_mutex_unlock(&mutex);
+    return found;
+}
+
 static bool is_local(const struct sockaddr_storage *address)
 {
     int fd = socket(address->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -354,7 +385,7 @@ bool uv_lookup_wait(const char *host, uint16_t port,
         *sa = n->address;
     }
     pthread_mutex_unlock(&mutex);
-    if (!found && resolve(host, sa) == 0) {
+    if (!found && resolve(host, sa, &(struct others){0}) == 0) {
         found = true;
         pthread_mutex_lock(&mutex);
         n = name_find(host);

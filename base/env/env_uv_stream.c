@@ -42,6 +42,9 @@ struct tcp_stream {
     bool read_ended;
     bool closing;
     bool handle_closed;
+    bool reopening; /* its handle closes, to try another address */
+    unsigned n_reopened;
+    enum err first_failure;
     struct tcp_stream *prev, *next;
 };
 
@@ -223,6 +226,52 @@ static void cancel_waiting(struct tcp_stream *s)
     s->waiting_end = &s->waiting;
 }
 
+static void connect_to(struct tcp_stream *s, const struct sockaddr *sa);
+static void on_stream_closed(uv_handle_t *handle);
+
+static bool next_address(const struct tcp_stream *s,
+                         struct sockaddr_storage *sa)
+{
+    char host[LIMIT_ADDRESS];
+    uint16_t port;
+    return env_of(s)->options.every_address &&
+           env_address_split(s->base.peer, host, &port) &&
+           uv_lookup_other(host, port, s->n_reopened, sa);
+}
+
+static void reopen(uv_handle_t *handle)
+{
+    struct tcp_stream *s = handle->data;
+    struct sockaddr_storage sa;
+    s->reopening = false;
+    if (s->closing) {
+        on_stream_closed(handle);
+        return;
+    }
+    int status = uv_tcp_init(&env_of(s)->loop, &s->tcp);
+    ASSERT(status == 0);
+    if (next_address(s, &sa)) {
+        s->n_reopened++;
+        connect_to(s, (struct sockaddr *)&sa);
+    } else {
+        connect_failed(s, s->first_failure);
+    }
+}
+
+static void address_failed(struct tcp_stream *s, int status)
+{
+    struct sockaddr_storage sa;
+    if (s->n_reopened == 0) {
+        s->first_failure = err_from_uv(status);
+    }
+    s->reopening = next_address(s, &sa);
+    if (s->reopening) {
+        uv_close((uv_handle_t *)&s->tcp, reopen);
+    } else {
+        connect_failed(s, s->first_failure);
+    }
+}
+
 static void on_connect(uv_connect_t *req, int status)
 {
     struct tcp_stream *s = req->data;
@@ -230,7 +279,7 @@ static void on_connect(uv_connect_t *req, int status)
         return;
     }
     if (status != 0) {
-        connect_failed(s, err_from_uv(status));
+        address_failed(s, status);
         return;
     }
     uv_tcp_nodelay(&s->tcp, 1);
@@ -248,7 +297,7 @@ static void connect_to(struct tcp_stream *s, const struct sockaddr *sa)
     s->connect.data = s;
     int status = uv_tcp_connect(&s->connect, &s->tcp, sa, on_connect);
     if (status != 0) {
-        connect_failed(s, err_from_uv(status));
+        address_failed(s, status);
     }
 }
 
@@ -462,7 +511,9 @@ static void uv_stream_close(struct env_stream *base)
         uv_lookup_cancel(s->lookup);
         s->lookup = NULL;
     }
-    uv_close((uv_handle_t *)&s->tcp, on_stream_closed);
+    if (!s->reopening) {
+        uv_close((uv_handle_t *)&s->tcp, on_stream_closed);
+    }
 }
 
 /* ---- accepted elsewhere -------------------------------------------------- */

@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/mem.h"
+#include "base/tls/tls_impl.h"
 #include "base/tls/tls_store.h"
 
 static void move_text(BIO *from, struct buffer *to)
@@ -44,4 +46,17 @@ enum err tls_store_export(const struct tls_store *store,
     }
     tls_found_free(&found);
     return e;
+}
+
+struct tls_context *tls_context_adopt(SSL_CTX *ctx, bool any_host)
+{
+    struct tls_context *c = mem_zalloc(sizeof *c);
+    atomic_init(&c->references, 1);
+    c->ctx = ctx;
+    c->any_host = any_host;
+    c->common_name = true;
+    c->bio = tls_bio_new();
+    ASSERT(c->bio != NULL); /* out of memory, as in base/mem */
+    SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION);
+    return c;
 }

@@ -13,7 +13,8 @@ struct tls_context {
     atomic_uint references;
     int64_t begins_ms, expires_ms;
     bool any_host;
-    char *subject; /* NULL until a certificate is loaded */
+    bool common_name; /* may name the host, if there is no subjectAltName */
+    char *subject;    /* NULL until a certificate is loaded */
 };
 
 /* Why a session failed (tls_errors.c). */

@@ -153,6 +153,9 @@ struct tls_session *tls_session_connect(struct tls_context *context,
     if (!context->any_host) {
         expect_host(s, host);
     }
+    if (context->common_name) {
+        SSL_set_hostflags(s->ssl, 0);
+    }
     return s;
 }
 

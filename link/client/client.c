@@ -3,8 +3,12 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/env_redirect.h"
+#include "config/listeners.h"
 #include "link/client/client_impl.h"
 #include "schema/apis.h"
+#include "schema/describe_cluster.h"
+#include "schema/find_coordinator.h"
 #include "schema/metadata.h"
 
 /* Known brokers that SOURCE_ANY_BROKER tries besides the bootstrap servers. */
@@ -48,7 +52,7 @@ void source_pool_free(struct source_pool *pool)
 }
 
 /* ---- failures ------------------------------------------------------------ */
-static void disconnect(struct source_broker *broker)
+void source_broker_disconnect(struct source_broker *broker)
 {
     if (broker->connection != NULL) {
         source_connection_close(broker->connection);
@@ -116,7 +120,7 @@ void source_broker_failed(struct source_broker *broker, enum err status,
     bool was_ready = broker->connection->ready;
     bool was_idle = was_ready && broker->connection->call == NULL;
     bool is_any = broker == &client->any;
-    disconnect(broker);
+    source_broker_disconnect(broker);
     client->any_position += is_any;
     if (was_idle || (is_any && !was_ready && status != ERR_REFUSED &&
                      any_has_untried_address(client))) {
@@ -127,23 +131,34 @@ void source_broker_failed(struct source_broker *broker, enum err status,
 }
 
 /* ---- sending ------------------------------------------------------------- */
+const char *source_client_address(const struct source_client *client,
+                                  unsigned position)
+{
+    unsigned n = (unsigned)client->settings->n_bootstrap;
+    if (position < n) {
+        return client->settings->bootstrap[position];
+    }
+    const struct source_broker *b = client->brokers;
+    for (; b != NULL && position > n; position--) {
+        b = b->hh.next;
+    }
+    return b != NULL ? b->address : NULL;
+}
+
 static void any_choose_address(struct source_client *client)
 {
-    const struct source_settings *s = client->settings;
-    unsigned n = (unsigned)s->n_bootstrap;
-    unsigned at = client->any_position % (n + HASH_COUNT(client->brokers));
-    const char *address = s->bootstrap[at % n];
-    for (const struct source_broker *b = client->brokers; b != NULL && at >= n;
-         b = b->hh.next, at--) {
-        address = b->address;
-    }
+    unsigned n =
+        (unsigned)client->settings->n_bootstrap + HASH_COUNT(client->brokers);
+    const char *address =
+        source_client_address(client, client->any_position % n);
+    ASSERT(address != NULL);
     snprintf(client->any.address, sizeof client->any.address, "%s", address);
 }
 
 void source_client_rotate(struct source_client *client)
 {
     if (client->any.calls == NULL && client->any.connection != NULL) {
-        disconnect(&client->any);
+        source_broker_disconnect(&client->any);
         client->any_position++;
     }
 }
@@ -155,7 +170,7 @@ static void broker_connect(struct source_broker *broker)
         fail_calls(
             broker, true, ERR_NOT_FOUND,
             "The source named a broker for which it lists no valid address.");
-    } else if (client->settings->uses_tls && client->tls.context == NULL) {
+    } else if (client->tls.failed) {
         fail_calls(broker, true, ERR_REFUSED, client->tls.why);
     } else {
         if (broker == &client->any) {
@@ -179,16 +194,18 @@ void source_broker_ready(struct source_broker *broker)
         return;
     }
     if (c == NULL || strcmp(c->address, broker->address) != 0) {
-        disconnect(broker);
+        source_broker_disconnect(broker);
         broker_connect(broker);
     } else if (source_login_is_due(c)) {
         source_login_renew(c);
     } else if (!source_connection_send(c, broker->calls)) {
         char why[LIMIT_LINK_REASON];
+        bool link = !broker->client->settings->for_command;
         snprintf(why, sizeof why,
-                 "Source broker %.100s supports no usable version of the %s "
-                 "request. Links need Kafka 2.1 or later.",
-                 c->address, codec_api_find(broker->calls->api)->name);
+                 "%s %.100s supports no usable version of the %s request.%s",
+                 link ? "Source broker" : "broker", c->address,
+                 codec_api_find(broker->calls->api)->name,
+                 link ? " Links need Kafka 2.1 or later." : "");
         fail_calls(broker, false, ERR_UNSUPPORTED, why);
     }
 }
@@ -206,14 +223,27 @@ static struct source_broker *broker_find(const struct source_client *client,
     return broker;
 }
 
+void source_broker_cancel(struct source_broker *broker,
+                          struct source_call *call)
+{
+    if (broker->calls == call) {
+        source_broker_disconnect(broker);
+    }
+    LL_DELETE(broker->calls, call);
+    schedule(broker);
+}
+
 void source_call_send(struct source_client *client, struct source_call *call)
 {
     ASSERT(!client->freed && call->frame == NULL);
-    struct source_broker *broker = call->node == SOURCE_ANY_BROKER
-                                       ? &client->any
-                                       : broker_find(client, call->node);
+    struct source_broker *broker =
+        call->address != NULL
+            ? source_broker_at(client, call->address, call->session)
+        : call->node == SOURCE_ANY_BROKER ? &client->any
+                                          : broker_find(client, call->node);
     broker = broker == NULL ? &client->unknown : broker;
     call->status = ERR_OK;
+    call->sent = false;
     call->why[0] = '\0';
     LL_APPEND(broker->calls, call);
     schedule(broker);
@@ -229,7 +259,7 @@ static void broker_init(struct source_broker *broker,
 
 static void broker_close(struct source_broker *broker)
 {
-    disconnect(broker);
+    source_broker_disconnect(broker);
     env_timer_stop(&broker->timer);
     broker->calls = NULL;
 }
@@ -242,17 +272,82 @@ static void broker_remove(struct source_client *client,
     mem_free(broker);
 }
 
+struct source_broker *source_broker_at(struct source_client *client,
+                                       const char *address, bool session)
+{
+    struct source_broker *b = client->addressed;
+    unsigned n = 0;
+    for (; b != NULL; b = b->next, n++) {
+        if (b->session == session && strcmp(b->address, address) == 0) {
+            return b;
+        }
+    }
+    if (n < 2 * LIMIT_SOURCE_BROKERS) {
+        b = mem_alloc(sizeof *b);
+        broker_init(b, client, SOURCE_ANY_BROKER);
+        b->session = session;
+        snprintf(b->address, sizeof b->address, "%s", address);
+        LL_PREPEND(client->addressed, b);
+    }
+    return b;
+}
+
+void source_session_close(struct source_client *client, const char *address)
+{
+    struct source_broker *broker = source_broker_at(client, address, true);
+    if (broker != NULL) {
+        ASSERT(broker->calls == NULL);
+        source_broker_disconnect(broker);
+    }
+}
+
+struct env_stream *source_session_detach(struct source_client *client,
+                                         const char *address,
+                                         const struct env_stream_ops *ops,
+                                         void *arg)
+{
+    struct source_broker *broker = source_broker_at(client, address, true);
+    struct source_connection *c = broker != NULL ? broker->connection : NULL;
+    if (c == NULL || is_busy(broker) || c->n_writes > 0) {
+        return NULL;
+    }
+    struct env_stream *stream = c->stream;
+    broker->connection = NULL;
+    source_connection_unref(c);
+    env_stream_redirect(stream, ops, arg);
+    return stream;
+}
+
+const char *source_address_dialled(const char *address)
+{
+    size_t n = strspn(address, "0123456789");
+    return n > 0 && address[n] == '@' ? address + n + 1 : address;
+}
+
+bool source_address_write(const struct source_client *client,
+                          struct wire_str host, int32_t port,
+                          char address[LIMIT_ADDRESS])
+{
+    char text[LIMIT_ADDRESS];
+    if (host.n <= 0) {
+        return false;
+    }
+    snprintf(text, sizeof text, "%.*s", host.n, host.p);
+    const char *name =
+        client->settings->for_command ? source_address_dialled(text) : text;
+    bool ipv6 = name[0] != '[' && strchr(name, ':') != NULL;
+    int size =
+        snprintf(address, LIMIT_ADDRESS, "%.*s%s%s%s:%d", (int)(name - text),
+                 text, ipv6 ? "[" : "", name, ipv6 ? "]" : "", port);
+    return size < LIMIT_ADDRESS &&
+           source_address_is_valid(address + (name - text));
+}
+
 void source_client_set_broker(struct source_client *client, node_id node,
                               struct wire_str host, int32_t port)
 {
     char address[LIMIT_ADDRESS];
-    if (node < 0 || host.n <= 0) {
-        return;
-    }
-    bool ipv6 = host.p[0] != '[' && memchr(host.p, ':', (size_t)host.n) != NULL;
-    int size = snprintf(address, sizeof address, "%s%.*s%s:%d", ipv6 ? "[" : "",
-                        host.n, host.p, ipv6 ? "]" : "", port);
-    if (size >= (int)sizeof address || !source_address_is_valid(address)) {
+    if (node < 0 || !source_address_write(client, host, port, address)) {
         return;
     }
     struct source_broker *broker = broker_find(client, node);
@@ -262,7 +357,7 @@ void source_client_set_broker(struct source_client *client, node_id node,
         HASH_ADD(hh, client->brokers, node, sizeof node, broker);
     }
     if (broker != NULL) {
-        memcpy(broker->address, address, (size_t)size + 1);
+        memcpy(broker->address, address, strlen(address) + 1);
         broker->listed = true;
     }
 }
@@ -285,10 +380,33 @@ static void learn_brokers(struct source_client *client,
     }
 }
 
+static bool names_gateway(int16_t api, const void *response)
+{
+    if (api == API_METADATA) {
+        const struct metadata_response *m = response;
+        return m->n_brokers == 1 && m->brokers->node_id == GATEWAY_NODE_ID;
+    }
+    if (api == API_DESCRIBE_CLUSTER) {
+        const struct describe_cluster_response *c = response;
+        return c->n_brokers == 1 && c->brokers->broker_id == GATEWAY_NODE_ID;
+    }
+    return api == API_FIND_COORDINATOR &&
+           ((const struct find_coordinator_response *)response)->node_id ==
+               GATEWAY_NODE_ID;
+}
+
 void source_broker_responded(struct source_broker *broker)
 {
     struct source_call *call = broker->calls;
-    if (call->api == API_METADATA) {
+    if (broker->client->settings->for_command &&
+        !broker->connection->selected &&
+        names_gateway(call->api, call->response)) {
+        source_call_release(call); /* it is sent again */
+        source_login_select(broker->connection);
+        return;
+    }
+    if (call->api == API_METADATA &&
+        (call->address == NULL || call->node == SOURCE_ANY_BROKER)) {
         learn_brokers(broker->client, call->response);
     }
     if (broker == &broker->client->any) {
@@ -304,11 +422,16 @@ void source_broker_responded(struct source_broker *broker)
 static void tls_run(struct env_work *work)
 {
     struct source_client *client = work->arg;
-    if (source_settings_load_tls(client->settings, work->env,
-                                 &client->tls.context, client->tls.why,
-                                 sizeof client->tls.why) != ERR_OK) {
-        client->tls.context = NULL;
-    }
+    const struct source_settings *s = client->settings;
+    char *why = client->tls.why;
+    client->tls.failed =
+        (s->uses_tls &&
+         source_settings_load_tls(s->tls, work->env, &client->tls.context, why,
+                                  sizeof client->tls.why) != ERR_OK) ||
+        (s->mechanism == SOURCE_OAUTHBEARER &&
+         source_settings_load_tls(s->token_tls, work->env,
+                                  &client->tls.token_context, why,
+                                  sizeof client->tls.why) != ERR_OK);
 }
 
 static void tls_done(struct env_work *work)
@@ -317,6 +440,9 @@ static void tls_done(struct env_work *work)
     client->tls.loading = false;
     schedule(&client->any);
     schedule(&client->unknown);
+    for (struct source_broker *b = client->addressed; b != NULL; b = b->next) {
+        schedule(b);
+    }
     for (struct source_broker *b = client->brokers; b != NULL; b = b->hh.next) {
         schedule(b);
     }
@@ -334,8 +460,13 @@ struct source_client *source_client_new(struct source_pool *pool,
     pool->n_clients++;
     broker_init(&client->any, client, SOURCE_ANY_BROKER);
     broker_init(&client->unknown, client, SOURCE_ANY_BROKER);
-    if (settings->uses_tls) {
+    bool tls = settings->uses_tls || settings->mechanism == SOURCE_OAUTHBEARER;
+    if (tls) {
         pool->tls = pool->tls != NULL ? pool->tls : env_tls_new(pool->env);
+    }
+    if (settings->for_command) {
+        client->tls.context = settings->command.tls;
+    } else if (tls) {
         client->references++;
         client->tls.loading = true;
         client->tls.work =
@@ -356,6 +487,8 @@ void source_client_unref(struct source_client *client)
     if (--client->references == 0) {
         struct source_pool *pool = client->pool;
         tls_context_free(client->tls.context);
+        tls_context_free(client->tls.token_context);
+        mem_free(client->token);
         source_settings_free(client->settings);
         mem_free(client);
         pool->n_clients--;
@@ -369,6 +502,11 @@ void source_client_free(struct source_client *client)
     client->freed = true;
     broker_close(&client->any);
     broker_close(&client->unknown);
+    while ((broker = client->addressed) != NULL) {
+        client->addressed = broker->next;
+        broker_close(broker);
+        mem_free(broker);
+    }
     HASH_ITER(hh, client->brokers, broker, next)
     {
         broker_remove(client, broker);

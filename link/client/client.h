@@ -1,4 +1,5 @@
-/* A Kafka-protocol client for one source cluster (Kafka 2.1 or later).
+/* A Kafka-protocol client for one cluster (Kafka 2.1 or later): the source of a
+ * link, or the cluster that a command manages. request.h adds retries.
  *
  * It connects on demand, negotiates versions, logs in and re-authenticates.
  * Each source broker has one connection, on which calls run one at a time, in
@@ -13,6 +14,7 @@
 #define LINK_CLIENT_CLIENT_H
 
 #include "base/codec/codec.h"
+#include "base/env/env.h"
 #include "link/client/settings.h"
 #include "link/limits.h"
 
@@ -52,7 +54,13 @@ struct source_call {
     /* The highest version in this range that both sides support is used.
      * max_version 0 means the highest that Flotilla knows. */
     int8_t min_version, max_version;
+    bool pinned; /* only min_version will do */
     node_id node;
+    /* If not NULL, it selects the broker: HOST:PORT, or ID@HOST:PORT behind a
+     * gateway. A Metadata response then updates the known brokers only if
+     * `node` is SOURCE_ANY_BROKER. */
+    const char *address;
+    bool session; /* uses a second connection to that address */
     /* The API's request struct, valid for every version in the range. It is
      * encoded later, so it must not point into the metadata image. */
     const void *request;
@@ -68,6 +76,7 @@ struct source_call {
      * node); ERR_INVALID or ERR_TOO_LARGE (the response). */
     enum err status;
     char why[LIMIT_LINK_REASON]; /* after a failure: a printable sentence */
+    bool sent;                   /* the broker may have received it */
     int version;
     const void *response; /* the API's response struct, or NULL */
     size_t response_size; /* on the wire */
@@ -82,5 +91,13 @@ struct source_call {
 void source_call_send(struct source_client *client, struct source_call *call);
 /* Frees the arena and the response. The call may then be sent again. */
 void source_call_release(struct source_call *call);
+
+/* Closes the idle session connection to an address, if there is one. */
+void source_session_close(struct source_client *client, const char *address);
+/* Gives that connection's stream to the caller instead. NULL: there is none. */
+struct env_stream *source_session_detach(struct source_client *client,
+                                         const char *address,
+                                         const struct env_stream_ops *ops,
+                                         void *arg);
 
 #endif

@@ -7,6 +7,8 @@
 #ifndef LINK_CLIENT_CLIENT_IMPL_H
 #define LINK_CLIENT_CLIENT_IMPL_H
 
+#include "auth/kerberos/gssapi.h"
+#include "auth/oauth/token_request.h"
 #include "auth/scram_client.h"
 #include "base/hash.h"
 #include "base/tls/env_tls.h"
@@ -16,6 +18,7 @@ struct source_pool {
     struct env *env;
     struct env_tls *tls; /* NULL until a client needs it */
     unsigned n_clients;
+    bool kerberos_busy; /* a worker may be waiting for a KDC */
     uint64_t n_opened;  /* connections, ever */
     size_t frame_bytes; /* at most LIMIT_SOURCE_MEMORY, plus small frames */
     struct source_connection *starved; /* waiting for that memory, in order */
@@ -33,6 +36,8 @@ struct source_broker {
     uint64_t retry_ms;
     unsigned n_failures; /* since the last response */
     bool listed;         /* in the latest Metadata response */
+    bool session;
+    struct source_broker *next; /* in client->addressed */
     UT_hash_handle hh;
 };
 
@@ -44,11 +49,17 @@ struct source_client {
     struct source_broker *brokers; /* uthash */
     struct source_broker any;      /* SOURCE_ANY_BROKER */
     struct source_broker unknown;  /* fails calls to nodes without an address */
+    struct source_broker *addressed; /* for calls that name an address */
     unsigned any_position, any_attempts;
+    char preferred[LIMIT_ADDRESS]; /* requests to any broker try it first */
+    uint64_t greeting_ms;          /* that was enough for the latest request */
+    char *token;                   /* the latest OAuth token, or NULL */
+    uint64_t token_until_ms;
     struct {
         struct env_work work;
         bool loading; /* the worker owns the fields below */
-        struct tls_context *context;
+        bool failed;
+        struct tls_context *context, *token_context;
         char why[LIMIT_LINK_REASON];
     } tls;
 };
@@ -59,6 +70,15 @@ struct source_login {
     struct buffer message; /* the next one to send */
     struct env_work work;
     bool challenge_valid;
+    struct token_request token;
+    bool awaits_token;
+    struct source_kerberos {
+        struct gss *credentials;
+        struct gssapi exchange;
+        enum gss_result result;
+        struct env_timer turn;
+        char why[256];
+    } kerberos;
     uint64_t sent_ms;
     uint64_t renew_ms; /* 0: the session does not expire */
     bool fresh;        /* no call has used the session yet */
@@ -70,6 +90,8 @@ struct source_connection {
     uint64_t id;
     unsigned references;
     char address[LIMIT_ADDRESS];
+    bool selected; /* SelectBroker was sent */
+    uint64_t used_ms;
     struct env_stream *stream;
     struct env_timer deadline;
     bool ready;                   /* versions are known, and it is logged in */
@@ -87,6 +109,22 @@ struct source_connection {
 };
 
 /* client.c */
+/* The bootstrap servers and then the known brokers; NULL after the last. */
+const char *source_client_address(const struct source_client *client,
+                                  unsigned position);
+/* NULL: there are too many addresses. */
+struct source_broker *source_broker_at(struct source_client *client,
+                                       const char *address, bool session);
+void source_broker_disconnect(struct source_broker *broker);
+/* Withdraws a queued or sent call, without its callback. */
+void source_broker_cancel(struct source_broker *broker,
+                          struct source_call *call);
+/* False: the host or the port is invalid. */
+bool source_address_write(const struct source_client *client,
+                          struct wire_str host, int32_t port,
+                          char address[LIMIT_ADDRESS]);
+/* Skips the "ID@" of an address behind a gateway. */
+const char *source_address_dialled(const char *address);
 void source_client_unref(struct source_client *client);
 void source_broker_ready(struct source_broker *broker);
 /* The first call has its response. */
@@ -107,10 +145,14 @@ void source_connection_fail(struct source_connection *c, enum err status,
 MUST_USE bool source_connection_send(struct source_connection *c,
                                      struct source_call *call);
 
-/* login.c: both end in source_broker_ready or source_connection_fail. */
+/* login.c: the steps end in source_broker_ready or source_connection_fail. */
 void source_login_begin(struct source_connection *c);
 void source_login_renew(struct source_connection *c);
 bool source_login_is_due(const struct source_connection *c);
+/* Makes a gateway report real brokers, and forward to the one in the address.
+ */
+void source_login_select(struct source_connection *c);
+void source_login_stop(struct source_login *login);
 void source_login_free(struct source_login *login);
 
 #endif

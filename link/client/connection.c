@@ -77,6 +77,7 @@ void source_connection_close(struct source_connection *c)
     c->broker = NULL;
     c->call = NULL;
     env_timer_stop(&c->deadline);
+    source_login_stop(&c->login);
     env_stream_close(c->stream);
 }
 
@@ -84,7 +85,9 @@ void source_connection_fail(struct source_connection *c, enum err status,
                             const char *format, ...)
 {
     char why[LIMIT_LINK_REASON];
-    int n = snprintf(why, sizeof why, "Source broker %.100s ", c->address);
+    int n = snprintf(why, sizeof why, "%s%.100s ",
+                     c->client->settings->for_command ? "" : "Source broker ",
+                     c->address);
     va_list args;
     va_start(args, format);
     vsnprintf(why + n, sizeof why - (size_t)n, format, args);
@@ -127,7 +130,18 @@ static bool fail_by_tls(struct source_connection *c)
     if (c->client->settings->uses_tls && !c->ready) {
         env_tls_why(c->stream, why, sizeof why);
     }
-    if (why[0] != '\0') {
+    if (why[0] != '\0' && c->client->settings->for_command) {
+        /* The advice after the last colon is for brokers. */
+        char *advice = strstr(why, "): add its CA");
+        bool ours = strstr(why, "certificate of this broker") != NULL;
+        if (advice != NULL) {
+            advice[1] = '\0';
+        }
+        source_connection_fail(
+            c, strstr(why, "certificate") != NULL ? ERR_REFUSED : ERR_CLOSED,
+            "failed the TLS handshake: %s.",
+            ours ? "it rejected the client's certificate" : why);
+    } else if (why[0] != '\0') {
         source_connection_fail(
             c, ERR_REFUSED,
             "failed the TLS handshake: %s. A link's certificates and "
@@ -145,8 +159,13 @@ static enum err decode(const struct source_connection *c,
     struct arena arena;
     struct wire_reader reader;
     struct response_header header;
-    arena_init(&arena, LIMIT_SOURCE_DECODED);
-    wire_reader_init(&reader, c->frame, c->frame_size);
+    /* A command keeps the arena after it has released the call. */
+    bool command = c->client->settings->for_command;
+    arena_init(&arena, command ? LIMIT_COMMAND_DECODED : LIMIT_SOURCE_DECODED);
+    wire_reader_init(
+        &reader,
+        command ? arena_copy(&arena, c->frame, c->frame_size) : c->frame,
+        c->frame_size);
     response_header_decode(&reader, codec_response_header(api, call->version),
                            &arena, &header);
     if (header.correlation_id != c->correlation) {
@@ -177,6 +196,7 @@ static void frame_complete(struct source_connection *c)
     c->call = NULL;
     c->frame = NULL;
     c->frame_size = c->received = 0;
+    c->used_ms = env_now_ms(call->pool->env);
     env_timer_stop(&c->deadline);
     if (c->ready) {
         source_broker_responded(c->broker);
@@ -192,16 +212,19 @@ static void prefix_complete(struct source_connection *c)
     wire_reader_init(&reader, c->prefix, sizeof c->prefix);
     size_t size = (uint32_t)wire_read_i32(&reader);
     if (size == 0 || (!c->ready && size > LIMIT_SOURCE_LOGIN_RESPONSE)) {
-        source_connection_fail(c, ERR_INVALID,
-                               "did not respond in the Kafka protocol. Check "
-                               "the port and the link's security.protocol.");
+        source_connection_fail(
+            c, ERR_INVALID,
+            "did not respond in the Kafka protocol. Check "
+            "the port, and whether it requires TLS (security.protocol).");
         return;
     }
-    if (size > LIMIT_SOURCE_RESPONSE) {
+    size_t limit = c->client->settings->for_command ? LIMIT_COMMAND_RESPONSE
+                                                    : LIMIT_SOURCE_RESPONSE;
+    if (size > limit) {
         source_connection_fail(
             c, ERR_TOO_LARGE,
             "sent a %s response of %zu bytes; the limit is %zu.", api_name(c),
-            size, LIMIT_SOURCE_RESPONSE);
+            size, limit);
         return;
     }
     c->frame_size = size;
@@ -233,10 +256,12 @@ static void stream_ended(struct source_connection *c)
      * ApiVersions. */
     bool early = !c->ready || c->correlation <= 2;
     if (!fail_by_tls(c)) {
-        source_connection_fail(c, ERR_CLOSED, "closed the connection.%s",
-                               early ? " If this persists, check the link's "
-                                       "security.protocol and credentials."
-                                     : "");
+        source_connection_fail(
+            c, ERR_CLOSED, "closed the connection.%s",
+            early ? " If this persists, check whether the listener requires "
+                    "TLS or SASL (security.protocol), the credentials, and the "
+                    "broker's connection limits."
+                  : "");
     }
 }
 
@@ -285,7 +310,7 @@ static int choose_version(const struct source_connection *c,
     if (api->offer_min < 0) {
         return (uint8_t)call->min_version; /* our own APIs are not advertised */
     }
-    int version = api->offer_max;
+    int version = call->pinned ? call->min_version : api->offer_max;
     if (call->max_version > 0 && call->max_version < version) {
         version = (uint8_t)call->max_version;
     }
@@ -337,6 +362,7 @@ bool source_connection_send(struct source_connection *c,
     }
     c->call = call;
     call->connection = c->id;
+    call->sent = true;
     c->correlation = c->correlation % INT32_MAX + 1;
     c->login.fresh = false;
     write_request(c, api, call);
@@ -360,7 +386,10 @@ static void on_connected(struct env_stream *stream, enum err status)
     } else if (!fail_by_tls(c)) {
         source_connection_fail(
             c, ERR_UNREACHABLE, "cannot be reached: %s.",
-            status == ERR_REFUSED ? "connection refused" : err_text(status));
+            status == ERR_NOT_FOUND ? "the host name cannot be resolved"
+            : status != ERR_REFUSED ? err_text(status)
+            : c->client->settings->for_command ? "Connection refused"
+                                               : "connection refused");
     }
 }
 
@@ -381,9 +410,10 @@ struct source_connection *source_connection_open(struct source_broker *broker)
     memcpy(c->address, broker->address, sizeof c->address);
     env_timer_init(pool->env, &c->deadline, on_deadline, c);
     env_timer_start(&c->deadline, client->settings->connect_timeout_ms);
-    c->stream = client->settings->uses_tls
-                    ? env_tls_connect(pool->tls, c->address,
-                                      client->tls.context, &ops, c)
-                    : env_stream_connect(pool->env, c->address, &ops, c);
+    const char *address = source_address_dialled(c->address);
+    c->stream =
+        client->settings->uses_tls
+            ? env_tls_connect(pool->tls, address, client->tls.context, &ops, c)
+            : env_stream_connect(pool->env, address, &ops, c);
     return c;
 }

@@ -1,12 +1,19 @@
 /* Prepares a connection: ApiVersions, then SASL, which is repeated before the
- * session expires (KIP-368). The source's error messages are never quoted,
- * because they may repeat the credentials. */
+ * session expires (KIP-368). The source's error messages are not quoted for
+ * links, because they may repeat the credentials. */
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "base/kafka_error.h"
+#include "config/listeners.h"
 #include "link/client/client_impl.h"
 #include "schema/api_versions.h"
 #include "schema/apis.h"
 #include "schema/sasl_authenticate.h"
 #include "schema/sasl_handshake.h"
+#include "schema/select_broker.h"
+
+#define KERBEROS_TURN_MS 10
 
 typedef void (*login_step)(struct source_call *call);
 
@@ -25,7 +32,7 @@ static void send_step(struct source_connection *c, int16_t api,
     if (!source_connection_send(c, call)) {
         source_connection_fail(
             c, ERR_UNSUPPORTED,
-            "does not support SASL. Check the link's security.protocol.");
+            "does not support SASL. Check security.protocol.");
     }
     call->request = NULL;
 }
@@ -44,6 +51,45 @@ void source_login_free(struct source_login *login)
     source_call_release(&login->call);
     scram_client_free(&login->scram);
     buffer_free(&login->message);
+    gss_talk_free(login->kerberos.exchange.talk);
+    gss_free(login->kerberos.credentials);
+    memset(&login->kerberos, 0, sizeof login->kerberos);
+}
+
+void source_login_stop(struct source_login *login)
+{
+    if (login->awaits_token) {
+        https_get_stop(&login->token.http);
+    }
+}
+
+static void on_selected(struct source_call *call)
+{
+    struct source_connection *c = call->arg;
+    int16_t error =
+        ((const struct select_broker_response *)call->response)->error_code;
+    source_call_release(call);
+    /* Selecting no broker fails where a real one has the gateway's id. */
+    if (error == KAFKA_NONE ||
+        source_address_dialled(c->address) == c->address) {
+        c->ready = true;
+        source_broker_ready(c->broker);
+    } else {
+        source_connection_fail(c, ERR_UNREACHABLE, "cannot be reached: %s.",
+                               error == KAFKA_BROKER_NOT_AVAILABLE
+                                   ? "the gateway cannot reach this broker"
+                                   : "this is not a gateway listener");
+    }
+}
+
+void source_login_select(struct source_connection *c)
+{
+    bool named = source_address_dialled(c->address) != c->address;
+    struct select_broker_request request = {
+        .broker_id = named ? (int32_t)strtol(c->address, NULL, 10) : -1};
+    c->ready = false;
+    c->selected = true;
+    send_step(c, API_SELECT_BROKER, &request, on_selected);
 }
 
 static void finish(struct source_connection *c, int64_t lifetime_ms)
@@ -54,6 +100,10 @@ static void finish(struct source_connection *c, int64_t lifetime_ms)
         lifetime_ms > 0
             ? login->sent_ms + (uint64_t)(lifetime_ms - lifetime_ms / 5)
             : 0;
+    if (!c->selected && source_address_dialled(c->address) != c->address) {
+        source_login_select(c);
+        return;
+    }
     login->fresh = true;
     c->ready = true;
     source_broker_ready(c->broker);
@@ -68,16 +118,23 @@ bool source_login_is_due(const struct source_connection *c)
 /* Fails the connection if the step was rejected. */
 static bool was_accepted(struct source_connection *c)
 {
+    const struct source_settings *s = c->client->settings;
     const struct sasl_authenticate_response *r = c->login.call.response;
-    if (r->error_code != KAFKA_NONE) {
-        source_connection_fail(
-            c, ERR_REFUSED,
-            "rejected the %s login (%s). Check the link's user name and "
-            "password.",
-            source_mechanism_name(c->client->settings->mechanism),
-            kafka_error_name(r->error_code));
+    if (r->error_code == KAFKA_NONE) {
+        return true;
     }
-    return r->error_code == KAFKA_NONE;
+    struct wire_str advice =
+        s->for_command
+            ? r->error_message
+            : wire_str_of(s->mechanism < SOURCE_OAUTHBEARER
+                              ? "Check the link's user name and password."
+                              : "The source's log has the reason.");
+    c->client->token_until_ms = 0;
+    source_connection_fail(
+        c, ERR_REFUSED, "rejected the %s login (%s). %.*s",
+        source_mechanism_name(s->mechanism), kafka_error_name(r->error_code),
+        advice.n > 0 ? advice.n : 0, advice.n > 0 ? advice.p : "");
+    return false;
 }
 
 static void on_outcome(struct source_call *call)
@@ -87,7 +144,8 @@ static void on_outcome(struct source_call *call)
     if (!was_accepted(c)) {
         return;
     }
-    if (c->client->settings->mechanism != SOURCE_PLAIN &&
+    enum source_mechanism m = c->client->settings->mechanism;
+    if ((m == SOURCE_SCRAM_SHA_256 || m == SOURCE_SCRAM_SHA_512) &&
         !scram_client_end(&c->login.scram, (const char *)r->auth_bytes.p,
                           (size_t)r->auth_bytes.n)) {
         source_connection_fail(c, ERR_REFUSED,
@@ -133,6 +191,155 @@ static void on_challenge(struct source_call *call)
     }
 }
 
+/* ---- OAUTHBEARER (RFC 7628) ---------------------------------------------- */
+static void on_token_verdict(struct source_call *call)
+{
+    struct source_connection *c = call->arg;
+    const struct sasl_authenticate_response *r = call->response;
+    if (r->error_code == KAFKA_NONE && r->auth_bytes.n > 0) {
+        buffer_append(&c->login.message, "\1",
+                      1); /* acknowledges a rejection */
+        send_message(c, on_outcome);
+    } else {
+        on_outcome(call);
+    }
+}
+
+static void send_token(struct source_connection *c, const char *token)
+{
+    char *extensions =
+        arena_strdup(&c->login.call.arena, c->client->settings->extensions);
+    for (char *at = extensions; (at = strchr(at, ',')) != NULL;) {
+        *at = '\1';
+    }
+    const char *text = arena_printf(
+        &c->login.call.arena, "n,,\1auth=Bearer %s\1%s\1", token, extensions);
+    buffer_append(&c->login.message, text, strlen(text));
+    send_message(c, on_token_verdict);
+}
+
+static void on_token(struct token_request *request, const char *token,
+                     int64_t lifetime_ms, const char *why)
+{
+    struct source_connection *c = request->arg;
+    struct source_client *client = c->client;
+    c->login.awaits_token = false;
+    if (c->broker != NULL && token == NULL) {
+        source_connection_fail(c, ERR_REFUSED, "needs an OAuth token, but %s.",
+                               why);
+    } else if (c->broker != NULL) {
+        mem_free(client->token);
+        client->token = mem_strdup(token);
+        client->token_until_ms =
+            env_now_ms(client->pool->env) + (uint64_t)lifetime_ms / 2;
+        send_token(c, token);
+    }
+    source_connection_unref(c);
+}
+
+static void begin_oauth(struct source_connection *c)
+{
+    struct source_client *client = c->client;
+    struct source_pool *pool = client->pool;
+    if (client->settings->for_command) {
+        send_token(c, client->settings->command.token);
+    } else if (env_now_ms(pool->env) < client->token_until_ms) {
+        send_token(c, client->token);
+    } else {
+        c->references++;
+        c->login.awaits_token = true;
+        c->login.token = (struct token_request){.cb = on_token, .arg = c};
+        token_request_begin(&c->login.token, &client->settings->oauth,
+                            pool->env, pool->tls, client->tls.token_context);
+    }
+}
+
+/* ---- GSSAPI (RFC 4752) --------------------------------------------------- */
+static bool kerberos_open(struct source_connection *c)
+{
+    const struct source_settings *s = c->client->settings;
+    struct source_kerberos *k = &c->login.kerberos;
+    char host[LIMIT_ADDRESS], service[2 * LIMIT_ADDRESS];
+    int32_t port;
+    enum err e =
+        s->for_command
+            ? gss_client_new(s->principal, s->command.keytab_path,
+                             &k->credentials, k->why, sizeof k->why)
+            : gss_client_from_keytab(s->principal, s->keytab, s->keytab_size,
+                                     &k->credentials, k->why, sizeof k->why);
+    if (e != ERR_OK || !config_address_split(source_address_dialled(c->address),
+                                             host, sizeof host, &port)) {
+        return false;
+    }
+    snprintf(service, sizeof service, "%.200s@%s", s->service, host);
+    k->exchange.talk = gss_talk_new(k->credentials, service);
+    return true;
+}
+
+static void kerberos_run(struct env_work *work)
+{
+    struct source_connection *c = work->arg;
+    struct source_kerberos *k = &c->login.kerberos;
+    struct wire_bytes in = {0};
+    if (k->exchange.talk != NULL) {
+        in = ((const struct sasl_authenticate_response *)c->login.call.response)
+                 ->auth_bytes;
+    } else if (!kerberos_open(c)) {
+        k->result = GSS_FAILED;
+        return;
+    }
+    k->result = gssapi_client_step(
+        &k->exchange, in.p, in.n > 0 ? (size_t)in.n : 0, &c->login.message);
+    snprintf(k->why, sizeof k->why, "%s", gss_why(k->exchange.talk));
+}
+
+static void kerberos_step(struct source_call *call);
+
+static void kerberos_done(struct env_work *work)
+{
+    struct source_connection *c = work->arg;
+    const struct source_kerberos *k = &c->login.kerberos;
+    c->client->pool->kerberos_busy = false;
+    if (c->broker != NULL && k->result == GSS_FAILED) {
+        source_connection_fail(c, ERR_REFUSED,
+                               "needs a Kerberos login, which failed: %s.",
+                               k->why);
+    } else if (c->broker != NULL) {
+        send_message(c, k->result == GSS_DONE ? on_outcome : kerberos_step);
+    }
+    source_connection_unref(c);
+}
+
+/* Connections take turns, so that a dead KDC blocks one worker per shard. */
+static void kerberos_turn(struct env_timer *timer)
+{
+    struct source_connection *c = timer->arg;
+    struct source_pool *pool = c->client->pool;
+    if (c->broker == NULL) {
+        source_connection_unref(c);
+    } else if (pool->kerberos_busy) {
+        env_timer_start(timer, KERBEROS_TURN_MS);
+    } else {
+        pool->kerberos_busy = true;
+        c->login.work = (struct env_work){
+            .run = kerberos_run, .done = kerberos_done, .arg = c};
+        env_work_submit(pool->env, ENV_POOL_IO, &c->login.work);
+    }
+}
+
+static void kerberos_step(struct source_call *call)
+{
+    struct source_connection *c = call->arg;
+    struct env_timer *turn = &c->login.kerberos.turn;
+    if (call->api == API_SASL_HANDSHAKE || was_accepted(c)) {
+        c->references++;
+        env_timer_init(c->client->pool->env, turn, kerberos_turn, c);
+        env_timer_start(turn, 0);
+    }
+}
+
+/* ---- the first steps ----------------------------------------------------- */
+
 static void on_handshake(struct source_call *call)
 {
     struct source_connection *c = call->arg;
@@ -140,12 +347,15 @@ static void on_handshake(struct source_call *call)
     const struct sasl_handshake_response *r = call->response;
     struct source_login *login = &c->login;
     if (r->error_code != KAFKA_NONE) {
-        source_connection_fail(
-            c, ERR_REFUSED,
-            "does not accept SASL %s on this listener (%s). Check the link's "
-            "security.protocol and sasl.mechanism.",
-            source_mechanism_name(s->mechanism),
-            kafka_error_name(r->error_code));
+        source_connection_fail(c, ERR_REFUSED,
+                               "does not accept SASL %s on this listener (%s). "
+                               "Check security.protocol and sasl.mechanism.",
+                               source_mechanism_name(s->mechanism),
+                               kafka_error_name(r->error_code));
+    } else if (s->mechanism == SOURCE_OAUTHBEARER) {
+        begin_oauth(c);
+    } else if (s->mechanism == SOURCE_GSSAPI) {
+        kerberos_step(call);
     } else if (s->mechanism == SOURCE_PLAIN) {
         buffer_append(&login->message, "", 1);
         buffer_append(&login->message, s->user, strlen(s->user) + 1);

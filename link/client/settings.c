@@ -7,6 +7,7 @@
 
 #include "auth/oauth/https_get.h"
 #include "auth/settings/jaas.h"
+#include "base/digest.h"
 #include "base/env/env.h"
 #include "base/mem.h"
 #include "link/limits.h"
@@ -22,6 +23,15 @@ enum key {
     JAAS,
     USERNAME,
     PASSWORD,
+    TOKEN_URL,
+    TOKEN_CLIENT,
+    TOKEN_SECRET,
+    TOKEN_SCOPE,
+    TOKEN_TRUST,
+    EXTENSIONS,
+    PRINCIPAL,
+    SERVICE,
+    KEYTAB,
     TRUST,
     CHAIN,
     KEY,
@@ -41,56 +51,55 @@ enum key {
 
 static const struct {
     const char *name, *fallback;
-    bool secret;
+
 } keys[N_KEYS] = {
-    [BOOTSTRAP] = {"bootstrap.servers", "", false},
-    [CLIENT_ID] = {"client.id", "flotilla-link", false},
-    [PROTOCOL] = {"security.protocol", "PLAINTEXT", false},
-    [MECHANISM] = {"sasl.mechanism", "", false},
-    [JAAS] = {"sasl.jaas.config", "", true},
-    [USERNAME] = {"sasl.username", "", false},
-    [PASSWORD] = {"sasl.password", "", true},
-    [TRUST] = {"ssl.truststore.certificates", "", true},
-    [CHAIN] = {"ssl.keystore.certificate.chain", "", true},
-    [KEY] = {"ssl.keystore.key", "", true},
-    [KEY_PASSWORD] = {"ssl.key.password", "", true},
-    [IDENTIFICATION] = {"ssl.endpoint.identification.algorithm", "https",
-                        false},
-    [TLS_VERSIONS] = {"ssl.enabled.protocols", "TLSv1.2,TLSv1.3", false},
-    [CIPHERS] = {"ssl.cipher.suites", "", false},
-    [REQUEST_TIMEOUT] = {"request.timeout.ms", "30000", false},
-    [CONNECT_TIMEOUT] = {"socket.connection.setup.timeout.ms", "10000", false},
-    [BACKOFF] = {"reconnect.backoff.ms", "50", false},
-    [BACKOFF_MAX] = {"reconnect.backoff.max.ms", "1000", false},
-    [FETCH_WAIT] = {"fetch.max.wait.ms", "500", false},
-    [FETCH_BYTES] = {"fetch.max.bytes", "8388608", false},
-    [FETCH_PARTITION_BYTES] = {"max.partition.fetch.bytes", "4194304", false},
+    [BOOTSTRAP] = {"bootstrap.servers", ""},
+    [CLIENT_ID] = {"client.id", "flotilla-link"},
+    [PROTOCOL] = {"security.protocol", "PLAINTEXT"},
+    [MECHANISM] = {"sasl.mechanism", ""},
+    [JAAS] = {"sasl.jaas.config", ""},
+    [USERNAME] = {"sasl.username", ""},
+    [PASSWORD] = {"sasl.password", ""},
+    [TOKEN_URL] = {"sasl.oauthbearer.token.endpoint.url", ""},
+    [TOKEN_CLIENT] = {"sasl.oauthbearer.client.id", ""},
+    [TOKEN_SECRET] = {"sasl.oauthbearer.client.secret", ""},
+    [TOKEN_SCOPE] = {"sasl.oauthbearer.scope", ""},
+    [TOKEN_TRUST] = {"https.ca.pem", ""},
+    [EXTENSIONS] = {"sasl.oauthbearer.extensions", ""},
+    [PRINCIPAL] = {"sasl.kerberos.principal", ""},
+    [SERVICE] = {"sasl.kerberos.service.name", "kafka"},
+    [KEYTAB] = {"sasl.kerberos.keytab.base64", ""},
+    [TRUST] = {"ssl.truststore.certificates", ""},
+    [CHAIN] = {"ssl.keystore.certificate.chain", ""},
+    [KEY] = {"ssl.keystore.key", ""},
+    [KEY_PASSWORD] = {"ssl.key.password", ""},
+    [IDENTIFICATION] = {"ssl.endpoint.identification.algorithm", "https"},
+    [TLS_VERSIONS] = {"ssl.enabled.protocols", "TLSv1.2,TLSv1.3"},
+    [CIPHERS] = {"ssl.cipher.suites", ""},
+    [REQUEST_TIMEOUT] = {"request.timeout.ms", "30000"},
+    [CONNECT_TIMEOUT] = {"socket.connection.setup.timeout.ms", "10000"},
+    [BACKOFF] = {"reconnect.backoff.ms", "50"},
+    [BACKOFF_MAX] = {"reconnect.backoff.max.ms", "1000"},
+    [FETCH_WAIT] = {"fetch.max.wait.ms", "500"},
+    [FETCH_BYTES] = {"fetch.max.bytes", "8388608"},
+    [FETCH_PARTITION_BYTES] = {"max.partition.fetch.bytes", "4194304"},
 };
-
-static int key_find(const char *name)
-{
-    int key = N_KEYS - 1;
-    while (key >= 0 && strcmp(keys[key].name, name) != 0) {
-        key--;
-    }
-    return key;
-}
-
-bool source_property_is_known(const char *key)
-{
-    return key_find(key) >= 0;
-}
-
-bool source_property_is_secret(const char *key)
-{
-    return key_find(key) >= 0 && keys[key_find(key)].secret;
-}
 
 const char *source_mechanism_name(enum source_mechanism mechanism)
 {
-    static const char *const names[] = {"", "PLAIN", "SCRAM-SHA-256",
-                                        "SCRAM-SHA-512"};
+    static const char *const names[] = {
+        "", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI"};
     return names[mechanism];
+}
+
+enum source_mechanism source_mechanism_find(const char *name)
+{
+    enum source_mechanism m = SOURCE_GSSAPI;
+    while (m != SOURCE_NO_SASL &&
+           strcasecmp(name, source_mechanism_name(m)) != 0) {
+        m--;
+    }
+    return m;
 }
 
 bool source_address_is_valid(const char *address)
@@ -179,17 +188,74 @@ static void take_jaas_option(void *arg, const char *name, const char *value)
     }
 }
 
+static struct tls_store pem_store(const struct source_settings *s, enum key key)
+{
+    const char *text = s->values[key], *password = s->values[KEY_PASSWORD];
+    if (text[0] == '\0') {
+        return (struct tls_store){0};
+    }
+    return (struct tls_store){
+        .name = keys[key].name,
+        .format = TLS_PEM,
+        .data = text,
+        .size = strlen(text),
+        .password = password[0] == '\0' ? NULL : password};
+}
+
+/* Only HTTPS: a file, or a plain HTTP service that trusts the broker's machine,
+ * would give the link's author a token that is not theirs. */
+static const char *parse_oauth(struct source_settings *s)
+{
+    char address[LIMIT_ADDRESS];
+    const char *path, *list = s->values[EXTENSIONS];
+    s->oauth = (struct token_endpoint){.url = s->values[TOKEN_URL],
+                                       .client_id = s->values[TOKEN_CLIENT],
+                                       .secret = s->values[TOKEN_SECRET],
+                                       .scope = s->values[TOKEN_SCOPE]};
+    s->token_tls = (struct tls_options){.trust = pem_store(s, TOKEN_TRUST),
+                                        .client_auth = TLS_CLIENT_MUST,
+                                        .v1_2 = true,
+                                        .v1_3 = true,
+                                        .ciphers = ""};
+    s->extensions =
+        arena_printf(&s->arena, "%s%s", list, list[0] != '\0' ? "," : "");
+    if (https_url_is_plain(s->oauth.url) ||
+        !https_url_read(s->oauth.url, address, sizeof address, &path) ||
+        !source_address_is_valid(address)) {
+        return "sasl.oauthbearer.token.endpoint.url of a link must be an "
+               "https:// URL.";
+    }
+    return s->oauth.client_id[0] != '\0' && s->oauth.secret[0] != '\0'
+               ? NULL
+               : "sasl.mechanism=OAUTHBEARER needs sasl.oauthbearer.client.id "
+                 "and sasl.oauthbearer.client.secret.";
+}
+
+static const char *parse_kerberos(struct source_settings *s)
+{
+    size_t size = strlen(s->values[KEYTAB]);
+    s->principal = s->values[PRINCIPAL];
+    s->service = s->values[SERVICE];
+    s->keytab = arena_alloc(&s->arena, size);
+    return s->principal[0] != '\0' && s->service[0] != '\0' && size > 0 &&
+                   base64_read(s->values[KEYTAB], size, s->keytab, size,
+                               &s->keytab_size)
+               ? NULL
+               : "sasl.mechanism=GSSAPI needs sasl.kerberos.principal, and a "
+                 "keytab's contents in sasl.kerberos.keytab.base64. A link "
+                 "cannot use the broker's files or tickets.";
+}
+
 static const char *parse_sasl(struct source_settings *s)
 {
-    for (enum source_mechanism m = SOURCE_PLAIN; m <= SOURCE_SCRAM_SHA_512;
-         m++) {
-        if (strcasecmp(s->values[MECHANISM], source_mechanism_name(m)) == 0) {
-            s->mechanism = m;
-        }
-    }
+    s->mechanism = source_mechanism_find(s->values[MECHANISM]);
     if (s->mechanism == SOURCE_NO_SASL) {
-        return "sasl.mechanism of a link must be PLAIN, SCRAM-SHA-256 or "
-               "SCRAM-SHA-512.";
+        return "sasl.mechanism of a link must be PLAIN, SCRAM-SHA-256, "
+               "SCRAM-SHA-512, OAUTHBEARER or GSSAPI.";
+    }
+    if (s->mechanism >= SOURCE_OAUTHBEARER) {
+        return s->mechanism == SOURCE_GSSAPI ? parse_kerberos(s)
+                                             : parse_oauth(s);
     }
     char module[256];
     if (s->values[JAAS][0] != '\0' &&
@@ -208,20 +274,6 @@ static const char *parse_sasl(struct source_settings *s)
                ? NULL
                : "SASL needs credentials: set sasl.jaas.config, or "
                  "sasl.username and sasl.password.";
-}
-
-static struct tls_store pem_store(const struct source_settings *s, enum key key)
-{
-    const char *text = s->values[key], *password = s->values[KEY_PASSWORD];
-    if (text[0] == '\0') {
-        return (struct tls_store){0};
-    }
-    return (struct tls_store){
-        .name = keys[key].name,
-        .format = TLS_PEM,
-        .data = text,
-        .size = strlen(text),
-        .password = password[0] == '\0' ? NULL : password};
 }
 
 static const char *parse_tls(struct source_settings *s)
@@ -314,18 +366,18 @@ bool source_settings_match(const struct source_settings *s,
     return true;
 }
 
-enum err source_settings_load_tls(const struct source_settings *s,
-                                  struct env *env, struct tls_context **out,
-                                  char *why, size_t why_size)
+enum err source_settings_load_tls(struct tls_options options, struct env *env,
+                                  struct tls_context **out, char *why,
+                                  size_t why_size)
 {
-    struct tls_options options = s->tls;
     void *system = NULL;
     if (options.trust.data == NULL) {
         if (https_system_trust_read(env, &system, &options.trust.size) !=
             ERR_OK) {
             snprintf(why, why_size,
                      "The broker's machine has no CA certificates to verify "
-                     "the source with: set ssl.truststore.certificates.");
+                     "the source with: set ssl.truststore.certificates, and "
+                     "https.ca.pem for OAuth.");
             return ERR_INVALID;
         }
         options.trust.name = "the system's CA certificates";

@@ -5,6 +5,7 @@
 #ifndef LINK_CLIENT_SETTINGS_H
 #define LINK_CLIENT_SETTINGS_H
 
+#include "auth/oauth/token_request.h"
 #include "base/arena.h"
 #include "base/tls/tls.h"
 
@@ -15,6 +16,8 @@ enum source_mechanism {
     SOURCE_PLAIN,
     SOURCE_SCRAM_SHA_256,
     SOURCE_SCRAM_SHA_512,
+    SOURCE_OAUTHBEARER,
+    SOURCE_GSSAPI,
 };
 
 struct source_settings {
@@ -29,6 +32,20 @@ struct source_settings {
     enum source_mechanism mechanism;
     const char *user, *password;
     bool by_token; /* a delegation token's id and HMAC */
+    struct token_endpoint oauth;
+    struct tls_options token_tls;
+    const char *extensions;          /* of OAUTHBEARER: each is "KEY=VALUE," */
+    const char *principal, *service; /* Kerberos */
+    void *keytab;
+    size_t keytab_size;
+    /* A command fills in its settings itself, and may use its user's files and
+     * tickets. It sees the brokers behind a gateway. No property sets these. */
+    bool for_command;
+    struct {
+        struct tls_context *tls; /* the client takes this reference */
+        const char *token;       /* renewed between requests */
+        const char *keytab_path;
+    } command;
     /* private */
     struct arena arena;
     const char **values; /* by key */
@@ -46,17 +63,16 @@ void source_settings_free(struct source_settings *settings); /* or NULL */
 bool source_settings_match(const struct source_settings *settings,
                            source_property_fn get, const void *arg);
 
-/* Whether the client reads this property. */
-bool source_property_is_known(const char *key);
-/* Whether its value must not be shown. */
-bool source_property_is_secret(const char *key);
+/* SOURCE_NO_SASL: the name is unknown. */
+enum source_mechanism source_mechanism_find(const char *name);
 const char *source_mechanism_name(enum source_mechanism mechanism);
 /* HOST:PORT or [IPv6]:PORT, in characters that are safe to log. */
 bool source_address_is_valid(const char *address);
 
 /* Parses the certificates and the key. Blocks: call it on a worker. */
-MUST_USE enum err source_settings_load_tls(
-    const struct source_settings *settings, struct env *env,
-    struct tls_context **out, char *why, size_t why_size);
+MUST_USE enum err source_settings_load_tls(struct tls_options options,
+                                           struct env *env,
+                                           struct tls_context **out, char *why,
+                                           size_t why_size);
 
 #endif

@@ -80,6 +80,20 @@ static int find_config(const struct image_config *configs, int n,
     return n;
 }
 
+/* Brokers before LEVEL_RECOVERY know no such settings. */
+static bool uses_oauth_or_kerberos(const struct image_link *link)
+{
+    for (int i = 0; i < link->n_configs; i++) {
+        const char *name = link->configs[i].name;
+        if (strstr(name, ".oauthbearer.") != NULL ||
+            strstr(name, ".kerberos.") != NULL ||
+            strcmp(name, "https.ca.pem") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void put_with_settings(struct decide *d, struct image_link link,
                               const struct link_change *c)
 {
@@ -103,6 +117,14 @@ static void put_with_settings(struct decide *d, struct image_link link,
     if (!link_settings_check(&link, d->answer.sentence,
                              sizeof d->answer.sentence)) {
         d->answer.error = KAFKA_INVALID_CONFIG;
+        return;
+    }
+    if (image_level(d->image) < LEVEL_RECOVERY &&
+        uses_oauth_or_kerberos(&link)) {
+        reject(d, KAFKA_UNSUPPORTED_VERSION,
+               "Links with OAuth or Kerberos need feature level %d. Upgrade "
+               "all brokers, then run `flotilla cluster finalize`.",
+               (int)LEVEL_RECOVERY);
         return;
     }
     record_put_link(decide_records(d), &link);
@@ -138,9 +160,14 @@ static void create_link(struct decide *d, const struct link_change *c)
 static const char *changed_recipient(const struct image_link *link,
                                      const struct link_change *c)
 {
-    static const char *const keys[] = {
-        "bootstrap.servers", "security.protocol", "sasl.mechanism",
-        "ssl.truststore.certificates", "ssl.endpoint.identification.algorithm"};
+    static const char *const keys[] = {"bootstrap.servers",
+                                       "security.protocol",
+                                       "sasl.mechanism",
+                                       "ssl.truststore.certificates",
+                                       "ssl.endpoint.identification.algorithm",
+                                       "sasl.oauthbearer.token.endpoint.url",
+                                       "https.ca.pem",
+                                       "sasl.kerberos.service.name"};
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         int at = find_config(c->configs, c->n_configs, keys[i]);
         if (at < c->n_configs &&
@@ -156,8 +183,9 @@ static const char *changed_recipient(const struct image_link *link,
 static void update_link(struct decide *d, const struct image_link *link,
                         const struct link_change *c)
 {
-    static const char *const passwords[] = {"sasl.password",
-                                            "sasl.jaas.config"};
+    static const char *const passwords[] = {"sasl.password", "sasl.jaas.config",
+                                            "sasl.oauthbearer.client.secret",
+                                            "sasl.kerberos.keytab.base64"};
     const char *recipient = changed_recipient(link, c);
     for (size_t i = 0; i < sizeof passwords / sizeof *passwords; i++) {
         if (recipient != NULL && link_property(link, passwords[i]) != NULL &&

@@ -13,7 +13,8 @@ static const struct link_key keys[] = {
     {"bootstrap.servers", "", .kind = LINK_KEY_ADDRESSES},
     {"security.protocol", "PLAINTEXT",
      CHOICE("PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL")},
-    {"sasl.mechanism", "", CHOICE("PLAIN, SCRAM-SHA-256, SCRAM-SHA-512")},
+    {"sasl.mechanism", "",
+     CHOICE("PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI")},
     {"sasl.username", "", .kind = LINK_KEY_TEXT},
     {"sasl.password", "", .kind = LINK_KEY_SECRET},
     {"ssl.truststore.certificates", "", .kind = LINK_KEY_PEM},
@@ -23,6 +24,15 @@ static const struct link_key keys[] = {
     {"ssl.endpoint.identification.algorithm", "https", .kind = LINK_KEY_TEXT},
     /* The client has their defaults, and the API's handler checks them. */
     {"sasl.jaas.config", "", .kind = LINK_KEY_SECRET},
+    {"sasl.oauthbearer.token.endpoint.url", "", .kind = LINK_KEY_TEXT},
+    {"sasl.oauthbearer.client.id", "", .kind = LINK_KEY_TEXT},
+    {"sasl.oauthbearer.client.secret", "", .kind = LINK_KEY_SECRET},
+    {"sasl.oauthbearer.scope", "", .kind = LINK_KEY_TEXT},
+    {"https.ca.pem", "", .kind = LINK_KEY_PEM},
+    {"sasl.oauthbearer.extensions", "", .kind = LINK_KEY_TEXT},
+    {"sasl.kerberos.principal", "", .kind = LINK_KEY_TEXT},
+    {"sasl.kerberos.service.name", "", .kind = LINK_KEY_TEXT},
+    {"sasl.kerberos.keytab.base64", "", .kind = LINK_KEY_SECRET},
     {"client.id", "", .kind = LINK_KEY_TEXT},
     {"ssl.enabled.protocols", "", .kind = LINK_KEY_TEXT},
     {"ssl.cipher.suites", "", .kind = LINK_KEY_TEXT},
@@ -178,7 +188,9 @@ static const char *missing_setting(const struct image_link *link)
     if (!has(link, "bootstrap.servers")) {
         return "A link needs bootstrap.servers, the address of its source.";
     }
-    bool login = has(link, "sasl.jaas.config") ||
+    bool login = has(link, "sasl.oauthbearer.client.secret") ||
+                 has(link, "sasl.kerberos.keytab.base64") ||
+                 has(link, "sasl.jaas.config") ||
                  (has(link, "sasl.username") && has(link, "sasl.password"));
     if (sasl && !(has(link, "sasl.mechanism") && login)) {
         return "A link that uses SASL needs sasl.mechanism, sasl.username and "

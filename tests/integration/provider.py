@@ -1,5 +1,6 @@
 """An OAuth identity provider on loopback, and a Kafka login with one of its tokens."""
 
+import base64
 import json
 import socket
 import ssl
@@ -39,6 +40,11 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
+        given = base64.b64decode(self.headers.get("Authorization", "")[len("Basic ") :]).decode()
+        if self.server.credentials not in ("", given):
+            self.send(401, {"error": f"unknown client {given}"})
+            return
+        self.server.requested.set()
         self.send(200, {"access_token": self.server.issuer.token("alice")})
 
 
@@ -52,6 +58,7 @@ class Provider(ThreadingHTTPServer):
         self.keys = json.loads((folder / "keys.json").read_text())
         self.available, self.media_type = True, "application/json"
         self.redirects: dict[str, str] = {}
+        self.credentials = ""  # "ID:SECRET", if it checks them
         self.requested, self.may_respond = threading.Event(), threading.Event()
         self.may_respond.set()
         if authority:

@@ -132,7 +132,7 @@ def read_frame(sock):
     return head + sock.recv(struct.unpack(">i", head)[0], socket.MSG_WAITALL)
 
 
-def relay(client, port, is_lost):
+def relay(client, port, is_lost, lost_api):
     """Forwards requests, but disconnects instead of returning a change's response."""
     with client, socket.create_connection(("127.0.0.1", port)) as broker:
         with contextlib.suppress(OSError):
@@ -140,17 +140,17 @@ def relay(client, port, is_lost):
                 broker.sendall(request)
                 response = read_frame(broker)
                 api = struct.unpack_from(">h", request, 4)[0]
-                if api == INCREMENTAL_ALTER_CONFIGS and is_lost():
+                if api == lost_api and is_lost():
                     return
                 client.sendall(response)
 
 
 @contextlib.contextmanager
-def lossy_proxy(port, is_lost=lambda: True):
+def lossy_proxy(port, is_lost=lambda: True, lost_api=INCREMENTAL_ALTER_CONFIGS):
     def serve():
         with contextlib.suppress(OSError):
             while True:
-                args = (server.accept()[0], port, is_lost)
+                args = (server.accept()[0], port, is_lost, lost_api)
                 threading.Thread(target=relay, args=args, daemon=True).start()
 
     with socket.create_server(("127.0.0.1", 0)) as server:

@@ -63,7 +63,7 @@ for root in $roots; do
             ;;
         '<openssl/'*)
             case $file in
-            base/tls/* | base/digest.c | auth/oauth/jws.c | tools/client/channel.c | tests/*) ;;
+            base/tls/* | base/digest.c | auth/oauth/jws.c | tools/client/properties.c | tests/*) ;;
             *) complain "$place: only base/tls/, digest and jws may include $what>" ;;
             esac
             ;;

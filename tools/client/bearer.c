@@ -3,38 +3,29 @@
 #include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 
+#include "auth/oauth/token_request.h"
+#include "base/buffer.h"
 #include "base/digest.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "auth/settings/security.h"
-#include "auth/oauth/http_response.h"
-#include "auth/oauth/https_get.h"
-#include "tools/client/address.h"
-#include "tools/client/channel.h"
+#include "tools/client/properties.h"
 #include "tools/client/client.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/command_config.h"
+#include "tools/client/loop.h"
 
-#define TOKEN_MAX ((size_t)64 << 10)
 #define LASTS_MS 3600000 /* the lifetime of a token that states none */
 #define EARLY_MS 10000   /* renew this long before expiry */
 
 #define URL "sasl.oauthbearer.token.endpoint.url"
 
-static int64_t wall_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 bool bearer_is_asked_for(const struct cli *cli)
 {
-    const char *mechanism = channel_property(
-        cli, "sasl.mechanism", channel_property(cli, "sasl.mechanisms", ""));
-    return channel_logs_in(cli) && strcasecmp(mechanism, "OAUTHBEARER") == 0;
+    return strcasecmp(client_mechanism(cli), "OAUTHBEARER") == 0;
 }
 
 /* ---- obtaining a token --------------------------------------------------- */
@@ -50,7 +41,7 @@ static bool read_file(const char *path, struct buffer *out, char *why,
         return false;
     }
     while ((n = fread(piece, 1, sizeof piece, f)) > 0 &&
-           out->size < TOKEN_MAX) {
+           out->size < OAUTH_TOKEN_MAX) {
         buffer_append(out, piece, n);
     }
     fclose(f);
@@ -63,146 +54,106 @@ static bool read_file(const char *path, struct buffer *out, char *why,
     return out->size > 0;
 }
 
-static void put(struct buffer *out, const char *text)
-{
-    buffer_append(out, text, strlen(text));
-}
+struct fetch {
+    struct buffer token;
+    int64_t lasts_ms;
+    char why[512];
+    bool done;
+};
 
-/* Appends the text, percent-encoded for a form. */
-static void put_escaped(struct buffer *out, const char *text)
+static void on_token(struct token_request *request, const char *token,
+                     int64_t lifetime_ms, const char *why)
 {
-    static const char plain[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~";
-    for (; *text != '\0'; text++) {
-        char code[4];
-        snprintf(code, sizeof code, "%%%02X", (unsigned char)*text);
-        buffer_append(out, strchr(plain, *text) != NULL ? text : code,
-                      strchr(plain, *text) != NULL ? 1 : 3);
+    struct fetch *f = request->arg;
+    if (token != NULL) {
+        buffer_append(&f->token, token, strlen(token));
     }
+    f->lasts_ms = lifetime_ms > 0 ? lifetime_ms : f->lasts_ms;
+    snprintf(f->why, sizeof f->why, "%s", why);
+    f->done = true;
+    env_uv_stop(loop_env());
 }
 
-static void write_request(const struct cli *cli, const char *host,
-                          const char *path, struct buffer *out)
+static void request_token(const struct cli *cli, const char *url,
+                          struct fetch *f)
 {
-    const char *scope = channel_property(cli, "sasl.oauthbearer.scope", "");
-    struct buffer who = {0}, form = {0};
-    char size[32];
-    put(&who, channel_property(cli, "sasl.oauthbearer.client.id", ""));
-    put(&who, ":");
-    put(&who, channel_property(cli, "sasl.oauthbearer.client.secret", ""));
-    char *code = mem_alloc(BASE64_SIZE(who.size));
-    base64_write(who.data, who.size, code);
-    put(&form, "grant_type=client_credentials");
-    put(&form, scope[0] == '\0' ? "" : "&scope=");
-    put_escaped(&form, scope);
-    snprintf(size, sizeof size, "%zu", form.size);
-    put(out, path[0] == '/' ? "POST " : "POST /");
-    put(out, path);
-    put(out, " HTTP/1.1\r\nHost: ");
-    put(out, host);
-    put(out, "\r\nAuthorization: Basic ");
-    put(out, code);
-    put(out,
-        "\r\nAccept: application/json\r\nConnection: close\r\n"
-        "Content-Type: application/x-www-form-urlencoded\r\nContent-Length: ");
-    put(out, size);
-    put(out, "\r\n\r\n");
-    buffer_append(out, form.data, form.size);
-    mem_free(code);
-    buffer_free(&who);
-    buffer_free(&form);
-}
-
-/* Reads until the response is complete. The server may keep the connection
- * open, so parsing is also tried after each brace and newline. */
-static bool receive(struct channel *channel, struct http_response *answer)
-{
-    struct buffer bytes = {0};
-    enum http_progress p = HTTP_MORE;
-    while (p == HTTP_MORE && bytes.size < TOKEN_MAX) {
-        char byte;
-        bool ended = !channel_receive(channel, &byte, 1);
-        if (!ended) {
-            buffer_append(&bytes, &byte, 1);
-        }
-        if (ended || byte == '}' || byte == '\n') {
-            p = http_response_read((const char *)bytes.data, bytes.size, ended,
-                                   answer);
-            p = ended && p == HTTP_MORE ? HTTP_WRONG : p;
-        }
-    }
-    buffer_free(&bytes);
-    return p == HTTP_WHOLE;
-}
-
-/* {"access_token": "...", "expires_in": 3600} */
-static bool read_token_response(const struct http_response *answer,
-                                struct buffer *out, int64_t *lasts_ms,
-                                char *why, size_t why_size)
-{
-    json_t *json =
-        json_loadb((const char *)answer->body.data, answer->body.size, 0, NULL);
-    const char *token =
-        json_string_value(json_object_get(json, "access_token"));
-    const char *error = json_string_value(json_object_get(json, "error"));
-    const json_t *lasts = json_object_get(json, "expires_in");
-    if (answer->status != 200 || token == NULL || token[0] == '\0') {
-        snprintf(why, why_size,
-                 "the token endpoint returned no token: %s (HTTP %d); check "
-                 "sasl.oauthbearer.client.id and the client secret",
-                 error != NULL ? error : "the response has no access_token",
-                 answer->status);
-        token = NULL;
-    } else {
-        put(out, token);
-        *lasts_ms = json_is_integer(lasts)
-                        ? (int64_t)json_integer_value(lasts) * 1000
-                        : *lasts_ms;
-    }
-    json_decref(json);
-    return token != NULL;
-}
-
-static bool request_token(const struct cli *cli, const char *url,
-                          struct buffer *out, int64_t *lasts_ms, char *why,
-                          size_t why_size)
-{
-    char text[512];
-    const char *path, *list = text;
-    struct address address;
-    struct buffer request = {0};
-    struct http_response answer = {0};
-    if (!https_url_read(url, text, sizeof text, &path) ||
-        !address_next(&list, &address)) {
-        snprintf(why, why_size,
+    static struct env_tls *tls;
+    char address[LIMIT_ADDRESS];
+    const char *path;
+    struct token_request request = {.cb = on_token, .arg = f};
+    const struct token_endpoint endpoint = {
+        .url = url,
+        .client_id = client_property(cli, "sasl.oauthbearer.client.id", ""),
+        .secret = client_property(cli, "sasl.oauthbearer.client.secret", ""),
+        .scope = client_property(cli, "sasl.oauthbearer.scope", "")};
+    if (!https_url_read(url, address, sizeof address, &path)) {
+        snprintf(f->why, sizeof f->why,
                  URL " must begin with https://, http:// or file:///");
-        return false;
+        return;
     }
-    int fd = wire_connect(&address, cli_now_ms() + client_timeout_ms(cli), why,
-                          why_size);
-    bool plain = https_url_is_plain(url);
-    if (plain) {
+    struct tls_context *context =
+        https_url_is_plain(url) ? NULL : client_https_tls(cli);
+    if (context == NULL) {
         fprintf(stderr,
                 "warning: " URL
                 " uses http://, so the client secret is sent unencrypted.\n");
     }
-    struct channel *channel =
-        fd < 0  ? NULL
-        : plain ? channel_new(NULL, fd, address.host, why, why_size)
-                : channel_https_new(cli, fd, address.host, why, why_size);
-    if (channel == NULL) {
-        return false;
+    tls = tls != NULL ? tls : env_tls_new(loop_env());
+    token_request_begin(&request, &endpoint, loop_env(), tls, context);
+    env_timer_start(&request.http.deadline, (uint64_t)client_patience_ms(cli));
+    loop_run_until(&f->done);
+    tls_context_free(context);
+}
+
+static const char *option(const json_t *options, const char *key,
+                          const char *otherwise)
+{
+    const char *value = json_string_value(json_object_get(options, key));
+    return value != NULL ? value : otherwise;
+}
+
+/* The unsigned token for development that librdkafka makes from
+ * sasl.oauthbearer.config ("principal=alice scope=a,b"). */
+static void make_unsecured(const char *config, struct fetch *f,
+                           struct bearer *b)
+{
+    static const char header[] = "eyJhbGciOiJub25lIn0."; /* {"alg":"none"} */
+    struct arena a = {0};
+    json_t *options = json_object(), *scopes = json_array();
+    for (char *rest = arena_strdup(&a, config); rest != NULL;) {
+        char *value = strsep(&rest, " "), *key = strsep(&value, "=");
+        size_t n = strlen(b->extensions);
+        json_object_set_new(options, key, json_string(value));
+        if (value != NULL && strncmp(key, "extension_", 10) == 0) {
+            snprintf(b->extensions + n, sizeof b->extensions - n, "%s=%s,",
+                     key + 10, value);
+        }
+        while (value != NULL && strcmp(key, "scope") == 0) {
+            json_array_append_new(scopes, json_string(strsep(&value, ",")));
+        }
     }
-    write_request(cli, address.text, path, &request);
-    snprintf(why, why_size, "the token endpoint %s sent no valid HTTP response",
-             address.text);
-    bool ok = channel_send(channel, request.data, request.size) &&
-              receive(channel, &answer) &&
-              read_token_response(&answer, out, lasts_ms, why, why_size);
-    channel_free(channel);
-    buffer_free(&request);
-    buffer_free(&answer.body);
-    return ok;
+    json_int_t now = env_wall_ms(loop_env()) / 1000;
+    json_t *claims = json_pack(
+        "{s:s, s:I, s:I, s:o}", option(options, "principalClaimName", "sub"),
+        option(options, "principal", ""), "iat", now, "exp",
+        now + atoi(option(options, "lifeSeconds", "3600")),
+        option(options, "scopeClaimName", "scope"), scopes);
+    size_t size = json_dumpb(claims, NULL, 0, JSON_COMPACT);
+    char *text = arena_alloc(&a, size),
+         *code = arena_alloc(&a, BASE64_SIZE(size));
+    base64_write(text, json_dumpb(claims, text, size, JSON_COMPACT), code);
+    buffer_append(&f->token, header, strlen(header));
+    for (; *code != '\0' && *code != '='; code++) {
+        buffer_append(&f->token,
+                      *code == '+'   ? "-"
+                      : *code == '/' ? "_"
+                                     : code,
+                      1);
+    }
+    buffer_append(&f->token, ".", 1);
+    json_decref(claims);
+    json_decref(options);
+    arena_free(&a);
 }
 
 /* ---- claims -------------------------------------------------------------- */
@@ -228,33 +179,39 @@ static void read_claims(struct bearer *b)
     mem_free(text);
 }
 
-const struct bearer *bearer_take(const struct cli *cli, char *why,
-                                 size_t why_size)
+const struct bearer *bearer_take(const struct cli *cli)
 {
-    static struct bearer newest;
-    static struct buffer bytes;
-    const char *url = channel_property(cli, URL, NULL);
-    int64_t now = wall_ms(), lasts_ms = LASTS_MS;
-    if (newest.token != NULL && now + EARLY_MS < newest.expires_ms) {
-        return &newest;
+    static struct bearer tokens[2];
+    struct bearer *b = &tokens[command_config_is_source(cli)];
+    const char *url = client_property(cli, URL, NULL);
+    const char *config = client_property(cli, "sasl.oauthbearer.config", NULL);
+    int64_t now = env_wall_ms(loop_env());
+    if (b->token != NULL && now + EARLY_MS < b->expires_ms) {
+        return b;
     }
-    newest.token = NULL;
-    buffer_clear(&bytes);
-    if (url == NULL) {
-        snprintf(why, why_size,
-                 "OAUTHBEARER requires a token source: set -X " URL
-                 "=https://... or file:///...");
-        return NULL;
+    struct fetch f = {.lasts_ms = LASTS_MS,
+                      .why = "OAUTHBEARER requires a token source: set -X " URL
+                             "=https://... or file:///..."};
+    const char *list = client_property(cli, "sasl.oauthbearer.extensions", "");
+    snprintf(b->extensions, sizeof b->extensions, "%s%s", list,
+             list[0] != '\0' ? "," : "");
+    if (url != NULL && config_url_file(url) != NULL) {
+        (void)read_file(config_url_file(url), &f.token, f.why, sizeof f.why);
+    } else if (url != NULL) {
+        request_token(cli, url, &f);
+    } else if (config != NULL) {
+        make_unsecured(config, &f, b);
     }
-    const char *path = config_url_file(url);
-    if (path != NULL
-            ? !read_file(path, &bytes, why, why_size)
-            : !request_token(cli, url, &bytes, &lasts_ms, why, why_size)) {
-        return NULL;
+    if (f.token.size > 0) {
+        buffer_append(&f.token, "", 1);
+        mem_free(b->token);
+        b->token = mem_strdup((const char *)f.token.data);
+        b->expires_ms = now + f.lasts_ms;
+        read_claims(b);
+    } else if (b->token == NULL) {
+        exit(cli_fail(cli, EXIT_FAILED, "Cannot get an OAuth token: %s.",
+                      f.why));
     }
-    buffer_append(&bytes, "", 1);
-    newest.token = (const char *)bytes.data;
-    newest.expires_ms = now + lasts_ms;
-    read_claims(&newest);
-    return &newest;
+    buffer_free(&f.token);
+    return b;
 }

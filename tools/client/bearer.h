@@ -11,15 +11,16 @@
 #include "tools/cli/cli.h"
 
 struct bearer {
-    const char *token;
+    char *token;
+    char extensions[1024];         /* each is "KEY=VALUE," */
     char user[SCRAM_USER_MAX + 1]; /* the token's subject, unverified */
     int64_t expires_ms;            /* since 1970 */
 };
 /* Whether the client properties select OAUTHBEARER. */
 bool bearer_is_asked_for(const struct cli *cli);
-/* Returns a token that is not about to expire, valid until the next call. On
- * failure, returns NULL with the reason in `why`. */
-const struct bearer *bearer_take(const struct cli *cli, char *why,
-                                 size_t why_size);
+/* A token that is not about to expire, valid until the next call. Ends the
+ * process if there is none at first. If a renewal fails, the old token stays.
+ */
+const struct bearer *bearer_take(const struct cli *cli);
 
 #endif

@@ -7,27 +7,20 @@
 
 #include "tools/client/address.h"
 #include "tools/client/bearer.h"
-#include "base/assert.h"
 #include "base/arena.h"
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/metadata.h"
-#include "tools/client/wire_call.h"
-#include "tools/client/channel.h"
-#include "tools/client/gateway/gateway.h"
+#include "tools/client/command_config.h"
+#include "tools/client/request.h"
+#include "tools/client/properties.h"
 
 #define DEFAULT_WAIT_S 30
 #define GRACE_MS 1000 /* the library tells by itself that time is over */
 #define AWAY_MS 1000
-#define CONNECT_MAX_MS 30000
 #define AGAIN_MS 100
 #define RECORD_MIN_MS 300000 /* the library's own time for a record */
-/* Of clients; what brokers have by this name means nothing here. */
-#define KINIT        \
-    "sasl.kerberos." \
-    "kinit.cmd"
-#define SILENCE_MS 2000 /* people want to know then what is waited for */
+#define SILENCE_MS 2000      /* people want to know then what is waited for */
 
 /* -X bootstrap.servers=..., as Kafka's users may have it; NULL: not given. */
 static const char *property_addresses(const struct cli *cli)
@@ -67,22 +60,8 @@ static const char *checked(const struct cli *cli, const char *addresses)
     return taken;
 }
 
-static char *extended_addresses; /* kept until the process ends */
-
-void client_add_address(const struct cli *cli, const char *address)
-{
-    const char *given = client_addresses(cli);
-    size_t size = strlen(given) + strlen(address) + 2;
-    ASSERT(extended_addresses == NULL);
-    extended_addresses = mem_alloc(size);
-    snprintf(extended_addresses, size, "%s,%s", address, given);
-}
-
 const char *client_addresses(const struct cli *cli)
 {
-    if (extended_addresses != NULL) {
-        return extended_addresses;
-    }
     const char *env = getenv("FLOTILLA_BOOTSTRAP_SERVER");
     const char *otherwise = property_addresses(cli);
     if (otherwise == NULL) {
@@ -160,69 +139,16 @@ static void on_log(const rd_kafka_t *rk, int level, const char *fac,
     }
 }
 
-/* The newest reason why a broker cannot be reached. Written by the thread that
- * polls, read by the same one. */
+/* The latest error of librdkafka, set by the thread that polls. */
 static char newest_reason[256];
-static bool somebody_there; /* but no broker, or not for us */
-static bool turned_away;    /* by a broker; to ask again changes nothing */
 
-/* What the client library says of a connection, and what it comes from. */
-static const struct {
-    const char *part, *reason; /* NULL: as it says */
-    bool somebody;
-} reasons[] = {
-    {"Disconnected while requesting ApiVersion",
-     "the server closed the connection; check that the port is a client "
-     "listener, whether it requires TLS, and the broker's connection limits",
-     true},
-    {"in state APIVERSION",
-     "the server accepted the connection but sent no response; check that the "
-     "port is a Kafka listener, and whether it requires TLS",
-     true},
-    {"in state CONNECT", "the connection attempt timed out", false},
-    {"handshake", NULL, true},
-    {"authentication", NULL, true},
-};
-
-/* "sasl_..://host:port/bootstrap: Connect to ... failed: Connection refused
- * (after 0ms in state CONNECT)": what the connection says is kept. */
 static void on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
 {
     (void)rk;
     (void)opaque;
-    if (err == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
-        return;
+    if (err != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) {
+        snprintf(newest_reason, sizeof newest_reason, "%s", reason);
     }
-    turned_away = err == RD_KAFKA_RESP_ERR__AUTHENTICATION ||
-                  strstr(reason, "certificate") != NULL;
-    const char *begin = strstr(reason, ": ");
-    begin = begin != NULL ? begin + 2 : reason;
-    const char *end = strstr(begin, " (after ");
-    int n = (int)(end != NULL ? (size_t)(end - begin) : strlen(begin));
-    snprintf(newest_reason, sizeof newest_reason, "%.*s", n, begin);
-    somebody_there = false;
-    for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++) {
-        if (strstr(newest_reason, reasons[i].part) != NULL) {
-            somebody_there = reasons[i].somebody;
-            if (reasons[i].reason != NULL) {
-                snprintf(newest_reason, sizeof newest_reason, "%s",
-                         reasons[i].reason);
-            }
-            break;
-        }
-    }
-}
-
-/* In time to say why before --wait is over. */
-static void set_connect_time(const struct cli *cli, rd_kafka_conf_t *conf)
-{
-    char text[16];
-    int ms = client_patience_ms(cli) - GRACE_MS;
-    snprintf(text, sizeof text, "%d",
-             ms < 1000             ? 1000
-             : ms > CONNECT_MAX_MS ? CONNECT_MAX_MS
-                                   : ms);
-    client_set(cli, conf, "socket.connection.setup.timeout.ms", text);
 }
 
 rd_kafka_conf_t *client_conf(const struct cli *cli)
@@ -232,7 +158,7 @@ rd_kafka_conf_t *client_conf(const struct cli *cli)
     rd_kafka_conf_set_error_cb(conf, on_error);
     client_set(cli, conf, "bootstrap.servers", client_addresses(cli));
     client_set(cli, conf, "client.id", "flotilla");
-    set_connect_time(cli, conf);
+
     return conf;
 }
 
@@ -262,45 +188,54 @@ static void set_properties(const struct cli *cli, rd_kafka_conf_t *conf)
 /* ---- who comes ----------------------------------------------------------- */
 /* Tokens are taken as all commands take them: the library may be one that
  * cannot. */
-static const struct cli *token_cli;
+static const struct cli *token_cli[2]; /* by command_config_is_source */
 
-static void give_token(rd_kafka_t *rk, const char *config, void *opaque)
+static void give_token(rd_kafka_t *rk, const struct cli *cli)
 {
     char why[512] = "";
-    const struct bearer *b = bearer_take(token_cli, why, sizeof why);
-    (void)config;
-    (void)opaque;
-    if (b == NULL ||
-        rd_kafka_oauthbearer_set_token(rk, b->token, b->expires_ms, b->user,
-                                       NULL, 0, why, sizeof why) != 0) {
+    const struct bearer *b = bearer_take(cli);
+    char text[sizeof b->extensions],
+        *rest = memcpy(text, b->extensions, sizeof text);
+    const char *words[sizeof text]; /* keys and values in turn */
+    size_t n = 0;
+    for (; rest != NULL && rest[0] != '\0'; n++) {
+        words[n] = strsep(&rest, n % 2 == 0 ? "=" : ",");
+    }
+    if (rd_kafka_oauthbearer_set_token(rk, b->token, b->expires_ms, b->user,
+                                       words, n, why, sizeof why) != 0) {
         (void)rd_kafka_oauthbearer_set_token_failure(rk, why);
     }
+}
+
+/* `config` is set only for a link's source. */
+static void renew_token(rd_kafka_t *rk, const char *config, void *opaque)
+{
+    (void)opaque;
+    give_token(rk, token_cli[config != NULL]);
 }
 
 static bool takes_tokens(const struct cli *cli)
 {
     return bearer_is_asked_for(cli) &&
-           channel_property(cli, "sasl.oauthbearer.config", NULL) == NULL;
+           client_property(cli, "sasl.oauthbearer.config", NULL) == NULL;
 }
 
 static void prepare_login(const struct cli *cli, rd_kafka_conf_t *conf)
 {
-    char why[512];
-    const char *mechanism = channel_property(
-        cli, "sasl.mechanism", channel_property(cli, "sasl.mechanisms", ""));
     if (takes_tokens(cli)) {
-        token_cli = cli;
-        if (bearer_take(cli, why, sizeof why) == NULL) {
-            exit(cli_fail(cli, EXIT_FAILED, "Cannot get an OAuth token: %s.",
-                          why));
+        bool source = command_config_is_source(cli);
+        token_cli[source] = cli;
+        (void)bearer_take(cli);
+        if (source) {
+            client_set(cli, conf, "sasl.oauthbearer.config", "source");
         }
-        rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, give_token);
+        rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, renew_token);
     }
-    if (strcasecmp(mechanism, "GSSAPI") == 0 &&
-        channel_property(cli, "sasl.kerberos.keytab", NULL) == NULL &&
-        channel_property(cli, KINIT, NULL) == NULL) {
+    if (strcasecmp(client_mechanism(cli), "GSSAPI") == 0 &&
+        client_property(cli, "sasl.kerberos.keytab", NULL) == NULL &&
+        client_property(cli, CLIENT_KINIT, NULL) == NULL) {
         /* who has a ticket needs no other */
-        client_set(cli, conf, KINIT, "true");
+        client_set(cli, conf, CLIENT_KINIT, "true");
     }
 }
 
@@ -308,15 +243,23 @@ static void prepare_login(const struct cli *cli, rd_kafka_conf_t *conf)
  * its complaint is of a key table. */
 static void check_mechanism(const struct cli *cli)
 {
-    if (channel_logs_in(cli) &&
-        channel_property(cli, "sasl.mechanism", NULL) == NULL &&
-        channel_property(cli, "sasl.mechanisms", NULL) == NULL) {
+    if (client_uses_sasl(cli) &&
+        client_property(cli, "sasl.mechanism", NULL) == NULL &&
+        client_property(cli, "sasl.mechanisms", NULL) == NULL) {
         cli_usage(
             cli,
             "security.protocol=%s also requires -X sasl.mechanism (such as "
             "PLAIN or SCRAM-SHA-512), sasl.username and sasl.password.",
-            channel_property(cli, "security.protocol", ""));
+            client_property(cli, "security.protocol", ""));
     }
+}
+
+void client_check_properties(const struct cli *cli)
+{
+    rd_kafka_conf_t *conf = rd_kafka_conf_new();
+    set_properties(cli, conf);
+    check_mechanism(cli);
+    rd_kafka_conf_destroy(conf);
 }
 
 rd_kafka_t *client_new(const struct cli *cli, rd_kafka_type_t type,
@@ -331,24 +274,18 @@ rd_kafka_t *client_new(const struct cli *cli, rd_kafka_type_t type,
         rd_kafka_conf_destroy(conf);
         cli_fail(cli, EXIT_FAILED, "Cannot create the Kafka client: %s.", why);
     }
-    if (takes_tokens(cli)) {
-        give_token(rk, NULL, NULL); /* nobody may ask for events */
+    if (rk != NULL && takes_tokens(cli)) {
+        give_token(rk, cli); /* nobody may ask for events */
     }
     return rk;
 }
 
-rd_kafka_t *client_admin(const struct cli *cli)
-{
-    rd_kafka_conf_t *conf = client_conf(cli);
-    /* else a partition would seem to end where an open transaction begins */
-    client_set(cli, conf, "isolation.level", "read_uncommitted");
-    /* a consumer: a producer's requests for metadata create topics */
-    return client_new(cli, RD_KAFKA_CONSUMER, conf);
-}
+static bool given_up;
 
-/* Of this process: a broker has answered, so it is there, and the way to it;
- * something was not answered in time. */
-static bool answered, given_up;
+void client_give_up(void)
+{
+    given_up = true;
+}
 
 bool client_is_given_up(void)
 {
@@ -378,6 +315,14 @@ static int status_of(rd_kafka_resp_err_t err)
         default:
             return EXIT_FAILED;
     }
+}
+
+bool client_leader_moved(rd_kafka_resp_err_t err)
+{
+    return client_is_timeout(err) || err == RD_KAFKA_RESP_ERR__TRANSPORT ||
+           err == RD_KAFKA_RESP_ERR__NOENT ||
+           err == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE ||
+           err == RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION;
 }
 
 bool client_is_timeout(rd_kafka_resp_err_t err)
@@ -421,7 +366,7 @@ int client_no_answer(const struct cli *cli, const char *what)
 int client_fail(const struct cli *cli, rd_kafka_resp_err_t err,
                 const char *what, const char *detail)
 {
-    if (answered && status_of(err) == EXIT_TIMED_OUT) {
+    if (status_of(err) == EXIT_TIMED_OUT) {
         return client_no_answer(cli, what);
     }
     if (detail == NULL || detail[0] == '\0') {
@@ -454,160 +399,33 @@ rd_kafka_resp_err_t client_cause(rd_kafka_t *rk, rd_kafka_resp_err_t err)
     return cause != RD_KAFKA_RESP_ERR_NO_ERROR ? cause : err;
 }
 
-static int unreachable(const struct cli *cli, int status, const char *why)
-{
-    given_up = true;
-    if (turned_away) {
-        return cli_fail(
-            cli, EXIT_FAILED,
-            "Authentication or the TLS handshake failed at %s: %s. Check the "
-            "client's security.protocol, sasl.mechanism, sasl.username, "
-            "sasl.password and ssl.ca.location (-X or --command-config).",
-            client_addresses(cli), why);
-    }
-    return cli_fail(cli, status,
-                    "No broker responds at %s (%s). %sTo use another address, "
-                    "set -b or FLOTILLA_BOOTSTRAP_SERVER.",
-                    client_addresses(cli), why,
-                    somebody_there ? "" : "Check that the broker is running. ");
-}
-
-/* Why nobody answers: what the connection says. It is silent only while a name
- * is looked up, or when little time has passed. */
-static const char *reason_of(const struct cli *cli, rd_kafka_t *rk)
-{
-    bool early =
-        client_timeout_ms(cli) > 1 || client_patience_ms(cli) < SILENCE_MS;
-    rd_kafka_poll(rk, 0); /* calls on_error */
-    return newest_reason[0] != '\0' ? newest_reason
-           : early                  ? "no response"
-                                    : "the DNS lookup timed out";
-}
-
-/* The library looks only once a second whether a broker takes connections now,
- * unless it is asked again: a cluster that just starts is there much sooner. */
-static rd_kafka_resp_err_t ask_first(rd_kafka_t *rk, int all_topics, int ms,
-                                     const struct rd_kafka_metadata **metadata)
-{
-    int64_t end = cli_now_ms() + ms;
-    rd_kafka_resp_err_t err;
-    do {
-        int left = (int)(end - cli_now_ms());
-        err = rd_kafka_metadata(rk, all_topics, NULL, metadata,
-                                left < AGAIN_MS ? left : AGAIN_MS);
-    } while (err == RD_KAFKA_RESP_ERR__TRANSPORT && cli_now_ms() < end);
-    int left = (int)(end - cli_now_ms());
-    return err == RD_KAFKA_RESP_ERR__TIMED_OUT && left > 0
-               ? rd_kafka_metadata(rk, all_topics, NULL, metadata, left)
-               : err; /* it was asked, and may need longer */
-}
-
-/* The library's question may stand behind one that waits for a majority, as a
- * producer's first does: a connection of our own tells whether a broker is
- * there. */
-static bool answers_us(const struct cli *cli)
-{
-    char why[256];
-    void *frame = NULL;
-    struct arena arena;
-    struct metadata_request in;
-    struct metadata_response out;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = 300,
-                                   .api = API_METADATA,
-                                   .version = 4};
-    metadata_request_init(&in);
-    in.n_topics = 0;
-    arena_init(&arena, 1 << 20);
-    bool there = wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
-    mem_free(frame);
-    arena_free(&arena);
-    return there;
-}
-
-static void tell_waiting(const struct cli *cli, const char *why, int left_ms)
-{
-    int seconds = (left_ms + 999) / 1000;
-    if (newest_reason[0] == '\0' && answers_us(cli)) {
-        cli_fail(cli, EXIT_DONE,
-                 "A broker responds at %s, but the request is still pending; "
-                 "the cluster may have no quorum. Waiting %d s more (--wait).",
-                 client_addresses(cli), seconds);
-        return;
-    }
-    cli_fail(
-        cli, EXIT_DONE,
-        "No broker responds at %s yet (%s). Retrying for %d s more (--wait).",
-        client_addresses(cli), why, seconds);
-}
-
-static const struct rd_kafka_metadata *ask(const struct cli *cli,
-                                           rd_kafka_t *rk, int all_topics,
-                                           int *status)
-{
-    const struct rd_kafka_metadata *metadata = NULL;
-    int left = client_timeout_ms(cli);
-    int first = left < SILENCE_MS ? left : SILENCE_MS;
-    rd_kafka_resp_err_t err = ask_first(rk, all_topics, first, &metadata);
-    left -= first;
-    const char *why =
-        err == RD_KAFKA_RESP_ERR_NO_ERROR ? "" : reason_of(cli, rk);
-    if (left > 0 && !turned_away &&
-        (err == RD_KAFKA_RESP_ERR__TRANSPORT ||
-         err == RD_KAFKA_RESP_ERR__TIMED_OUT)) {
-        tell_waiting(cli, why, left);
-        err = rd_kafka_metadata(rk, all_topics, NULL, &metadata,
-                                client_timeout_ms(cli));
-    }
-    if (err == RD_KAFKA_RESP_ERR_NO_ERROR && all_topics) {
-        err = gateway_real_metadata(cli, &metadata);
-    }
-    if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        answered = true;
-        *status = EXIT_DONE;
-        return metadata;
-    }
-    rd_kafka_poll(rk, 0); /* calls on_error */
-    answered = answered || (newest_reason[0] == '\0' && answers_us(cli));
-    *status =
-        answered ? client_no_answer(cli, "The metadata request got no response")
-                 : unreachable(cli, status_of(err), reason_of(cli, rk));
-    return NULL;
-}
-
-const struct rd_kafka_metadata *client_metadata(const struct cli *cli,
-                                                rd_kafka_t *rk, int *status)
-{
-    return ask(cli, rk, 1, status);
-}
-
 bool client_reach(const struct cli *cli, rd_kafka_t *rk, int *status)
 {
-    const struct rd_kafka_metadata *metadata = ask(cli, rk, 0, status);
-    if (metadata != NULL) {
-        rd_kafka_metadata_destroy(metadata);
+    const struct rd_kafka_metadata *m = NULL;
+    if (!client_meet(cli, status)) {
+        return false;
     }
-    return metadata != NULL;
-}
-
-bool client_meet(const struct cli *cli, int *status)
-{
-    if (answered) {
+    /* Unless it is asked again, the library tries one address a second. */
+    rd_kafka_resp_err_t err = RD_KAFKA_RESP_ERR__TRANSPORT;
+    while (err == RD_KAFKA_RESP_ERR__TRANSPORT && client_timeout_ms(cli) > 1) {
+        err = rd_kafka_metadata(rk, 0, NULL, &m, AGAIN_MS);
+    }
+    if (err == RD_KAFKA_RESP_ERR__TIMED_OUT) {
+        err = rd_kafka_metadata(rk, 0, NULL, &m, client_timeout_ms(cli));
+    }
+    if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        rd_kafka_metadata_destroy(m);
         return true;
     }
-    *status = EXIT_FAILED;
-    rd_kafka_t *rk = client_admin(cli);
-    bool there = rk != NULL && client_reach(cli, rk, status);
-    client_free(rk);
-    return there;
+    rd_kafka_poll(rk, 0); /* calls on_error */
+    given_up = true;
+    *status = client_fail(cli, err, "The metadata request got no response",
+                          newest_reason);
+    return false;
 }
 
 /* A topic that the cluster makes when it is asked for takes a moment. */
 #define TOPIC_MS 2000
-
-static int16_t topic_error(const struct cli *cli, const char *name,
-                           int timeout_ms);
 
 static bool lacks_leaders(const struct rd_kafka_metadata_topic *topic)
 {
@@ -661,8 +479,7 @@ rd_kafka_topic_t *client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
         return NULL;
     }
     /* before the library hears of it, which has it made */
-    bool made =
-        topic_error(cli, name, TOPIC_MS) == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    bool made = client_topic_is_absent(cli, name);
     rd_kafka_topic_t *topic = rd_kafka_topic_new(rk, name, NULL);
     if (topic == NULL) {
         *status = client_fail_for(cli, rd_kafka_last_error(),
@@ -686,14 +503,12 @@ int client_delete(struct cli *cli, const char *kind, client_deleting dry,
                   client_deleting really)
 {
     int status = EXIT_FAILED;
-    rd_kafka_t *rk = client_admin(cli);
-    if (rk != NULL && client_reach(cli, rk, &status)) {
+    if (client_meet(cli, &status)) {
         json_t *rows = json_array();
-        status = (cli_has(cli, "dry-run") ? dry : really)(cli, rk, rows);
+        status = (cli_has(cli, "dry-run") ? dry : really)(cli, rows);
         output_deletions(cli, rows, kind);
         json_decref(rows);
     }
-    client_free(rk);
     return status;
 }
 
@@ -712,17 +527,14 @@ const struct rd_kafka_metadata_topic *client_find_topic(
 static int16_t topic_error(const struct cli *cli, const char *name,
                            int timeout_ms)
 {
-    char why[256];
-    void *frame = NULL;
-    struct arena arena;
+    struct arena arena = {0};
     struct metadata_request in;
     struct metadata_response out;
     struct metadata_request_topic topic = {.name = wire_str_of(name)};
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = timeout_ms,
-                                   .api = API_METADATA,
-                                   .version = 4};
+    const struct client_request call = {.cli = cli,
+                                        .timeout_ms = timeout_ms,
+                                        .api = API_METADATA,
+                                        .version = 4};
     if (strlen(name) > INT16_MAX) {
         return KAFKA_NONE; /* no request holds it */
     }
@@ -730,15 +542,17 @@ static int16_t topic_error(const struct cli *cli, const char *name,
     in.topics = &topic;
     in.n_topics = 1;
     in.allow_auto_topic_creation = false;
-    arena_init(&arena, 1 << 20);
     int16_t error = KAFKA_NONE;
-    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
-        out.n_topics == 1) {
+    if (client_request(&call, &in, &arena, &out) && out.n_topics == 1) {
         error = out.topics[0].error_code;
     }
-    mem_free(frame);
     arena_free(&arena);
     return error;
+}
+
+bool client_topic_is_absent(const struct cli *cli, const char *name)
+{
+    return topic_error(cli, name, TOPIC_MS) == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
 /* Lists leave out what a user may not see; who names it is refused, whether it
@@ -793,10 +607,10 @@ int client_no_group(const struct cli *cli, const char *name)
 /* As in Java, properties that rule idempotence out turn it off. */
 static bool allows_idempotence(const struct cli *cli)
 {
-    const char *acks = channel_property(
-        cli, "acks", channel_property(cli, "request.required.acks", "all"));
-    const char *retries = channel_property(
-        cli, "retries", channel_property(cli, "message.send.max.retries", ""));
+    const char *acks = client_property(
+        cli, "acks", client_property(cli, "request.required.acks", "all"));
+    const char *retries = client_property(
+        cli, "retries", client_property(cli, "message.send.max.retries", ""));
     return strcmp(acks, "0") != 0 && strcmp(acks, "1") != 0 &&
            strcmp(retries, "0") != 0;
 }
@@ -808,7 +622,7 @@ void client_set_acks(const struct cli *cli, rd_kafka_conf_t *conf)
     if (!all && strcmp(acks, "0") != 0 && strcmp(acks, "1") != 0) {
         cli_usage(cli, "--acks %s: expected 0, 1 or all.", acks);
     }
-    if (channel_property(cli, "transactional.id", "")[0] != '\0') {
+    if (client_property(cli, "transactional.id", "")[0] != '\0') {
         exit(cli_fail(cli, EXIT_FAILED,
                       "-X transactional.id: this command does not support "
                       "transactions. Remove the property, or use `kcat -P`."));

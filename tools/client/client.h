@@ -1,4 +1,5 @@
-/* The client side of the commands, on librdkafka. */
+/* What client commands share: addresses, --wait, error messages, and the
+ * librdkafka clients that read and write records. */
 #ifndef TOOLS_CLIENT_CLIENT_H
 #define TOOLS_CLIENT_CLIENT_H
 
@@ -6,6 +7,11 @@
 
 #include "tools/cli/cli.h"
 #include "tools/cli/output.h"
+
+/* Of clients; what brokers have by this name means nothing here. */
+#define CLIENT_KINIT \
+    "sasl.kerberos." \
+    "kinit.cmd"
 
 /* A configuration with the addresses; what a command sets in it, -X changes in
  * client_new. client_set ends the process with EXIT_USAGE for a property that
@@ -20,16 +26,15 @@ void client_set_acks(const struct cli *cli, rd_kafka_conf_t *conf);
 /* Applies -X and consumes `conf`. NULL: a sentence was printed. */
 rd_kafka_t *client_new(const struct cli *cli, rd_kafka_type_t type,
                        rd_kafka_conf_t *conf);
-/* A client for asking and changing; creates no topics. */
-rd_kafka_t *client_admin(const struct cli *cli);
+/* Ends the process with EXIT_USAGE for an invalid property. */
+void client_check_properties(const struct cli *cli);
 /* NULL is none. A client that was given up is left as it is: its threads may
  * wait for a name server. The process has to end by _exit then. */
 void client_free(rd_kafka_t *rk);
+void client_give_up(void);
 bool client_is_given_up(void);
 /* The addresses asked: -b, the environment, the default. */
 const char *client_addresses(const struct cli *cli);
-/* Puts a discovered broker before them; at most once. */
-void client_add_address(const struct cli *cli, const char *address);
 /* What is left of --wait since this was first asked, at least 1: whatever a
  * command asks one after the other, it ends in time. */
 int client_timeout_ms(const struct cli *cli);
@@ -51,22 +56,15 @@ void client_came(struct client_pace *pace);
  * nobody did, the process was stopped, or held up by who reads its output. */
 bool client_stalled(const struct cli *cli, struct client_pace *pace);
 
-/* Everything the cluster tells about itself; NULL: *status is the exit status
- * and a sentence was printed. Freed by rd_kafka_metadata_destroy. */
-const struct rd_kafka_metadata *client_metadata(const struct cli *cli,
-                                                rd_kafka_t *rk, int *status);
 /* Whether any broker answers; false: *status, and a sentence was printed. */
 bool client_reach(const struct cli *cli, rd_kafka_t *rk, int *status);
-/* The same with a client of its own, for what asks by wire_call; once. */
-bool client_meet(const struct cli *cli, int *status);
 /* And knows the topic; for a producer also makes it, where the cluster does so,
  * and says that. The caller destroys it; NULL: as false above. */
 rd_kafka_topic_t *client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
                                      const char *name, int *status);
 /* Deletes what the arguments name, or with --dry-run says what would be: gives
  * the exit status. Either adds its rows by output_deleted; `kind` as there. */
-typedef int (*client_deleting)(const struct cli *cli, rd_kafka_t *rk,
-                               json_t *rows);
+typedef int (*client_deleting)(const struct cli *cli, json_t *rows);
 int client_delete(struct cli *cli, const char *kind, client_deleting dry,
                   client_deleting really);
 /* NULL: there is no such topic (nothing printed). */
@@ -77,6 +75,8 @@ const struct rd_kafka_metadata_topic *client_find_topic(
 bool client_sees_some_topics(const struct cli *cli, int timeout_ms);
 /* Says so on standard error, if it is so. */
 void client_tell_hidden(const struct cli *cli, int timeout_ms);
+/* Whether a broker says that there is no such topic. */
+bool client_topic_is_absent(const struct cli *cli, const char *name);
 int client_no_topic(const struct cli *cli, const char *name);
 int client_no_group(const struct cli *cli, const char *name);
 
@@ -88,6 +88,8 @@ int client_no_answer(const struct cli *cli, const char *what);
 void client_note_no_quorum(const struct cli *cli, int waited_ms, int left_ms);
 bool client_lacks_quorum(void);
 bool client_is_timeout(rd_kafka_resp_err_t err);
+/* Whether the partition's next leader may succeed. */
+bool client_leader_moved(rd_kafka_resp_err_t err);
 /* What ended the producer for good, where `err` only says that something did;
  * else `err` itself. */
 rd_kafka_resp_err_t client_cause(rd_kafka_t *rk, rd_kafka_resp_err_t err);

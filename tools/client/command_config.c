@@ -14,7 +14,7 @@
 #include "auth/settings/jaas.h"
 #include "config/properties.h"
 #include "tools/client/bearer.h"
-#include "tools/client/channel.h"
+#include "tools/client/properties.h"
 #include "tools/client/command_config_keys.h"
 #include "tools/client/command_config_stores.h"
 #include "tools/cli/config_providers.h"
@@ -24,6 +24,7 @@
 /* The files' contents, kept until the process exits. */
 static struct buffer *texts;
 static int n_texts, n_properties;
+static const struct cli *source_options;
 
 struct reading {
     struct cli *cli;
@@ -319,23 +320,17 @@ static void read_file(const struct cli *cli, const char *path,
     fclose(f);
 }
 
-static bool uses_tls(const struct cli *cli)
-{
-    const char *protocol = channel_property(cli, "security.protocol", "");
-    return strcasestr(protocol, "ssl") != NULL;
-}
-
 static void take_keystore(struct reading *r)
 {
     const struct cli *cli = r->cli;
     const char *pem = r->pem ? r->keystore : NULL;
-    if (pem == NULL && uses_tls(cli) &&
-        channel_property(cli, "ssl.keystore.location", NULL) == NULL) {
+    if (pem == NULL && client_uses_tls(cli) &&
+        client_property(cli, "ssl.keystore.location", NULL) == NULL) {
         pem = command_config_store_as_pem(
             cli, (struct tls_store){.name = r->keystore,
-                                    .password = channel_property(
+                                    .password = client_property(
                                         cli, "ssl.keystore.password", NULL),
-                                    .key_password = channel_property(
+                                    .key_password = client_property(
                                         cli, "ssl.key.password", NULL)});
     }
     if (pem != NULL) {
@@ -350,7 +345,7 @@ static void take_keystore(struct reading *r)
 static void convert_truststore(struct reading *r, const char *property,
                                const char *password)
 {
-    const char *path = channel_property(r->cli, property, NULL), *text;
+    const char *path = client_property(r->cli, property, NULL), *text;
     for (int i = r->n; (text = cli_value_at(r->cli, "property", i)) != NULL;
          i++) {
         if (strncmp(text, property, strlen(property)) == 0) {
@@ -370,7 +365,7 @@ static void convert_truststore(struct reading *r, const char *property,
 
 static void convert_truststores(struct reading *r)
 {
-    if (uses_tls(r->cli)) {
+    if (client_uses_tls(r->cli)) {
         convert_truststore(r, "ssl.ca.location", r->truststore_password);
     }
     if (bearer_is_asked_for(r->cli)) {
@@ -383,6 +378,11 @@ static void convert_truststores(struct reading *r)
 const char *command_config_option(const struct cli *cli)
 {
     return cli_has(cli, "command-config") ? "command-config" : "source-config";
+}
+
+bool command_config_is_source(const struct cli *cli)
+{
+    return cli == source_options;
 }
 
 void command_config_read(struct cli *cli)
@@ -408,6 +408,7 @@ void command_config_read(struct cli *cli)
     }
     convert_truststores(&r);
     n_properties = r.n;
+    source_options = cli_has(cli, "command-config") ? source_options : cli;
     rd_kafka_conf_destroy(r.known);
 }
 

@@ -11,6 +11,8 @@ void command_config_read(struct cli *cli);
 /* The option that names the files. It is --source-config in the options for a
  * link's source cluster, which have no --command-config. */
 const char *command_config_option(const struct cli *cli);
+/* Whether these are the options for a link's source, and not the command's. */
+bool command_config_is_source(const struct cli *cli);
 /* How many of the leading -X values came from the files. */
 int command_config_properties(void);
 /* Returns an inheritable descriptor of a copy of the `i`th file, which may have

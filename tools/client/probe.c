@@ -4,10 +4,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/describe_log_dirs.h"
 #include "schema/metadata.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define PROBE_VERSION 12
 #define PROBE_DISK_VERSION 5
@@ -28,27 +27,23 @@ static void find_controller(const struct metadata_response *response,
 }
 
 bool probe_broker(const struct cli *cli, const char *address, int timeout_ms,
-                  struct probe *out, char *why, size_t why_size)
+                  struct probe *out)
 {
-    void *frame;
-    struct arena arena;
+    struct arena arena = {0};
     struct metadata_request request;
     struct metadata_response response;
-    struct wire_call call = {.cli = cli,
-                             .addresses = address,
-                             .timeout_ms = timeout_ms,
-                             .api = API_METADATA,
-                             .version = PROBE_VERSION};
+    struct client_request call = {.cli = cli,
+                                  .address = address,
+                                  .timeout_ms = timeout_ms,
+                                  .api = API_METADATA,
+                                  .version = PROBE_VERSION};
     metadata_request_init(&request); /* no topics */
     request.allow_auto_topic_creation = false;
-    arena_init(&arena, 1 << 20);
-    bool ok =
-        wire_call(&call, &request, &arena, &response, &frame, why, why_size);
+    bool ok = client_request(&call, &request, &arena, &response);
     if (ok) {
         out->n_brokers = response.n_brokers;
         find_controller(&response, out);
     }
-    mem_free(frame);
     arena_free(&arena);
     return ok;
 }
@@ -88,26 +83,21 @@ static void look(const struct describe_log_dirs_response *told,
 bool probe_disk(const struct cli *cli, const char *address, int timeout_ms,
                 struct probe_disk *out)
 {
-    void *frame;
-    char why[256];
-    struct arena arena;
+    struct arena arena = {0};
     struct describe_log_dirs_request request;
     struct describe_log_dirs_response response;
-    struct wire_call call = {.cli = cli,
-                             .addresses = address,
-                             .timeout_ms = timeout_ms,
-                             .api = API_DESCRIBE_LOG_DIRS,
-                             .version = PROBE_DISK_VERSION};
+    struct client_request call = {.cli = cli,
+                                  .address = address,
+                                  .timeout_ms = timeout_ms,
+                                  .api = API_DESCRIBE_LOG_DIRS,
+                                  .version = PROBE_DISK_VERSION};
     describe_log_dirs_request_init(&request);
     request.n_topics = 0; /* of none: the directories alone */
-    arena_init(&arena, 1 << 20);
-    bool ok = wire_call(&call, &request, &arena, &response, &frame, why,
-                        sizeof why) &&
+    bool ok = client_request(&call, &request, &arena, &response) &&
               response.n_results > 0;
     if (ok) {
         look(&response, out);
     }
-    mem_free(frame);
     arena_free(&arena);
     return ok;
 }

@@ -16,10 +16,10 @@ struct probe {
     int32_t controller;                         /* -1: not known */
     char controller_address[ADDRESS_TEXT_SIZE]; /* "": not known */
 };
-/* Asks the broker at "host:port", as -X of `cli` has it (NULL: in plain text);
- * blocks for at most `timeout_ms`. False: no answer, `why` is a phrase. */
+/* Asks the broker at "host:port";
+ * blocks for at most `timeout_ms`. False: no answer, see client_why. */
 bool probe_broker(const struct cli *cli, const char *address, int timeout_ms,
-                  struct probe *out, char *why, size_t why_size);
+                  struct probe *out);
 
 /* Of several disks the one that lacks room most. */
 struct probe_disk {

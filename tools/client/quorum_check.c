@@ -4,14 +4,12 @@
 #include <time.h>
 
 #include "base/kafka_error.h"
-#include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/create_topics.h"
 #include "schema/describe_quorum.h"
 #include "tools/client/address.h"
-#include "tools/client/client.h"
+#include "tools/client/connect.h"
 #include "tools/client/probe.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 /* Longer than an election takes with the default raft.election.timeout.ms. */
 #define PATIENCE_MS 6000
@@ -31,9 +29,7 @@ enum verdict { NO_RESPONSE, NO_QUORUM, QUORUM };
 static enum kafka_error describe_quorum(const struct cli *cli,
                                         const char *address, int timeout_ms)
 {
-    char why[256];
-    void *frame;
-    struct arena arena;
+    struct arena arena = {0};
     struct describe_quorum_request_partition partition = {0};
     struct describe_quorum_request_topic topic = {
         .topic_name = wire_str_of("__cluster_metadata"),
@@ -41,16 +37,13 @@ static enum kafka_error describe_quorum(const struct cli *cli,
         .n_partitions = 1};
     struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
     struct describe_quorum_response out;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = address,
-                                   .timeout_ms = timeout_ms,
-                                   .api = API_DESCRIBE_QUORUM};
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    enum kafka_error error =
-        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)
-            ? (enum kafka_error)out.error_code
-            : KAFKA_REQUEST_TIMED_OUT;
-    mem_free(frame);
+    const struct client_request call = {.cli = cli,
+                                        .address = address,
+                                        .timeout_ms = timeout_ms,
+                                        .api = API_DESCRIBE_QUORUM};
+    enum kafka_error error = client_request(&call, &in, &arena, &out)
+                                 ? (enum kafka_error)out.error_code
+                                 : KAFKA_REQUEST_TIMED_OUT;
     arena_free(&arena);
     return error;
 }
@@ -61,21 +54,16 @@ static enum kafka_error describe_quorum(const struct cli *cli,
 static bool validate_nothing(const struct cli *cli, const char *address,
                              int timeout_ms)
 {
-    char why[256];
-    void *frame;
-    struct arena arena;
+    struct arena arena = {0};
     struct create_topics_request in = {.timeout_ms = 2 * timeout_ms,
                                        .validate_only = true};
     struct create_topics_response out;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = address,
-                                   .timeout_ms = timeout_ms,
-                                   .api = API_CREATE_TOPICS,
-                                   .version = CREATE_TOPICS_VERSION};
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    bool responded =
-        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
-    mem_free(frame);
+    const struct client_request call = {.cli = cli,
+                                        .address = address,
+                                        .timeout_ms = timeout_ms,
+                                        .api = API_CREATE_TOPICS,
+                                        .version = CREATE_TOPICS_VERSION};
+    bool responded = client_request(&call, &in, &arena, &out);
     arena_free(&arena);
     return responded;
 }
@@ -90,9 +78,7 @@ static enum verdict ask_broker(const struct cli *cli, const char *address,
                                int timeout_ms, int64_t end_ms,
                                struct probe *probe)
 {
-    char why[256];
-    if (!probe_broker(cli, address, at_most(timeout_ms, end_ms), probe, why,
-                      sizeof why)) {
+    if (!probe_broker(cli, address, at_most(timeout_ms, end_ms), probe)) {
         return NO_RESPONSE;
     }
     int64_t begun = cli_now_ms();
@@ -105,6 +91,13 @@ static enum verdict ask_broker(const struct cli *cli, const char *address,
     }
     /* a connection that was closed says nothing about the quorum */
     return cli_now_ms() - begun < timeout_ms / 2 ? NO_RESPONSE : NO_QUORUM;
+}
+
+static void prefer(const struct cli *cli, const char *address)
+{
+    char text[LIMIT_ADDRESS];
+    client_normalize(address, text);
+    source_client_prefer(client_connect(cli), text);
 }
 
 /* Asks every bootstrap broker, since one may be cut off from the majority, and
@@ -120,7 +113,7 @@ static enum verdict ask_each(const struct cli *cli, int timeout_ms,
         enum verdict verdict =
             ask_broker(cli, address.text, timeout_ms, end_ms, &probe);
         if (verdict == QUORUM) {
-            wire_prefer(address.text);
+            prefer(cli, address.text);
             return QUORUM;
         }
         best = verdict > best ? verdict : best;
@@ -130,8 +123,7 @@ static enum verdict ask_each(const struct cli *cli, int timeout_ms,
     if (cli_now_ms() < end_ms &&
         strstr(client_addresses(cli), controller) == NULL &&
         ask_broker(cli, controller, timeout_ms, end_ms, &probe) == QUORUM) {
-        client_add_address(cli, controller);
-        wire_prefer(controller);
+        prefer(cli, controller);
         return QUORUM;
     }
     return best;

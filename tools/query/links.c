@@ -3,13 +3,9 @@
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "schema/api_versions.h"
-#include "schema/apis.h"
 #include "schema/describe_links.h"
 #include "tools/cli/row.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/client.h"
-#include "tools/client/coordinator_call.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define PROBE_ATTEMPTS 2
 #define FAILED "The cluster links could not be read"
@@ -185,23 +181,18 @@ int links_not_found(const struct cli *cli)
 
 /* One attempt, which prints nothing. */
 static bool try_request(const struct cli *cli, int16_t api, const void *request,
-                        struct admin_answer *answer, void *response)
+                        struct arena *answer, void *response)
 {
-    char why[256];
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = client_timeout_ms(cli),
-                                   .api = api};
-    arena_init(&answer->arena, WIRE_CALL_ANSWER_MAX);
-    return wire_call(&call, request, &answer->arena, response, &answer->frame,
-                     why, sizeof why);
+    const struct client_request call = {.cli = cli, .api = api};
+    arena_init(answer, 0);
+    return client_request(&call, request, answer, response);
 }
 
 /* A broker closes the connection at an unknown API. Flotilla's own APIs are not
  * advertised, so this compares with one that every broker has. */
 static bool lacks_api(const struct cli *cli)
 {
-    struct admin_answer answer;
+    struct arena answer;
     struct api_versions_request versions_request;
     struct api_versions_response versions;
     struct describe_links_request request;
@@ -210,14 +201,14 @@ static bool lacks_api(const struct cli *cli)
     request.n_topics = 0;
     bool served =
         try_request(cli, API_DESCRIBE_LINKS, &request, &answer, &response);
-    admin_answer_free(&answer);
+    arena_free(&answer);
     if (served) {
         return false;
     }
     api_versions_request_init(&versions_request);
     bool up = try_request(cli, API_API_VERSIONS, &versions_request, &answer,
                           &versions);
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return up;
 }
 
@@ -265,7 +256,7 @@ static json_t *rows_of(const struct cli *cli,
 
 static json_t *describe(const struct cli *cli, const char *name, int *status)
 {
-    struct admin_answer answer;
+    struct arena answer;
     struct describe_links_request request;
     struct describe_links_response response;
     json_t *rows = NULL;
@@ -281,11 +272,11 @@ static json_t *describe(const struct cli *cli, const char *name, int *status)
                                     &request, &answer, &response, status);
         /* The broker is stopping or busy. */
         again = responded && response.error_code == KAFKA_REQUEST_TIMED_OUT &&
-                coordinator_again(cli);
+                client_pause(cli);
         if (responded && !again) {
             rows = rows_of(cli, &response, status);
         }
-        admin_answer_free(&answer);
+        arena_free(&answer);
     }
     return rows;
 }
@@ -347,7 +338,7 @@ static void add_mirrors(json_t *mirrors,
 json_t *links_of_topics(const struct cli *cli,
                         const struct rd_kafka_metadata_topic *topics, int n)
 {
-    struct admin_answer answer;
+    struct arena answer;
     struct describe_links_request request;
     struct describe_links_response response;
     json_t *mirrors = json_object();
@@ -365,7 +356,7 @@ json_t *links_of_topics(const struct cli *cli,
             add_mirrors(mirrors, &response.links[i]);
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     mem_free(request.topics);
     return mirrors;
 }

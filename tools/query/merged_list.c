@@ -6,10 +6,8 @@
 #include "base/kafka_error.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/metadata.h"
-#include "tools/client/client.h"
-#include "tools/client/coordinator_call.h"
+#include "tools/client/request.h"
 #include "tools/query/nodes.h"
 
 #define METADATA_VERSION 7 /* the first with leaders' epochs */
@@ -20,7 +18,6 @@
 /* One broker's metadata of the internal topic. */
 struct view {
     struct arena arena;
-    void *frame;
     struct metadata_response m;
     const struct metadata_response_partition *partitions;
     int n; /* 0: there is no such topic, or it is hidden */
@@ -40,10 +37,9 @@ struct round {
 };
 
 /* Always call view_free, also after a failure. */
-static bool view_fetch(struct wire_call call, const char *name,
+static bool view_fetch(struct client_request call, const char *name,
                        struct view *out)
 {
-    char why[256];
     struct metadata_request in;
     struct metadata_request_topic topic = {.name = wire_str_of(name)};
     *out = (struct view){0};
@@ -53,9 +49,8 @@ static bool view_fetch(struct wire_call call, const char *name,
     in.allow_auto_topic_creation = false;
     call.api = API_METADATA;
     call.version = METADATA_VERSION;
-    arena_init(&out->arena, WIRE_CALL_ANSWER_MAX);
-    if (!wire_call(&call, &in, &out->arena, &out->m, &out->frame, why,
-                   sizeof why) ||
+    arena_init(&out->arena, 0);
+    if (!client_request(&call, &in, &out->arena, &out->m) ||
         out->m.n_topics != 1) {
         return false;
     }
@@ -67,7 +62,6 @@ static bool view_fetch(struct wire_call call, const char *name,
 
 static void view_free(struct view *v)
 {
-    mem_free(v->frame);
     arena_free(&v->arena);
 }
 
@@ -98,7 +92,8 @@ static void mark_covered(struct round *r, int32_t node,
     }
 }
 
-static int16_t fetch_part(struct round *r, struct wire_call call, int32_t node)
+static int16_t fetch_part(struct round *r, struct client_request call,
+                          int32_t node)
 {
     struct view before, after;
     int16_t error = KAFKA_NETWORK_EXCEPTION;
@@ -121,18 +116,16 @@ static void query_broker(struct round *r,
                          const struct metadata_response_broker *b)
 {
     char host[LIMIT_ADDRESS], address[ADDRESS_TEXT_SIZE];
-    struct wire_kept kept = {0};
     int left = client_timeout_ms(r->cli);
     int64_t begun_ms = cli_now_ms();
-    const struct wire_call call = {
+    const struct client_request call = {
         .cli = r->cli,
-        .addresses = address,
+        .address = address,
         .timeout_ms = left < r->call_ms ? left : r->call_ms,
-        .kept = &kept};
+        .session = true};
     snprintf(host, sizeof host, "%.*s", (int)b->host.n, b->host.p);
     address_write(host, b->port, address);
     int16_t error = fetch_part(r, call, b->node_id);
-    wire_kept_close(&kept);
     if (error == KAFKA_NONE) {
         return;
     }
@@ -176,10 +169,7 @@ static void query_all(struct round *r, const struct view *v)
 static bool run_round(struct round *r)
 {
     struct view v;
-    const struct wire_call call = {.cli = r->cli,
-                                   .addresses = client_addresses(r->cli),
-                                   .timeout_ms = client_timeout_ms(r->cli),
-                                   .patient = true};
+    const struct client_request call = {.cli = r->cli, .patient = true};
     bool answered = view_fetch(call, r->g->topic, &v);
     if (answered) {
         json_decref(r->rows);
@@ -196,11 +186,9 @@ static bool run_round(struct round *r)
  * brokers are down, or at least half of them. */
 static void check_down_brokers(const struct cli *cli, struct gather *g)
 {
-    char why[256];
     struct nodes nodes;
     int down = 0;
-    if (!nodes_ask_brokers(cli, client_addresses(cli), FIRST_CALL_MS, &nodes,
-                           why, sizeof why)) {
+    if (!nodes_ask_brokers(cli, client_addresses(cli), FIRST_CALL_MS, &nodes)) {
         return;
     }
     for (int i = 0; i < nodes.n; i++) {
@@ -230,8 +218,7 @@ json_t *gather(const struct cli *cli, struct gather *g, int *status)
     /* a round without time to finish would return less than the last one */
     while (run_round(&r) && g->lacks[0] != '\0' &&
            (r.slow || r.loading || cli_now_ms() < end_ms) &&
-           client_timeout_ms(cli) > FIRST_CALL_MS / 4 &&
-           coordinator_again(cli)) {
+           client_timeout_ms(cli) > FIRST_CALL_MS / 4 && client_pause(cli)) {
         r.call_ms *= r.slow && r.call_ms < client_timeout_ms(cli) ? 2 : 1;
     }
     if (r.rows == NULL) {

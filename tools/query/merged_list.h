@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 struct gather {
     const char *topic;
@@ -14,7 +14,7 @@ struct gather {
     /* Sets the API and version in `call`, queries broker `node`, and stores
      * each row in the object `rows` under its name. Returns the response's
      * error, or KAFKA_NETWORK_EXCEPTION if there is no response. */
-    int16_t (*ask)(const void *arg, struct wire_call call, int32_t node,
+    int16_t (*ask)(const void *arg, struct client_request call, int32_t node,
                    json_t *rows);
     const void *arg;
     char lacks[400]; /* out: why the list is incomplete, or "" */

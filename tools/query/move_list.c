@@ -1,12 +1,8 @@
 #include "tools/query/move_list.h"
 
 #include "base/arena.h"
-#include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/list_partition_reassignments.h"
-#include "tools/client/wire_call.h"
-
-#define ANSWER_BYTES_MAX (64 << 20)
+#include "tools/client/request.h"
 
 static json_t *row_of(
     struct wire_str topic,
@@ -32,21 +28,19 @@ static json_t *row_of(
 }
 
 json_t *move_list_query(const struct cli *cli, const char *addresses,
-                        int timeout_ms, int16_t *error, char *why,
-                        size_t why_size)
+                        int timeout_ms, int16_t *error)
 {
-    void *frame;
-    struct arena arena;
+    struct arena arena = {0};
     struct list_partition_reassignments_request in;
     struct list_partition_reassignments_response out;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = addresses,
-                                   .timeout_ms = timeout_ms,
-                                   .api = API_LIST_PARTITION_REASSIGNMENTS};
+    const struct client_request call = {
+        .cli = cli,
+        .address = addresses,
+        .timeout_ms = timeout_ms,
+        .api = API_LIST_PARTITION_REASSIGNMENTS};
     list_partition_reassignments_request_init(&in);
     in.n_topics = -1; /* all */
-    arena_init(&arena, ANSWER_BYTES_MAX);
-    bool answered = wire_call(&call, &in, &arena, &out, &frame, why, why_size);
+    bool answered = client_request(&call, &in, &arena, &out);
     *error = answered ? out.error_code : 0;
     json_t *rows = answered && *error == 0 ? json_array() : NULL;
     for (int t = 0; rows != NULL && t < out.n_topics; t++) {
@@ -55,7 +49,6 @@ json_t *move_list_query(const struct cli *cli, const char *addresses,
                 rows, row_of(out.topics[t].name, &out.topics[t].partitions[i]));
         }
     }
-    mem_free(frame);
     arena_free(&arena);
     return rows;
 }

@@ -8,9 +8,8 @@
 
 /* Returns a row for each: topic, partition, from, to, and the state "moving".
  * On failure, returns NULL with the broker's code in *error. If no broker
- * responded, *error is 0 and `why` has the reason. */
+ * responded, *error is 0 and client_why has the reason. */
 json_t *move_list_query(const struct cli *cli, const char *addresses,
-                        int timeout_ms, int16_t *error, char *why,
-                        size_t why_size);
+                        int timeout_ms, int16_t *error);
 
 #endif

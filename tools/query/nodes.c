@@ -8,14 +8,12 @@
 #include "base/mem.h"
 #include "metadata/placement/balance.h"
 #include "metadata/placement/replica_policy.h"
-#include "schema/apis.h"
 #include "schema/describe_configs.h"
 #include "schema/describe_log_dirs.h"
 #include "schema/describe_quorum.h"
-#include "tools/client/client.h"
 #include "tools/query/move_list.h"
 #include "tools/client/probe.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define VOTES_MS                                                \
     1000 /* without a majority, DescribeQuorum gets no response \
@@ -27,7 +25,6 @@
 #define CONFIGS_VERSION 4
 #define SENDS_KEY "leader.replication.throttled.rate"
 #define RECEIVES_KEY "follower.replication.throttled.rate"
-#define ANSWER_BYTES_MAX ((size_t)1 << 30)
 
 enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 }; /* Kafka's */
 
@@ -53,29 +50,24 @@ static int64_t bytes_in(const struct describe_log_dirs_response_result *dir)
 int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
                         int timeout_ms)
 {
-    char why[256];
-    void *frame = NULL;
-    struct arena arena;
+    struct arena arena = {0};
     struct describe_log_dirs_request in;
     struct describe_log_dirs_response out;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = node->address,
-                                   .timeout_ms = timeout_ms,
-                                   .api = API_DESCRIBE_LOG_DIRS,
-                                   .version = DIRS_VERSION};
+    const struct client_request call = {.cli = cli,
+                                        .address = node->address,
+                                        .timeout_ms = timeout_ms,
+                                        .api = API_DESCRIBE_LOG_DIRS,
+                                        .version = DIRS_VERSION};
     int64_t bytes = -1;
     describe_log_dirs_request_init(&in);
     in.n_topics = -1; /* all */
-    arena_init(&arena, ANSWER_BYTES_MAX);
-    if (!node->settings.silent &&
-        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
+    if (!node->settings.silent && client_request(&call, &in, &arena, &out) &&
         out.n_results > 0) {
         bytes = 0;
         for (int i = 0; i < out.n_results; i++) {
             bytes += bytes_in(&out.results[i]);
         }
     }
-    mem_free(frame);
     arena_free(&arena);
     return bytes;
 }
@@ -89,27 +81,22 @@ static enum answer query_resource(
     struct describe_configs_request_resource resource, config_cb each,
     void *arg)
 {
-    char why[256];
-    void *frame;
-    struct arena arena;
+    struct arena arena = {0};
     struct describe_configs_request in = {.resources = &resource,
                                           .n_resources = 1};
     struct describe_configs_response told;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = addresses,
-                                   .timeout_ms = timeout_ms,
-                                   .api = API_DESCRIBE_CONFIGS,
-                                   .version = CONFIGS_VERSION};
-    arena_init(&arena, ANSWER_BYTES_MAX);
-    bool answered =
-        wire_call(&call, &in, &arena, &told, &frame, why, sizeof why);
+    const struct client_request call = {.cli = cli,
+                                        .address = addresses,
+                                        .timeout_ms = timeout_ms,
+                                        .api = API_DESCRIBE_CONFIGS,
+                                        .version = CONFIGS_VERSION};
+    bool answered = client_request(&call, &in, &arena, &told);
     bool ok =
         answered && told.n_results == 1 && told.results[0].error_code == 0;
     for (int i = 0; ok && i < told.results[0].n_configs; i++) {
         each(arg, told.results[0].configs[i].name,
              told.results[0].configs[i].value);
     }
-    mem_free(frame);
     arena_free(&arena);
     return ok ? ANSWER_TOLD : answered ? ANSWER_REFUSED : ANSWER_NONE;
 }
@@ -261,31 +248,27 @@ bool nodes_ask_balancing(const struct cli *cli, const char *addresses,
 }
 
 /* ---- all brokers --------------------------------------------------------- */
-static bool query_cluster(const struct wire_call *call, struct nodes *out,
-                          char *why, size_t why_size)
+static bool query_cluster(const struct client_request *call, struct nodes *out)
 {
     struct describe_cluster_request in;
-    struct wire_call c = *call;
+    struct client_request c = *call;
     c.api = API_DESCRIBE_CLUSTER;
     c.version = CLUSTER_VERSION;
     describe_cluster_request_init(&in);
     in.include_fenced_brokers = true;
-    return wire_call(&c, &in, &out->arena, &out->cluster, &out->frames[0], why,
-                     why_size);
+    return client_request(&c, &in, &out->arena, &out->cluster);
 }
 
-static bool query_metadata(const struct wire_call *call, struct nodes *out,
-                           char *why, size_t why_size)
+static bool query_metadata(const struct client_request *call, struct nodes *out)
 {
     struct metadata_request in;
-    struct wire_call c = *call;
+    struct client_request c = *call;
     c.api = API_METADATA;
     c.version = METADATA_VERSION;
     metadata_request_init(&in);
     in.n_topics = -1; /* all */
     in.allow_auto_topic_creation = false;
-    return wire_call(&c, &in, &out->arena, &out->metadata, &out->frames[1], why,
-                     why_size);
+    return client_request(&c, &in, &out->arena, &out->metadata);
 }
 
 static int by_id(const void *a, const void *b)
@@ -318,8 +301,6 @@ bool nodes_among(const int32_t *ids, int n, int32_t id)
  * authorized. */
 static bool query_voters(const struct cli *cli, struct nodes *nodes)
 {
-    char why[256];
-    void *frame;
     struct describe_quorum_request_partition partition = {0};
     struct describe_quorum_request_topic topic = {
         .topic_name = wire_str_of("__cluster_metadata"),
@@ -327,12 +308,9 @@ static bool query_voters(const struct cli *cli, struct nodes *nodes)
         .n_partitions = 1};
     struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
     struct describe_quorum_response out;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = VOTES_MS,
-                                   .api = API_DESCRIBE_QUORUM};
-    bool answered =
-        wire_call(&call, &in, &nodes->arena, &out, &frame, why, sizeof why);
+    const struct client_request call = {
+        .cli = cli, .timeout_ms = VOTES_MS, .api = API_DESCRIBE_QUORUM};
+    bool answered = client_request(&call, &in, &nodes->arena, &out);
     bool told = answered && out.n_topics == 1 &&
                 out.topics->n_partitions == 1 &&
                 out.topics->partitions->error_code == 0;
@@ -345,7 +323,6 @@ static bool query_voters(const struct cli *cli, struct nodes *nodes)
                 p->current_voters[k].replica_id == nodes->list[i].id;
         }
     }
-    mem_free(frame);
     return told ||
            (answered && out.error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED);
 }
@@ -353,7 +330,7 @@ static bool query_voters(const struct cli *cli, struct nodes *nodes)
 bool nodes_have_controller(const struct cli *cli)
 {
     struct nodes none = {0};
-    arena_init(&none.arena, ANSWER_BYTES_MAX);
+    arena_init(&none.arena, 0);
     bool answers = query_voters(cli, &none);
     nodes_free(&none);
     return answers;
@@ -361,9 +338,8 @@ bool nodes_have_controller(const struct cli *cli)
 
 bool nodes_is_silent(const struct cli *cli, const char *address)
 {
-    char why[256];
     struct probe unused;
-    return !probe_broker(cli, address, PROBE_MS, &unused, why, sizeof why);
+    return !probe_broker(cli, address, PROBE_MS, &unused);
 }
 
 void nodes_warn_of_silent(const struct cli *cli, int n_silent, int of)
@@ -451,16 +427,15 @@ static void make_list(struct nodes *nodes)
 }
 
 bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
-                       int timeout_ms, struct nodes *out, char *why,
-                       size_t why_size)
+                       int timeout_ms, struct nodes *out)
 {
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = addresses,
-                                   .timeout_ms = timeout_ms,
-                                   .patient = true};
+    const struct client_request call = {.cli = cli,
+                                        .address = addresses,
+                                        .timeout_ms = timeout_ms,
+                                        .patient = true};
     *out = (struct nodes){0};
-    arena_init(&out->arena, ANSWER_BYTES_MAX);
-    if (!query_cluster(&call, out, why, why_size)) {
+    arena_init(&out->arena, 0);
+    if (!query_cluster(&call, out)) {
         nodes_free(out);
         return false;
     }
@@ -472,17 +447,16 @@ void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes)
 {
     int64_t end_ms = cli_now_ms() + PROBE_MS; /* for all of them */
     for (struct node *n = nodes->list; n < nodes->list + nodes->n; n++) {
-        const struct wire_call call = {
+        const struct client_request call = {
             .cli = cli,
-            .addresses = n->address,
+            .address = n->address,
             .timeout_ms = (int)(end_ms - cli_now_ms())};
         struct nodes own = {0};
-        char why[256];
         if (n->up || n->fitness.faulty || call.timeout_ms <= 0) {
             continue;
         }
-        arena_init(&own.arena, ANSWER_BYTES_MAX);
-        if (query_cluster(&call, &own, why, sizeof why) &&
+        arena_init(&own.arena, 0);
+        if (query_cluster(&call, &own) &&
             wire_str_equal(own.cluster.cluster_id, nodes->cluster.cluster_id)) {
             make_list(&own);
             const struct node *self = nodes_find(&own, n->id);
@@ -495,16 +469,15 @@ void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes)
 }
 
 bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
-               struct nodes *out, char *why, size_t why_size)
+               struct nodes *out)
 {
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = addresses,
-                                   .timeout_ms = timeout_ms,
-                                   .patient = true};
+    const struct client_request call = {.cli = cli,
+                                        .address = addresses,
+                                        .timeout_ms = timeout_ms,
+                                        .patient = true};
     *out = (struct nodes){0};
-    arena_init(&out->arena, ANSWER_BYTES_MAX);
-    if (!query_cluster(&call, out, why, why_size) ||
-        !query_metadata(&call, out, why, why_size)) {
+    arena_init(&out->arena, 0);
+    if (!query_cluster(&call, out) || !query_metadata(&call, out)) {
         nodes_free(out);
         return false;
     }
@@ -529,22 +502,19 @@ bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
 }
 
 bool nodes_ask_moves(const struct cli *cli, const char *addresses,
-                     int timeout_ms, struct nodes *out, char *why,
-                     size_t why_size)
+                     int timeout_ms, struct nodes *out)
 {
     int16_t error;
     int64_t end = cli_now_ms() + timeout_ms;
-    json_t *before = move_list_query(
-        cli, addresses, broker_timeout_ms(timeout_ms), &error, why, why_size);
+    json_t *before =
+        move_list_query(cli, addresses, broker_timeout_ms(timeout_ms), &error);
     int64_t left = end - cli_now_ms();
-    if (!nodes_ask(cli, addresses, left > 0 ? (int)left : 1, out, why,
-                   why_size)) {
+    if (!nodes_ask(cli, addresses, left > 0 ? (int)left : 1, out)) {
         json_decref(before);
         return false;
     }
     out->before = before;
-    out->moves =
-        move_list_query(cli, addresses, timeout_ms, &error, why, why_size);
+    out->moves = move_list_query(cli, addresses, timeout_ms, &error);
     (void)nodes_ask_flag(cli, addresses, timeout_ms, PAUSED_KEY, "true",
                          &out->paused);
     out->limit = nodes_ask_number(cli, addresses, timeout_ms, MOVE_LIMIT_KEY);
@@ -599,8 +569,6 @@ void nodes_free(struct nodes *nodes)
 {
     json_decref(nodes->moves);
     json_decref(nodes->before);
-    mem_free(nodes->frames[0]);
-    mem_free(nodes->frames[1]);
     mem_free(nodes->list);
     arena_free(&nodes->arena);
     *nodes = (struct nodes){0};

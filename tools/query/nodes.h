@@ -52,7 +52,6 @@ struct node {
 
 struct nodes {
     struct arena arena;
-    void *frames[2];
     struct describe_cluster_response cluster;
     struct metadata_response metadata; /* of all topics */
     int n;
@@ -65,15 +64,14 @@ struct nodes {
 };
 
 /* Tries `addresses` until one responds, for up to `timeout_ms`, with the -X
- * properties of `cli`. On failure, returns false with the reason in `why` and
- * nothing to free. */
+ * properties of `cli`. On failure, returns false with the reason in client_why
+ * and nothing to free. */
 bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
-               struct nodes *out, char *why, size_t why_size);
+               struct nodes *out);
 /* The same, including reassignments. Planning needs them, because the metadata
  * lists a moving partition's old and new replicas together. */
 bool nodes_ask_moves(const struct cli *cli, const char *addresses,
-                     int timeout_ms, struct nodes *out, char *why,
-                     size_t why_size);
+                     int timeout_ms, struct nodes *out);
 /* The partition's current or just finished move, or NULL. */
 json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
                       int32_t partition);
@@ -82,8 +80,7 @@ bool nodes_is_without(const struct nodes *nodes, const char *topic,
                       int32_t partition, int32_t id);
 /* Fetches only the brokers and whether they are up, without partitions. */
 bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
-                       int timeout_ms, struct nodes *out, char *why,
-                       size_t why_size);
+                       int timeout_ms, struct nodes *out);
 /* An isolated broker is down to its peers, so this requests the verdict of each
  * broker that is down from that broker itself. */
 void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes);

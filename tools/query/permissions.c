@@ -1,10 +1,7 @@
 #include "tools/query/permissions.h"
 
-#include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/metadata.h"
-#include "tools/client/client.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define METADATA_VERSION 8 /* reports topic and cluster operations */
 #define UNTOLD INT32_MIN
@@ -18,18 +15,13 @@ bool permissions_allow(int32_t operations, enum acl_operation operation)
 /* The authorized operations on a topic, or on the cluster if `name` is NULL. */
 static int32_t authorized_operations(const struct cli *cli, const char *name)
 {
-    char why[256];
-    void *frame = NULL;
-    struct arena arena;
+    struct arena arena = {0};
     struct metadata_request in;
     struct metadata_response out;
     struct metadata_request_topic topic = {
         .name = wire_str_of(name != NULL ? name : "")};
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = client_timeout_ms(cli),
-                                   .api = API_METADATA,
-                                   .version = METADATA_VERSION};
+    const struct client_request call = {
+        .cli = cli, .api = API_METADATA, .version = METADATA_VERSION};
     int32_t operations = UNTOLD;
     metadata_request_init(&in);
     in.topics = &topic;
@@ -37,14 +29,12 @@ static int32_t authorized_operations(const struct cli *cli, const char *name)
     in.allow_auto_topic_creation = false;
     in.include_topic_authorized_operations = name != NULL;
     in.include_cluster_authorized_operations = name == NULL;
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
+    if (client_request(&call, &in, &arena, &out)) {
         operations = name == NULL ? out.cluster_authorized_operations
                      : out.n_topics == 1
                          ? out.topics->topic_authorized_operations
                          : UNTOLD;
     }
-    mem_free(frame);
     arena_free(&arena);
     return operations;
 }

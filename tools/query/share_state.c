@@ -3,9 +3,8 @@
 #include <time.h>
 
 #include "base/kafka_error.h"
-#include "schema/apis.h"
 #include "schema/describe_share_state.h"
-#include "tools/client/admin_call.h"
+#include "tools/client/request.h"
 
 typedef struct describe_share_state_response_partition partition_state;
 
@@ -64,7 +63,7 @@ json_t *share_state_rows(const struct cli *cli, const char *group,
     const struct describe_share_state_request in = {
         .group_id = wire_str_of(group), .topics = topics, .n_topics = n_topics};
     struct describe_share_state_response out;
-    struct admin_answer answer;
+    struct arena answer;
     char failed[320];
     snprintf(failed, sizeof failed,
              "The delivery state of group %.250s could not be read", group);
@@ -81,6 +80,6 @@ json_t *share_state_rows(const struct cli *cli, const char *group,
                                   partition_row(t->name, &t->partitions[k]));
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return rows;
 }

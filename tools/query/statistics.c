@@ -3,11 +3,7 @@
 #include <stdlib.h>
 
 #include "base/kafka_error.h"
-#include "base/mem.h"
-#include "schema/apis.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/client.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 #include "tools/query/nodes.h"
 
 #define FAILED "The statistics could not be read"
@@ -24,21 +20,18 @@ static bool request_from(const struct cli *cli, const struct node *node,
                          const struct describe_statistics_request *request,
                          struct statistics *out)
 {
-    char why[256];
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = node->address,
-                                   .timeout_ms = NODE_CALL_MS,
-                                   .api = API_DESCRIBE_STATISTICS};
-    mem_free(out->frames[out->n]);
-    if (wire_call(&call, request, &out->arena, &out->brokers[out->n],
-                  &out->frames[out->n], why, sizeof why)) {
+    const struct client_request call = {.cli = cli,
+                                        .address = node->address,
+                                        .timeout_ms = NODE_CALL_MS,
+                                        .api = API_DESCRIBE_STATISTICS};
+    if (client_request(&call, request, &out->arena, &out->brokers[out->n])) {
         return true;
     }
     out->n_silent++;
     cli_fail(cli, EXIT_DONE,
              "Broker %d returned no statistics (%s). It may be down, or run an "
              "older release.",
-             (int)node->id, why);
+             (int)node->id, client_why());
     return false;
 }
 
@@ -70,7 +63,6 @@ int statistics_take(const struct cli *cli,
                     struct describe_statistics_request request,
                     bool clients_optional, struct statistics *out)
 {
-    char why[256];
     struct nodes nodes;
     int status = EXIT_DONE;
     *out = (struct statistics){0};
@@ -80,12 +72,11 @@ int statistics_take(const struct cli *cli,
         return status;
     }
     if (!nodes_ask_brokers(cli, client_addresses(cli), client_timeout_ms(cli),
-                           &nodes, why, sizeof why)) {
+                           &nodes)) {
         return client_no_answer(cli, FAILED);
     }
     size_t n = (size_t)nodes.n + 1;
     out->brokers = arena_array(&out->arena, n, sizeof *out->brokers);
-    out->frames = arena_array(&out->arena, n, sizeof *out->frames);
     for (int i = 0; i < nodes.n && status == EXIT_DONE; i++) {
         if (nodes.list[i].up) {
             status = add_broker(cli, &nodes.list[i], &request, clients_optional,
@@ -103,10 +94,6 @@ int statistics_take(const struct cli *cli,
 
 void statistics_free(struct statistics *sample)
 {
-    /* The frame after the last one is that of a rejected request. */
-    for (int i = 0; sample->frames != NULL && i <= sample->n; i++) {
-        mem_free(sample->frames[i]);
-    }
     nodes_free(&sample->nodes);
     arena_free(&sample->arena);
     *sample = (struct statistics){0};

@@ -20,7 +20,6 @@ struct statistics {
     struct nodes nodes; /* all brokers */
     /* private */
     struct arena arena;
-    void **frames;
 };
 
 /* Returns an exit status, after printing the reason if it is not 0. With

@@ -4,11 +4,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "base/mem.h"
-#include "tools/client/client.h"
+#include "schema/list_offsets.h"
+#include "tools/client/address.h"
 #include "tools/cli/time_text.h"
+#include "tools/client/metadata.h"
+#include "tools/client/properties.h"
+#include "tools/client/request.h"
 
 static bool parse_number(const char *text, int64_t *out)
 {
@@ -133,15 +139,12 @@ static int64_t place(struct where where, int64_t at_time, int64_t low,
     return low;
 }
 
-/* ---- asking the leaders -------------------------------------------------- */
-#define AGAIN_MS 200
 #define LEADER_MS 5000 /* one that needs longer is not well */
-/* In one call of the client library, which goes through its list for each. */
-#define TOGETHER_MAX 2000
 
-int32_t where_leader(const struct rd_kafka_metadata *m,
-                     const rd_kafka_topic_partition_t *p,
-                     const struct rd_kafka_metadata_topic **topic)
+/* -1: none. `topic` starts as NULL, and caches the search. */
+static int32_t where_leader(const struct rd_kafka_metadata *m,
+                            const rd_kafka_topic_partition_t *p,
+                            const struct rd_kafka_metadata_topic **topic)
 {
     if (*topic == NULL || strcmp((*topic)->topic, p->topic) != 0) {
         *topic = client_find_topic(m, p->topic);
@@ -156,85 +159,126 @@ int32_t where_leader(const struct rd_kafka_metadata *m,
     return -1;
 }
 
-/* Some of the list, which have one leader. */
-struct together {
-    rd_kafka_topic_partition_list_t *list;
-    rd_kafka_topic_partition_t *of[TOGETHER_MAX];
-};
-
 /* One leader that is silent leaves time for the others. */
-static void ask_leader(const struct cli *cli, rd_kafka_t *rk,
-                       struct together *t)
+void where_each_leader(const struct cli *cli,
+                       rd_kafka_topic_partition_list_t *list,
+                       void (*send)(struct where_batch *batch, void *arg),
+                       void *arg)
 {
-    int most = client_patience_ms(cli) / 4;
-    int left = client_timeout_ms(cli);
-    most = most < LEADER_MS ? most : LEADER_MS;
-    rd_kafka_resp_err_t err = t->list->cnt == 0
-                                  ? RD_KAFKA_RESP_ERR_NO_ERROR
-                                  : rd_kafka_offsets_for_times(
-                                        rk, t->list, left < most ? left : most);
-    for (int i = 0; i < t->list->cnt; i++) {
-        const rd_kafka_topic_partition_t *p = &t->list->elems[i];
-        t->of[i]->err = err != RD_KAFKA_RESP_ERR_NO_ERROR ? err : p->err;
-        if (t->of[i]->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
-            t->of[i]->offset = p->offset;
-        }
-    }
-    rd_kafka_topic_partition_list_destroy(t->list);
-    t->list = rd_kafka_topic_partition_list_new(0);
-}
-
-/* Those of the list that have `err` still. */
-static void ask_leaders(const struct cli *cli, rd_kafka_t *rk,
-                        const struct rd_kafka_metadata *m, int64_t place,
-                        rd_kafka_topic_partition_list_t *list)
-{
-    struct together *t = mem_zalloc(sizeof *t);
-    t->list = rd_kafka_topic_partition_list_new(0);
-    for (int b = 0; b < m->broker_cnt; b++) {
+    char address[ADDRESS_TEXT_SIZE];
+    struct where_batch batch = {.to = {.cli = cli, .address = address}};
+    int most = MIN(client_patience_ms(cli) / 4, LEADER_MS);
+    const struct rd_kafka_metadata *m = client_try_metadata(cli, 0);
+    for (int b = 0; m != NULL && b < m->broker_cnt; b++) {
         const struct rd_kafka_metadata_topic *topic = NULL;
+        address_write(m->brokers[b].host, m->brokers[b].port, address);
         for (int i = 0; i < list->cnt; i++) {
             rd_kafka_topic_partition_t *p = &list->elems[i];
-            if (p->err == RD_KAFKA_RESP_ERR_NO_ERROR ||
-                where_leader(m, p, &topic) != m->brokers[b].id) {
-                continue;
+            if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR &&
+                where_leader(m, p, &topic) == m->brokers[b].id) {
+                batch.of[batch.n++] = p;
             }
-            t->of[t->list->cnt] = p;
-            rd_kafka_topic_partition_list_add(t->list, p->topic, p->partition)
-                ->offset = place;
-            if (t->list->cnt == TOGETHER_MAX) {
-                ask_leader(cli, rk, t);
+            if (batch.n == WHERE_BATCH_MAX ||
+                (batch.n > 0 && i == list->cnt - 1)) {
+                batch.to.timeout_ms = MIN(client_timeout_ms(cli), most);
+                send(&batch, arg);
+                arena_free(&batch.arena);
+                batch.n = batch.cursor = 0;
             }
         }
-        ask_leader(cli, rk, t);
     }
-    rd_kafka_topic_partition_list_destroy(t->list);
-    mem_free(t);
+    client_metadata_free(m);
+}
+
+rd_kafka_topic_partition_t *where_batch_find(struct where_batch *batch,
+                                             struct wire_str topic,
+                                             int32_t partition)
+{
+    for (int i = 0; i < batch->n; i++) {
+        rd_kafka_topic_partition_t *p = batch->of[batch->cursor];
+        batch->cursor = (batch->cursor + 1) % batch->n;
+        if (p->partition == partition && wire_str_is(topic, p->topic)) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+void where_list_offsets(struct where_batch *b, int64_t place, bool committed)
+{
+    struct list_offsets_response out = {0};
+    struct list_offsets_request in = {
+        .replica_id = -1,
+        .isolation_level = (int8_t)committed,
+        .topics = arena_array(&b->arena, (size_t)b->n, sizeof *in.topics)};
+    struct list_offsets_request_partition *all =
+        arena_array(&b->arena, (size_t)b->n, sizeof *all);
+    for (int i = 0; i < b->n; i++) {
+        if (i == 0 || strcmp(b->of[i]->topic, b->of[i - 1]->topic) != 0) {
+            in.topics[in.n_topics].name = wire_str_of(b->of[i]->topic);
+            in.topics[in.n_topics++].partitions = &all[i];
+        }
+        in.topics[in.n_topics - 1].n_partitions++;
+        all[i].partition_index = b->of[i]->partition;
+        all[i].timestamp = place;
+        b->of[i]->err = RD_KAFKA_RESP_ERR__TIMED_OUT;
+    }
+    b->to.api = API_LIST_OFFSETS;
+    b->to.version = 2;
+    (void)client_request(&b->to, &in, &b->arena, &out);
+    for (int t = 0; t < out.n_topics; t++) {
+        for (int i = 0; i < out.topics[t].n_partitions; i++) {
+            const struct list_offsets_response_partition *r =
+                &out.topics[t].partitions[i];
+            rd_kafka_topic_partition_t *p =
+                where_batch_find(b, out.topics[t].name, r->partition_index);
+            if (p != NULL) {
+                p->err = r->error_code;
+                p->offset = r->error_code == KAFKA_NONE ? r->offset : p->offset;
+            }
+        }
+    }
+}
+
+struct lookup {
+    int64_t place;
+    bool committed;
+};
+
+static void list_offsets(struct where_batch *batch, void *arg)
+{
+    const struct lookup *lookup = arg;
+    where_list_offsets(batch, lookup->place, lookup->committed);
+}
+
+static bool reads_committed(const struct cli *cli, rd_kafka_t *rk)
+{
+    char level[32] = "";
+    size_t size = sizeof level;
+    if (rk != NULL) {
+        (void)rd_kafka_conf_get(rd_kafka_conf(rk), "isolation.level", level,
+                                &size);
+    }
+    return strcasecmp(client_property(cli, "isolation.level", level),
+                      "read_committed") == 0;
 }
 
 int where_ask(const struct cli *cli, rd_kafka_t *rk, int64_t place,
               rd_kafka_topic_partition_list_t *list, bool patient)
 {
+    struct lookup lookup = {place, reads_committed(cli, rk)};
     int left = list->cnt;
     for (int i = 0; i < list->cnt; i++) {
         list->elems[i].err = RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
     }
     while (left > 0) {
-        const struct rd_kafka_metadata *m = NULL;
-        if (rd_kafka_metadata(rk, 1, NULL, &m, client_timeout_ms(cli)) ==
-            RD_KAFKA_RESP_ERR_NO_ERROR) {
-            ask_leaders(cli, rk, m, place, list);
-            rd_kafka_metadata_destroy(m);
-        }
+        where_each_leader(cli, list, list_offsets, &lookup);
         left = 0;
         for (int i = 0; i < list->cnt; i++) {
             left += list->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR;
         }
-        if (!patient || client_timeout_ms(cli) < AGAIN_MS) {
+        if (left > 0 && !(patient && client_pause(cli))) {
             break;
-        }
-        if (left > 0) {
-            rd_kafka_poll(rk, AGAIN_MS);
         }
     }
     return left;
@@ -389,11 +433,10 @@ int64_t where_add_partitions(const struct cli *cli,
 }
 
 rd_kafka_topic_partition_list_t *where_partitions(const struct cli *cli,
-                                                  rd_kafka_t *rk,
                                                   const char *topic,
                                                   int *status)
 {
-    const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
+    const struct rd_kafka_metadata *m = client_metadata(cli, status);
     if (m == NULL) {
         return NULL;
     }
@@ -410,6 +453,6 @@ rd_kafka_topic_partition_list_t *where_partitions(const struct cli *cli,
                       (long long)missing, topic, t->partition_cnt - 1);
         }
     }
-    rd_kafka_metadata_destroy(m);
+    client_metadata_free(m);
     return list;
 }

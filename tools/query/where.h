@@ -7,6 +7,7 @@
 #include <librdkafka/rdkafka.h>
 
 #include "tools/cli/cli.h"
+#include "tools/client/request.h"
 
 #define WHERE_WORDS                                                         \
     "beginning, end, offset N, -N (the last N), +N (after the first N) or " \
@@ -45,16 +46,32 @@ int64_t where_since(const struct cli *cli, const char *option,
 /* As the client library takes it when it begins to read; WHERE_LAST,
  * WHERE_BEHIND and WHERE_TIME have to be resolved first. */
 int64_t where_logical(struct where where);
-/* Who leads the partition; -1: nobody. `topic` is NULL at first, and spares the
- * search for the next one of the same topic. */
-int32_t where_leader(const struct rd_kafka_metadata *m,
-                     const rd_kafka_topic_partition_t *p,
-                     const struct rd_kafka_metadata_topic **topic);
+/* Partitions that have one leader. */
+#define WHERE_BATCH_MAX 2000
+struct where_batch {
+    struct client_request to; /* lacks the API */
+    rd_kafka_topic_partition_t *of[WHERE_BATCH_MAX];
+    int n, cursor;
+    struct arena arena; /* for the request and the response */
+};
+/* Calls `send` for the partitions of the list that have `err` and a leader. */
+void where_each_leader(const struct cli *cli,
+                       rd_kafka_topic_partition_list_t *list,
+                       void (*send)(struct where_batch *batch, void *arg),
+                       void *arg);
+/* The partition that a response names, or NULL. */
+rd_kafka_topic_partition_t *where_batch_find(struct where_batch *batch,
+                                             struct wire_str topic,
+                                             int32_t partition);
+/* One ListOffsets request, as in where_ask. */
+void where_list_offsets(struct where_batch *batch, int64_t place,
+                        bool committed);
 /* Asks for the same place in every partition of the list, all at once: the
  * first offset at or after a time in milliseconds, RD_KAFKA_OFFSET_BEGINNING or
  * _END. Sets the offsets, or `err` where no answer came; gives how many these
  * are. `patient`: asks again as long as --wait lets it, for leaders that are
- * being elected. */
+ * being elected. A consumer `rk` sets the isolation level; without one, an open
+ * transaction is not an end. */
 int where_ask(const struct cli *cli, rd_kafka_t *rk, int64_t place,
               rd_kafka_topic_partition_list_t *list, bool patient);
 /* Sets the offset of every partition in the list to the place, between the
@@ -75,7 +92,6 @@ int64_t where_add_partitions(const struct cli *cli,
                              rd_kafka_topic_partition_list_t *list);
 /* The same in a list of its own. NULL: *status, a sentence was printed. */
 rd_kafka_topic_partition_list_t *where_partitions(const struct cli *cli,
-                                                  rd_kafka_t *rk,
                                                   const char *topic,
                                                   int *status);
 

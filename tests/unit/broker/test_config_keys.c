@@ -690,7 +690,7 @@ static int add_source(const char *path, const struct stat *st, int type,
                                        "net/links/sync_configs.c",
                                        "tools/commands/dev/dev.c",
                                        "tools/server/config_load.c",
-                                       "tools/client/channel.c",
+                                       "tools/client/properties.c",
                                        "tools/client/command_config.c"};
     size_t n = strlen(path);
     (void)at;

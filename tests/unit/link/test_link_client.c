@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "link/client/client.h"
+#include "base/kafka_error.h"
+#include "link/client/request.h"
+#include "schema/create_topics.h"
 #include "schema/metadata.h"
 #include "schema/sasl_authenticate.h"
 #include "tests/unit/support/link/scripted_source.h"
@@ -332,6 +334,115 @@ START_TEST(test_can_be_freed_at_every_step_of_a_login)
 }
 END_TEST
 
+/* ---- requests ------------------------------------------------------------ */
+static struct source_request routed;
+static unsigned n_received, n_lookups;
+
+static void on_request(struct source_request *r)
+{
+    source_call_release(&r->call);
+    set_done(r);
+}
+
+static void request_send(struct env *env, void *arg)
+{
+    (void)env;
+    source_request_send(client, arg);
+}
+
+/* Sends an empty request of this API. */
+static void run_request(int16_t api, struct source_request route)
+{
+    static const uint64_t empty[32];
+    routed = route;
+    routed.call = (struct source_call){.api = api, .request = empty};
+    routed.timeout_ms = 30000;
+    routed.patient = true;
+    routed.cb = on_request;
+    n_received = n_lookups = 0;
+    done = false;
+    sim_node_call(node, 0, request_send, &routed);
+    ck_assert(sim_run_while_not(sim, is_done, NULL, 31 * SIM_S));
+}
+
+static void lose_five_responses(int16_t api, struct buffer *frame)
+{
+    if (api == routed.call.api && ++n_received <= 5) {
+        frame->data[4] ^= 1; /* the correlation id */
+    }
+}
+
+START_TEST(test_only_harmless_requests_are_repeated)
+{
+    static const struct {
+        int16_t api;
+        unsigned attempts;
+        enum err status;
+    } rows[] = {{API_LIST_GROUPS, 6, ERR_OK},
+                {API_CREATE_ACLS, 3, ERR_INVALID},
+                {API_DELETE_ACLS, 1, ERR_INVALID},
+                {API_INIT_PRODUCER_ID, 1, ERR_INVALID}};
+    open_client(PROPERTIES("bootstrap.servers=source:9001,source:9002"));
+    source.tamper = lose_five_responses;
+    run_request(rows[_i].api, (struct source_request){0});
+    ck_assert_uint_eq(n_received, rows[_i].attempts);
+    ck_assert_int_eq(routed.status, rows[_i].status);
+    ck_assert_uint_eq(routed.n_lost, n_received - (routed.status == ERR_OK));
+}
+END_TEST
+
+START_TEST(test_a_hung_broker_gets_no_change)
+{
+    open_client(PROPERTIES("bootstrap.servers=source:9009,source:9001"));
+    run_request(API_DELETE_ACLS, (struct source_request){0});
+    ck_assert_int_eq(routed.error, KAFKA_NONE);
+    sim_node_pause(source.node, sim_now_ns(sim) + 100 * SIM_S);
+    sim_run_for(sim, SIM_S);
+    run_request(API_DELETE_ACLS, (struct source_request){0});
+    ck_assert_int_eq(routed.error, KAFKA_NETWORK_EXCEPTION);
+    ck_assert_uint_eq(routed.n_lost, 0);
+}
+END_TEST
+
+/* Broker 2 is the controller, and becomes the coordinator. */
+static void redirect(int16_t api, void *response)
+{
+    static struct create_topics_response_topic rejected = {
+        .error_code = KAFKA_NOT_CONTROLLER};
+    if (api == API_FIND_COORDINATOR) {
+        int id = ++n_lookups == 1 ? 1 : 2;
+        *(struct find_coordinator_response *)response =
+            (struct find_coordinator_response){
+                .node_id = id, .host = WIRE_STR("source"), .port = 9000 + id};
+    } else if (api == API_METADATA) {
+        ((struct metadata_response *)response)->controller_id = 2;
+    } else if (api == routed.call.api && ++n_received == 1 &&
+               api == API_CREATE_TOPICS) {
+        *(struct create_topics_response *)response =
+            (struct create_topics_response){.topics = &rejected, .n_topics = 1};
+    }
+}
+
+static int16_t moved_at_first(const void *response)
+{
+    (void)response;
+    return n_received == 1 ? KAFKA_NOT_COORDINATOR : KAFKA_NONE;
+}
+
+START_TEST(test_follows_the_controller_and_a_coordinator)
+{
+    const struct source_request routes[] = {
+        {.coordinator = NULL},
+        {.coordinator = "g", .error_of = moved_at_first}};
+    open_client(PROPERTIES("client.id=test"));
+    source.edit = redirect;
+    run_request(_i == 0 ? API_CREATE_TOPICS : API_DELETE_GROUPS, routes[_i]);
+    ck_assert_int_eq(routed.error, KAFKA_NONE);
+    ck_assert_uint_eq(n_received, 2);
+    ck_assert_str_eq(routed.call.address, "source:9002");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("link_client");
@@ -348,6 +459,10 @@ int main(void)
     tcase_add_loop_test(tc, test_bad_frame_fails_one_call, 0, 6);
     tcase_add_test(tc, test_responses_wait_for_memory);
     tcase_add_test(tc, test_can_be_freed_at_every_step_of_a_login);
+    tcase_add_loop_test(tc, test_only_harmless_requests_are_repeated, 0, 4);
+    tcase_add_test(tc, test_a_hung_broker_gets_no_change);
+    tcase_add_loop_test(tc, test_follows_the_controller_and_a_coordinator, 0,
+                        2);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -173,6 +173,8 @@ START_TEST(test_password__is_not_audited_and_not_sent_elsewhere)
     ck_assert_int_eq(
         act(LINK_UPDATE, "bootstrap.servers=a:1 bootstrap.servers=x:1"),
         KAFKA_INVALID_CONFIG);
+    ck_assert_int_eq(act(LINK_UPDATE, "sasl.oauthbearer.client.secret=x"),
+                     KAFKA_UNSUPPORTED_VERSION); /* before LEVEL_RECOVERY */
     ACT(LINK_UPDATE, "bootstrap.servers=a:1 topics=x");
     ACT(LINK_UPDATE, "bootstrap.servers=x:1 sasl.password=hunter22");
     const struct audit_event *events = image_audit(image)->list;

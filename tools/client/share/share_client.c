@@ -4,9 +4,7 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
-#include "tools/client/client.h"
-#include "tools/client/gateway/gateway.h"
+#include "tools/client/request.h"
 
 #define METADATA_VERSION 12
 #define UNASSIGNED_HEARTBEAT_MS 200
@@ -55,12 +53,12 @@ static int16_t heartbeat(struct share_client *c)
     }
     c->epoch = out.member_epoch;
     if (out.assignment != NULL) {
-        coordinator_call_free(&c->assigned_by);
+        arena_free(&c->assigned_by.arena);
         c->assigned_by = call;
         c->assignment = out.assignment;
         c->routed = false;
     } else {
-        coordinator_call_free(&call);
+        arena_free(&call.arena);
     }
     bool assigned =
         c->assignment != NULL && c->assignment->n_topic_partitions > 0;
@@ -75,28 +73,25 @@ static void close_links(struct share_client *c)
     while (c->n_links > 0) {
         share_link_close(&c->links[--c->n_links]);
     }
-    mem_free(c->metadata_frame);
     arena_free(&c->metadata_arena);
 }
 
 static bool fetch_metadata(struct share_client *c)
 {
-    char why[512];
-    const struct wire_call call = {.cli = c->cli,
-                                   .addresses = client_addresses(c->cli),
-                                   .timeout_ms = client_patience_ms(c->cli),
-                                   .api = API_METADATA,
-                                   .version = METADATA_VERSION};
+    const struct client_request call = {
+        .cli = c->cli,
+        .timeout_ms = client_patience_ms(c->cli),
+        .api = API_METADATA,
+        .version = METADATA_VERSION};
     struct arena *a = &c->metadata_arena;
-    arena_init(a, WIRE_CALL_ANSWER_MAX);
+    arena_init(a, 0);
     struct metadata_request in = {
         .topics = arena_array(a, (size_t)c->n_topics, sizeof *in.topics),
         .n_topics = c->n_topics};
     for (int i = 0; i < c->n_topics; i++) {
         in.topics[i].name = c->topics[i];
     }
-    return wire_call(&call, &in, a, &c->metadata, &c->metadata_frame, why,
-                     sizeof why);
+    return client_request(&call, &in, a, &c->metadata);
 }
 
 static const struct metadata_response_topic *find_topic(
@@ -137,8 +132,8 @@ static struct share_link *link_to(struct share_client *c,
                               .member = wire_str_of(c->id)};
     struct address a = {0};
     snprintf(a.host, sizeof a.host, "%.*s", (int)b->host.n, b->host.p);
-    (void)gateway_take_broker(&a);
-    address_write(a.host, b->port, link.address);
+    const char *at = strchr(a.host, '@');
+    address_write(at != NULL ? at + 1 : a.host, b->port, link.address);
     for (int i = 0; i < c->n_links; i++) {
         if (strcmp(c->links[i].address, link.address) == 0) {
             return &c->links[i];
@@ -203,5 +198,5 @@ void share_client_close(struct share_client *c)
         c->epoch = EPOCH_LEAVE;
         (void)heartbeat(c); /* otherwise the session times out */
     }
-    coordinator_call_free(&c->assigned_by);
+    arena_free(&c->assigned_by.arena);
 }

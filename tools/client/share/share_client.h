@@ -9,7 +9,7 @@
 
 #include "schema/metadata.h"
 #include "schema/share_group_heartbeat.h"
-#include "tools/client/coordinator_call.h"
+#include "tools/client/request.h"
 #include "tools/client/share/share_link.h"
 
 struct share_client {
@@ -29,7 +29,6 @@ struct share_client {
     struct coordinator_call assigned_by; /* owns the assignment */
     struct metadata_response metadata;
     struct arena metadata_arena;
-    void *metadata_frame;
 };
 /* Sends a heartbeat if one is due, and may replace the links, so no record may
  * be unacknowledged. Returns a Kafka error; the links are usable even then. */

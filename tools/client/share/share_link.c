@@ -2,7 +2,8 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
+#include "tools/client/connect.h"
+#include "tools/client/request.h"
 
 #define VERSION 2 /* the first with an exact record limit */
 #define MODE_RECORD_LIMIT 1
@@ -26,22 +27,21 @@ void share_link_add(struct share_link *l, struct uuid topic, int32_t partition)
 }
 
 static bool exchange(struct share_link *l, int16_t api, const void *request,
-                     struct arena *arena, void *response, void **frame)
+                     struct arena *arena, void *response)
 {
-    char why[512];
-    const struct wire_call call = {.cli = l->cli,
-                                   .addresses = l->address,
-                                   .timeout_ms = RESPONSE_MS,
-                                   .api = api,
-                                   .version = VERSION,
-                                   .kept = &l->connection};
+    const struct client_request call = {.cli = l->cli,
+                                        .address = l->address,
+                                        .timeout_ms = RESPONSE_MS,
+                                        .api = api,
+                                        .version = VERSION,
+                                        .session = true};
     l->epoch = l->epoch == INT32_MAX ? 1 : l->epoch + 1;
-    return wire_call(&call, request, arena, response, frame, why, sizeof why);
+    return client_request(&call, request, arena, response);
 }
 
 int16_t share_link_fetch(struct share_link *l, int32_t max_records,
                          int32_t wait_ms, struct arena *arena,
-                         struct share_fetch_response *out, void **frame)
+                         struct share_fetch_response *out)
 {
     const struct share_fetch_request in = {
         .group_id = l->group,
@@ -55,7 +55,7 @@ int16_t share_link_fetch(struct share_link *l, int32_t max_records,
         .share_acquire_mode = MODE_RECORD_LIMIT,
         .topics = l->topics,
         .n_topics = l->epoch == 0 ? l->n_topics : 0};
-    return exchange(l, API_SHARE_FETCH, &in, arena, out, frame)
+    return exchange(l, API_SHARE_FETCH, &in, arena, out)
                ? out->error_code
                : (int16_t)KAFKA_NETWORK_EXCEPTION;
 }
@@ -71,27 +71,23 @@ int16_t share_link_acknowledge(struct share_link *l,
         .topics = topics,
         .n_topics = n_topics};
     struct share_acknowledge_response out;
-    struct arena arena;
-    void *frame;
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    int16_t error =
-        exchange(l, API_SHARE_ACKNOWLEDGE, &in, &arena, &out, &frame)
-            ? out.error_code
-            : (int16_t)KAFKA_NETWORK_EXCEPTION;
+    struct arena arena = {0};
+    int16_t error = exchange(l, API_SHARE_ACKNOWLEDGE, &in, &arena, &out)
+                        ? out.error_code
+                        : (int16_t)KAFKA_NETWORK_EXCEPTION;
     for (int i = 0; error == KAFKA_NONE && i < out.n_responses; i++) {
         const struct share_acknowledge_response_topic *t = &out.responses[i];
         for (int k = 0; error == KAFKA_NONE && k < t->n_partitions; k++) {
             error = t->partitions[k].error_code;
         }
     }
-    mem_free(frame);
     arena_free(&arena);
     return error;
 }
 
 void share_link_close(struct share_link *l)
 {
-    wire_kept_close(&l->connection);
+    source_session_close(client_connect(l->cli), l->address);
     for (int i = 0; i < l->n_topics; i++) {
         mem_free(l->topics[i].partitions);
     }

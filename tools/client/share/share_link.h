@@ -7,7 +7,7 @@
 #include "schema/share_acknowledge.h"
 #include "schema/share_fetch.h"
 #include "tools/client/address.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 struct share_link {
     const struct cli *cli;
@@ -16,14 +16,13 @@ struct share_link {
     /* Private; zero at first. */
     struct share_fetch_request_topic *topics;
     int32_t n_topics, epoch;
-    struct wire_kept connection;
 };
 /* Before the first fetch, and topic by topic. */
 void share_link_add(struct share_link *l, struct uuid topic, int32_t partition);
-/* Acquires at most `max_records`. Memory is managed as in wire_call. */
+/* Acquires at most `max_records`. Memory is managed as in client_request. */
 int16_t share_link_fetch(struct share_link *l, int32_t max_records,
                          int32_t wait_ms, struct arena *arena,
-                         struct share_fetch_response *out, void **frame);
+                         struct share_fetch_response *out);
 /* Returns the first error, also of a partition. */
 int16_t share_link_acknowledge(struct share_link *l,
                                struct share_acknowledge_request_topic *topics,

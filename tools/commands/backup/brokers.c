@@ -9,7 +9,7 @@
 #include "schema/api_versions.h"
 #include "schema/find_coordinator.h"
 #include "tools/cli/interrupt.h"
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/commands/backup/manifest.h"
 
 #define RETRY_MS 50
@@ -99,44 +99,37 @@ void brokers_sleep(int64_t ms)
 }
 
 /* ---- requests ------------------------------------------------------------ */
-static void reply_free(struct reply *reply)
-{
-    arena_free(&reply->arena);
-    mem_free(reply->frame);
-    reply->frame = NULL;
-}
 
 bool brokers_call(struct brokers *b, struct endpoint *to,
                   const struct exchange *x)
 {
-    char why[512] = "the time for the request had run out";
     /* A broker that hangs takes two timeouts, and leaves one for its successor.
      */
     int64_t timeout_ms = b->deadline_ms != 0
                              ? b->deadline_ms - cli_now_ms()
                              : client_patience_ms(b->cli) / 3 + 1;
-    const struct wire_call call = {.cli = b->cli,
-                                   .addresses = to == b->endpoints
-                                                    ? client_addresses(b->cli)
-                                                    : to->address,
-                                   .timeout_ms = (int)timeout_ms,
-                                   .api = x->api,
-                                   .version = x->version,
-                                   .kept = &to->kept};
+    const struct client_request call = {
+        .cli = b->cli,
+        .address = to == b->endpoints ? client_addresses(b->cli) : to->address,
+        .timeout_ms = (int)timeout_ms,
+        .api = x->api,
+        .version = x->version,
+        .session = true};
     /* A hold of commits is finished first, so that it is released. */
     if (b->status != EXIT_DONE || (interrupt_came() && b->deadline_ms == 0)) {
         return brokers_fail(b, EXIT_FAILED, "Interrupted.");
     }
-    reply_free(&b->reply);
-    arena_init(&b->reply.arena, 4 * (size_t)WIRE_CALL_ANSWER_MAX);
+    arena_free(&b->reply);
     if (timeout_ms > 0 &&
-        wire_call(&call, x->request, &b->reply.arena, x->response,
-                  &b->reply.frame, why, sizeof why)) {
+        client_request(&call, x->request, &b->reply, x->response)) {
         return true;
     }
     to->failed = true;
-    return brokers_check(b, KAFKA_NETWORK_EXCEPTION, wire_str_of(why),
-                         "reach a broker");
+    return brokers_check(
+        b, KAFKA_NETWORK_EXCEPTION,
+        wire_str_of(timeout_ms > 0 ? client_why()
+                                   : "the time for the request had run out"),
+        "reach a broker");
 }
 
 static int by_topic_id(const void *a, const void *b)
@@ -150,13 +143,8 @@ static void set_endpoint(struct endpoint *e,
                          const struct metadata_response_broker *broker)
 {
     char host[LIMIT_ADDRESS];
-    char address[ADDRESS_TEXT_SIZE] = "";
     snprintf(host, sizeof host, "%.*s", STR_ARG(broker->host));
-    address_write(host, broker->port, address);
-    if (strcmp(address, e->address) != 0) {
-        wire_kept_close(&e->kept);
-        memcpy(e->address, address, sizeof address);
-    }
+    address_write(host, broker->port, e->address);
     e->node = broker->node_id;
 }
 
@@ -168,9 +156,9 @@ bool brokers_refresh(struct brokers *b)
     if (!brokers_call(b, &b->endpoints[b->current], &x) || out.n_brokers == 0) {
         return false;
     }
-    reply_free(&b->metadata_reply);
+    arena_free(&b->metadata_reply);
     b->metadata_reply = b->reply;
-    b->reply = (struct reply){0};
+    b->reply = (struct arena){0};
     b->metadata = out;
     if (out.n_topics > 0) {
         qsort(out.topics, (size_t)out.n_topics, sizeof *out.topics,
@@ -384,9 +372,6 @@ bool brokers_open(struct brokers *b, const struct cli *cli,
 
 void brokers_close(struct brokers *b)
 {
-    for (int i = 0; i <= LIMIT_BROKERS; i++) {
-        wire_kept_close(&b->endpoints[i].kept);
-    }
-    reply_free(&b->reply);
-    reply_free(&b->metadata_reply);
+    arena_free(&b->reply);
+    arena_free(&b->metadata_reply);
 }

@@ -11,19 +11,12 @@
 #include "schema/metadata.h"
 #include "tools/cli/progress.h"
 #include "tools/client/address.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 struct endpoint {
     node_id node;
     char address[ADDRESS_TEXT_SIZE];
-    struct wire_kept kept;
     bool failed; /* in the current pass over the leaders */
-};
-
-/* The memory of a decoded response. */
-struct reply {
-    struct arena arena;
-    void *frame;
 };
 
 struct brokers {
@@ -38,7 +31,7 @@ struct brokers {
     struct endpoint endpoints[LIMIT_BROKERS + 1]; /* [0]: the bootstrap list */
     int n_endpoints, current;
     struct metadata_response metadata; /* its topics are sorted by id */
-    struct reply metadata_reply, reply;
+    struct arena metadata_reply, reply;
     int64_t advanced_ms;
     bool advanced, troubled;
 };

@@ -2,9 +2,8 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/metadata.h"
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 
 #define METADATA_VERSION 7 /* Kafka 2.1 and later */
 
@@ -58,38 +57,21 @@ static bool assign(struct leaders *l,
     return led > 0 && led == l->n_partitions;
 }
 
-/* The bootstrap servers may be down by now, so all known brokers follow. */
-static const char *addresses(const struct leaders *l, const struct cli *cli,
-                             struct arena *arena)
-{
-    const char *list = client_addresses(cli);
-    for (uint32_t i = 0; i < l->n_brokers; i++) {
-        if (strstr(list, l->brokers[i].address) == NULL) {
-            list = arena_printf(arena, "%s,%s", list, l->brokers[i].address);
-        }
-    }
-    return list;
-}
-
 bool leaders_refresh(struct leaders *l, const struct cli *cli,
                      const char *topic, int timeout_ms, char *why,
                      size_t why_size)
 {
-    struct arena arena;
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = addresses(l, cli, &arena),
-                                   .timeout_ms = timeout_ms,
-                                   .api = API_METADATA,
-                                   .version = METADATA_VERSION,
-                                   .kept = &l->connection};
+    struct arena arena = {0};
+    const struct client_request call = {.cli = cli,
+
+                                        .timeout_ms = timeout_ms,
+                                        .api = API_METADATA,
+                                        .version = METADATA_VERSION};
     struct metadata_request_topic wanted = {.name = wire_str_of(topic)};
     const struct metadata_request in = {.topics = &wanted, .n_topics = 1};
     struct metadata_response out;
-    void *frame;
     bool complete = false;
-    if (wire_call(&call, &in, &arena, &out, &frame, why, why_size) &&
-        out.n_topics == 1) {
+    if (client_request(&call, &in, &arena, &out) && out.n_topics == 1) {
         for (int32_t i = 0; i < out.n_brokers; i++) {
             add_broker(l, &out.brokers[i]);
         }
@@ -98,8 +80,9 @@ bool leaders_refresh(struct leaders *l, const struct cli *cli,
         snprintf(why, why_size, "%s",
                  error != KAFKA_NONE ? kafka_error_name(error)
                                      : "a partition has no leader");
+    } else {
+        snprintf(why, why_size, "%s", client_why());
     }
-    mem_free(frame);
     arena_free(&arena);
     return complete;
 }
@@ -109,5 +92,4 @@ void leaders_free(struct leaders *l)
     for (uint32_t i = 0; i < l->n_brokers; i++) {
         mem_free(l->brokers[i].partitions);
     }
-    wire_kept_close(&l->connection);
 }

@@ -6,7 +6,7 @@
 #define TOOLS_COMMANDS_BENCH_LEADERS_H
 
 #include "tools/client/address.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define LEADERS_MAX 1024
 
@@ -22,7 +22,6 @@ struct leaders {
     struct leader brokers[LEADERS_MAX];
     uint32_t n_brokers;
     int32_t n_partitions;
-    struct wire_kept connection;
 };
 
 /* Returns whether every partition has a leader; if not, `why` is a phrase.

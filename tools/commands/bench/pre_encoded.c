@@ -9,7 +9,8 @@
 #include "base/prng.h"
 #include "partition/record/batch.h"
 #include "tools/cli/progress.h"
-#include "tools/client/client.h"
+#include "tools/client/loop.h"
+#include "tools/client/request.h"
 #include "tools/commands/bench/bench.h"
 #include "tools/commands/bench/leaders.h"
 #include "tools/commands/bench/pipeline.h"
@@ -61,7 +62,6 @@ struct producer {
     struct leaders leaders;
     struct target *targets; /* by partition */
     struct sender *senders;
-    struct pollfd *fds; /* by sender */
     size_t n_senders, first_sender;
     int64_t started;    /* records */
     int64_t refresh_ns; /* when to look up the leaders and reconnect */
@@ -155,7 +155,6 @@ static void allocate(struct producer *p)
 {
     size_t n = (size_t)p->leaders.n_brokers * p->options.connections;
     p->senders = mem_realloc(p->senders, n * sizeof *p->senders);
-    p->fds = mem_realloc(p->fds, n * sizeof *p->fds);
     for (size_t i = p->n_senders; i < n; i++) {
         p->senders[i] = (struct sender){
             .leader = &p->leaders.brokers[i / p->options.connections]};
@@ -188,9 +187,9 @@ static void refresh(struct producer *p)
         if (leads && s->leader != unreachable &&
             !pipeline_is_open(&s->pipeline) &&
             !pipeline_open(&s->pipeline, p->cli, s->leader->address,
-                           MIN(p->timeout_ms, CONNECT_MS), why, sizeof why)) {
+                           MIN(p->timeout_ms, CONNECT_MS))) {
             unreachable = s->leader;
-            refresh_soon(p, why);
+            refresh_soon(p, client_why());
         }
     }
 }
@@ -359,19 +358,16 @@ static void on_response(struct producer *p, struct sender *s,
     }
 }
 
-static void serve(struct producer *p, struct sender *s, short events)
+static void serve(struct producer *p, struct sender *s)
 {
     struct produce_response out;
-    struct arena arena;
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    while ((events & ~POLLOUT) != 0 &&
+    struct arena arena = {0};
+    while (pipeline_is_open(&s->pipeline) &&
            pipeline_receive(&s->pipeline, &arena, &out)) {
         on_response(p, s, &out);
         arena_free(&arena);
     }
-    if ((events & POLLOUT) != 0) {
-        pipeline_flush(&s->pipeline);
-    }
+
     if (s->pipeline.broken) {
         disconnect(p, s);
         refresh_soon(p, arena_printf(&arena, "the connection to %s was lost",
@@ -388,15 +384,13 @@ static void step(struct producer *p)
 {
     if (bench_now_ns() >= p->refresh_ns) {
         refresh(p);
+        env_uv_stop(loop_env()); /* responses may have arrived meanwhile */
     }
     p->wake_ns = p->refresh_ns;
     send_requests(p);
+    pipeline_wait(p->wake_ns);
     for (size_t i = 0; i < p->n_senders; i++) {
-        p->fds[i] = pipeline_pollfd(&p->senders[i].pipeline);
-    }
-    schedule_poll(p->fds, p->n_senders, p->wake_ns);
-    for (size_t i = 0; i < p->n_senders; i++) {
-        serve(p, &p->senders[i], p->fds[i].revents);
+        serve(p, &p->senders[i]);
     }
 }
 
@@ -458,7 +452,6 @@ static void producer_free(struct producer *p)
     batch_builder_free(&p->remainder.builder);
     mem_free(p->targets);
     mem_free(p->senders);
-    mem_free(p->fds);
     mem_free(p);
 }
 

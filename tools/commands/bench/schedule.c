@@ -1,5 +1,6 @@
 #include "tools/commands/bench/schedule.h"
 
+#include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/param.h>
 
@@ -20,13 +21,6 @@ int64_t schedule_due_ns(const struct schedule *s, int64_t record,
            record % s->rate * BENCH_SECOND_NS / s->rate;
 }
 
-void schedule_poll(struct pollfd *fds, size_t n, int64_t until_ns)
-{
-    int64_t left_ns = until_ns - bench_now_ns();
-    struct timespec timeout = {.tv_nsec = MAX(0, MIN(left_ns, POLL_MAX_NS))};
-    (void)ppoll(fds, n, &timeout, NULL);
-}
-
 void schedule_watch(rd_kafka_queue_t *queue)
 {
     const eventfd_t one = 1;
@@ -40,7 +34,9 @@ void schedule_watch(rd_kafka_queue_t *queue)
 void schedule_wait(int64_t until_ns)
 {
     struct pollfd wakeup = {.fd = wakeup_fd, .events = POLLIN};
-    schedule_poll(&wakeup, 1, until_ns);
+    int64_t left_ns = until_ns - bench_now_ns();
+    struct timespec timeout = {.tv_nsec = MAX(0, MIN(left_ns, POLL_MAX_NS))};
+    (void)ppoll(&wakeup, 1, &timeout, NULL);
     if (wakeup.revents != 0) {
         eventfd_t count;
         (void)eventfd_read(wakeup_fd, &count);

@@ -7,7 +7,6 @@
 #define TOOLS_COMMANDS_BENCH_SCHEDULE_H
 
 #include <librdkafka/rdkafka.h>
-#include <poll.h>
 #include <stdint.h>
 
 #define SCHEDULE_UNLIMITED INT64_MAX
@@ -21,8 +20,6 @@ struct schedule {
 /* Without a rate, every record is due at `now_ns`. */
 int64_t schedule_due_ns(const struct schedule *s, int64_t record,
                         int64_t now_ns);
-/* Polls until `until_ns`, or for a tenth of a second if that is sooner. */
-void schedule_poll(struct pollfd *fds, size_t n, int64_t until_ns);
 
 /* librdkafka's own waits have a resolution of a millisecond and cover only one
  * client. This wait is precise, and ends when any watched queue gets an event.

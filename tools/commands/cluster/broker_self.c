@@ -3,12 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
 #include "metadata/placement/force_recover.h"
-#include "schema/apis.h"
 #include "schema/describe_quorum.h"
 #include "tools/client/address.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define VERSION 2 /* the first with error messages */
 #define SKEW_MAX_MS 5000
@@ -33,9 +31,7 @@ enum outcome {
 static enum outcome ask(const struct cli *cli, const char *address,
                         int timeout_ms, struct self *self)
 {
-    char why[256];
-    void *frame;
-    struct arena arena;
+    struct arena arena = {0};
     struct describe_quorum_request_partition partition = {0};
     struct describe_quorum_request_topic topic = {
         .topic_name = wire_str_of(DESCRIBE_SELF_TOPIC),
@@ -43,15 +39,13 @@ static enum outcome ask(const struct cli *cli, const char *address,
         .n_partitions = 1};
     struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
     struct describe_quorum_response out;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = address,
-                                   .timeout_ms = timeout_ms,
-                                   .api = API_DESCRIBE_QUORUM,
-                                   .version = VERSION};
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    const struct client_request call = {.cli = cli,
+                                        .address = address,
+                                        .timeout_ms = timeout_ms,
+                                        .api = API_DESCRIBE_QUORUM,
+                                        .version = VERSION};
     int64_t begun = cli_now_ms();
-    bool responded =
-        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
+    bool responded = client_request(&call, &in, &arena, &out);
     bool told =
         responded && out.n_topics == 1 && out.topics->n_partitions == 1 &&
         out.topics->partitions->n_current_voters == 1 &&
@@ -70,7 +64,6 @@ static enum outcome ask(const struct cli *cli, const char *address,
                      (int)text.n, text.p);
         }
     }
-    mem_free(frame);
     arena_free(&arena);
     return told ? SELF_DESCRIBED : responded ? SELF_DECLINED : SELF_NO_RESPONSE;
 }

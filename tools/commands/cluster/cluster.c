@@ -7,9 +7,10 @@
 #include "base/mem.h"
 #include "broker/cluster_health.h"
 #include "tools/client/address.h"
+#include "tools/client/loop.h"
+#include "tools/client/metadata.h"
 #include "tools/commands/cluster/broker_self.h"
 #include "tools/commands/partition/surviving_replicas.h"
-#include "tools/client/client.h"
 #include "tools/commands/cluster/cluster_level.h"
 #include "tools/commands/cluster/health_warnings.h"
 #include "tools/commands/cluster/local_health.h"
@@ -20,7 +21,7 @@
 #include "tools/cli/output.h"
 #include "tools/client/probe.h"
 #include "tools/commands/cluster/unreachable_brokers.h"
-#include "tools/client/gateway/gateway.h"
+#include "tools/client/request.h"
 
 #define PROBE_MS 5000 /* a broker that needs longer is not well */
 
@@ -119,10 +120,8 @@ static void add_down(const struct rd_kafka_metadata *m, json_t *rows)
 static void add_registered(const struct cli *cli,
                            const struct rd_kafka_metadata *m, json_t *rows)
 {
-    char why[256];
     struct nodes nodes;
-    if (!nodes_ask_brokers(cli, client_addresses(cli), probe_ms(cli), &nodes,
-                           why, sizeof why)) {
+    if (!nodes_ask_brokers(cli, client_addresses(cli), probe_ms(cli), &nodes)) {
         return;
     }
     for (int i = 0; i < nodes.n; i++) {
@@ -197,44 +196,35 @@ static void print_status(const struct cli *cli, json_t *status)
 
 /* In Metadata, a broker that is out of service names another as the controller,
  * to send changes there. DescribeCluster has the one that it knows. */
-static int32_t find_controller(const struct cli *cli, rd_kafka_t *rk,
+static int32_t find_controller(const struct cli *cli,
                                const struct rd_kafka_metadata *m)
 {
-    int32_t id = gateway_real_controller(cli, rd_kafka_controllerid(rk, 1000));
-    char address[ADDRESS_TEXT_SIZE], why[256];
-    const char *source = client_addresses(cli);
+    int32_t id = client_metadata_response(m)->controller_id;
     struct nodes nodes;
-    for (int i = 0; i < m->broker_cnt; i++) {
-        if (m->brokers[i].id == m->orig_broker_id) {
-            address_write(m->brokers[i].host, m->brokers[i].port, address);
-            source = address;
-        }
-    }
-    if (id >= 0 && nodes_ask_brokers(cli, source, probe_ms(cli), &nodes, why,
-                                     sizeof why)) {
+    if (id >= 0 && nodes_ask_brokers(cli, NULL, probe_ms(cli), &nodes)) {
         id = nodes.cluster.controller_id;
         nodes_free(&nodes);
     }
     return id;
 }
 
-static json_t *status_json(const struct cli *cli, rd_kafka_t *rk,
+static json_t *status_json(const struct cli *cli,
                            const struct rd_kafka_metadata *m,
                            struct cluster_health *h, const json_t *dead)
 {
-    char *id = rd_kafka_clusterid(rk, 1000);
+    struct wire_str id = client_metadata_response(m)->cluster_id;
     int32_t controller =
-        json_array_size(dead) > 0 ? -1 : find_controller(cli, rk, m);
-    int *min_isr = min_isr_find(cli, rk, m);
+        json_array_size(dead) > 0 ? -1 : find_controller(cli, m);
+    int *min_isr = min_isr_find(cli, m);
     add_partitions(h, m, min_isr);
     mem_free(min_isr);
     json_t *all = json_pack(
-        "{s:s?, s:i, s:i, s:i, s:i, s:i, s:i, s:o}", "cluster", id,
-        "controller", (int)controller, "topics", m->topic_cnt, "partitions",
-        h->partitions, "leaderless", h->leaderless.n, "under_replicated",
+        "{s:o, s:i, s:i, s:i, s:i, s:i, s:i, s:o}", "cluster",
+        id.n > 0 ? output_bytes(id.p, (size_t)id.n) : json_null(), "controller",
+        (int)controller, "topics", m->topic_cnt, "partitions", h->partitions,
+        "leaderless", h->leaderless.n, "under_replicated",
         h->under_replicated.n, "under_min_isr", h->under_min_isr.n, "brokers",
         broker_rows(cli, m, controller));
-    rd_kafka_mem_free(rk, id);
     return all;
 }
 
@@ -269,21 +259,17 @@ int cluster_status_run(struct cli *cli)
 {
     int status = EXIT_FAILED;
     cli_output(cli);
-    rd_kafka_t *rk = client_admin(cli);
-    const struct rd_kafka_metadata *m =
-        rk != NULL ? move_state_metadata(cli, rk, &status) : NULL;
+    const struct rd_kafka_metadata *m = move_state_metadata(cli, &status);
     if (m != NULL) {
         json_t *dead = unreachable_brokers_report(cli, m);
-        json_t *all =
-            status_json(cli, rk, m, &(struct cluster_health){0}, dead);
+        json_t *all = status_json(cli, m, &(struct cluster_health){0}, dead);
         mark_dead(all, dead);
         add_level(cli, m, all);
         node_tell_hidden(cli);
         print_status(cli, all);
         json_decref(all);
-        rd_kafka_metadata_destroy(m);
+        client_metadata_free(m);
     }
-    client_free(rk);
     return status;
 }
 
@@ -389,8 +375,9 @@ static void add_ailing(struct findings *f, const json_t *brokers,
     address_write(host,
                   (int)json_integer_value(json_object_get(broker, "port")),
                   address);
-    if (!probe_broker(cli, address, timeout_ms, &probe, why, sizeof why)) {
-        add_reason(f->unreachable, f, node, "does not respond (", why, ")");
+    if (!probe_broker(cli, address, timeout_ms, &probe)) {
+        add_reason(f->unreachable, f, node, "does not respond (", client_why(),
+                   ")");
         return;
     }
     if (broker_self_is_misdirected(cli, brokers, broker, timeout_ms, why,
@@ -444,12 +431,11 @@ static bool is_missed(const struct cli *cli, json_t *broker)
 static void add_brokers(struct findings *f, const json_t *brokers)
 {
     const struct cli *cli = f->check.cli;
-    char why[256];
     size_t i;
     json_t *row;
     struct nodes nodes;
-    bool listed = nodes_ask_brokers(cli, client_addresses(cli), probe_ms(cli),
-                                    &nodes, why, sizeof why);
+    bool listed =
+        nodes_ask_brokers(cli, client_addresses(cli), probe_ms(cli), &nodes);
     if (listed) {
         nodes_ask_isolated(cli, &nodes);
     }
@@ -547,9 +533,9 @@ static void print_health(const struct cli *cli, json_t *all)
 }
 
 /* NULL: nobody answers; *status, and a sentence was printed. */
-static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
+static json_t *health(const struct cli *cli, int *status)
 {
-    const struct rd_kafka_metadata *m = move_state_metadata(cli, rk, status);
+    const struct rd_kafka_metadata *m = move_state_metadata(cli, status);
     if (m == NULL) {
         return NULL;
     }
@@ -560,7 +546,7 @@ static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
                                        .warnings = json_array()};
     struct arena text = {0};
     struct findings found = {.check = check, .health.arena = &text};
-    json_t *all = status_json(cli, rk, m, &found.health, dead);
+    json_t *all = status_json(cli, m, &found.health, dead);
     json_t *reasons = reasons_of(&found, all);
     mark_dead(all, dead); /* the reasons say how they failed to answer */
     arena_free(&text);
@@ -581,22 +567,19 @@ static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
     }
     json_object_set_new(all, "warnings", check.warnings);
     *status = healthy ? EXIT_DONE : EXIT_FAILED;
-    rd_kafka_metadata_destroy(m);
+    client_metadata_free(m);
     return all;
 }
 
 /* A cluster that is being started is waited for in silence. */
-static void await_answer(const struct cli *cli, rd_kafka_t *rk)
+static void await_answer(const struct cli *cli)
 {
     const struct rd_kafka_metadata *m = NULL;
-    while (client_timeout_ms(cli) > HEALTH_AGAIN_MS &&
-           rd_kafka_metadata(rk, 0, NULL, &m, HEALTH_AGAIN_MS) !=
-               RD_KAFKA_RESP_ERR_NO_ERROR) {
-        rd_kafka_poll(rk, HEALTH_AGAIN_MS);
+    for (int left;
+         m == NULL && (left = client_timeout_ms(cli)) > 2 * HEALTH_AGAIN_MS;) {
+        m = client_try_metadata(cli, left - HEALTH_AGAIN_MS);
     }
-    if (m != NULL) {
-        rd_kafka_metadata_destroy(m);
-    }
+    client_metadata_free(m);
 }
 
 int cluster_health_run(struct cli *cli)
@@ -610,28 +593,24 @@ int cluster_health_run(struct cli *cli)
         cli_usage(cli, "--ready requires --local.");
     }
     cli_output(cli);
-    rd_kafka_t *rk = client_admin(cli);
-    if (rk == NULL) {
-        return status;
-    }
+
     if (until) {
-        await_answer(cli, rk);
+        await_answer(cli);
     }
-    json_t *all = health(cli, rk, &status);
+    json_t *all = health(cli, &status);
     while (all != NULL && status != EXIT_DONE && until) {
         /* there is time to wait and to ask once more */
         if (client_timeout_ms(cli) < 3 * HEALTH_AGAIN_MS) {
             status = EXIT_TIMED_OUT;
             break;
         }
-        rd_kafka_poll(rk, HEALTH_AGAIN_MS);
+        loop_sleep(HEALTH_AGAIN_MS);
         json_decref(all);
-        all = health(cli, rk, &status);
+        all = health(cli, &status);
     }
     if (all != NULL) {
         print_health(cli, all);
         json_decref(all);
     }
-    client_free(rk);
     return status;
 }

@@ -7,12 +7,11 @@
 
 #include "metadata/placement/balance.h"
 #include "tools/commands/config/broker_config_set.h"
-#include "tools/client/client.h"
 #include "tools/commands/partition/move_watch.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/cli/status_line.h"
-#include "tools/client/coordinator_call.h"
+#include "tools/client/request.h"
 
 #define LOOK_MS 500
 #define CALL_MS 10000
@@ -48,10 +47,9 @@ static json_t *rows_of(const struct nodes *nodes, bool begun)
 static bool poll_progress(const struct cli *cli, struct status_line *line,
                           struct move_watch *moves, int total, bool *goes_on)
 {
-    char why[256], text[sizeof line->shown];
+    char text[sizeof line->shown];
     struct nodes nodes;
-    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes, why,
-                         sizeof why)) {
+    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes)) {
         return false;
     }
     bool heard =
@@ -110,7 +108,7 @@ static bool has_controller(const struct cli *cli, int *status)
         if (nodes_have_controller(cli)) {
             return true;
         }
-    } while (cli_now_ms() < end && coordinator_again(cli));
+    } while (cli_now_ms() < end && client_pause(cli));
     *status = cli_fail(cli, EXIT_TIMED_OUT,
                        "No controller responds, so replicas cannot be "
                        "balanced. Run `flotilla cluster health` for details.");

@@ -8,16 +8,14 @@
 #include "metadata/image/features.h"
 #include "metadata/metadata.h"
 #include "schema/api_versions.h"
-#include "schema/apis.h"
 #include "schema/update_features.h"
-#include "tools/client/change_call.h"
+#include "tools/client/metadata.h"
+#include "tools/client/request.h"
 #include "tools/cli/output.h"
 #include "tools/client/quorum_check.h"
 #include "tools/version.h"
-#include "tools/client/wire_call.h"
 
 #define ASK_MS 2000 /* a broker that needs longer is left out */
-#define ANSWER_BYTES_MAX (1 << 20)
 /* the first that reports features with minimum version 0 */
 #define VERSIONS_VERSION 4
 #define UPDATE_VERSION 2
@@ -47,25 +45,20 @@ static void take_features(const struct api_versions_response *r,
 static void query_broker(const struct cli *cli, const char *address,
                          int timeout_ms, struct cluster_level *out)
 {
-    void *frame;
-    struct arena arena;
-    char why[256];
+    struct arena arena = {0};
     struct api_versions_response response;
     struct api_versions_request request;
-    struct wire_call call = {.cli = cli,
-                             .addresses = address,
-                             .timeout_ms = timeout_ms,
-                             .api = API_API_VERSIONS,
-                             .version = VERSIONS_VERSION};
+    struct client_request call = {.cli = cli,
+                                  .address = address,
+                                  .timeout_ms = timeout_ms,
+                                  .api = API_API_VERSIONS,
+                                  .version = VERSIONS_VERSION};
     api_versions_request_init(&request);
     request.client_software_name = WIRE_STR("flotilla");
     request.client_software_version = WIRE_STR(FLOTILLA_RELEASE);
-    arena_init(&arena, ANSWER_BYTES_MAX);
-    if (wire_call(&call, &request, &arena, &response, &frame, why,
-                  sizeof why)) {
+    if (client_request(&call, &request, &arena, &response)) {
         take_features(&response, out);
     }
-    mem_free(frame);
     arena_free(&arena);
 }
 
@@ -77,8 +70,7 @@ static enum kafka_error raise_level(const struct cli *cli,
                                     unsigned level, bool only_ask, char *why,
                                     size_t why_size)
 {
-    void *frame;
-    struct arena arena;
+    struct arena arena = {0};
     char text[400] = "";
     struct update_features_response response;
     struct update_features_request_feature_update update = {
@@ -89,24 +81,23 @@ static enum kafka_error raise_level(const struct cli *cli,
                                               .feature_updates = &update,
                                               .n_feature_updates = 1,
                                               .validate_only = only_ask};
-    struct wire_call call = {.cli = cli,
-                             .addresses = addresses,
-                             .timeout_ms = timeout_ms,
-                             .api = API_UPDATE_FEATURES,
-                             .version = UPDATE_VERSION};
+    struct client_request call = {.cli = cli,
+                                  .address = addresses,
+                                  .timeout_ms = timeout_ms,
+                                  .api = API_UPDATE_FEATURES,
+                                  .version = UPDATE_VERSION};
     enum kafka_error error = KAFKA_REQUEST_TIMED_OUT;
-    arena_init(&arena, ANSWER_BYTES_MAX);
-    if (wire_call(&call, &request, &arena, &response, &frame, text,
-                  sizeof text)) {
+    if (client_request(&call, &request, &arena, &response)) {
         error = (enum kafka_error)response.error_code;
         snprintf(text, sizeof text, "%.*s",
                  response.error_message.n > 0 ? response.error_message.n : 0,
                  response.error_message.p);
+    } else {
+        snprintf(text, sizeof text, "%s", client_why());
     }
     size_t begin = strlen(FEATURES_REFUSED);
     snprintf(why, why_size, "%s",
              strncmp(text, FEATURES_REFUSED, begin) == 0 ? text + begin : text);
-    mem_free(frame);
     arena_free(&arena);
     return error;
 }
@@ -197,14 +188,11 @@ int cluster_finalize_run(struct cli *cli)
     int status = EXIT_FAILED;
     struct cluster_level level;
     cli_output(cli);
-    rd_kafka_t *rk = client_admin(cli);
-    const struct rd_kafka_metadata *m =
-        rk != NULL ? client_metadata(cli, rk, &status) : NULL;
+    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
     if (m != NULL) {
         cluster_level_ask(cli, m, &level);
-        rd_kafka_metadata_destroy(m);
+        client_metadata_free(m);
     }
-    client_free(rk);
     if (m == NULL) {
         return status;
     }

@@ -9,7 +9,6 @@
 
 /* Returns min.insync.replicas for each topic in `m`, or 0 if all its replicas
  * are in sync or the value is unavailable. Free the array with mem_free. */
-int *min_isr_find(const struct cli *cli, rd_kafka_t *rk,
-                  const struct rd_kafka_metadata *m);
+int *min_isr_find(const struct cli *cli, const struct rd_kafka_metadata *m);
 
 #endif

@@ -5,9 +5,7 @@
 
 #include "base/mem.h"
 #include "config/replication_factor.h"
-#include "schema/apis.h"
-#include "tools/client/client.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define METADATA_VERSION 4
 
@@ -63,28 +61,23 @@ void two_replicas_check_health(const struct health_check *check)
 /* -1: the broker does not say. */
 static int factor_of(const struct cli *cli, const char *name)
 {
-    char why[256];
-    void *frame;
-    struct arena arena;
+    struct arena arena = {0};
     struct metadata_request in;
     struct metadata_response out;
     struct metadata_request_topic topic = {.name = wire_str_of(name)};
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = NODE_CALL_MS,
-                                   .api = API_METADATA,
-                                   .version = METADATA_VERSION};
+    const struct client_request call = {.cli = cli,
+                                        .timeout_ms = NODE_CALL_MS,
+                                        .api = API_METADATA,
+                                        .version = METADATA_VERSION};
     int factor = -1;
     metadata_request_init(&in);
     in.topics = &topic;
     in.n_topics = 1;
     in.allow_auto_topic_creation = false;
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
-        out.n_topics == 1 && out.topics->n_partitions > 0) {
+    if (client_request(&call, &in, &arena, &out) && out.n_topics == 1 &&
+        out.topics->n_partitions > 0) {
         factor = out.topics->partitions->n_replica_nodes;
     }
-    mem_free(frame);
     arena_free(&arena);
     return factor;
 }

@@ -5,16 +5,10 @@
 #include "base/arena.h"
 #include "base/assert.h"
 #include "base/kafka_error.h"
-#include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/incremental_alter_configs.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/change_call.h"
-#include "tools/client/client.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define ALTER_VERSION 1
-#define ANSWER_BYTES_MAX (1 << 20)
 #define SETTINGS_MAX 4
 
 enum { OP_SET = 0, OP_DELETE = 1 };
@@ -40,8 +34,7 @@ int broker_set(const struct cli *cli, int broker,
                const struct broker_setting *settings, int n)
 {
     char name[16] = "";
-    void *frame;
-    struct arena arena;
+    struct arena arena = {0};
     struct incremental_alter_configs_request_config configs[SETTINGS_MAX];
     struct incremental_alter_configs_request_resource resource = {
         .resource_type = RESOURCE_BROKER, .configs = configs, .n_configs = n};
@@ -50,12 +43,10 @@ int broker_set(const struct cli *cli, int broker,
         .n_resources = 1,
         .validate_only = cli_has(cli, "dry-run")};
     struct incremental_alter_configs_response out;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = client_timeout_ms(cli),
-                                   .api = API_INCREMENTAL_ALTER_CONFIGS,
-                                   .version = ALTER_VERSION,
-                                   .patient = true};
+    const struct client_request call = {.cli = cli,
+                                        .api = API_INCREMENTAL_ALTER_CONFIGS,
+                                        .version = ALTER_VERSION,
+                                        .patient = true};
     int status = EXIT_DONE;
     ASSERT(n <= SETTINGS_MAX);
     for (int i = 0; i < n; i++) {
@@ -69,8 +60,7 @@ int broker_set(const struct cli *cli, int broker,
         snprintf(name, sizeof name, "%d", broker);
     }
     resource.resource_name = wire_str_of(name);
-    arena_init(&arena, ANSWER_BYTES_MAX);
-    bool answered = change_call(&call, &in, &arena, &out, &frame, &status);
+    bool answered = client_change(&call, &in, &arena, &out, &status);
     if (answered && out.n_responses != 1) {
         status =
             cli_fail(cli, EXIT_FAILED,
@@ -79,7 +69,6 @@ int broker_set(const struct cli *cli, int broker,
     } else if (answered && out.responses[0].error_code != 0) {
         status = print_rejection(cli, name, &out.responses[0]);
     }
-    mem_free(frame);
     arena_free(&arena);
     return status;
 }

@@ -1,4 +1,4 @@
-/* The requests are sent by wire_call: the client library replaces all of a
+/* The requests are sent by client_request: the client library replaces all of a
  * resource's keys where one shall be changed. */
 #include "tools/commands/config/config_verbs.h"
 
@@ -9,20 +9,16 @@
 #include "base/arena.h"
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/describe_configs.h"
 #include "schema/incremental_alter_configs.h"
 #include "tools/client/address.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/change_call.h"
-#include "tools/client/client.h"
+#include "tools/client/metadata.h"
+#include "tools/client/request.h"
 #include "tools/cli/output.h"
-#include "tools/client/wire_call.h"
 
 #define DESCRIBE_VERSION 4
 #define ALTER_VERSION 1
 #define KEYS_MAX 256
-#define ANSWER_BYTES_MAX (16 << 20)
 
 enum { OP_SET = 0, OP_DELETE = 1 };
 
@@ -84,9 +80,6 @@ struct resource {
     char text[300];                    /* for people */
     char addresses[ADDRESS_TEXT_SIZE]; /* of the one broker that knows; "": any
                                           does */
-    /* One connection for all of a change, which may be that no more are let
-     * in; or NULL. */
-    struct wire_kept *kept;
     bool changed; /* what is asked now is only to show it */
 };
 
@@ -151,11 +144,10 @@ static struct resource given_resource(const struct cli *cli)
 }
 
 /* What one broker has, only that broker tells and changes. */
-static int find_broker(const struct cli *cli, rd_kafka_t *rk,
-                       struct resource *r)
+static int find_broker(const struct cli *cli, struct resource *r)
 {
     int status;
-    const struct rd_kafka_metadata *m = client_metadata(cli, rk, &status);
+    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
     for (int i = 0; m != NULL && i < m->broker_cnt; i++) {
         const struct rd_kafka_metadata_broker *b = &m->brokers[i];
         if (b->id == atoi(r->name)) {
@@ -169,9 +161,7 @@ static int find_broker(const struct cli *cli, rd_kafka_t *rk,
                      "`flotilla cluster status` to see the brokers.",
                      r->text, client_addresses(cli));
     }
-    if (m != NULL) {
-        rd_kafka_metadata_destroy(m);
-    }
+    client_metadata_free(m);
     return status;
 }
 
@@ -180,13 +170,11 @@ static int find_broker(const struct cli *cli, rd_kafka_t *rk,
 static bool reach(const struct cli *cli, struct resource *r, int *status)
 {
     *status = EXIT_FAILED;
-    rd_kafka_t *rk = client_admin(cli);
-    if (rk != NULL && r->type == RESOURCE_BROKER && r->name[0] != '\0') {
-        *status = find_broker(cli, rk, r);
-    } else if (rk != NULL) {
-        (void)client_reach(cli, rk, status);
+    if (r->type == RESOURCE_BROKER && r->name[0] != '\0') {
+        *status = find_broker(cli, r);
+    } else {
+        (void)client_meet(cli, status);
     }
-    client_free(rk);
     return *status == EXIT_DONE;
 }
 
@@ -205,35 +193,32 @@ static int refused(const struct cli *cli, const struct resource *r,
 /* ---- asking -------------------------------------------------------------- */
 struct answer {
     struct arena arena;
-    void *frame;
     struct describe_configs_response response;
 };
 
 static void answer_free(struct answer *a)
 {
-    mem_free(a->frame);
     arena_free(&a->arena);
 }
 
 static bool call(const struct cli *cli, const struct resource *r, int16_t api,
                  int version, const void *request, struct arena *arena,
-                 void *response, void **frame, int *status)
+                 void *response, int *status)
 {
-    char why[512];
-    struct wire_call c = {.cli = cli,
-                          .addresses = r->addresses[0] != '\0'
-                                           ? r->addresses
-                                           : client_addresses(cli),
-                          .timeout_ms = client_timeout_ms(cli),
-                          .api = api,
-                          .version = version,
-                          .patient = r->addresses[0] == '\0',
-                          .kept = r->kept};
-    arena_init(arena, ANSWER_BYTES_MAX);
+    struct client_request c = {.cli = cli,
+                               .address = r->addresses[0] != '\0'
+                                              ? r->addresses
+                                              : client_addresses(cli),
+                               .api = api,
+                               .version = version,
+                               .patient = r->addresses[0] == '\0',
+                               /* a change may forbid new connections */
+                               .session = true};
+    arena_init(arena, 0);
     if (api == API_INCREMENTAL_ALTER_CONFIGS) {
-        return change_call(&c, request, arena, response, frame, status);
+        return client_change(&c, request, arena, response, status);
     }
-    if (wire_call(&c, request, arena, response, frame, why, sizeof why)) {
+    if (client_request(&c, request, arena, response)) {
         return true;
     }
     *status = EXIT_FAILED;
@@ -242,12 +227,12 @@ static bool call(const struct cli *cli, const struct resource *r, int16_t api,
         *status = cli_fail(cli, of_one ? EXIT_FAILED : EXIT_TIMED_OUT,
                            "The configuration of %s was changed, but cannot "
                            "be read back (%s).",
-                           r->text, why);
+                           r->text, client_why());
     } else if (of_one) {
         cli_fail(cli, *status,
                  "No response from %s (%s). A broker's configuration can be "
                  "read only from that broker; check that it is running.",
-                 r->text, why);
+                 r->text, client_why());
     } else {
         char what[400];
         snprintf(what, sizeof what, "The configuration of %s could not be read",
@@ -273,7 +258,7 @@ static bool ask(const struct cli *cli, const struct resource *r,
                                                .include_documentation = true};
     *status = EXIT_DONE;
     if (!call(cli, r, API_DESCRIBE_CONFIGS, DESCRIBE_VERSION, &request,
-              &out->arena, &out->response, &out->frame, status)) {
+              &out->arena, &out->response, status)) {
         answer_free(out);
         return false;
     }
@@ -487,10 +472,9 @@ static int send_changes(const struct cli *cli, const struct resource *r,
         .validate_only = cli_has(cli, "dry-run")};
     struct incremental_alter_configs_response response;
     struct arena arena;
-    void *frame;
     int status = EXIT_DONE;
     if (call(cli, r, API_INCREMENTAL_ALTER_CONFIGS, ALTER_VERSION, &request,
-             &arena, &response, &frame, &status)) {
+             &arena, &response, &status)) {
         if (response.n_responses != 1) {
             status = cli_fail(
                 cli, EXIT_FAILED,
@@ -505,7 +489,6 @@ static int send_changes(const struct cli *cli, const struct resource *r,
                              response.responses[0].error_message);
         }
     }
-    mem_free(frame);
     arena_free(&arena);
     return status;
 }
@@ -573,8 +556,7 @@ void config_tell_idle(const struct cli *cli, enum config_scope scope,
     }
 }
 
-static int change_kept(const struct cli *cli, struct resource *r,
-                       struct changes *c)
+static int change(const struct cli *cli, struct resource *r, struct changes *c)
 {
     struct wire_str keys[KEYS_MAX];
     struct answer before;
@@ -610,16 +592,6 @@ static int change_kept(const struct cli *cli, struct resource *r,
         answer_free(&after);
     }
     answer_free(&before);
-    return status;
-}
-
-static int change(const struct cli *cli, struct resource *r, struct changes *c)
-{
-    struct wire_kept kept = {0};
-    r->kept = &kept;
-    int status = change_kept(cli, r, c);
-    r->kept = NULL;
-    wire_kept_close(&kept);
     return status;
 }
 

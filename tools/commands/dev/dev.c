@@ -430,11 +430,10 @@ static bool all_ready(const struct dev *dev)
 {
     for (int i = 0; i < dev->n; i++) {
         struct probe p;
-        char address[32], why[256];
+        char address[32];
         snprintf(address, sizeof address, "127.0.0.1:%d", dev->port + i);
         if (!says_ready(&dev->brokers[i]) ||
-            !probe_broker(dev->secure ? dev->cli : NULL, address, PROBE_MS, &p,
-                          why, sizeof why) ||
+            !probe_broker(dev->cli, address, PROBE_MS, &p) ||
             p.n_brokers != dev->n || p.controller < 0) {
             return false;
         }
@@ -740,6 +739,7 @@ static void catch_signals(struct dev *dev)
 
 int dev_run(struct cli *cli)
 {
+    unsetenv("FLOTILLA_BOOTSTRAP_SERVER"); /* it probes only its own brokers */
     struct dev *dev = mem_zalloc(sizeof *dev);
     dev->cli = cli;
     dev->n = (int)cli_number(cli, "brokers", 3, 1, BROKERS_MAX);

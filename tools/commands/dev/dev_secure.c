@@ -11,7 +11,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/tls/tls_generate.h"
-#include "tools/client/channel.h"
+#include "tools/client/properties.h"
 #include "tools/server/config_load.h"
 
 #define USER "admin"
@@ -132,7 +132,7 @@ void dev_secure_put(FILE *f, const struct cli *cli, const char *dir)
             "authorizer.class.name=org.apache.kafka.metadata.authorizer."
             "StandardAuthorizer\n"
             "super.users=User:" USER "\n",
-            channel_property(cli, "sasl.password", ""));
+            client_property(cli, "sasl.password", ""));
 }
 
 static bool write_client(const char *dir, const char *file, bool java,

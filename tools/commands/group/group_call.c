@@ -5,92 +5,15 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
+#include "schema/delete_groups.h"
 #include "schema/list_groups.h"
-#include "tools/client/change_call.h"
+#include "schema/offset_commit.h"
+#include "schema/offset_delete.h"
+#include "schema/offset_fetch.h"
+#include "tools/client/request.h"
+#include "tools/commands/group/share_offsets.h"
 
-#define AGAIN_MS 200
 #define LIST_VERSION 4 /* the first with states */
-
-static void send_call(const struct cli *cli, rd_kafka_t *rk, const void *what,
-                      const struct client_call *call)
-{
-    const struct group_call *wanted = what;
-    const char *group = wanted->group;
-    (void)cli;
-    switch ((int)wanted->op) {
-        case RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS:
-            rd_kafka_DescribeConsumerGroups(rk, &group, 1, call->options,
-                                            call->queue);
-            return;
-        case RD_KAFKA_ADMIN_OP_DELETEGROUPS: {
-            rd_kafka_DeleteGroup_t *w = rd_kafka_DeleteGroup_new(group);
-            rd_kafka_DeleteGroups(rk, &w, 1, call->options, call->queue);
-            rd_kafka_DeleteGroup_destroy(w);
-            return;
-        }
-        case RD_KAFKA_ADMIN_OP_ALTERCONSUMERGROUPOFFSETS: {
-            rd_kafka_AlterConsumerGroupOffsets_t *w =
-                rd_kafka_AlterConsumerGroupOffsets_new(group, wanted->offsets);
-            rd_kafka_AlterConsumerGroupOffsets(rk, &w, 1, call->options,
-                                               call->queue);
-            rd_kafka_AlterConsumerGroupOffsets_destroy(w);
-            return;
-        }
-        case RD_KAFKA_ADMIN_OP_DELETECONSUMERGROUPOFFSETS: {
-            rd_kafka_DeleteConsumerGroupOffsets_t *w =
-                rd_kafka_DeleteConsumerGroupOffsets_new(group, wanted->offsets);
-            rd_kafka_DeleteConsumerGroupOffsets(rk, &w, 1, call->options,
-                                                call->queue);
-            rd_kafka_DeleteConsumerGroupOffsets_destroy(w);
-            return;
-        }
-        default: {
-            rd_kafka_ListConsumerGroupOffsets_t *w =
-                rd_kafka_ListConsumerGroupOffsets_new(group, NULL);
-            rd_kafka_ListConsumerGroupOffsets(rk, &w, 1, call->options,
-                                              call->queue);
-            rd_kafka_ListConsumerGroupOffsets_destroy(w);
-            return;
-        }
-    }
-}
-
-/* Returns NULL for a DescribeConsumerGroups result. */
-static const rd_kafka_group_result_t *result_of(rd_kafka_event_t *event)
-{
-    size_t n;
-    switch (rd_kafka_event_type(event)) {
-        case RD_KAFKA_EVENT_DELETEGROUPS_RESULT:
-            return rd_kafka_DeleteGroups_result_groups(
-                rd_kafka_event_DeleteGroups_result(event), &n)[0];
-        case RD_KAFKA_EVENT_ALTERCONSUMERGROUPOFFSETS_RESULT:
-            return rd_kafka_AlterConsumerGroupOffsets_result_groups(
-                rd_kafka_event_AlterConsumerGroupOffsets_result(event), &n)[0];
-        case RD_KAFKA_EVENT_DELETECONSUMERGROUPOFFSETS_RESULT:
-            return rd_kafka_DeleteConsumerGroupOffsets_result_groups(
-                rd_kafka_event_DeleteConsumerGroupOffsets_result(event), &n)[0];
-        case RD_KAFKA_EVENT_LISTCONSUMERGROUPOFFSETS_RESULT:
-            return rd_kafka_ListConsumerGroupOffsets_result_groups(
-                rd_kafka_event_ListConsumerGroupOffsets_result(event), &n)[0];
-        default:
-            return NULL;
-    }
-}
-
-const rd_kafka_topic_partition_list_t *group_call_partitions(
-    const struct client_call *call)
-{
-    return rd_kafka_group_result_partitions(result_of(call->event));
-}
-
-static bool is_retriable(rd_kafka_resp_err_t err)
-{
-    return err == RD_KAFKA_RESP_ERR_NOT_COORDINATOR ||
-           err == RD_KAFKA_RESP_ERR_COORDINATOR_NOT_AVAILABLE ||
-           err == RD_KAFKA_RESP_ERR_COORDINATOR_LOAD_IN_PROGRESS ||
-           err == RD_KAFKA_RESP_ERR__TRANSPORT;
-}
 
 static bool has_members(rd_kafka_resp_err_t err)
 {
@@ -99,89 +22,188 @@ static bool has_members(rd_kafka_resp_err_t err)
            err == RD_KAFKA_RESP_ERR_GROUP_SUBSCRIBED_TO_TOPIC;
 }
 
-/* The group-level error, which some requests report in every partition instead.
- * *text is the broker's message. */
-static rd_kafka_resp_err_t error_of(rd_kafka_event_t *event, const char **text)
+int group_call_fail(const struct cli *cli, const char *group, int16_t api,
+                    int16_t error)
 {
-    size_t n;
-    const rd_kafka_group_result_t *r = result_of(event);
-    const rd_kafka_error_t *error =
-        r != NULL ? rd_kafka_group_result_error(r)
-                  : rd_kafka_ConsumerGroupDescription_error(
-                        rd_kafka_DescribeConsumerGroups_result_groups(
-                            rd_kafka_event_DescribeConsumerGroups_result(event),
-                            &n)[0]);
-    *text = error != NULL ? rd_kafka_error_string(error) : NULL;
-    if (error != NULL) {
-        return rd_kafka_error_code(error);
-    }
-    const rd_kafka_topic_partition_list_t *list =
-        r != NULL ? rd_kafka_group_result_partitions(r) : NULL;
-    rd_kafka_resp_err_t first = list != NULL && list->cnt > 0
-                                    ? list->elems[0].err
-                                    : RD_KAFKA_RESP_ERR_NO_ERROR;
-    return is_retriable(first) || has_members(first)
-               ? first
-               : RD_KAFKA_RESP_ERR_NO_ERROR;
-}
-
-int group_call_fail(const struct cli *cli, const struct group_call *wanted,
-                    rd_kafka_resp_err_t err, const char *text)
-{
-    const char *done =
-        wanted->op == RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS ||
-                wanted->op == RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS
-            ? "described"
-        : wanted->op == RD_KAFKA_ADMIN_OP_DELETEGROUPS ? "deleted"
-                                                       : "changed";
+    const char *done = source_api_is_read(api)    ? "described"
+                       : api == API_DELETE_GROUPS ? "deleted"
+                                                  : "changed";
     char what[400];
-    if (err == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND) {
-        return client_no_group(cli, wanted->group);
+    if (!source_api_is_read(api) &&
+        (client_lost_response() || coordinator_error_passes(error) ||
+         client_is_timeout(error))) {
+        snprintf(what, sizeof what, "group %.250s", group);
+        return change_timed_out(cli, what);
     }
-    if (has_members(err)) {
+    if (error == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND) {
+        return client_no_group(cli, group);
+    }
+    if (has_members(error)) {
         return cli_fail(cli, EXIT_FAILED,
                         "Group %s was not %s: it has active members. Stop them "
                         "first; `flotilla group describe %s` lists them.",
-                        wanted->group, done, wanted->group);
+                        group, done, group);
     }
-    if (client_call_changes(wanted->op) &&
-        (is_retriable(err) || client_is_timeout(err))) {
-        snprintf(what, sizeof what, "group %.250s", wanted->group);
-        return change_timed_out(cli, what);
-    }
-    snprintf(what, sizeof what, "Group %.300s was not %s", wanted->group, done);
-    return is_retriable(err) ? client_no_answer(cli, what)
-                             : client_fail(cli, err, what, text);
+    snprintf(what, sizeof what, "Group %.300s was not %s", group, done);
+    return coordinator_error_passes(error)
+               ? client_no_answer(cli, what)
+               : client_fail(cli, error, what, NULL);
 }
 
-bool group_call(const struct cli *cli, rd_kafka_t *rk,
-                const struct group_call *wanted, struct client_call *call,
-                int *status)
+int group_request(const struct cli *cli, struct coordinator_call *call)
 {
-    bool lost = false;
-    for (;;) {
-        const char *text;
-        rd_kafka_event_t *event =
-            client_call(cli, rk, wanted->op, send_call, wanted, call, status);
-        rd_kafka_resp_err_t err =
-            event != NULL ? error_of(event, &text) : RD_KAFKA_RESP_ERR_NO_ERROR;
-        lost = lost || call->again || err == RD_KAFKA_RESP_ERR__TRANSPORT;
-        if (event != NULL &&
-            (err == RD_KAFKA_RESP_ERR_NO_ERROR ||
-             (lost && wanted->op == RD_KAFKA_ADMIN_OP_DELETEGROUPS &&
-              err == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND))) {
-            return true;
+    return coordinator_ask(cli, call)
+               ? EXIT_DONE
+               : group_call_fail(cli, call->name, call->api, call->error);
+}
+
+static int16_t delete_error(const void *response)
+{
+    const struct delete_groups_response *r = response;
+    return r->n_results == 1 ? r->results->error_code
+                             : (int16_t)KAFKA_UNKNOWN_SERVER_ERROR;
+}
+
+int group_delete(const struct cli *cli, const char *group)
+{
+    struct wire_str name = wire_str_of(group);
+    const struct delete_groups_request in = {&name, 1};
+    struct delete_groups_response out;
+    struct coordinator_call call = {.name = group,
+                                    .api = API_DELETE_GROUPS,
+                                    .request = &in,
+                                    .response = &out,
+                                    .error_of = delete_error};
+    int status = group_request(cli, &call);
+    arena_free(&call.arena);
+    return status;
+}
+
+void group_set_error(rd_kafka_topic_partition_list_t *list,
+                     struct wire_str topic, int32_t partition, int16_t error)
+{
+    for (int i = 0; error != KAFKA_NONE && i < list->cnt; i++) {
+        rd_kafka_topic_partition_t *p = &list->elems[i];
+        if ((partition < 0 || p->partition == partition) &&
+            wire_str_is(topic, p->topic)) {
+            p->err = error;
         }
-        bool again = is_retriable(err) && client_timeout_ms(cli) > AGAIN_MS;
-        if (event != NULL && !again) {
-            *status = group_call_fail(cli, wanted, err, text);
-        }
-        client_call_end(call);
-        if (!again) {
-            return false;
-        }
-        rd_kafka_poll(rk, AGAIN_MS);
     }
+}
+
+/* Some requests report an error of the group in every partition. */
+static void note_group_error(void *error, int16_t code)
+{
+    if (coordinator_error_passes(code) || code == KAFKA_UNKNOWN_MEMBER_ID ||
+        code == KAFKA_REQUEST_TIMED_OUT ||
+        code == KAFKA_GROUP_AUTHORIZATION_FAILED) {
+        *(int16_t *)error = code;
+    }
+}
+
+static int16_t offset_commit_error(const void *response)
+{
+    int16_t error = KAFKA_NONE;
+    codec_errors(&offset_commit_response_message, response, 7, note_group_error,
+                 &error);
+    return error;
+}
+
+int group_commit(const struct cli *cli, const char *group,
+                 rd_kafka_topic_partition_list_t *list)
+{
+    struct arena a = {0};
+    struct offset_commit_request in = {
+        .group_id = wire_str_of(group),
+        .generation_id_or_member_epoch = -1,
+        .group_instance_id = WIRE_NULL_STR,
+        .retention_time_ms = -1,
+        .topics = arena_array(&a, (size_t)list->cnt, sizeof *in.topics)};
+    struct offset_commit_request_partition *all =
+        arena_array(&a, (size_t)list->cnt, sizeof *all);
+    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    for (int i = 0; i < list->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &list->elems[i];
+        if (share_offsets_starts_topic(list, i)) {
+            in.topics[in.n_topics].name = wire_str_of(p->topic);
+            in.topics[in.n_topics++].partitions = &all[i];
+        }
+        in.topics[in.n_topics - 1].n_partitions++;
+        all[i] = (struct offset_commit_request_partition){
+            p->partition,
+            p->offset,
+            -1,
+            {p->metadata, (int32_t)p->metadata_size}};
+    }
+    struct offset_commit_response out;
+    struct coordinator_call call = {.name = group,
+                                    .api = API_OFFSET_COMMIT,
+                                    .version = 7,
+                                    .or_older = true,
+                                    .request = &in,
+                                    .response = &out,
+                                    .error_of = offset_commit_error};
+    int status = group_request(cli, &call);
+    for (int t = 0; status == EXIT_DONE && t < out.n_topics; t++) {
+        const struct offset_commit_response_topic *r = &out.topics[t];
+        for (int i = 0; i < r->n_partitions; i++) {
+            group_set_error(list, r->name, r->partitions[i].partition_index,
+                            r->partitions[i].error_code);
+        }
+    }
+    arena_free(&call.arena);
+    arena_free(&a);
+    return status;
+}
+
+static int16_t offset_delete_error(const void *response)
+{
+    const struct offset_delete_response *r = response;
+    bool subscribed = r->n_topics > 0;
+    for (int t = 0; t < r->n_topics; t++) {
+        subscribed = subscribed && r->topics[t].n_partitions > 0 &&
+                     has_members(r->topics[t].partitions->error_code);
+    }
+    return subscribed ? (int16_t)KAFKA_GROUP_SUBSCRIBED_TO_TOPIC
+                      : r->error_code;
+}
+
+int group_delete_offsets(const struct cli *cli, const char *group,
+                         rd_kafka_topic_partition_list_t *list)
+{
+    struct arena a = {0};
+    struct offset_delete_request in = {
+        .group_id = wire_str_of(group),
+        .topics = arena_array(&a, (size_t)list->cnt, sizeof *in.topics)};
+    struct offset_delete_request_partition *all =
+        arena_array(&a, (size_t)list->cnt, sizeof *all);
+    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    for (int i = 0; i < list->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &list->elems[i];
+        if (share_offsets_starts_topic(list, i)) {
+            in.topics[in.n_topics].name = wire_str_of(p->topic);
+            in.topics[in.n_topics++].partitions = &all[i];
+        }
+        in.topics[in.n_topics - 1].n_partitions++;
+        all[i].partition_index = p->partition;
+    }
+    struct offset_delete_response out;
+    struct coordinator_call call = {.name = group,
+                                    .api = API_OFFSET_DELETE,
+                                    .request = &in,
+                                    .response = &out,
+                                    .error_of = offset_delete_error};
+    int status = group_request(cli, &call);
+    for (int t = 0; status == EXIT_DONE && t < out.n_topics; t++) {
+        const struct offset_delete_response_topic *r = &out.topics[t];
+        for (int i = 0; i < r->n_partitions; i++) {
+            group_set_error(list, r->name, r->partitions[i].partition_index,
+                            r->partitions[i].error_code);
+        }
+    }
+    arena_free(&call.arena);
+    arena_free(&a);
+    return status;
 }
 
 static void add_group(json_t *rows, const struct list_groups_response_group *g,
@@ -200,12 +222,10 @@ static void add_group(json_t *rows, const struct list_groups_response_group *g,
                                    output_text(state), "type", type));
 }
 
-static int16_t request_list(const void *arg, struct wire_call call,
+static int16_t request_list(const void *arg, struct client_request call,
                             int32_t node, json_t *rows)
 {
-    char why[256];
-    void *frame;
-    struct arena arena;
+    struct arena arena = {0};
     struct list_groups_request in;
     struct list_groups_response out;
     int16_t error = KAFKA_NETWORK_EXCEPTION;
@@ -214,8 +234,7 @@ static int16_t request_list(const void *arg, struct wire_call call,
     call.api = API_LIST_GROUPS;
     call.version = LIST_VERSION;
     list_groups_request_init(&in);
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
+    if (client_request(&call, &in, &arena, &out)) {
         error = out.error_code;
         for (int i = 0; i < out.n_groups; i++) {
             struct wire_str type = out.groups[i].protocol_type;
@@ -228,7 +247,6 @@ static int16_t request_list(const void *arg, struct wire_call call,
             }
         }
     }
-    mem_free(frame);
     arena_free(&arena);
     return error;
 }
@@ -240,18 +258,49 @@ json_t *group_call_list(const struct cli *cli, struct gather *g, int *status)
     return gather(cli, g, status);
 }
 
+static int16_t fetch_error(const void *response)
+{
+    return ((const struct offset_fetch_response *)response)->error_code;
+}
+
 rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
-                                                 rd_kafka_t *rk,
                                                  const char *group, int *status)
 {
-    const struct group_call wanted = {
-        .op = RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS, .group = group};
-    struct client_call call;
-    rd_kafka_topic_partition_list_t *list = NULL;
-    if (group_call(cli, rk, &wanted, &call, status)) {
-        list = rd_kafka_topic_partition_list_copy(group_call_partitions(&call));
-        rd_kafka_topic_partition_list_sort(list, NULL, NULL);
-        client_call_end(&call);
+    const struct offset_fetch_request in = {.group_id = wire_str_of(group),
+                                            .n_topics = -1};
+    struct offset_fetch_response out;
+    struct coordinator_call call = {.name = group,
+                                    .api = API_OFFSET_FETCH,
+                                    .version = 7,
+                                    .or_older = true,
+                                    .request = &in,
+                                    .response = &out,
+                                    .error_of = fetch_error};
+    *status = group_request(cli, &call);
+    if (*status != EXIT_DONE) {
+        return NULL;
     }
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new(0);
+    for (int t = 0; t < out.n_topics; t++) {
+        const char *topic = client_text(&call.arena, out.topics[t].name);
+        for (int i = 0; i < out.topics[t].n_partitions; i++) {
+            const struct offset_fetch_response_partition *r =
+                &out.topics[t].partitions[i];
+            rd_kafka_topic_partition_t *p = rd_kafka_topic_partition_list_add(
+                list, topic, r->partition_index);
+            p->offset =
+                r->committed_offset < 0 ? p->offset : r->committed_offset;
+            p->err = r->error_code;
+            if (r->metadata.n > 0) { /* the list frees it */
+                p->metadata_size = (size_t)r->metadata.n;
+                p->metadata =
+                    memcpy(rd_kafka_mem_malloc(NULL, p->metadata_size),
+                           r->metadata.p, p->metadata_size);
+            }
+        }
+    }
+    arena_free(&call.arena);
+    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
     return list;
 }

@@ -1,38 +1,30 @@
-/* One admin request about one consumer group. It is retried while the
- * coordinator moves or loads, until --wait expires. */
+/* The requests about consumer groups and their offsets. */
 #ifndef TOOLS_COMMANDS_GROUP_GROUP_CALL_H
 #define TOOLS_COMMANDS_GROUP_GROUP_CALL_H
 
-#include "tools/client/client_call.h"
+#include "tools/client/request.h"
 #include "tools/query/merged_list.h"
 
-struct group_call {
-    rd_kafka_admin_op_t op; /* DESCRIBECONSUMERGROUPS and the like */
-    const char *group;
-    /* what to alter or delete; NULL for the others */
-    const rd_kafka_topic_partition_list_t *offsets;
-};
+/* These print an error of the whole group, and return the exit status. */
+int group_call_fail(const struct cli *cli, const char *group, int16_t api,
+                    int16_t error);
+int group_request(const struct cli *cli, struct coordinator_call *call);
+int group_delete(const struct cli *cli, const char *group);
+/* These also sort the list, and set the `err` of each partition. */
+int group_commit(const struct cli *cli, const char *group,
+                 rd_kafka_topic_partition_list_t *list);
+int group_delete_offsets(const struct cli *cli, const char *group,
+                         rd_kafka_topic_partition_list_t *list);
 
-/* On success, call->event has the result, and the caller calls client_call_end.
- * On a group-level error, prints it, sets *status and returns false. */
-bool group_call(const struct cli *cli, rd_kafka_t *rk,
-                const struct group_call *wanted, struct client_call *call,
-                int *status);
-/* Prints why the request failed, and returns the exit status. `text` is the
- * broker's message, or NULL. */
-int group_call_fail(const struct cli *cli, const struct group_call *wanted,
-                    rd_kafka_resp_err_t err, const char *text);
-/* For offset requests: the partitions in the result, each with its own
- * error. */
-const rd_kafka_topic_partition_list_t *group_call_partitions(
-    const struct client_call *call);
+/* A `partition` of -1 stands for all of the topic. */
+void group_set_error(rd_kafka_topic_partition_list_t *list,
+                     struct wire_str topic, int32_t partition, int16_t error);
 /* The groups of all brokers, {group, state, type}, as `gather` gives them;
  * fills `g`. */
 json_t *group_call_list(const struct cli *cli, struct gather *g, int *status);
 /* The group's committed offsets, sorted. On failure, prints an error, sets
  * *status and returns NULL. */
 rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
-                                                 rd_kafka_t *rk,
                                                  const char *group,
                                                  int *status);
 

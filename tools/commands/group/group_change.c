@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
 #include "tools/cli/output.h"
 #include "tools/client/quorum_check.h"
@@ -16,12 +16,11 @@
 /* The committed offsets, or a share group's start offsets, as group_committed.
  */
 static rd_kafka_topic_partition_list_t *current_offsets(const struct cli *cli,
-                                                        rd_kafka_t *rk,
                                                         bool share, int *status)
 {
     const char *group = cli_argument(cli, 0);
     return share ? share_offsets_list(cli, group, status)
-                 : group_committed(cli, rk, group, status);
+                 : group_committed(cli, group, status);
 }
 
 /* ---- delete -------------------------------------------------------------- */
@@ -31,20 +30,16 @@ const struct cli_option group_delete_options[] = {CLI_CLIENT_OPTIONS,
                                                   CLI_WAIT_OPTION,
                                                   {0}};
 
-static int delete_groups(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
+static int delete_groups(const struct cli *cli, json_t *rows)
 {
     int status = EXIT_DONE;
     int failed = 0;
     int n = cli_n_arguments(cli);
     quorum_shorten_wait(cli);
     for (int i = 0; i < n; i++) {
-        const struct group_call wanted = {.op = RD_KAFKA_ADMIN_OP_DELETEGROUPS,
-                                          .group = cli_argument(cli, i)};
-        struct client_call call;
-        int one;
-        if (group_call(cli, rk, &wanted, &call, &one)) {
-            output_deleted(rows, "group", wanted.group, true);
-            client_call_end(&call);
+        int one = group_delete(cli, cli_argument(cli, i));
+        if (one == EXIT_DONE) {
+            output_deleted(rows, "group", cli_argument(cli, i), true);
         } else {
             status = one;
             failed++;
@@ -68,14 +63,12 @@ static bool is_listed(const json_t *groups, const char *name)
 }
 
 /* Which of them there are, and without members. */
-static int dry_delete_groups(const struct cli *cli, rd_kafka_t *rk,
-                             json_t *rows)
+static int dry_delete_groups(const struct cli *cli, json_t *rows)
 {
     struct gather g;
     int status;
     int failed = 0;
     int n = cli_n_arguments(cli);
-    (void)rk;
     json_t *groups = group_call_list(cli, &g, &status);
     if (groups == NULL) {
         return status;
@@ -143,13 +136,11 @@ static bool is_wanted(const struct cli *cli,
 /* Of what the group has committed all that is named. NULL: *status, a sentence
  * was printed. */
 static rd_kafka_topic_partition_list_t *committed_there(const struct cli *cli,
-                                                        rd_kafka_t *rk,
                                                         bool share, int *status)
 {
     const char *group = cli_argument(cli, 0);
     const char *topic;
-    rd_kafka_topic_partition_list_t *all =
-        current_offsets(cli, rk, share, status);
+    rd_kafka_topic_partition_list_t *all = current_offsets(cli, share, status);
     rd_kafka_topic_partition_list_t *list =
         all != NULL ? rd_kafka_topic_partition_list_new(0) : NULL;
     for (int i = 0;
@@ -217,7 +208,7 @@ static int print_offsets_deleted(const struct cli *cli,
     return failed > 0 && failed < list->cnt ? EXIT_PARTLY : status;
 }
 
-static int delete_offsets(const struct cli *cli, rd_kafka_t *rk)
+static int delete_offsets(const struct cli *cli)
 {
     bool share;
     int status = membership_is_share(cli, cli_argument(cli, 0), &share);
@@ -230,30 +221,18 @@ static int delete_offsets(const struct cli *cli, rd_kafka_t *rk)
                         "offsets are deleted by topic. Omit --partition.",
                         cli_argument(cli, 0));
     }
-    struct client_call call;
     rd_kafka_topic_partition_list_t *list =
-        committed_there(cli, rk, share, &status);
-    const struct group_call wanted = {
-        .op = RD_KAFKA_ADMIN_OP_DELETECONSUMERGROUPOFFSETS,
-        .group = cli_argument(cli, 0),
-        .offsets = list};
+        committed_there(cli, share, &status);
     if (list == NULL) {
         return status;
     }
     status = EXIT_DONE;
     if (cli_has(cli, "dry-run")) {
-        status = group_dry_run_offsets(cli, wanted.group, false, list);
+        status = group_dry_run_offsets(cli, cli_argument(cli, 0), false, list);
     } else if (share) {
-        status = share_offsets_delete(cli, wanted.group, list);
-    } else if (group_call(cli, rk, &wanted, &call, &status)) {
-        const rd_kafka_topic_partition_list_t *done =
-            group_call_partitions(&call);
-        for (int i = 0; i < done->cnt; i++) {
-            rd_kafka_topic_partition_t *p = rd_kafka_topic_partition_list_find(
-                list, done->elems[i].topic, done->elems[i].partition);
-            p->err = done->elems[i].err;
-        }
-        client_call_end(&call);
+        status = share_offsets_delete(cli, cli_argument(cli, 0), list);
+    } else {
+        status = group_delete_offsets(cli, cli_argument(cli, 0), list);
     }
     if (status == EXIT_DONE) {
         status = print_offsets_deleted(cli, list);
@@ -276,12 +255,10 @@ int group_delete_offsets_run(struct cli *cli)
                        cli_argument(cli, 0))) {
         return EXIT_REFUSED;
     }
-    rd_kafka_t *rk = client_admin(cli);
-    if (rk != NULL && client_reach(cli, rk, &status)) {
+    if (client_meet(cli, &status)) {
         quorum_shorten_wait(cli);
-        status = delete_offsets(cli, rk);
+        status = delete_offsets(cli);
     }
-    client_free(rk);
     return status;
 }
 
@@ -330,7 +307,7 @@ static int64_t committed_at(const rd_kafka_topic_partition_list_t *list,
     return found == NULL ? -1 : found->offset;
 }
 
-static int shift(const struct cli *cli, rd_kafka_t *rk,
+static int shift(const struct cli *cli,
                  const rd_kafka_topic_partition_list_t *before,
                  rd_kafka_topic_partition_list_t *list)
 {
@@ -339,10 +316,10 @@ static int shift(const struct cli *cli, rd_kafka_t *rk,
     rd_kafka_topic_partition_list_t *highs =
         rd_kafka_topic_partition_list_copy(list);
     int status =
-        where_resolve(cli, rk, (struct where){.kind = WHERE_BEGINNING}, list);
+        where_resolve(cli, NULL, (struct where){.kind = WHERE_BEGINNING}, list);
     if (status == EXIT_DONE) {
         status =
-            where_resolve(cli, rk, (struct where){.kind = WHERE_END}, highs);
+            where_resolve(cli, NULL, (struct where){.kind = WHERE_END}, highs);
     }
     for (int i = 0; i < list->cnt; i++) {
         rd_kafka_topic_partition_t *p = &list->elems[i];
@@ -403,23 +380,6 @@ static int print_reset(const struct cli *cli,
     return failed > 0 && failed < after->cnt ? EXIT_PARTLY : status;
 }
 
-static int alter_offsets(const struct cli *cli, rd_kafka_t *rk,
-                         const rd_kafka_topic_partition_list_t *before,
-                         const rd_kafka_topic_partition_list_t *list)
-{
-    const struct group_call wanted = {
-        .op = RD_KAFKA_ADMIN_OP_ALTERCONSUMERGROUPOFFSETS,
-        .group = cli_argument(cli, 0),
-        .offsets = list};
-    struct client_call call;
-    int status;
-    if (group_call(cli, rk, &wanted, &call, &status)) {
-        status = print_reset(cli, before, group_call_partitions(&call));
-        client_call_end(&call);
-    }
-    return status;
-}
-
 /* Where it would go is shown also while members are in the way. */
 static int dry_reset(const struct cli *cli,
                      const rd_kafka_topic_partition_list_t *before,
@@ -430,15 +390,16 @@ static int dry_reset(const struct cli *cli,
     return refused != EXIT_DONE ? refused : status;
 }
 
-static int alter_share_offsets(const struct cli *cli,
-                               const rd_kafka_topic_partition_list_t *before,
-                               rd_kafka_topic_partition_list_t *list)
+static int alter_offsets(const struct cli *cli, bool share,
+                         const rd_kafka_topic_partition_list_t *before,
+                         rd_kafka_topic_partition_list_t *list)
 {
-    int status = share_offsets_alter(cli, cli_argument(cli, 0), list);
+    int status = (share ? share_offsets_alter : group_commit)(
+        cli, cli_argument(cli, 0), list);
     return status == EXIT_DONE ? print_reset(cli, before, list) : status;
 }
 
-static int reset(const struct cli *cli, rd_kafka_t *rk)
+static int reset(const struct cli *cli)
 {
     bool share;
     int status = membership_is_share(cli, cli_argument(cli, 0), &share);
@@ -447,14 +408,14 @@ static int reset(const struct cli *cli, rd_kafka_t *rk)
         status = membership_check_new_share(cli, cli_argument(cli, 0));
     }
     rd_kafka_topic_partition_list_t *before =
-        status == EXIT_DONE ? current_offsets(cli, rk, share, &status) : NULL;
+        status == EXIT_DONE ? current_offsets(cli, share, &status) : NULL;
     if (before == NULL) {
         return status;
     }
     const char *topic = cli_value(cli, "topic", NULL);
     rd_kafka_topic_partition_list_t *list =
         topic == NULL ? rd_kafka_topic_partition_list_copy(before)
-                      : where_partitions(cli, rk, topic, &status);
+                      : where_partitions(cli, topic, &status);
     if (list != NULL && list->cnt == 0) {
         status = cli_fail(cli, EXIT_NOT_FOUND,
                           "Group %s has no committed offsets at %s. Use "
@@ -463,12 +424,12 @@ static int reset(const struct cli *cli, rd_kafka_t *rk)
     } else if (list != NULL) {
         status =
             cli_has(cli, "shift-by")
-                ? shift(cli, rk, before, list)
-                : where_resolve(cli, rk, where_option(cli, "to", ""), list);
+                ? shift(cli, before, list)
+                : where_resolve(cli, NULL, where_option(cli, "to", ""), list);
         if (status == EXIT_DONE) {
-            status = cli_has(cli, "dry-run") ? dry_reset(cli, before, list)
-                     : share ? alter_share_offsets(cli, before, list)
-                             : alter_offsets(cli, rk, before, list);
+            status = cli_has(cli, "dry-run")
+                         ? dry_reset(cli, before, list)
+                         : alter_offsets(cli, share, before, list);
         }
     }
     rd_kafka_topic_partition_list_destroy(before);
@@ -499,11 +460,9 @@ int group_reset_offsets_run(struct cli *cli)
                        cli_argument(cli, 0))) {
         return EXIT_REFUSED;
     }
-    rd_kafka_t *rk = client_admin(cli);
-    if (rk != NULL && client_reach(cli, rk, &status)) {
+    if (client_meet(cli, &status)) {
         quorum_shorten_wait(cli);
-        status = reset(cli, rk);
+        status = reset(cli);
     }
-    client_free(rk);
     return status;
 }

@@ -4,11 +4,9 @@
 
 #include "base/codec/be.h"
 #include "base/kafka_error.h"
-#include "schema/apis.h"
 #include "schema/consumer_group_describe.h"
 #include "schema/describe_groups.h"
-#include "tools/client/client.h"
-#include "tools/client/coordinator_call.h"
+#include "tools/client/request.h"
 #include "tools/commands/group/membership.h"
 #include "tools/query/permissions.h"
 
@@ -71,7 +69,7 @@ static bool describe_consumer_group(const struct cli *cli, const char *group,
         .n_group_ids = 1,
         .include_authorized_operations = true};
     struct consumer_group_describe_response out;
-    struct coordinator_call call = {.kind = COORDINATED_GROUP,
+    struct coordinator_call call = {.kind = SOURCE_GROUP,
                                     .name = group,
                                     .api = API_CONSUMER_GROUP_DESCRIBE,
                                     .request = &in,
@@ -92,7 +90,7 @@ static bool describe_consumer_group(const struct cli *cli, const char *group,
             mark_read(s, m->target_assignment.topic_partitions[t].topic_name);
         }
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     return true;
 }
 
@@ -111,7 +109,7 @@ static bool describe_classic_group(const struct cli *cli, const char *group,
     const struct describe_groups_request in = {
         .groups = &name, .n_groups = 1, .include_authorized_operations = true};
     struct describe_groups_response out;
-    struct coordinator_call call = {.kind = COORDINATED_GROUP,
+    struct coordinator_call call = {.kind = SOURCE_GROUP,
                                     .name = group,
                                     .api = API_DESCRIBE_GROUPS,
                                     .version = CLASSIC_VERSION,
@@ -132,7 +130,7 @@ static bool describe_classic_group(const struct cli *cli, const char *group,
             !wire_str_is(out.groups->protocol_type, "consumer") ||
             !mark_subscribed(s, m->member_metadata.p, m->member_metadata.n);
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     return true;
 }
 

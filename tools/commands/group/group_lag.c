@@ -3,8 +3,7 @@
 #include <stdlib.h>
 
 #include "net/api/groups/explain_group.h"
-#include "schema/apis.h"
-#include "tools/client/coordinator_call.h"
+#include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
 #include "tools/commands/group/membership.h"
 #include "tools/commands/txn/txn_hanging.h"
@@ -98,11 +97,11 @@ static void add_assigned(struct report *r,
 }
 
 /* Replaces the coordinator's rows, if any, with rows that have all facts. */
-static int collect(struct report *r, rd_kafka_t *rk)
+static int collect(struct report *r)
 {
     int status;
     rd_kafka_topic_partition_list_t *list =
-        group_committed(r->cli, rk, cli_argument(r->cli, 0), &status);
+        group_committed(r->cli, cli_argument(r->cli, 0), &status);
     if (list == NULL) {
         return status;
     }
@@ -119,11 +118,11 @@ static int collect(struct report *r, rd_kafka_t *rk)
         rows[i].offset = p[i].offset;
         rows[i].state = WIRE_NULL_STR;
     }
-    (void)where_ask(r->cli, rk, RD_KAFKA_OFFSET_BEGINNING, list, false);
+    (void)where_ask(r->cli, NULL, RD_KAFKA_OFFSET_BEGINNING, list, false);
     for (int i = 0; i < list->cnt; i++) {
         rows[i].start = p[i].err ? -1 : p[i].offset;
     }
-    (void)where_ask(r->cli, rk, RD_KAFKA_OFFSET_END, list, false);
+    (void)where_ask(r->cli, NULL, RD_KAFKA_OFFSET_END, list, false);
     for (offset *o = rows; o < rows + list->cnt; o++, p++) {
         const json_t *owner = owner_of(r, o);
         o->end = p->err || o->start < 0 ? -1
@@ -200,8 +199,7 @@ static int16_t explain_error(const void *response)
     return ((const struct explain_group_response *)response)->error_code;
 }
 
-int group_lag_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
-                  int64_t stuck_ms)
+int group_lag_add(const struct cli *cli, json_t *group, int64_t stuck_ms)
 {
     const char *name = cli_argument(cli, 0);
     struct report r = {.cli = cli,
@@ -220,7 +218,7 @@ int group_lag_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
     }
     index_members(&r, group);
     bool complete = r.lags.n_offsets > 0 && r.lags.offsets->state.n > 0;
-    int status = complete ? EXIT_DONE : collect(&r, rk);
+    int status = complete ? EXIT_DONE : collect(&r);
     if (status == EXIT_DONE && r.lags.n_offsets == 0 && group_is_dead(group)) {
         status = client_no_group(cli, name);
     } else if (status == EXIT_DONE && r.explain && !explained) {
@@ -232,7 +230,7 @@ int group_lag_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
     }
     add_rows(&r, group, stuck_ms);
     if (explained) {
-        coordinator_call_free(&call);
+        arena_free(&call.arena);
     }
     json_decref(r.owners);
     json_decref(r.transactions);

@@ -10,8 +10,7 @@
 
 /* Adds `lag`, `unknown_partitions` and `offsets`, and the fields of `group
  * explain` unless `stuck_ms` is GROUP_LAG_ONLY. Returns an exit status. */
-int group_lag_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
-                  int64_t stuck_ms);
+int group_lag_add(const struct cli *cli, json_t *group, int64_t stuck_ms);
 /* Ends a summary line with the total lag of a group of any type. */
 void group_lag_print(const json_t *group);
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
 #include "tools/commands/group/group_lag.h"
 #include "tools/commands/group/membership.h"
@@ -111,15 +111,14 @@ static void print_group(const struct cli *cli, json_t *group)
     }
 }
 
-static json_t *describe(const struct cli *cli, rd_kafka_t *rk, int64_t stuck_ms,
-                        int *status)
+static json_t *describe(const struct cli *cli, int64_t stuck_ms, int *status)
 {
     json_t *group = membership_describe_any(cli, cli_argument(cli, 0), status);
     if (group_has_type(group, "share")) {
         (void)share_report_add(cli, group, status);
     } else if (group != NULL && (!group_has_type(group, "streams") ||
-                                 streams_report_add(cli, rk, group, status))) {
-        *status = group_lag_add(cli, rk, group, stuck_ms);
+                                 streams_report_add(cli, group, status))) {
+        *status = group_lag_add(cli, group, stuck_ms);
     }
     if (*status != EXIT_DONE) {
         json_decref(group);
@@ -132,18 +131,16 @@ json_t *group_told(const struct cli *cli, int64_t stuck_ms, int *status)
 {
     json_t *group = NULL;
     *status = EXIT_FAILED;
-    rd_kafka_t *rk = client_admin(cli);
-    if (rk != NULL && client_reach(cli, rk, status)) {
+    if (client_meet(cli, status)) {
         quorum_shorten_wait(cli);
-        group = describe(cli, rk, stuck_ms, status);
+        group = describe(cli, stuck_ms, status);
     }
-    client_free(rk);
     return group;
 }
 
 /* `row` is one of `group list`. A group that is gone by now counts as done. */
-static bool describe_listed(const struct cli *cli, rd_kafka_t *rk,
-                            const json_t *row, bool first)
+static bool describe_listed(const struct cli *cli, const json_t *row,
+                            bool first)
 {
     void *bytes;
     size_t size;
@@ -153,7 +150,7 @@ static bool describe_listed(const struct cli *cli, rd_kafka_t *rk,
         char *name = bytes; /* has room for the terminator */
         name[size] = '\0';
         struct cli *one = cli_with_argument(cli, &name);
-        json_t *group = describe(one, rk, GROUP_LAG_ONLY, &status);
+        json_t *group = describe(one, GROUP_LAG_ONLY, &status);
         if (group != NULL) {
             printf("%s", first || cli_output(cli) == OUTPUT_JSON ? "" : "\n");
             print_group(one, group);
@@ -175,11 +172,9 @@ static int describe_all(const struct cli *cli)
     }
     rows = output_sorted(rows, "group");
     size_t n = json_array_size(rows), done = 0;
-    rd_kafka_t *rk = client_admin(cli);
-    for (size_t i = 0; rk != NULL && i < n && client_timeout_ms(cli) > 1; i++) {
-        done += describe_listed(cli, rk, json_array_get(rows, i), i == 0);
+    for (size_t i = 0; i < n && client_timeout_ms(cli) > 1; i++) {
+        done += describe_listed(cli, json_array_get(rows, i), i == 0);
     }
-    client_free(rk);
     json_decref(rows);
     return done == n ? merged_list_status(cli, &g)
                      : cli_fail(cli, done > 0 ? EXIT_PARTLY : EXIT_FAILED,

@@ -5,13 +5,12 @@
 #include "base/kafka_error.h"
 #include "coordinator/classic_assignment.h"
 #include "schema/api_versions.h"
-#include "schema/apis.h"
 #include "schema/consumer_group_describe.h"
 #include "schema/describe_groups.h"
 #include "schema/explain_group.h"
 #include "schema/share_group_describe.h"
 #include "schema/streams_group_describe.h"
-#include "tools/client/coordinator_call.h"
+#include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
 
 typedef struct streams_group_describe_response_topology streams_topology;
@@ -106,7 +105,7 @@ static int16_t describe_classic(const struct cli *cli, const char *name,
         json_array_append_new(json_object_get(*group, "members"),
                               classic_member(&r.groups->members[i]));
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     return KAFKA_NONE;
 }
 
@@ -152,7 +151,7 @@ static json_t *describe_consumer(const struct cli *cli, const char *name)
         json_array_append_new(json_object_get(group, "members"),
                               consumer_member(&r.groups->members[i]));
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     return group;
 }
 
@@ -203,7 +202,7 @@ static int16_t describe_share(const struct cli *cli, const char *name,
         json_array_append_new(json_object_get(out->group, "members"),
                               share_member(&r.groups->members[i]));
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     return KAFKA_NONE;
 }
 
@@ -311,7 +310,7 @@ static int16_t describe_streams(const struct cli *cli, const char *name,
         json_array_append_new(json_object_get(out->group, "members"),
                               streams_member(&g->members[i], g->topology));
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     return KAFKA_NONE;
 }
 
@@ -338,15 +337,13 @@ static int16_t check_api(const struct cli *cli, const char *name, int16_t api)
     for (int i = 0; i < r.n_api_keys; i++) {
         found = found || r.api_keys[i].api_key == api;
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     return found ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
 }
 
 static int fail(const struct cli *cli, const char *name, int16_t error)
 {
-    const struct group_call wanted = {
-        .op = RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS, .group = name};
-    return group_call_fail(cli, &wanted, error, NULL);
+    return group_call_fail(cli, name, API_DESCRIBE_GROUPS, error);
 }
 
 /* Other errors apply to a group of any type; the next request reports them. */
@@ -450,7 +447,7 @@ int membership_check_new_share(const struct cli *cli, const char *name)
     if (status != EXIT_DONE || !coordinator_try(cli, &call)) {
         return status;
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     return cli_fail(cli, EXIT_FAILED,
                     "Group %s exists, but is not a share group. Omit --share, "
                     "or choose another name.",

@@ -2,9 +2,8 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/describe_configs.h"
-#include "tools/client/admin_call.h"
+#include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
 #include "tools/commands/group/group_dry_run.h"
 #include "tools/commands/group/membership.h"
@@ -73,7 +72,7 @@ static int find_topic(struct redrive *r)
     const struct describe_configs_request in = {.resources = &resource,
                                                 .n_resources = 1};
     struct describe_configs_response out;
-    struct admin_answer answer;
+    struct arena answer;
     const char *failed = arena_printf(
         &r->names, "The configuration of group %s could not be read", r->group);
     int status;
@@ -89,7 +88,7 @@ static int find_topic(struct redrive *r)
             r->topic = arena_printf(&r->names, "%.*s", (int)value.n, value.p);
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     if (status == EXIT_DONE && r->topic == NULL) {
         return cli_fail(r->cli, EXIT_NOT_FOUND,
                         "Group %s has no dead-letter topic: %s is not set. If "
@@ -109,7 +108,7 @@ static int find_starts(const struct redrive *r,
         return status;
     }
     rd_kafka_topic_partition_list_t *stored =
-        group_committed(r->cli, r->rk, r->progress_group, &status);
+        group_committed(r->cli, r->progress_group, &status);
     if (stored == NULL) {
         return status;
     }
@@ -131,18 +130,13 @@ static int find_starts(const struct redrive *r,
 static int store_progress(const struct redrive *r,
                           const rd_kafka_topic_partition_list_t *list)
 {
-    const struct group_call wanted = {
-        .op = RD_KAFKA_ADMIN_OP_ALTERCONSUMERGROUPOFFSETS,
-        .group = r->progress_group,
-        .offsets = list};
-    struct client_call call;
-    int status = EXIT_DONE;
     client_restart_timeout();
-    if (cli_has(r->cli, "dry-run") ||
-        !group_call(r->cli, r->rk, &wanted, &call, &status)) {
-        return status;
+    if (cli_has(r->cli, "dry-run")) {
+        return EXIT_DONE;
     }
-    const rd_kafka_topic_partition_list_t *done = group_call_partitions(&call);
+    rd_kafka_topic_partition_list_t *done =
+        rd_kafka_topic_partition_list_copy(list);
+    int status = group_commit(r->cli, r->progress_group, done);
     for (int i = 0; i < done->cnt && status == EXIT_DONE; i++) {
         if (done->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR) {
             status =
@@ -151,7 +145,7 @@ static int store_progress(const struct redrive *r,
                                 r->progress_group, NULL);
         }
     }
-    client_call_end(&call);
+    rd_kafka_topic_partition_list_destroy(done);
     return status;
 }
 
@@ -216,7 +210,7 @@ static int redrive_topic(struct redrive *r)
 {
     int status;
     rd_kafka_topic_partition_list_t *at =
-        where_partitions(r->cli, r->rk, r->topic, &status);
+        where_partitions(r->cli, r->topic, &status);
     if (at == NULL) {
         return status;
     }

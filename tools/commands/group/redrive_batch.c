@@ -3,10 +3,8 @@
 #include <stdlib.h>
 
 #include "base/kafka_error.h"
-#include "schema/apis.h"
 #include "schema/redrive_share_group.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/coordinator_call.h"
+#include "tools/client/request.h"
 
 #define DIGITS_MAX 18 /* cannot overflow */
 /* A later retry would time out, and hide the reason for the failure. */
@@ -125,7 +123,7 @@ static int request(const struct cli *cli,
     int status = EXIT_DONE;
     client_restart_timeout();
     for (bool done = false; !done && status == EXIT_DONE;) {
-        struct admin_answer answer;
+        struct arena answer;
         if (admin_call(cli, API_REDRIVE_SHARE_GROUP, 0, failed, in, &answer,
                        out, &status)) {
             int16_t error = out->error_code;
@@ -134,11 +132,11 @@ static int request(const struct cli *cli,
             done = error == KAFKA_NONE || has_no_state(error);
             if (!done &&
                 !(retriable && client_timeout_ms(cli) > LAST_RETRY_MS &&
-                  coordinator_again(cli))) {
+                  client_pause(cli))) {
                 status = admin_rejected(cli, failed, error, out->error_message);
             }
         }
-        admin_answer_free(&answer);
+        arena_free(&answer);
     }
     return status;
 }

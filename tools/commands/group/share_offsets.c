@@ -4,10 +4,9 @@
 
 #include "base/kafka_error.h"
 #include "schema/alter_share_group_offsets.h"
-#include "schema/apis.h"
 #include "schema/delete_share_group_offsets.h"
 #include "schema/describe_share_group_offsets.h"
-#include "tools/client/coordinator_call.h"
+#include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
 
 bool share_offsets_starts_topic(const rd_kafka_topic_partition_list_t *list,
@@ -15,16 +14,6 @@ bool share_offsets_starts_topic(const rd_kafka_topic_partition_list_t *list,
 {
     return i == 0 ||
            strcmp(list->elems[i].topic, list->elems[i - 1].topic) != 0;
-}
-
-/* Errors read like those of `op` on a consumer group. */
-static int send_call(const struct cli *cli, struct coordinator_call *call,
-                     rd_kafka_admin_op_t op)
-{
-    const struct group_call wanted = {.op = op, .group = call->name};
-    return coordinator_ask(cli, call)
-               ? EXIT_DONE
-               : group_call_fail(cli, &wanted, call->error, NULL);
 }
 
 /* ---- reading ------------------------------------------------------------- */
@@ -66,7 +55,7 @@ static rd_kafka_topic_partition_list_t *list_offsets(
                                     .request = &in,
                                     .response = &r,
                                     .error_of = error_of};
-    *status = send_call(cli, &call, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS);
+    *status = group_request(cli, &call);
     if (*status != EXIT_DONE) {
         return NULL;
     }
@@ -85,7 +74,7 @@ static rd_kafka_topic_partition_list_t *list_offsets(
             p->err = t->partitions[k].error_code;
         }
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     rd_kafka_topic_partition_list_sort(list, NULL, NULL);
     return list;
 }
@@ -105,18 +94,6 @@ rd_kafka_topic_partition_list_t *share_offsets_list(const struct cli *cli,
 }
 
 /* ---- changing ------------------------------------------------------------ */
-/* A partition of -1 stands for all of the topic. */
-static void set_error(rd_kafka_topic_partition_list_t *list,
-                      struct wire_str topic, int32_t partition, int16_t error)
-{
-    for (int i = 0; error != KAFKA_NONE && i < list->cnt; i++) {
-        rd_kafka_topic_partition_t *p = &list->elems[i];
-        if ((partition < 0 || p->partition == partition) &&
-            wire_str_is(topic, p->topic)) {
-            p->err = error;
-        }
-    }
-}
 
 static int16_t alter_error(const void *response)
 {
@@ -150,8 +127,7 @@ int share_offsets_alter(const struct cli *cli, const char *group,
                                     .request = &in,
                                     .response = &r,
                                     .error_of = alter_error};
-    int status =
-        send_call(cli, &call, RD_KAFKA_ADMIN_OP_ALTERCONSUMERGROUPOFFSETS);
+    int status = group_request(cli, &call);
     arena_free(&a);
     if (status != EXIT_DONE) {
         return status;
@@ -160,11 +136,12 @@ int share_offsets_alter(const struct cli *cli, const char *group,
         const struct alter_share_group_offsets_response_response *t =
             &r.responses[i];
         for (int k = 0; k < t->n_partitions; k++) {
-            set_error(list, t->topic_name, t->partitions[k].partition_index,
-                      t->partitions[k].error_code);
+            group_set_error(list, t->topic_name,
+                            t->partitions[k].partition_index,
+                            t->partitions[k].error_code);
         }
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     return EXIT_DONE;
 }
 
@@ -194,16 +171,15 @@ int share_offsets_delete(const struct cli *cli, const char *group,
                                     .request = &in,
                                     .response = &r,
                                     .error_of = delete_error};
-    int status =
-        send_call(cli, &call, RD_KAFKA_ADMIN_OP_DELETECONSUMERGROUPOFFSETS);
+    int status = group_request(cli, &call);
     arena_free(&a);
     if (status != EXIT_DONE) {
         return status;
     }
     for (int i = 0; i < r.n_responses; i++) {
-        set_error(list, r.responses[i].topic_name, -1,
-                  r.responses[i].error_code);
+        group_set_error(list, r.responses[i].topic_name, -1,
+                        r.responses[i].error_code);
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     return EXIT_DONE;
 }

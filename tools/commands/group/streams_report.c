@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "tools/client/metadata.h"
 
 /* A task has no input in a topic with fewer partitions than there are tasks. */
 static json_t *existing_partitions(const json_t *names,
@@ -25,10 +26,9 @@ static json_t *existing_partitions(const json_t *names,
     return existing;
 }
 
-bool streams_report_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
-                        int *status)
+bool streams_report_add(const struct cli *cli, json_t *group, int *status)
 {
-    const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
+    const struct rd_kafka_metadata *m = client_metadata(cli, status);
     if (m == NULL) {
         return false;
     }
@@ -47,7 +47,7 @@ bool streams_report_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
         }
     }
     json_object_set_new(group, "missing_topics", missing);
-    rd_kafka_metadata_destroy(m);
+    client_metadata_free(m);
     return true;
 }
 

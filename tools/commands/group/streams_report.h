@@ -7,8 +7,7 @@
 
 /* Adds `missing_topics` to the group, and drops the inputs that do not
  * exist. False: *status is set, and the error was printed. */
-bool streams_report_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
-                        int *status);
+bool streams_report_add(const struct cli *cli, json_t *group, int *status);
 void streams_report_print(const struct cli *cli, json_t *group);
 /* Prints why a group is NotReady, and nothing for any other group. */
 void streams_report_print_problem(const json_t *group);

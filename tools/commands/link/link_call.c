@@ -6,9 +6,7 @@
 #include "base/kafka_error.h"
 #include "metadata/links/links.h"
 #include "schema/alter_link.h"
-#include "schema/apis.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/query/links.h"
 
 #define POLL_MS 250
@@ -83,7 +81,7 @@ int link_alter(const struct cli *cli, enum link_action action, json_t *settings)
     int status;
     char failed[LIMIT_LINK_NAME + 64];
     struct arena arena;
-    struct admin_answer answer;
+    struct arena answer;
     struct alter_link_request request;
     struct alter_link_response response;
     client_restart_timeout(); /* a prompt may have used it up */
@@ -102,7 +100,7 @@ int link_alter(const struct cli *cli, enum link_action action, json_t *settings)
         response.error_code != KAFKA_NONE) {
         status = report_error(cli, failed, &response);
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     arena_free(&arena);
     return status;
 }

@@ -2,13 +2,10 @@
  * one after another. It shares no code with the brokers' mirroring. */
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/describe_configs.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/row.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/bearer.h"
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/commands/link/link_call.h"
 #include "tools/commands/link/link_command.h"
 #include "tools/commands/link/log_reader.h"
@@ -189,7 +186,7 @@ static int read_cleanup_policy(const struct cli *cli, const char *topic,
 {
     int status;
     char failed[320];
-    struct admin_answer answer;
+    struct arena answer;
     struct wire_str key = WIRE_STR("cleanup.policy");
     struct describe_configs_request_resource resource = {
         .resource_type = RD_KAFKA_RESOURCE_TOPIC,
@@ -216,7 +213,7 @@ static int read_cleanup_policy(const struct cli *cli, const char *topic,
                        "compact", strlen("compact")) != NULL;
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return status;
 }
 
@@ -364,18 +361,13 @@ static int open_source(struct log_reader *reader, const struct cli *cli,
                   "return credentials. Add --source-config FILE.",
                   row_text(link, "link"));
     }
-    struct cli *login = source_config_read(cli);
-    if (bearer_is_asked_for(login)) { /* the process has only one token */
-        cli_usage(cli,
-                  "--source-config: links do not support OAUTHBEARER. Use "
-                  "PLAIN, SCRAM or a client certificate.");
-    }
+    static struct cli *login; /* kept, to renew OAuth tokens */
+    login = login != NULL ? login : source_config_read(cli);
     char *addresses = source_config_addresses(cli, login);
     int status = log_reader_open(
         reader, cli, login,
         addresses != NULL ? addresses : row_text(link, "source"));
     mem_free(addresses);
-    cli_free(login);
     return status == EXIT_DONE ? check_cluster_id(cli, reader->rk, link)
                                : status;
 }

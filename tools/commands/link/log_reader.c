@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "tools/client/client_call.h"
+#include "tools/client/request.h"
 
 #define RETRY_MS 200
 #define CONNECT_STEP_MS 2000
@@ -150,7 +150,7 @@ static void query_offsets(struct log_reader *r, bool refresh, int64_t *start,
                 r->timeout_ms / 3);
         }
         /* The library's cache can lack a partition that exists. */
-        if (!client_call_moved(r->error) &&
+        if (!client_leader_moved(r->error) &&
             r->error != RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
             return;
         }

@@ -6,15 +6,19 @@
 #include <strings.h>
 
 #include "auth/limits.h"
+#include "base/digest.h"
 #include "base/mem.h"
 #include "base/tls/tls_export.h"
+#include "tools/cli/row.h"
 #include "tools/client/address.h"
-#include "tools/client/channel.h"
+#include "tools/client/properties.h"
 #include "tools/client/command_config.h"
 
 #define TRUSTED "ssl.truststore.certificates"
 #define CHAIN "ssl.keystore.certificate.chain"
 #define PRIVATE_KEY "ssl.keystore.key"
+#define PROVIDER_CA "https.ca.pem"
+#define KEYTAB "sasl.kerberos.keytab.base64"
 #define HOST_CHECK "ssl.endpoint.identification.algorithm"
 
 struct cli *source_config_read(const struct cli *cli)
@@ -26,7 +30,7 @@ struct cli *source_config_read(const struct cli *cli)
 
 static const char *property(const struct cli *source, const char *key)
 {
-    const char *value = channel_property(source, key, "");
+    const char *value = client_property(source, key, "");
     return value[0] != '\0' ? value : NULL;
 }
 
@@ -141,12 +145,44 @@ static void set_keystore(const struct cli *source, json_t *settings)
         store.name = load(source, NULL, "ssl.keystore.location", &bytes);
         store.password = property(source, "ssl.keystore.password");
     } else if (strcmp(store.name,
-                      channel_property(source, "ssl.key.location", "")) != 0) {
+                      client_property(source, "ssl.key.location", "")) != 0) {
         buffer_append(&bytes, "\n", 1);
         (void)load(source, "ssl.key.pem", "ssl.key.location", &bytes);
     }
     if (store.name != NULL) {
         set_store(source, store, &bytes, settings);
+    }
+    buffer_free(&bytes);
+}
+
+/* The files are read here, because a link names none on the brokers. */
+static void set_login(const struct cli *source, json_t *settings)
+{
+    static const char *const keys[][2] = {
+        {"OAUTHBEARER", "sasl.oauthbearer.token.endpoint.url"},
+        {"OAUTHBEARER", "sasl.oauthbearer.client.id"},
+        {"OAUTHBEARER", "sasl.oauthbearer.client.secret"},
+        {"OAUTHBEARER", "sasl.oauthbearer.scope"},
+        {"OAUTHBEARER", "sasl.oauthbearer.extensions"},
+        {"GSSAPI", "sasl.kerberos.principal"},
+        {"GSSAPI", "sasl.kerberos.service.name"}};
+    const char *mechanism = row_text(settings, "sasl.mechanism");
+    struct buffer bytes = {0};
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        set(settings, keys[i][1],
+            strcmp(mechanism, keys[i][0]) == 0 ? property(source, keys[i][1])
+                                               : NULL);
+    }
+    if (strcmp(mechanism, "OAUTHBEARER") == 0 &&
+        load(source, NULL, "https.ca.location", &bytes) != NULL) {
+        buffer_append(&bytes, "", 1);
+        set(settings, PROVIDER_CA, (const char *)bytes.data);
+    } else if (strcmp(mechanism, "GSSAPI") == 0 &&
+               load(source, NULL, "sasl.kerberos.keytab", &bytes) != NULL) {
+        char *text = mem_alloc(BASE64_SIZE(bytes.size));
+        base64_write(bytes.data, bytes.size, text);
+        set(settings, KEYTAB, text);
+        mem_free(text);
     }
     buffer_free(&bytes);
 }
@@ -161,26 +197,29 @@ void source_config_to_settings(const struct cli *source, json_t *settings)
                                        TRUSTED,
                                        CHAIN,
                                        PRIVATE_KEY,
+                                       PROVIDER_CA,
+                                       KEYTAB,
                                        HOST_CHECK};
     const char *protocol =
-        channel_property(source, "security.protocol", "PLAINTEXT");
+        client_property(source, "security.protocol", "PLAINTEXT");
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         set(settings, keys[i], NULL);
     }
     set_upper_case(settings, "security.protocol", protocol);
-    if (channel_logs_in(source)) {
+    if (client_uses_sasl(source)) {
         set_upper_case(
             settings, "sasl.mechanism",
-            channel_property(
+            client_property(
                 source, "sasl.mechanism",
-                channel_property(source, "sasl.mechanisms", "GSSAPI")));
+                client_property(source, "sasl.mechanisms", "GSSAPI")));
         set(settings, "sasl.username", property(source, "sasl.username"));
         set(settings, "sasl.password", property(source, "sasl.password"));
     }
-    if (strcasestr(protocol, "ssl") != NULL) {
+    set_login(source, settings);
+    if (client_uses_tls(source)) {
         set_truststore(source, settings);
         set_keystore(source, settings);
-        if (strcasecmp(channel_property(source, HOST_CHECK, ""), "none") == 0) {
+        if (strcasecmp(client_property(source, HOST_CHECK, ""), "none") == 0) {
             set(settings, HOST_CHECK, "");
         }
     }

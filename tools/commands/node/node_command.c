@@ -8,8 +8,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "tools/client/request.h"
 #include "tools/commands/config/broker_config_set.h"
-#include "tools/client/client.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_watch.h"
 #include "tools/query/nodes.h"
@@ -86,19 +86,17 @@ const char node_succeed_more[] =
 static bool query(const struct cli *cli, bool moves, struct nodes *out,
                   int *status)
 {
-    char why[512];
     if (!client_meet(cli, status)) {
         return false;
     }
     if ((moves ? nodes_ask_moves : nodes_ask)(cli, client_addresses(cli),
-                                              client_timeout_ms(cli), out, why,
-                                              sizeof why)) {
+                                              client_timeout_ms(cli), out)) {
         return true;
     }
     *status = cli_fail(cli, EXIT_TIMED_OUT,
                        "No broker responds at %s (%s). Run `flotilla cluster "
                        "health` for details.",
-                       client_addresses(cli), why);
+                       client_addresses(cli), client_why());
     return false;
 }
 
@@ -272,10 +270,8 @@ static int set_drain(const struct cli *cli, int32_t id, enum drain drain,
 static void print_node(const struct cli *cli, int32_t id)
 {
     struct nodes nodes;
-    char why[512];
     json_t *rows = json_array();
-    if (nodes_ask(cli, client_addresses(cli), NODE_CALL_MS, &nodes, why,
-                  sizeof why)) {
+    if (nodes_ask(cli, client_addresses(cli), NODE_CALL_MS, &nodes)) {
         struct node *n = nodes_find(&nodes, id);
         if (n != NULL) {
             nodes_ask_controller(cli, &nodes);
@@ -477,10 +473,8 @@ static int report_diverted(const struct cli *cli, int32_t with,
     size_t i;
     const json_t *row;
     struct nodes now;
-    char why[512];
     int diverted = 0;
-    if (!nodes_ask(cli, client_addresses(cli), NODE_CALL_MS, &now, why,
-                   sizeof why)) {
+    if (!nodes_ask(cli, client_addresses(cli), NODE_CALL_MS, &now)) {
         return EXIT_DONE;
     }
     json_array_foreach(given, i, row)

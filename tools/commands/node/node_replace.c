@@ -7,8 +7,8 @@
 #include <time.h>
 
 #include "metadata/placement/replace_disk.h"
+#include "tools/client/request.h"
 #include "tools/commands/config/broker_config_set.h"
-#include "tools/client/client.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/commands/partition/move_state.h"
 #include "tools/commands/partition/move_watch.h"
@@ -159,10 +159,8 @@ static void show(struct status_line *line, const struct move_watch *moves,
 static bool is_done(const struct cli *cli, struct status_line *line,
                     struct move_watch *moves, int32_t id)
 {
-    char why[256];
     struct nodes nodes;
-    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes, why,
-                         sizeof why)) {
+    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes)) {
         return false;
     }
     const struct node *n = nodes_find(&nodes, id);
@@ -227,16 +225,14 @@ static int check(const struct cli *cli, const struct node *n,
                  const json_t *rows)
 {
     const json_t *first = json_array_get(rows, 0);
-    char why[256];
     struct probe unused;
-    if (n->up &&
-        !probe_broker(cli, n->address, PROBE_MS, &unused, why, sizeof why)) {
+    if (n->up && !probe_broker(cli, n->address, PROBE_MS, &unused)) {
         return cli_fail(
             cli, EXIT_REFUSED,
             "Broker %d does not respond (%s), but the controller has not "
             "marked it as down yet. Retry in a few seconds, when `flotilla "
             "cluster status` shows it as down.",
-            (int)n->id, why);
+            (int)n->id, client_why());
     }
     if (n->up) {
         return cli_fail(

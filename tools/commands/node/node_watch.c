@@ -12,14 +12,12 @@
 #define LOOK_MS 500
 /* the cluster counts as down if no broker responds in this time */
 #define CALL_MS 10000
-#define ADDRESSES_MAX 16384
 #define WAITS_MAX 20 /* stalled moves listed in the JSON output */
 
 struct watch {
     const struct cli *cli;
     int32_t id;
     enum drain until;
-    char addresses[ADDRESSES_MAX]; /* all brokers, because some may stop */
     struct status_line line;
     struct move_watch moves;
     int total;
@@ -122,11 +120,9 @@ enum look { LOOK_DONE, LOOK_GOES_ON, LOOK_TAKEN_BACK, LOOK_SILENCE };
 
 static enum look poll_progress(struct watch *w)
 {
-    char why[256];
     struct nodes nodes;
     enum look found = LOOK_GOES_ON;
-    if (!nodes_ask_moves(w->cli, w->addresses, CALL_MS, &nodes, why,
-                         sizeof why)) {
+    if (!nodes_ask_moves(w->cli, NULL, CALL_MS, &nodes)) {
         return LOOK_SILENCE;
     }
     w->node = nodes_find(&nodes, w->id);
@@ -157,17 +153,6 @@ static enum look poll_progress(struct watch *w)
 
 static void begin(struct watch *w, const struct nodes *nodes)
 {
-    size_t used = (size_t)snprintf(w->addresses, sizeof w->addresses, "%s",
-                                   client_addresses(w->cli));
-    for (int i = 0; i < nodes->n; i++) {
-        const struct node *n = &nodes->list[i];
-        if (n->up && n->id != w->id &&
-            used + sizeof n->address + 1 < sizeof w->addresses) {
-            used +=
-                (size_t)snprintf(w->addresses + used,
-                                 sizeof w->addresses - used, ",%s", n->address);
-        }
-    }
     const struct node *node = nodes_find(nodes, w->id);
     w->total = w->until == DRAIN_LEADERS
                    ? node_transferable_leaders(nodes, w->id)
@@ -204,7 +189,7 @@ int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
             return cli_fail(cli, EXIT_TIMED_OUT,
                             "No broker responds at %s. The drain resumes when "
                             "the brokers are back.",
-                            w.addresses);
+                            client_addresses(cli));
         case LOOK_GOES_ON:
             break;
     }

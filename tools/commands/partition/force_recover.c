@@ -10,20 +10,16 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/member/quorum_recovery.h"
-#include "schema/apis.h"
 #include "schema/elect_leaders.h"
-#include "tools/client/change_call.h"
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/server/config_load.h"
 #include "tools/commands/cluster/local_health.h"
 #include "tools/cli/output.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/commands/partition/salvage.h"
-#include "tools/client/wire_call.h"
 
 #define ELECT_VERSION 2
 #define ELECT_UNCLEAN 1
-#define ANSWER_BYTES_MAX (64 << 20)
 
 /* ---- partitions ---------------------------------------------------------- */
 const struct cli_option partition_recover_options[] = {
@@ -97,19 +93,15 @@ static void set_election_result(
  * response is in row order. */
 static int recover(const struct cli *cli, json_t *rows)
 {
-    void *frame = NULL;
-    struct arena arena;
+    struct arena arena = {0};
     size_t n = json_array_size(rows);
     struct elect_leaders_request in;
     struct elect_leaders_response out;
     struct elect_leaders_request_topic_partition *topics =
         mem_zalloc((n + 1) * sizeof *topics);
     int32_t *partitions = mem_zalloc((n + 1) * sizeof *partitions);
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = client_timeout_ms(cli),
-                                   .api = API_ELECT_LEADERS,
-                                   .version = ELECT_VERSION};
+    const struct client_request call = {
+        .cli = cli, .api = API_ELECT_LEADERS, .version = ELECT_VERSION};
     int status = EXIT_DONE;
 
     elect_leaders_request_init(&in);
@@ -127,8 +119,7 @@ static int recover(const struct cli *cli, json_t *rows)
             .partitions = &partitions[i],
             .n_partitions = 1};
     }
-    arena_init(&arena, ANSWER_BYTES_MAX);
-    bool answered = change_call(&call, &in, &arena, &out, &frame, &status);
+    bool answered = client_change(&call, &in, &arena, &out, &status);
     if (answered && out.error_code != 0) {
         status = cli_fail(
             cli, EXIT_REFUSED,
@@ -144,7 +135,6 @@ static int recover(const struct cli *cli, json_t *rows)
             }
         }
     }
-    mem_free(frame);
     arena_free(&arena);
     mem_free(topics);
     mem_free(partitions);

@@ -4,45 +4,39 @@
 
 #include "base/mem.h"
 #include "broker/shard/copy_rate.h"
-#include "schema/apis.h"
 #include "schema/describe_log_dirs.h"
-#include "tools/client/client.h"
+#include "tools/client/metadata.h"
 #include "tools/query/nodes.h"
 #include "tools/cli/output.h"
 #include "tools/cli/status_line.h"
 #include "metadata/placement/replica_policy.h"
 #include "tools/commands/partition/partition_target.h"
 #include "tools/commands/partition/partition_command.h"
-#include "tools/client/wire_call.h"
-#include "tools/client/gateway/gateway.h"
+#include "tools/client/request.h"
 
 #define DIRS_VERSION 4
-#define ANSWER_BYTES_MAX ((size_t)1 << 30)
 
 /* One broker's log directories. A broker that is down is not queried. */
 struct disk {
     const struct node *node;
     bool told;
     struct arena arena;
-    void *frame;
     struct describe_log_dirs_response dirs;
 };
 
 static void disk_query(const struct cli *cli, struct disk *disk)
 {
-    char why[256];
     struct describe_log_dirs_request in;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = disk->node->address,
-                                   .timeout_ms = NODE_CALL_MS,
-                                   .api = API_DESCRIBE_LOG_DIRS,
-                                   .version = DIRS_VERSION};
+    const struct client_request call = {.cli = cli,
+                                        .address = disk->node->address,
+                                        .timeout_ms = NODE_CALL_MS,
+                                        .api = API_DESCRIBE_LOG_DIRS,
+                                        .version = DIRS_VERSION};
     describe_log_dirs_request_init(&in);
     in.n_topics = -1; /* all */
-    arena_init(&disk->arena, ANSWER_BYTES_MAX);
+    arena_init(&disk->arena, 0);
     disk->told = disk->node->up && !disk->node->settings.silent &&
-                 wire_call(&call, &in, &disk->arena, &disk->dirs, &disk->frame,
-                           why, sizeof why);
+                 client_request(&call, &in, &disk->arena, &disk->dirs);
 }
 
 static struct disk *disks_query(const struct cli *cli,
@@ -59,7 +53,6 @@ static struct disk *disks_query(const struct cli *cli,
 static void disks_free(struct disk *disks, int n)
 {
     for (int k = 0; k < n; k++) {
-        mem_free(disks[k].frame);
         arena_free(&disks[k].arena);
     }
     mem_free(disks);
@@ -303,11 +296,10 @@ void move_state_fill(const struct cli *cli, const struct nodes *nodes,
 
 void move_state_add(const struct cli *cli, json_t *rows)
 {
-    char why[256];
     struct nodes nodes;
     if (json_array_size(rows) > 0 &&
         nodes_ask_moves(cli, client_addresses(cli), client_timeout_ms(cli),
-                        &nodes, why, sizeof why)) {
+                        &nodes)) {
         move_state_fill(cli, &nodes, rows);
         nodes_free(&nodes);
     }
@@ -508,16 +500,16 @@ static json_t *hide_new_replicas(const struct cli *cli,
  * If the moves do not explain every out-of-sync replica, the metadata is read
  * again, so that the moves are known from both before and after it. */
 const struct rd_kafka_metadata *move_state_metadata(const struct cli *cli,
-                                                    rd_kafka_t *rk, int *status)
+                                                    int *status)
 {
-    const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
+    const struct rd_kafka_metadata *m = client_metadata(cli, status);
     const struct rd_kafka_metadata *again = NULL;
     json_t *before = m == NULL ? NULL : hide_new_replicas(cli, m);
-    if (before != NULL && any_under_replicated(m) &&
-        rd_kafka_metadata(rk, 1, NULL, &again, client_timeout_ms(cli)) ==
-            RD_KAFKA_RESP_ERR_NO_ERROR &&
-        gateway_real_metadata(cli, &again) == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        rd_kafka_metadata_destroy(m);
+    if (before != NULL && any_under_replicated(m)) {
+        again = client_try_metadata(cli, 0);
+    }
+    if (again != NULL) {
+        client_metadata_free(m);
         m = again;
         json_decref(hide_new_replicas(cli, m));
         leave_out_all(m, before, true);

@@ -34,7 +34,6 @@ bool move_state_has(const json_t *list, json_int_t node);
 /* As client_metadata, but without replicas that a reassignment is still adding,
  * so that their partitions do not look under-replicated. */
 const struct rd_kafka_metadata *move_state_metadata(const struct cli *cli,
-                                                    rd_kafka_t *rk,
                                                     int *status);
 
 #endif

@@ -1,4 +1,4 @@
-/* librdkafka does not support these requests, so they use wire_call. */
+/* librdkafka does not support these requests, so they use client_request. */
 #include "tools/commands/partition/partition_command.h"
 
 #include <errno.h>
@@ -11,10 +11,8 @@
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "schema/alter_partition_reassignments.h"
-#include "schema/apis.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/change_call.h"
-#include "tools/client/client.h"
+#include "tools/client/metadata.h"
+#include "tools/client/request.h"
 #include "tools/query/move_list.h"
 #include "tools/commands/partition/move_state.h"
 #include "tools/commands/partition/move_watch.h"
@@ -24,11 +22,9 @@
 #include "tools/commands/cluster/two_replicas.h"
 #include "tools/cli/status_line.h"
 #include "tools/commands/node/node_command.h"
-#include "tools/client/wire_call.h"
 #include "tools/query/permissions.h"
 
 #define VERSION 0
-#define ANSWER_BYTES_MAX (64 << 20)
 #define REPLICAS_MAX 64
 #define LOOK_MS 100
 #define SHOW_MS 1000
@@ -82,12 +78,10 @@ static const struct output_column columns[] = {
 /* ---- requests ------------------------------------------------------------ */
 struct asked {
     struct arena arena;
-    void *frame;
 };
 
 static void asked_free(struct asked *a)
 {
-    mem_free(a->frame);
     arena_free(&a->arena);
 }
 
@@ -97,15 +91,11 @@ static bool send_request(const struct cli *cli, int16_t api,
                          const void *request, void *response, struct asked *a,
                          int *status)
 {
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = client_timeout_ms(cli),
-                                   .api = api,
-                                   .version = VERSION};
-    a->frame = NULL;
-    arena_init(&a->arena, ANSWER_BYTES_MAX);
+    const struct client_request call = {
+        .cli = cli, .api = api, .version = VERSION};
+    arena_init(&a->arena, 0);
     return client_meet(cli, status) &&
-           change_call(&call, request, &a->arena, response, &a->frame, status);
+           client_change(&call, request, &a->arena, response, status);
 }
 
 /* Prints a top-level error of the response. */
@@ -118,21 +108,19 @@ static int print_error(const struct cli *cli, int16_t error)
 
 json_t *partition_moving(const struct cli *cli, int *status)
 {
-    char why[256];
     int16_t error;
     if (!client_meet(cli, status)) {
         return NULL;
     }
-    json_t *rows =
-        move_list_query(cli, client_addresses(cli), client_timeout_ms(cli),
-                        &error, why, sizeof why);
+    json_t *rows = move_list_query(cli, client_addresses(cli),
+                                   client_timeout_ms(cli), &error);
     if (rows == NULL) {
         *status = error != 0
                       ? print_error(cli, error)
                       : cli_fail(cli, EXIT_TIMED_OUT,
                                  "No broker responds at %s (%s). Run `flotilla "
                                  "cluster health` for details.",
-                                 client_addresses(cli), why);
+                                 client_addresses(cli), client_why());
     }
     return rows;
 }
@@ -241,18 +229,13 @@ static bool add_named(const struct cli *cli,
 
 json_t *partition_named(const struct cli *cli, int *status)
 {
-    rd_kafka_t *rk = client_admin(cli);
     json_t *rows = json_array();
-    const struct rd_kafka_metadata *metadata =
-        rk == NULL ? NULL : client_metadata(cli, rk, status);
+    const struct rd_kafka_metadata *metadata = client_metadata(cli, status);
     bool fine = metadata != NULL;
     for (int i = 0; i < cli_n_arguments(cli) && fine; i++) {
         fine = add_named(cli, metadata, cli_argument(cli, i), rows, status);
     }
-    if (metadata != NULL) {
-        rd_kafka_metadata_destroy(metadata);
-    }
-    client_free(rk);
+    client_metadata_free(metadata);
     if (!fine) {
         json_decref(rows);
         return NULL;
@@ -436,11 +419,10 @@ static json_t *poll_leaders(const struct cli *cli, json_t *rows, int *status)
 static void show(const struct cli *cli, struct status_line *line,
                  struct move_watch *watch, json_t *left, size_t total)
 {
-    char text[sizeof line->shown], size[32], why[256];
+    char text[sizeof line->shown], size[32];
     const char *waits = NULL;
     struct nodes nodes;
-    if (!nodes_ask_moves(cli, client_addresses(cli), NODE_CALL_MS, &nodes, why,
-                         sizeof why)) {
+    if (!nodes_ask_moves(cli, client_addresses(cli), NODE_CALL_MS, &nodes)) {
         return;
     }
     move_watch_poll(watch, cli, &nodes, left);

@@ -5,11 +5,9 @@
 
 #include "base/mem.h"
 #include "metadata/placement/force_recover.h"
-#include "schema/apis.h"
 #include "schema/elect_leaders.h"
 #include "tools/cli/output.h"
-#include "tools/client/client.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define ELECT_VERSION 2
 #define POLL_NS 200000000
@@ -76,9 +74,7 @@ static bool pause_before(int64_t deadline_ms)
 static bool request_once(const struct cli *cli, json_t *row,
                          const json_t *replica, enum salvage_mode mode)
 {
-    char why[256];
-    void *frame = NULL;
-    struct arena arena;
+    struct arena arena = {0};
     int32_t partition = number(row, "partition");
     struct elect_leaders_request_topic_partition topic = {
         .topic = wire_str_of(text(row, "topic")),
@@ -89,16 +85,14 @@ static bool request_once(const struct cli *cli, json_t *row,
         .topic_partitions = &topic,
         .n_topic_partitions = 1};
     struct elect_leaders_response out;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = text(replica, "address"),
-                                   .timeout_ms = client_timeout_ms(cli),
-                                   .api = API_ELECT_LEADERS,
-                                   .version = ELECT_VERSION};
+    const struct client_request call = {.cli = cli,
+                                        .address = text(replica, "address"),
+                                        .api = API_ELECT_LEADERS,
+                                        .version = ELECT_VERSION};
     bool again = false;
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
     json_object_del(row, "error");
-    if (!wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
-        json_object_set_new(row, "error", output_text(why));
+    if (!client_request(&call, &in, &arena, &out)) {
+        json_object_set_new(row, "error", output_text(client_why()));
     } else if (out.n_replica_election_results == 1 &&
                out.replica_election_results->n_partition_result == 1) {
         const struct elect_leaders_response_partition_result *p =
@@ -113,7 +107,6 @@ static bool request_once(const struct cli *cli, json_t *row,
                     : json_string(kafka_error_name(p->error_code)));
         }
     }
-    mem_free(frame);
     arena_free(&arena);
     return again;
 }

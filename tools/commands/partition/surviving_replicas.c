@@ -7,16 +7,13 @@
 #include "base/mem.h"
 #include "metadata/placement/force_recover.h"
 #include "partition/partition.h"
-#include "schema/apis.h"
 #include "schema/describe_quorum.h"
-#include "tools/client/client.h"
 #include "tools/commands/partition/move_state.h"
 #include "tools/query/nodes.h"
 #include "tools/cli/output.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define QUORUM_VERSION 2
-#define ANSWER_BYTES_MAX (64 << 20)
 
 static json_t *time_json(int64_t ms)
 {
@@ -116,18 +113,14 @@ static void add_replica(json_t *row, const struct node *node,
 static bool query_broker(const struct cli *cli, const struct node *node,
                          json_t *rows)
 {
-    char why[256];
-    void *frame = NULL;
-    struct arena arena;
+    struct arena arena = {0};
     size_t n = json_array_size(rows);
     struct describe_quorum_request in;
     struct describe_quorum_response out;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = node->address,
-                                   .timeout_ms = client_timeout_ms(cli),
-                                   .api = API_DESCRIBE_QUORUM,
-                                   .version = QUORUM_VERSION};
-    arena_init(&arena, ANSWER_BYTES_MAX);
+    const struct client_request call = {.cli = cli,
+                                        .address = node->address,
+                                        .api = API_DESCRIBE_QUORUM,
+                                        .version = QUORUM_VERSION};
     describe_quorum_request_init(&in);
     in.topics = arena_array(&arena, n, sizeof *in.topics);
     in.n_topics = (int32_t)n;
@@ -144,7 +137,7 @@ static bool query_broker(const struct cli *cli, const struct node *node,
         in.topics[i].partitions->partition_index =
             (int32_t)number(row, "partition");
     }
-    bool ok = wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
+    bool ok = client_request(&call, &in, &arena, &out);
     if (ok) {
         for (size_t i = 0; i < n && (int)i < out.n_topics; i++) {
             if (out.topics[i].n_partitions == 1) {
@@ -153,7 +146,6 @@ static bool query_broker(const struct cli *cli, const struct node *node,
             }
         }
     }
-    mem_free(frame);
     arena_free(&arena);
     return ok;
 }
@@ -206,7 +198,6 @@ static void add_loss(json_t *row)
 
 void survivors_add(const struct cli *cli, json_t *rows)
 {
-    char why[256];
     struct nodes nodes;
     size_t i;
     json_t *row, *responded = json_array();
@@ -215,7 +206,7 @@ void survivors_add(const struct cli *cli, json_t *rows)
         json_object_set_new(row, "left", json_array());
     }
     if (nodes_ask_brokers(cli, client_addresses(cli), client_timeout_ms(cli),
-                          &nodes, why, sizeof why)) {
+                          &nodes)) {
         for (int k = 0; k < nodes.n; k++) {
             if (nodes.list[k].up && query_broker(cli, &nodes.list[k], rows)) {
                 json_array_append_new(responded,

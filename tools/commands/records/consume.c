@@ -10,7 +10,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "tools/client/channel.h"
+#include "tools/client/metadata.h"
+#include "tools/client/properties.h"
 #include "tools/client/client.h"
 #include "tools/commands/records/consume_share.h"
 #include "tools/commands/records/uncommitted_records.h"
@@ -483,7 +484,7 @@ static int check_place(const struct consuming *c, struct where where,
 
 static bool reads_committed(const struct cli *cli)
 {
-    return strcasecmp(channel_property(cli, "isolation.level", ""),
+    return strcasecmp(client_property(cli, "isolation.level", ""),
                       "read_uncommitted") != 0;
 }
 
@@ -522,7 +523,7 @@ static rd_kafka_topic_partition_list_t *find_ends(
     }
     if (c->status == EXIT_DONE && reads_committed(c->cli)) {
         c->held = uncommitted_find(
-            c->cli, c->rk, ends, until.kind == WHERE_AT ? until.n : INT64_MAX);
+            c->cli, ends, until.kind == WHERE_AT ? until.n : INT64_MAX);
     }
     return ends;
 }
@@ -552,7 +553,7 @@ static struct uncommitted_end *place_behind(
         if (p->offset >= offset) {
             continue;
         }
-        told = told != NULL ? told : uncommitted_ends(c->cli, c->rk, list);
+        told = told != NULL ? told : uncommitted_ends(c->cli, list);
         if (told[i].written > p->offset) {
             p->offset = told[i].written < offset ? told[i].written : offset;
         }
@@ -892,7 +893,7 @@ static void judge_committed(struct consuming *c)
     if (!any) {
         return;
     }
-    struct uncommitted_end *told = uncommitted_ends(c->cli, c->rk, c->list);
+    struct uncommitted_end *told = uncommitted_ends(c->cli, c->list);
     excuse_held(c, told);
     for (int i = 0; i < c->list->cnt; i++) {
         struct part *p = &c->parts[i];
@@ -913,7 +914,7 @@ static void judge_committed(struct consuming *c)
 static bool begins_at_end(const struct cli *cli)
 {
     return where_option(cli, "offset", "beginning").kind == WHERE_END &&
-           channel_property(cli, "auto.offset.reset", NULL) == NULL;
+           client_property(cli, "auto.offset.reset", NULL) == NULL;
 }
 
 /* Of partitions that were added to the share. */
@@ -1178,14 +1179,16 @@ static void check_options(const struct consuming *c)
 static void consume(struct consuming *c)
 {
     const struct rd_kafka_metadata *m =
-        client_metadata(c->cli, c->rk, &c->status);
+        client_reach(c->cli, c->rk, &c->status)
+            ? client_metadata(c->cli, &c->status)
+            : NULL;
     if (m == NULL) {
         return;
     }
     rd_kafka_topic_partition_list_t *list =
         rd_kafka_topic_partition_list_new(0);
     c->status = topic_match_find(c->cli, c->topics, m, list);
-    rd_kafka_metadata_destroy(m);
+    client_metadata_free(m);
     if (c->status == EXIT_DONE && !cli_has(c->cli, "group")) {
         read_plain(c, list);
         return;

@@ -6,8 +6,8 @@
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "tools/cli/interrupt.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/client.h"
+#include "tools/client/metadata.h"
+#include "tools/client/request.h"
 #include "tools/client/share/share_client.h"
 #include "tools/commands/group/membership.h"
 #include "tools/commands/records/share_print.h"
@@ -196,12 +196,10 @@ static void poll_link(struct consumer *c, struct share_link *link, bool waits)
 {
     int64_t left = c->count - c->printer.n_printed;
     struct share_fetch_response r;
-    struct arena arena;
-    void *frame;
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    struct arena arena = {0};
     int16_t error = share_link_fetch(
         link, left < FETCH_RECORDS ? (int32_t)left : FETCH_RECORDS,
-        waits ? IDLE_ROUND_MS / c->client.n_links + 1 : 0, &arena, &r, &frame);
+        waits ? IDLE_ROUND_MS / c->client.n_links + 1 : 0, &arena, &r);
     note_link_error(c, error);
     if (error == KAFKA_NONE) {
         deliver(c, link, &r, &arena);
@@ -210,7 +208,6 @@ static void poll_link(struct consumer *c, struct share_link *link, bool waits)
             NULL, 0,
             is_over(c) || r.throttle_time_ms < 0 ? 0 : r.throttle_time_ms);
     }
-    mem_free(frame);
     arena_free(&arena);
 }
 
@@ -285,9 +282,7 @@ static void run(struct consumer *c)
 static int check_topics(const struct cli *cli)
 {
     int status = EXIT_FAILED;
-    rd_kafka_t *rk = client_admin(cli);
-    const struct rd_kafka_metadata *m =
-        rk != NULL ? client_metadata(cli, rk, &status) : NULL;
+    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
     if (m != NULL) {
         status = EXIT_DONE;
         for (int i = 0; i < cli_n_arguments(cli); i++) {
@@ -295,9 +290,8 @@ static int check_topics(const struct cli *cli)
                 status = client_no_topic(cli, cli_argument(cli, i));
             }
         }
-        rd_kafka_metadata_destroy(m);
+        client_metadata_free(m);
     }
-    client_free(rk);
     return status;
 }
 

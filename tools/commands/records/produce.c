@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/utf8.h"
-#include "tools/client/channel.h"
+#include "tools/client/properties.h"
 #include "tools/client/client.h"
 #include "tools/cli/input.h"
 #include "tools/cli/interrupt.h"
@@ -424,7 +424,7 @@ static size_t line_max(const struct producing *p)
     size_t max = strtoul(bytes, NULL, 10);
     if (max < LIMIT_ENTRY_BYTES ||
         (strcmp(codec, "none") == 0 &&
-         channel_property(p->cli, "message.max.bytes", NULL) == NULL)) {
+         client_property(p->cli, "message.max.bytes", NULL) == NULL)) {
         max = LIMIT_ENTRY_BYTES;
     }
     max = (p->json ? 2 * max : max) + LINE_EXTRA;

@@ -7,11 +7,9 @@
 #include "base/arena.h"
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/metadata.h"
 #include "tools/client/address.h"
-#include "tools/client/client.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define LOOK_MS 5000
 #define HURRIED_MS 500
@@ -148,30 +146,26 @@ void topic_watch_look(struct topic_watch *watch, topic_seen seen, void *arg)
 
 void topic_watch_look_now(struct topic_watch *watch, topic_seen seen, void *arg)
 {
-    char why[256];
-    void *frame = NULL;
-    struct arena arena;
+    struct arena arena = {0};
     struct metadata_request in;
     struct metadata_response out;
     size_t n = json_array_size(watch->brokers);
-    const struct wire_call call = {
+    const struct client_request call = {
         .cli = watch->cli,
-        .addresses = n == 0 ? client_addresses(watch->cli)
-                            : json_string_value(json_array_get(
-                                  watch->brokers, watch->turn % n)),
+        .address = n == 0 ? client_addresses(watch->cli)
+                          : json_string_value(json_array_get(watch->brokers,
+                                                             watch->turn % n)),
         .timeout_ms = CALL_MS,
         .api = API_METADATA,
         .version = METADATA_VERSION};
     build_request(watch, &in);
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
+    if (client_request(&call, &in, &arena, &out)) {
         keep_brokers(watch, &out);
         report_topics(watch, &out, seen, arg);
     } else {
         watch->turn++;
     }
     mem_free(in.topics);
-    mem_free(frame);
     arena_free(&arena);
     watch->looked_ms = cli_now_ms();
     watch->due_ms = watch->looked_ms + LOOK_MS;

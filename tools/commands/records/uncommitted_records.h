@@ -17,7 +17,7 @@ struct uncommitted {
 /* Finds the partitions in `ends` whose offset is the start of an open
  * transaction and below `wanted`. The list must be sorted by topic. Slow
  * leaders are skipped. */
-struct uncommitted uncommitted_find(const struct cli *cli, rd_kafka_t *rk,
+struct uncommitted uncommitted_find(const struct cli *cli,
                                     const rd_kafka_topic_partition_list_t *ends,
                                     int64_t wanted);
 /* A partition's high watermark and last stable offset; -1 if its leader did not
@@ -28,8 +28,7 @@ struct uncommitted_end {
 /* Returns one entry per partition; the caller frees the array. The list must be
  * sorted by topic. */
 struct uncommitted_end *uncommitted_ends(
-    const struct cli *cli, rd_kafka_t *rk,
-    const rd_kafka_topic_partition_list_t *list);
+    const struct cli *cli, const rd_kafka_topic_partition_list_t *list);
 /* Prints a warning on standard error if any partition is affected. */
 void uncommitted_report(const struct cli *cli, const struct uncommitted *held);
 

@@ -1,6 +1,6 @@
-/* The requests use wire_call. `acl test` fetches the ACLs and evaluates them
- * locally with the broker's own code (metadata/security/acl.h), so that it can
- * explain the result. */
+/* The requests use client_request. `acl test` fetches the ACLs and evaluates
+ * them locally with the broker's own code (metadata/security/acl.h), so that it
+ * can explain the result. */
 #include "tools/commands/security/acl_command.h"
 
 #include <ctype.h>
@@ -13,15 +13,14 @@
 #include "metadata/security/acl_input.h"
 #include "net/api/authorizer.h"
 #include "net/api/security/acl_wire.h"
-#include "schema/apis.h"
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
 #include "schema/describe_acls.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/client.h"
-#include "tools/client/client_call.h"
+#include "schema/describe_configs.h"
+#include "tools/client/address.h"
+#include "tools/client/metadata.h"
+#include "tools/client/request.h"
 #include "tools/cli/output.h"
-#include "tools/client/gateway/gateway.h"
 
 #define VERSION 3
 
@@ -131,9 +130,9 @@ static struct acl read_acl(const struct cli *cli, struct arena *arena)
 }
 
 /* ---- requests ------------------------------------------------------------ */
-/* Always call admin_answer_free, also after a failure. */
+/* Always call arena_free, also after a failure. */
 static bool call(const struct cli *cli, int16_t api, const void *request,
-                 struct admin_answer *answer, void *response, int *status)
+                 struct arena *answer, void *response, int *status)
 {
     return admin_call(cli, api, VERSION,
                       api == API_DESCRIBE_ACLS ? "The ACLs could not be listed"
@@ -212,7 +211,7 @@ static int add(struct cli *cli, enum acl_permission permission)
     struct create_acls_request request = {.creations = &creation,
                                           .n_creations = 1};
     struct create_acls_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int status;
     const char *warning = acl_warning(&acl, &arena);
     if (warning != NULL) {
@@ -235,7 +234,7 @@ static int add(struct cli *cli, enum acl_permission permission)
             json_decref(rows);
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     arena_free(&arena);
     return status;
 }
@@ -301,7 +300,7 @@ static void remove_acl(struct removal *x, const char *principal,
         .permission_type = x->removed_deny ? ACL_ALLOW : ACL_PERMISSION_ANY};
     struct delete_acls_request request = {.filters = &filter, .n_filters = 1};
     struct delete_acls_response response;
-    struct admin_answer answer;
+    struct arena answer;
     if (call(x->cli, API_DELETE_ACLS, &request, &answer, &response,
              &x->status)) {
         if (response.n_filter_results != 1) {
@@ -313,7 +312,7 @@ static void remove_acl(struct removal *x, const char *principal,
             note_removed(x, &response.filter_results[0]);
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
 }
 
 /* Other clients can store the principal or the name exactly as it is typed
@@ -347,7 +346,7 @@ int acl_remove_run(struct cli *cli)
 
 /* ---- list ---------------------------------------------------------------- */
 static bool describe_all(const struct cli *cli, const char *principal,
-                         struct admin_answer *answer,
+                         struct arena *answer,
                          struct describe_acls_response *response, int *status)
 {
     const struct describe_acls_request request =
@@ -365,7 +364,7 @@ int acl_list_run(struct cli *cli)
     struct arena arena = {0};
     const char *user = cli_value(cli, "user", NULL);
     struct describe_acls_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int status;
     cli_output(cli);
     cli_once(cli, "user");
@@ -385,7 +384,7 @@ int acl_list_run(struct cli *cli)
             json_decref(rows);
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     arena_free(&arena);
     return status;
 }
@@ -400,76 +399,63 @@ struct settings {
     bool allow_without;
 };
 
-static void send_describe(const struct cli *cli, rd_kafka_t *rk,
-                          const void *wanted, const struct client_call *call)
+static const char *take_settings(const struct cli *cli,
+                                 const struct rd_kafka_metadata_broker *broker,
+                                 struct arena *a, struct settings *out)
 {
-    rd_kafka_ConfigResource_t *const *resource = wanted;
-    rd_kafka_ConfigResource_t *one = *resource;
-    (void)cli;
-    rd_kafka_DescribeConfigs(rk, &one, 1, call->options, call->queue);
-}
-
-static bool take_settings(const struct cli *cli, rd_kafka_event_t *event,
-                          struct settings *out, int *status)
-{
-    size_t n;
-    const rd_kafka_ConfigResource_t **told =
-        rd_kafka_DescribeConfigs_result_resources(
-            rd_kafka_event_DescribeConfigs_result(event), &n);
-    if (n != 1 || rd_kafka_ConfigResource_error(told[0]) != 0) {
-        *status = cli_fail(
-            cli, EXIT_FAILED,
-            "Cannot read " SUPER " from the broker's configuration: %s.",
-            n != 1 ? "the response is incomplete"
-                   : rd_kafka_err2str(rd_kafka_ConfigResource_error(told[0])));
-        return false;
+    char address[ADDRESS_TEXT_SIZE];
+    struct wire_str keys[] = {WIRE_STR(SUPER), WIRE_STR(WITHOUT)};
+    struct describe_configs_request_resource resource = {
+        RD_KAFKA_RESOURCE_BROKER,
+        wire_str_of(arena_printf(a, "%d", broker->id)), keys, 2};
+    const struct describe_configs_request in = {.resources = &resource,
+                                                .n_resources = 1};
+    struct describe_configs_response r;
+    const struct client_request call = {.cli = cli,
+                                        .address = address,
+                                        .api = API_DESCRIBE_CONFIGS,
+                                        .version = 1};
+    address_write(broker->host, broker->port, address);
+    if (!client_request(&call, &in, a, &r)) {
+        return client_why();
     }
-    const rd_kafka_ConfigEntry_t **entries =
-        rd_kafka_ConfigResource_configs(told[0], &n);
-    for (size_t i = 0; i < n; i++) {
-        const char *name = rd_kafka_ConfigEntry_name(entries[i]);
-        const char *value = rd_kafka_ConfigEntry_value(entries[i]);
-        if (value != NULL && strcmp(name, SUPER) == 0) {
+    if (r.n_results != 1 || r.results->error_code != KAFKA_NONE) {
+        return r.n_results != 1 ? "the response is incomplete"
+                                : rd_kafka_err2str(r.results->error_code);
+    }
+    for (int i = 0; i < r.results->n_configs; i++) {
+        const struct describe_configs_response_config *c =
+            &r.results->configs[i];
+        if (c->value.n >= 0 && wire_str_is(c->name, SUPER)) {
             mem_free(out->super_users);
-            out->super_users = mem_strdup(value);
+            out->super_users = mem_strdup(client_text(a, c->value));
         }
-        out->allow_without = out->allow_without ||
-                             (value != NULL && strcmp(name, WITHOUT) == 0 &&
-                              strcmp(value, "true") == 0);
+        out->allow_without |=
+            wire_str_is(c->name, WITHOUT) && wire_str_is(c->value, "true");
     }
-    return true;
+    return NULL;
 }
 
 /* Reads them from the first broker. All brokers should have the same values. */
 static bool read_settings(const struct cli *cli, struct settings *out,
                           int *status)
 {
-    rd_kafka_t *rk = client_admin(cli);
-    const struct rd_kafka_metadata *m =
-        rk == NULL ? NULL : client_metadata(cli, rk, status);
-    bool done = false;
+    const struct rd_kafka_metadata *m = client_metadata(cli, status);
+    const char *problem = "no broker is listed";
+    struct arena arena = {0};
     memset(out, 0, sizeof *out);
-    if (m != NULL && m->broker_cnt > 0) {
-        char id[16];
-        struct client_call call;
-        snprintf(id, sizeof id, "%d", gateway_first_broker(m));
-        rd_kafka_ConfigResource_t *resource =
-            rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, id);
-        /* selects only these keys; the values are ignored */
-        rd_kafka_ConfigResource_set_config(resource, SUPER, "");
-        rd_kafka_ConfigResource_set_config(resource, WITHOUT, "");
-        rd_kafka_event_t *event =
-            client_call(cli, rk, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS,
-                        send_describe, &resource, &call, status);
-        done = event != NULL && take_settings(cli, event, out, status);
-        client_call_end(&call);
-        rd_kafka_ConfigResource_destroy(resource);
+    for (int i = 0; m != NULL && problem != NULL && i < m->broker_cnt; i++) {
+        problem = take_settings(cli, &m->brokers[i], &arena, out);
     }
-    if (m != NULL) {
-        rd_kafka_metadata_destroy(m);
+    if (m != NULL && problem != NULL) {
+        *status = cli_fail(
+            cli, client_timeout_ms(cli) > 1 ? EXIT_FAILED : EXIT_TIMED_OUT,
+            "Cannot read " SUPER " from the broker's configuration: %s.",
+            problem);
     }
-    client_free(rk);
-    return done;
+    arena_free(&arena);
+    client_metadata_free(m);
+    return problem == NULL;
 }
 
 static void add_acl(void *arg, const struct acl *acl)
@@ -610,7 +596,7 @@ int acl_test_run(struct cli *cli)
 {
     struct arena arena = {0};
     struct describe_acls_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int status;
     const struct acl acl = read_acl(cli, &arena);
     if (acl.pattern != ACL_LITERAL || acl.operation == ACL_ALL) {
@@ -624,7 +610,7 @@ int acl_test_run(struct cli *cli)
                                        response.error_message)
                      : decide(cli, &acl, &arena, &response);
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     arena_free(&arena);
     return status;
 }

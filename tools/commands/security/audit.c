@@ -3,9 +3,8 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "schema/apis.h"
 #include "schema/describe_audit.h"
-#include "tools/client/admin_call.h"
+#include "tools/client/request.h"
 #include "tools/cli/output.h"
 #include "tools/query/where.h"
 
@@ -76,7 +75,7 @@ int audit_run(struct cli *cli)
     const struct describe_audit_request request = {
         .since_ms = where_since(cli, "since", 0)};
     struct describe_audit_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int status;
     cli_output(cli);
     if (admin_call(cli, API_DESCRIBE_AUDIT, 0,
@@ -95,6 +94,6 @@ int audit_run(struct cli *cli)
             json_decref(rows);
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return status;
 }

@@ -1,4 +1,4 @@
-/* librdkafka does not support these requests, so they use wire_call. */
+/* librdkafka does not support these requests, so they use client_request. */
 #include "tools/commands/security/quota_command.h"
 
 #include <math.h>
@@ -7,9 +7,8 @@
 
 #include "config/keys.h"
 #include "schema/alter_client_quotas.h"
-#include "schema/apis.h"
 #include "schema/describe_client_quotas.h"
-#include "tools/client/admin_call.h"
+#include "tools/client/request.h"
 #include "tools/cli/output.h"
 
 #define VERSION 1
@@ -76,7 +75,7 @@ static void check_names(const struct cli *cli)
 
 /* ---- requests ------------------------------------------------------------ */
 static bool call(const struct cli *cli, int16_t api, const void *request,
-                 struct admin_answer *answer, void *response, int *status)
+                 struct arena *answer, void *response, int *status)
 {
     return admin_call(cli, api, VERSION,
                       api == API_DESCRIBE_CLIENT_QUOTAS
@@ -143,8 +142,7 @@ static void print_quotas(const struct cli *cli,
 
 /* Describes the quotas of the entity in the options. Unless `strict`, includes
  * entities with further components. Otherwise as admin_call. */
-static bool describe(const struct cli *cli, bool strict,
-                     struct admin_answer *answer,
+static bool describe(const struct cli *cli, bool strict, struct arena *answer,
                      struct describe_client_quotas_response *response,
                      int *status)
 {
@@ -170,7 +168,7 @@ static bool describe(const struct cli *cli, bool strict,
 int quota_get_run(struct cli *cli)
 {
     struct describe_client_quotas_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int status;
     check_names(cli);
     cli_output(cli);
@@ -183,7 +181,7 @@ int quota_get_run(struct cli *cli)
             print_quotas(cli, &response);
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return status;
 }
 
@@ -239,7 +237,7 @@ static int check_unset(const struct cli *cli,
                        bool idle[KEYS_MAX])
 {
     struct describe_client_quotas_response before;
-    struct admin_answer answer;
+    struct arena answer;
     int status = EXIT_DONE;
     if (!cli_has(cli, "unset")) {
         return EXIT_DONE;
@@ -255,7 +253,7 @@ static int check_unset(const struct cli *cli,
                               key);
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return status;
 }
 
@@ -296,7 +294,7 @@ int quota_set_run(struct cli *cli)
         .n_entries = 1,
         .validate_only = cli_has(cli, "dry-run")};
     struct alter_client_quotas_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int status;
     check_names(cli);
     /* ACL syntax: such a quota would match no user, but may still be removed */
@@ -345,6 +343,6 @@ int quota_set_run(struct cli *cli)
             print_changed(cli, &entry, idle);
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return status;
 }

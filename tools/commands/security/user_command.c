@@ -10,10 +10,8 @@
 
 #include "auth/scram.h"
 #include "schema/alter_user_scram_credentials.h"
-#include "schema/apis.h"
 #include "schema/describe_user_scram_credentials.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/cli/input.h"
 #include "tools/cli/output.h"
 #include "tools/query/permissions.h"
@@ -150,7 +148,7 @@ static int change(const struct cli *cli,
                   const struct alter_user_scram_credentials_request *request)
 {
     struct alter_user_scram_credentials_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int status;
     if (admin_call(cli, API_ALTER_USER_SCRAM_CREDENTIALS, 0, NOT_CHANGED,
                    request, &answer, &response, &status)) {
@@ -162,7 +160,7 @@ static int change(const struct cli *cli,
             }
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return status;
 }
 
@@ -244,7 +242,7 @@ int user_list_run(struct cli *cli)
 {
     const struct describe_user_scram_credentials_request all = {.n_users = -1};
     struct describe_user_scram_credentials_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int status;
     cli_output(cli);
     if (admin_call(cli, API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0,
@@ -263,7 +261,7 @@ int user_list_run(struct cli *cli)
             json_decref(rows);
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return status;
 }
 
@@ -278,7 +276,7 @@ static int find_user(const struct cli *cli, const char *name,
     const struct describe_user_scram_credentials_request one = {.users = &user,
                                                                 .n_users = 1};
     struct describe_user_scram_credentials_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int n = -1;
     if (admin_call(cli, API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, NOT_CHANGED,
                    &one, &answer, &response, status)) {
@@ -300,7 +298,7 @@ static int find_user(const struct cli *cli, const char *name,
             }
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return n;
 }
 

@@ -5,24 +5,20 @@
 
 #include "base/arena.h"
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/list_groups.h"
 #include "schema/metadata.h"
-#include "tools/client/client.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define METADATA_VERSION 12
 #define GROUPS_VERSION 3
 
 struct answer {
     struct arena arena;
-    void *frame;
     struct metadata_response metadata;
 };
 
 static void answer_free(struct answer *a)
 {
-    mem_free(a->frame);
     arena_free(&a->arena);
 }
 
@@ -31,25 +27,21 @@ static void answer_free(struct answer *a)
 static bool fetch_metadata(const struct cli *cli, bool topics, struct answer *a,
                            int *status)
 {
-    char why[512];
     struct metadata_request request;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = client_timeout_ms(cli),
-                                   .api = API_METADATA,
-                                   .version = METADATA_VERSION};
+    const struct client_request call = {
+        .cli = cli, .api = API_METADATA, .version = METADATA_VERSION};
     metadata_request_init(&request);
     request.n_topics = topics ? -1 : 0; /* all of them */
     request.allow_auto_topic_creation = false;
-    arena_init(&a->arena, WIRE_CALL_ANSWER_MAX);
+    arena_init(&a->arena, 0);
     *status = EXIT_DONE;
-    if (wire_call(&call, &request, &a->arena, &a->metadata, &a->frame, why,
-                  sizeof why)) {
+    if (client_request(&call, &request, &a->arena, &a->metadata)) {
         return true;
     }
     *status = cli_fail(
         cli, EXIT_FAILED,
-        "No broker responds (%s). Check -b or FLOTILLA_BOOTSTRAP_SERVER.", why);
+        "No broker responds (%s). Check -b or FLOTILLA_BOOTSTRAP_SERVER.",
+        client_why());
     answer_free(a);
     return false;
 }
@@ -88,28 +80,23 @@ int names_of_topics(const struct cli *cli)
 static void print_groups(const struct cli *cli,
                          const struct metadata_response_broker *b)
 {
-    char address[300], why[512];
-    struct arena arena;
-    void *frame;
+    char address[300];
+    struct arena arena = {0};
     struct list_groups_request request;
     struct list_groups_response response;
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = address,
-                                   .timeout_ms = client_timeout_ms(cli),
-                                   .api = API_LIST_GROUPS,
-                                   .version = GROUPS_VERSION};
+    const struct client_request call = {.cli = cli,
+                                        .address = address,
+                                        .api = API_LIST_GROUPS,
+                                        .version = GROUPS_VERSION};
     bool v6 = memchr(b->host.p, ':', (size_t)b->host.n) != NULL;
     snprintf(address, sizeof address, "%s%.*s%s:%d", v6 ? "[" : "",
              (int)b->host.n, b->host.p, v6 ? "]" : "", (int)b->port);
     list_groups_request_init(&request);
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    if (wire_call(&call, &request, &arena, &response, &frame, why,
-                  sizeof why)) {
+    if (client_request(&call, &request, &arena, &response)) {
         for (int32_t i = 0; i < response.n_groups; i++) {
             print_name(response.groups[i].group_id);
         }
     }
-    mem_free(frame);
     arena_free(&arena);
 }
 

@@ -5,12 +5,16 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/change_call.h"
-#include "tools/client/client_call.h"
+#include "schema/create_topics.h"
+#include "schema/delete_topics.h"
+#include "schema/describe_configs.h"
+#include "tools/client/metadata.h"
+#include "tools/client/request.h"
+#include "tools/client/quorum_check.h"
 #include "tools/commands/config/config_verbs.h"
 #include "tools/cli/output.h"
 #include "tools/commands/cluster/unreachable_brokers.h"
+#include "tools/query/configs.h"
 #include "tools/query/topic_match.h"
 #include "tools/commands/cluster/two_replicas.h"
 #include "tools/commands/topic/topic_sizes.h"
@@ -36,22 +40,27 @@ const struct cli_option topic_create_options[] = {
     CLI_WAIT_OPTION,
     {0}};
 
-static rd_kafka_NewTopic_t *new_topic(const struct cli *cli)
+static struct create_topics_request_topic new_topic(const struct cli *cli,
+                                                    struct arena *arena)
 {
-    char why[256];
-    const char *name = cli_argument(cli, 0);
-    int partitions = (int)cli_number(cli, "partitions", -1, 1, 100000);
-    int replicas = (int)cli_number(cli, "replicas", -1, 1, 9);
-    rd_kafka_NewTopic_t *topic =
-        rd_kafka_NewTopic_new(name, partitions, replicas, why, sizeof why);
-    if (topic == NULL) {
-        cli_usage(cli, "Cannot create topic %s: %s.", name, why);
+    struct create_topics_request_topic topic = {
+        .name = wire_str_of(cli_argument(cli, 0)),
+        .num_partitions = (int32_t)cli_number(cli, "partitions", -1, 1, 100000),
+        .replication_factor = (int16_t)cli_number(cli, "replicas", -1, 1, 9)};
+    while (cli_value_at(cli, "config", topic.n_configs) != NULL) {
+        topic.n_configs++;
     }
-    const char *text;
-    for (int i = 0; (text = cli_value_at(cli, "config", i)) != NULL; i++) {
+    topic.configs =
+        arena_array(arena, (size_t)topic.n_configs, sizeof *topic.configs);
+    for (int i = 0; i < topic.n_configs; i++) {
         char key[256];
-        const char *value = cli_key_value(cli, "config", text, key, sizeof key);
-        rd_kafka_NewTopic_set_config(topic, key, value);
+        topic.configs[i].value = wire_str_of(cli_key_value(
+            cli, "config", cli_value_at(cli, "config", i), key, sizeof key));
+        if (topic.configs[i].value.n > INT16_MAX) {
+            cli_usage(cli, "--config %s: the value is longer than %d bytes.",
+                      key, INT16_MAX);
+        }
+        topic.configs[i].name = wire_str_of(arena_strdup(arena, key));
     }
     return topic;
 }
@@ -81,56 +90,54 @@ static int print_created(const struct cli *cli, bool existed)
     return EXIT_DONE;
 }
 
-static void send_create(const struct cli *cli, rd_kafka_t *rk,
-                        const void *wanted, const struct client_call *call)
+static int create(const struct cli *cli,
+                  struct create_topics_request_topic *topic,
+                  struct arena *arena)
 {
-    char why[256];
-    rd_kafka_NewTopic_t *topic = (rd_kafka_NewTopic_t *)(uintptr_t)wanted;
-    rd_kafka_AdminOptions_set_validate_only(
-        call->options, cli_has(cli, "dry-run"), why, sizeof why);
-    rd_kafka_CreateTopics(rk, &topic, 1, call->options, call->queue);
-}
-
-static int created(const struct cli *cli, const struct client_call *call)
-{
-    size_t n;
-    const rd_kafka_topic_result_t **results =
-        rd_kafka_CreateTopics_result_topics(
-            rd_kafka_event_CreateTopics_result(call->event), &n);
-    rd_kafka_resp_err_t err = rd_kafka_topic_result_error(results[0]);
-    if (err == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS && call->again) {
+    int status;
+    const char *name = cli_argument(cli, 0);
+    bool was_absent = client_topic_is_absent(cli, name);
+    const struct client_request call = {.cli = cli,
+                                        .api = API_CREATE_TOPICS,
+                                        .version = 4,
+                                        .or_older = true,
+                                        .patient = true};
+    const struct create_topics_request in = {
+        .topics = topic,
+        .n_topics = 1,
+        .timeout_ms = client_timeout_ms(cli),
+        .validate_only = cli_has(cli, "dry-run")};
+    struct create_topics_response out;
+    if (!client_change(&call, &in, arena, &out, &status)) {
+        return status;
+    }
+    if (out.n_topics != 1) {
+        return change_timed_out(cli, name);
+    }
+    bool exists = out.topics->error_code == KAFKA_TOPIC_ALREADY_EXISTS;
+    if (out.topics->error_code == KAFKA_NONE ||
+        (exists && was_absent && client_lost_response())) {
         return print_created(cli, false);
     }
-    if (err == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS &&
-        cli_has(cli, "if-not-exists")) {
+    if (exists && cli_has(cli, "if-not-exists")) {
         return print_created(cli, true);
     }
-    if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        char what[300];
-        snprintf(what, sizeof what, "Topic %s was not created",
-                 cli_argument(cli, 0));
-        return change_fail(cli, err, cli_argument(cli, 0), what,
-                           rd_kafka_topic_result_error_string(results[0]));
-    }
-    return print_created(cli, false);
+    return change_fail(
+        cli, out.topics->error_code, name,
+        arena_printf(arena, "Topic %.270s was not created", name),
+        out.topics->error_message);
 }
 
 int topic_create_run(struct cli *cli)
 {
-    rd_kafka_NewTopic_t *topic = new_topic(cli);
+    int status;
+    struct arena arena = {0};
+    struct create_topics_request_topic topic = new_topic(cli, &arena);
     cli_output(cli);
-    rd_kafka_t *rk = client_admin(cli);
-    int status = EXIT_FAILED;
-    if (rk != NULL && client_reach(cli, rk, &status)) {
-        struct client_call call;
-        if (client_call(cli, rk, RD_KAFKA_ADMIN_OP_CREATETOPICS, send_create,
-                        topic, &call, &status) != NULL) {
-            status = created(cli, &call);
-        }
-        client_call_end(&call);
+    if (client_meet(cli, &status)) {
+        status = create(cli, &topic, &arena);
     }
-    client_free(rk);
-    rd_kafka_NewTopic_destroy(topic);
+    arena_free(&arena);
     return status;
 }
 
@@ -183,9 +190,7 @@ int topic_list_run(struct cli *cli)
     if (cli_has(cli, "deleted")) {
         return topic_list_deleted(cli);
     }
-    rd_kafka_t *rk = client_admin(cli);
-    const struct rd_kafka_metadata *m =
-        rk != NULL ? client_metadata(cli, rk, &status) : NULL;
+    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
     if (m != NULL) {
         json_t *rows = json_array();
         json_decref(unreachable_brokers_report(cli, m));
@@ -206,9 +211,8 @@ int topic_list_run(struct cli *cli)
         }
         json_decref(sizes);
         json_decref(rows);
-        rd_kafka_metadata_destroy(m);
+        client_metadata_free(m);
     }
-    client_free(rk);
     return status;
 }
 
@@ -256,7 +260,6 @@ struct batch {
 
 /* The offset `place` of every partition, in the order of the batch. */
 static rd_kafka_topic_partition_list_t *offsets_of(const struct cli *cli,
-                                                   rd_kafka_t *rk,
                                                    const struct batch *batch,
                                                    int64_t place)
 {
@@ -269,68 +272,52 @@ static rd_kafka_topic_partition_list_t *offsets_of(const struct cli *cli,
                                               t->partitions[i].id);
         }
     }
-    (void)where_ask(cli, rk, place, list, false);
+    (void)where_ask(cli, NULL, place, list, false);
     return list;
 }
 
-static json_t *config_rows(const struct cli *cli,
-                           const rd_kafka_ConfigResource_t *resource)
+static json_t *config_rows(
+    const struct cli *cli,
+    const struct describe_configs_response_result *result)
 {
-    size_t n_entries;
     json_t *rows = json_array();
-    const rd_kafka_ConfigEntry_t **entries =
-        rd_kafka_ConfigResource_configs(resource, &n_entries);
-    for (size_t i = 0; i < n_entries; i++) {
-        rd_kafka_ConfigSource_t source =
-            rd_kafka_ConfigEntry_source(entries[i]);
-        if (source != RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG &&
-            !cli_has(cli, "all")) {
-            continue;
+    for (int i = 0; i < result->n_configs; i++) {
+        const struct describe_configs_response_config *c = &result->configs[i];
+        if (c->config_source == RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG ||
+            cli_has(cli, "all")) {
+            json_array_append_new(
+                rows,
+                json_pack("{s:o, s:o, s:s}", "key",
+                          output_bytes(c->name.p, (size_t)c->name.n), "value",
+                          c->value.n < 0
+                              ? json_null()
+                              : output_bytes(c->value.p, (size_t)c->value.n),
+                          "source", config_source_name(c->config_source)));
         }
-        json_array_append_new(
-            rows, json_pack("{s:s, s:o, s:s}", "key",
-                            rd_kafka_ConfigEntry_name(entries[i]), "value",
-                            output_text(rd_kafka_ConfigEntry_value(entries[i])),
-                            "source", config_source_name((int)source)));
     }
     return rows;
 }
 
-static void send_describe(const struct cli *cli, rd_kafka_t *rk,
-                          const void *wanted, const struct client_call *call)
-{
-    const struct batch *batch = wanted;
-    rd_kafka_ConfigResource_t *resources[BATCH_MAX];
-    (void)cli;
-    for (int i = 0; i < batch->n; i++) {
-        resources[i] = rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC,
-                                                   batch->topics[i].topic);
-    }
-    rd_kafka_DescribeConfigs(rk, resources, (size_t)batch->n, call->options,
-                             call->queue);
-    rd_kafka_ConfigResource_destroy_array(resources, (size_t)batch->n);
-}
-
 /* The rows of each topic, by its name. */
-static json_t *describe_configs(const struct cli *cli, rd_kafka_t *rk,
+static json_t *describe_configs(const struct cli *cli,
                                 const struct batch *batch, int *status)
 {
-    struct client_call call;
+    const char *names[BATCH_MAX];
+    struct arena arena;
+    struct describe_configs_response out;
     json_t *configs = NULL;
-    if (client_call(cli, rk, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS, send_describe,
-                    batch, &call, status) != NULL) {
-        size_t n;
-        const rd_kafka_ConfigResource_t **resources =
-            rd_kafka_DescribeConfigs_result_resources(
-                rd_kafka_event_DescribeConfigs_result(call.event), &n);
+    for (int i = 0; i < batch->n; i++) {
+        names[i] = batch->topics[i].topic;
+    }
+    if (configs_of_topics(cli, names, batch->n, NULL, &arena, &out, status)) {
         configs = json_object();
-        for (size_t i = 0; i < n; i++) {
-            json_object_set_new(configs,
-                                rd_kafka_ConfigResource_name(resources[i]),
-                                config_rows(cli, resources[i]));
+        for (int i = 0; i < out.n_results; i++) {
+            struct wire_str name = out.results[i].resource_name;
+            json_object_setn_new(configs, name.p, (size_t)name.n,
+                                 config_rows(cli, &out.results[i]));
         }
     }
-    client_call_end(&call);
+    arena_free(&arena);
     return configs;
 }
 
@@ -378,18 +365,18 @@ static void print_description(const struct cli *cli, json_t *topic)
     }
 }
 
-static int describe_batch(const struct cli *cli, rd_kafka_t *rk,
-                          const struct batch *batch, bool first)
+static int describe_batch(const struct cli *cli, const struct batch *batch,
+                          bool first)
 {
     int status, at = 0;
-    json_t *configs = describe_configs(cli, rk, batch, &status);
+    json_t *configs = describe_configs(cli, batch, &status);
     if (configs == NULL) {
         return status;
     }
     rd_kafka_topic_partition_list_t *starts =
-        offsets_of(cli, rk, batch, RD_KAFKA_OFFSET_BEGINNING);
+        offsets_of(cli, batch, RD_KAFKA_OFFSET_BEGINNING);
     rd_kafka_topic_partition_list_t *ends =
-        offsets_of(cli, rk, batch, RD_KAFKA_OFFSET_END);
+        offsets_of(cli, batch, RD_KAFKA_OFFSET_END);
     json_t *sizes =
         topic_sizes_request(cli, batch->cluster, batch->topics, batch->n);
     json_t *mirrors = links_of_topics(cli, batch->topics, batch->n);
@@ -423,8 +410,7 @@ static int describe_batch(const struct cli *cli, rd_kafka_t *rk,
     return EXIT_DONE;
 }
 
-static int describe(const struct cli *cli, rd_kafka_t *rk,
-                    const struct rd_kafka_metadata *m)
+static int describe(const struct cli *cli, const struct rd_kafka_metadata *m)
 {
     const char *name = cli_argument(cli, 0); /* NULL: all */
     const struct rd_kafka_metadata_topic *topics =
@@ -440,7 +426,7 @@ static int describe(const struct cli *cli, rd_kafka_t *rk,
     for (int i = 0; i < n && status == EXIT_DONE; i += BATCH_MAX) {
         const struct batch batch = {topics + i,
                                     n - i < BATCH_MAX ? n - i : BATCH_MAX, m};
-        status = describe_batch(cli, rk, &batch, i == 0);
+        status = describe_batch(cli, &batch, i == 0);
         status = status != EXIT_DONE && i > 0 ? EXIT_PARTLY : status;
     }
     return status;
@@ -451,14 +437,11 @@ int topic_describe_run(struct cli *cli)
     int status = EXIT_FAILED;
     cli_one_argument_or(cli, "every-topic");
     cli_output(cli);
-    rd_kafka_t *rk = client_admin(cli);
-    const struct rd_kafka_metadata *m =
-        rk != NULL ? client_metadata(cli, rk, &status) : NULL;
+    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
     if (m != NULL) {
-        status = describe(cli, rk, m);
-        rd_kafka_metadata_destroy(m);
+        status = describe(cli, m);
+        client_metadata_free(m);
     }
-    client_free(rk);
     return status;
 }
 
@@ -474,59 +457,83 @@ const struct cli_option topic_delete_options[] = {
     CLI_WAIT_OPTION,
     {0}};
 
-static int report_deleted(const struct cli *cli, const struct client_call *call,
-                          json_t *rows)
+/* By id if it has one, so that a retry cannot delete a successor. */
+static struct delete_topics_request_topic to_delete(
+    const struct metadata_response *m, const char *name)
 {
-    size_t n;
-    const rd_kafka_topic_result_t **results =
-        rd_kafka_DeleteTopics_result_topics(
-            rd_kafka_event_DeleteTopics_result(call->event), &n);
-    int status = EXIT_DONE;
-    size_t failed = 0;
-    for (size_t i = 0; i < n; i++) {
-        const char *name = rd_kafka_topic_result_name(results[i]);
-        rd_kafka_resp_err_t err = rd_kafka_topic_result_error(results[i]);
-        if (err == RD_KAFKA_RESP_ERR_NO_ERROR ||
-            (err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART && call->again)) {
-            output_deleted(rows, "topic", name, true);
-            continue;
+    for (int i = 0; i < m->n_topics; i++) {
+        if (wire_str_is(m->topics[i].name, name) &&
+            !uuid_is_zero(&m->topics[i].topic_id)) {
+            return (struct delete_topics_request_topic){WIRE_NULL_STR,
+                                                        m->topics[i].topic_id};
         }
-        char what[300];
-        snprintf(what, sizeof what, "Topic %s was not deleted", name);
-        status =
-            err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART
-                ? client_no_topic(cli, name)
-                : change_fail(cli, err, name, what,
-                              rd_kafka_topic_result_error_string(results[i]));
-        failed++;
     }
+    return (struct delete_topics_request_topic){.name = wire_str_of(name)};
+}
+
+static int report_deleted(const struct cli *cli, const char *name,
+                          const struct uuid *id,
+                          const struct delete_topics_response *out, bool resent)
+{
+    char what[300];
+    snprintf(what, sizeof what, "Topic %s was not deleted", name);
+    for (int i = 0; i < out->n_responses; i++) {
+        const struct delete_topics_response_response *r = &out->responses[i];
+        bool gone = r->error_code == KAFKA_UNKNOWN_TOPIC_ID ||
+                    r->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        if (wire_str_is(r->name, name) ||
+            (!uuid_is_zero(id) && uuid_equal(id, &r->topic_id))) {
+            return r->error_code == KAFKA_NONE || (gone && resent) ? EXIT_DONE
+                   : gone ? client_no_topic(cli, name)
+                          : change_fail(cli, r->error_code, name, what,
+                                        r->error_message);
+        }
+    }
+    return change_timed_out(cli, name);
+}
+
+static int delete_topics(const struct cli *cli, json_t *rows)
+{
+    int status, failed = 0, n = cli_n_arguments(cli);
+    const struct rd_kafka_metadata *m =
+        quorum_require(cli, &status) ? client_metadata(cli, &status) : NULL;
+    if (m == NULL) {
+        return status;
+    }
+    struct arena a = {0};
+    const struct client_request call = {.cli = cli,
+                                        .api = API_DELETE_TOPICS,
+                                        .version = 6,
+                                        .or_older = true,
+                                        .patient = true};
+    const struct delete_topics_request in = {
+        .topics = arena_array(&a, (size_t)n, sizeof *in.topics),
+        .n_topics = n,
+        .topic_names = arena_array(&a, (size_t)n, sizeof *in.topic_names),
+        .n_topic_names = n,
+        .timeout_ms = client_timeout_ms(cli)};
+    struct delete_topics_response out;
+    for (int i = 0; i < n; i++) {
+        in.topic_names[i] = wire_str_of(cli_argument(cli, i));
+        in.topics[i] =
+            to_delete(client_metadata_response(m), cli_argument(cli, i));
+    }
+    bool responded = client_change(&call, &in, &a, &out, &status);
+    bool resent = client_lost_response();
+    for (int i = 0; responded && i < n; i++) {
+        const char *name = cli_argument(cli, i);
+        int one =
+            report_deleted(cli, name, &in.topics[i].topic_id, &out, resent);
+        if (one == EXIT_DONE) {
+            output_deleted(rows, "topic", name, true);
+        } else {
+            status = one;
+            failed++;
+        }
+    }
+    arena_free(&a);
+    client_metadata_free(m);
     return failed > 0 && failed < n ? EXIT_PARTLY : status;
-}
-
-static void send_delete(const struct cli *cli, rd_kafka_t *rk,
-                        const void *wanted, const struct client_call *call)
-{
-    size_t n = (size_t)cli_n_arguments(cli);
-    rd_kafka_DeleteTopic_t **topics = mem_alloc(n * sizeof *topics);
-    for (size_t i = 0; i < n; i++) {
-        topics[i] = rd_kafka_DeleteTopic_new(cli_argument(cli, (int)i));
-    }
-    (void)wanted;
-    rd_kafka_DeleteTopics(rk, topics, n, call->options, call->queue);
-    rd_kafka_DeleteTopic_destroy_array(topics, n);
-    mem_free(topics);
-}
-
-static int delete_topics(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
-{
-    struct client_call call;
-    int status;
-    if (client_call(cli, rk, RD_KAFKA_ADMIN_OP_DELETETOPICS, send_delete, NULL,
-                    &call, &status) != NULL) {
-        status = report_deleted(cli, &call, rows);
-    }
-    client_call_end(&call);
-    return status;
 }
 
 static bool deleting_is_off(const struct cli *cli,
@@ -544,11 +551,11 @@ static bool deleting_is_off(const struct cli *cli,
     return false;
 }
 
-static int dry_delete(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
+static int dry_delete(const struct cli *cli, json_t *rows)
 {
     int status;
     int failed = 0;
-    const struct rd_kafka_metadata *m = client_metadata(cli, rk, &status);
+    const struct rd_kafka_metadata *m = client_metadata(cli, &status);
     if (m == NULL) {
         return status;
     }
@@ -572,7 +579,7 @@ static int dry_delete(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
             output_deleted(rows, "topic", name, false);
         }
     }
-    rd_kafka_metadata_destroy(m);
+    client_metadata_free(m);
     return failed > 0 && failed < cli_n_arguments(cli) ? EXIT_PARTLY : status;
 }
 

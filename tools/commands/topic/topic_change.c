@@ -2,8 +2,10 @@
 
 #include <stdio.h>
 
-#include "tools/client/change_call.h"
-#include "tools/client/client_call.h"
+#include "schema/create_partitions.h"
+#include "schema/delete_records.h"
+#include "tools/client/metadata.h"
+#include "tools/client/request.h"
 #include "tools/cli/output.h"
 #include "tools/client/quorum_check.h"
 #include "tools/query/where.h"
@@ -22,18 +24,16 @@ const char topic_add_partitions_more[] =
     "Example:\n"
     "  flotilla topic add-partitions orders --to 12\n";
 
-static int partitions_of(const struct cli *cli, rd_kafka_t *rk, int *status)
+static int partitions_of(const struct cli *cli, int *status)
 {
-    const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
+    const struct rd_kafka_metadata *m = client_metadata(cli, status);
     const struct rd_kafka_metadata_topic *t =
         m == NULL ? NULL : client_find_topic(m, cli_argument(cli, 0));
     int n = t == NULL ? 0 : t->partition_cnt;
     if (m != NULL && t == NULL) {
         *status = client_no_topic(cli, cli_argument(cli, 0));
     }
-    if (m != NULL) {
-        rd_kafka_metadata_destroy(m);
-    }
+    client_metadata_free(m);
     return n;
 }
 
@@ -53,46 +53,39 @@ static int print_added(const struct cli *cli, int before, int after)
     return EXIT_DONE;
 }
 
-static void send_add(const struct cli *cli, rd_kafka_t *rk, const void *after,
-                     const struct client_call *call)
+static int add_partitions(const struct cli *cli, int before, int after)
 {
-    char why[256];
-    rd_kafka_NewPartitions_t *wanted = rd_kafka_NewPartitions_new(
-        cli_argument(cli, 0), (size_t) * (const int *)after, why, sizeof why);
-    if (wanted == NULL) {
-        cli_usage(cli, "Cannot add partitions to topic %s: %s.",
-                  cli_argument(cli, 0), why);
-    }
-    rd_kafka_AdminOptions_set_validate_only(
-        call->options, cli_has(cli, "dry-run"), why, sizeof why);
-    rd_kafka_CreatePartitions(rk, &wanted, 1, call->options, call->queue);
-    rd_kafka_NewPartitions_destroy(wanted);
-}
-
-static int add_partitions(const struct cli *cli, rd_kafka_t *rk, int before,
-                          int after)
-{
-    struct client_call call;
+    const struct client_request call = {.cli = cli,
+                                        .api = API_CREATE_PARTITIONS,
+                                        .version = 1,
+                                        .or_older = true,
+                                        .patient = true};
+    struct create_partitions_request_topic topic = {
+        .name = wire_str_of(cli_argument(cli, 0)),
+        .count = after,
+        .n_assignments = -1};
+    const struct create_partitions_request in = {
+        .topics = &topic,
+        .n_topics = 1,
+        .timeout_ms = client_timeout_ms(cli),
+        .validate_only = cli_has(cli, "dry-run")};
+    struct create_partitions_response out;
+    struct arena arena = {0};
     int status;
-    rd_kafka_event_t *event =
-        client_call(cli, rk, RD_KAFKA_ADMIN_OP_CREATEPARTITIONS, send_add,
-                    &after, &call, &status);
-    if (event != NULL) {
-        size_t n;
-        const rd_kafka_topic_result_t *r =
-            rd_kafka_CreatePartitions_result_topics(
-                rd_kafka_event_CreatePartitions_result(event), &n)[0];
-        rd_kafka_resp_err_t err = rd_kafka_topic_result_error(r);
-        int now;
-        bool done = err == RD_KAFKA_RESP_ERR_NO_ERROR ||
-                    (err == RD_KAFKA_RESP_ERR_INVALID_PARTITIONS &&
-                     call.again && partitions_of(cli, rk, &now) == after);
-        status = done ? print_added(cli, before, after)
-                      : change_fail(cli, err, cli_argument(cli, 0),
-                                    "No partitions were added",
-                                    rd_kafka_topic_result_error_string(r));
+    if (client_change(&call, &in, &arena, &out, &status)) {
+        struct create_partitions_response_result r = {
+            .error_code = KAFKA_REQUEST_TIMED_OUT};
+        r = out.n_results == 1 ? *out.results : r;
+        bool done = r.error_code == KAFKA_NONE ||
+                    (r.error_code == KAFKA_INVALID_PARTITIONS &&
+                     client_lost_response() && before < after &&
+                     partitions_of(cli, &status) == after);
+        status = done
+                     ? print_added(cli, before, after)
+                     : change_fail(cli, r.error_code, cli_argument(cli, 0),
+                                   "No partitions were added", r.error_message);
     }
-    client_call_end(&call);
+    arena_free(&arena);
     return status;
 }
 
@@ -105,13 +98,11 @@ int topic_add_partitions_run(struct cli *cli)
         cli_usage(cli, "Specify exactly one of --by and --to.");
     }
     cli_output(cli);
-    rd_kafka_t *rk = client_admin(cli);
-    int before = rk == NULL ? 0 : partitions_of(cli, rk, &status);
+    int before = partitions_of(cli, &status);
     if (before > 0) {
-        status = add_partitions(cli, rk, before,
-                                to > 0 ? (int)to : before + (int)by);
+        status =
+            add_partitions(cli, before, to > 0 ? (int)to : before + (int)by);
     }
-    client_free(rk);
     return status;
 }
 
@@ -131,7 +122,6 @@ const char topic_trim_more[] = WHERE_TIMES WHERE_OFFSETS
     "  flotilla topic trim orders --before @-1d --dry-run\n"
     "  flotilla topic trim orders --before @2026-11-21T13:30 --yes\n";
 
-#define AGAIN_MS 200
 #define NO_LEADER RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE
 
 /* What is asked for: from where to where each partition's start goes. */
@@ -230,7 +220,7 @@ static int print_trimmed(const struct cli *cli,
 /* Where each partition that is not placed yet begins, and how far it is to be
  * trimmed. That is found once: asked again after a first try that was done, but
  * not answered, +N would be N more. */
-static void place(const struct cli *cli, rd_kafka_t *rk,
+static void place(const struct cli *cli,
                   rd_kafka_topic_partition_list_t *starts,
                   rd_kafka_topic_partition_list_t *list)
 {
@@ -246,8 +236,8 @@ static void place(const struct cli *cli, rd_kafka_t *rk,
     rd_kafka_topic_partition_list_t *ends =
         rd_kafka_topic_partition_list_copy(begins);
     if (begins->cnt > 0) {
-        where_place(cli, rk, beginning, begins, false);
-        where_place(cli, rk, where_option(cli, "before", ""), ends, false);
+        where_place(cli, NULL, beginning, begins, false);
+        where_place(cli, NULL, where_option(cli, "before", ""), ends, false);
     }
     for (int i = 0, k = 0; k < ends->cnt; i++) {
         if (starts->elems[i].err == RD_KAFKA_RESP_ERR_NO_ERROR) {
@@ -267,77 +257,48 @@ static void place(const struct cli *cli, rd_kafka_t *rk,
 
 #define LEADER_MS 5000 /* one that needs longer is not well */
 
-static void send_trim(const struct cli *cli, rd_kafka_t *rk, const void *list,
-                      const struct client_call *call)
-{
-    char why[256];
-    int left = client_timeout_ms(cli);
-    rd_kafka_DeleteRecords_t *wanted = rd_kafka_DeleteRecords_new(list);
-    /* a leader that is silent leaves time for the one that comes after it */
-    (void)rd_kafka_AdminOptions_set_request_timeout(
-        call->options, left < LEADER_MS ? left : LEADER_MS, why, sizeof why);
-    rd_kafka_DeleteRecords(rk, &wanted, 1, call->options, call->queue);
-    rd_kafka_DeleteRecords_destroy(wanted);
-}
-
 /* What a dry run asks for. Nothing lies before it, and a leader says that it is
  * out of range only when it has no other reason to refuse. */
 #define NO_OFFSET (-2)
 
-/* What the leaders said; nothing of those that somebody else leads by now. */
-static void take_trimmed(rd_kafka_topic_partition_list_t *list,
-                         rd_kafka_event_t *event, bool dry)
-{
-    const rd_kafka_topic_partition_list_t *done =
-        rd_kafka_DeleteRecords_result_offsets(
-            rd_kafka_event_DeleteRecords_result(event));
-    for (int i = 0; i < done->cnt; i++) {
-        const rd_kafka_topic_partition_t *d = &done->elems[i];
-        rd_kafka_topic_partition_t *p =
-            rd_kafka_topic_partition_list_find(list, d->topic, d->partition);
-        if (p != NULL && dry &&
-            d->err == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
-            p->err = RD_KAFKA_RESP_ERR_NO_ERROR;
-        } else if (p != NULL && !client_call_moved(d->err)) {
-            p->offset = d->offset;
-            p->err = d->err;
-        }
-    }
-}
-
 /* Those that have their place and are not trimmed yet. */
-static int trim(const struct cli *cli, rd_kafka_t *rk,
-                const rd_kafka_topic_partition_list_t *starts,
-                rd_kafka_topic_partition_list_t *list)
+static void trim(struct where_batch *b, void *arg)
 {
-    struct client_call call;
-    int status = EXIT_DONE;
-    bool dry = cli_has(cli, "dry-run");
-    rd_kafka_topic_partition_list_t *wanted =
-        rd_kafka_topic_partition_list_new(0);
-    for (int i = 0; i < list->cnt; i++) {
-        rd_kafka_topic_partition_t *p = &list->elems[i];
-        if (starts->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR ||
-            p->err != NO_LEADER) {
-            continue;
+    bool dry = cli_has(b->to.cli, "dry-run");
+    int left = client_timeout_ms(b->to.cli);
+    struct delete_records_request_topic topic = {
+        .name = wire_str_of(b->of[0]->topic),
+        .partitions =
+            arena_array(&b->arena, (size_t)b->n, sizeof *topic.partitions)};
+    const struct delete_records_request in = {&topic, 1, left};
+    struct delete_records_response out;
+    (void)arg;
+    for (int i = 0; i < b->n; i++) {
+        const rd_kafka_topic_partition_t *p = b->of[i];
+        if (p->err == NO_LEADER && p->offset != RD_KAFKA_OFFSET_INVALID) {
+            topic.partitions[topic.n_partitions++] =
+                (struct delete_records_request_partition){
+                    p->partition, dry ? NO_OFFSET : p->offset};
         }
-        rd_kafka_topic_partition_list_add(wanted, p->topic, p->partition)
-            ->offset = dry ? NO_OFFSET : p->offset;
     }
-    if (wanted->cnt > 0) {
-        rd_kafka_resp_err_t err = client_call_once(
-            cli, rk, RD_KAFKA_ADMIN_OP_DELETERECORDS, send_trim, wanted, &call);
-        if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
-            take_trimmed(list, call.event, dry);
-        } else if (!client_call_moved(err)) {
-            status = client_fail_for(cli, err, "Cannot trim topic",
-                                     wanted->elems[0].topic,
-                                     rd_kafka_event_error_string(call.event));
+    b->to.api = API_DELETE_RECORDS;
+    b->to.timeout_ms = left < LEADER_MS ? left : LEADER_MS;
+    if (topic.n_partitions == 0 ||
+        !client_request(&b->to, &in, &b->arena, &out) || out.n_topics != 1) {
+        return;
+    }
+    for (int i = 0; i < out.topics->n_partitions; i++) {
+        const struct delete_records_response_partition *d =
+            &out.topics->partitions[i];
+        rd_kafka_topic_partition_t *p =
+            where_batch_find(b, topic.name, d->partition_index);
+        if (p != NULL && dry && d->error_code == KAFKA_OFFSET_OUT_OF_RANGE) {
+            p->err = RD_KAFKA_RESP_ERR_NO_ERROR;
+        } else if (p != NULL && !client_leader_moved(d->error_code)) {
+            p->offset = d->low_watermark;
+            p->err = d->error_code;
         }
-        client_call_end(&call);
     }
-    rd_kafka_topic_partition_list_destroy(wanted);
-    return status;
 }
 
 static bool lacks_leader(const rd_kafka_topic_partition_list_t *list)
@@ -350,45 +311,28 @@ static bool lacks_leader(const rd_kafka_topic_partition_list_t *list)
     return false;
 }
 
-/* The library reads in the answer who leads now. */
-static void find_leaders(const struct cli *cli, rd_kafka_t *rk)
-{
-    const struct rd_kafka_metadata *m = NULL;
-    if (rd_kafka_metadata(rk, 1, NULL, &m, client_timeout_ms(cli)) ==
-        RD_KAFKA_RESP_ERR_NO_ERROR) {
-        rd_kafka_metadata_destroy(m);
-    }
-}
-
 /* One partition without a leader keeps no other from being trimmed: it may be
  * the full disk that has it so. It is asked for again until it has one. */
-static int trim_topic(const struct cli *cli, rd_kafka_t *rk)
+static int trim_topic(const struct cli *cli)
 {
     int status;
     rd_kafka_topic_partition_list_t *list =
-        where_partitions(cli, rk, cli_argument(cli, 0), &status);
+        where_partitions(cli, cli_argument(cli, 0), &status);
     if (list == NULL) {
         return status;
     }
     rd_kafka_topic_partition_list_sort(list, NULL, NULL);
     for (int i = 0; i < list->cnt; i++) {
         list->elems[i].err = NO_LEADER;
+        list->elems[i].offset = RD_KAFKA_OFFSET_INVALID;
     }
     rd_kafka_topic_partition_list_t *starts =
         rd_kafka_topic_partition_list_copy(list);
-    for (;;) {
-        place(cli, rk, starts, list);
-        status = trim(cli, rk, starts, list);
-        if (status != EXIT_DONE || !lacks_leader(list) ||
-            client_timeout_ms(cli) <= AGAIN_MS) {
-            break;
-        }
-        rd_kafka_poll(rk, AGAIN_MS);
-        find_leaders(cli, rk);
-    }
-    if (status == EXIT_DONE) {
-        status = print_trimmed(cli, starts, list);
-    }
+    do {
+        place(cli, starts, list);
+        where_each_leader(cli, list, trim, NULL);
+    } while (lacks_leader(list) && client_pause(cli));
+    status = print_trimmed(cli, starts, list);
     rd_kafka_topic_partition_list_destroy(starts);
     rd_kafka_topic_partition_list_destroy(list);
     return status;
@@ -413,11 +357,9 @@ int topic_trim_run(struct cli *cli)
                        cli_argument(cli, 0), cli_value(cli, "before", ""))) {
         return EXIT_REFUSED;
     }
-    rd_kafka_t *rk = client_admin(cli);
-    if (rk != NULL && client_reach(cli, rk, &status)) {
+    if (client_meet(cli, &status)) {
         quorum_shorten_wait(cli);
-        status = trim_topic(cli, rk);
+        status = trim_topic(cli);
     }
-    client_free(rk);
     return status;
 }

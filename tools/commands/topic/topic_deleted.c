@@ -4,13 +4,11 @@
 #include <time.h>
 
 #include "base/kafka_error.h"
-#include "schema/apis.h"
 #include "schema/list_deleted_topics.h"
 #include "schema/purge_topic.h"
 #include "schema/undelete_topic.h"
 #include "tools/cli/output.h"
-#include "tools/client/admin_call.h"
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 
 const struct cli_option topic_undelete_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -32,7 +30,7 @@ const char topic_delete_more[] =
     "if there is none, the deleted topics that had it.\n";
 
 struct listing {
-    struct admin_answer answer;
+    struct arena answer;
     struct list_deleted_topics_response response;
 };
 
@@ -149,7 +147,7 @@ int topic_list_deleted(const struct cli *cli)
     if (status == EXIT_DONE) {
         print_list(cli, &list.response);
     }
-    admin_answer_free(&list.answer);
+    arena_free(&list.answer);
     return status;
 }
 
@@ -196,7 +194,7 @@ static int undelete(const struct cli *cli, const char *failed,
         .validate_only = cli_has(cli, "dry-run"),
         .timeout_ms = client_timeout_ms(cli)};
     struct undelete_topic_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int status;
     if (admin_call(cli, API_UNDELETE_TOPIC, 0, failed, &request, &answer,
                    &response, &status)) {
@@ -207,7 +205,7 @@ static int undelete(const struct cli *cli, const char *failed,
                                     explain(&response));
         }
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return status;
 }
 
@@ -238,7 +236,7 @@ int topic_undelete_run(struct cli *cli)
     if (n > 0) {
         status = undelete(cli, failed, &list.response.topics[n - 1].topic_id);
     }
-    admin_answer_free(&list.answer);
+    arena_free(&list.answer);
     return status;
 }
 
@@ -252,7 +250,7 @@ static int purge_id(const struct cli *cli, const char *failed,
         .validate_only = cli_has(cli, "dry-run"),
         .timeout_ms = client_timeout_ms(cli)};
     struct purge_topic_response response;
-    struct admin_answer answer;
+    struct arena answer;
     int status;
     if (admin_call(cli, API_PURGE_TOPIC, 0, failed, &request, &answer,
                    &response, &status) &&
@@ -261,7 +259,7 @@ static int purge_id(const struct cli *cli, const char *failed,
         status = admin_rejected(cli, failed, response.error_code,
                                 response.error_message);
     }
-    admin_answer_free(&answer);
+    arena_free(&answer);
     return status;
 }
 
@@ -295,7 +293,7 @@ static int purge_name(const struct cli *cli, const char *name)
     if (status == EXIT_DONE) {
         status = purge_listed(cli, failed, &list.response);
     }
-    admin_answer_free(&list.answer);
+    arena_free(&list.answer);
     return status;
 }
 

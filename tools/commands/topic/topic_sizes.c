@@ -1,13 +1,10 @@
 /* The result maps "topic/partition" to the list of its replicas' sizes. */
 #include "tools/commands/topic/topic_sizes.h"
 
-#include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/describe_log_dirs.h"
 #include "tools/cli/quantity.h"
 #include "tools/client/address.h"
-#include "tools/client/client.h"
-#include "tools/client/wire_call.h"
+#include "tools/client/request.h"
 
 #define VERSION 4
 #define BROKER_MS 1000 /* a hung broker must not hold up the listing */
@@ -38,27 +35,24 @@ static void add_broker(const struct cli *cli,
                        const struct describe_log_dirs_request *request,
                        json_t *sizes)
 {
-    char address[ADDRESS_TEXT_SIZE], why[256];
-    void *frame = NULL;
-    struct arena arena;
+    char address[ADDRESS_TEXT_SIZE];
+    struct arena arena = {0};
     struct describe_log_dirs_response response;
     int left_ms = client_timeout_ms(cli);
-    const struct wire_call call = {
+    const struct client_request call = {
         .cli = cli,
-        .addresses = address,
+        .address = address,
         .timeout_ms = left_ms < BROKER_MS ? left_ms : BROKER_MS,
         .api = API_DESCRIBE_LOG_DIRS,
         .version = VERSION};
     address_write(broker->host, broker->port, address);
-    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
-    if (wire_call(&call, request, &arena, &response, &frame, why, sizeof why)) {
+    if (client_request(&call, request, &arena, &response)) {
         for (int d = 0; d < response.n_results; d++) {
             for (int t = 0; t < response.results[d].n_topics; t++) {
                 add_topic(sizes, &response.results[d].topics[t]);
             }
         }
     }
-    mem_free(frame);
     arena_free(&arena);
 }
 

@@ -3,39 +3,22 @@
 #include <stdio.h>
 
 #include "base/kafka_error.h"
-#include "base/mem.h"
-#include "schema/apis.h"
-#include "tools/client/change_call.h"
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/cli/output.h"
-#include "tools/client/wire_call.h"
-
-void txn_answer_free(struct txn_answer *a)
-{
-    mem_free(a->frame);
-    arena_free(&a->arena);
-}
 
 bool txn_request(const struct cli *cli, const char *addresses, int16_t api,
                  int version, const void *request, void *response,
-                 struct txn_answer *a)
+                 struct arena *a)
 {
-    char why[512];
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = addresses,
-                                   .timeout_ms = client_timeout_ms(cli),
-                                   .api = api,
-                                   .version = version};
-    a->frame = NULL;
-    arena_init(&a->arena, WIRE_CALL_ANSWER_MAX);
-    return wire_call(&call, request, &a->arena, response, &a->frame, why,
-                     sizeof why);
+    const struct client_request call = {
+        .cli = cli, .address = addresses, .api = api, .version = version};
+    arena_init(a, 0);
+    return client_request(&call, request, a, response);
 }
 
 bool txn_request_list(const struct cli *cli, const struct node *node,
                       const struct list_transactions_request *in,
-                      struct list_transactions_response *out,
-                      struct txn_answer *a)
+                      struct list_transactions_response *out, struct arena *a)
 {
     bool told;
     do {
@@ -44,9 +27,9 @@ bool txn_request_list(const struct cli *cli, const struct node *node,
         if (told && out->error_code == KAFKA_NONE) {
             return true;
         }
-        txn_answer_free(a);
+        arena_free(a);
         told = told && coordinator_error_passes(out->error_code);
-    } while (told && coordinator_again(cli));
+    } while (told && client_pause(cli));
     return false;
 }
 
@@ -100,7 +83,7 @@ bool txn_request_state(const struct cli *cli, const char *id,
     struct wire_str name = wire_str_of(id);
     const struct describe_transactions_request in = {.transactional_ids = &name,
                                                      .n_transactional_ids = 1};
-    *call = (struct coordinator_call){.kind = COORDINATED_TRANSACTION,
+    *call = (struct coordinator_call){.kind = SOURCE_TRANSACTION,
                                       .name = id,
                                       .api = API_DESCRIBE_TRANSACTIONS,
                                       .request = &in,

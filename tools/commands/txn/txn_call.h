@@ -1,5 +1,4 @@
-/* Transaction requests to brokers and coordinators. librdkafka does not support
- * them, so they use wire_call. */
+/* Transaction requests to brokers and coordinators. */
 #ifndef TOOLS_COMMANDS_TXN_TXN_CALL_H
 #define TOOLS_COMMANDS_TXN_TXN_CALL_H
 
@@ -8,31 +7,26 @@
 #include "base/arena.h"
 #include "schema/describe_transactions.h"
 #include "schema/list_transactions.h"
-#include "tools/client/coordinator_call.h"
+#include "tools/client/request.h"
 #include "tools/query/nodes.h"
 
-struct txn_answer {
-    struct arena arena;
-    void *frame;
-};
-/* The response is valid until txn_answer_free. Call that after an error too. */
+/* The response is valid until arena_free. Call that after an error too. */
 bool txn_request(const struct cli *cli, const char *addresses, int16_t api,
                  int version, const void *request, void *response,
-                 struct txn_answer *a);
-void txn_answer_free(struct txn_answer *a);
+                 struct arena *a);
+
 /* Lists the transactions that the broker coordinates, retrying while it loads.
  * On failure, returns false with nothing to free. */
 bool txn_request_list(const struct cli *cli, const struct node *node,
                       const struct list_transactions_request *in,
-                      struct list_transactions_response *out,
-                      struct txn_answer *a);
+                      struct list_transactions_response *out, struct arena *a);
 
 /* Sends a request to the id's coordinator. On failure, prints an error, sets
  * *status and returns false. */
 bool txn_request_coordinator(const struct cli *cli,
                              struct coordinator_call *call, int *status);
 /* Describes a transactional id. On success, the caller calls
- * coordinator_call_free. On failure, returns false with call->error set. */
+ * arena_free. On failure, returns false with call->error set. */
 bool txn_request_state(const struct cli *cli, const char *id,
                        struct coordinator_call *call,
                        struct describe_transactions_response *out);

@@ -7,13 +7,11 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/describe_producers.h"
 #include "schema/describe_transactions.h"
 #include "schema/init_producer_id.h"
 #include "schema/list_transactions.h"
-#include "tools/client/client.h"
-#include "tools/client/coordinator_call.h"
+#include "tools/client/request.h"
 #include "tools/query/merged_list.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/query/nodes.h"
@@ -59,17 +57,15 @@ const char txn_abort_more[] =
 
 /* ---- list ---------------------------------------------------------------- */
 /* Lists the transactions that one broker coordinates. `in` is the request. */
-static int16_t list_of(const void *in, struct wire_call call, int32_t node,
+static int16_t list_of(const void *in, struct client_request call, int32_t node,
                        json_t *rows)
 {
-    char why[256];
     struct list_transactions_response out;
-    struct txn_answer a;
+    struct arena a = {0};
     call.api = API_LIST_TRANSACTIONS;
     call.version = 1;
-    arena_init(&a.arena, WIRE_CALL_ANSWER_MAX);
-    if (!wire_call(&call, in, &a.arena, &out, &a.frame, why, sizeof why)) {
-        txn_answer_free(&a);
+    if (!client_request(&call, in, &a, &out)) {
+        arena_free(&a);
         return KAFKA_NETWORK_EXCEPTION;
     }
     for (int i = 0; i < out.n_transaction_states; i++) {
@@ -82,7 +78,7 @@ static int16_t list_of(const void *in, struct wire_call call, int32_t node,
                       txn_text(t->transaction_state), "producer",
                       (json_int_t)t->producer_id, "coordinator", (int)node));
     }
-    txn_answer_free(&a);
+    arena_free(&a);
     return out.error_code;
 }
 
@@ -143,7 +139,7 @@ static json_t *first_offset(const struct cli *cli, const struct nodes *nodes,
         .n_partition_indexes = 1};
     struct describe_producers_request in = {.topics = &t, .n_topics = 1};
     struct describe_producers_response out;
-    struct txn_answer a;
+    struct arena a;
     const struct node *leader = NULL;
     json_t *found = json_null();
     for (int i = 0; i < nodes->metadata.n_topics; i++) {
@@ -173,7 +169,7 @@ static json_t *first_offset(const struct cli *cli, const struct nodes *nodes,
             }
         }
     }
-    txn_answer_free(&a);
+    arena_free(&a);
     return found;
 }
 
@@ -254,7 +250,7 @@ int txn_describe_run(struct cli *cli)
             partition_rows(cli, &nodes, t));
         print_transaction(cli, row);
         json_decref(row);
-        coordinator_call_free(&call);
+        arena_free(&call.arena);
     }
     nodes_free(&nodes);
     return status;
@@ -272,7 +268,7 @@ static int fence(const struct cli *cli, const char *id, int32_t timeout_ms)
 {
     struct init_producer_id_request in;
     struct init_producer_id_response out;
-    struct coordinator_call call = {.kind = COORDINATED_TRANSACTION,
+    struct coordinator_call call = {.kind = SOURCE_TRANSACTION,
                                     .name = id,
                                     .api = API_INIT_PRODUCER_ID,
                                     .version = 4,
@@ -285,7 +281,7 @@ static int fence(const struct cli *cli, const char *id, int32_t timeout_ms)
     in.transaction_timeout_ms = timeout_ms;
     in.producer_epoch = -1;
     if (txn_request_coordinator(cli, &call, &status)) {
-        coordinator_call_free(&call);
+        arena_free(&call.arena);
     }
     return status;
 }
@@ -308,7 +304,7 @@ static int abort_one(const struct cli *cli, const char *id, json_t *rows)
                           "abort (its state is %.*s).",
                           id, (int)state.n, state.p);
     }
-    coordinator_call_free(&call);
+    arena_free(&call.arena);
     if (open && !cli_has(cli, "dry-run")) {
         status = fence(cli, id, timeout_ms);
     }

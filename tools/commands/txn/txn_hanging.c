@@ -13,11 +13,9 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/apis.h"
 #include "schema/describe_producers.h"
 #include "schema/write_txn_markers.h"
-#include "tools/client/change_call.h"
-#include "tools/client/client.h"
+#include "tools/client/request.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/cli/output.h"
 #include "tools/commands/txn/txn_call.h"
@@ -163,7 +161,7 @@ static int query_open(const struct cli *cli, const struct nodes *nodes,
     struct arena requests;
     struct describe_producers_request in;
     struct describe_producers_response out;
-    struct txn_answer a;
+    struct arena a;
     arena_init(&requests, 0);
     int untold = led_by(nodes, -1, at, &requests, &in);
     for (int i = 0; i < nodes->n; i++) {
@@ -179,7 +177,7 @@ static int query_open(const struct cli *cli, const struct nodes *nodes,
             n = count_errors(&out);
         }
         untold += n;
-        txn_answer_free(&a);
+        arena_free(&a);
     }
     arena_free(&requests);
     return untold;
@@ -226,7 +224,7 @@ static bool mark_known(const struct cli *cli, struct wire_str id, json_t *rows)
                 json_object_set_new(row, "transaction", txn_text(id));
             }
         }
-        coordinator_call_free(&call);
+        arena_free(&call.arena);
     }
     mem_free(name);
     return told || call.error == KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
@@ -250,7 +248,7 @@ static bool query_coordinators(const struct cli *cli, const struct nodes *nodes,
     in.n_producer_id_filters = (int32_t)n;
     for (int k = 0; k < nodes->n && told && n > 0; k++) {
         struct list_transactions_response out;
-        struct txn_answer a;
+        struct arena a;
         if (!nodes->list[k].up) {
             continue; /* is_same_state checks that it coordinates nothing */
         }
@@ -260,7 +258,7 @@ static bool query_coordinators(const struct cli *cli, const struct nodes *nodes,
                               rows);
         }
         if (told) {
-            txn_answer_free(&a);
+            arena_free(&a);
         }
     }
     mem_free(ids);
@@ -408,7 +406,7 @@ static json_t *scan_with_retries(const struct cli *cli, const struct place *at,
     *status = EXIT_DONE;
     do {
         rows = scan(cli, at, untold, status);
-    } while (rows == NULL && *status == EXIT_DONE && coordinator_again(cli));
+    } while (rows == NULL && *status == EXIT_DONE && client_pause(cli));
     if (rows == NULL && *status == EXIT_DONE) {
         *status = cli_fail(cli, EXIT_TIMED_OUT,
                            "Cannot identify hanging transactions while a "
@@ -530,7 +528,7 @@ static enum kafka_error write_abort_marker(const struct cli *cli,
                                                  .n_markers = 1};
     struct write_txn_markers_response out;
     struct nodes nodes;
-    struct txn_answer a;
+    struct arena a;
     int status;
     enum kafka_error error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (!node_ask(cli, &nodes, &status)) {
@@ -556,7 +554,7 @@ static enum kafka_error write_abort_marker(const struct cli *cli,
                         .partitions[0]
                         .error_code;
         }
-        txn_answer_free(&a);
+        arena_free(&a);
     }
     nodes_free(&nodes);
     return error;
@@ -584,7 +582,7 @@ static bool is_still_hanging(const struct cli *cli, const json_t *row,
     do {
         json_decref(now);
         now = scan_with_retries(cli, &at, &untold, status);
-    } while (now != NULL && untold > 0 && coordinator_again(cli));
+    } while (now != NULL && untold > 0 && client_pause(cli));
     if (now == NULL) {
         return false;
     }
@@ -627,7 +625,7 @@ static int abort_one(const struct cli *cli, json_t *row)
     } while ((error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
               error == KAFKA_NOT_ENOUGH_REPLICAS ||
               error == KAFKA_REQUEST_TIMED_OUT) &&
-             coordinator_again(cli));
+             client_pause(cli));
     if (status != EXIT_DONE) {
         return status;
     }

@@ -1,0 +1,81 @@
+#include "auth/oauth/token_request.h"
+
+#include <ctype.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/digest.h"
+
+static const char *standard_error(const json_t *response)
+{
+    static const char *const codes[] = {
+        "invalid_request",       "invalid_client",      "invalid_grant",
+        "invalid_scope",         "unauthorized_client", "access_denied",
+        "unsupported_grant_type"};
+    const char *error = json_string_value(json_object_get(response, "error"));
+    for (size_t i = 0; error != NULL && i < sizeof codes / sizeof *codes; i++) {
+        if (strcmp(error, codes[i]) == 0) {
+            return codes[i];
+        }
+    }
+    return "the response has no access_token";
+}
+
+static void on_response(struct https_get *http, const void *data, size_t size,
+                        const char *failure)
+{
+    struct token_request *request = http->arg;
+    char why[400] = "";
+    json_t *json = data != NULL ? json_loadb(data, size, 0, NULL) : NULL;
+    const char *token =
+        json_string_value(json_object_get(json, "access_token"));
+    int64_t seconds = json_integer_value(json_object_get(json, "expires_in"));
+    if (data == NULL) {
+        snprintf(why, sizeof why,
+                 "the request to the token endpoint failed: %s", failure);
+    } else if (http->status != 200 || token == NULL || token[0] == '\0') {
+        snprintf(why, sizeof why,
+                 "the token endpoint returned no token: %s (HTTP %d); check "
+                 "sasl.oauthbearer.client.id and the client secret",
+                 standard_error(json), http->status);
+        token = NULL;
+    }
+    arena_free(&request->arena);
+    request->cb(request, token,
+                seconds > 0 && seconds <= INT32_MAX ? seconds * 1000 : 0, why);
+    json_decref(json);
+}
+
+static const char *form_encode(struct arena *arena, const char *text)
+{
+    char *encoded = arena_zalloc(arena, 3 * strlen(text) + 1);
+    for (char *at = encoded; *text != '\0'; text++) {
+        unsigned char c = (unsigned char)*text;
+        at += snprintf(
+            at, 4, isalnum(c) || strchr("-._~", c) != NULL ? "%c" : "%%%02X",
+            c);
+    }
+    return encoded;
+}
+
+void token_request_begin(struct token_request *request,
+                         const struct token_endpoint *endpoint, struct env *env,
+                         struct env_tls *tls, struct tls_context *context)
+{
+    struct arena *a = &request->arena;
+    const char *pair =
+        arena_printf(a, "%s:%s", endpoint->client_id, endpoint->secret);
+    char *basic = arena_alloc(a, BASE64_SIZE(strlen(pair)));
+    base64_write(pair, strlen(pair), basic);
+    request->http = (struct https_get){
+        .cb = on_response,
+        .arg = request,
+        .env = env,
+        .authorization = arena_printf(a, "Basic %s", basic),
+        .form = arena_printf(a, "grant_type=client_credentials%s%s",
+                             endpoint->scope[0] != '\0' ? "&scope=" : "",
+                             form_encode(a, endpoint->scope))};
+    https_get_begin(&request->http, tls, context, endpoint->url,
+                    OAUTH_TOKEN_MAX);
+}

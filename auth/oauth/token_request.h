@@ -1,0 +1,29 @@
+/* Obtains an access token with a client id and secret (RFC 6749, 4.4). */
+#ifndef AUTH_OAUTH_TOKEN_REQUEST_H
+#define AUTH_OAUTH_TOKEN_REQUEST_H
+
+#include "auth/oauth/https_get.h"
+#include "base/arena.h"
+
+#define OAUTH_TOKEN_MAX ((size_t)64 << 10)
+
+struct token_endpoint {
+    const char *url; /* accepted by https_url_read */
+    const char *client_id, *secret, *scope;
+};
+
+/* Starts zeroed, and lives until `cb`. https_get_stop cancels it. */
+struct token_request {
+    /* `lifetime_ms` is 0 if it is unknown. Without a token, `why` is a phrase
+     * that quotes no free text of the server. */
+    void (*cb)(struct token_request *request, const char *token,
+               int64_t lifetime_ms, const char *why);
+    void *arg;
+    struct https_get http;
+    struct arena arena;
+};
+void token_request_begin(struct token_request *request,
+                         const struct token_endpoint *endpoint, struct env *env,
+                         struct env_tls *tls, struct tls_context *context);
+
+#endif

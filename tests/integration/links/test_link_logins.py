@@ -1,0 +1,116 @@
+"""Links that log in with OAuth or Kerberos, at a real token endpoint and a real KDC."""
+
+import base64
+import shutil
+from pathlib import Path
+
+import pytest
+from harness import free_ports
+from link_clusters import Link, Site, numbered
+from provider import Provider
+from realm import REALM, Realm
+from stores import Authority
+from wire_client import WireClient
+
+SECRET = "client-s3cret-55d1"
+URL = "sasl.oauthbearer.token.endpoint.url"
+KRB5 = "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true"
+
+
+def sasl_site(build, first_port, mechanism, *settings):
+    port = free_ports(first_port + 680, 4)
+    listeners = f"listeners=PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://localhost:{port + 2}"
+    return Site(build, 1, port, listeners, f"sasl.enabled.mechanisms={mechanism}", *settings)
+
+
+def plain_site(build, first_port):
+    return Site(build, 1, free_ports(first_port + 700, 4), "log.level=debug")
+
+
+def source_config(path, source, *lines):
+    common = [f"bootstrap.servers=localhost:{source.port + 2}", "security.protocol=SASL_PLAINTEXT"]
+    path.write_text("\n".join([*common, *lines]))
+    return f"--source-config {path}"
+
+
+def assert_hidden(destination, *secrets):
+    text = destination.whole_log() + destination.run("audit -o json").stdout
+    text += repr(WireClient(destination).request("describe_links", 0))
+    assert [secret for secret in secrets if secret in text] == []
+
+
+def test_oauth(build, first_port, tmp_path, request):
+    ca = Authority(tmp_path)
+    provider = Provider(tmp_path, ca)
+    request.addfinalizer(provider.shutdown)
+    provider.credentials = f"link:{SECRET}"
+    settings = (
+        f"sasl.oauthbearer.jwks.endpoint.url=file://{tmp_path}/keys.json",
+        "connections.max.reauth.ms=3000",
+    )
+    with (
+        sasl_site(build, first_port, "OAUTHBEARER", *settings) as source,
+        plain_site(build, first_port) as destination,
+    ):
+
+        def login(secret=SECRET, url=provider.url, trust=f'ssl.truststore.location="{ca.pem}"'):
+            jaas = f'sasl.jaas.config=M required clientId="link" clientSecret="{secret}" {trust};'
+            lines = "sasl.mechanism=OAUTHBEARER", f"{URL}={url}", jaas
+            return source_config(tmp_path / "source", source, *lines)
+
+        link = Link("oauth", source, destination)
+        source.topic("oauth", numbered(0, 3))
+        for url in f"file://{tmp_path}/keys.json", provider.url.replace("https", "http"):
+            assert "must be an https:// URL" in link.create(login(url=url), 1).stderr
+        untrusted = Link("untrusted", source, destination)
+        assert "certificate" in untrusted.create(login(trust=""), 5).stderr
+        assert "HTTP 401" in link.create(login("wrong-s3cret"), 5).stderr
+        assert_hidden(destination, "wrong-s3cret")
+
+        link.run(f"update {login()}")
+        link.catch_up("oauth")
+        assert link.json(f"verify {login()}")[0]["records"] == 3
+        assert "could reveal" in link.run(f"update -c {URL}={provider.url}/other", 1).stderr
+
+        # Each new login needs a new token, because these state no lifetime.
+        provider.requested.clear()
+        assert provider.requested.wait(60)
+        source.call("produce oauth", stdin=b"later\n")
+        link.catch_up("oauth")
+        assert_hidden(destination, SECRET, provider.issuer.token("alice").split(".")[0])
+
+
+@pytest.mark.skipif(not shutil.which("krb5kdc"), reason="needs the package krb5-kdc")
+def test_kerberos(build, first_port, tmp_path, request, monkeypatch):
+    realm = Realm(str(tmp_path / "realm"), free_ports(first_port + 720, 1))
+    request.addfinalizer(realm.stop)
+    realm.start()
+    outdated, keytab = realm.keytab("link", "outdated.keytab"), realm.keytab("link")
+    monkeypatch.setenv("KRB5_CONFIG", realm.config)
+    monkeypatch.setenv("KRB5CCNAME", realm.ticket("link"))
+    monkeypatch.setenv("KRB5_CLIENT_KTNAME", keytab)
+    service = f'keyTab="{realm.keytab("kafka/localhost")}" principal="kafka/localhost@{REALM}"'
+    jaas = f"listener.name.sasl_plaintext.gssapi.sasl.jaas.config={KRB5} {service};"
+    with (
+        sasl_site(build, first_port, "GSSAPI", jaas) as source,
+        plain_site(build, first_port) as destination,
+    ):
+
+        def login(path):
+            line = f'sasl.jaas.config={KRB5} keyTab="{path}" principal="link@{REALM}";'
+            return source_config(tmp_path / "source", source, "sasl.mechanism=GSSAPI", line)
+
+        link = Link("kerberos", source, destination)
+        source.topic("kerberos", numbered(0, 3))
+        link.create(login(keytab))
+        link.catch_up("kerberos")
+        assert destination.values("kerberos") == source.values("kerberos")
+        assert "could reveal" in link.run(f"update --from {source.bootstrap}", 1).stderr
+
+        # Neither the broker's files and tickets nor those of the first link are of use.
+        other = Link("other", source, destination)
+        assert "broker's files or tickets" in other.create(login(""), 1).stderr
+        for setting in f"sasl.kerberos.keytab={keytab}", "sasl.kerberos.kinit.cmd=true":
+            assert "Unknown link setting" in link.run(f"update -c {setting}", 1).stderr
+        assert "Kerberos login, which failed" in other.create(login(outdated), 5).stderr
+        assert_hidden(destination, base64.b64encode(Path(keytab).read_bytes()).decode()[:60])

@@ -1,0 +1,14 @@
+/* Sets up the command's Kafka client from -b and the client properties. */
+#ifndef TOOLS_CLIENT_CONNECT_H
+#define TOOLS_CLIENT_CONNECT_H
+
+#include "link/client/client.h"
+#include "tools/cli/cli.h"
+
+/* The process's one client, with a valid OAuth token if it needs one. Ends the
+ * process if the properties are unusable. */
+struct source_client *client_connect(const struct cli *cli);
+/* Writes an address as the client wants it: with a port and no protocol. */
+void client_normalize(const char *address, char out[LIMIT_ADDRESS]);
+
+#endif

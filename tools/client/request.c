@@ -1,0 +1,308 @@
+#include "tools/client/request.h"
+
+#include <sys/param.h>
+
+#include "metadata/image/features.h"
+#include "schema/api_versions.h"
+#include "schema/metadata.h"
+#include "tools/client/connect.h"
+#include "tools/client/loop.h"
+#include "tools/client/quorum_check.h"
+
+#define PAUSE_MS 100
+#define SILENCE_MS \
+    2000 /* after it, the user is told what the command waits for */
+
+static struct source_request latest;
+
+static void on_done(struct source_request *request)
+{
+    *(bool *)request->arg = true;
+    env_uv_stop(loop_env());
+}
+
+/* `latest` has the route. */
+static bool run(const struct client_request *call, const void *request,
+                struct arena *arena, void *response)
+{
+    static bool done;
+    struct source_client *client = client_connect(call->cli);
+    done = false;
+    latest.call = (struct source_call){
+        .api = call->api,
+        .min_version = (int8_t)(call->or_older ? 0 : call->version),
+        .max_version = (int8_t)call->version,
+        .pinned = !call->or_older,
+        .session = call->session,
+        .request = request};
+    latest.timeout_ms =
+        (uint32_t)(call->timeout_ms != 0 ? MAX(call->timeout_ms, 1)
+                                         : client_timeout_ms(call->cli));
+    latest.patient = call->patient;
+    latest.cb = on_done;
+    latest.arg = &done;
+    source_request_send(client, &latest);
+    loop_run_until(&done);
+    bool responded = latest.call.response != NULL;
+    if (responded) {
+        memcpy(response, latest.call.response,
+               codec_api_find(call->api)->response->body->size);
+        arena_move(arena, &latest.call.arena);
+    }
+    source_call_release(&latest.call);
+    return responded;
+}
+
+bool client_request(const struct client_request *call, const void *request,
+                    struct arena *arena, void *response)
+{
+    static char address[LIMIT_ADDRESS];
+    latest = (struct source_request){0};
+    if (call->address != NULL && call->address != client_addresses(call->cli)) {
+        client_normalize(call->address, address);
+        latest.address = address;
+    }
+    return run(call, request, arena, response);
+}
+
+const char *client_why(void)
+{
+    size_t n = strlen(latest.why);
+    while (n > 0 && strchr(". ", latest.why[n - 1]) != NULL) {
+        latest.why[--n] = '\0';
+    }
+    return latest.why;
+}
+
+bool client_lost_response(void)
+{
+    return latest.n_lost > 0;
+}
+
+char *client_text(struct arena *arena, struct wire_str text)
+{
+    return arena_printf(arena, "%.*s", (int)text.n, text.n > 0 ? text.p : "");
+}
+
+bool client_pause(const struct cli *cli)
+{
+    if (client_timeout_ms(cli) <= PAUSE_MS) {
+        return false;
+    }
+    loop_sleep(PAUSE_MS);
+    return true;
+}
+
+/* Brokers keep the order of changes only within one connection. */
+static void warn_if_resent(const struct cli *cli)
+{
+    if (client_lost_response() && !source_api_is_read(latest.call.api) &&
+        !cli_has(cli, "dry-run")) {
+        cli_fail(
+            cli, EXIT_DONE,
+            "Warning: A connection broke, so the request was sent again. The "
+            "outcome of the first attempt is unknown: until --wait has passed, "
+            "it may still be applied, and overwrite a later change.");
+    }
+}
+
+static bool to_coordinator(const struct cli *cli, struct coordinator_call *call,
+                           bool patient)
+{
+    const struct client_request to = {.cli = cli,
+                                      .api = call->api,
+                                      .version = call->version,
+                                      .or_older = call->or_older,
+                                      .patient = patient};
+    latest = (struct source_request){.coordinator = call->name,
+                                     .key_type = call->kind,
+                                     .error_of = call->error_of};
+    call->arena = (struct arena){0};
+    if (run(&to, call->request, &call->arena, call->response)) {
+        warn_if_resent(cli);
+    }
+    call->error = latest.error;
+    call->node = latest.node;
+    if (call->error != KAFKA_NONE) {
+        arena_free(&call->arena);
+    }
+    return call->error == KAFKA_NONE;
+}
+
+bool coordinator_ask(const struct cli *cli, struct coordinator_call *call)
+{
+    return to_coordinator(cli, call, true);
+}
+
+bool coordinator_try(const struct cli *cli, struct coordinator_call *call)
+{
+    return to_coordinator(cli, call, false);
+}
+
+/* ---- requests that report their errors ----------------------------------- */
+static bool responds_within(const struct cli *cli, int timeout_ms)
+{
+    const struct client_request call = {.cli = cli,
+                                        .timeout_ms = timeout_ms,
+                                        .api = API_METADATA,
+                                        .version = 4,
+                                        .or_older = true,
+                                        .patient = true};
+    struct metadata_response out;
+    struct arena arena = {0};
+    bool responded =
+        client_request(&call, &(struct metadata_request){0}, &arena, &out);
+    arena_free(&arena);
+    return responded;
+}
+
+bool client_meet(const struct cli *cli, int *status)
+{
+    static bool met;
+    met = met || responds_within(cli, MIN(client_timeout_ms(cli), SILENCE_MS));
+    if (!met && latest.status != ERR_REFUSED &&
+        client_timeout_ms(cli) > 3 * PAUSE_MS) {
+        cli_fail(cli, EXIT_DONE,
+                 "No broker responds at %s yet (%s). Retrying for %d s more "
+                 "(--wait).",
+                 client_addresses(cli), client_why(),
+                 (client_timeout_ms(cli) + 500) / 1000);
+        met = responds_within(cli, 0);
+    }
+    if (met) {
+        *status = EXIT_DONE;
+    } else if (latest.status == ERR_REFUSED) {
+        *status = cli_fail(
+            cli, EXIT_FAILED,
+            "Authentication or the TLS handshake failed at %s: %s. Check the "
+            "client's security.protocol, sasl.mechanism, sasl.username, "
+            "sasl.password and ssl.ca.location (-X or --command-config).",
+            client_addresses(cli), client_why());
+    } else {
+        bool pending = latest.status == ERR_TIMEOUT && latest.call.sent;
+        *status = cli_fail(
+            cli, pending ? EXIT_TIMED_OUT : EXIT_FAILED,
+            "No broker responds at %s (%s). %sTo use another address, set -b "
+            "or FLOTILLA_BOOTSTRAP_SERVER.",
+            client_addresses(cli), client_why(),
+            latest.connected ? "" : "Check that the broker is running. ");
+    }
+    if (!met) {
+        client_give_up();
+    }
+    return met;
+}
+
+bool client_change(const struct client_request *call, const void *request,
+                   struct arena *arena, void *response, int *status)
+{
+    if (!client_meet(call->cli, status) || !quorum_require(call->cli, status)) {
+        return false;
+    }
+    if (client_request(call, request, arena, response)) {
+        warn_if_resent(call->cli);
+        return true;
+    }
+    *status =
+        client_lost_response()
+            ? change_timed_out(call->cli, NULL)
+            : cli_fail(
+                  call->cli,
+                  latest.status == ERR_UNSUPPORTED ? EXIT_FAILED
+                                                   : EXIT_TIMED_OUT,
+                  "Nothing was changed: the request could not be sent (%s).",
+                  client_why());
+    return false;
+}
+
+bool admin_call(const struct cli *cli, int16_t api, int version,
+                const char *failed, const void *request, struct arena *arena,
+                void *response, int *status)
+{
+    const struct client_request call = {
+        .cli = cli, .api = api, .version = version, .patient = true};
+    bool read = source_api_is_read(api);
+    *arena = (struct arena){0};
+    if (!read && api != API_REDRIVE_SHARE_GROUP) { /* that needs no quorum */
+        return client_change(&call, request, arena, response, status);
+    }
+    if (client_meet(cli, status) &&
+        !client_request(&call, request, arena, response)) {
+        *status = latest.status == ERR_UNSUPPORTED
+                      ? admin_rejected(cli, failed, latest.error,
+                                       wire_str_of(client_why()))
+                  : !read && client_lost_response()
+                      ? change_timed_out(cli, NULL)
+                      : client_no_answer(cli, failed);
+    }
+    return *status == EXIT_DONE;
+}
+
+bool admin_broker_predates(const struct cli *cli, enum level level)
+{
+    const struct client_request call = {
+        .cli = cli, .api = API_API_VERSIONS, .version = 3};
+    const struct api_versions_request in = {
+        .client_software_name = WIRE_STR("flotilla"),
+        .client_software_version = WIRE_STR("1")};
+    struct api_versions_response out;
+    struct arena answer = {0};
+    bool older = client_request(&call, &in, &answer, &out) &&
+                 out.error_code == KAFKA_NONE;
+    for (int i = 0; older && i < out.n_supported_features; i++) {
+        older = !wire_str_is(out.supported_features[i].name, FEATURE_LEVEL) ||
+                out.supported_features[i].max_version < (int)level;
+    }
+    arena_free(&answer);
+    return older;
+}
+
+struct wire_str admin_reason(int16_t code, struct wire_str message)
+{
+    if (message.n > 0) {
+        message.n -= message.p[message.n - 1] == '.';
+        return message;
+    }
+    return wire_str_of(
+        strstr(kafka_error_name(code), "AUTHORIZATION_FAILED") != NULL
+            ? "permission denied. Check the user's permissions with `flotilla "
+              "acl test`, and grant them with `flotilla acl allow`"
+            : "rejected by the broker");
+}
+
+int admin_rejected(const struct cli *cli, const char *failed, int16_t code,
+                   struct wire_str message)
+{
+    if (code == KAFKA_REQUEST_TIMED_OUT) { /* only changes wait for a quorum */
+        return change_timed_out(cli, NULL);
+    }
+    struct wire_str why = admin_reason(code, message);
+    return cli_fail(cli, EXIT_FAILED, "%s: %.*s (%s, %d).", failed, (int)why.n,
+                    why.p, kafka_error_name(code), (int)code);
+}
+
+int change_timed_out(const struct cli *cli, const char *subject)
+{
+    char what[600];
+    if (cli_has(cli, "dry-run")) {
+        return client_no_answer(cli, "The dry run got no response");
+    }
+    snprintf(what, sizeof what,
+             "The outcome is unknown%s%.300s: the change may have taken "
+             "effect or may still do so. Check before you repeat it. It was "
+             "not confirmed",
+             subject != NULL ? " for " : "", subject != NULL ? subject : "");
+    return client_no_answer(cli, what);
+}
+
+int change_fail(const struct cli *cli, int16_t error, const char *subject,
+                const char *what, struct wire_str message)
+{
+    char detail[1024] = "";
+    if (message.n > 0) {
+        snprintf(detail, sizeof detail, "%.*s", (int)message.n, message.p);
+    }
+    return error == KAFKA_REQUEST_TIMED_OUT
+               ? change_timed_out(cli, subject)
+               : client_fail(cli, error, what, detail);
+}

@@ -1,0 +1,81 @@
+/* The requests of commands. link/client/request.h routes and retries them;
+ * these functions wait for the result and report errors. Main thread only. */
+#ifndef TOOLS_CLIENT_REQUEST_H
+#define TOOLS_CLIENT_REQUEST_H
+
+#include "base/feature_level.h"
+#include "base/kafka_error.h"
+#include "link/client/request.h"
+#include "schema/apis.h"
+#include "tools/client/client.h"
+
+struct client_request {
+    const struct cli *cli;
+    const char *address; /* NULL or client_addresses: any broker */
+    int timeout_ms;      /* 0: what is left of --wait */
+    int16_t api;
+    int version;
+    bool or_older; /* if the broker lacks that version */
+    bool patient;  /* retries until the timeout */
+    bool session;  /* keeps a connection of its own to the broker */
+};
+/* The response's memory is added to `arena`. False: there is no response. */
+bool client_request(const struct client_request *call, const void *request,
+                    struct arena *arena, void *response);
+/* Of the latest request: a phrase that says why it failed, and whether an
+ * attempt without a response may have taken effect. */
+const char *client_why(void);
+bool client_lost_response(void);
+/* A string of a response as a C string; null becomes "". */
+char *client_text(struct arena *arena, struct wire_str text);
+/* Pauses before a command looks again. False: --wait is over. */
+bool client_pause(const struct cli *cli);
+
+/* These print an error and set *status if they return false. */
+/* Whether any broker responds. It checks once per command. */
+bool client_meet(const struct cli *cli, int *status);
+/* A metadata change: requires a quorum, and reports an unknown outcome. */
+bool client_change(const struct client_request *call, const void *request,
+                   struct arena *arena, void *response, int *status);
+/* A read or a change at any broker. `failed` begins the error ("The ACLs could
+ * not be listed"). Initializes `arena`, which the caller always frees. */
+bool admin_call(const struct cli *cli, int16_t api, int version,
+                const char *failed, const void *request, struct arena *arena,
+                void *response, int *status);
+
+struct coordinator_call {
+    enum source_key_type kind;
+    const char *name;
+    int16_t api;
+    int version;
+    bool or_older;
+    const void *request;
+    void *response; /* its memory is in `arena` */
+    int16_t (*error_of)(const void *response);
+    /* out */
+    int16_t error;
+    int32_t node;       /* the coordinator */
+    struct arena arena; /* empty after a failure */
+};
+/* Waits for the coordinator until --wait is over. False: see call->error. */
+bool coordinator_ask(const struct cli *cli, struct coordinator_call *call);
+/* One attempt, for requests at which older brokers close the connection. */
+bool coordinator_try(const struct cli *cli, struct coordinator_call *call);
+
+/* Whether a broker responds that does not know this feature level, and so would
+ * close the connection at that level's requests. Prints nothing. */
+bool admin_broker_predates(const struct cli *cli, enum level level);
+/* The broker's error message without its final period, or a default for the
+ * code. */
+struct wire_str admin_reason(int16_t code, struct wire_str message);
+/* Prints the broker's error, and returns EXIT_FAILED. */
+int admin_rejected(const struct cli *cli, const char *failed, int16_t code,
+                   struct wire_str message);
+/* Reports that a change timed out after it was sent. `subject` names what it
+ * was for ("topic orders"), or is NULL. Returns EXIT_TIMED_OUT. */
+int change_timed_out(const struct cli *cli, const char *subject);
+/* client_fail for the result of a change, or change_timed_out for a timeout. */
+int change_fail(const struct cli *cli, int16_t error, const char *subject,
+                const char *what, struct wire_str message);
+
+#endif
