@@ -102,6 +102,15 @@ def paths() -> Iterator[tuple[str, Json]]:
     settings = object_of({"cluster_name": STRING, "schema_registry": SCALARS["bool"]})
     yield "/v1/console", {"get": operation("settings", "Get the console's settings", settings)}
 
+    summary = "Check a permission of this user; without a name, on any resource of the type"
+    asked = {
+        "operation": integer(3, 15) | {"default": 8},
+        "resource_type": integer(2, 7) | {"default": 4},
+        "resource_name": STRING,
+    }
+    allowed = object_of({"allowed": SCALARS["bool"]})
+    yield "/v1/permission", {"get": operation("permission", summary, allowed, "query", **asked)}
+
     number, schema = integer(1, 2**31 - 1), object_of({"schema": STRING})
     summary = "Get a schema from the configured registry"
     yield "/v1/schemas/ids/{id}", {"get": operation("schema", summary, schema, id=number)}

@@ -50,3 +50,9 @@ test("a truncated assignment is empty", () => {
   ]);
   assert.deepEqual(decodeAssignment(fromHex("0000 7fffffff 0001 74 7fffffff 00")), []);
 });
+
+test("only top-level Avro bytes have no length", () => {
+  assert.equal(avro("bytes", "02 ff"), '"02 ff"');
+  assert.equal(avro({ type: "bytes", logicalType: "decimal", scale: 1 }, "01 00"), "25.6");
+  assert.equal(avro(["null", "bytes"], "02 02 ff"), '"ff"');
+});

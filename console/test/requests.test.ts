@@ -2,7 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { fromText } from "../src/decode/bytes";
 import { describeReaders } from "../src/model/groups";
+import { placeKey } from "../src/model/keys";
 import { Scan } from "../src/model/scan";
 import { checkNotRecreated, type Topic } from "../src/model/topics";
 import { abortTransaction, type Transaction } from "../src/model/transactions";
@@ -74,4 +76,18 @@ test("a page that decodes to too much is split without a gap", async () => {
   assert.equal((await scan.next()).length, 64);
   assert.equal((await scan.next())[0]?.record.offset, "64");
   assert.equal(scan.records, all.length);
+});
+
+test("in a large topic, a tombstone follows the other keys or is not written", async () => {
+  const partitions = Array(1000).fill({ isr_nodes: [1], replica_nodes: [1] });
+  const place = (partition: number) => {
+    const records = Array(10_000).fill({ key: "a", value: "", headers: [], partition });
+    serve({
+      metadata: () => ({ topics: [{ name: "t", partitions }] }),
+      records: () => ({ records, warnings: [] }),
+    });
+    return placeKey("t", fromText("123456789"), true);
+  };
+  assert.deepEqual((await place(0xe8b7be43 % 1000)).partitions, [0xcbf43926 % 1000]); // CRC-32
+  await assert.rejects(place(0), /no single partitioner/);
 });

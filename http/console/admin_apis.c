@@ -46,6 +46,7 @@ static const struct admin_api {
     {API_EXPLAIN_GROUP, 0},
     {API_INCREMENTAL_ALTER_CONFIGS, 1},
     {API_INIT_PRODUCER_ID, 4},
+    {API_LIST_DELETED_TOPICS, 0},
     {API_LIST_GROUPS, 5},
     {API_LIST_OFFSETS, 7},
     {API_LIST_PARTITION_REASSIGNMENTS, 0},
@@ -54,6 +55,7 @@ static const struct admin_api {
     {API_OFFSET_COMMIT, 9},
     {API_SHARE_GROUP_DESCRIBE, 1},
     {API_STREAMS_GROUP_DESCRIBE, 0},
+    {API_UNDELETE_TOPIC, 0},
 };
 
 struct admin_call {

@@ -22,6 +22,9 @@ void console_post_admin(struct rest_call *call);
 void console_get_acls(struct rest_call *call);
 void console_post_acls(struct rest_call *call);
 
+/* permissions.c */
+void console_get_permission(struct rest_call *call);
+
 /* registry.c */
 #define CONSOLE_REGISTRY_KEY "console.schema.registry.url"
 void console_get_schema(struct rest_call *call);

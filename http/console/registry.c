@@ -20,7 +20,8 @@ struct lookup {
     struct https_get get;
     struct https_trust trust;
     struct tls_context *context; /* NULL for http:// */
-    const char *url;
+    const char *path, *url;
+    struct http_text untried; /* the rest of the list of URLs */
 };
 
 static void lookup_free(void *arg)
@@ -47,10 +48,13 @@ static void respond(struct rest_call *call)
     rest_respond(call, HTTP_OK);
 }
 
+static void try_next_url(struct rest_call *call);
+
 static void on_fetched(struct https_get *get, const void *data, size_t size,
                        const char *why)
 {
     struct rest_call *call = get->arg;
+    const struct lookup *l = call->state;
     call_of(call)->cancel = NULL;
     if (!rest_release(call)) {
         return;
@@ -62,6 +66,8 @@ static void on_fetched(struct https_get *get, const void *data, size_t size,
         rest_fail(call, HTTP_NOT_FOUND,
                   "The schema registry does not have this schema. Check that "
                   "the producer uses the same registry.");
+    } else if (l->untried.n > 0) {
+        rest_after(call, 0, try_next_url);
     } else {
         rest_fail(call, HTTP_BAD_GATEWAY,
                   "Cannot read from the schema registry: %s. Check the "
@@ -108,17 +114,32 @@ static const char *authorization(struct rest_call *call)
     return arena_printf(&call->arena, "Basic %s", encoded);
 }
 
-static bool can_look_up(struct rest_call *call, const char *base)
+static void try_next_url(struct rest_call *call)
 {
+    struct lookup *l = call->state;
     char address[LIMIT_ADDRESS];
     const char *path = NULL;
+    struct http_text base = http_text_trim(http_text_take(&l->untried, ','));
+    base.n -= base.n > 0 && base.p[base.n - 1] == '/';
+    l->url =
+        arena_printf(&call->arena, "%.*s/%s", (int)base.n, base.p, l->path);
+    if (!https_url_read(l->url, address, sizeof address, &path)) {
+        rest_fail(call, HTTP_BAD_GATEWAY,
+                  "%s must be a list of http:// or https:// URLs without "
+                  "credentials.",
+                  CONSOLE_REGISTRY_KEY);
+    } else if (l->context != NULL || https_url_is_plain(l->url)) {
+        fetch(call);
+    } else {
+        rest_work(call, SIZE_MAX, read_truststore, fetch);
+    }
+}
+
+static bool can_look_up(struct rest_call *call, const char *base)
+{
     if (base[0] == '\0') {
         rest_fail(call, HTTP_NOT_FOUND,
                   "No schema registry is configured. Set %s.",
-                  CONSOLE_REGISTRY_KEY);
-    } else if (!https_url_read(base, address, sizeof address, &path)) {
-        rest_fail(call, HTTP_BAD_GATEWAY,
-                  "%s must be an http:// or https:// URL without credentials.",
                   CONSOLE_REGISTRY_KEY);
     } else if (call_of(call)->home->n_schema_lookups >= LIMIT_SCHEMA_LOOKUPS) {
         rest_fail(call, HTTP_UNAVAILABLE,
@@ -135,10 +156,10 @@ static void look_up(struct rest_call *call, const char *path)
     if (!can_look_up(call, base)) {
         return;
     }
-    const char *slash = base[strlen(base) - 1] == '/' ? "" : "/";
     struct lookup *l = REST_NEW(call, struct lookup, 1);
     l->call = call;
-    l->url = arena_printf(&call->arena, "%s%s%s", base, slash, path);
+    l->path = path;
+    l->untried = (struct http_text){base, strlen(base)};
     l->get = (struct https_get){.cb = on_fetched,
                                 .arg = call,
                                 .authorization = authorization(call),
@@ -151,11 +172,7 @@ static void look_up(struct rest_call *call, const char *path)
     call->state = l;
     call_of(call)->home->n_schema_lookups++;
     rest_on_free(call, lookup_free, l);
-    if (https_url_is_plain(base)) {
-        fetch(call);
-    } else {
-        rest_work(call, SIZE_MAX, read_truststore, fetch);
-    }
+    try_next_url(call);
 }
 
 /* 0: the call has ended. */
@@ -206,8 +223,9 @@ void console_get_subject_version(struct rest_call *call)
         return;
     }
     int version = path_number(call, "version");
-    if (version > 0) {
-        look_up(call, arena_printf(&call->arena, "subjects/%s/versions/%d",
+    if (version > 0) { /* old records still refer to soft-deleted versions */
+        look_up(call, arena_printf(&call->arena,
+                                   "subjects/%s/versions/%d?deleted=true",
                                    escape(&call->arena, subject), version));
     }
 }

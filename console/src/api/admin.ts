@@ -2,6 +2,7 @@
 
 import type { Apis } from "../../generated/apis";
 import { ApiError, request } from "./http";
+import { explainDenials } from "./permissions";
 
 export type RequestOf<A extends keyof Apis> = Apis[A]["request"];
 export type ResponseOf<A extends keyof Apis> = Apis[A]["response"];
@@ -16,11 +17,6 @@ interface Outcome {
 }
 
 const REASONS: Record<string, string> = {
-  CLUSTER_AUTHORIZATION_FAILED: "Your user needs an ACL for this operation on the cluster",
-  TOPIC_AUTHORIZATION_FAILED: "Your user needs an ACL for this operation on the topic",
-  GROUP_AUTHORIZATION_FAILED: "Your user needs an ACL for this operation on the group",
-  TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
-    "Your user needs an ACL for this operation on the transactional id",
   UNKNOWN_TOPIC_OR_PARTITION: "The topic or partition does not exist",
   GROUP_ID_NOT_FOUND: "The group does not exist",
   NON_EMPTY_GROUP: "The group has members. Stop its consumers first",
@@ -35,11 +31,11 @@ const REASONS: Record<string, string> = {
 export function check<T extends Outcome>(part: T | undefined): T {
   if (!part) throw new ApiError("INCOMPLETE_RESPONSE", "The broker's response is incomplete.");
   if (!part.error) return part;
-  const detail = part.error.endsWith("AUTHORIZATION_FAILED") ? "" : part.error_message;
-  const reason = (detail || REASONS[part.error] || "The broker rejected the request").replace(
-    /\.$/,
-    "",
-  );
+  const reason = (
+    part.error_message ||
+    REASONS[part.error] ||
+    "The broker rejected the request"
+  ).replace(/\.$/, "");
   throw new ApiError(
     part.error,
     `${reason.charAt(0).toUpperCase()}${reason.slice(1)} (${part.error}).`,
@@ -51,13 +47,19 @@ function checkAll(value: unknown): void {
 }
 
 /** Returns the response with its errors. Without `broker`, the request goes to its owners. */
-export function adminUnchecked<A extends keyof Apis>(api: A, body: RequestOf<A>, broker?: number) {
+export async function adminUnchecked<A extends keyof Apis>(
+  api: A,
+  body: RequestOf<A>,
+  broker?: number,
+) {
   const timeoutMs = broker === undefined ? undefined : BROKER_TIMEOUT_MS;
-  return request<ResponseOf<A>>("POST", ["admin", api], {
+  const response = await request<ResponseOf<A>>("POST", ["admin", api], {
     body,
     query: { broker, int64: "string" },
     timeoutMs,
   });
+  explainDenials(api, response);
+  return response;
 }
 
 /** Throws the first error in the response, at any depth. */

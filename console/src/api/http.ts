@@ -1,5 +1,7 @@
 // Requests to the broker that served the page. Paths are relative, so a proxy may add a prefix.
 
+import { missing, type Need } from "./permissions";
+
 export class ApiError extends Error {
   /** `code` is the name of a Kafka error or of an HTTP status, or NO_RESPONSE. */
   constructor(
@@ -29,18 +31,21 @@ interface RequestOptions {
   body?: unknown;
   signal?: AbortSignal;
   timeoutMs?: number;
+  /** For the message, if the request is denied. */
+  needs?: Need;
 }
 
-async function errorOf(response: Response): Promise<ApiError> {
+async function errorOf(response: Response, needs?: Need): Promise<ApiError> {
   const { error = "HTTP_ERROR", message = `The server returned HTTP status ${response.status}.` } =
     await response.json().catch(() => ({}));
-  return new ApiError(error, message, response.status);
+  const denied = needs && error.endsWith("AUTHORIZATION_FAILED");
+  return new ApiError(error, denied ? `${missing(needs)} (${error}).` : message, response.status);
 }
 
 export async function request<T>(
   method: string,
   path: readonly (string | number)[],
-  { query = {}, body, signal, timeoutMs = TIMEOUT_MS }: RequestOptions = {},
+  { query = {}, body, signal, needs, timeoutMs = TIMEOUT_MS }: RequestOptions = {},
 ): Promise<T> {
   const url = new URL(
     `v1/${path.map(encodeURIComponent).join("/")}`,
@@ -62,7 +67,7 @@ export async function request<T>(
     signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
   }).catch(noResponse);
   if (response.status === 401 && path[0] !== "session") dispatchEvent(new Event(LOGGED_OUT));
-  if (!response.ok) throw await errorOf(response);
+  if (!response.ok) throw await errorOf(response, needs);
   return response.status === 204 ? (undefined as T) : response.json().catch(noResponse);
 }
 

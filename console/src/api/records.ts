@@ -2,6 +2,7 @@
 
 import { type Bytes, fromBase64, fromText, toBase64 } from "../decode/bytes";
 import { request } from "./http";
+import { on } from "./permissions";
 
 /** A key and a value. Each is text, unless its encoding says otherwise. */
 export interface Pair {
@@ -57,14 +58,15 @@ export function readPage(
   return request<RecordPage>("GET", ["topics", topic, "records"], {
     query: { ...query, int64: "string" },
     signal,
+    needs: on("topic", topic, "Read"),
   });
 }
 
-export async function produce(topic: string, record: Pair & Partial<KafkaRecord>) {
-  const { results } = await request<{ results: [{ partition: number; offset: string }] }>(
+export async function produce(topic: string, records: (Pair & Partial<KafkaRecord>)[]) {
+  const { results } = await request<{ results: { partition: number; offset: string }[] }>(
     "POST",
     ["topics", topic, "records"],
-    { query: { int64: "string" }, body: { records: [record] } },
+    { query: { int64: "string" }, body: { records }, needs: on("topic", topic, "Write") },
   );
-  return results[0];
+  return results;
 }

@@ -1,6 +1,7 @@
 // The login, and the console's settings.
 
 import { request } from "./http";
+import { type Need, OPERATIONS, onCluster, RESOURCE_TYPES } from "./permissions";
 
 export interface Session {
   user: string | null;
@@ -18,3 +19,20 @@ export const logIn = (body: { username: string; password: string } | { token: st
   request("POST", ["session"], { body });
 export const logOut = () => request("DELETE", ["session"]);
 export const loadSettings = () => request<Settings>("GET", ["console"]);
+
+export async function isAllowed({ operations, resource, name, orCluster }: Need): Promise<boolean> {
+  const results = await Promise.all(
+    operations.map((operation) =>
+      request<{ allowed: boolean }>("GET", ["permission"], {
+        query: {
+          operation: OPERATIONS[operation],
+          resource_type: RESOURCE_TYPES[resource],
+          resource_name: name,
+        },
+      }),
+    ),
+  );
+  return (
+    results.every(({ allowed }) => allowed) || (!!orCluster && isAllowed(onCluster(...operations)))
+  );
+}

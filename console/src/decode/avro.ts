@@ -57,6 +57,9 @@ function decimal(data: Bytes, scale: number): string {
   return `${value < 0n ? "-" : ""}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
 }
 
+const binary = (data: Bytes, { logicalType, scale }: Complex) =>
+  logicalType === "decimal" ? decimal(data, scale ?? 0) : `"${toHex(data)}"`;
+
 class Decoder {
   output = "";
   position = 0;
@@ -110,12 +113,9 @@ class Decoder {
         return JSON.stringify(symbol);
       }
       case "bytes":
-      case "fixed": {
-        const data = this.take(Number(schema.type === "fixed" ? schema.size : this.long()));
-        return schema.logicalType === "decimal"
-          ? decimal(data, schema.scale ?? 0)
-          : `"${toHex(data)}"`;
-      }
+        return binary(this.take(Number(this.long())), schema);
+      case "fixed":
+        return binary(this.take(Number(schema.size)), schema);
       default:
         return undefined;
     }
@@ -184,6 +184,13 @@ class Decoder {
 
 /** `references` are the schemas that define the other types that `schema` names. */
 export function avroDecoder(schema: Schema, references: Schema[] = []): (data: Bytes) => string {
+  const top = typeof schema === "string" || Array.isArray(schema) ? { type: schema } : schema;
+  // Confluent's serializers write top-level bytes without a length.
+  if (top.type === "bytes")
+    return (data) => {
+      if (data.length > OUTPUT_MAX / 3) throw new Error("the decoded record is too large");
+      return binary(data, top);
+    };
   const names: Names = new Map();
   collectNames([...references, schema], "", names);
   return (data) => {

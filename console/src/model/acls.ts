@@ -2,6 +2,7 @@
 
 import { admin } from "../api/admin";
 import { request } from "../api/http";
+import { OPERATIONS, type Operation, onCluster } from "../api/permissions";
 
 export interface Acl {
   principal: string;
@@ -22,24 +23,6 @@ export const PREFIXED = 4;
 export const TOPIC = 2;
 export const CLUSTER = 4;
 export const CLUSTER_NAME = "kafka-cluster";
-
-export const OPERATIONS = {
-  All: 2,
-  Read: 3,
-  Write: 4,
-  Create: 5,
-  Delete: 6,
-  Alter: 7,
-  Describe: 8,
-  ClusterAction: 9,
-  DescribeConfigs: 10,
-  AlterConfigs: 11,
-  IdempotentWrite: 12,
-  CreateTokens: 13,
-  DescribeTokens: 14,
-  TwoPhaseCommit: 15,
-};
-export type Operation = keyof typeof OPERATIONS;
 
 export const RESOURCES = new Map<number, { name: string; operations: Operation[] }>([
   [
@@ -90,12 +73,19 @@ export const RESOURCES = new Map<number, { name: string; operations: Operation[]
 export const operationName = ({ operation }: Acl) =>
   Object.entries(OPERATIONS).find(([, code]) => code === operation)?.[0] ?? String(operation);
 
-export const loadAcls = async () => (await request<{ acls: Acl[] }>("GET", ["acls"])).acls;
+export const loadAcls = async () =>
+  (await request<{ acls: Acl[] }>("GET", ["acls"], { needs: onCluster("Describe") })).acls;
 
 /** The broker interprets what the user typed, and returns the ACLs that this means. */
 export async function createAcls(creations: Acl[], validateOnly = false): Promise<Acl[]> {
   const query = { validate_only: String(validateOnly) };
-  return (await request<{ acls: Acl[] }>("POST", ["acls"], { query, body: { creations } })).acls;
+  return (
+    await request<{ acls: Acl[] }>("POST", ["acls"], {
+      needs: onCluster("Alter"),
+      query,
+      body: { creations },
+    })
+  ).acls;
 }
 
 /** The filter matches this ACL and no other. */

@@ -1,6 +1,7 @@
 // The configuration of topics, brokers and groups.
 
 import { admin, check, type ResponseOf } from "../api/admin";
+import { on, onCluster } from "../api/permissions";
 
 /** Kafka's resource types. The broker with an empty name holds the defaults of all brokers. */
 export const TOPIC = 2;
@@ -30,6 +31,11 @@ export const sourceName = (config: Config) => SOURCES[config.config_source] ?? "
 export const isOverride = ({ type }: Resource, config: Config) =>
   config.config_source === OWN_SOURCE[type];
 
+export const needToAlter = ({ type, name }: Resource) =>
+  type === BROKER
+    ? onCluster("AlterConfigs")
+    : on(type === TOPIC ? "topic" : "group", name, "AlterConfigs");
+
 const ownerOf = ({ type, name }: Resource) => (type === BROKER && name ? Number(name) : undefined);
 
 export async function loadConfigs(resource: Resource): Promise<Config[]> {
@@ -55,8 +61,14 @@ export async function configValues(type: number, name: string, keys: string[], b
 }
 
 /** A null value removes the override. */
+export const configChange = (name: string, value: string | null) => ({
+  name,
+  value,
+  config_operation: value === null ? DELETE : SET,
+});
+
 export async function setConfig(resource: Resource, name: string, value: string | null) {
-  const configs = [{ name, value, config_operation: value === null ? DELETE : SET }];
+  const configs = [configChange(name, value)];
   await admin(
     "incremental_alter_configs",
     { resources: [{ resource_type: resource.type, resource_name: resource.name, configs }] },

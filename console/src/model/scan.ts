@@ -10,6 +10,7 @@ import {
 } from "../api/records";
 import { loadSettings } from "../api/session";
 import { toEscaped } from "../decode/bytes";
+import { find } from "../decode/search";
 import { sum } from "../lib/collections";
 import { examples, plural } from "../lib/format";
 import { type Decoded, Schemas } from "./schemas";
@@ -22,11 +23,11 @@ export interface Row {
 
 export interface Filter {
   text: string;
-  /** `key`, `value` or `headers`; empty for all three. */
+  /** `key`, `value` or `headers`; empty for all three. `exact-key` compares the whole key. */
   scope: string;
 }
 
-const PAGE_RECORDS = 10_000;
+export const PAGE_RECORDS = 10_000;
 /** A few bytes of Avro can decode to megabytes, so the broker's page limit is not enough. */
 const PAGE_DECODED_BYTES_MAX = 64 << 20;
 /** The memory of a record or header without its contents. */
@@ -49,7 +50,12 @@ export function textOf(pair: Pair, side: Side): string {
 }
 
 function matches(row: Row, { text, scope }: Filter): boolean {
-  const has = (content: string) => content.toLowerCase().includes(text.toLowerCase());
+  if (text && scope === "exact-key")
+    return (
+      textOf(row.record, "key") === text ||
+      [text, JSON.stringify(text)].includes(row.key?.json ?? "")
+    );
+  const has = (content: string) => !!find(content, text);
   const inSide = (side: Side) =>
     (!scope || scope === side) && has(row[side]?.json ?? textOf(row.record, side));
   const inHeader = (header: Pair) => has(`${textOf(header, "key")}=${textOf(header, "value")}`);

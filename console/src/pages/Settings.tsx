@@ -7,12 +7,14 @@ import {
   type Config,
   isOverride,
   loadConfigs,
+  needToAlter,
   type Resource,
   setConfig,
   sourceName,
 } from "../model/configs";
-import { Button, Checkbox, Input } from "../ui/controls";
-import { FormDialog, openDialog } from "../ui/Dialog";
+import { ChangeButton } from "../ui/ChangeButton";
+import { Checkbox, Input } from "../ui/controls";
+import { FormDialog } from "../ui/Dialog";
 import { Card, Facts } from "../ui/layout";
 import { Badge, Loaded, Notice } from "../ui/status";
 import { actions, type Column, FilteredTable } from "../ui/Table";
@@ -136,12 +138,13 @@ export function Settings(resource: Resource) {
     actions(
       (c) =>
         !c.read_only && (
-          <Button
+          <ChangeButton
             label={`Edit ${c.name}`}
-            onClick={() => openDialog(<EditSetting resource={resource} config={c} />)}
+            needs={[needToAlter(resource)]}
+            dialog={<EditSetting resource={resource} config={c} />}
           >
             Edit
-          </Button>
+          </ChangeButton>
         ),
     ),
   ];

@@ -1,9 +1,10 @@
+import { on } from "../api/permissions";
 import { duration, examples, words } from "../lib/format";
 import { useQuery } from "../lib/query";
 import { partitionName } from "../model/topics";
 import { abortTransaction, loadTransactions, type Transaction } from "../model/transactions";
-import { Button } from "../ui/controls";
-import { FormDialog, openDialog } from "../ui/Dialog";
+import { ChangeButton } from "../ui/ChangeButton";
+import { FormDialog } from "../ui/Dialog";
 import { Card, Facts, Page } from "../ui/layout";
 import { Badge, Empty, Incomplete, Loaded, type Tone } from "../ui/status";
 import { actions, type Column, FilteredTable, numeric } from "../ui/Table";
@@ -57,9 +58,13 @@ const COLUMNS: Column<Transaction>[] = [
   actions(
     (t) =>
       t.state === "Ongoing" && (
-        <Button kind="danger" onClick={() => openDialog(<Abort transaction={t} />)}>
+        <ChangeButton
+          kind="danger"
+          needs={[on("transactional id", t.id, "Write")]}
+          dialog={<Abort transaction={t} />}
+        >
           Abort
-        </Button>
+        </ChangeButton>
       ),
   ),
 ];

@@ -10,18 +10,19 @@ export interface ButtonProps {
   /** The accessible name, if the visible text is missing or ambiguous. */
   label?: string;
   disabled?: boolean;
+  tooltip?: string;
   /** Without it, the button submits its form. */
   onClick?: () => void;
   children?: ComponentChildren;
 }
 
-export function Button({ kind, icon, label, disabled, onClick, children }: ButtonProps) {
+export function Button({ kind, icon, label, tooltip, disabled, onClick, children }: ButtonProps) {
   return (
     <button
       type={onClick ? "button" : "submit"}
       class={`button ${kind ?? ""} ${children ? "" : "square"}`}
       aria-label={label}
-      title={label}
+      title={tooltip ?? label}
       disabled={disabled}
       onClick={onClick}
     >

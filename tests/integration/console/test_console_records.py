@@ -6,6 +6,7 @@ import re
 from decimal import Decimal
 
 import fastavro
+import pytest
 from playwright.sync_api import expect
 
 MARKUP = "<script>throw 1</script><img src=x>"
@@ -178,7 +179,7 @@ def test_avro_is_decoded_and_searched(console, cluster, registry):
             "schema": json.dumps(schema),
             "references": [{"subject": "place", "version": 2}],
         },
-        "/subjects/place/versions/2": {"schema": json.dumps(place)},
+        "/subjects/place/versions/2?deleted=true": {"schema": json.dumps(place)},
     }
     named, encoded = {}, io.BytesIO()
     fastavro.parse_schema(place, named)
@@ -197,3 +198,51 @@ def test_avro_is_decoded_and_searched(console, cluster, registry):
     console.shows("The schema registry does not have this schema")
     console.search("xlarge")
     console.shows("1 match among 3 records")
+
+
+def test_search_reads_json_as_it_is_shown_and_can_match_a_whole_key(console, cluster):
+    values = r'{"name":"M\u00fcller","status":"FAILED"}', r'{"status" : "OK","a":"M\\u00fcller"}'
+    cluster.topic("people", [{"key": "k1", "value": values[0]}, {"key": "k10", "value": values[1]}])
+    console.open("topics/people")
+    keys = console.rows.locator("td:nth-child(4)")
+    for text, key in ("müller", "k1"), ('"status":"ok"', "k10"), ('"status": "FAILED"', "k1"):
+        console.search(text)
+        expect(keys).to_have_text([key])
+        expect(console.rows.locator("mark")).to_have_count(1)
+    console.search("k1")
+    expect(keys).to_have_count(2)
+    console.main.get_by_label("Search in").select_option("Exact key")
+    expect(keys).to_have_text(["k1"])
+
+
+@pytest.mark.parametrize(
+    "partitioner",
+    ["consistent_random", *(pytest.param(p, marks=pytest.mark.slow) for p in ("murmur2", "fnv1a"))],
+)
+def test_tombstones_and_resends_find_the_keys_partition(console, cluster, partitioner):
+    def produce(*keys, options=""):
+        line = f"produce {topic} -K : -v -X partitioner={partitioner} {options}"
+        return int(cluster.call(line, stdin="".join(f"{k}:v\n" for k in keys).encode()).split()[0])
+
+    def partitions(key, value):
+        lines = cluster.call(f"consume {topic} -e --json --key {key}").splitlines()
+        return {r["partition"] for r in map(json.loads, lines) if r["value"] == value}
+
+    topic = f"keyed-{partitioner}"
+    cluster.topic(topic, partitions=7)
+    home = produce("customer")
+    produce(*("ü" + "x" * i for i in range(20)))
+    console.open(f"topics/{topic}?record={home}:0")
+    for key in "üx", "a-new-key":
+        console.click("Resend")
+        expect(console.field("Partition")).to_have_value(str(home))
+        console.fill({"Key": key, "Value": "resent"})
+        console.confirm()
+        assert partitions(key, "resent") == {produce(key)}
+
+    stray = produce("customer", options=f"-p {(home + 1) % 7}")
+    console.click("Produce record")
+    console.fill({"Key": "customer"})
+    console.click("Null", console.field("Value format"))
+    console.confirm()
+    assert partitions("customer", None) == {home, stray}

@@ -90,7 +90,7 @@ def test_registry_failures_and_unusual_subjects(cluster, registry):
     assert cluster.http("/v1/schemas/ids/902").status == 502
     assert registry.requests[-1] == ("/moved", False), "credentials followed a redirect"
     cluster.http("/v1/schemas/subjects/a%2Fb%3F%0D%0A/versions/1")
-    assert registry.requests[-1] == ("/subjects/a%2Fb%3F%0D%0A/versions/1", True)
+    assert registry.requests[-1] == ("/subjects/a%2Fb%3F%0D%0A/versions/1?deleted=true", True)
     for path in "ids/0", "ids/x", "subjects/%2E%2E/versions/1":
         assert cluster.http(f"/v1/schemas/{path}").status == 400
 
@@ -119,3 +119,14 @@ def test_registry_over_tls_and_a_stop_during_a_lookup(start_cluster, port, tmp_p
             comes_to(lambda: len(registry.requests), lambda n: n == 2)
             single.end(1, signal.SIGTERM)
         assert "stopped" in single.log(1)[-3000:]
+
+
+def test_registry_urls_are_tried_in_order(start_cluster, port):
+    address = f"127.0.0.1:{port + 30}"
+    with Registry() as registry, socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        registry.documents["/schemas/ids/1"] = {"schema": '"long"'}
+        url, credentials = registry.settings
+        urls = url.replace("=", f"=http://127.0.0.1:{closed.getsockname()[1]}/, ")
+        start_cluster(1, f"http.listener={address}", urls, credentials)
+        assert http(address, "/v1/schemas/ids/1").body == {"schema": '"long"'}

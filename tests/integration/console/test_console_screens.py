@@ -48,6 +48,8 @@ SCREENS = {
     "topology": ("groups/revenue/topology",),
     "reset": ("groups/nightly-report", "Reset offsets"),
     "broker": ("brokers/3",),
+    "drain": ("brokers/2", "Drain"),
+    "deleted-topics": ("topics?show=deleted",),
     "overview": ("",),
 }
 

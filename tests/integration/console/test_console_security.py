@@ -67,3 +67,46 @@ def test_a_user_with_acls_and_a_quota(console, cluster):
     console.click("Delete", console.row("team"))
     console.confirm()
     expect(console.row("team")).to_have_count(0)
+
+
+def test_controls_follow_permissions_and_rejections_name_them(visitor, cluster):
+    cluster.topic("ledger", ["entry"])
+    cluster.commit("auditors", "ledger", 0)
+    for operation, resource in (
+        ("read", "topic:ledger"),
+        ("describe-configs", "topic:ledger"),
+        ("describe", "group:auditors"),
+        ("describe", "cluster"),
+        ("describe-configs", "cluster"),
+        ("all", "topic:scratch*"),
+    ):
+        cluster.call(f"acl allow viewer {operation} {resource}")
+    cluster.add_user("viewer")
+    visitor.log_in("viewer")
+    for path, button, operation, resource in (
+        ("topics/ledger", "Produce record", "Write", "topic “ledger”"),
+        ("topics/ledger", "Delete topic", "Delete", "topic “ledger” or on the cluster"),
+        ("topics/ledger/partitions", "Add partitions", "Alter", "topic “ledger”"),
+        ("topics/ledger/settings", "Edit retention.ms", "AlterConfigs", "topic “ledger”"),
+        ("groups/auditors", "Reset offsets", "Read", "group “auditors”"),
+        ("brokers/1", "Drain", "AlterConfigs", "cluster"),
+        ("acls", "Create ACLs", "Alter", "cluster"),
+        ("quotas", "Set quota", "AlterConfigs", "cluster"),
+    ):
+        visitor.open(path)
+        expect(visitor.button(button)).to_be_disabled()
+        expect(visitor.button(button)).to_have_accessible_description(
+            f"Your user needs the {operation} permission on the {resource}."
+        )
+    visitor.open("topics")
+    visitor.click("Create topic")
+    visitor.fill({"Name": "other"})
+    assert "the Create permission on the topic “other”" in visitor.submit()
+    visitor.fill({"Name": "scratch"})
+    visitor.confirm()
+    visitor.open("topics/ledger?record=0:0")
+    visitor.click("Resend")
+    assert "the Write permission on the topic “ledger”" in visitor.submit()
+    visitor.fill({"Topic": "scratch"})
+    visitor.confirm()
+    expect(visitor.button("Resend")).to_be_enabled()

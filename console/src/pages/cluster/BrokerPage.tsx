@@ -6,6 +6,7 @@ import { Page, Stat, Stats, Tabs } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { Settings } from "../Settings";
 import { BrokerState, Disks } from "./Brokers";
+import { DrainButton, DrainProgress } from "./Drain";
 import { LoadCharts } from "./LoadCharts";
 
 function Details({ broker: { id, state, notReady, disks }, tab }: { broker: Broker; tab: string }) {
@@ -58,6 +59,7 @@ export function BrokerPage({ name, tab = "load" }: { name: string; tab?: string 
     <Page
       title={`Broker ${name}`}
       parent="Brokers"
+      actions={broker && <DrainButton broker={broker} />}
       badges={
         broker && (
           <>
@@ -67,6 +69,7 @@ export function BrokerPage({ name, tab = "load" }: { name: string; tab?: string 
         )
       }
     >
+      {broker?.drain && <DrainProgress id={broker.id} drain={broker.drain} />}
       <Loaded query={brokers}>
         {() =>
           broker ? (

@@ -1,3 +1,4 @@
+import { onCluster } from "../../api/permissions";
 import { sum } from "../../lib/collections";
 import { byteRate, bytes, count } from "../../lib/format";
 import { useQuery } from "../../lib/query";
@@ -5,8 +6,8 @@ import { link } from "../../lib/router";
 import { BROKER, setConfig } from "../../model/configs";
 import { loadMoves, type Move, PAUSED_KEY, reassign } from "../../model/moves";
 import { partitionName } from "../../model/topics";
-import { Button } from "../../ui/controls";
-import { FormDialog, openDialog } from "../../ui/Dialog";
+import { ChangeButton } from "../../ui/ChangeButton";
+import { FormDialog } from "../../ui/Dialog";
 import { Card, Facts, Page, Stat, Stats } from "../../ui/layout";
 import { Badge, Empty, Loaded, Meter } from "../../ui/status";
 import { actions, type Column, FilteredTable, numeric } from "../../ui/Table";
@@ -71,7 +72,11 @@ const columns = (paused: boolean): Column<Move>[] => [
   { title: "State", cell: (m) => <MoveState move={m} paused={paused} /> },
   { title: "Progress", value: share, cell: (m) => <Meter label="Copied" share={share(m)} /> },
   numeric("Remaining", (m) => m.total - m.copied, bytes),
-  actions((m) => <Button onClick={() => openDialog(<CancelMove move={m} />)}>Cancel</Button>),
+  actions((m) => (
+    <ChangeButton needs={[onCluster("Alter")]} dialog={<CancelMove move={m} />}>
+      Cancel
+    </ChangeButton>
+  )),
 ];
 
 export function Moves() {
@@ -84,12 +89,13 @@ export function Moves() {
       badges={paused && <Badge tone="warn">Paused</Badge>}
       actions={
         query.data && (
-          <Button
+          <ChangeButton
             icon={paused ? "play" : "pause"}
-            onClick={() => openDialog(<PauseMoves paused={paused} />)}
+            needs={[onCluster("AlterConfigs")]}
+            dialog={<PauseMoves paused={paused} />}
           >
             {paused ? "Resume moves" : "Pause moves"}
-          </Button>
+          </ChangeButton>
         )
       }
     >

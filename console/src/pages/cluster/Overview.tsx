@@ -1,3 +1,4 @@
+import { CREATE_TOPIC } from "../../api/permissions";
 import { sum } from "../../lib/collections";
 import { byteRate, bytes, compact, count, plural, sentence } from "../../lib/format";
 import { link } from "../../lib/router";
@@ -6,8 +7,7 @@ import { useGroups, useListing } from "../../model/groups";
 import { type Health, useHealth, warnings } from "../../model/health";
 import { type Topic, useTopics } from "../../model/topics";
 import { type Usage, useHistory, useTopicUsage } from "../../model/traffic";
-import { Button } from "../../ui/controls";
-import { openDialog } from "../../ui/Dialog";
+import { ChangeButton } from "../../ui/ChangeButton";
 import { Card, Name, Page, Stat, Stats } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { type Column, numeric, Table } from "../../ui/Table";
@@ -117,9 +117,9 @@ function BusiestTopics({ topics }: { topics: Topic[] }) {
             icon="topics"
             title="No topics yet"
             action={
-              <Button icon="plus" onClick={() => openDialog(<CreateTopic />)}>
+              <ChangeButton icon="plus" needs={[CREATE_TOPIC]} dialog={<CreateTopic />}>
                 Create topic
-              </Button>
+              </ChangeButton>
             }
           />
         }

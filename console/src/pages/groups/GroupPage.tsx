@@ -1,12 +1,12 @@
 import { hasCode } from "../../api/http";
+import { on } from "../../api/permissions";
 import { knownSum, unique } from "../../lib/collections";
 import { count, duration, plural, words } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { configValues, GROUP } from "../../model/configs";
 import { type Deliveries, type Group, lagText, loadGroup, summarize } from "../../model/groups";
 import { partitionName } from "../../model/topics";
-import { Button } from "../../ui/controls";
-import { openDialog } from "../../ui/Dialog";
+import { ChangeButton } from "../../ui/ChangeButton";
 import { Name, Page, Stat, Stats, Tabs } from "../../ui/layout";
 import { Badge, Empty, Loaded, Notice } from "../../ui/status";
 import { Settings } from "../Settings";
@@ -127,15 +127,20 @@ export function GroupPage({ name, tab = "partitions" }: { name: string; tab?: st
   );
   const actions = group && (
     <>
-      <Button kind="danger" onClick={() => openDialog(<DeleteGroup group={group} />)}>
+      <ChangeButton
+        kind="danger"
+        needs={[on("group", name, "Delete")]}
+        dialog={<DeleteGroup group={group} />}
+      >
         Delete group
-      </Button>
-      <Button
+      </ChangeButton>
+      <ChangeButton
         disabled={group.progress.length === 0}
-        onClick={() => openDialog(<ResetOffsets group={group} />)}
+        needs={[on("group", name, "Read")]}
+        dialog={<ResetOffsets group={group} />}
       >
         Reset offsets
-      </Button>
+      </ChangeButton>
     </>
   );
   return (

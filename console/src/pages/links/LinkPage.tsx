@@ -1,4 +1,5 @@
 import { hasCode } from "../../api/http";
+import { onCluster } from "../../api/permissions";
 import { ago, count, duration, examples, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import {
@@ -9,8 +10,8 @@ import {
   setPaused,
 } from "../../model/links";
 import { partitionName } from "../../model/topics";
-import { Button } from "../../ui/controls";
-import { FormDialog, openDialog } from "../../ui/Dialog";
+import { ChangeButton } from "../../ui/ChangeButton";
+import { FormDialog } from "../../ui/Dialog";
 import { Card, Name, Page, Stat, Stats, Tabs } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { type Column, FilteredTable, numeric, offsets, Table } from "../../ui/Table";
@@ -79,13 +80,21 @@ function Resume({ name }: { name: string }) {
 function Action({ link: { name, state } }: { link: Link }) {
   if (state === "stopped") return null;
   return state === "paused" ? (
-    <Button icon="play" onClick={() => openDialog(<Resume name={name} />)}>
+    <ChangeButton
+      icon="play"
+      needs={[onCluster("Alter", "AlterConfigs")]}
+      dialog={<Resume name={name} />}
+    >
       Resume
-    </Button>
+    </ChangeButton>
   ) : (
-    <Button icon="pause" onClick={() => openDialog(<Pause name={name} />)}>
+    <ChangeButton
+      icon="pause"
+      needs={[onCluster("Alter", "AlterConfigs")]}
+      dialog={<Pause name={name} />}
+    >
       Pause
-    </Button>
+    </ChangeButton>
   );
 }
 

@@ -1,8 +1,9 @@
 // Produces a new record, or a copy of one. Fields that the user does not edit keep their bytes.
 
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { bytesOf, type KafkaRecord, type Pair, pairOf, produce } from "../../api/records";
 import { type Bytes, fromHex, fromText, toHex, toPrintable } from "../../decode/bytes";
+import { type Placement, placeKey } from "../../model/keys";
 import { Button, Checkbox, Input, Segments } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
 import { recordsChanged } from "./changes";
@@ -37,6 +38,12 @@ const draftsOf = (pair: Pair): Drafts => ({
   value: draftOf(bytesOf(pair, "value")),
 });
 const encode = ({ key, value }: Drafts) => pairOf(dataOf(key), dataOf(value));
+
+function hasKey(record: Pair, draft: Draft): boolean {
+  const key = bytesOf(record, "key");
+  const same = draft.format === "Hex" && key ? { format: "Hex", text: toHex(key) } : draftOf(key);
+  return same.format === draft.format && same.text === draft.text;
+}
 
 function convert(draft: Draft, format: Draft["format"]): Draft {
   const data = format !== "Null" && dataOf(draft);
@@ -105,17 +112,31 @@ export function Produce({ topic: source, original }: { topic: string; original?:
   const [record, setRecord] = useState(() => draftsOf(original ?? { key: null, value: "" }));
   const [headers, setHeaders] = useState(() => original?.headers.map(draftsOf) ?? []);
   const [keepTime, setKeepTime] = useState(false);
-  const partition =
-    chosenPartition ?? (original && topic === source ? String(original.partition) : "");
+  const [abort] = useState(new AbortController());
+  useLayoutEffect(() => () => abort.abort(), [abort]);
+  const sameKey = original && topic === source && hasKey(original, record.key);
+  const partition = chosenPartition ?? (sameKey ? String(original.partition) : "");
+  const tombstone = record.value.format === "Null";
+  const searches = record.key.format !== "Null" && (tombstone || !!original);
   const run = async () => {
-    const written = await produce(topic, {
+    const fields = {
       ...encode(record),
       headers: headers.map(encode),
-      partition: partition ? Number(partition) : undefined,
       timestamp: keepTime ? original?.timestamp : undefined,
-    });
-    recordsChanged();
-    return `Wrote offset ${written.offset} of ${topic}/${written.partition}.`;
+    };
+    const key = dataOf(record.key);
+    const { partitions, note = "" }: Placement =
+      key && searches && !partition
+        ? await placeKey(topic, key, tombstone, abort.signal)
+        : { partitions: [partition ? Number(partition) : undefined] };
+    const results = await produce(
+      topic,
+      partitions.map((partition) => ({ ...fields, partition })),
+    ).finally(recordsChanged);
+    const places = results.map(
+      (written) => `offset ${written.offset} of ${topic}/${written.partition}`,
+    );
+    return `Wrote ${places.join(" and ")}. ${note}`.trim();
   };
   return (
     <FormDialog
@@ -130,7 +151,7 @@ export function Produce({ topic: source, original }: { topic: string; original?:
           label="Partition"
           type="number"
           min={0}
-          placeholder="By key"
+          placeholder={searches ? "Where the key is" : "By key, as in Java"}
           value={partition}
           onChange={setPartition}
         />
@@ -142,8 +163,11 @@ export function Produce({ topic: source, original }: { topic: string; original?:
         draft={record.value}
         onChange={(value) => setRecord({ ...record, value })}
       />
-      {record.value.format === "Null" && (
-        <small>A null value is a tombstone. In a compacted topic it deletes the key.</small>
+      {tombstone && (
+        <small>
+          A null value is a tombstone. In a compacted topic it deletes the key.
+          {searches && !partition && " It goes to each partition in which the key is found."}
+        </small>
       )}
       {headers.map((header, i) => (
         <div key={i} class="header-editor">

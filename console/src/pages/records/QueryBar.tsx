@@ -18,6 +18,7 @@ const STARTS = [
 const SCOPES = [
   ["", "Everything"],
   ["key", "Keys"],
+  ["exact-key", "Exact key"],
   ["value", "Values"],
   ["headers", "Headers"],
 ] as const;

@@ -1,6 +1,7 @@
 // One record, with its key and value as JSON, text or hex.
 
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { on } from "../../api/permissions";
 import { bytesOf, type Pair, type Side } from "../../api/records";
 import { type Bytes, hexDump, toEscaped, toPrintable } from "../../decode/bytes";
 import { isJson, prettyTokens } from "../../decode/json";
@@ -8,8 +9,8 @@ import { download } from "../../lib/download";
 import { bytes, timestamp, words } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { loadRow, type Row } from "../../model/scan";
+import { ChangeButton } from "../../ui/ChangeButton";
 import { Button, Segments } from "../../ui/controls";
-import { openDialog } from "../../ui/Dialog";
 import { Card } from "../../ui/layout";
 import { Badge, Empty, Loaded, Notice } from "../../ui/status";
 import { Produce } from "./Produce";
@@ -141,9 +142,13 @@ export function RecordPanel({ topic, id, loaded, onClose }: Props) {
   const actions = (
     <div class="row">
       {record && (
-        <Button icon="send" onClick={() => openDialog(<Produce topic={topic} original={record} />)}>
+        <ChangeButton
+          icon="send"
+          needs={[on("topic", undefined, "Write")]}
+          dialog={<Produce topic={topic} original={record} />}
+        >
           Resend
-        </Button>
+        </ChangeButton>
       )}
       <Button kind="quiet" icon="close" label="Close the record" onClick={onClose} />
     </div>

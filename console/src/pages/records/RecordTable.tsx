@@ -1,6 +1,7 @@
 import { useMemo } from "preact/hooks";
 import type { Side } from "../../api/records";
 import { fromText, toEscaped } from "../../decode/bytes";
+import { find } from "../../decode/search";
 import { timestamp } from "../../lib/format";
 import { type Row, rowId, textOf } from "../../model/scan";
 
@@ -15,9 +16,8 @@ function excerpt(row: Row, side: Side, search: string): string[] {
   const pair = record[`${side}_encoding`]
     ? { ...record, [side]: record[side]?.slice(0, BINARY_PREFIX) ?? null }
     : record;
-  const text = row[side]?.json ?? textOf(pair, side);
-  const at = search ? text.toLowerCase().indexOf(search.toLowerCase()) : -1;
-  const end = at + search.length;
+  const content = row[side]?.json ?? textOf(pair, side);
+  const { text, at, end } = find(content, search) ?? { text: content, at: -1, end: -1 };
   const before = at > BEFORE_MATCH ? `…${text.slice(at - BEFORE_MATCH, at)}` : text.slice(0, at);
   const parts =
     at < 0

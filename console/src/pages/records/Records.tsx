@@ -88,7 +88,8 @@ function NoRows({ feed, searching }: { feed: Feed; searching: boolean }) {
   if (searching)
     return (
       <Empty icon="search" title="No matching records">
-        The search looks for the exact text, ignoring case.
+        The search looks for this text, ignoring case. “Exact key” needs the whole key, in the same
+        case.
       </Empty>
     );
   return (

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { hasCode } from "../../api/http";
+import { OPERATIONS, type Operation, onCluster } from "../../api/permissions";
 import { plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import {
@@ -12,15 +13,14 @@ import {
   deleteAcl,
   LITERAL,
   loadAcls,
-  OPERATIONS,
-  type Operation,
   operationName,
   PREFIXED,
   RESOURCES,
   TOPIC,
 } from "../../model/acls";
-import { Button, Checkbox, Input, Select } from "../../ui/controls";
-import { FormDialog, openDialog } from "../../ui/Dialog";
+import { ChangeButton } from "../../ui/ChangeButton";
+import { Checkbox, Input, Select } from "../../ui/controls";
+import { FormDialog } from "../../ui/Dialog";
 import { Card, Page } from "../../ui/layout";
 import { Badge, Empty, Loaded, Notice } from "../../ui/status";
 import { actions, type Column, FilteredTable } from "../../ui/Table";
@@ -182,9 +182,9 @@ const COLUMNS: Column<Acl>[] = [
   },
   { title: "Host", value: (acl) => (acl.host === "*" ? "Any" : acl.host) },
   actions((acl) => (
-    <Button kind="danger" onClick={() => openDialog(<DeleteAcl acl={acl} />)}>
+    <ChangeButton kind="danger" needs={[onCluster("Alter")]} dialog={<DeleteAcl acl={acl} />}>
       Delete
-    </Button>
+    </ChangeButton>
   )),
 ];
 
@@ -196,9 +196,14 @@ export function Acls() {
       about="The same rules apply to Kafka clients, the REST API and this console. Deny overrides Allow."
       actions={
         query.data && (
-          <Button kind="primary" icon="plus" onClick={() => openDialog(<CreateAcls />)}>
+          <ChangeButton
+            kind="primary"
+            icon="plus"
+            needs={[onCluster("Alter")]}
+            dialog={<CreateAcls />}
+          >
             Create ACLs
-          </Button>
+          </ChangeButton>
         )
       }
     >

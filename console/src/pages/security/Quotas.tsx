@@ -1,9 +1,11 @@
 import { useState } from "preact/hooks";
 import { admin } from "../../api/admin";
+import { onCluster } from "../../api/permissions";
 import { byteRate } from "../../lib/format";
 import { useQuery } from "../../lib/query";
-import { Button, Input, Select } from "../../ui/controls";
-import { FormDialog, openDialog } from "../../ui/Dialog";
+import { ChangeButton } from "../../ui/ChangeButton";
+import { Input, Select } from "../../ui/controls";
+import { FormDialog } from "../../ui/Dialog";
 import { Card, Facts, Page } from "../../ui/layout";
 import { Empty, Loaded } from "../../ui/status";
 import { actions, type Column, FilteredTable } from "../../ui/Table";
@@ -135,10 +137,16 @@ const COLUMNS: Column<Quota>[] = [
   { title: "Limit", value: (quota) => quota.value, cell: limitOf, kind: "number" },
   actions((quota) => (
     <>
-      <Button onClick={() => openDialog(<SetQuota existing={quota} />)}>Edit</Button>
-      <Button kind="danger" onClick={() => openDialog(<DeleteQuota quota={quota} />)}>
+      <ChangeButton needs={[onCluster("AlterConfigs")]} dialog={<SetQuota existing={quota} />}>
+        Edit
+      </ChangeButton>
+      <ChangeButton
+        kind="danger"
+        needs={[onCluster("AlterConfigs")]}
+        dialog={<DeleteQuota quota={quota} />}
+      >
         Delete
-      </Button>
+      </ChangeButton>
     </>
   )),
 ];
@@ -151,9 +159,14 @@ export function Quotas() {
       about="Limits for users, client ids and addresses. Each broker enforces them separately."
       actions={
         query.data && (
-          <Button kind="primary" icon="plus" onClick={() => openDialog(<SetQuota />)}>
+          <ChangeButton
+            kind="primary"
+            icon="plus"
+            needs={[onCluster("AlterConfigs")]}
+            dialog={<SetQuota />}
+          >
             Set quota
-          </Button>
+          </ChangeButton>
         )
       }
     >

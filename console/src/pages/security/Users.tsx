@@ -1,10 +1,12 @@
 import { useState } from "preact/hooks";
 import { admin, type ResponseOf } from "../../api/admin";
+import { onCluster } from "../../api/permissions";
 import { fromText, toBase64 } from "../../decode/bytes";
 import { useQuery } from "../../lib/query";
 import { link } from "../../lib/router";
-import { Button, Input } from "../../ui/controls";
-import { FormDialog, openDialog } from "../../ui/Dialog";
+import { ChangeButton } from "../../ui/ChangeButton";
+import { Input } from "../../ui/controls";
+import { FormDialog } from "../../ui/Dialog";
 import { Card, Facts, Page } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { actions, type Column, FilteredTable } from "../../ui/Table";
@@ -131,10 +133,12 @@ const COLUMNS: Column<User>[] = [
   },
   actions((u) => (
     <>
-      <Button onClick={() => openDialog(<EditUser user={u} />)}>Change password</Button>
-      <Button kind="danger" onClick={() => openDialog(<DeleteUser user={u} />)}>
+      <ChangeButton needs={[onCluster("Alter")]} dialog={<EditUser user={u} />}>
+        Change password
+      </ChangeButton>
+      <ChangeButton kind="danger" needs={[onCluster("Alter")]} dialog={<DeleteUser user={u} />}>
         Delete
-      </Button>
+      </ChangeButton>
     </>
   )),
 ];
@@ -147,9 +151,14 @@ export function Users() {
       about="Users whose passwords the cluster stores. OAuth, Kerberos and certificate users are not listed."
       actions={
         query.data && (
-          <Button kind="primary" icon="plus" onClick={() => openDialog(<EditUser />)}>
+          <ChangeButton
+            kind="primary"
+            icon="plus"
+            needs={[onCluster("Alter")]}
+            dialog={<EditUser />}
+          >
             Create user
-          </Button>
+          </ChangeButton>
         )
       }
     >

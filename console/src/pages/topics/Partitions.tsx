@@ -1,12 +1,14 @@
 import { useState } from "preact/hooks";
+import { on, onCluster } from "../../api/permissions";
 import { byteRate, bytes, UNKNOWN, words } from "../../lib/format";
 import { link, navigate } from "../../lib/router";
 import { useCluster } from "../../model/cluster";
 import { reassign } from "../../model/moves";
 import { type Partition, partitionName, type Topic, useRanges } from "../../model/topics";
 import { usePartitionUsage } from "../../model/traffic";
-import { Button, Checkbox } from "../../ui/controls";
-import { FormDialog, openDialog } from "../../ui/Dialog";
+import { ChangeButton } from "../../ui/ChangeButton";
+import { Checkbox } from "../../ui/controls";
+import { FormDialog } from "../../ui/Dialog";
 import { Card, Facts, Name } from "../../ui/layout";
 import { Badge, Notice } from "../../ui/status";
 import { actions, type Column, numeric, offsets, Table } from "../../ui/Table";
@@ -106,14 +108,13 @@ export function Partitions({ topic }: { topic: Topic }) {
     numeric("Size", (p) => usage?.get(p.partition)?.size, bytes),
     numeric("Produced", (p) => usage?.get(p.partition)?.bytesIn, byteRate),
     actions((p) => (
-      <Button
+      <ChangeButton
         disabled={p.adding.length > 0}
-        onClick={() =>
-          openDialog(<MovePartition partition={p} size={usage?.get(p.partition)?.size} />)
-        }
+        needs={[onCluster("Alter")]}
+        dialog={<MovePartition partition={p} size={usage?.get(p.partition)?.size} />}
       >
         Move
-      </Button>
+      </ChangeButton>
     )),
   ];
   return (
@@ -121,9 +122,13 @@ export function Partitions({ topic }: { topic: Topic }) {
       title="Partitions"
       actions={
         !topic.internal && (
-          <Button icon="plus" onClick={() => openDialog(<AddPartitions topic={topic} />)}>
+          <ChangeButton
+            icon="plus"
+            needs={[on("topic", topic.name, "Alter")]}
+            dialog={<AddPartitions topic={topic} />}
+          >
             Add partitions
-          </Button>
+          </ChangeButton>
         )
       }
     >

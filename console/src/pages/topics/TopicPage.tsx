@@ -1,4 +1,5 @@
 import { hasCode } from "../../api/http";
+import { on } from "../../api/permissions";
 import { sum } from "../../lib/collections";
 import { byteRate, bytes, compact, count, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
@@ -8,8 +9,7 @@ import { loadMirroringLink } from "../../model/links";
 import { totalRates } from "../../model/rates";
 import { loadTopics, recordCount, type Topic, useRanges } from "../../model/topics";
 import { usePartitionUsage } from "../../model/traffic";
-import { Button } from "../../ui/controls";
-import { openDialog } from "../../ui/Dialog";
+import { ChangeButton } from "../../ui/ChangeButton";
 import { Card, Name, Page, Stat, Stats, Tabs } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { FilteredTable } from "../../ui/Table";
@@ -98,7 +98,7 @@ export function TopicPage({ name, tab = "records" }: { name: string; tab?: strin
     return (
       <Page title={name} parent="Topics">
         <Empty icon="topics" title="This topic does not exist">
-          It may have been deleted.
+          It may be among the <a href="#/topics?show=deleted">deleted topics</a>.
         </Empty>
       </Page>
     );
@@ -106,13 +106,24 @@ export function TopicPage({ name, tab = "records" }: { name: string; tab?: strin
   const topic = query.data;
   const actions = topic && !topic.internal && (
     <>
-      <Button onClick={() => openDialog(<DeleteRecords topic={topic} />)}>Delete records</Button>
-      <Button kind="danger" onClick={() => openDialog(<DeleteTopic topic={topic} />)}>
+      <ChangeButton needs={[on("topic", name, "Delete")]} dialog={<DeleteRecords topic={topic} />}>
+        Delete records
+      </ChangeButton>
+      <ChangeButton
+        kind="danger"
+        needs={[{ ...on("topic", name, "Delete"), orCluster: true }]}
+        dialog={<DeleteTopic topic={topic} />}
+      >
         Delete topic
-      </Button>
-      <Button kind="primary" icon="send" onClick={() => openDialog(<Produce topic={name} />)}>
+      </ChangeButton>
+      <ChangeButton
+        kind="primary"
+        icon="send"
+        needs={[on("topic", name, "Write")]}
+        dialog={<Produce topic={name} />}
+      >
         Produce record
-      </Button>
+      </ChangeButton>
     </>
   );
   return (

@@ -1,16 +1,18 @@
 import { useMemo } from "preact/hooks";
+import { CREATE_TOPIC } from "../../api/permissions";
 import { groupBy } from "../../lib/collections";
 import { byteRate, bytes, compact, count } from "../../lib/format";
 import { useParam } from "../../lib/router";
 import { type Group, type Lag, summarize, useGroups } from "../../model/groups";
 import { type Topic, useTopics } from "../../model/topics";
 import { type Usage, useTopicUsage } from "../../model/traffic";
-import { Button, Segments } from "../../ui/controls";
-import { openDialog } from "../../ui/Dialog";
+import { ChangeButton } from "../../ui/ChangeButton";
+import { Segments } from "../../ui/controls";
 import { Card, Name, Page } from "../../ui/layout";
 import { Badge, Empty, Loaded } from "../../ui/status";
 import { type Column, FilteredTable, numeric } from "../../ui/Table";
 import { lagColumn } from "../groups/Groups";
+import { DeletedTopics } from "./DeletedTopics";
 import { CreateTopic } from "./dialogs";
 
 export function TopicState({ topic: { offline, underReplicated } }: { topic: Topic }) {
@@ -63,45 +65,51 @@ export function Topics() {
       )
       .map((t) => ({ ...t, usage: usage?.get(t.id), ...lags.get(t.name) }));
   }, [topics.data, usage, groups, show]);
+  const tools = (
+    <Segments
+      label="Show"
+      value={show}
+      onChange={setShow}
+      options={[
+        ["", "Regular"],
+        ["internal", "Internal"],
+        ["unhealthy", "Unhealthy"],
+        ["deleted", "Deleted"],
+      ]}
+    />
+  );
   return (
     <Page
       title="Topics"
       about="Sizes count one replica. Lag is in records, for the group that is furthest behind."
       actions={
-        <Button kind="primary" icon="plus" onClick={() => openDialog(<CreateTopic />)}>
+        <ChangeButton kind="primary" icon="plus" needs={[CREATE_TOPIC]} dialog={<CreateTopic />}>
           Create topic
-        </Button>
+        </ChangeButton>
       }
     >
       <Card>
         <Loaded query={topics}>
-          {() => (
-            <FilteredTable
-              noun="topics"
-              rows={rows}
-              rowKey={(t) => t.name}
-              columns={COLUMNS}
-              sort="Topic"
-              tools={
-                <Segments
-                  label="Show"
-                  value={show}
-                  onChange={setShow}
-                  options={[
-                    ["", "Regular"],
-                    ["internal", "Internal"],
-                    ["unhealthy", "Unhealthy"],
-                  ]}
-                />
-              }
-              empty={
-                <Empty icon="topics" title={`No ${show} topics`}>
-                  {!show &&
-                    "Create a topic to start. Topics that your user may not describe are hidden."}
-                </Empty>
-              }
-            />
-          )}
+          {() =>
+            show === "deleted" ? (
+              <DeletedTopics tools={tools} />
+            ) : (
+              <FilteredTable
+                noun="topics"
+                rows={rows}
+                rowKey={(t) => t.name}
+                columns={COLUMNS}
+                sort="Topic"
+                tools={tools}
+                empty={
+                  <Empty icon="topics" title={`No ${show} topics`}>
+                    {!show &&
+                      "Create a topic to start. Topics that your user may not describe are hidden."}
+                  </Empty>
+                }
+              />
+            )
+          }
         </Loaded>
       </Card>
     </Page>
