@@ -123,6 +123,7 @@ struct consuming {
     /* By name, because librdkafka has another syntax for patterns. */
     rd_kafka_topic_partition_list_t *subscription;
     bool subscription_changed;
+    bool topic_deleted;
     bool outdated; /* its offsets may be those of a topic that is gone */
     int64_t committed_ms;
 };
@@ -765,7 +766,7 @@ static void end_if_anew(void *arg, const char *topic, int32_t n_partitions,
                         bool anew)
 {
     struct consuming *c = arg;
-    (void)n_partitions;
+    c->topic_deleted |= n_partitions == 0;
     if (anew && place_of(c, topic, INT32_MAX) > place_of(c, topic, 0)) {
         c->outdated = true;
         c->status = cli_fail(
@@ -797,6 +798,7 @@ static void on_topic(void *arg, const char *topic, int32_t n_partitions,
     struct consuming *c = arg;
     int first = place_of(c, topic, 0);
     int32_t had = place_of(c, topic, INT32_MAX) - first;
+    c->topic_deleted |= n_partitions == 0;
     if (c->ends || c->status != EXIT_DONE) {
         end_if_anew(c, topic, n_partitions, anew);
         return;
@@ -1200,6 +1202,9 @@ static void consume(struct consuming *c)
     rd_kafka_topic_partition_list_destroy(list);
     if (c->status == EXIT_DONE) {
         read_as_member(c);
+    }
+    if (c->topic_deleted) {
+        client_give_up(); /* rd_kafka_destroy would hang in librdkafka 2.0 */
     }
     rd_kafka_topic_partition_list_destroy(c->subscription);
 }
