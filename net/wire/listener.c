@@ -316,9 +316,13 @@ static void listener_accept(void *arg, struct env_stream *stream)
     struct listener *l = arg;
     char host[LIMIT_ADDRESS];
     int32_t port;
-    if (config_address_split(env_stream_peer(stream), host, sizeof host,
-                             &port) &&
-        config_networks_contain(l->proxy_sources, host)) {
+    bool known =
+        config_address_split(env_stream_peer(stream), host, sizeof host, &port);
+    if (!known && l->proxy_sources[0] != '\0') {
+        /* It was reset already, as by HAProxy's health check. Its PROXY header
+         * can still be read, and must not be taken for a client's request. */
+        env_stream_close(stream);
+    } else if (known && config_networks_contain(l->proxy_sources, host)) {
         proxied_accept(&l->proxied, stream);
     } else {
         client_accept(l, stream);

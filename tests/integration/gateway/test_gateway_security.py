@@ -1,5 +1,7 @@
 """A forwarded request has its client's user and address, also behind a PROXY protocol balancer."""
 
+import os
+import signal
 import socket
 import struct
 import subprocess
@@ -8,8 +10,10 @@ import pytest
 from command_line import tool
 from gateway_cluster import GatewayCluster
 from gateway_wire import PARTITIONS, Client, create, fetched, produced
+from harness import comes_to
 from members import TOLERATE_STALLS
 from messages import Closed
+from stores import KEY_PASSWORD, STORE_PASSWORD, Authority
 
 DENIED = 29
 OFFICE, ELSEWHERE = "192.0.2.7", "192.0.2.8"
@@ -83,6 +87,26 @@ def test_every_leader_applies_the_acls_of_the_client(cluster, header, user, host
 def test_exactly_the_trusted_sources_send_a_header(cluster, header, source):
     with pytest.raises(Closed):
         proxied(cluster, header, source).login("writer")
+
+
+def test_a_health_check_that_resets_its_connection_is_not_logged(build, port, tmp_path):
+    """As HAProxy's does. The broker is paused, so that the reset precedes the accept."""
+    settings = [f"gateway.proxy.sources={BALANCER}", "shards=1", TOLERATE_STALLS,
+                f"ssl.keystore.location={Authority(tmp_path).issue('broker')}",
+                f"ssl.keystore.password={STORE_PASSWORD}", f"ssl.key.password={KEY_PASSWORD}"]
+    with GatewayCluster(build, port, settings, "SSL", balanced=False) as brokers:
+        address = ("127.0.0.1", brokers.gateway_ports[1])
+        os.kill(brokers.pid(1), signal.SIGSTOP)
+        os.waitid(os.P_PID, brokers.pid(1), os.WSTOPPED)
+        for header in version_1, version_2:
+            with socket.create_connection(address, 60, (BALANCER, 0)) as check:
+                check.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                check.sendall(header(OFFICE))
+        os.kill(brokers.pid(1), signal.SIGCONT)
+        with socket.create_connection(address, 60, (BALANCER, 0)) as misconfigured:
+            misconfigured.sendall(version_1(ELSEWHERE) + bytes(20))
+            comes_to(lambda: brokers.log(1), lambda log: ELSEWHERE in log)
+        assert brokers.log(1).count("connection rejected") == 1
 
 
 def test_selecting_a_broker_grants_nothing(cluster):
