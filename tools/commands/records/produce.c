@@ -509,7 +509,9 @@ static int finish(struct producing *p)
         cli_fail(
             p->cli, status,
             "The record size is limited by the topic's max.message.bytes (see "
-            "`flotilla config get --topic %s max.message.bytes`). For records "
+            "`flotilla config get --topic %s max.message.bytes`), by its "
+            "segment.bytes, and by half of the brokers' wal.file.bytes. For "
+            "records "
             "over " RECORD_BYTES_MAX
             " bytes, also raise the client's limit with -X message.max.bytes.",
             cli_argument(p->cli, 0));
