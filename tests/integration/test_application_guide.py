@@ -1,0 +1,116 @@
+"""Runs the commands and programs of docs/applications.md while a broker is killed."""
+
+import json
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+from harness import ROOT, comes_to, until
+from members import TOLERATE_STALLS
+
+DOCS = Path(ROOT) / "docs"
+# The job "held" keeps its lock until the test has killed its leader.
+JOB = """job=$(cat); echo "$job" >> attempts
+case $job in
+  held) until [ -e killed ]; do sleep 0.05; done ;;
+  flaky*) mkdir "$job" 2> /dev/null && exit 1 ;;
+  broken*) [ -e fixed ] || exit 1 ;;
+  invalid*) exit 65 ;;
+esac
+echo "$job" >> finished"""
+
+
+@pytest.fixture
+def cluster(start_cluster):
+    brokers = start_cluster(3, TOLERATE_STALLS, "group.initial.rebalance.delay.ms=0",
+                            "offsets.topic.num.partitions=3",
+                            "transaction.state.log.num.partitions=3")
+    page = (DOCS / "applications.md").read_text().replace("\\\n", "")
+    for command in re.findall("^flotilla (.*)", page, re.MULTILINE):
+        brokers.call(command)
+    return brokers
+
+
+@pytest.fixture
+def start(cluster, tmp_path, request):
+    def start_program(name, *arguments):
+        command = [sys.executable, DOCS / "examples" / name, cluster.bootstrap, *arguments]
+        process = subprocess.Popen(command, cwd=tmp_path)
+        request.addfinalizer(process.wait)
+        request.addfinalizer(process.kill)
+        return process
+    return start_program
+
+
+def produce(cluster, topic, values):
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
+    for i, value in enumerate(values):
+        producer.produce(topic, value, partition=i % 3)
+    assert producer.flush(60) == 0
+
+
+def stop(process):
+    process.terminate()
+    assert process.wait(90) == 0
+
+
+def test_job_queue(cluster, start, tmp_path):
+    def lines(name):
+        (tmp_path / name).touch()
+        return (tmp_path / name).read_text().split()
+
+    def wait_for(finished, dead):
+        comes_to(lambda: set(lines("finished")), lambda now: now == set(finished))
+        comes_to(lambda: set(cluster.call("consume dlq.workers -e").decode().split()),
+                 lambda now: now == set(dead))
+
+    good = ["held", *(f"{kind}{i}" for kind in ("good", "flaky") for i in range(9))]
+    produce(cluster, "jobs", good)
+    worker = start("worker.py", "sh", "-c", JOB)
+    until(lambda: "held" in lines("attempts"), lambda: "the first job did not start")
+    cluster.end(cluster.partitions("jobs")[0]["leader"])
+    (tmp_path / "killed").touch()
+    produce(cluster, "jobs", ["broken", "invalid"])
+    wait_for(good, ["broken", "invalid"])
+    assert lines("attempts").count("broken") >= 3
+    (tmp_path / "fixed").touch()
+    cluster.call("group redrive workers --yes")
+    wait_for([*good, "broken"], ["broken", "invalid"])
+    stop(worker)
+
+
+def test_exactly_once_processor(cluster, start, request):
+    reader = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "reader",
+                       "enable.auto.commit": False, "isolation.level": "read_committed"})
+    request.addfinalizer(reader.close)
+    reader.assign([TopicPartition("invoices", p, 0) for p in range(3)])
+    invoices = []
+
+    def order(first, end):
+        produce(cluster, "orders",
+                [json.dumps({"id": i, "quantity": i, "cents": 2}) for i in range(first, end)])
+
+    def wait_for(n):
+        def read():
+            invoices.extend(json.loads(r.value()) for r in reader.consume(500, 0.01))
+            return len({invoice["order"] for invoice in invoices}) >= n
+        until(read, lambda: f"{len(invoices)} of {n} invoices", seconds=120, pause=0)
+
+    leader = cluster.partitions("invoices")[0]["leader"]
+    produce(cluster, "orders", ["not JSON"])
+    order(0, 6000)
+    processor = start("processor.py", "one")
+    wait_for(1)
+    processor.kill()
+    processor = start("processor.py", "one")
+    wait_for(3000)
+    cluster.end(leader)
+    order(6000, 6300)
+    wait_for(6300)
+    stop(processor)
+    stored = [json.loads(line) for line in cluster.call("consume invoices -e").splitlines()]
+    assert sorted((r["order"], r["cents"]) for r in stored) == [(i, 2 * i) for i in range(6300)]
+    assert cluster.call("consume orders.invalid -e") == b"not JSON\n"
