@@ -41,7 +41,12 @@
 /* Nesting of JSON, which is checked recursively. */
 #define LIMIT_JSON_DEPTH 128
 
-/* Records of one produce request or page, and headers of one record. */
+/* A produce request counts as at least this many bytes of body for each record,
+ * because every record has a struct and a result. */
+#define LIMIT_REST_RECORD_COST 128
+/* Bytes that `last=N` fetches to tell records from transaction markers. */
+#define LIMIT_REST_LOOKBACK ((size_t)32 << 20)
+/* Records of a page or of a stream's round, and headers of one record. */
 #define LIMIT_REST_RECORDS 10000
 #define LIMIT_REST_RECORD_HEADERS 100000
 /* A page ends with the record that takes it beyond this size. */

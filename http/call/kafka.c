@@ -339,6 +339,7 @@ void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)
     r->begun_ms = env_now_ms(call->shard->env);
     r->options = *o;
     r->options.arena = o->arena != NULL ? o->arena : &call->arena;
+    identity.paged = o->paged;
     r->session = route_session_open(call->shard, &identity);
     r->routed = (struct route_call){.api_key = o->api_key,
                                     .version = o->version,

@@ -28,6 +28,7 @@ struct rest_kafka_options {
     bool to_broker;      /* `broker` handles it, instead of the owner */
     node_id broker;
     bool optional; /* without a response, `done` gets NULL */
+    bool paged;    /* as in struct route_identity */
 };
 void rest_kafka_with(struct rest_call *call,
                      const struct rest_kafka_options *options);

@@ -17,7 +17,7 @@ struct partition_selection consumer_select(
         const struct instance_topic *topic = &c->instance.topics[t];
         for (int i = 0; i < topic->n_partitions; i++) {
             const struct instance_partition *p = &topic->partitions[i];
-            if (wanted(p)) {
+            if (!topic->deleted && wanted(p)) {
                 s.list[s.n++] = (struct named_partition){.topic = topic->name,
                                                          .partition = p->index,
                                                          .offset = p->offset};
@@ -106,7 +106,7 @@ void consumer_commit_offsets(struct rest_call *call,
 }
 
 void consumer_list_offsets(struct rest_call *call,
-                           struct partition_selection partitions,
+                           struct partition_selection partitions, bool retries,
                            rest_kafka_done done)
 {
     struct consumer *c = call->state;
@@ -130,11 +130,12 @@ void consumer_list_offsets(struct rest_call *call,
         }
     }
     consumer_request(
-        call, (struct rest_kafka_options){.api_key = API_LIST_OFFSETS,
-                                          .version = LIST_OFFSETS_VERSION,
-                                          .request = &request,
-                                          .done = done,
-                                          .retry_ms = LIST_OFFSETS_MS});
+        call, (struct rest_kafka_options){
+                  .api_key = API_LIST_OFFSETS,
+                  .version = LIST_OFFSETS_VERSION,
+                  .request = &request,
+                  .done = done,
+                  .retry_ms = retries ? LIST_OFFSETS_MS : REST_NO_RETRY});
 }
 
 static void keep_first(void *arg, int16_t code)

@@ -28,7 +28,7 @@ void consumer_commit_offsets(struct rest_call *call,
                              rest_kafka_done done);
 /* Each offset is REST_LATEST or REST_EARLIEST. */
 void consumer_list_offsets(struct rest_call *call,
-                           struct partition_selection partitions,
+                           struct partition_selection partitions, bool retries,
                            rest_kafka_done done);
 
 /* The first error of a response, or KAFKA_NONE. */

@@ -207,6 +207,23 @@ int32_t named_partitions_sort(struct named_partition *list, int32_t n)
     return kept;
 }
 
+static struct instance_partition new_partition(int32_t index)
+{
+    return (struct instance_partition){.index = index,
+                                       .offset = NO_POSITION,
+                                       .delivered = -1,
+                                       .committed = -1};
+}
+
+void instance_restart_topic(struct instance_topic *topic, const struct uuid *id)
+{
+    topic->id = *id;
+    topic->deleted = false;
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        topic->partitions[i] = new_partition(topic->partitions[i].index);
+    }
+}
+
 /* Appends the `n` partitions of one topic. Returns how many `old` had too. */
 static int32_t add_topic(struct instance *instance, const struct instance *old,
                          const struct named_partition *list, int32_t n)
@@ -222,16 +239,13 @@ static int32_t add_topic(struct instance *instance, const struct instance *old,
         .id = list->topic_id,
         .partitions = instance->partitions + instance->n_partitions,
         .n_partitions = n,
-        .first = had != NULL ? had->first % n : 0};
+        .first = had != NULL ? had->first % n : 0,
+        .deleted = had != NULL && had->deleted};
     instance->n_partitions += n;
     for (int32_t i = 0; i < n; i++) {
         const struct instance_partition *p =
             find_partition(had, list[i].partition);
-        const struct instance_partition added = {.index = list[i].partition,
-                                                 .offset = NO_POSITION,
-                                                 .delivered = -1,
-                                                 .committed = -1};
-        t->partitions[i] = p != NULL ? *p : added;
+        t->partitions[i] = p != NULL ? *p : new_partition(list[i].partition);
         kept += p != NULL;
     }
     return kept;

@@ -34,6 +34,7 @@ struct instance_topic {
     struct instance_partition *partitions; /* a part of the instance's */
     int32_t n_partitions;
     int32_t first; /* the partition that is read first; it rotates */
+    bool deleted;  /* not encoded: each request checks again */
 };
 
 struct instance {
@@ -85,6 +86,9 @@ int32_t named_partitions_of_topic(const struct named_partition *list,
  * whether any was removed. */
 bool instance_assign(struct instance *instance, struct arena *arena,
                      struct named_partition *list, int32_t n);
+/* The topic was created again with this id, so its positions are void. */
+void instance_restart_topic(struct instance_topic *topic,
+                            const struct uuid *id);
 /* Moves past the last poll's records if they were `sent`, and otherwise leaves
  * them to be delivered again. */
 void instance_confirm(struct instance *instance, bool sent);

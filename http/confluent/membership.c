@@ -3,6 +3,7 @@
 #include "http/confluent/membership.h"
 
 #include "broker/shard/shard.h"
+#include "http/call/controller.h"
 #include "http/confluent/group_offsets.h"
 #include "http/confluent/proxy.h"
 #include "http/limits.h"
@@ -20,7 +21,8 @@ struct membership {
     uint64_t deadline_ms;
     /* Of the last heartbeat, or NULL. */
     const struct consumer_group_heartbeat_response_assignment *assignment;
-    bool released; /* partitions, which the coordinator has yet to learn */
+    bool released;     /* partitions, which the coordinator has yet to learn */
+    bool has_new_ends; /* to resolve, besides those that earlier polls left */
 };
 
 static void next_stage(struct rest_call *call)
@@ -194,6 +196,37 @@ static void take_assignment(struct rest_call *call)
     next_stage(call);
 }
 
+/* Offsets are committed by name, so those of a deleted topic must not reach a
+ * new one. A manual assignment follows the name; a group assigns it again. */
+static void mark_deleted(struct rest_call *call)
+{
+    struct instance *instance = &((struct consumer *)call->state)->instance;
+    const struct image *image = call->shard->image;
+    for (int i = 0; i < instance->n_topics; i++) {
+        struct instance_topic *t = &instance->topics[i];
+        const struct image_topic *named =
+            image_topic(image, t->name.p, (size_t)t->name.n);
+        t->deleted = image_topic_by_id(image, &t->id) == NULL;
+        if (t->deleted && named != NULL && !instance_is_subscribed(instance)) {
+            instance_restart_topic(t, &named->id);
+        }
+    }
+    next_stage(call);
+}
+
+static void check_topics(struct rest_call *call)
+{
+    const struct consumer *c = call->state;
+    for (int i = 0; i < c->instance.n_topics; i++) {
+        if (image_topic_by_id(call->shard->image, &c->instance.topics[i].id) ==
+            NULL) {
+            rest_metadata_sync(call, mark_deleted); /* or this broker lags */
+            return;
+        }
+    }
+    next_stage(call);
+}
+
 /* The remaining partitions are this member's own again. */
 static void stop_skipping(struct rest_call *call)
 {
@@ -236,6 +269,7 @@ static void on_committed_read(struct rest_call *call, const void *response)
             struct instance_partition *p = instance_find(
                 &c->instance, r->topics[t].name, result->partition_index);
             if (p != NULL) {
+                c->membership->has_new_ends |= p->offset == NO_POSITION;
                 instance_see_committed(&c->instance, p,
                                        result->committed_offset);
             }
@@ -329,7 +363,20 @@ static bool is_at_an_end(const struct instance_partition *p)
 
 static void resolve_ends(struct rest_call *call)
 {
-    request_for(call, is_at_an_end, consumer_list_offsets, on_ends_listed);
+    struct consumer *c = call->state;
+    struct partition_selection selected = consumer_select(c, is_at_an_end);
+    if (selected.n > 0) {
+        consumer_list_offsets(call, selected, c->membership->has_new_ends,
+                              on_ends_listed);
+    } else {
+        next_stage(call);
+    }
+}
+
+static void resolve_new_ends(struct rest_call *call)
+{
+    ((struct consumer *)call->state)->membership->has_new_ends = true;
+    resolve_ends(call);
 }
 
 /* ---- updates ------------------------------------------------------------- */
@@ -354,21 +401,21 @@ static void run_stages(struct rest_call *call, const rest_step *stages,
     next_stage(call);
 }
 
-#define REBALANCE                                                             \
-    heartbeat, skip_processed, auto_commit, take_assignment, report_released, \
-        take_assignment
+#define REBALANCE                                                          \
+    heartbeat, check_topics, skip_processed, auto_commit, take_assignment, \
+        report_released, take_assignment
 
 void consumer_update(struct rest_call *call, enum consumer_update purpose,
                      rest_step done)
 {
-    static const rest_step stages[][10] = {
+    static const rest_step stages[][11] = {
         [UPDATE_FOR_POLL] = {REBALANCE, start_at_committed, stop_skipping,
                              resolve_ends, NULL},
         [UPDATE_FOR_SEEK] = {REBALANCE, read_all_committed, stop_skipping,
                              NULL},
-        [UPDATE_AFTER_SEEK] = {resolve_ends, NULL},
-        [UPDATE_FOR_COMMIT] = {heartbeat, skip_processed, NULL},
-        [UPDATE_FOR_RELEASE] = {end_unless_uncommitted, heartbeat,
+        [UPDATE_AFTER_SEEK] = {resolve_new_ends, NULL},
+        [UPDATE_FOR_COMMIT] = {heartbeat, check_topics, skip_processed, NULL},
+        [UPDATE_FOR_RELEASE] = {end_unless_uncommitted, heartbeat, check_topics,
                                 skip_processed, auto_commit, NULL}};
     run_stages(call, stages[purpose], purpose == UPDATE_FOR_RELEASE, done);
 }

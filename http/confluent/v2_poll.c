@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "broker/shard/shard.h"
+#include "http/confluent/group_offsets.h"
 #include "http/confluent/membership.h"
 #include "http/confluent/routes.h"
 #include "http/limits.h"
@@ -29,6 +30,7 @@ struct poll {
      */
     struct rest_position held;
     bool holds;
+    bool was_reset; /* a position was beyond the end of its partition */
 };
 
 static struct poll *poll_of(const struct rest_call *call)
@@ -63,7 +65,7 @@ static void after_empty_round(struct rest_call *call)
                    "binary format.",
                    poll->held.offset, poll->read.topic.n, poll->read.topic.p,
                    poll->held.partition, format_names[c->instance.format].v2);
-    } else if (time_left_ms(call, 1) == 0) {
+    } else if (time_left_ms(call, 1) == 0 && !poll->was_reset) {
         respond(call);
     } else {
         int32_t pause_ms = PAUSE_MS + PAUSE_PER_TOPIC_MS * c->instance.n_topics;
@@ -112,6 +114,22 @@ static bool add_record(struct rest_call *call, const struct rest_read_record *r)
 
 static void read_next_topic(struct rest_call *call);
 
+/* Applies auto.offset.reset. False: it is none, and the call has ended. */
+static bool reset_position(struct rest_call *call, struct instance_partition *p)
+{
+    const struct consumer *c = call->state;
+    struct poll *poll = c->route;
+    if (c->instance.reset == NO_POSITION) {
+        return !rest_failed(call, KAFKA_OFFSET_OUT_OF_RANGE, WIRE_NULL_STR,
+                            "read partition %d of topic %.*s", p->index,
+                            poll->read.topic.n, poll->read.topic.p);
+    }
+    p->offset = c->instance.reset;
+    p->delivered = -1;
+    poll->was_reset = true;
+    return true;
+}
+
 static void on_page(struct rest_call *call)
 {
     struct consumer *c = call->state;
@@ -119,8 +137,13 @@ static void on_page(struct rest_call *call)
     for (int i = 0; i < poll->read.n_positions; i++) {
         const struct rest_position *at = &poll->read.positions[i];
         bool held = poll->holds && poll->held.partition == at->partition;
-        instance_find(&c->instance, poll->read.topic, at->partition)
-            ->delivered = held ? poll->held.offset : at->offset;
+        struct instance_partition *p =
+            instance_find(&c->instance, poll->read.topic, at->partition);
+        p->delivered = held ? poll->held.offset : at->offset;
+        if (at->error == KAFKA_OFFSET_OUT_OF_RANGE &&
+            !reset_position(call, p)) {
+            return;
+        }
     }
     /* The next round starts after the last topic and the first partition that
      * returned records, or that are stuck at an invalid one. */
@@ -138,12 +161,14 @@ static void prepare_read(struct consumer *c, const struct instance_topic *topic,
     *read = (struct rest_read){.topic = topic->name,
                                .topic_id = topic->id,
                                .uncommitted = !c->instance.read_committed,
+                               .lenient = true,
+                               .impatient = c->instance.n_topics > 1,
                                .each = add_record};
     read->positions = arena_array(&c->arena, (size_t)topic->n_partitions,
                                   sizeof *read->positions);
     for (int i = 0; i < topic->n_partitions; i++) {
         const struct instance_partition *p = &topic->partitions[i];
-        if (p->offset >= 0) {
+        if (p->offset >= 0 && !topic->deleted) {
             read->positions[read->n_positions++] = (struct rest_position){
                 .partition = p->index, .offset = p->offset};
         }
@@ -157,7 +182,11 @@ static void read_next_topic(struct rest_call *call)
     struct poll *poll = c->route;
     int32_t n = c->instance.n_topics;
     if (poll->n_topics_read == n || is_full(call)) {
-        end_round(call);
+        if (poll->was_reset) {
+            consumer_update(call, UPDATE_AFTER_SEEK, end_round);
+        } else {
+            end_round(call);
+        }
         return;
     }
     poll->topic =
@@ -165,6 +194,35 @@ static void read_next_topic(struct rest_call *call)
     prepare_read(c, poll->topic, &poll->read);
     rest_read_page(call, &poll->read, n == 1 ? time_left_ms(call, ROUND_MS) : 0,
                    on_page);
+}
+
+static bool has_no_position(const struct instance_partition *p)
+{
+    return p->offset == NO_POSITION;
+}
+
+static bool check_readable(struct rest_call *call)
+{
+    struct consumer *c = call->state;
+    bool all_deleted = !instance_is_subscribed(&c->instance);
+    for (int i = 0; i < c->instance.n_topics; i++) {
+        all_deleted &= c->instance.topics[i].deleted;
+    }
+    if (all_deleted) {
+        proxy_fail(call, PROXY_NO_TOPIC,
+                   "All topics of instance %s were deleted. Create them again, "
+                   "or assign others.",
+                   c->name.p);
+        return false;
+    }
+    if (consumer_select(c, has_no_position).n > 0) {
+        proxy_fail(call, PROXY_ILLEGAL_STATE,
+                   "Group %s has no offset for an assigned partition, and "
+                   "auto.offset.reset is none. Seek first.",
+                   c->group.p);
+        return false;
+    }
+    return true;
 }
 
 /* The timeout starts after the group was joined, so the first poll has records.
@@ -175,14 +233,8 @@ static void begin_reading(struct rest_call *call)
     struct poll *poll = c->route;
     int64_t ms =
         poll->timeout_ms >= 0 ? poll->timeout_ms : c->instance.timeout_ms;
-    for (int i = 0; i < c->instance.n_partitions; i++) {
-        if (c->instance.partitions[i].offset == NO_POSITION) {
-            proxy_fail(call, PROXY_ILLEGAL_STATE,
-                       "Group %s has no offset for an assigned partition, and "
-                       "auto.offset.reset is none. Seek first.",
-                       c->group.p);
-            return;
-        }
+    if (!check_readable(call)) {
+        return;
     }
     if (poll->deadline_ms == 0) {
         poll->deadline_ms =
@@ -191,7 +243,7 @@ static void begin_reading(struct rest_call *call)
     }
     poll->first_topic = c->instance.first;
     poll->bytes = poll->n_topics_read = poll->n_records = 0;
-    poll->holds = false;
+    poll->holds = poll->was_reset = false;
     json_out_array(&call->out, NULL);
     read_next_topic(call);
 }

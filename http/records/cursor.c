@@ -5,6 +5,7 @@
 #include "http/limits.h"
 
 #define VERSION 1
+#define VERSION_UNRESOLVED 2
 #define ALL_PARTITIONS 1
 #define UNCOMMITTED 2
 
@@ -12,11 +13,19 @@ void cursor_write(const struct rest_read *read, struct buffer *out)
 {
     struct wire_writer w;
     int32_t previous = -1;
+    bool unresolved = false;
+    for (int32_t i = 0; i < read->n_positions; i++) {
+        unresolved |= read->positions[i].offset < 0;
+    }
     wire_writer_init(&w, 0);
-    wire_write_i8(&w, VERSION);
+    wire_write_i8(&w, unresolved ? VERSION_UNRESOLVED : VERSION);
     wire_write_i8(&w, (int8_t)((read->all_partitions ? ALL_PARTITIONS : 0) |
                                (read->uncommitted ? UNCOMMITTED : 0)));
     wire_write_uuid(&w, &read->topic_id);
+    if (unresolved) {
+        wire_write_i64(&w, read->time_ms);
+        wire_write_i64(&w, read->last);
+    }
     wire_write_uvarint(&w, (uint32_t)read->first);
     wire_write_uvarint(&w, (uint32_t)read->n_positions);
     for (int32_t i = 0; i < read->n_positions; i++) {
@@ -33,12 +42,13 @@ void cursor_write(const struct rest_read *read, struct buffer *out)
     wire_writer_free(&w);
 }
 
-static bool read_positions(struct wire_reader *r, struct arena *a,
-                           struct rest_read *read)
+static bool read_positions(struct wire_reader *r, bool unresolved,
+                           struct arena *a, struct rest_read *read)
 {
     uint32_t first = wire_read_uvarint(r);
     uint32_t n = wire_read_uvarint(r);
     int64_t partition = -1;
+    bool any_resolved = false;
     if (n > LIMIT_REST_PARTITIONS || first >= n) {
         return false;
     }
@@ -47,15 +57,18 @@ static bool read_positions(struct wire_reader *r, struct arena *a,
     read->positions = arena_array(a, n, sizeof *read->positions);
     for (uint32_t i = 0; i < n; i++) {
         partition += 1 + (int64_t)wire_read_uvarint(r);
-        int64_t high = wire_read_uvarint(r);
-        if (partition > INT32_MAX || high > INT32_MAX) {
+        uint64_t high = wire_read_uvarint(r);
+        int64_t offset = (int64_t)(high << 32 | wire_read_uvarint(r));
+        bool is_start = offset == REST_EARLIEST || offset == REST_AT_TIME;
+        if (partition > INT32_MAX ||
+            (offset < 0 && !(unresolved && is_start))) {
             return false;
         }
-        read->positions[i] =
-            (struct rest_position){.partition = (int32_t)partition,
-                                   .offset = high << 32 | wire_read_uvarint(r)};
+        any_resolved |= offset >= 0;
+        read->positions[i] = (struct rest_position){
+            .partition = (int32_t)partition, .offset = offset};
     }
-    return true;
+    return any_resolved;
 }
 
 bool cursor_read(struct wire_str text, struct arena *a, struct rest_read *read)
@@ -72,7 +85,13 @@ bool cursor_read(struct wire_str text, struct arena *a, struct rest_read *read)
     read->all_partitions = (flags & ALL_PARTITIONS) != 0;
     read->uncommitted = (flags & UNCOMMITTED) != 0;
     read->topic_id = wire_read_uuid(&r);
-    return version == VERSION && !uuid_is_zero(&read->topic_id) &&
-           read_positions(&r, a, read) && wire_left(&r) == 4 &&
+    bool unresolved = version == VERSION_UNRESOLVED;
+    if (unresolved) {
+        read->time_ms = wire_read_i64(&r);
+        read->last = wire_read_i64(&r);
+    }
+    return (version == VERSION || unresolved) && read->time_ms >= 0 &&
+           read->last >= 0 && !uuid_is_zero(&read->topic_id) &&
+           read_positions(&r, unresolved, a, read) && wire_left(&r) == 4 &&
            (uint32_t)wire_read_i32(&r) == crc32c(0, bytes, size - 4);
 }

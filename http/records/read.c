@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "broker/shard/shard.h"
 #include "http/call/controller.h"
 #include "http/call/kafka.h"
@@ -16,10 +17,12 @@
 /* What a record and a header add to a page, besides their bytes. */
 #define RECORD_COST 64
 #define HEADER_COST 16
+/* Roughly a stored record's lengths and deltas. */
+#define RECORD_FRAMING 12
 /* Between fetches, new partitions are noticed. */
 #define FETCH_WAIT_MS 5000
 
-static void drop_round(struct reading *g)
+void reading_drop_round(struct reading *g)
 {
     g->home->fetched_bytes -= g->fetched_bytes;
     g->fetched_bytes = 0;
@@ -29,8 +32,9 @@ static void drop_round(struct reading *g)
 static void reading_free(void *arg)
 {
     struct reading *g = arg;
-    drop_round(g);
+    reading_drop_round(g);
     buffer_free(&g->cursor);
+    mem_free(g->lookbacks);
 }
 
 static struct reading *reading_of(struct rest_call *call)
@@ -93,9 +97,8 @@ const char *rest_read_cursor(struct rest_call *call,
 }
 
 /* ---- decoding, perhaps on a worker thread -------------------------------- */
-/* False at the end, where a batch may be cut off. */
-static bool batch_at(const struct fetch_response_partition *result, size_t at,
-                     struct batch_header *h)
+bool reading_batch_at(const struct fetch_response_partition *result, size_t at,
+                      struct batch_header *h)
 {
     size_t size =
         result != NULL && result->records.n > 0 ? (size_t)result->records.n : 0;
@@ -104,10 +107,10 @@ static bool batch_at(const struct fetch_response_partition *result, size_t at,
            batch_size(h) <= size - at;
 }
 
-/* Whether consumers skip the batch. A marker ends its producer's aborted
- * transaction, which is then struck from the list. */
-static bool is_hidden(const struct fetch_response_partition *result,
-                      const struct batch_header *h)
+/* A marker ends its producer's aborted transaction, which is then struck from
+ * the list. */
+bool reading_is_hidden(const struct fetch_response_partition *result,
+                       const struct batch_header *h)
 {
     bool marker = (h->attributes & BATCH_CONTROL) != 0;
     bool aborted = false;
@@ -132,6 +135,18 @@ static size_t cost_of(const struct batch_record *r)
            r->headers_size + (size_t)r->n_headers * HEADER_COST;
 }
 
+/* A page counts toward the quota with the bytes of its records, but with no
+ * more than the compressed size of their batch, of which `left` remains. */
+static void count_for_quota(struct reading *g, const struct batch_record *r,
+                            size_t *left)
+{
+    size_t bytes = (size_t)(RECORD_FRAMING + r->key_size + r->value_size) +
+                   r->headers_size;
+    bytes = bytes < *left ? bytes : *left;
+    *left -= bytes;
+    g->quota_bytes += bytes;
+}
+
 /* Returns whether it reached the end of the batch. */
 static bool decode_batch(struct rest_call *call, struct rest_position *p,
                          const uint8_t *batch, const struct batch_header *h)
@@ -139,6 +154,7 @@ static bool decode_batch(struct rest_call *call, struct rest_position *p,
     struct reading *g = reading_of(call);
     struct rest_read_record r = {.partition = p->partition, .batch = h};
     struct batch_records records;
+    size_t uncounted = batch_size(h);
     enum err e =
         batch_records_open(&records, batch, batch_size(h), LIMIT_BATCH_PLAIN);
     while (e == ERR_OK && !g->full) {
@@ -151,8 +167,10 @@ static bool decode_batch(struct rest_call *call, struct rest_position *p,
             p->offset = r.offset + 1;
             g->read->n_records++;
             g->page_bytes += cost_of(&r.record);
-            g->full =
-                !g->read->each(call, &r) || g->page_bytes >= LIMIT_REST_PAGE;
+            count_for_quota(g, &r.record, &uncounted);
+            g->full = !g->read->each(call, &r) ||
+                      g->page_bytes >= LIMIT_REST_PAGE ||
+                      g->quota_bytes >= g->quota_bytes_max;
         }
     }
     batch_records_close(&records);
@@ -172,8 +190,9 @@ static void decode_partition(struct rest_call *call, struct rest_position *p,
                              const struct fetch_response_partition *result)
 {
     struct batch_header h;
-    for (size_t at = 0; batch_at(result, at, &h); at += batch_size(&h)) {
-        if (!is_hidden(result, &h) && h.record_count > 0 &&
+    for (size_t at = 0; reading_batch_at(result, at, &h);
+         at += batch_size(&h)) {
+        if (!reading_is_hidden(result, &h) && h.record_count > 0 &&
             !decode_batch(call, p, result->records.p + at, &h)) {
             return;
         }
@@ -207,6 +226,30 @@ static void decode(struct rest_call *call)
 /* ---- fetching ------------------------------------------------------------ */
 static void fetch(struct rest_call *call);
 
+static void end_page(struct rest_call *call)
+{
+    struct reading *g = reading_of(call);
+    reading_drop_round(g);
+    g->done(call);
+}
+
+/* HTTP clients do not throttle themselves, so the page is delayed. */
+static void on_counted(void *arg, uint32_t throttle_ms)
+{
+    struct rest_call *call = arg;
+    struct reading *g = reading_of(call);
+    if (!rest_release(call)) {
+        return;
+    }
+    if (throttle_ms == 0 || g->home->closing) {
+        end_page(call);
+        return;
+    }
+    g->fetched_bytes = g->page_bytes;
+    g->home->fetched_bytes += g->fetched_bytes;
+    rest_after(call, throttle_ms, end_page);
+}
+
 /* An empty page that is not at the end is tried for a little longer than the
  * client wanted to wait: a leader may be changing. */
 static void after_round(struct rest_call *call)
@@ -214,10 +257,12 @@ static void after_round(struct rest_call *call)
     struct reading *g = reading_of(call);
     uint64_t spent = env_now_ms(call->shard->env) - g->begun_ms;
     bool at_end = rest_read_is_at_end(g->read);
-    drop_round(g);
-    if (g->read->n_records > 0 || g->home->closing ||
-        (spent >= g->wait_ms && (at_end || spent >= LIMIT_REST_PARTIAL_MS))) {
-        g->done(call);
+    reading_drop_round(g);
+    if (g->read->n_records > 0 || g->full || g->home->closing ||
+        (spent >= g->wait_ms &&
+         (at_end || g->read->impatient || spent >= LIMIT_REST_PARTIAL_MS))) {
+        rest_hold(call);
+        throttle_page(&g->quota, g->quota_bytes);
     } else {
         rest_after(call,
                    at_end || g->moved ? 0 : rest_backoff_ms(g->attempts++),
@@ -240,8 +285,13 @@ static void on_first_offsets(struct rest_call *call, const void *response)
         p->error = first->error_code;
         p->end = -1;
         if (p->error == KAFKA_NONE && p->offset >= first->offset) {
-            (void)reading_failed(call, KAFKA_OFFSET_OUT_OF_RANGE, p->partition);
-            return;
+            if (!g->read->lenient) {
+                (void)reading_failed(call, KAFKA_OFFSET_OUT_OF_RANGE,
+                                     p->partition);
+                return;
+            }
+            p->error = KAFKA_OFFSET_OUT_OF_RANGE;
+            g->full = true;
         }
         if (p->error == KAFKA_NONE) {
             p->deleted += first->offset - p->offset;
@@ -299,6 +349,9 @@ static bool take_result(struct rest_call *call,
         p->error = code;
     } else if (rest_topic_may_recover(call, &g->read->topic_id, code)) {
         p->error = rest_as_retriable(code);
+    } else if (g->read->lenient && rest_status_of(code) == HTTP_NOT_FOUND) {
+        p->error = code;
+        g->full = true;
     } else {
         return !reading_failed(call, code, p->partition);
     }
@@ -312,7 +365,7 @@ static size_t decoding_cost(const struct reading *g)
     for (int32_t i = 0;
          i < g->read->n_positions && g->fetched_bytes <= LIMIT_REST_INLINE;
          i++) {
-        for (size_t at = 0; batch_at(g->results[i], at, &h);
+        for (size_t at = 0; reading_batch_at(g->results[i], at, &h);
              at += batch_size(&h)) {
             if (batch_codec(&h) != CODEC_NONE) {
                 return SIZE_MAX;
@@ -363,44 +416,63 @@ static int32_t fetch_wait_ms(struct rest_call *call, const struct reading *g)
                                               : FETCH_WAIT_MS;
 }
 
-static void send_fetch(struct rest_call *call, struct reading *g)
+void reading_fetch(struct rest_call *call, const int64_t *offsets,
+                   int32_t max_bytes, int32_t wait_ms, rest_kafka_done done)
 {
+    struct reading *g = reading_of(call);
     const struct rest_read *read = g->read;
     struct fetch_request in;
     struct fetch_request_topic topic = {
         .topic_id = read->topic_id,
         .partitions = arena_array(&g->round, (size_t)read->n_positions,
-                                  sizeof *topic.partitions),
-        .n_partitions = read->n_positions};
+                                  sizeof *topic.partitions)};
     fetch_request_init(&in);
-    in.max_wait_ms = fetch_wait_ms(call, g);
+    in.max_wait_ms = wait_ms;
     in.min_bytes = 1;
-    in.max_bytes =
-        read->fetch_bytes > 0 && read->fetch_bytes < (int32_t)LIMIT_REST_PAGE
-            ? read->fetch_bytes
-            : (int32_t)LIMIT_REST_PAGE;
+    in.max_bytes = max_bytes;
     in.isolation_level = (int8_t)!read->uncommitted;
     in.topics = &topic;
     in.n_topics = 1;
-    for (int32_t i = 0; i < read->n_positions; i++) {
-        const struct rest_position *p =
-            &read->positions[(read->first + i) % read->n_positions];
-        topic.partitions[i] = (struct fetch_request_partition){
-            .partition = p->partition,
-            .current_leader_epoch = -1,
-            .fetch_offset = p->offset,
-            .last_fetched_epoch = -1,
-            .log_start_offset = -1,
-            .partition_max_bytes = in.max_bytes};
+    for (int32_t n = 0; n < read->n_positions; n++) {
+        int32_t i = (read->first + n) % read->n_positions;
+        if (offsets[i] < 0) {
+            continue;
+        }
+        topic.partitions[topic.n_partitions++] =
+            (struct fetch_request_partition){
+                .partition = read->positions[i].partition,
+                .current_leader_epoch = -1,
+                .fetch_offset = offsets[i],
+                .last_fetched_epoch = -1,
+                .log_start_offset = -1,
+                .partition_max_bytes = in.max_bytes};
     }
     rest_kafka_with(call,
                     &(struct rest_kafka_options){.api_key = API_FETCH,
                                                  .version = 13,
                                                  .request = &in,
-                                                 .done = on_fetched,
+                                                 .done = done,
+                                                 .paged = true,
                                                  .retry_ms = REST_NO_RETRY,
                                                  .arena = &g->round,
                                                  .optional = true});
+}
+
+static void send_fetch(struct rest_call *call)
+{
+    struct reading *g = reading_of(call);
+    const struct rest_read *read = g->read;
+    int32_t most = (int32_t)LIMIT_REST_PAGE;
+    arena_free(&g->round);
+    int64_t *offsets =
+        arena_array(&g->round, (size_t)read->n_positions, sizeof *offsets);
+    for (int32_t i = 0; i < read->n_positions; i++) {
+        offsets[i] = read->positions[i].offset;
+    }
+    if (read->fetch_bytes > 0 && read->fetch_bytes < most) {
+        most = read->fetch_bytes;
+    }
+    reading_fetch(call, offsets, most, fetch_wait_ms(call, g), on_fetched);
 }
 
 static void fetch(struct rest_call *call)
@@ -420,7 +492,7 @@ static void fetch(struct rest_call *call)
     } else if (g->read->n_positions == 0) {
         rest_after(call, g->wait_ms, g->done);
     } else {
-        send_fetch(call, g);
+        reading_resolve(call, send_fetch);
     }
 }
 
@@ -429,7 +501,15 @@ void rest_read_page(struct rest_call *call, struct rest_read *read,
 {
     struct reading *g = reading_begin(call, read, done);
     g->wait_ms = wait_ms > 0 ? (uint64_t)wait_ms : 0;
-    g->page_bytes = 0;
+    struct route_identity id = rest_identity_of(call);
+    g->quota = (struct page_quota){
+        .shard = call->shard,
+        .client = {wire_str_of(id.principal), wire_str_of(id.client_id),
+                   wire_str_of(id.host)},
+        .done = on_counted,
+        .arg = call};
+    g->quota_bytes_max = throttle_page_max(&g->quota, LIMIT_REST_PAGE);
+    g->page_bytes = g->quota_bytes = 0;
     g->full = false;
     read->n_records = 0;
     for (int32_t i = 0; i < read->n_positions; i++) {

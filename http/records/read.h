@@ -10,7 +10,8 @@
 #include "http/call/call.h"
 #include "partition/record/batch.h"
 
-/* Start offsets that rest_read_open resolves. */
+/* Start offsets that rest_read_open resolves. An unavailable partition keeps
+ * REST_EARLIEST or REST_AT_TIME until a later page can resolve it. */
 #define REST_LATEST (-1)
 #define REST_EARLIEST (-2)
 #define REST_AT_TIME (-3)
@@ -21,7 +22,7 @@ struct rest_position {
     /* Results of the last page. */
     int64_t end;     /* the partition's readable end; -1: not known yet */
     int64_t deleted; /* offsets skipped because retention had removed them */
-    int16_t error;   /* a retriable error: the partition was not read */
+    int16_t error;   /* why the partition was not read */
 };
 
 struct rest_read_record {
@@ -43,8 +44,12 @@ struct rest_read {
     bool all_partitions;
     int64_t start;
     int64_t time_ms; /* for REST_AT_TIME */
-    int64_t last;    /* REST_LATEST starts this many offsets before the end */
+    int64_t last;    /* start this many records before the end or the time */
     bool uncommitted;
+    /* A deleted topic or an offset beyond the end is a position's error, like
+     * a retriable one, and does not end the call. */
+    bool lenient;
+    bool impatient;      /* an empty page does not wait for an election */
     int32_t fetch_bytes; /* 0: LIMIT_REST_PAGE */
     /* Receives each record, under the rules of rest_work's `run`. Returns false
      * to end the page after this record. */

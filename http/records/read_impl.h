@@ -1,10 +1,23 @@
-/* Shared by read_open.c (start positions) and read.c (pages). */
+/* Shared by read_open.c and read_last.c (start positions), and read.c (pages).
+ */
 #ifndef HTTP_RECORDS_READ_IMPL_H
 #define HTTP_RECORDS_READ_IMPL_H
 
 #include "http/call/call_impl.h"
 #include "http/call/kafka.h"
 #include "http/records/read.h"
+#include "net/quota/page_quota.h"
+
+/* The search for one partition's start offset. */
+struct lookback {
+    bool has_end, has_time; /* ListOffsets has returned these */
+    int64_t log_start, window_end;
+    /* For read_last.c. */
+    bool active;
+    bool skips;      /* the window has too many records, and is read again */
+    int64_t at;      /* the next offset to count */
+    int64_t missing; /* records; negative if there are too many */
+};
 
 struct reading {
     struct rest_shard *home;
@@ -19,17 +32,42 @@ struct reading {
     size_t fetched_bytes; /* its share of home->fetched_bytes */
     size_t page_bytes;
     bool full, moved;
+    struct page_quota quota;
+    size_t quota_bytes, quota_bytes_max; /* of the page */
+
+    /* While start offsets are resolved. */
+    struct lookback *lookbacks; /* by position */
+    size_t lookback_bytes;
+    bool opening;
+    rest_step resolved;
 };
 
 /* Starts an operation. */
 struct reading *reading_begin(struct rest_call *call, struct rest_read *read,
                               rest_step done);
+/* Frees the current request and its response. */
+void reading_drop_round(struct reading *g);
 /* Returns false for KAFKA_NONE, and otherwise ends the call. */
 bool reading_failed(struct rest_call *call, int16_t code, int32_t partition);
 /* Gives each of the first `count` partitions a position. False: there are too
  * many, and the call has ended. */
 bool reading_add_partitions(struct rest_call *call, int32_t count,
                             int64_t start);
+
+/* Tries once to resolve the start offsets that are left. */
+void reading_resolve(struct rest_call *call, rest_step next);
+/* Completes the active lookbacks, and runs `resolved`. */
+void reading_look_back(struct rest_call *call);
+
+/* `offsets` is by position; a negative one is left out. `done` may get NULL. */
+void reading_fetch(struct rest_call *call, const int64_t *offsets,
+                   int32_t max_bytes, int32_t wait_ms, rest_kafka_done done);
+/* False at the end, where a batch may be cut off. */
+bool reading_batch_at(const struct fetch_response_partition *result, size_t at,
+                      struct batch_header *h);
+/* Whether consumers skip the batch. Must see a result's batches in order. */
+bool reading_is_hidden(const struct fetch_response_partition *result,
+                       const struct batch_header *h);
 
 struct list_offsets_request_topic;
 void reading_list_offsets(struct rest_call *call,

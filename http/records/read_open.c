@@ -1,6 +1,8 @@
 /* Where a read starts. */
 #include <stdlib.h>
 
+#include "base/feature_level.h"
+#include "base/mem.h"
 #include "broker/shard/shard.h"
 #include "http/call/kafka.h"
 #include "http/limits.h"
@@ -157,27 +159,71 @@ bool reading_add_partitions(struct rest_call *call, int32_t count,
 
 /* The end is listed first. A search by time that finds nothing starts there,
  * and so cannot miss a record that arrives between the two requests. */
-static int64_t next_question(const struct rest_read *read,
+static int64_t next_question(const struct reading *g,
                              const struct rest_position *p)
 {
-    if (p->offset != REST_EARLIEST && p->end < 0) {
+    const struct lookback *l = &g->lookbacks[p - g->read->positions];
+    if (p->offset != REST_EARLIEST && !l->has_end) {
         return REST_LATEST;
     }
-    return p->offset == REST_AT_TIME ? read->time_ms : REST_EARLIEST;
+    return p->offset == REST_AT_TIME && !l->has_time ? g->read->time_ms
+                                                     : REST_EARLIEST;
 }
 
-static void take_offset(const struct rest_read *read, struct rest_position *p,
+static void take_offset(struct reading *g, struct rest_position *p,
                         int64_t offset)
 {
-    if (next_question(read, p) == REST_LATEST) {
-        p->end = offset;
-        p->offset =
-            p->offset == REST_LATEST && read->last == 0 ? offset : p->offset;
-    } else if (p->offset == REST_LATEST && p->end - read->last > offset) {
-        p->offset = p->end - read->last;
+    struct lookback *l = &g->lookbacks[p - g->read->positions];
+    int64_t last = g->read->last;
+    if (next_question(g, p) != REST_EARLIEST) {
+        l->has_time = l->has_end;
+        l->has_end = true;
+        l->window_end = offset >= 0 ? offset : l->window_end;
+        if (last == 0 && next_question(g, p) == REST_EARLIEST) {
+            p->offset = l->window_end;
+        }
+    } else if (l->has_end && l->window_end - last > offset) {
+        p->offset = l->at = l->window_end - last;
+        l->log_start = offset;
+        l->missing = last;
+        l->active = true;
     } else {
-        p->offset = offset >= 0 ? offset : p->end;
+        p->offset = offset;
     }
+}
+
+static int32_t count_unresolved(const struct rest_read *read)
+{
+    int32_t n = 0;
+    for (int32_t i = 0; i < read->n_positions; i++) {
+        n += read->positions[i].offset < 0;
+    }
+    return n;
+}
+
+/* A new read waits for an election, and then starts with the available
+ * partitions. Older releases cannot continue its cursor. */
+static bool may_defer(const struct rest_call *call, const struct reading *g)
+{
+    return !g->opening || (env_now_ms(call->shard->env) - g->begun_ms >=
+                               LIMIT_REST_PARTIAL_MS &&
+                           count_unresolved(g->read) < g->read->n_positions &&
+                           image_level(call->shard->image) >= LEVEL_RECOVERY);
+}
+
+/* The end of an unavailable partition is later found by the time of this
+ * request, so that records written after its return are not skipped. */
+static void defer_unresolved(struct rest_call *call, const struct reading *g)
+{
+    struct env *env = call->shard->env;
+    for (int32_t i = 0; i < g->read->n_positions; i++) {
+        if (g->read->positions[i].offset == REST_LATEST) {
+            g->read->positions[i].offset = REST_AT_TIME;
+            g->read->time_ms =
+                env_wall_ms(env) - (int64_t)(env_now_ms(env) - g->begun_ms);
+        }
+    }
+    reading_look_back(call);
 }
 
 static void list_offsets(struct rest_call *call);
@@ -186,9 +232,8 @@ static void on_offsets(struct rest_call *call, const void *response)
 {
     const struct list_offsets_response *r = response;
     struct reading *g = call_of(call)->reading;
-    bool in_time =
-        env_now_ms(call->shard->env) - g->begun_ms < LIMIT_REST_TIMEOUT_MS;
-    uint64_t pause = 0;
+    const struct rest_position *unavailable = NULL;
+    bool progress = false;
     if (!rest_has_one(call, r->n_topics)) {
         return;
     }
@@ -197,18 +242,30 @@ static void on_offsets(struct rest_call *call, const void *response)
             &r->topics->partitions[i];
         struct rest_position *p =
             rest_read_position(g->read, result->partition_index);
-        if (in_time && rest_topic_may_recover(call, &g->read->topic_id,
-                                              result->error_code)) {
-            pause = rest_backoff_ms(g->attempts);
-        } else if (reading_failed(call, result->error_code,
-                                  result->partition_index)) {
+        if (p == NULL) {
+            continue;
+        }
+        if (rest_topic_may_recover(call, &g->read->topic_id,
+                                   result->error_code)) {
+            p->error = rest_as_retriable(result->error_code);
+            unavailable = p;
+        } else if (reading_failed(call, result->error_code, p->partition)) {
             return;
-        } else if (p != NULL) {
-            take_offset(g->read, p, result->offset);
+        } else {
+            take_offset(g, p, result->offset);
+            progress = true;
         }
     }
-    g->attempts++;
-    rest_after(call, pause, list_offsets);
+    if (progress || unavailable == NULL) {
+        rest_after(call, 0, list_offsets);
+    } else if (may_defer(call, g)) {
+        defer_unresolved(call, g);
+    } else if (env_now_ms(call->shard->env) - g->begun_ms <
+               LIMIT_REST_TIMEOUT_MS) {
+        rest_after(call, rest_backoff_ms(g->attempts++), list_offsets);
+    } else {
+        (void)reading_failed(call, unavailable->error, unavailable->partition);
+    }
 }
 
 static void list_offsets(struct rest_call *call)
@@ -228,14 +285,35 @@ static void list_offsets(struct rest_call *call)
                 (struct list_offsets_request_partition){
                     .partition_index = p->partition,
                     .current_leader_epoch = -1,
-                    .timestamp = next_question(read, p)};
+                    .timestamp = next_question(g, p)};
         }
     }
     if (topic.n_partitions == 0) {
-        g->done(call);
+        reading_look_back(call);
         return;
     }
     reading_list_offsets(call, &topic, on_offsets);
+}
+
+static void resolve(struct rest_call *call, bool opening, rest_step next)
+{
+    struct reading *g = call_of(call)->reading;
+    if (count_unresolved(g->read) == 0) {
+        next(call);
+        return;
+    }
+    mem_free(g->lookbacks);
+    g->lookbacks =
+        mem_zalloc((size_t)g->read->n_positions * sizeof *g->lookbacks);
+    g->lookback_bytes = 0;
+    g->opening = opening;
+    g->resolved = next;
+    list_offsets(call);
+}
+
+void reading_resolve(struct rest_call *call, rest_step next)
+{
+    resolve(call, false, next);
 }
 
 void reading_list_offsets(struct rest_call *call,
@@ -277,9 +355,15 @@ static void on_topic(struct rest_call *call,
             return;
         }
     }
-    if (!read->all_partitions ||
-        reading_add_partitions(call, topic->n_partitions, read->start)) {
-        list_offsets(call);
+    if (read->all_partitions &&
+        !reading_add_partitions(call, topic->n_partitions, read->start)) {
+        return;
+    }
+    rest_step done = call_of(call)->reading->done;
+    if (resumed) {
+        done(call);
+    } else {
+        resolve(call, true, done);
     }
 }
 

@@ -185,7 +185,9 @@ static void commit_cursor(struct rest_call *call,
     }
     reserve(call, c->cursor.n_positions);
     for (int32_t i = 0; i < c->cursor.n_positions; i++) {
-        add(c, topic->name, &c->cursor.positions[i], WIRE_STR(""));
+        if (c->cursor.positions[i].offset >= 0) {
+            add(c, topic->name, &c->cursor.positions[i], WIRE_STR(""));
+        }
     }
     commit(call);
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "config/keys.h"
 #include "net/api/api.h"
+#include "net/quota/page_quota.h"
 #include "net/usage/request_usage.h"
 #include "schema/apis.h"
 
@@ -239,7 +240,7 @@ bool throttle_fetch(struct request *rq, int64_t bytes,
     rq->counted = true;
     struct ask *ask = ask_new(rq, fetch_done);
     bool time = want_time(ask);
-    bool much = want(ask, QUOTA_FETCH, (double)bytes);
+    bool much = want(ask, QUOTA_FETCH, rq->client->paged ? 0 : (double)bytes);
     if (!time && !much) {
         return false;
     }
@@ -259,6 +260,51 @@ int32_t throttle_fetch_max(const struct request *rq, int32_t most)
     const struct throttle *t = front_throttle(rq->shard->broker);
     double burst = quota_burst(t->rates, match.limit);
     return burst < most ? (int32_t)burst : most;
+}
+
+/* ---- pages --------------------------------------------------------------- */
+size_t throttle_page_max(struct page_quota *q, size_t most)
+{
+    q->use.on = quota_find(q->shard->image, q->client.user, q->client.client_id,
+                           QUOTA_FETCH, &q->use.match);
+    if (!q->use.on) {
+        return most;
+    }
+    double burst = quota_burst(front_throttle(q->shard->broker)->rates,
+                               q->use.match.limit);
+    return burst < (double)most ? (size_t)burst : most;
+}
+
+static void page_start(struct shard_task *task)
+{
+    struct page_quota *q = task->arg;
+    quotas_use(front_throttle(task->to->broker)->quotas, QUOTA_FETCH,
+               q->client.client_id, env_now_ms(task->to->env), &q->use);
+    shard_task_end(task);
+}
+
+static void page_finish(struct shard_task *task)
+{
+    struct page_quota *q = task->arg;
+    if (q->use.throttle_ms > 0) {
+        usage_add_throttle(q->shard->clients->usage, q->client,
+                           quota_key(QUOTA_FETCH), env_now_ms(q->shard->env),
+                           q->use.throttle_ms);
+    }
+    q->done(q->arg, q->use.throttle_ms);
+}
+
+void throttle_page(struct page_quota *q, size_t bytes)
+{
+    if (!q->use.on || bytes == 0) {
+        q->done(q->arg, 0);
+        return;
+    }
+    q->use.user = q->client.user;
+    q->use.amount = (double)bytes;
+    q->task = (struct shard_task){
+        .start = page_start, .finish = page_finish, .arg = q};
+    shard_task_begin(&q->task, q->shard, broker_shard(q->shard->broker, 0));
 }
 
 /* ---- mutations ----------------------------------------------------------- */

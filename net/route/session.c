@@ -126,6 +126,7 @@ struct route_session *route_session_open(struct broker_shard *shard,
     s->client = (struct request_client){.principal = CLIENT_ANONYMOUS,
                                         .listener = s->listener,
                                         .routed = true,
+                                        .paged = identity->paged,
                                         .internal = identity->internal};
     if (identity->principal != NULL) {
         s->principal = mem_strdup(identity->principal);

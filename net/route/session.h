@@ -34,6 +34,9 @@ struct route_identity {
     const char *client_id; /* may be NULL */
     /* The broker acts for itself, and needs no ACLs. From LEVEL_LINKS on. */
     bool internal;
+    /* The caller passes on only a part of what it fetches, and counts that
+     * toward the quota with throttle_page. */
+    bool paged;
 };
 
 /* Never NULL: if the broker is stopping or full, every call fails. */

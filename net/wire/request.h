@@ -36,6 +36,7 @@ struct request_client {
      */
     bool forwarded;
     bool internal; /* a broker's own session, which needs no ACLs */
+    bool paged;    /* its fetched bytes are counted by throttle_page instead */
     node_id entry; /* the broker of that router */
     struct route_client *route; /* the router's state, or NULL */
 };
