@@ -29,21 +29,33 @@ static const char *add_method(struct arena *a, const char *list,
                         strcmp(method, "GET") == 0 ? ", HEAD" : "");
 }
 
+static struct http_text without_prefix(struct http_text path,
+                                       const char *prefix)
+{
+    size_t n = prefix != NULL ? strlen(prefix) : 0;
+    bool has = n > 0 && path.n > n && memcmp(path.p, prefix, n) == 0;
+    return has ? (struct http_text){path.p + n, path.n - n} : path;
+}
+
 /* Sets c->api if the path exists, and c->route if the method does too.
  * Otherwise returns the path's methods. */
 static const char *find_route(struct call *c)
 {
-    const struct http_request *request = &c->pub.request;
+    struct http_request *request = &c->pub.request;
     const char *methods = "OPTIONS";
     for (const struct rest_api *const *api = apis; *api != NULL; api++) {
+        const char *prefix = (*api)->optional_prefix;
+        struct http_text path = without_prefix(request->path, prefix);
         for (const struct rest_route *r = (*api)->routes; r->path != NULL;
              r++) {
-            if (!call_path_matches(r->path, request->path, NULL, NULL)) {
+            if (!call_path_matches(r->path, path, NULL, NULL)) {
                 continue;
             }
             c->api = *api;
             if (serves_method(r, request)) {
                 c->route = r;
+                c->pub.path_prefix = path.n < request->path.n ? prefix : "";
+                request->path = path;
                 return NULL;
             }
             methods = add_method(&c->pub.arena, methods, r->method);

@@ -4,6 +4,17 @@
 #include "http/call/call_impl.h"
 #include "http/limits.h"
 
+static bool check_memory(struct call *c, uint64_t size)
+{
+    if (size > LIMIT_REST_INLINE && c->home->body_bytes - c->body_bytes + size >
+                                        c->home->settings.bodies_max) {
+        rest_fail(&c->pub, HTTP_UNAVAILABLE,
+                  "The broker is busy with other large requests. Try again.");
+        return false;
+    }
+    return true;
+}
+
 /* Whether the call may hold a body of this size. If not, it has ended. */
 static bool admit(struct call *c, uint64_t size)
 {
@@ -13,6 +24,11 @@ static bool admit(struct call *c, uint64_t size)
     if ((c->route->flags & REST_PUBLIC) != 0) {
         most = LIMIT_REST_HEAD;
     }
+    if (size > most && c->pub.request.chunked &&
+        (c->route->flags & REST_STREAMED_BODY) != 0) {
+        return check_memory(c,
+                            most); /* the route is about to drop the excess */
+    }
     if (size > most) {
         rest_fail(
             &c->pub, HTTP_CONTENT_TOO_LARGE,
@@ -20,12 +36,34 @@ static bool admit(struct call *c, uint64_t size)
             most, large ? ", or raise http.request.max.bytes" : "");
         return false;
     }
-    if (size > LIMIT_REST_INLINE && c->home->body_bytes - c->body_bytes + size >
-                                        c->home->settings.bodies_max) {
-        rest_fail(&c->pub, HTTP_UNAVAILABLE,
-                  "The broker is busy with other large requests. Try again.");
+    return check_memory(c, size);
+}
+
+size_t rest_body_max(struct rest_call *call)
+{
+    return call_of(call)->home->settings.body_max;
+}
+
+bool rest_admit_records(struct rest_call *call, int32_t n)
+{
+    struct call *c = call_of(call);
+    size_t cost = (size_t)n * LIMIT_REST_RECORD_COST;
+    size_t most = c->home->settings.bodies_max;
+    if (n <= LIMIT_REST_RECORDS || cost <= c->body_bytes) {
+        return true;
+    }
+    if (cost > most) {
+        rest_fail(call, HTTP_CONTENT_TOO_LARGE,
+                  "The request's %d records need %zu bytes of memory, and the "
+                  "limit is %zu. Send fewer at a time.",
+                  n, cost, most);
         return false;
     }
+    if (!check_memory(c, cost)) {
+        return false;
+    }
+    c->home->body_bytes += cost - c->body_bytes;
+    c->body_bytes = cost;
     return true;
 }
 
@@ -84,11 +122,21 @@ bool rest_check_client_waits(struct rest_call *call)
 static void parse(struct rest_call *call)
 {
     struct json_in_error error;
-    if (call->body.size > 0 &&
-        !json_in_parse(call->body.data, call->body.size, &call->json, &error)) {
+    size_t bom = json_in_bom_size(call->body.data, call->body.size);
+    if (call->body.size == bom ||
+        json_in_parse(call->body.data + bom, call->body.size - bom, &call->json,
+                      &error)) {
+        return;
+    }
+    if (error.too_deep) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "The request body is nested too deeply at byte %zu. The "
+                  "limit is %d levels; send deeper data as a string.",
+                  bom + error.at + 1, LIMIT_JSON_DEPTH);
+    } else {
         rest_fail(call, HTTP_BAD_REQUEST,
                   "The request body is not valid JSON: %s at byte %zu.",
-                  error.why, error.at + 1);
+                  error.why, bom + error.at + 1);
     }
 }
 
@@ -119,9 +167,11 @@ void call_body_then_route(struct rest_call *call)
     struct http_text coding = http_request_field(request, "content-encoding");
     bool has_body = request->chunked || request->content_length > 0;
     if (has_body && !is_json(request)) {
-        rest_fail(call, HTTP_UNSUPPORTED_MEDIA_TYPE,
-                  "The request body must be JSON. Send the header "
-                  "Content-Type: application/json.");
+        rest_fail(
+            call, HTTP_UNSUPPORTED_MEDIA_TYPE,
+            "The request body must be JSON. Send the header "
+            "Content-Type: %s.",
+            c->api->request_type != NULL ? c->api->request_type : REST_JSON);
     } else if (has_body && coding.n > 0 &&
                !http_text_is_word(coding, "identity")) {
         rest_fail(

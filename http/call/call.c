@@ -151,6 +151,7 @@ struct rest_call *rest_call_new(struct rest_shard *home,
     call->shard = home->shard;
     call->tls = home->settings.security.tls;
     call->content_type = REST_JSON;
+    call->path_prefix = "";
     if (request->status == HTTP_OK) {
         const char *head =
             arena_copy(&call->arena, request->all.p, request->all.n);

@@ -45,6 +45,9 @@ struct rest_error {
 struct rest_api {
     const struct rest_route *routes; /* ends with an all-zero row */
     const char *content_type;        /* NULL: application/json */
+    /* What status 415 recommends; NULL: application/json. */
+    const char *request_type;
+    const char *optional_prefix; /* that its paths may have, or NULL */
     /* Writes an error's body to call->out, and may change its status. NULL:
      * {"error": NAME, "message": ...}. */
     void (*write_error)(struct rest_call *call, struct rest_error *error);
@@ -54,6 +57,7 @@ struct rest_call {
     struct broker_shard *shard;
     struct arena arena;
     struct http_request request;
+    const char *path_prefix;  /* that was removed from request.path, or "" */
     const char *user;         /* without "User:"; NULL on a public route */
     bool tls;                 /* the connection is encrypted */
     struct buffer body;       /* application/json or any "+json" type */
@@ -114,6 +118,16 @@ bool rest_fields_are(struct rest_call *call, struct json_in object,
 bool rest_fields(struct rest_call *call, struct json_in object,
                  const char *names, struct json_in *values);
 
+/* Names the object's other members, and repeated ones, in a Warning header. For
+ * routes whose clients may send fields that have no effect here. */
+void rest_warn_of_fields(struct rest_call *call, struct json_in object,
+                         const char *names);
+
+/* Counts the body's records toward the shard's memory. False: there is too
+ * little, and the call has ended. */
+bool rest_admit_records(struct rest_call *call, int32_t n);
+/* The route of a chunked, streamed body must keep no more than this. */
+size_t rest_body_max(struct rest_call *call);
 /* Runs `next` when more bytes were appended to call->body, or body_ended is
  * set. The route removes the bytes it has used with buffer_consume. */
 void rest_body_more(struct rest_call *call, rest_step next);
@@ -135,8 +149,9 @@ void rest_header(struct rest_call *call, const char *name, const char *value);
 void rest_respond(struct rest_call *call, enum http_status status);
 void rest_respond_ok(struct rest_call *call);
 /* Ends the call with an error, discarding call->out. In an event stream it is
- * an "error" event; any other stream is cut off. Inside `run` of rest_work it
- * takes effect afterwards, so the functions under "input" work there too. */
+ * an "error" event; any other stream keeps its unsent lines, and the error is
+ * the last line. Inside `run` of rest_work it takes effect afterwards, so the
+ * functions under "input" work there too. */
 void rest_fail(struct rest_call *call, enum http_status status,
                const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Returns false for KAFKA_NONE. Otherwise ends the call with "Cannot ACTION:

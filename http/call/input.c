@@ -1,7 +1,12 @@
 /* Path parameters, query parameters and JSON fields of a call. */
+#include <ctype.h>
 #include <inttypes.h>
 
 #include "http/call/call_impl.h"
+
+/* Proxies limit the size of response headers. */
+#define IGNORED_NAME_MAX 64
+#define IGNORED_LIST_MAX 512
 
 bool call_path_matches(const char *pattern, struct http_text path,
                        const char *name, struct http_text *value)
@@ -206,4 +211,33 @@ bool rest_fields_are(struct rest_call *call, struct json_in object,
                      const char *names)
 {
     return rest_fields(call, object, names, NULL);
+}
+
+static void note_ignored(struct call *c, struct json_in name)
+{
+    char text[IGNORED_NAME_MAX + 1] = "";
+    const char *list = c->ignored_fields != NULL ? c->ignored_fields : "";
+    for (size_t i = 0; i < name.n - 2 && i < IGNORED_NAME_MAX; i++) {
+        uint8_t b = (uint8_t)name.p[i + 1];
+        text[i] =
+            (char)(isascii(b) && isprint(b) && b != '"' && b != '\\' ? b : '?');
+    }
+    if (strlen(list) < IGNORED_LIST_MAX) {
+        c->ignored_fields = arena_printf(&c->pub.arena, "%s `%s`", list, text);
+    }
+}
+
+void rest_warn_of_fields(struct rest_call *call, struct json_in object,
+                         const char *names)
+{
+    struct json_in name, item = {0};
+    uint64_t seen = 0;
+    while (json_in_next(object, &name, &item) && name.p != NULL) {
+        int i = json_in_choice(name, names);
+        if (i >= 0 && (seen >> i & 1) == 0) {
+            seen |= UINT64_C(1) << i;
+        } else if (json_in_is_set(item)) {
+            note_ignored(call_of(call), name);
+        }
+    }
 }

@@ -41,6 +41,13 @@ static void respond(struct rest_call *call, enum http_status status)
     if (status == HTTP_UNAVAILABLE || status == HTTP_TOO_MANY_REQUESTS) {
         rest_header(call, "Retry-After", "1");
     }
+    if (c->ignored_fields != NULL) {
+        rest_header(
+            call, "Warning",
+            arena_printf(&call->arena,
+                         "299 - \"Ignored unknown or repeated fields:%s\"",
+                         c->ignored_fields));
+    }
     add_safety_headers(call);
     http_response(c->exchange, status, call->content_type, &call->out.text);
     call_end(c);
@@ -181,6 +188,16 @@ static void write_error(struct call *c, struct rest_error *error)
     json_out_text(o, "message", error->message);
 }
 
+static void end_with_error_line(struct call *c, struct rest_error *error)
+{
+    struct json_out *o = &c->pub.out;
+    http_stream_write(c->exchange, o->text.data, o->text.size);
+    write_error(c, error);
+    json_out_end_all(o);
+    buffer_append(&o->text, "\r\n", 2);
+    rest_stream_end(&c->pub);
+}
+
 void call_fail(struct call *c, struct rest_error error)
 {
     if (c->work.queue != NULL) { /* this is a worker thread */
@@ -190,15 +207,15 @@ void call_fail(struct call *c, struct rest_error error)
     if (c->exchange == NULL) {
         return;
     }
-    write_error(c, &error);
     if (!c->streaming) {
+        write_error(c, &error);
         respond(&c->pub, error.status);
     } else if (c->events) {
+        write_error(c, &error);
         frame_event(&c->pub.out, "error", NULL);
         rest_stream_end(&c->pub);
     } else {
-        http_abort(c->exchange);
-        call_end(c);
+        end_with_error_line(c, &error);
     }
 }
 

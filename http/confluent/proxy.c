@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #define MESSAGE_MAX 1024
-#define HOST_MAX 262 /* a DNS name and a port */
 
 static void write_error(struct rest_call *call, int code, const char *message)
 {
@@ -73,20 +72,6 @@ void proxy_write_v3_error(struct rest_call *call, struct rest_error *error)
         error->status = HTTP_BAD_REQUEST;
     }
     write_error(call, code_of(error, PROXY_V3_NO_TOPIC), error->message);
-}
-
-const char *proxy_origin(struct rest_call *call)
-{
-    struct http_text host = call->request.host;
-    bool tls =
-        call->tls ||
-        http_text_is_word(
-            http_request_field(&call->request, "x-forwarded-proto"), "https");
-    if (host.n == 0 || host.n > HOST_MAX) {
-        return "";
-    }
-    return arena_printf(&call->arena, "%s://%.*s", tls ? "https" : "http",
-                        (int)host.n, host.p);
 }
 
 const char *proxy_escape(struct rest_call *call, struct wire_str text)

@@ -35,8 +35,8 @@ enum proxy_error proxy_code_of(int16_t kafka_error);
 void proxy_write_v2_error(struct rest_call *call, struct rest_error *error);
 void proxy_write_v3_error(struct rest_call *call, struct rest_error *error);
 
-/* The scheme and host by which the client has reached the cluster. */
-const char *proxy_origin(struct rest_call *call);
+/* What precedes a route's path in the client's URLs (base_url.c). */
+const char *proxy_base_url(struct rest_call *call);
 /* Percent-encoded, for one segment of a URL. */
 const char *proxy_escape(struct rest_call *call, struct wire_str text);
 /* A non-negative number in the path; -1: it is absent or something else. */

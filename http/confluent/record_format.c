@@ -2,7 +2,10 @@
 
 #include "base/utf8.h"
 #include "http/confluent/rfc3339.h"
+#include "http/confluent/stored_json.h"
 #include "http/limits.h"
+
+#define HEADER_BYTES_MIN 10 /* {"key":""} */
 
 const struct format_names format_names[N_FORMATS] = {
     {"binary", "BINARY", "application/vnd.kafka.binary.v2+json"},
@@ -12,33 +15,15 @@ const struct format_names format_names[N_FORMATS] = {
 static const char bad_partition[] =
     "The partition must be a non-negative integer.";
 
-/* Drops the whitespace between tokens, as Confluent's proxy does, so that equal
- * keys have equal bytes and go to the same partition. */
-static struct wire_bytes compact(struct arena *arena, struct json_in json)
-{
-    uint8_t *out = arena_alloc(arena, json.n);
-    int32_t n = 0;
-    bool quoted = false, escaped = false;
-    for (size_t i = 0; i < json.n; i++) {
-        uint8_t c = (uint8_t)json.p[i];
-        if (quoted || c > ' ') {
-            out[n++] = c;
-        }
-        quoted = quoted != (c == '"' && !escaped);
-        escaped = c == '\\' && !escaped;
-    }
-    return (struct wire_bytes){out, n};
-}
-
 static const char *parse_bytes(struct arena *arena, struct json_in json,
-                               enum record_format format,
+                               enum record_format format, bool is_key,
                                struct wire_bytes *out)
 {
     struct wire_str text;
     if (!json_in_is_set(json)) {
         *out = (struct wire_bytes){NULL, -1};
     } else if (format == FORMAT_JSON) {
-        *out = compact(arena, json);
+        *out = stored_json(json, is_key, arena);
     } else if (format == FORMAT_BINARY) {
         return json_in_base64(json, arena, out)
                    ? NULL
@@ -51,8 +36,8 @@ static const char *parse_bytes(struct arena *arena, struct json_in json,
     return NULL;
 }
 
-static const char *parse_headers(struct record_parser *parser,
-                                 struct json_in list, const char *name_field,
+static const char *parse_headers(struct arena *arena, struct json_in list,
+                                 const char *name_field,
                                  struct rest_record *out)
 {
     static const char invalid[] =
@@ -62,18 +47,19 @@ static const char *parse_headers(struct record_parser *parser,
         return json_in_is_set(list) ? invalid : NULL;
     }
     int32_t n = json_in_count(list);
-    if (n > LIMIT_REST_RECORD_HEADERS - parser->n_headers) {
-        return "There are too many headers. Send fewer records at a time.";
+    if ((size_t)n > list.n / HEADER_BYTES_MIN) {
+        return invalid;
     }
-    parser->n_headers += n;
-    out->headers = arena_array(parser->arena, (size_t)n, sizeof *out->headers);
+    if (n > LIMIT_REST_RECORD_HEADERS) {
+        return "The record has too many headers. Use a Kafka client.";
+    }
+    out->headers = arena_array(arena, (size_t)n, sizeof *out->headers);
     for (struct json_in item = {0}; json_in_next(list, NULL, &item);) {
         struct wire_str name;
         struct wire_bytes value;
-        if (!json_in_string(json_in_get(item, name_field), parser->arena,
-                            &name) ||
-            parse_bytes(parser->arena, json_in_get(item, "value"),
-                        FORMAT_BINARY, &value) != NULL) {
+        if (!json_in_string(json_in_get(item, name_field), arena, &name) ||
+            parse_bytes(arena, json_in_get(item, "value"), FORMAT_BINARY, false,
+                        &value) != NULL) {
             return invalid;
         }
         out->headers[out->n_headers++] = (struct record_header){
@@ -109,7 +95,7 @@ static bool parse_partition(struct json_in json, struct rest_record *out)
 
 enum { KEY, VALUE, HEADERS, TIMESTAMP, PARTITION, N_FIELDS };
 
-const char *record_parse_v2(struct record_parser *parser, struct json_in json,
+const char *record_parse_v2(struct arena *arena, struct json_in json,
                             enum record_format format, struct rest_record *out)
 {
     struct json_in fields[N_FIELDS] = {0};
@@ -125,13 +111,12 @@ const char *record_parse_v2(struct record_parser *parser, struct json_in json,
         !json_in_int(fields[TIMESTAMP], 0, INT64_MAX, &out->timestamp)) {
         return "`timestamp` must be milliseconds since 1970.";
     }
-    const char *why =
-        parse_bytes(parser->arena, fields[KEY], format, &out->key);
+    const char *why = parse_bytes(arena, fields[KEY], format, true, &out->key);
     if (why == NULL) {
-        why = parse_bytes(parser->arena, fields[VALUE], format, &out->value);
+        why = parse_bytes(arena, fields[VALUE], format, false, &out->value);
     }
     return why != NULL ? why
-                       : parse_headers(parser, fields[HEADERS], "key", out);
+                       : parse_headers(arena, fields[HEADERS], "key", out);
 }
 
 /* Clients that are generated from Confluent's OpenAPI file may send the schema
@@ -148,7 +133,7 @@ static bool has_only_type_and_data(struct json_in object)
 }
 
 static const char *parse_typed(struct arena *arena, struct json_in json,
-                               enum record_format *format,
+                               enum record_format *format, bool is_key,
                                struct wire_bytes *out)
 {
     struct json_in data = json_in_get(json, "data");
@@ -160,10 +145,10 @@ static const char *parse_typed(struct arena *arena, struct json_in json,
                "BINARY, JSON or STRING. Schemas are not supported.";
     }
     *format = type < 0 ? FORMAT_BINARY : (enum record_format)type;
-    return parse_bytes(arena, data, *format, out);
+    return parse_bytes(arena, data, *format, is_key, out);
 }
 
-const char *record_parse_v3(struct record_parser *parser, struct json_in json,
+const char *record_parse_v3(struct arena *arena, struct json_in json,
                             enum record_format types[2],
                             struct rest_record *out)
 {
@@ -178,18 +163,18 @@ const char *record_parse_v3(struct record_parser *parser, struct json_in json,
         return bad_partition;
     }
     if (json_in_is_set(fields[TIMESTAMP]) &&
-        !(json_in_string(fields[TIMESTAMP], parser->arena, &time) &&
+        !(json_in_string(fields[TIMESTAMP], arena, &time) &&
           rfc3339_parse(time.p, &out->timestamp))) {
         return "`timestamp` must be like 2026-11-21T13:30:00Z, and not before "
                "1970.";
     }
     const char *why =
-        parse_typed(parser->arena, fields[KEY], &types[0], &out->key);
+        parse_typed(arena, fields[KEY], &types[0], true, &out->key);
     if (why == NULL) {
-        why = parse_typed(parser->arena, fields[VALUE], &types[1], &out->value);
+        why = parse_typed(arena, fields[VALUE], &types[1], false, &out->value);
     }
     return why != NULL ? why
-                       : parse_headers(parser, fields[HEADERS], "name", out);
+                       : parse_headers(arena, fields[HEADERS], "name", out);
 }
 
 /* ---- writing ------------------------------------------------------------- */
@@ -203,9 +188,11 @@ static bool is_in_format(struct datum *d, enum record_format format)
     if (d->bytes.n <= 0 || format == FORMAT_BINARY) {
         return true;
     }
+    size_t bom = json_in_bom_size(d->bytes.p, (size_t)d->bytes.n);
     return format == FORMAT_TEXT
                ? utf8_is_valid(d->bytes.p, (size_t)d->bytes.n)
-               : json_in_parse(d->bytes.p, (size_t)d->bytes.n, &d->json, NULL);
+               : json_in_parse(d->bytes.p + bom, (size_t)d->bytes.n - bom,
+                               &d->json, NULL);
 }
 
 static void write_datum(struct json_out *o, const char *name,

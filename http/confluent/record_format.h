@@ -1,6 +1,4 @@
-/* Records in the JSON forms of REST Proxy v2 and v3. Pure.
- *
- * Invariant: a JSON key or value keeps its digits, escapes and member order. */
+/* Records in the JSON forms of REST Proxy v2 and v3. Pure. */
 #ifndef HTTP_CONFLUENT_RECORD_FORMAT_H
 #define HTTP_CONFLUENT_RECORD_FORMAT_H
 
@@ -14,17 +12,11 @@ struct format_names {
 };
 extern const struct format_names format_names[N_FORMATS];
 
-/* For the records of one rest_produce. */
-struct record_parser {
-    struct arena *arena;
-    int32_t n_headers; /* so far */
-};
-
 /* Both return NULL, or a static sentence about what is invalid. */
-const char *record_parse_v2(struct record_parser *parser, struct json_in json,
+const char *record_parse_v2(struct arena *arena, struct json_in json,
                             enum record_format format, struct rest_record *out);
 /* `types` gets the formats of the key and the value. */
-const char *record_parse_v3(struct record_parser *parser, struct json_in json,
+const char *record_parse_v3(struct arena *arena, struct json_in json,
                             enum record_format types[2],
                             struct rest_record *out);
 /* `details` adds the timestamp and the headers. False: the key or value is not

@@ -54,6 +54,8 @@ static const struct rest_route v3_routes[] = {
 const struct rest_api confluent_v2_api = {
     .routes = v2_routes,
     .content_type = "application/vnd.kafka.v2+json",
+    .request_type = "application/vnd.kafka.json.v2+json",
     .write_error = proxy_write_v2_error};
 const struct rest_api confluent_v3_api = {.routes = v3_routes,
+                                          .optional_prefix = "/kafka",
                                           .write_error = proxy_write_v3_error};

@@ -65,10 +65,11 @@ static void on_created(struct rest_call *call)
     const struct consumer *c = call->state;
     json_out_object(&call->out, NULL);
     json_out_str(&call->out, "instance_id", c->name);
-    json_out_text(&call->out, "base_uri",
-                  arena_printf(&call->arena, "%s/consumers/%s/instances/%s",
-                               proxy_origin(call), proxy_escape(call, c->group),
-                               proxy_escape(call, c->name)));
+    json_out_text(
+        &call->out, "base_uri",
+        arena_printf(&call->arena, "%s/consumers/%s/instances/%s",
+                     proxy_base_url(call), proxy_escape(call, c->group),
+                     proxy_escape(call, c->name)));
     rest_respond(call, HTTP_OK);
 }
 
@@ -193,6 +194,7 @@ static bool read_topics(struct rest_call *call, struct instance *wanted)
 void v2_subscribe(struct rest_call *call)
 {
     struct instance *wanted = REST_NEW(call, struct instance, 1);
+    rest_warn_of_fields(call, call->json, "topics|topic_pattern");
     if (!rest_field_str(call, call->json, "topic_pattern", REST_OPTIONAL,
                         &wanted->pattern) ||
         !read_topics(call, wanted)) {

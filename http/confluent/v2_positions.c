@@ -17,8 +17,10 @@ static struct partition_selection *read_partitions(struct rest_call *call,
         REST_NEW(call, struct partition_selection, 1);
     struct json_in list, item = {0};
     bool given = offset == GIVEN_OFFSETS;
-    if (!proxy_field_list(call, given ? "offsets" : "partitions", REST_REQUIRED,
-                          LIMIT_REST_PARTITIONS, &list)) {
+    const char *name = given ? "offsets" : "partitions";
+    rest_warn_of_fields(call, call->json, name);
+    if (!proxy_field_list(call, name, REST_REQUIRED, LIMIT_REST_PARTITIONS,
+                          &list)) {
         return NULL;
     }
     s->list = REST_NEW(call, struct named_partition, json_in_count(list));
@@ -26,6 +28,9 @@ static struct partition_selection *read_partitions(struct rest_call *call,
         struct named_partition *p = &s->list[s->n++];
         int64_t index = 0;
         p->offset = offset;
+        rest_warn_of_fields(
+            call, item,
+            given ? "topic|partition|offset|metadata" : "topic|partition");
         if (!rest_field_str(call, item, "topic", REST_REQUIRED, &p->topic) ||
             !rest_field_int(call, item, "partition", REST_REQUIRED, 0,
                             INT32_MAX, &index) ||

@@ -2,7 +2,6 @@
  * record is durable, because some clients ignore the results of the records. */
 #include "http/confluent/record_format.h"
 #include "http/confluent/routes.h"
-#include "http/limits.h"
 
 #define RESULT_BYTES 64 /* roughly the JSON for one record */
 
@@ -10,27 +9,41 @@ struct producing {
     struct rest_produce produce;
     enum record_format format;
     int32_t partition; /* of the path, or -1 */
+    struct json_in list;
+    int32_t n_listed;
 };
+
+static void count_records(struct rest_call *call)
+{
+    struct producing *p = call->state;
+    rest_warn_of_fields(call, call->json, "records");
+    if (!rest_field(call, call->json, "records", REST_REQUIRED, JSON_IN_ARRAY,
+                    &p->list)) {
+        return;
+    }
+    for (struct json_in name, item = p->list;
+         json_in_next(call->json, &name, &item);) {
+        if (json_in_is(name, "records") && json_in_count(item) > 0) {
+            rest_fail(call, HTTP_UNPROCESSABLE,
+                      "The field `records` is repeated, so nothing was "
+                      "written. Send all records in one array.");
+            return;
+        }
+    }
+    p->n_listed = json_in_count(p->list);
+    if (p->n_listed == 0) {
+        rest_fail(call, HTTP_UNPROCESSABLE,
+                  "A request must have at least one record.");
+    }
+}
 
 static void parse_records(struct rest_call *call)
 {
     struct producing *p = call->state;
-    struct record_parser parser = {.arena = &call->arena};
-    struct json_in list, item = {0};
-    if (!rest_field(call, call->json, "records", REST_REQUIRED, JSON_IN_ARRAY,
-                    &list)) {
-        return;
-    }
-    int32_t n = json_in_count(list);
-    if (n == 0 || n > LIMIT_REST_RECORDS) {
-        rest_fail(call, n == 0 ? HTTP_UNPROCESSABLE : HTTP_CONTENT_TOO_LARGE,
-                  "A request must have 1 to %d records.", LIMIT_REST_RECORDS);
-        return;
-    }
-    p->produce.records = REST_NEW(call, struct rest_record, n);
-    while (json_in_next(list, NULL, &item)) {
+    p->produce.records = REST_NEW(call, struct rest_record, p->n_listed);
+    for (struct json_in item = {0}; json_in_next(p->list, NULL, &item);) {
         struct rest_record *r = &p->produce.records[p->produce.n_records++];
-        const char *why = record_parse_v2(&parser, item, p->format, r);
+        const char *why = record_parse_v2(&call->arena, item, p->format, r);
         if (why != NULL) {
             rest_fail(call, HTTP_UNPROCESSABLE,
                       "Record %d is invalid, so nothing was written. %s",
@@ -102,6 +115,14 @@ static void on_parsed(struct rest_call *call)
     rest_produce(call, &p->produce, on_produced);
 }
 
+static void on_counted(struct rest_call *call)
+{
+    const struct producing *p = call->state;
+    if (rest_admit_records(call, p->n_listed)) {
+        rest_work(call, call->body.size, parse_records, on_parsed);
+    }
+}
+
 /* N_FORMATS: the Content-Type names none of them. */
 static enum record_format format_of(const struct http_request *request)
 {
@@ -123,6 +144,7 @@ void v2_produce(struct rest_call *call)
     struct producing *p = call->state = REST_NEW(call, struct producing, 1);
     p->produce.topic = rest_path(call, "topic");
     p->produce.auto_create = true;
+    p->produce.skips_rejected = true;
     p->format = format_of(&call->request);
     p->partition = proxy_path_number(call, "partition");
     if (p->format == N_FORMATS) {
@@ -134,6 +156,6 @@ void v2_produce(struct rest_call *call)
         proxy_fail(call, PROXY_NO_PARTITION,
                    "The partition in the path must be a non-negative integer.");
     } else {
-        rest_work(call, call->body.size, parse_records, on_parsed);
+        rest_work(call, call->body.size, count_records, on_counted);
     }
 }

@@ -18,22 +18,27 @@
  * split. It does not validate them. */
 struct scanner {
     size_t at;
+    size_t dropped;  /* bytes at the start that belong to no record */
     size_t complete; /* bytes up to the end of the last object */
     int32_t n_objects;
     size_t depth;
     bool quoted, escaped;
-    bool stuck; /* at something other than an object */
+    bool stuck;    /* at something other than an object */
+    bool skipping; /* inside a record that is too large */
+    bool past_bom;
 };
 
 struct entry {
     const char *invalid; /* why it is not a record, or NULL */
     const struct rest_record *record;
     enum record_format types[2];
+    bool too_large;
 };
 
 struct stream {
     struct wire_str cluster;
     struct scanner scanner;
+    size_t record_max;
     bool begun;
     /* The current round. */
     struct arena arena;
@@ -56,17 +61,40 @@ static void scan_byte(struct scanner *s, uint8_t c)
     } else if (c == '"') {
         s->quoted = true;
     } else if (c == '}' && --s->depth == 0) {
-        s->n_objects++;
+        s->n_objects += !s->skipping;
+        s->skipping = false;
     }
 }
 
-static void scan(struct scanner *s, const struct buffer *body)
+/* False: the bytes so far may be the start of a byte-order mark. */
+static bool scan_bom(struct scanner *s, const struct rest_call *call)
+{
+    const struct buffer *body = &call->body;
+    s->at = s->dropped = s->complete = json_in_bom_size(body->data, body->size);
+    s->past_bom = call->body_ended || body->size >= sizeof JSON_IN_BOM - 1 ||
+                  (body->size > 0 && body->data[0] != (uint8_t)JSON_IN_BOM[0]);
+    return s->past_bom;
+}
+
+static void scan(struct scanner *s, const struct buffer *body,
+                 int32_t objects_max)
 {
     while (s->at < body->size && !s->stuck &&
-           (s->n_objects < LIMIT_REST_RECORDS || body->data[s->at] != '{')) {
+           (s->n_objects < objects_max || body->data[s->at] != '{')) {
+        bool drops = s->skipping;
         scan_byte(s, body->data[s->at++]);
-        s->complete = s->depth == 0 ? s->at : s->complete;
+        s->dropped = drops ? s->at : s->dropped;
+        s->complete = drops || s->depth == 0 ? s->at : s->complete;
     }
+}
+
+/* The object must be complete. */
+static const char *end_of_object(const char *at)
+{
+    for (struct scanner s = {0}; s.n_objects == 0;) {
+        scan_byte(&s, (uint8_t)*at++);
+    }
+    return at;
 }
 
 static void add_fatal_entry(struct stream *s, const char *why)
@@ -80,22 +108,44 @@ static void add_fatal_entry(struct stream *s, const char *why)
 
 static bool parse_objects(struct stream *s, const char *at, const char *end)
 {
-    struct record_parser parser = {.arena = &s->arena};
     for (int i = 0; i < s->scanner.n_objects; i++) {
         struct json_in json;
         struct json_in_error error;
         if (!json_in_parse_first(at, (size_t)(end - at), &json, &error)) {
-            add_fatal_entry(s, error.why);
-            return false;
+            if (!error.too_deep) {
+                add_fatal_entry(s, error.why);
+                return false;
+            }
+            s->entries[s->n_entries++].invalid =
+                arena_printf(&s->arena,
+                             "The record is nested more than %d levels deep. "
+                             "Send its data with the type STRING.",
+                             LIMIT_JSON_DEPTH);
+            at = end_of_object(at);
+            continue;
         }
         struct entry *e = &s->entries[s->n_entries++];
         struct rest_record *record = &s->produce.records[s->produce.n_records];
         e->record = record;
-        e->invalid = record_parse_v3(&parser, json, e->types, record);
+        e->invalid = record_parse_v3(&s->arena, json, e->types, record);
         s->produce.n_records += e->invalid == NULL;
         at = json.p + json.n;
     }
     return true;
+}
+
+/* The incomplete record gets its report now, and its bytes are discarded. */
+static void skip_large_record(struct stream *s)
+{
+    s->entries[s->n_entries++] =
+        (struct entry){.too_large = true,
+                       .invalid = arena_printf(
+                           &s->arena,
+                           "The record's JSON is larger than %zu bytes. Send a "
+                           "smaller one, or raise http.request.max.bytes.",
+                           s->record_max)};
+    s->scanner.skipping = true;
+    s->scanner.complete = s->scanner.at;
 }
 
 static void parse_round(struct rest_call *call)
@@ -106,10 +156,13 @@ static void parse_round(struct rest_call *call)
     size_t n = (size_t)scanner->n_objects;
     s->entries = arena_array(&s->arena, n + 1, sizeof *s->entries);
     s->produce.records = arena_array(&s->arena, n, sizeof *s->produce.records);
-    if (parse_objects(s, text, text + scanner->complete) && s->last &&
-        (scanner->stuck || scanner->depth > 0)) {
+    if (parse_objects(s, text + scanner->dropped, text + scanner->complete) &&
+        s->last && (scanner->stuck || scanner->depth > 0)) {
         add_fatal_entry(
             s, scanner->stuck ? "expected {" : "the last object is incomplete");
+    }
+    if (!s->last && scanner->at - scanner->complete > s->record_max) {
+        skip_large_record(s);
     }
     if (scanner->complete > 0) {
         /* An idle stream must not keep the buffer of its largest round. */
@@ -120,7 +173,7 @@ static void parse_round(struct rest_call *call)
         call->body = rest;
     }
     scanner->at -= scanner->complete;
-    scanner->complete = 0;
+    scanner->complete = scanner->dropped = 0;
     scanner->n_objects = 0;
 }
 
@@ -140,8 +193,9 @@ static enum http_status write_report(struct stream *s, const struct entry *e,
                                      struct json_out *o)
 {
     const struct rest_record *r = e->record;
-    enum http_status status =
-        e->invalid != NULL ? HTTP_BAD_REQUEST : rest_status_of(r->error);
+    enum http_status status = e->too_large         ? HTTP_CONTENT_TOO_LARGE
+                              : e->invalid != NULL ? HTTP_BAD_REQUEST
+                                                   : rest_status_of(r->error);
     bool has_code = status == HTTP_FORBIDDEN || status == HTTP_UNAVAILABLE;
     json_out_int(o, "error_code",
                  has_code ? (int)proxy_code_of(r->error) : (int)status);
@@ -222,12 +276,7 @@ static void on_scanned(struct rest_call *call)
     struct stream *s = call->state;
     s->last = s->scanner.stuck ||
               (call->body_ended && s->scanner.at == call->body.size);
-    if (!s->last && !call->request.chunked) {
-        rest_fail(call, HTTP_CONTENT_TOO_LARGE,
-                  "The request has more than %d records. Send fewer, or use "
-                  "Transfer-Encoding: chunked.",
-                  LIMIT_REST_RECORDS);
-    } else {
+    if (rest_admit_records(call, s->scanner.n_objects)) {
         rest_work(call, s->scanner.complete, parse_round, on_parsed);
     }
 }
@@ -235,7 +284,8 @@ static void on_scanned(struct rest_call *call)
 static void scan_body(struct rest_call *call)
 {
     struct stream *s = call->state;
-    scan(&s->scanner, &call->body);
+    scan(&s->scanner, &call->body,
+         call->request.chunked ? LIMIT_REST_RECORDS : INT32_MAX);
 }
 
 static void scan_new_bytes(struct rest_call *call)
@@ -256,12 +306,16 @@ static void collect(struct rest_call *call)
 static void next_round(struct rest_call *call)
 {
     struct stream *s = call->state;
+    if (!s->scanner.past_bom && !scan_bom(&s->scanner, call)) {
+        rest_body_more(call, next_round);
+        return;
+    }
     size_t unscanned = call->body.size - s->scanner.at;
     rest_produce_clear(call);
     arena_free(&s->arena);
     s->n_entries = 0;
-    s->produce =
-        (struct rest_produce){.topic = s->produce.topic, .auto_create = true};
+    s->produce = (struct rest_produce){
+        .topic = s->produce.topic, .auto_create = true, .skips_rejected = true};
     if (call->body_ended) {
         scan_new_bytes(call);
     } else if (call->request.chunked && unscanned > 0) {
@@ -281,6 +335,7 @@ void v3_produce(struct rest_call *call)
     struct stream *s = call->state = REST_NEW(call, struct stream, 1);
     s->cluster = rest_path(call, "cluster");
     s->produce.topic = rest_path(call, "topic");
+    s->record_max = rest_body_max(call);
     s->status = HTTP_OK;
     rest_on_free(call, free_round, &s->arena);
     if (v3_check_cluster(call)) {

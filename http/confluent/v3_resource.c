@@ -21,7 +21,7 @@ struct v3_resource v3_cluster(struct rest_call *call, struct wire_str id)
     const char *text = proxy_escape(call, id);
     return (struct v3_resource){
         .url = arena_printf(&call->arena, "%s/v3/clusters/%s",
-                            proxy_origin(call), text),
+                            proxy_base_url(call), text),
         .crn = arena_printf(&call->arena, "crn:///kafka=%s", text),
         .cluster_id = text};
 }
@@ -57,7 +57,7 @@ void v3_begin_list(struct rest_call *call, const char *kind)
 {
     struct http_text path = call->request.path;
     begin_metadata(&call->out, kind,
-                   arena_printf(&call->arena, "%s%.*s", proxy_origin(call),
+                   arena_printf(&call->arena, "%s%.*s", proxy_base_url(call),
                                 (int)path.n, path.p));
     json_out_null(&call->out, "next");
     json_out_end(&call->out);

@@ -28,6 +28,17 @@ static bool read_value(struct rest_call *call, struct json_in object,
     return rest_field_str(call, object, "value", REST_REQUIRED, out);
 }
 
+/* In the body or in the query. */
+static bool read_validate_only(struct rest_call *call, bool *out)
+{
+    int in_query = 0;
+    bool valid = rest_field_bool(call, call->json, "validate_only", out) &&
+                 rest_query_choice(call, "validate_only",
+                                   "false|true|False|True", &in_query);
+    *out |= in_query % 2 == 1;
+    return valid;
+}
+
 /* ---- create -------------------------------------------------------------- */
 static bool read_configs(struct rest_call *call,
                          struct create_topics_request_topic *topic)
@@ -40,6 +51,7 @@ static bool read_configs(struct rest_call *call,
     while (valid && json_in_next(list, NULL, &item)) {
         struct create_topics_request_config *c =
             &topic->configs[topic->n_configs++];
+        rest_warn_of_fields(call, item, "name|value");
         valid = rest_field_str(call, item, "name", REST_REQUIRED, &c->name) &&
                 read_value(call, item, &c->value);
     }
@@ -88,14 +100,16 @@ static void read_new_topic(struct rest_call *call)
     struct create_topics_request *request = call->state;
     struct create_topics_request_topic *topic = request->topics;
     int64_t partitions = -1, replicas = -1;
+    rest_warn_of_fields(call, call->json,
+                        "topic_name|partitions_count|replication_factor|"
+                        "replicas_assignments|configs|validate_only");
     if (rest_field_str(call, call->json, "topic_name", REST_REQUIRED,
                        &topic->name) &&
         rest_field_int(call, call->json, "partitions_count", REST_OPTIONAL, -1,
                        INT32_MAX, &partitions) &&
         rest_field_int(call, call->json, "replication_factor", REST_OPTIONAL,
                        -1, INT16_MAX, &replicas) &&
-        rest_field_bool(call, call->json, "validate_only",
-                        &request->validate_only) &&
+        read_validate_only(call, &request->validate_only) &&
         read_configs(call, topic) && read_assignments(call, topic)) {
         topic->num_partitions = (int32_t)partitions;
         topic->replication_factor = (int16_t)replicas;
@@ -159,7 +173,9 @@ static void on_extended(struct rest_call *call, const void *response)
 void v3_add_partitions(struct rest_call *call)
 {
     int64_t count = 0;
-    if (!v3_check_cluster(call) ||
+    bool validate_only = false;
+    rest_warn_of_fields(call, call->json, "partitions_count|validate_only");
+    if (!read_validate_only(call, &validate_only) || !v3_check_cluster(call) ||
         !rest_field_int(call, call->json, "partitions_count", REST_REQUIRED, 1,
                         INT32_MAX, &count)) {
         return;
@@ -169,7 +185,10 @@ void v3_add_partitions(struct rest_call *call)
         .count = (int32_t)count,
         .n_assignments = -1};
     const struct create_partitions_request request = {
-        .topics = &topic, .n_topics = 1, .timeout_ms = LIMIT_REST_TIMEOUT_MS};
+        .topics = &topic,
+        .n_topics = 1,
+        .timeout_ms = LIMIT_REST_TIMEOUT_MS,
+        .validate_only = validate_only};
     rest_kafka(call, API_CREATE_PARTITIONS, CREATE_PARTITIONS_VERSION, &request,
                on_extended);
 }
@@ -192,7 +211,16 @@ void v3_delete_topic(struct rest_call *call)
         .topic_names = &name,
         .n_topic_names = 1,
         .timeout_ms = LIMIT_REST_TIMEOUT_MS};
-    if (v3_check_cluster(call)) {
+    bool validate_only = false;
+    rest_warn_of_fields(call, call->json, "validate_only");
+    if (!v3_check_cluster(call) || !read_validate_only(call, &validate_only)) {
+        return;
+    }
+    if (validate_only) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "Deleting a topic does not support `validate_only`. Nothing "
+                  "was deleted.");
+    } else {
         rest_kafka(call, API_DELETE_TOPICS, DELETE_TOPICS_VERSION, &request,
                    on_deleted);
     }
@@ -222,8 +250,7 @@ static void alter(struct rest_call *call,
     struct incremental_alter_configs_request request = {.resources = &resource,
                                                         .n_resources = 1};
     if (v3_check_cluster(call) &&
-        rest_field_bool(call, call->json, "validate_only",
-                        &request.validate_only)) {
+        read_validate_only(call, &request.validate_only)) {
         rest_kafka(call, API_INCREMENTAL_ALTER_CONFIGS, ALTER_CONFIGS_VERSION,
                    &request, on_altered);
     }
@@ -233,6 +260,7 @@ void v3_set_config(struct rest_call *call)
 {
     struct incremental_alter_configs_request_config config = {
         .name = rest_path(call, "config"), .config_operation = OPERATION_SET};
+    rest_warn_of_fields(call, call->json, "value|validate_only");
     if (read_value(call, call->json, &config.value)) {
         alter(call, &config, 1);
     }
@@ -243,6 +271,7 @@ void v3_reset_config(struct rest_call *call)
     struct incremental_alter_configs_request_config config = {
         .name = rest_path(call, "config"),
         .config_operation = OPERATION_DELETE};
+    rest_warn_of_fields(call, call->json, "validate_only");
     alter(call, &config, 1);
 }
 
@@ -252,6 +281,7 @@ static bool read_change(struct rest_call *call, struct json_in item,
     struct json_in given = json_in_get(item, "operation");
     int operation = json_in_is_set(given) ? json_in_choice(given, "SET|DELETE")
                                           : OPERATION_SET;
+    rest_warn_of_fields(call, item, "name|value|operation");
     if (operation < 0) {
         rest_fail(call, HTTP_BAD_REQUEST,
                   "The field `operation` must be SET or DELETE.");
@@ -271,6 +301,7 @@ void v3_alter_configs(struct rest_call *call)
     struct incremental_alter_configs_request_config *configs = REST_NEW(
         call, struct incremental_alter_configs_request_config, CHANGES_MAX);
     int32_t n = 0;
+    rest_warn_of_fields(call, call->json, "data|validate_only");
     while (valid && json_in_next(list, NULL, &item)) {
         valid = read_change(call, item, &configs[n++]);
     }

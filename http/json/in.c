@@ -35,7 +35,10 @@ bool decimal_read(const char *text, size_t size, int64_t min, int64_t max,
 struct scan {
     const char *p, *end;
     const char *why;
+    bool strict; /* rejects unpaired surrogates */
 };
+
+static const char too_deep[] = "nested too deeply";
 
 static bool fail(struct scan *s, const char *why)
 {
@@ -111,6 +114,11 @@ static bool scan_unit(struct scan *s, uint32_t *unit)
 
 static const char letters[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
 
+static bool is_surrogate(uint32_t code)
+{
+    return code >= 0xd800 && code < 0xe000;
+}
+
 /* What follows a backslash. */
 static bool scan_escape(struct scan *s, uint32_t *code)
 {
@@ -124,12 +132,17 @@ static bool scan_escape(struct scan *s, uint32_t *code)
     if (!scan_unit(s, code)) {
         return fail(s, "invalid escape");
     }
-    if (*code < 0xd800 || *code >= 0xe000) {
+    if (!is_surrogate(*code)) {
         return true;
     }
+    const char *next = s->p;
     if (*code >= 0xdc00 || !eat(s, '\\') || !scan_unit(s, &low) ||
         low < 0xdc00 || low >= 0xe000) {
-        return fail(s, "unpaired UTF-16 surrogate");
+        if (s->strict) {
+            return fail(s, "unpaired UTF-16 surrogate");
+        }
+        s->p = next;
+        return true;
     }
     *code = 0x10000 + ((*code - 0xd800) << 10) + (low - 0xdc00);
     return true;
@@ -173,7 +186,7 @@ static bool scan_value(struct scan *s, int depth);
 static bool scan_items(struct scan *s, char close, int depth)
 {
     if (depth == 0) {
-        return fail(s, "nested too deeply");
+        return fail(s, too_deep);
     }
     s->p++;
     eat_blanks(s);
@@ -210,17 +223,19 @@ static bool scan_value(struct scan *s, int depth)
     }
 }
 
-static bool parse(const char *text, size_t size, bool whole, int depth,
+enum mode { FIRST_VALUE, WHOLE_TEXT, STRICT_TEXT };
+
+static bool parse(const char *text, size_t size, enum mode mode, int depth,
                   struct json_in *out, struct json_in_error *error)
 {
     text = size == 0 ? "" : text;
-    struct scan s = {text, text + size, NULL};
+    struct scan s = {text, text + size, NULL, mode == STRICT_TEXT};
     eat_blanks(&s);
     const char *first = s.p;
     if (scan_value(&s, depth)) {
         *out = (struct json_in){first, (size_t)(s.p - first)};
         eat_blanks(&s);
-        if (!whole || s.p == s.end) {
+        if (mode == FIRST_VALUE || s.p == s.end) {
             return true;
         }
         s.why = "unexpected text after the value";
@@ -229,7 +244,8 @@ static bool parse(const char *text, size_t size, bool whole, int depth,
     if (error != NULL) {
         bool incomplete = s.p == s.end;
         *error = (struct json_in_error){incomplete ? "unexpected end" : s.why,
-                                        (size_t)(s.p - text), incomplete};
+                                        (size_t)(s.p - text), incomplete,
+                                        s.why == too_deep};
     }
     return false;
 }
@@ -237,19 +253,25 @@ static bool parse(const char *text, size_t size, bool whole, int depth,
 bool json_in_parse(const void *text, size_t size, struct json_in *out,
                    struct json_in_error *error)
 {
-    return parse(text, size, true, LIMIT_JSON_DEPTH, out, error);
+    return parse(text, size, WHOLE_TEXT, LIMIT_JSON_DEPTH, out, error);
 }
 
-bool json_in_parse_nested(const void *text, size_t size, int depth,
+bool json_in_parse_strict(const void *text, size_t size, int depth,
                           struct json_in *out, struct json_in_error *error)
 {
-    return parse(text, size, true, depth, out, error);
+    return parse(text, size, STRICT_TEXT, depth, out, error);
 }
 
 bool json_in_parse_first(const void *text, size_t size, struct json_in *out,
                          struct json_in_error *error)
 {
-    return parse(text, size, false, LIMIT_JSON_DEPTH, out, error);
+    return parse(text, size, FIRST_VALUE, LIMIT_JSON_DEPTH, out, error);
+}
+
+size_t json_in_bom_size(const void *text, size_t size)
+{
+    size_t n = sizeof JSON_IN_BOM - 1;
+    return size >= n && memcmp(text, JSON_IN_BOM, n) == 0 ? n : 0;
 }
 
 /* ---- checked text -------------------------------------------------------- */
@@ -358,14 +380,14 @@ int32_t json_in_count(struct json_in parent)
 /* `out` has string.n bytes. */
 static struct wire_str unescape(struct json_in string, char *out)
 {
-    struct scan s = {string.p + 1, string.p + string.n - 1, NULL};
+    struct scan s = {.p = string.p + 1, .end = string.p + string.n - 1};
     size_t n = 0;
     while (s.p < s.end) {
         uint32_t code;
         if (!eat(&s, '\\')) {
             out[n++] = *s.p++;
         } else if (scan_escape(&s, &code)) {
-            n += utf8_write(code, out + n);
+            n += utf8_write(is_surrogate(code) ? 0xfffd : code, out + n);
         }
     }
     out[n] = '\0';
@@ -448,7 +470,7 @@ bool json_in_base64(struct json_in value, struct arena *a,
 
 struct json_in json_in_compact(struct json_in value, struct arena *a)
 {
-    struct scan s = {value.p, value.p + value.n, NULL};
+    struct scan s = {.p = value.p, .end = value.p + value.n};
     char *out = arena_alloc(a, value.n + 1); /* it never grows */
     size_t n = 0;
     for (bool quoted = false; s.p < s.end;) {
@@ -457,11 +479,14 @@ struct json_in json_in_compact(struct json_in value, struct arena *a)
             out[n] = *s.p++;
             quoted ^= out[n] == '"';
             n += quoted || !is_blank(out[n]);
-        } else if (code >= ' ' && code != '"' && code != '\\') {
+        } else if (code >= ' ' && code != '"' && code != '\\' &&
+                   !is_surrogate(code)) {
             n += utf8_write(code, out + n);
         } else {
             const char *known =
-                memchr(meanings, (int)code, sizeof meanings - 1);
+                is_surrogate(code)
+                    ? NULL
+                    : memchr(meanings, (int)code, sizeof meanings - 1);
             size_t left = value.n + 1 - n;
             n += (size_t)(known != NULL
                               ? snprintf(out + n, left, "\\%c",
@@ -469,5 +494,6 @@ struct json_in json_in_compact(struct json_in value, struct arena *a)
                               : snprintf(out + n, left, "\\u%04X", code));
         }
     }
+    out[n] = '\0';
     return (struct json_in){out, n};
 }

@@ -26,17 +26,23 @@ struct json_in_error {
     const char *why; /* a static phrase */
     size_t at;
     bool incomplete; /* more text could make it valid */
+    bool too_deep;
 };
 
 /* Checks that the text is exactly one value. `error` may be NULL. */
 bool json_in_parse(const void *text, size_t size, struct json_in *out,
                    struct json_in_error *error);
-/* The same with another limit than LIMIT_JSON_DEPTH. */
-bool json_in_parse_nested(const void *text, size_t size, int depth,
+/* The same with another limit than LIMIT_JSON_DEPTH. It also rejects
+ * unpaired surrogates, as many other parsers do. */
+bool json_in_parse_strict(const void *text, size_t size, int depth,
                           struct json_in *out, struct json_in_error *error);
 /* The same for the first of several concatenated values. */
 bool json_in_parse_first(const void *text, size_t size, struct json_in *out,
                          struct json_in_error *error);
+
+#define JSON_IN_BOM "\xef\xbb\xbf"
+/* The size of the byte-order mark that starts the text, or 0. */
+size_t json_in_bom_size(const void *text, size_t size);
 
 enum json_in_type json_in_type(struct json_in value);
 /* Neither absent nor null. */
@@ -58,13 +64,14 @@ int choice_index(struct wire_str text, const char *choices);
 bool json_in_bool(struct json_in value, bool *out);
 /* An integer in the range, written as a number or as a string of digits. */
 bool json_in_int(struct json_in value, int64_t min, int64_t max, int64_t *out);
-/* UTF-8, followed by a NUL; it may also contain NULs. */
+/* UTF-8, followed by a NUL; it may also contain NULs. An unpaired surrogate
+ * becomes U+FFFD. */
 bool json_in_string(struct json_in value, struct arena *a,
                     struct wire_str *out);
 bool json_in_base64(struct json_in value, struct arena *a,
                     struct wire_bytes *out);
 /* A copy without whitespace and optional escapes, so that equal values have
- * equal bytes. The value must not be absent. */
+ * equal bytes. A NUL follows it. The value must not be absent. */
 struct json_in json_in_compact(struct json_in value, struct arena *a);
 
 /* A decimal integer in the range, and nothing else. */

@@ -27,7 +27,8 @@ struct lane {
     int32_t *sequence;
     struct rest_record **records; /* those without a result yet */
     int32_t n_left, n_batched;
-    struct wire_records batch;
+    int32_t batched_max; /* lowered when a batch was too large */
+    struct buffer batch;
     bool uncertain; /* an earlier attempt may have written the batch */
     const struct produce_response_partition *result;
 };
@@ -45,11 +46,15 @@ struct producing {
     size_t batch_max, cost;
     uint64_t deadline_ms;
     unsigned attempts;
+    bool names_records; /* the response has record_errors */
 };
 
 static void producing_free(void *arg)
 {
     struct producing *p = arg;
+    for (int32_t i = 0; i < p->n_lanes; i++) {
+        buffer_free(&p->lanes[i].batch);
+    }
     rest_producer_free(p->producer);
     arena_free(&p->arena);
     arena_free(&p->round);
@@ -95,12 +100,17 @@ static void fail_topic(struct rest_call *call, int16_t code)
 }
 
 /* ---- rounds -------------------------------------------------------------- */
+static const char *message_of(struct producing *p, int16_t code,
+                              struct wire_str detail)
+{
+    return detail.n > 0 ? arena_printf(&p->arena, "%.*s", detail.n, detail.p)
+                        : rest_reason_of(code);
+}
+
 static void lane_fail(struct producing *p, struct lane *l, int16_t code,
                       struct wire_str detail)
 {
-    const char *message =
-        detail.n > 0 ? arena_printf(&p->arena, "%.*s", detail.n, detail.p)
-                     : rest_reason_of(code);
+    const char *message = message_of(p, code, detail);
     if (l->uncertain) {
         code = KAFKA_REQUEST_TIMED_OUT;
         message = arena_printf(
@@ -133,7 +143,76 @@ static void lane_advance(struct lane *l)
     l->uncertain = false;
 }
 
-/* Returns whether the batch is to be sent again. */
+/* Removes the batch's records that have an error. The rest get a new batch. */
+static void lane_drop_rejected(const struct producing *p, struct lane *l)
+{
+    if (p->job->skips_rejected) {
+        int32_t first = l->n_batched;
+        for (int32_t i = l->n_batched - 1; i >= 0; i--) {
+            if (l->records[i]->error == KAFKA_NONE) {
+                l->records[--first] = l->records[i];
+            }
+        }
+        l->records += first;
+        l->n_left -= first;
+    } else {
+        for (int32_t i = 0, n = l->n_left; i < n; i++) {
+            if (l->records[i]->error != KAFKA_NONE) {
+                l->n_left = i < l->n_left ? i : l->n_left;
+            } else if (i > l->n_left) {
+                set_error(l->records[i], KAFKA_OPERATION_NOT_ATTEMPTED, NULL);
+            }
+        }
+    }
+    l->n_batched = 0;
+}
+
+/* The error is that of the first named record. Those that may have another
+ * cause get theirs in the next round. Returns whether any record was failed. */
+static bool fail_named_records(struct producing *p, const struct lane *l)
+{
+    const struct produce_response_partition *result = l->result;
+    const char *message =
+        message_of(p, result->error_code, result->error_message);
+    const struct rest_record *first = NULL;
+    for (int32_t i = 0; i < result->n_record_errors; i++) {
+        int32_t index = result->record_errors[i].batch_index;
+        if (index >= 0 && index < l->n_batched) {
+            struct rest_record *r = l->records[index];
+            first = first != NULL ? first : r;
+            if ((r->key.n < 0) == (first->key.n < 0)) {
+                set_error(r, result->error_code, message);
+            }
+        }
+    }
+    return first != NULL;
+}
+
+/* For a batch that was certainly not written. False: the error is not caused
+ * by single records. */
+static bool lane_isolate_error(struct producing *p, struct lane *l,
+                               int16_t code)
+{
+    bool too_large =
+        code == KAFKA_MESSAGE_TOO_LARGE || code == KAFKA_RECORD_LIST_TOO_LARGE;
+    bool invalid =
+        code == KAFKA_INVALID_RECORD || code == KAFKA_INVALID_TIMESTAMP;
+    if (too_large && l->n_batched > 1) {
+        l->batched_max = l->n_batched / 2;
+    } else if (too_large) {
+        set_error(l->records[0], code,
+                  message_of(p, code, l->result->error_message));
+        l->batched_max = INT32_MAX;
+    } else if (invalid && l->result->n_record_errors == 0) {
+        return p->names_records; /* other lanes used up the response's limit */
+    } else if (!invalid || !fail_named_records(p, l)) {
+        return false;
+    }
+    lane_drop_rejected(p, l);
+    return true;
+}
+
+/* Returns whether the batch is to be sent again after a pause. */
 static bool lane_take_result(struct rest_call *call, struct lane *l)
 {
     struct producing *p = call_of(call)->producing;
@@ -141,6 +220,9 @@ static bool lane_take_result(struct rest_call *call, struct lane *l)
                                                : KAFKA_REQUEST_TIMED_OUT);
     if (code == KAFKA_NONE) {
         lane_advance(l);
+        return false;
+    }
+    if (l->result != NULL && !l->uncertain && lane_isolate_error(p, l, code)) {
         return false;
     }
     /* A leader that steps down also fails the batches that it has appended. */
@@ -165,6 +247,7 @@ static void on_produced(struct rest_call *call, const void *response)
     const struct produce_response *r = response;
     struct producing *p = call_of(call)->producing;
     bool retries = false;
+    p->names_records = false;
     for (int32_t t = 0; r != NULL && t < r->n_responses; t++) {
         for (int32_t i = 0; i < r->responses[t].n_partition_responses; i++) {
             const struct produce_response_partition *result =
@@ -174,6 +257,7 @@ static void on_produced(struct rest_call *call, const void *response)
                         rest_partition_order);
             if (l != NULL) {
                 l->result = result;
+                p->names_records |= result->n_record_errors > 0;
             }
         }
     }
@@ -200,7 +284,9 @@ static void send_round(struct rest_call *call)
         l->result = NULL;
         if (l->n_left > 0) {
             topic.partition_data[topic.n_partition_data++] =
-                (struct produce_request_partition){l->partition, l->batch};
+                (struct produce_request_partition){
+                    l->partition,
+                    {.p = l->batch.data, .n = (int32_t)l->batch.size}};
         }
     }
     /* After a quota's pause, no time may be left for the remaining batches. */
@@ -245,13 +331,13 @@ static void lane_build(struct producing *p, struct lane *l)
         const struct rest_record *r = l->records[l->n_batched++];
         batch_builder_add(&b, r->timestamp, r->key.p, r->key.n, r->value.p,
                           r->value.n, r->headers, r->n_headers);
-    } while (l->n_batched < l->n_left &&
+    } while (l->n_batched < l->n_left && l->n_batched < l->batched_max &&
              BATCH_HEADER_SIZE + batch_builder_bytes(&b) +
                      size_of(l->records[l->n_batched]) <=
                  p->batch_max);
     if (batch_builder_finish(&b, &batch, &size) == ERR_OK) {
-        l->batch = (struct wire_records){
-            .p = arena_copy(&p->arena, batch, size), .n = (int32_t)size};
+        buffer_clear(&l->batch);
+        buffer_append(&l->batch, batch, size);
     } else {
         lane_fail(p, l, KAFKA_UNKNOWN_SERVER_ERROR,
                   WIRE_STR("The batch could not be compressed. Send the "
@@ -364,7 +450,8 @@ static void make_lanes(struct rest_call *call)
                 (struct lane){.partition = partition,
                               .sequence = rest_producer_sequence(
                                   p->producer, &p->topic->topic_id, partition),
-                              .records = &sorted[i]};
+                              .records = &sorted[i],
+                              .batched_max = INT32_MAX};
             p->cost += p->job->codec != CODEC_NONE ? COMPRESSOR_COST : 0;
         }
         p->lanes[p->n_lanes - 1].n_left++;

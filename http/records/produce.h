@@ -26,11 +26,14 @@ struct rest_record {
 
 struct rest_produce {
     struct wire_str topic;
-    struct rest_record *records; /* at most LIMIT_REST_RECORDS */
+    struct rest_record *records; /* see rest_admit_records */
     int32_t n_records;
     enum batch_codec codec;
     bool auto_create;   /* if auto.create.topics.enable allows it */
     int32_t timeout_ms; /* 0: LIMIT_REST_TIMEOUT_MS */
+    /* A record that the leader rejects for its size, key or timestamp fails
+     * alone. Otherwise its partition's later records are not attempted. */
+    bool skips_rejected;
     /* Result: the first record with an error, or NULL. An error of the whole
      * topic is reported in every record, and sets `topic_failed`. */
     const struct rest_record *failed;

@@ -31,7 +31,7 @@ static const char *const names[] = {
 /* JSON that can be embedded byte for byte in one line. */
 static bool is_plain_json(const uint8_t *p, size_t n, struct json_in *json)
 {
-    return json_in_parse_nested(p, n, LIMIT_JSON_DEPTH - PAGE_DEPTH, json,
+    return json_in_parse_strict(p, n, LIMIT_JSON_DEPTH - PAGE_DEPTH, json,
                                 NULL) &&
            json->n == n && memchr(p, '\n', n) == NULL &&
            memchr(p, '\r', n) == NULL;

@@ -37,7 +37,7 @@ paths:
               patternProperties:
                 "^(cursor|at_end|warnings)$": {description: "Ignored, so that a Page can be posted."}
               properties:
-                records: {type: array, minItems: 1, maxItems: 10000, items: {$ref: "#/components/schemas/NewRecord"}}
+                records: {type: array, minItems: 1, items: {$ref: "#/components/schemas/NewRecord"}}
             example: {records: [{key: order-1, value: {total: 12}}]}
       responses:
         "200":
@@ -73,7 +73,7 @@ paths:
           schema: {type: integer, format: int64, minimum: 0}
         - name: last
           in: query
-          description: Start this many offsets before the end of each partition.
+          description: Start this many records before the end of each partition.
           schema: {type: integer, format: int64, minimum: 0}
         - name: from
           in: query

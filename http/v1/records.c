@@ -8,7 +8,7 @@
 
 #define RESULT_BYTES 64
 #define DEFAULT_LIMIT 500
-/* Fetched bytes count toward quotas, so a small page fetches little. */
+/* A small page fetches little. */
 #define FETCH_BYTES_PER_RECORD 1024
 /* An idle stream sends an empty page this often, to keep proxies open. */
 #define HEARTBEAT_MS 10000
@@ -69,7 +69,7 @@ static void produce(struct rest_call *call)
     rest_produce(call, call->state, produced);
 }
 
-static void read_records(struct rest_call *call)
+static void count_records(struct rest_call *call)
 {
     struct rest_produce *job = call->state;
     struct json_in list;
@@ -79,25 +79,37 @@ static void read_records(struct rest_call *call)
                     &list)) {
         return;
     }
-    int32_t n = json_in_count(list);
-    if (n == 0 || n > LIMIT_REST_RECORDS) {
+    job->n_records = json_in_count(list);
+    if (job->n_records == 0) {
         rest_fail(call, HTTP_BAD_REQUEST,
-                  "The field `records` must have 1 to %d records.",
-                  LIMIT_REST_RECORDS);
-        return;
+                  "The field `records` must have at least one record.");
     }
-    job->records = REST_NEW(call, struct rest_record, n);
+}
+
+static void read_records(struct rest_call *call)
+{
+    struct rest_produce *job = call->state;
+    struct json_in list = json_in_get(call->json, "records");
     struct record_reader reader = {.arena = &call->arena};
+    job->records = REST_NEW(call, struct rest_record, job->n_records);
     call->item.list = "records";
     for (struct json_in item = {0}; json_in_next(list, NULL, &item);
          call->item.index++) {
-        if (!record_json_read(&reader, item, &job->records[job->n_records++])) {
+        if (!record_json_read(&reader, item, &job->records[call->item.index])) {
             rest_fail(call, HTTP_BAD_REQUEST, "%c%s.", toupper(reader.why[0]),
                       reader.why + 1);
             return;
         }
     }
     call->item.list = NULL;
+}
+
+static void admit_records(struct rest_call *call)
+{
+    const struct rest_produce *job = call->state;
+    if (rest_admit_records(call, job->n_records)) {
+        rest_work(call, call->body.size, read_records, produce);
+    }
 }
 
 void v1_produce(struct rest_call *call)
@@ -114,7 +126,7 @@ void v1_produce(struct rest_call *call)
         job->topic = rest_path(call, "topic");
         job->codec = (enum batch_codec)codec;
         job->timeout_ms = (int32_t)timeout_ms;
-        rest_work(call, call->body.size, read_records, produce);
+        rest_work(call, call->body.size, count_records, admit_records);
     }
 }
 

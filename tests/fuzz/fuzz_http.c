@@ -5,6 +5,8 @@
 #include "base/codec/fields.h"
 #include "base/crc32c.h"
 #include "base/digest.h"
+#include "base/utf8.h"
+#include "http/confluent/stored_json.h"
 #include "http/json/out.h"
 #include "http/records/cursor.h"
 #include "http/server/body.h"
@@ -74,6 +76,9 @@ static void check_json(const char *text, size_t size, struct arena *a)
     struct wire_str original = {text, (int32_t)size}, back;
     if (json_in_parse_first(text, size, &value, NULL)) {
         check_value(value, a);
+        struct wire_bytes stored = stored_json(value, true, a);
+        FUZZ_CHECK((size_t)stored.n <= 3 * value.n &&
+                   json_in_parse(stored.p, (size_t)stored.n, &cut, NULL));
         FUZZ_CHECK(json_in_parse(value.p, value.n / 2, &cut, &error) ||
                    error.incomplete);
     }
@@ -101,8 +106,10 @@ static void check_cursor(const uint8_t *data, size_t size, struct arena *a)
         FUZZ_CHECK(cursor_read(wire_str_of((const char *)b.data), a, &again));
         for (int32_t i = 0; i < read.n_positions; i++) {
             struct rest_position p = read.positions[i], q = again.positions[i];
-            FUZZ_CHECK(p.offset >= 0 && p.offset == q.offset &&
-                       p.partition == q.partition);
+            FUZZ_CHECK(p.offset >= 0 ||
+                       (data[0] == 2 && (p.offset == REST_EARLIEST ||
+                                         p.offset == REST_AT_TIME)));
+            FUZZ_CHECK(p.offset == q.offset && p.partition == q.partition);
         }
     }
     buffer_free(&b);

@@ -95,7 +95,7 @@ def test_v2_produce_is_200_only_if_every_record_was_written(cluster, http, topic
     for bad in {"valeu": ""}, {"value": "?"}, {"partition": -1}, {"headers": [1]}, 7:
         assert post_records(http, topic, [{"value": ""}, bad], "binary").status_code == 422
     assert post_records(http, topic, []).status_code == 422
-    assert post_records(http, topic, [{}] * 10_001).status_code == 413
+    assert post_records(http, topic, [{}] * 600_000).status_code == 413
     assert post_records(http, topic, [{}], "avro").status_code == 415
     assert error(post_records(http, "none", [{}])) == (404, 40401)
     assert error(post_records(http, topic, [{"partition": 2}])) == (404, 40402)
@@ -353,7 +353,7 @@ def test_v3_produce(cluster, http, v3, topic):
     for bad in ("", "[]", "{", '{"value": 1}', '{"value": {"type": "AVRO", "data": 1}}',
                 '{"timestamp": "today"}', "{,}"):
         assert error(http.post(url, content=bad, headers=JSON)) == (400, 400), bad
-    assert http.post(url, content="{}" * 10_001, headers=JSON).status_code == 413
+    assert http.post(url, content="{}" * 600_000, headers=JSON).status_code == 413
     assert http.post(f"{v3}/topics/none/records", json={}).status_code == 404
     [record] = stored(cluster, topic)
     assert [record[field] for field in ("key", "value", "headers", "timestamp")] == [

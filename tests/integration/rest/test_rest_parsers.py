@@ -112,7 +112,7 @@ def test_llhttp_frames_every_accepted_request_identically(library):
 
 def python_accepts(data):
     try:
-        json.dumps(json.loads(data.decode()), ensure_ascii=False).encode()  # no lone surrogates
+        json.loads(data.decode())
     except ValueError:
         return False
     return True

@@ -73,7 +73,7 @@ static bool parse(const char *line, size_t n, struct json_in *json, char *why,
                  "element on its own line");
         return false;
     }
-    if (json_in_parse_nested(line, n, DEPTH_MAX, json, &error)) {
+    if (json_in_parse_strict(line, n, DEPTH_MAX, json, &error)) {
         return true;
     }
     excerpt(line + error.at, n - error.at, text);

@@ -1,0 +1,85 @@
+/* The URL by which a client has reached the API, from the headers of reverse
+ * proxies. It only goes into that client's response, so it needs no trust. */
+#include <ctype.h>
+
+#include "http/confluent/proxy.h"
+
+#define PART_MAX 262 /* a DNS name and a port */
+
+/* Each proxy appends to the list, so the first item is the client's. */
+static struct http_text first_item(const struct http_request *request,
+                                   const char *name)
+{
+    struct http_text list = http_request_field(request, name);
+    return list.n > 0 ? http_text_trim(http_text_take(&list, ',')) : list;
+}
+
+/* A parameter of Forwarded (RFC 7239), or else the older header. */
+static struct http_text forwarded(const struct http_request *request,
+                                  const char *parameter, const char *header)
+{
+    for (struct http_text rest = first_item(request, "forwarded");
+         rest.n > 0;) {
+        struct http_text value = http_text_trim(http_text_take(&rest, ';'));
+        if (http_text_is_word(http_text_take(&value, '='), parameter)) {
+            bool quoted = value.n >= 2 && value.p[0] == '"';
+            return quoted ? (struct http_text){value.p + 1, value.n - 2}
+                          : value;
+        }
+    }
+    return first_item(request, header);
+}
+
+static bool is_url_part(struct http_text text, const char *punctuation)
+{
+    bool valid = text.n > 0 && text.n <= PART_MAX;
+    for (size_t i = 0; valid && i < text.n; i++) {
+        valid = isalnum((uint8_t)text.p[i]) ||
+                strchr(punctuation, text.p[i]) != NULL;
+    }
+    return valid;
+}
+
+/* Omits 80 and 443 with either scheme: a proxy behind another one that ends
+ * TLS reports https with its own port 80. */
+static const char *port_of(struct rest_call *call, struct http_text host)
+{
+    struct http_text text = first_item(&call->request, "x-forwarded-port");
+    int64_t port;
+    bool has_port =
+        host.p[host.n - 1] != ']' && memchr(host.p, ':', host.n) != NULL;
+    if (has_port || !decimal_read(text.p, text.n, 1, UINT16_MAX, &port) ||
+        port == 80 || port == 443) {
+        return "";
+    }
+    return arena_printf(&call->arena, ":%d", (int)port);
+}
+
+static const char *path_of(struct rest_call *call)
+{
+    struct http_text prefix = first_item(&call->request, "x-forwarded-prefix");
+    while (prefix.n > 0 && prefix.p[prefix.n - 1] == '/') {
+        prefix.n--;
+    }
+    if (!is_url_part(prefix, "/-._~%")) {
+        return call->path_prefix;
+    }
+    return arena_printf(&call->arena, "%s%.*s%s", prefix.p[0] == '/' ? "" : "/",
+                        (int)prefix.n, prefix.p, call->path_prefix);
+}
+
+const char *proxy_base_url(struct rest_call *call)
+{
+    const struct http_request *r = &call->request;
+    struct http_text host = forwarded(r, "host", "x-forwarded-host");
+    struct http_text scheme = forwarded(r, "proto", "x-forwarded-proto");
+    bool tls = http_text_is_word(scheme, "https") ||
+               (call->tls && !http_text_is_word(scheme, "http"));
+    host = is_url_part(host, "-._:[]") ? host : r->host;
+    if (host.n == 0 || host.n > PART_MAX) {
+        return path_of(call);
+    }
+    return arena_printf(&call->arena, "%s://%.*s%s%s", tls ? "https" : "http",
+                        (int)host.n, host.p, port_of(call, host),
+                        path_of(call));
+}

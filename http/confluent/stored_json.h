@@ -1,0 +1,15 @@
+/* The bytes that are stored for a JSON key or value: those that Confluent's
+ * proxy gets by parsing it and serializing it with Jackson. Pure.
+ *
+ * Invariant: unlike in Jackson, no number is rounded. */
+#ifndef HTTP_CONFLUENT_STORED_JSON_H
+#define HTTP_CONFLUENT_STORED_JSON_H
+
+#include "http/json/in.h"
+
+/* A key's numbers get Java's notation, and a value's stay as they are written.
+ * The result is at most three times as large. `json` must not be absent. */
+struct wire_bytes stored_json(struct json_in json, bool is_key,
+                              struct arena *arena);
+
+#endif
