@@ -71,6 +71,7 @@ static bool is_idempotent(const struct source_call *call)
         case API_CREATE_ACLS:
         case API_CREATE_PARTITIONS:
         case API_CREATE_TOPICS:
+        case API_DELETE_GROUPS:
         case API_DELETE_RECORDS:
         case API_DELETE_SHARE_GROUP_OFFSETS:
         case API_OFFSET_COMMIT:
@@ -93,6 +94,29 @@ bool coordinator_error_passes(int16_t e)
     return e == KAFKA_NOT_COORDINATOR || e == KAFKA_COORDINATOR_NOT_AVAILABLE ||
            e == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
            e == KAFKA_CONCURRENT_TRANSACTIONS;
+}
+
+/* The error of a response about one key: its own, or that of its only result.
+ */
+static int16_t key_error(const struct codec_struct *type, const char *value)
+{
+    while (type != NULL) {
+        const struct codec_field *results = NULL;
+        for (int i = 0; i < type->n_fields; i++) {
+            const struct codec_field *field = &type->fields[i];
+            if (strcmp(field->name, "error_code") == 0) {
+                return *(const int16_t *)(value + field->offset);
+            }
+            results = results == NULL && field->array ? field : results;
+        }
+        if (results == NULL ||
+            *(const int32_t *)(value + results->count_offset) != 1) {
+            break;
+        }
+        type = results->type;
+        memcpy(&value, value + results->offset, sizeof value);
+    }
+    return KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
 static void note_not_controller(void *found, int16_t code)
@@ -252,9 +276,13 @@ static void on_call(struct source_call *call)
     } else if (goes_to_any(r) && needs_controller(call)) {
         r->to_controller = true;
         r->error = KAFKA_NOT_CONTROLLER;
+    } else if (r->error_of != NULL) {
+        r->error = r->error_of(call->response);
+    } else if (r->coordinator != NULL) {
+        r->error = key_error(codec_api_find(call->api)->response->body,
+                             call->response);
     } else {
-        r->error = r->error_of != NULL ? r->error_of(call->response)
-                                       : (int16_t)KAFKA_NONE;
+        r->error = KAFKA_NONE;
     }
     retry_if(r, r->patient && (coordinator_error_passes(r->error) ||
                                r->error == KAFKA_NOT_CONTROLLER));

@@ -22,7 +22,8 @@ struct source_request {
     enum source_key_type key_type;
     uint32_t timeout_ms;
     bool patient; /* otherwise it tries each possible broker once */
-    /* Optional: the response's error, to wait while a coordinator moves. */
+    /* The response's error, to wait while a coordinator moves. By default, that
+     * is a coordinator's error_code, or the one in its only result. */
     int16_t (*error_of)(const void *response);
     void (*cb)(struct source_request *request);
     void *arg;

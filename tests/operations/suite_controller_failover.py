@@ -22,7 +22,7 @@ LOST = (
     (48, "quota get --user u"),
     (16, "group list"),
     (15, "group describe billing"),
-    (9, "group describe billing"),
+    (9, "group reset-offsets billing --to end --dry-run"),
     (8, "group reset-offsets billing --to beginning --yes"),
     (47, "group delete-offsets billing --topic orders -p 0 --yes"),
     (42, "group delete billing --yes"),

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "schema/metadata.h"
 #include "tools/client/command_config.h"
+#include "tools/client/metadata.h"
 #include "tools/client/request.h"
 #include "tools/client/properties.h"
 
@@ -527,25 +528,12 @@ const struct rd_kafka_metadata_topic *client_find_topic(
 static int16_t topic_error(const struct cli *cli, const char *name,
                            int timeout_ms)
 {
+    const struct client_request to = {.cli = cli, .timeout_ms = timeout_ms};
     struct arena arena = {0};
-    struct metadata_request in;
     struct metadata_response out;
-    struct metadata_request_topic topic = {.name = wire_str_of(name)};
-    const struct client_request call = {.cli = cli,
-                                        .timeout_ms = timeout_ms,
-                                        .api = API_METADATA,
-                                        .version = 4};
-    if (strlen(name) > INT16_MAX) {
-        return KAFKA_NONE; /* no request holds it */
-    }
-    metadata_request_init(&in);
-    in.topics = &topic;
-    in.n_topics = 1;
-    in.allow_auto_topic_creation = false;
-    int16_t error = KAFKA_NONE;
-    if (client_request(&call, &in, &arena, &out) && out.n_topics == 1) {
-        error = out.topics[0].error_code;
-    }
+    const struct metadata_response_topic *t =
+        client_topic(to, name, &arena, &out);
+    int16_t error = t != NULL ? t->error_code : (int16_t)KAFKA_NONE;
     arena_free(&arena);
     return error;
 }

@@ -100,3 +100,34 @@ const struct metadata_response *client_metadata_response(
 {
     return &((const struct snapshot *)m)->response;
 }
+
+const struct metadata_response_topic *client_topic(
+    struct client_request to, const char *name, struct arena *arena,
+    struct metadata_response *out)
+{
+    struct metadata_request_topic topic = {.name = wire_str_of(name)};
+    const struct metadata_request in = {.topics = &topic, .n_topics = 1};
+    to.api = API_METADATA;
+    to.version = 7; /* Kafka 2.1 */
+    return client_request(&to, &in, arena, out) && out->n_topics == 1
+               ? out->topics
+               : NULL;
+}
+
+const struct describe_quorum_response_partition *client_quorum(
+    struct client_request to, const char *topic, struct arena *arena,
+    int16_t *error)
+{
+    struct describe_quorum_request_partition partition = {0};
+    struct describe_quorum_request_topic wanted = {wire_str_of(topic),
+                                                   &partition, 1};
+    const struct describe_quorum_request in = {&wanted, 1};
+    struct describe_quorum_response out = {.error_code =
+                                               KAFKA_NETWORK_EXCEPTION};
+    to.api = API_DESCRIBE_QUORUM;
+    (void)client_request(&to, &in, arena, &out);
+    *error = out.error_code;
+    return out.n_topics == 1 && out.topics->n_partitions == 1
+               ? out.topics->partitions
+               : NULL;
+}

@@ -3,6 +3,7 @@
 #ifndef TOOLS_CLIENT_METADATA_H
 #define TOOLS_CLIENT_METADATA_H
 
+#include "schema/describe_quorum.h"
 #include "schema/metadata.h"
 #include "tools/client/request.h"
 
@@ -16,5 +17,15 @@ void client_metadata_free(const struct rd_kafka_metadata *m); /* or NULL */
 /* The response that it was made from. */
 const struct metadata_response *client_metadata_response(
     const struct rd_kafka_metadata *m);
+
+/* These set the API of `to`, and return NULL without a result. */
+/* Metadata of one topic, which it does not create. */
+const struct metadata_response_topic *client_topic(
+    struct client_request to, const char *name, struct arena *arena,
+    struct metadata_response *out);
+/* DescribeQuorum. *error is the response's, or NETWORK_EXCEPTION. */
+const struct describe_quorum_response_partition *client_quorum(
+    struct client_request to, const char *topic, struct arena *arena,
+    int16_t *error);
 
 #endif

@@ -5,9 +5,9 @@
 
 #include "base/kafka_error.h"
 #include "schema/create_topics.h"
-#include "schema/describe_quorum.h"
 #include "tools/client/address.h"
 #include "tools/client/connect.h"
+#include "tools/client/metadata.h"
 #include "tools/client/probe.h"
 #include "tools/client/request.h"
 
@@ -30,22 +30,13 @@ static enum kafka_error describe_quorum(const struct cli *cli,
                                         const char *address, int timeout_ms)
 {
     struct arena arena = {0};
-    struct describe_quorum_request_partition partition = {0};
-    struct describe_quorum_request_topic topic = {
-        .topic_name = wire_str_of("__cluster_metadata"),
-        .partitions = &partition,
-        .n_partitions = 1};
-    struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
-    struct describe_quorum_response out;
-    const struct client_request call = {.cli = cli,
-                                        .address = address,
-                                        .timeout_ms = timeout_ms,
-                                        .api = API_DESCRIBE_QUORUM};
-    enum kafka_error error = client_request(&call, &in, &arena, &out)
-                                 ? (enum kafka_error)out.error_code
-                                 : KAFKA_REQUEST_TIMED_OUT;
+    int16_t error;
+    const struct client_request call = {
+        .cli = cli, .address = address, .timeout_ms = timeout_ms};
+    (void)client_quorum(call, "__cluster_metadata", &arena, &error);
     arena_free(&arena);
-    return error;
+    return error == KAFKA_NETWORK_EXCEPTION ? KAFKA_REQUEST_TIMED_OUT
+                                            : (enum kafka_error)error;
 }
 
 /* The same for a user who may not describe the cluster. The controller also

@@ -50,8 +50,8 @@ struct coordinator_call {
     int version;
     bool or_older;
     const void *request;
-    void *response; /* its memory is in `arena` */
-    int16_t (*error_of)(const void *response);
+    void *response;                            /* its memory is in `arena` */
+    int16_t (*error_of)(const void *response); /* optional */
     /* out */
     int16_t error;
     int32_t node;       /* the coordinator */

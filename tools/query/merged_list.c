@@ -7,10 +7,10 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "schema/metadata.h"
+#include "tools/client/metadata.h"
 #include "tools/client/request.h"
 #include "tools/query/nodes.h"
 
-#define METADATA_VERSION 7 /* the first with leaders' epochs */
 /* a partition without a leader by then has no majority */
 #define ELECTION_MS 5000
 #define FIRST_CALL_MS 2000 /* per broker; doubled if one is slow */
@@ -36,33 +36,17 @@ struct round {
     bool hidden;
 };
 
-/* Always call view_free, also after a failure. */
 static bool view_fetch(struct client_request call, const char *name,
                        struct view *out)
 {
-    struct metadata_request in;
-    struct metadata_request_topic topic = {.name = wire_str_of(name)};
     *out = (struct view){0};
-    metadata_request_init(&in);
-    in.topics = &topic;
-    in.n_topics = 1;
-    in.allow_auto_topic_creation = false;
-    call.api = API_METADATA;
-    call.version = METADATA_VERSION;
-    arena_init(&out->arena, 0);
-    if (!client_request(&call, &in, &out->arena, &out->m) ||
-        out->m.n_topics != 1) {
+    if (client_topic(call, name, &out->arena, &out->m) == NULL) {
         return false;
     }
     out->partitions = out->m.topics->partitions;
     out->n = out->m.topics->n_partitions;
     out->hidden = out->m.topics->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
     return true;
-}
-
-static void view_free(struct view *v)
-{
-    arena_free(&v->arena);
 }
 
 static bool leads_any(const struct view *v, int32_t node)
@@ -106,9 +90,9 @@ static int16_t fetch_part(struct round *r, struct client_request call,
         } else {
             error = KAFKA_NETWORK_EXCEPTION;
         }
-        view_free(&after);
+        arena_free(&after.arena);
     }
-    view_free(&before);
+    arena_free(&before.arena);
     return error;
 }
 
@@ -177,7 +161,7 @@ static bool run_round(struct round *r)
         r->slow = r->loading = false;
         query_all(r, &v);
     }
-    view_free(&v);
+    arena_free(&v.arena);
     return answered;
 }
 

@@ -10,7 +10,7 @@
 #include "metadata/placement/replica_policy.h"
 #include "schema/describe_configs.h"
 #include "schema/describe_log_dirs.h"
-#include "schema/describe_quorum.h"
+#include "tools/client/metadata.h"
 #include "tools/query/move_list.h"
 #include "tools/client/probe.h"
 #include "tools/client/request.h"
@@ -301,30 +301,19 @@ bool nodes_among(const int32_t *ids, int n, int32_t id)
  * authorized. */
 static bool query_voters(const struct cli *cli, struct nodes *nodes)
 {
-    struct describe_quorum_request_partition partition = {0};
-    struct describe_quorum_request_topic topic = {
-        .topic_name = wire_str_of("__cluster_metadata"),
-        .partitions = &partition,
-        .n_partitions = 1};
-    struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
-    struct describe_quorum_response out;
-    const struct client_request call = {
-        .cli = cli, .timeout_ms = VOTES_MS, .api = API_DESCRIBE_QUORUM};
-    bool answered = client_request(&call, &in, &nodes->arena, &out);
-    bool told = answered && out.n_topics == 1 &&
-                out.topics->n_partitions == 1 &&
-                out.topics->partitions->error_code == 0;
+    int16_t error;
+    const struct client_request call = {.cli = cli, .timeout_ms = VOTES_MS};
+    const struct describe_quorum_response_partition *p =
+        client_quorum(call, "__cluster_metadata", &nodes->arena, &error);
+    bool told = p != NULL && p->error_code == 0;
     for (int i = 0; told && i < nodes->n; i++) {
-        const struct describe_quorum_response_partition *p =
-            out.topics->partitions;
         nodes->list[i].votes = 0;
         for (int k = 0; k < p->n_current_voters; k++) {
             nodes->list[i].votes |=
                 p->current_voters[k].replica_id == nodes->list[i].id;
         }
     }
-    return told ||
-           (answered && out.error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED);
+    return told || error == KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 }
 
 bool nodes_have_controller(const struct cli *cli)

@@ -11,11 +11,6 @@
 #define EPOCH_LEAVE (-1)
 
 /* ---- membership ---------------------------------------------------------- */
-static int16_t heartbeat_error(const void *response)
-{
-    const struct share_group_heartbeat_response *r = response;
-    return r->error_code;
-}
 
 static bool choose_id(struct share_client *c)
 {
@@ -44,8 +39,7 @@ static int16_t heartbeat(struct share_client *c)
                                     .api = API_SHARE_GROUP_HEARTBEAT,
                                     .version = 1,
                                     .request = &in,
-                                    .response = &out,
-                                    .error_of = heartbeat_error};
+                                    .response = &out};
     client_restart_timeout();
     if (!coordinator_try(c->cli, &call)) {
         c->epoch = 0; /* joining again also recovers a lost assignment */

@@ -3,9 +3,8 @@
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "schema/metadata.h"
+#include "tools/client/metadata.h"
 #include "tools/client/request.h"
-
-#define METADATA_VERSION 7 /* Kafka 2.1 and later */
 
 static struct leader *find(struct leaders *l, int32_t id)
 {
@@ -64,14 +63,10 @@ bool leaders_refresh(struct leaders *l, const struct cli *cli,
     struct arena arena = {0};
     const struct client_request call = {.cli = cli,
 
-                                        .timeout_ms = timeout_ms,
-                                        .api = API_METADATA,
-                                        .version = METADATA_VERSION};
-    struct metadata_request_topic wanted = {.name = wire_str_of(topic)};
-    const struct metadata_request in = {.topics = &wanted, .n_topics = 1};
+                                        .timeout_ms = timeout_ms};
     struct metadata_response out;
     bool complete = false;
-    if (client_request(&call, &in, &arena, &out) && out.n_topics == 1) {
+    if (client_topic(call, topic, &arena, &out) != NULL) {
         for (int32_t i = 0; i < out.n_brokers; i++) {
             add_broker(l, &out.brokers[i]);
         }

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "metadata/placement/force_recover.h"
-#include "schema/describe_quorum.h"
 #include "tools/client/address.h"
+#include "tools/client/metadata.h"
 #include "tools/client/request.h"
 
 #define VERSION 2 /* the first with error messages */
@@ -32,33 +32,26 @@ static enum outcome ask(const struct cli *cli, const char *address,
                         int timeout_ms, struct self *self)
 {
     struct arena arena = {0};
-    struct describe_quorum_request_partition partition = {0};
-    struct describe_quorum_request_topic topic = {
-        .topic_name = wire_str_of(DESCRIBE_SELF_TOPIC),
-        .partitions = &partition,
-        .n_partitions = 1};
-    struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
-    struct describe_quorum_response out;
+    int16_t error;
     const struct client_request call = {.cli = cli,
                                         .address = address,
                                         .timeout_ms = timeout_ms,
-                                        .api = API_DESCRIBE_QUORUM,
                                         .version = VERSION};
     int64_t begun = cli_now_ms();
-    bool responded = client_request(&call, &in, &arena, &out);
-    bool told =
-        responded && out.n_topics == 1 && out.topics->n_partitions == 1 &&
-        out.topics->partitions->n_current_voters == 1 &&
-        out.topics->partitions->current_voters->last_fetch_timestamp >= 0;
+    const struct describe_quorum_response_partition *p =
+        client_quorum(call, DESCRIBE_SELF_TOPIC, &arena, &error);
+    bool responded = error != KAFKA_NETWORK_EXCEPTION;
+    bool told = p != NULL && p->n_current_voters == 1 &&
+                p->current_voters->last_fetch_timestamp >= 0;
     if (told) {
         const struct describe_quorum_response_replica_state *state =
-            out.topics->partitions->current_voters;
+            p->current_voters;
         *self = (struct self){
             .node = state->replica_id,
-            .has_corruption = out.topics->partitions->high_watermark > 0,
+            .has_corruption = p->high_watermark > 0,
             .least_offset_ms = state->last_fetch_timestamp - cli_now_ms(),
             .most_offset_ms = state->last_fetch_timestamp - begun};
-        struct wire_str text = out.topics->partitions->error_message;
+        struct wire_str text = p->error_message;
         if (text.n > 0) {
             snprintf(self->not_ready, sizeof self->not_ready, "%.*s",
                      (int)text.n, text.p);

@@ -1,6 +1,6 @@
 #include "tools/commands/cluster/health_controllers.h"
 
-#include "schema/describe_quorum.h"
+#include "tools/client/metadata.h"
 #include "tools/query/nodes.h"
 #include "tools/client/request.h"
 
@@ -43,21 +43,15 @@ static void check_voters(const struct health_check *check,
 void controllers_check_health(const struct health_check *check)
 {
     struct arena arena = {0};
-    struct describe_quorum_request_partition partition = {0};
-    struct describe_quorum_request_topic topic = {
-        .topic_name = wire_str_of("__cluster_metadata"),
-        .partitions = &partition,
-        .n_partitions = 1};
-    struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
-    struct describe_quorum_response out;
+    int16_t error;
     const struct client_request call = {
         .cli = check->cli,
         .timeout_ms = check->timeout_ms < 1000 ? check->timeout_ms : 1000,
-        .api = API_DESCRIBE_QUORUM,
         .version = 1};
-    if (client_request(&call, &in, &arena, &out) && out.n_topics == 1 &&
-        out.topics->n_partitions == 1) {
-        check_voters(check, out.topics->partitions);
+    const struct describe_quorum_response_partition *p =
+        client_quorum(call, "__cluster_metadata", &arena, &error);
+    if (p != NULL) {
+        check_voters(check, p);
     }
     arena_free(&arena);
 }

@@ -5,9 +5,8 @@
 
 #include "base/mem.h"
 #include "config/replication_factor.h"
+#include "tools/client/metadata.h"
 #include "tools/client/request.h"
-
-#define METADATA_VERSION 4
 
 #define REMEDY "`flotilla partition move TOPIC --factor 3` adds a replica."
 
@@ -61,23 +60,13 @@ void two_replicas_check_health(const struct health_check *check)
 /* -1: the broker does not say. */
 static int factor_of(const struct cli *cli, const char *name)
 {
+    const struct client_request to = {.cli = cli, .timeout_ms = NODE_CALL_MS};
     struct arena arena = {0};
-    struct metadata_request in;
     struct metadata_response out;
-    struct metadata_request_topic topic = {.name = wire_str_of(name)};
-    const struct client_request call = {.cli = cli,
-                                        .timeout_ms = NODE_CALL_MS,
-                                        .api = API_METADATA,
-                                        .version = METADATA_VERSION};
-    int factor = -1;
-    metadata_request_init(&in);
-    in.topics = &topic;
-    in.n_topics = 1;
-    in.allow_auto_topic_creation = false;
-    if (client_request(&call, &in, &arena, &out) && out.n_topics == 1 &&
-        out.topics->n_partitions > 0) {
-        factor = out.topics->partitions->n_replica_nodes;
-    }
+    const struct metadata_response_topic *t =
+        client_topic(to, name, &arena, &out);
+    int factor =
+        t != NULL && t->n_partitions > 0 ? t->partitions->n_replica_nodes : -1;
     arena_free(&arena);
     return factor;
 }

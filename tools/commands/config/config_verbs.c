@@ -1,5 +1,3 @@
-/* The requests are sent by client_request: the client library replaces all of a
- * resource's keys where one shall be changed. */
 #include "tools/commands/config/config_verbs.h"
 
 #include <stdio.h>
@@ -196,11 +194,6 @@ struct answer {
     struct describe_configs_response response;
 };
 
-static void answer_free(struct answer *a)
-{
-    arena_free(&a->arena);
-}
-
 static bool call(const struct cli *cli, const struct resource *r, int16_t api,
                  int version, const void *request, struct arena *arena,
                  void *response, int *status)
@@ -259,7 +252,7 @@ static bool ask(const struct cli *cli, const struct resource *r,
     *status = EXIT_DONE;
     if (!call(cli, r, API_DESCRIBE_CONFIGS, DESCRIBE_VERSION, &request,
               &out->arena, &out->response, status)) {
-        answer_free(out);
+        arena_free(&out->arena);
         return false;
     }
     if (out->response.n_results != 1) {
@@ -272,7 +265,7 @@ static bool ask(const struct cli *cli, const struct resource *r,
                           out->response.results[0].error_message);
     }
     if (*status != EXIT_DONE) {
-        answer_free(out);
+        arena_free(&out->arena);
     }
     return *status == EXIT_DONE;
 }
@@ -416,7 +409,7 @@ int config_get_run(struct cli *cli)
                                     "--all to see them.\n");
     }
     json_decref(rows);
-    answer_free(&a);
+    arena_free(&a.arena);
     return status;
 }
 
@@ -589,9 +582,9 @@ static int change(const struct cli *cli, struct resource *r, struct changes *c)
     } else if (status == EXIT_DONE &&
                ask(cli, r, keys, c->n, &after, &status)) {
         print_changes(cli, &before, &after, c);
-        answer_free(&after);
+        arena_free(&after.arena);
     }
-    answer_free(&before);
+    arena_free(&before.arena);
     return status;
 }
 

@@ -11,6 +11,7 @@
 #include "schema/offset_delete.h"
 #include "schema/offset_fetch.h"
 #include "tools/client/request.h"
+#include "tools/commands/group/membership.h"
 #include "tools/commands/group/share_offsets.h"
 
 #define LIST_VERSION 4 /* the first with states */
@@ -57,13 +58,6 @@ int group_request(const struct cli *cli, struct coordinator_call *call)
                : group_call_fail(cli, call->name, call->api, call->error);
 }
 
-static int16_t delete_error(const void *response)
-{
-    const struct delete_groups_response *r = response;
-    return r->n_results == 1 ? r->results->error_code
-                             : (int16_t)KAFKA_UNKNOWN_SERVER_ERROR;
-}
-
 int group_delete(const struct cli *cli, const char *group)
 {
     struct wire_str name = wire_str_of(group);
@@ -72,11 +66,13 @@ int group_delete(const struct cli *cli, const char *group)
     struct coordinator_call call = {.name = group,
                                     .api = API_DELETE_GROUPS,
                                     .request = &in,
-                                    .response = &out,
-                                    .error_of = delete_error};
-    int status = group_request(cli, &call);
+                                    .response = &out};
+    bool existed = membership_exists(cli, group);
+    bool gone =
+        coordinator_ask(cli, &call) || (existed && client_lost_response() &&
+                                        call.error == KAFKA_GROUP_ID_NOT_FOUND);
     arena_free(&call.arena);
-    return status;
+    return gone ? EXIT_DONE : group_call_fail(cli, group, call.api, call.error);
 }
 
 void group_set_error(rd_kafka_topic_partition_list_t *list,
@@ -258,11 +254,6 @@ json_t *group_call_list(const struct cli *cli, struct gather *g, int *status)
     return gather(cli, g, status);
 }
 
-static int16_t fetch_error(const void *response)
-{
-    return ((const struct offset_fetch_response *)response)->error_code;
-}
-
 rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
                                                  const char *group, int *status)
 {
@@ -274,8 +265,7 @@ rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
                                     .version = 7,
                                     .or_older = true,
                                     .request = &in,
-                                    .response = &out,
-                                    .error_of = fetch_error};
+                                    .response = &out};
     *status = group_request(cli, &call);
     if (*status != EXIT_DONE) {
         return NULL;

@@ -52,13 +52,6 @@ static bool mark_subscribed(struct standing *s, const uint8_t *at, int32_t left)
     return true;
 }
 
-static int16_t consumer_group_error(const void *response)
-{
-    const struct consumer_group_describe_response *out = response;
-    return out->n_groups == 1 ? out->groups->error_code
-                              : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
-}
-
 /* Returns false if the group is classic or does not exist. */
 static bool describe_consumer_group(const struct cli *cli, const char *group,
                                     struct standing *s)
@@ -73,9 +66,8 @@ static bool describe_consumer_group(const struct cli *cli, const char *group,
                                     .name = group,
                                     .api = API_CONSUMER_GROUP_DESCRIBE,
                                     .request = &in,
-                                    .response = &out,
-                                    .error_of = consumer_group_error};
-    if (!coordinator_try(cli, &call)) {
+                                    .response = &out};
+    if (!coordinator_ask(cli, &call)) {
         return false;
     }
     s->operations = out.groups->authorized_operations;
@@ -94,13 +86,6 @@ static bool describe_consumer_group(const struct cli *cli, const char *group,
     return true;
 }
 
-static int16_t classic_error(const void *response)
-{
-    const struct describe_groups_response *out = response;
-    return out->n_groups == 1 ? out->groups->error_code
-                              : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
-}
-
 /* Returns false if the coordinator is unavailable. */
 static bool describe_classic_group(const struct cli *cli, const char *group,
                                    struct standing *s)
@@ -114,8 +99,7 @@ static bool describe_classic_group(const struct cli *cli, const char *group,
                                     .api = API_DESCRIBE_GROUPS,
                                     .version = CLASSIC_VERSION,
                                     .request = &in,
-                                    .response = &out,
-                                    .error_of = classic_error};
+                                    .response = &out};
     if (!coordinator_ask(cli, &call)) {
         s->operations =
             call.error == KAFKA_GROUP_AUTHORIZATION_FAILED ? 0 : INT32_MIN;

@@ -194,11 +194,6 @@ static void add_rows(struct report *r, json_t *group, int64_t stuck_ms)
                   "unknown_partitions", total.n_unknown, "offsets", rows));
 }
 
-static int16_t explain_error(const void *response)
-{
-    return ((const struct explain_group_response *)response)->error_code;
-}
-
 int group_lag_add(const struct cli *cli, json_t *group, int64_t stuck_ms)
 {
     const char *name = cli_argument(cli, 0);
@@ -210,8 +205,7 @@ int group_lag_add(const struct cli *cli, json_t *group, int64_t stuck_ms)
     struct coordinator_call call = {.name = name,
                                     .api = API_EXPLAIN_GROUP,
                                     .request = &in,
-                                    .response = &r.lags,
-                                    .error_of = explain_error};
+                                    .response = &r.lags};
     bool explained = coordinator_try(cli, &call);
     if (!explained) {
         r.lags = (struct explain_group_response){0};

@@ -4,7 +4,6 @@
 
 #include "base/kafka_error.h"
 #include "coordinator/classic_assignment.h"
-#include "schema/api_versions.h"
 #include "schema/consumer_group_describe.h"
 #include "schema/describe_groups.h"
 #include "schema/explain_group.h"
@@ -76,13 +75,6 @@ static json_t *classic_member(const struct describe_groups_response_member *m)
                       m->client_host, partitions);
 }
 
-static int16_t classic_error(const void *response)
-{
-    const struct describe_groups_response *r = response;
-    return r->n_groups == 1 ? r->groups->error_code
-                            : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
-}
-
 static int16_t describe_classic(const struct cli *cli, const char *name,
                                 json_t **group)
 {
@@ -93,8 +85,7 @@ static int16_t describe_classic(const struct cli *cli, const char *name,
                                     .api = API_DESCRIBE_GROUPS,
                                     .version = 4,
                                     .request = &in,
-                                    .response = &r,
-                                    .error_of = classic_error};
+                                    .response = &r};
     if (!coordinator_ask(cli, &call)) {
         return call.error;
     }
@@ -123,13 +114,6 @@ static json_t *consumer_member(
                       m->client_host, partitions);
 }
 
-static int16_t consumer_error(const void *response)
-{
-    const struct consumer_group_describe_response *r = response;
-    return r->n_groups == 1 ? r->groups->error_code
-                            : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
-}
-
 /* NULL unless the group uses the consumer protocol (KIP-848). */
 static json_t *describe_consumer(const struct cli *cli, const char *name)
 {
@@ -140,8 +124,7 @@ static json_t *describe_consumer(const struct cli *cli, const char *name)
     struct coordinator_call call = {.name = name,
                                     .api = API_CONSUMER_GROUP_DESCRIBE,
                                     .request = &in,
-                                    .response = &r,
-                                    .error_of = consumer_error};
+                                    .response = &r};
     if (!coordinator_ask(cli, &call)) {
         return NULL;
     }
@@ -170,16 +153,10 @@ static json_t *share_member(
                       partitions);
 }
 
-static int16_t share_error(const void *response)
-{
-    const struct share_group_describe_response *r = response;
-    return r->n_groups == 1 ? r->groups->error_code
-                            : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
-}
-
 static int16_t describe_share(const struct cli *cli, const char *name,
                               struct membership *out)
 {
+    *out = (struct membership){0};
     struct wire_str id = wire_str_of(name);
     const struct share_group_describe_request in = {
         .group_ids = &id,
@@ -190,8 +167,7 @@ static int16_t describe_share(const struct cli *cli, const char *name,
                                     .api = API_SHARE_GROUP_DESCRIBE,
                                     .version = 1,
                                     .request = &in,
-                                    .response = &r,
-                                    .error_of = share_error};
+                                    .response = &r};
     if (!coordinator_ask(cli, &call)) {
         return call.error;
     }
@@ -277,13 +253,6 @@ static json_t *streams_member(
         partitions);
 }
 
-static int16_t streams_error(const void *response)
-{
-    const struct streams_group_describe_response *r = response;
-    return r->n_groups == 1 ? r->groups->error_code
-                            : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
-}
-
 static int16_t describe_streams(const struct cli *cli, const char *name,
                                 struct membership *out)
 {
@@ -296,8 +265,7 @@ static int16_t describe_streams(const struct cli *cli, const char *name,
     struct coordinator_call call = {.name = name,
                                     .api = API_STREAMS_GROUP_DESCRIBE,
                                     .request = &in,
-                                    .response = &r,
-                                    .error_of = streams_error};
+                                    .response = &r};
     if (!coordinator_ask(cli, &call)) {
         return call.error;
     }
@@ -315,31 +283,6 @@ static int16_t describe_streams(const struct cli *cli, const char *name,
 }
 
 /* ---- finding the type ---------------------------------------------------- */
-static int16_t versions_error(const void *response)
-{
-    return ((const struct api_versions_response *)response)->error_code;
-}
-
-/* UNSUPPORTED_VERSION unless the group's coordinator advertises the API. */
-static int16_t check_api(const struct cli *cli, const char *name, int16_t api)
-{
-    const struct api_versions_request in = {0};
-    struct api_versions_response r;
-    struct coordinator_call call = {.name = name,
-                                    .api = API_API_VERSIONS,
-                                    .request = &in,
-                                    .response = &r,
-                                    .error_of = versions_error};
-    if (!coordinator_ask(cli, &call)) {
-        return call.error;
-    }
-    bool found = false;
-    for (int i = 0; i < r.n_api_keys; i++) {
-        found = found || r.api_keys[i].api_key == api;
-    }
-    arena_free(&call.arena);
-    return found ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
-}
 
 static int fail(const struct cli *cli, const char *name, int16_t error)
 {
@@ -353,23 +296,12 @@ static bool is_undecided(int16_t error)
            error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 
-static int16_t find_share(const struct cli *cli, const char *name,
-                          struct membership *out)
-{
-    *out = (struct membership){0};
-    int16_t error = check_api(cli, name, API_SHARE_GROUP_DESCRIBE);
-    return error == KAFKA_NONE ? describe_share(cli, name, out) : error;
-}
-
 int membership_describe(const struct cli *cli, const char *name,
                         struct membership *out)
 {
-    int16_t error = find_share(cli, name, out);
+    int16_t error = describe_share(cli, name, out);
     if (error != KAFKA_NONE && !is_undecided(error)) {
-        error = check_api(cli, name, API_STREAMS_GROUP_DESCRIBE);
-        if (error == KAFKA_NONE) {
-            error = describe_streams(cli, name, out);
-        }
+        error = describe_streams(cli, name, out);
     }
     return is_undecided(error) ? fail(cli, name, error) : EXIT_DONE;
 }
@@ -384,10 +316,7 @@ json_t *membership_describe_any(const struct cli *cli, const char *name,
                                 int *status)
 {
     struct membership other = {0};
-    json_t *group =
-        check_api(cli, name, API_CONSUMER_GROUP_DESCRIBE) == KAFKA_NONE
-            ? describe_consumer(cli, name)
-            : NULL;
+    json_t *group = describe_consumer(cli, name);
     int16_t error = group != NULL ? (int16_t)KAFKA_NONE
                                   : describe_classic(cli, name, &group);
     /* DescribeGroups reports groups of other types as dead. */
@@ -401,10 +330,25 @@ json_t *membership_describe_any(const struct cli *cli, const char *name,
     return other.group;
 }
 
+bool membership_exists(const struct cli *cli, const char *name)
+{
+    struct membership m = {0};
+    json_t *classic = NULL;
+    bool exists = describe_classic(cli, name, &classic) == KAFKA_NONE &&
+                  !group_is_dead(classic);
+    m.group = exists ? NULL : describe_consumer(cli, name);
+    exists = exists || m.group != NULL ||
+             describe_share(cli, name, &m) == KAFKA_NONE ||
+             describe_streams(cli, name, &m) == KAFKA_NONE;
+    json_decref(classic);
+    json_decref(m.group);
+    return exists;
+}
+
 int membership_is_share(const struct cli *cli, const char *name, bool *share)
 {
     struct membership m;
-    int16_t error = find_share(cli, name, &m);
+    int16_t error = describe_share(cli, name, &m);
     *share = error == KAFKA_NONE || error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
     json_decref(m.group);
     return coordinator_error_passes(error) ? fail(cli, name, error) : EXIT_DONE;
@@ -413,7 +357,7 @@ int membership_is_share(const struct cli *cli, const char *name, bool *share)
 int membership_check_support(const struct cli *cli, const char *name)
 {
     struct membership m;
-    int16_t error = find_share(cli, name, &m);
+    int16_t error = describe_share(cli, name, &m);
     json_decref(m.group);
     if (error == KAFKA_UNSUPPORTED_VERSION) {
         return cli_fail(
@@ -429,20 +373,12 @@ int membership_check_support(const struct cli *cli, const char *name)
                : fail(cli, name, error);
 }
 
-static int16_t explain_error(const void *response)
-{
-    return ((const struct explain_group_response *)response)->error_code;
-}
-
 int membership_check_new_share(const struct cli *cli, const char *name)
 {
     const struct explain_group_request in = {.group_id = wire_str_of(name)};
     struct explain_group_response r;
-    struct coordinator_call call = {.name = name,
-                                    .api = API_EXPLAIN_GROUP,
-                                    .request = &in,
-                                    .response = &r,
-                                    .error_of = explain_error};
+    struct coordinator_call call = {
+        .name = name, .api = API_EXPLAIN_GROUP, .request = &in, .response = &r};
     int status = membership_check_support(cli, name);
     if (status != EXIT_DONE || !coordinator_try(cli, &call)) {
         return status;

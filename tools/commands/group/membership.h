@@ -14,6 +14,8 @@ struct membership {
 };
 int membership_describe(const struct cli *cli, const char *name,
                         struct membership *out);
+/* Whether a group of any type is known to exist. Prints nothing. */
+bool membership_exists(const struct cli *cli, const char *name);
 int membership_is_share(const struct cli *cli, const char *name, bool *share);
 /* Fails unless the cluster has share groups. */
 int membership_check_support(const struct cli *cli, const char *name);

@@ -95,12 +95,6 @@ rd_kafka_topic_partition_list_t *share_offsets_list(const struct cli *cli,
 
 /* ---- changing ------------------------------------------------------------ */
 
-static int16_t alter_error(const void *response)
-{
-    const struct alter_share_group_offsets_response *r = response;
-    return r->error_code;
-}
-
 int share_offsets_alter(const struct cli *cli, const char *group,
                         rd_kafka_topic_partition_list_t *list)
 {
@@ -125,8 +119,7 @@ int share_offsets_alter(const struct cli *cli, const char *group,
     struct coordinator_call call = {.name = group,
                                     .api = API_ALTER_SHARE_GROUP_OFFSETS,
                                     .request = &in,
-                                    .response = &r,
-                                    .error_of = alter_error};
+                                    .response = &r};
     int status = group_request(cli, &call);
     arena_free(&a);
     if (status != EXIT_DONE) {
@@ -143,12 +136,6 @@ int share_offsets_alter(const struct cli *cli, const char *group,
     }
     arena_free(&call.arena);
     return EXIT_DONE;
-}
-
-static int16_t delete_error(const void *response)
-{
-    const struct delete_share_group_offsets_response *r = response;
-    return r->error_code;
 }
 
 int share_offsets_delete(const struct cli *cli, const char *group,
@@ -169,8 +156,7 @@ int share_offsets_delete(const struct cli *cli, const char *group,
     struct coordinator_call call = {.name = group,
                                     .api = API_DELETE_SHARE_GROUP_OFFSETS,
                                     .request = &in,
-                                    .response = &r,
-                                    .error_of = delete_error};
+                                    .response = &r};
     int status = group_request(cli, &call);
     arena_free(&a);
     if (status != EXIT_DONE) {

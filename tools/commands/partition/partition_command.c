@@ -1,4 +1,3 @@
-/* librdkafka does not support these requests, so they use client_request. */
 #include "tools/commands/partition/partition_command.h"
 
 #include <errno.h>
@@ -76,27 +75,6 @@ static const struct output_column columns[] = {
     {"STATE", "state", false, false}, {0}};
 
 /* ---- requests ------------------------------------------------------------ */
-struct asked {
-    struct arena arena;
-};
-
-static void asked_free(struct asked *a)
-{
-    arena_free(&a->arena);
-}
-
-/* The response is valid until asked_free. On failure, prints an error, sets
- * *status and returns false. */
-static bool send_request(const struct cli *cli, int16_t api,
-                         const void *request, void *response, struct asked *a,
-                         int *status)
-{
-    const struct client_request call = {
-        .cli = cli, .api = api, .version = VERSION};
-    arena_init(&a->arena, 0);
-    return client_meet(cli, status) &&
-           client_change(&call, request, &a->arena, response, status);
-}
 
 /* Prints a top-level error of the response. */
 static int print_error(const struct cli *cli, int16_t error)
@@ -275,7 +253,7 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
     struct alter_partition_reassignments_request_partition *partitions =
         mem_zalloc((count + 1) * sizeof *partitions);
     int32_t *nodes = mem_zalloc((count * REPLICAS_MAX + 1) * sizeof *nodes);
-    struct asked a;
+    struct arena a;
     size_t n_idle = 0;
     int status = EXIT_DONE;
     alter_partition_reassignments_request_init(&in);
@@ -299,8 +277,9 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
         topics[i].partitions = &partitions[i];
         topics[i].n_partitions = 1;
     }
-    bool answered = send_request(cli, API_ALTER_PARTITION_REASSIGNMENTS, &in,
-                                 &out, &a, &status);
+    bool answered =
+        admin_call(cli, API_ALTER_PARTITION_REASSIGNMENTS, VERSION,
+                   "No partition was moved", &in, &a, &out, &status);
     for (size_t i = 0; !answered && i < count; i++) {
         json_object_set_new(json_array_get(rows, i), "state",
                             json_string("unknown"));
@@ -334,7 +313,7 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
                               "being moved (NO_REASSIGNMENT_IN_PROGRESS).");
         }
     }
-    asked_free(&a);
+    arena_free(&a);
     mem_free(topics);
     mem_free(partitions);
     mem_free(nodes);

@@ -1,4 +1,3 @@
-/* librdkafka does not support these requests, so they use client_request. */
 #include "tools/commands/security/quota_command.h"
 
 #include <math.h>

@@ -17,13 +17,7 @@ struct answer {
     struct metadata_response metadata;
 };
 
-static void answer_free(struct answer *a)
-{
-    arena_free(&a->arena);
-}
-
-/* Unlike librdkafka, this does not retry, because the user is waiting at a
- * prompt. */
+/* Does not retry, because the user is waiting at a prompt. */
 static bool fetch_metadata(const struct cli *cli, bool topics, struct answer *a,
                            int *status)
 {
@@ -42,7 +36,7 @@ static bool fetch_metadata(const struct cli *cli, bool topics, struct answer *a,
         cli, EXIT_FAILED,
         "No broker responds (%s). Check -b or FLOTILLA_BOOTSTRAP_SERVER.",
         client_why());
-    answer_free(a);
+    arena_free(&a->arena);
     return false;
 }
 
@@ -72,7 +66,7 @@ int names_of_topics(const struct cli *cli)
             print_name(a.metadata.topics[i].name);
         }
     }
-    answer_free(&a);
+    arena_free(&a.arena);
     return EXIT_DONE;
 }
 
@@ -110,6 +104,6 @@ int names_of_groups(const struct cli *cli)
     for (int32_t i = 0; i < a.metadata.n_brokers; i++) {
         print_groups(cli, &a.metadata.brokers[i]);
     }
-    answer_free(&a);
+    arena_free(&a.arena);
     return EXIT_DONE;
 }

@@ -69,13 +69,6 @@ bool txn_request_coordinator(const struct cli *cli,
     return false;
 }
 
-static int16_t state_error(const void *response)
-{
-    const struct describe_transactions_response *out = response;
-    return out->n_transaction_states > 0 ? out->transaction_states[0].error_code
-                                         : (int16_t)KAFKA_UNKNOWN_SERVER_ERROR;
-}
-
 bool txn_request_state(const struct cli *cli, const char *id,
                        struct coordinator_call *call,
                        struct describe_transactions_response *out)
@@ -87,8 +80,7 @@ bool txn_request_state(const struct cli *cli, const char *id,
                                       .name = id,
                                       .api = API_DESCRIBE_TRANSACTIONS,
                                       .request = &in,
-                                      .response = out,
-                                      .error_of = state_error};
+                                      .response = out};
     return coordinator_ask(cli, call);
 }
 

@@ -257,10 +257,6 @@ int txn_describe_run(struct cli *cli)
 }
 
 /* ---- abort --------------------------------------------------------------- */
-static int16_t begin_error(const void *response)
-{
-    return ((const struct init_producer_id_response *)response)->error_code;
-}
 
 /* Fences the producer with InitProducerId, which aborts its open
  * transaction. */
@@ -273,8 +269,7 @@ static int fence(const struct cli *cli, const char *id, int32_t timeout_ms)
                                     .api = API_INIT_PRODUCER_ID,
                                     .version = 4,
                                     .request = &in,
-                                    .response = &out,
-                                    .error_of = begin_error};
+                                    .response = &out};
     int status = EXIT_DONE;
     init_producer_id_request_init(&in);
     in.transactional_id = wire_str_of(id);
