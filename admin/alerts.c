@@ -117,6 +117,14 @@ const struct alert alerts[] = {
      "behind in {{ $labels.topic }}",
      "Its consumers are too few, too slow or stuck. `flotilla group explain` "
      "shows which partitions, and why."},
+    {"FlotillaShareGroupAtLimit",
+     "max by (group, topic, limit) "
+     "(flotilla_share_limit_reached{limit!=\"locks\"}) > 0",
+     "5m", "warning",
+     "Share group {{ $labels.group }} has reached the limit "
+     "{{ $labels.limit }} in {{ $labels.topic }}",
+     "Delivery is held back, or retention can delete records before they are "
+     "due. `flotilla group explain` shows the partitions and what to change."},
     {"FlotillaDeadLettersBlocked",
      "max by (group, topic) (flotilla_share_records{state=\"archiving\"}) > 0 "
      "unless max by (group, topic) "

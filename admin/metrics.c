@@ -628,6 +628,15 @@ const struct metric metrics[] = {
      "Redeliveries of share groups",
      "Records that were returned for another delivery attempt.",
      queue_metric_redeliveries},
+    {"flotilla_share_invalid_delivery_times_total", COUNTER, {"group", "topic"},
+     "max", NULL,
+     "First delivery attempts that ignored an invalid delivery time header.",
+     queue_metric_invalid_times},
+    {"flotilla_share_limit_reached", GAUGE, {"group", "topic", "limit"}, "max",
+     "Limits that share groups have reached",
+     "1 if a partition has reached the limit. ranges, locks, groups and disk "
+     "hold delivery back. retention_ms and retention_bytes can delete records "
+     "before they are due.", queue_metric_limits},
     {"flotilla_share_partitions_left_out", GAUGE, {0}, EACH, NULL,
      "Partitions omitted from the share group metrics because there are too "
      "many, or their leader did not respond. Their topic's totals are omitted "

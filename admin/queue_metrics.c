@@ -60,6 +60,23 @@ void queue_metric_redeliveries(struct page *p, const struct broker_stats *n)
     }
 }
 
+void queue_metric_invalid_times(struct page *p, const struct broker_stats *n)
+{
+    for (const struct queue_row *r = first(n); r != NULL; r = r->next) {
+        put(p, r, r->sum.invalid_times, NULL);
+    }
+}
+
+void queue_metric_limits(struct page *p, const struct broker_stats *n)
+{
+    for (const struct queue_row *r = first(n); r != NULL; r = r->next) {
+        for (enum share_limit i = 0; i < SHARE_LIMITS; i++) {
+            put(p, r, share_limit_in(r->sum.limits, i),
+                share_limit_text(i).name);
+        }
+    }
+}
+
 void queue_metric_left_out(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->lags.queues.left_out);

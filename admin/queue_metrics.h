@@ -11,6 +11,8 @@ void queue_metric_age(struct page *p, const struct broker_stats *n);
 void queue_metric_states(struct page *p, const struct broker_stats *n);
 void queue_metric_outcomes(struct page *p, const struct broker_stats *n);
 void queue_metric_redeliveries(struct page *p, const struct broker_stats *n);
+void queue_metric_invalid_times(struct page *p, const struct broker_stats *n);
+void queue_metric_limits(struct page *p, const struct broker_stats *n);
 void queue_metric_left_out(struct page *p, const struct broker_stats *n);
 
 #endif

@@ -77,6 +77,8 @@ static void add_stats(struct share_stats *sum, const struct share_stats *s)
     sum->dead_letters += s->dead_letters;
     sum->discarded += s->discarded;
     sum->expired += s->expired;
+    sum->invalid_times += s->invalid_times;
+    sum->limits |= s->limits;
 }
 
 static void finish(struct query *q)

@@ -83,6 +83,20 @@ struct lag lag_of_consumer(const struct lag_facts *f, int64_t stuck_ms,
     return pace(f, records, stuck_ms, text);
 }
 
+/* NULL unless a limit holds back records that members could otherwise get. */
+static const char *blocking_limit(int64_t limits, int64_t available)
+{
+    if (share_limit_in(limits, SHARE_LIMIT_GROUPS)) {
+        return share_limit_text(SHARE_LIMIT_GROUPS).advice;
+    }
+    enum share_limit limit = share_limit_in(limits, SHARE_LIMIT_DISK)
+                                 ? SHARE_LIMIT_DISK
+                                 : SHARE_LIMIT_RANGES;
+    return available > 0 && share_limit_in(limits, limit)
+               ? share_limit_text(limit).advice
+               : NULL;
+}
+
 struct lag lag_of_share(const struct share_stats *s, int64_t age_ms,
                         bool assigned, int64_t stuck_ms, struct arena *text)
 {
@@ -90,6 +104,10 @@ struct lag lag_of_share(const struct share_stats *s, int64_t age_ms,
     int64_t available = records - s->in_flight - s->waiting - s->archiving;
     if (s->end_offset < 0) {
         return LAG(LAG_UNKNOWN, NO_END);
+    }
+    const char *blocked = blocking_limit(s->limits, available);
+    if (blocked != NULL) {
+        return LAG(LAG_STUCK, "%s", blocked);
     }
     if (s->start_offset < 0 && s->end_offset > 0) {
         return LAG(LAG_UNKNOWN, "no member has fetched from it yet");

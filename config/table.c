@@ -9,6 +9,7 @@
 
 /* Kafka's usual "without limit": the largest long. */
 #define LONG_MAX_TEXT "9223372036854775807"
+#define SHARE_WAIT_MAX_MS INT64_C(315360000000) /* ten years */
 
 /* min, max: INT64_MIN, INT64_MAX where the type alone says what is allowed. */
 #define TOPIC(name, type, value, synonym, ignored, min, max, values, doc)  \
@@ -227,13 +228,14 @@ const struct config_key config_group_table[] = {
     GROUP_READ("share.delivery.count.limit", INT, "5",
         "group.share.delivery.count.limit", 2, 25,
         "Maximum delivery attempts for a record in a share group."),
-    GROUP_READ("share.delivery.delay.ms", INT, "0", NULL, 0, INT32_MAX,
+    GROUP_READ("share.delivery.delay.ms", LONG, "0", NULL, 0,
+        SHARE_WAIT_MAX_MS,
         "How long after its batch's timestamp a record is first delivered to "
         "a share group."),
     GROUP_READ("share.delivery.time.header", STRING, "", NULL, INT64_MIN,
         INT64_MAX,
         "Name of a record header with the record's earliest delivery time, "
-        "in decimal milliseconds since 1970."),
+        "such as milliseconds since 1970, or ISO 8601 with a time zone."),
     GROUP_READ("share.heartbeat.interval.ms", INT, "5000",
         "group.share.heartbeat.interval.ms", 1, INT32_MAX,
         "Heartbeat interval of a share group's members. It is shorter while a"
@@ -250,9 +252,11 @@ const struct config_key config_group_table[] = {
     GROUP_READ("share.renew.acknowledge.enable", BOOLEAN, "true", NULL,
         INT64_MIN, INT64_MAX,
         "Whether members of a share group may renew the lock on a record."),
-    GROUP_READ("share.retry.backoff.max.ms", INT, "900000", NULL, 0, INT32_MAX,
+    GROUP_READ("share.retry.backoff.max.ms", LONG, "900000", NULL, 0,
+        SHARE_WAIT_MAX_MS,
         "Limit for the doubling of share.retry.backoff.ms."),
-    GROUP_READ("share.retry.backoff.ms", INT, "0", NULL, 0, INT32_MAX,
+    GROUP_READ("share.retry.backoff.ms", LONG, "0", NULL, 0,
+        SHARE_WAIT_MAX_MS,
         "Wait before the second delivery of a record in a share group. It "
         "doubles with each further attempt."),
     GROUP_READ("share.session.timeout.ms", INT, "45000",

@@ -227,13 +227,8 @@ static enum err number_check(const struct config_key *key, const char *value,
         return ERR_OK;
     }
     char expected[96];
-    if (max == INT64_MAX || max == INT32_MAX) {
-        snprintf(expected, sizeof expected,
-                 "a whole number of at least %" PRId64, min);
-    } else {
-        snprintf(expected, sizeof expected,
-                 "a whole number from %" PRId64 " to %" PRId64, min, max);
-    }
+    snprintf(expected, sizeof expected,
+             "a whole number from %" PRId64 " to %" PRId64, min, max);
     return say(why, why_size, key->name, value, expected);
 }
 

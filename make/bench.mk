@@ -76,6 +76,12 @@ bench-queues: deps-foreign
 	@$(MAKE) --no-print-directory all
 	@python3 tests/bench/queue_bench.py --build $(B) --scale $(SCALE) $(ARGS)
 
+# A million scheduled jobs: latency, lateness, traffic, failover and memory.
+.PHONY: bench-schedule
+bench-schedule: deps-foreign
+	@$(MAKE) --no-print-directory all
+	@python3 tests/bench/schedule_bench.py --build $(B) $(ARGS)
+
 # A cluster link beside MirrorMaker 2, and the failover of many partitions.
 .PHONY: bench-links
 bench-links: deps-foreign

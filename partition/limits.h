@@ -87,11 +87,16 @@
 #define LIMIT_SHARE_GROUPS 256
 /* Bytes of a share group's id, which is part of each control entry. */
 #define LIMIT_SHARE_GROUP_ID 1024
-/* Unfinished ranges of one share-partition, 40 bytes each, at which it stops
- * delivering new records. Redelivery can still split ranges, so at twice this
- * number it is confined to the oldest records. */
+/* Unfinished ranges of one share-partition at which it stops delivering new
+ * records. Redelivery can still split ranges, so at twice this number it is
+ * confined to the oldest records. */
+#define LIMIT_SHARE_LARGE_RANGES 2000000
+/* Ranges of all groups of a partition at which all are confined that way. From
+ * half of it, a group with LIMIT_SHARE_RANGES gets no new records. A range
+ * takes at most 26 bytes of LIMIT_SNAPSHOT_BYTES. */
+#define LIMIT_SHARE_LARGE_PARTITION_RANGES 8000000
+/* The same two limits below LEVEL_RECOVERY. */
 #define LIMIT_SHARE_RANGES 10000
-/* Ranges of all groups of a partition at which all are confined that way. */
 #define LIMIT_SHARE_PARTITION_RANGES 200000
 /* Ranges in one acknowledgement, in one control entry (26 bytes each), and
  * waiting to be proposed before acquisitions pause. */

@@ -34,10 +34,16 @@ static const char *setting(const struct broker_shard *s, struct wire_str group,
                : key->default_value;
 }
 
+static int64_t long_number(const struct broker_shard *s, struct wire_str group,
+                           const char *name)
+{
+    return strtoll(setting(s, group, name), NULL, 10);
+}
+
 static int32_t number(const struct broker_shard *s, struct wire_str group,
                       const char *name)
 {
-    return (int32_t)strtol(setting(s, group, name), NULL, 10);
+    return (int32_t)long_number(s, group, name);
 }
 
 static bool is(const struct broker_shard *s, struct wire_str group,
@@ -75,9 +81,9 @@ static void read_policy(void *shard, struct wire_str group,
         .lock_ms = share_lock_ms(s, group),
         .count_limit = number(s, group, "share.delivery.count.limit"),
         .max_locks = number(s, group, "share.partition.max.record.locks"),
-        .backoff_ms = number(s, group, "share.retry.backoff.ms"),
-        .backoff_max_ms = number(s, group, "share.retry.backoff.max.ms"),
-        .delay_ms = number(s, group, "share.delivery.delay.ms"),
+        .backoff_ms = long_number(s, group, "share.retry.backoff.ms"),
+        .backoff_max_ms = long_number(s, group, "share.retry.backoff.max.ms"),
+        .delay_ms = long_number(s, group, "share.delivery.delay.ms"),
         .reset = reset_of(setting(s, group, "share.auto.offset.reset")),
         .read_committed =
             is(s, group, "share.isolation.level", "read_committed"),

@@ -58,6 +58,8 @@ static void submit(struct broker_shard *s, struct share_op *op)
                disk_is_full(s, &op->partition)) {
         op->cb(op); /* an error would end the wait, and clients would spin */
     } else {
+        op->disk_is_full =
+            op->kind == SHARE_OP_ADMIN && disk_is_full(s, &op->partition);
         partition_share(p, op);
     }
 }
@@ -153,6 +155,7 @@ struct served_op {
     struct share_op op;
     struct arena arena;
     struct rpc_request *request;
+    unsigned level; /* that the sender supports */
 };
 
 static void served_free(struct served_op *served)
@@ -166,7 +169,7 @@ static void respond(struct share_op *op)
 {
     struct served_op *served = op->arg;
     struct buffer b = {0};
-    share_response_encode(op, &b);
+    share_response_encode(op, served->level, &b);
     rpc_respond(served->request, ERR_OK, b.data, b.size);
     buffer_free(&b);
     served_free(served);
@@ -176,7 +179,8 @@ static void serve(void *shard, struct rpc_request *request, node_id from,
                   const uint8_t *body, size_t size)
 {
     struct served_op *served = mem_zalloc(sizeof *served);
-    (void)from;
+    const struct broker_shard *s = shard;
+    served->level = transport_peer_level(s->transport, from);
     arena_init(&served->arena, 0);
     if (!share_request_decode(body, size, &served->arena, &served->op)) {
         rpc_respond(request, ERR_INVALID, NULL, 0);

@@ -2,13 +2,15 @@
 
 #include "base/codec/fields.h"
 #include "base/codec/le.h"
+#include "base/feature_level.h"
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/share/share_table.h"
 
 #define FORMAT 1
 #define SPAN_BYTES 16
-#define N_RESULTS 15
+#define N_RESULTS 18
+#define N_OLD_RESULTS 15 /* below LEVEL_RECOVERY */
 
 static void put_span(struct buffer *b, int64_t first, int64_t last)
 {
@@ -179,6 +181,7 @@ static int64_t *result_field(struct share_call *call, int i)
         &s->archiving,     &s->accepted,     &s->redeliveries,
         &s->dead_letters,  &s->discarded,    &s->expired,
         &call->n_redriven, &call->log_start, &call->stored_epoch,
+        &s->invalid_times, &s->limits,       &s->retention_needed_ms,
     };
     return fields[i];
 }
@@ -237,7 +240,8 @@ static struct share_records *take_records(struct reader *r)
     return records;
 }
 
-void share_response_encode(const struct share_op *op, struct buffer *out)
+void share_response_encode(const struct share_op *op, unsigned level,
+                           struct buffer *out)
 {
     static const struct share_grant nothing;
     codec_put_u16(out, (uint16_t)op->error);
@@ -247,7 +251,8 @@ void share_response_encode(const struct share_op *op, struct buffer *out)
         put_grant(out, op->records != NULL ? &op->records->grant : &nothing);
     } else if (op->kind == SHARE_OP_ADMIN) {
         codec_put_i32(out, op->call->stats.leader_epoch);
-        for (int i = 0; i < N_RESULTS; i++) {
+        int n = level >= LEVEL_RECOVERY ? N_RESULTS : N_OLD_RESULTS;
+        for (int i = 0; i < n; i++) {
             codec_put_u64(out, (uint64_t)*result_field(op->call, i));
         }
     }
@@ -264,8 +269,10 @@ bool share_response_decode(const uint8_t *data, size_t size,
         op->records = take_records(&r);
     } else if (op->kind == SHARE_OP_ADMIN) {
         op->call->stats.leader_epoch = codec_get_i32(&r);
+        bool is_old = r.left == N_OLD_RESULTS * sizeof(int64_t);
         for (int i = 0; i < N_RESULTS; i++) {
-            *result_field(op->call, i) = take_i64(&r);
+            *result_field(op->call, i) =
+                is_old && i >= N_OLD_RESULTS ? 0 : take_i64(&r);
         }
     }
     return codec_done(&r);

@@ -11,7 +11,8 @@
  * A response has Kafka's u16 error:
  *   ACQUIRE      bool drained, i32 declined bytes, bool alone, list of
  *                i64 first, i64 last, u8 count; blob batches
- *   ADMIN        i32 leader epoch, then the i64 outputs of struct share_call */
+ *   ADMIN        i32 leader epoch, then the i64 outputs of struct share_call;
+ *                the last three only between brokers with LEVEL_RECOVERY */
 #ifndef BROKER_SHARE_SHARE_WIRE_H
 #define BROKER_SHARE_SHARE_WIRE_H
 
@@ -22,7 +23,9 @@ void share_request_encode(const struct share_op *op, struct buffer *out);
 /* Fills a zeroed operation, with copies in the arena. False if malformed. */
 MUST_USE bool share_request_decode(const uint8_t *data, size_t size,
                                    struct arena *arena, struct share_op *op);
-void share_response_encode(const struct share_op *op, struct buffer *out);
+/* For a peer that supports `level`. */
+void share_response_encode(const struct share_op *op, unsigned level,
+                           struct buffer *out);
 /* Sets the output of the operation that was sent. False if malformed; it then
  * has no records. */
 MUST_USE bool share_response_decode(const uint8_t *data, size_t size,

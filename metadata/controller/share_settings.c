@@ -1,7 +1,9 @@
 #include "metadata/controller/share_settings.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/feature_level.h"
 #include "base/mem.h"
 #include "config/iso_duration.h"
 
@@ -43,6 +45,15 @@ static const char *problem(const struct decide *d, const char *key,
     if (strcmp(key, "share.delivery.time.header") == 0 &&
         strlen(value) > NAME_BYTES_MAX) {
         return "it must have at most 249 bytes";
+    }
+    /* Earlier releases read 32 bits, and would deliver too early. */
+    if ((strcmp(key, "share.delivery.delay.ms") == 0 ||
+         strcmp(key, "share.retry.backoff.ms") == 0 ||
+         strcmp(key, "share.retry.backoff.max.ms") == 0) &&
+        strtoll(value, NULL, 10) > INT32_MAX &&
+        image_level(d->image) < LEVEL_RECOVERY) {
+        return "it must be from 0 to 2147483647 until the upgrade to feature "
+               "level 17 is finalized";
     }
     return NULL;
 }

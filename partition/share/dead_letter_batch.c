@@ -9,7 +9,7 @@
 /* Upper bounds of the varints around a record and around a header. */
 #define RECORD_OVERHEAD 24
 #define HEADER_OVERHEAD 3
-#define N_HEADERS 6
+#define N_HEADERS 7
 #define NUMBER_SIZE 24
 /* A batch ends at this size, even if its topic allows more. With the smallest
  * wal.file.bytes, a broker rejects batches above 512 KiB. */
@@ -84,6 +84,7 @@ static bool add_letter(struct dead_letter_batch *b, const struct share_range *r,
         header("__dlq.errors.group", b->group),
         header("__dlq.errors.delivery.count", decimal(count, r->count)),
         header("__dlq.errors.message", wire_str_of(message)),
+        header("__dlq.errors.topic.id", wire_str_of(b->topic_id)),
     };
     int64_t size = (int64_t)batch_builder_bytes(&b->builder) +
                    BATCH_HEADER_SIZE + RECORD_OVERHEAD +

@@ -1,4 +1,5 @@
-/* Builds a batch of dead letters with the headers of KIP-1191. Pure. */
+/* Builds a batch of dead letters with the headers of KIP-1191, and the id of
+ * the source topic. Pure. */
 #ifndef PARTITION_SHARE_DEAD_LETTER_BATCH_H
 #define PARTITION_SHARE_DEAD_LETTER_BATCH_H
 
@@ -7,6 +8,7 @@
 
 struct dead_letter_batch {
     const char *topic; /* of the source */
+    char topic_id[UUID_TEXT_SIZE];
     int32_t partition;
     struct wire_str group;
     struct share_ranges failed;           /* ascending */

@@ -126,18 +126,16 @@ static void write_when_read(struct share_queue *q, struct dead_letter_job *job)
  * those whose write is not recorded yet, so both maps must agree. */
 static struct share_ranges committed_failures(const struct share_queue *q)
 {
-    const struct share_ranges *map = &q->delivery.map, *stored = &q->state->map;
+    struct share_cursor live = {.map = &q->delivery.map,
+                                .filter = SHARE_ARCHIVING};
+    struct share_cursor stored = {.map = &q->state->map};
     struct share_ranges failed = {0};
-    for (uint32_t i = 0; i < map->n && failed.n < LIMIT_SHARE_STEP_RANGES;
-         i++) {
-        const struct share_range *r = &map->at[i];
-        if (!share_range_is_archiving(r)) {
-            continue;
-        }
-        const struct share_range *s =
-            &stored->at[share_ranges_find(stored, r->first)];
-        if (share_range_is_archiving(s)) {
-            share_ranges_push(&failed, share_range_cut(*r, s->first, s->last));
+    while (failed.n < LIMIT_SHARE_STEP_RANGES && share_cursor_next(&live)) {
+        const struct share_range *s = &stored.range;
+        stored.from = live.range.first;
+        if (share_cursor_next(&stored) && share_range_is_archiving(s)) {
+            share_ranges_push(&failed,
+                              share_range_cut(live.range, s->first, s->last));
         }
     }
     return failed;
@@ -178,6 +176,7 @@ static void job_start(struct share_queue *q)
         .wall_ms = q->delivery.wall_ms,
         .max_bytes = job->target.max_bytes,
     };
+    uuid_format(&p->id.topic, job->batch.topic_id);
     q->dead_letters.job = job;
     if (why != NULL) {
         retry_later(q, why);

@@ -4,49 +4,31 @@
 
 /* The wall clock can jump, so waits are checked at least this often. */
 #define WALL_CHECK_MS 1000
-#define DOUBLINGS_MAX 31
+#define DOUBLINGS_MAX 62
 
 static void summarize(struct delivery *d)
 {
-    struct delivery_summary s = {.lock_expiry_ms = SHARE_NEVER,
-                                 .wait_end_ms = SHARE_NEVER};
-    for (uint32_t i = d->map.n; i-- > 0;) {
-        const struct share_range *r = &d->map.at[i];
-        if (r->state == DELIVERY_AVAILABLE) {
-            s.first_available = i;
-        } else if (r->state == DELIVERY_ACQUIRED) {
-            s.acquired += share_range_size(r);
-            s.lock_expiry_ms = share_min(s.lock_expiry_ms, r->until_ms);
-        } else if (r->state == DELIVERY_WAITING) {
-            s.waiting += share_range_size(r);
-            s.wait_end_ms = share_min(s.wait_end_ms, r->until_ms);
-        } else {
-            s.archiving += share_range_size(r);
-        }
-    }
-    d->summary = s;
+    d->summary = share_map_summary(&d->map, 0, SHARE_TAIL_LAST);
 }
 
-void delivery_start(struct delivery *d, const struct share_ranges *replicated)
+void delivery_start(struct delivery *d, const struct share_map *replicated)
 {
-    for (uint32_t i = 0; i < replicated->n; i++) {
-        share_ranges_push(&d->map, replicated->at[i]);
-    }
-    d->held_offset = -1;
+    share_map_copy(&d->map, replicated);
+    d->held_offset = d->invalid_offset = -1;
     d->advanced_wall_ms = SHARE_NEVER;
     summarize(d);
 }
 
 void delivery_free(struct delivery *d)
 {
-    share_ranges_free(&d->map);
+    share_map_free(&d->map);
     share_ranges_free(&d->journal);
 }
 
 static void change_in_memory(struct delivery *d, struct share_ranges *changes)
 {
     if (changes->n > 0) {
-        share_ranges_apply(&d->map, changes);
+        share_map_apply(&d->map, changes);
         summarize(d);
     }
     share_ranges_free(changes);
@@ -56,12 +38,24 @@ void delivery_change(struct delivery *d, struct share_ranges *changes)
 {
     for (uint32_t i = 0; i < changes->n; i++) {
         const struct share_range *c = &changes->at[i];
-        bool is_delay = c->state == DELIVERY_WAITING && c->count == 0;
+        bool is_delay =
+            c->delayed || (share_range_is_scheduled(c) && !d->large);
         if (c->state != DELIVERY_ACQUIRED && !is_delay) {
             share_ranges_push(&d->journal, *c);
         }
     }
     change_in_memory(d, changes);
+}
+
+static uint32_t ranges_max(const struct delivery *d)
+{
+    return d->large && !d->half_crowded ? LIMIT_SHARE_LARGE_RANGES
+                                        : LIMIT_SHARE_RANGES;
+}
+
+bool delivery_is_full(const struct delivery *d)
+{
+    return share_max(d->map.n, d->stored_ranges) >= ranges_max(d);
 }
 
 /* ---- the end of an attempt ----------------------------------------------- */
@@ -79,8 +73,10 @@ static struct share_range failed(const struct delivery *d,
 
 static int64_t backoff_ms(const struct share_policy *p, int count)
 {
-    int64_t ms = (int64_t)p->backoff_ms << share_min(count - 1, DOUBLINGS_MAX);
-    return share_min(ms, share_max(p->backoff_max_ms, p->backoff_ms));
+    int64_t most = share_max(p->backoff_max_ms, p->backoff_ms);
+    int64_t doublings = share_min(count - 1, DOUBLINGS_MAX);
+    return p->backoff_ms > most >> doublings ? most
+                                             : p->backoff_ms << doublings;
 }
 
 static struct share_range released(const struct delivery *d,
@@ -123,20 +119,20 @@ static bool is_held_by(const struct share_range *r, uint64_t member)
 
 static enum kafka_error plan_ack(const struct delivery *d, uint64_t member,
                                  const struct share_ack *ack,
+                                 struct share_cursor *c,
                                  struct share_ranges *changes)
 {
     if (ack->type == SHARE_ACK_RENEW && !d->policy.may_renew) {
         return KAFKA_INVALID_RECORD_STATE;
     }
-    if (ack->last >= d->map.at[d->map.n - 1].first) { /* never delivered */
+    if (ack->last >= d->map.tail) { /* never delivered */
         return d->map.n > 1 ? KAFKA_INVALID_REQUEST
                             : KAFKA_INVALID_RECORD_STATE;
     }
     /* Offsets below the start offset are ignored. */
-    int64_t next = share_max(ack->first, d->map.at[0].first);
-    for (uint32_t i = share_ranges_find(&d->map, next); next <= ack->last;
-         i++) {
-        const struct share_range *r = &d->map.at[i];
+    int64_t next = share_max(ack->first, d->map.start);
+    for (c->from = next; next <= ack->last && share_cursor_next(c);) {
+        const struct share_range *r = &c->range;
         if (r->first > next || !is_held_by(r, member)) {
             return KAFKA_INVALID_RECORD_STATE;
         }
@@ -150,6 +146,7 @@ static enum kafka_error plan_ack(const struct delivery *d, uint64_t member,
 enum kafka_error delivery_acknowledge(struct delivery *d, uint64_t member,
                                       const struct share_ack *acks, uint32_t n)
 {
+    struct share_cursor c = {.map = &d->map};
     struct share_ranges changes = {0};
     for (uint32_t i = 0; i < n; i++) {
         if (acks[i].first > acks[i].last || acks[i].type > SHARE_ACK_RENEW ||
@@ -158,7 +155,7 @@ enum kafka_error delivery_acknowledge(struct delivery *d, uint64_t member,
         }
     }
     for (uint32_t i = 0; i < n; i++) {
-        enum kafka_error error = plan_ack(d, member, &acks[i], &changes);
+        enum kafka_error error = plan_ack(d, member, &acks[i], &c, &changes);
         if (error != KAFKA_NONE) {
             share_ranges_free(&changes);
             return error;
@@ -171,9 +168,10 @@ enum kafka_error delivery_acknowledge(struct delivery *d, uint64_t member,
 void delivery_release(struct delivery *d, uint64_t member)
 {
     struct share_ranges changes = {0};
-    for (uint32_t i = 0; i < d->map.n; i++) {
-        if (is_held_by(&d->map.at[i], member)) {
-            share_ranges_push(&changes, released(d, d->map.at[i]));
+    struct share_cursor c = {.map = &d->map, .filter = SHARE_ACQUIRED};
+    while (share_cursor_next(&c)) {
+        if (is_held_by(&c.range, member)) {
+            share_ranges_push(&changes, released(d, c.range));
         }
     }
     delivery_change(d, &changes);
@@ -183,9 +181,10 @@ void delivery_release(struct delivery *d, uint64_t member)
 static void expire_locks(struct delivery *d)
 {
     struct share_ranges changes = {0};
-    for (uint32_t i = 0; i < d->map.n; i++) {
-        const struct share_range *r = &d->map.at[i];
-        if (r->state == DELIVERY_ACQUIRED && r->until_ms <= d->now_ms) {
+    struct share_cursor c = {.map = &d->map, .filter = SHARE_ACQUIRED};
+    while (share_cursor_next(&c)) {
+        const struct share_range *r = &c.range;
+        if (r->until_ms <= d->now_ms) {
             share_ranges_push(&changes, released(d, *r));
         }
     }
@@ -198,14 +197,18 @@ static void cap_waits(struct delivery *d)
 {
     const struct share_policy *p = &d->policy;
     struct share_ranges changes = {0};
-    for (uint32_t i = 0; i < d->map.n; i++) {
-        struct share_range r = d->map.at[i];
-        bool is_absolute = r.count == 0 && p->time_header[0] != '\0';
+    struct share_cursor c = {.map = &d->map, .filter = SHARE_RELATIVE_WAIT};
+    while (share_cursor_next(&c)) {
+        struct share_range r = c.range;
         int64_t length = r.count > 0 ? backoff_ms(p, r.count) : p->delay_ms;
-        if (r.state == DELIVERY_WAITING && !is_absolute &&
-            r.until_ms > d->wall_ms + length) {
+        if (r.until_ms > d->wall_ms + length) {
             r.until_ms = d->wall_ms + length;
             share_ranges_push(&changes, r);
+        }
+        if (changes.n == LIMIT_SHARE_CHANGES) {
+            change_in_memory(d, &changes);
+            c = (struct share_cursor){
+                .map = c.map, .filter = c.filter, .from = c.from};
         }
     }
     change_in_memory(d, &changes);
@@ -215,14 +218,14 @@ static void cap_waits(struct delivery *d)
 static void end_waits(struct delivery *d)
 {
     struct share_ranges changes = {0};
-    for (uint32_t i = 0; i < d->map.n; i++) {
-        struct share_range r = d->map.at[i];
-        if (r.state == DELIVERY_WAITING && r.until_ms <= d->wall_ms) {
-            r.state = DELIVERY_AVAILABLE;
-            r.until_ms = 0;
-            r.delayed = r.count == 0;
-            share_ranges_push(&changes, r);
-        }
+    struct share_cursor c = {
+        .map = &d->map, .filter = SHARE_DUE, .due_ms = d->wall_ms};
+    int left = LIMIT_SHARE_CHANGES;
+    while (left-- > 0 && share_cursor_next(&c)) {
+        struct share_range r = c.range;
+        r.state = DELIVERY_AVAILABLE;
+        r.until_ms = 0;
+        share_ranges_push(&changes, r);
     }
     change_in_memory(d, &changes);
 }
@@ -232,10 +235,13 @@ static void end_waits(struct delivery *d)
 static void drop_deleted(struct delivery *d, int64_t log_start)
 {
     struct share_ranges changes = {0};
-    for (uint32_t i = 0; i < d->map.n && d->map.at[i].first < log_start; i++) {
-        struct share_range r = share_range_cut(d->map.at[i], 0, log_start - 1);
+    struct share_cursor c = {.map = &d->map};
+    int64_t left = LIMIT_SHARE_CHANGES - (int64_t)d->journal.n;
+    while (left > 0 && share_cursor_next(&c) && c.range.first < log_start) {
+        struct share_range r = share_range_cut(c.range, 0, log_start - 1);
         if (r.state == DELIVERY_AVAILABLE || r.state == DELIVERY_WAITING) {
             share_ranges_push(&changes, share_range_as(r, DELIVERY_EXPIRED));
+            left--;
         }
     }
     delivery_change(d, &changes);
@@ -253,13 +259,17 @@ void delivery_advance(struct delivery *d, int64_t log_start)
     if (d->summary.wait_end_ms <= d->wall_ms) {
         end_waits(d);
     }
-    drop_deleted(d, log_start);
+    if (d->map.start < log_start) {
+        struct share_summary s = share_map_summary(&d->map, 0, log_start - 1);
+        if (s.available + s.waiting > 0) {
+            drop_deleted(d, log_start);
+        }
+    }
 }
 
 bool delivery_tail_is_held(const struct delivery *d)
 {
-    return d->held_offset == d->map.at[d->map.n - 1].first &&
-           d->policy.delay_ms > 0 &&
+    return d->held_offset == d->map.tail && d->policy.delay_ms > 0 &&
            d->held_timestamp + d->policy.delay_ms > d->wall_ms;
 }
 
@@ -280,14 +290,16 @@ int64_t delivery_idle_ms(const struct delivery *d)
 
 /* ---- redrive ------------------------------------------------------------- */
 /* Adds the holes of the map within `span`. False if a dead letter there is not
- * recorded as written yet: skipping it would lose the redrive. */
+ * recorded as written yet: skipping it would lose the redrive. Also false if
+ * there are too many holes. */
 static bool plan_reopen(const struct delivery *d, struct share_range span,
                         struct share_ranges *changes)
 {
-    for (uint32_t i = share_ranges_find(&d->map, span.first);
-         span.first <= span.last; i++) {
-        const struct share_range *r = &d->map.at[i];
-        if (r->first <= span.last && share_range_is_archiving(r)) {
+    struct share_cursor c = {.map = &d->map, .from = span.first};
+    while (span.first <= span.last && share_cursor_next(&c)) {
+        const struct share_range *r = &c.range;
+        if ((r->first <= span.last && share_range_is_archiving(r)) ||
+            changes->n > LIMIT_SHARE_CHANGES) {
             return false;
         }
         share_ranges_push(changes, share_range_cut(span, 0, r->first - 1));
@@ -313,7 +325,7 @@ enum kafka_error delivery_redrive(struct delivery *d, struct share_call *call,
         }
     }
     if (error == KAFKA_NONE && !call->dry_run && changes.n > 0 &&
-        (d->crowded || d->map.n + changes.n > LIMIT_SHARE_RANGES)) {
+        (d->crowded || d->map.n + changes.n > ranges_max(d))) {
         error = KAFKA_THROTTLING_QUOTA_EXCEEDED;
     }
     call->n_redriven = 0;

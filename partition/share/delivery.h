@@ -4,17 +4,20 @@
  * The map starts as a copy of the replicated one, and runs ahead of it. Changes
  * that must survive a failover are also appended to the journal, which the
  * caller proposes in order. Nothing is rolled back: a leader that cannot commit
- * its journal loses its term, and this state with it. Locks and delivery delays
- * are not journaled. */
+ * its journal loses its term, and this state with it. Locks, the group's delay
+ * and the end of a wait are not journaled.
+ *
+ * The times of scheduled records are journaled so that a new leader need not
+ * read the log. They are only an index: every first attempt checks the record's
+ * own header, so a missing time cannot cause an early delivery. */
 #ifndef PARTITION_SHARE_DELIVERY_H
 #define PARTITION_SHARE_DELIVERY_H
 
 #include "base/buffer.h"
 #include "partition/share/share_call.h"
-#include "partition/share/share_ranges.h"
+#include "partition/share/share_map.h"
 
 #define SHARE_NAME_SIZE 256
-#define SHARE_NEVER INT64_MAX
 /* As ListOffsets has them. */
 #define SHARE_RESET_LATEST (-1)
 #define SHARE_RESET_EARLIEST (-2)
@@ -23,7 +26,7 @@
 struct share_policy {
     uint64_t version; /* of their source; 0 before they are first read */
     int32_t lock_ms, count_limit, max_locks;
-    int32_t backoff_ms, backoff_max_ms, delay_ms;
+    int64_t backoff_ms, backoff_max_ms, delay_ms;
     int64_t reset; /* SHARE_RESET_*, or an age in milliseconds */
     bool read_committed, may_renew, copies_records;
     char dead_letter_topic[SHARE_NAME_SIZE]; /* empty: none */
@@ -48,26 +51,33 @@ struct delivery {
     /* The caller keeps these current. */
     struct share_policy policy;
     int64_t now_ms, wall_ms;
-    bool crowded; /* LIMIT_SHARE_PARTITION_RANGES is reached */
+    bool large; /* LEVEL_RECOVERY: large limits, and a journaled schedule */
+    /* The partition's groups have half of their limit of ranges, or all. */
+    bool half_crowded, crowded;
+    /* Of the replicated map, in which ranges do not merge when they are due. */
+    uint32_t stored_ranges;
+    int64_t stored_tail;
 
-    struct share_ranges map, journal;
+    struct share_map map;
+    struct share_ranges journal;
+    uint64_t invalid_times; /* not proposed yet */
+    int64_t invalid_offset; /* of the latest; -1 once it is logged */
     /* The group's delay holds the tail back, if that begins at this offset. */
     int64_t held_offset, held_timestamp;
-    int64_t advanced_wall_ms; /* SHARE_NEVER before the first advance */
-    struct delivery_summary { /* of the map */
-        int64_t acquired, waiting, archiving;
-        int64_t lock_expiry_ms, wait_end_ms; /* the earliest, or SHARE_NEVER */
-        uint32_t first_available;            /* an index */
-    } summary;
+    int64_t advanced_wall_ms;     /* SHARE_NEVER before the first advance */
+    struct share_summary summary; /* of the map */
 };
 
-void delivery_start(struct delivery *d, const struct share_ranges *replicated);
+void delivery_start(struct delivery *d, const struct share_map *replicated);
 void delivery_free(struct delivery *d);
-/* Ends the locks and waits that are due, and drops deleted records. */
+/* Ends the locks and waits that are due, and drops deleted records. If there
+ * are very many, later calls continue. */
 void delivery_advance(struct delivery *d, int64_t log_start);
 /* Milliseconds until something is due; SHARE_NEVER if nothing will be. */
 int64_t delivery_idle_ms(const struct delivery *d);
 bool delivery_tail_is_held(const struct delivery *d);
+/* It has too many ranges to take records from the tail. */
+bool delivery_is_full(const struct delivery *d);
 /* Applies and journals changes, and frees the list. */
 void delivery_change(struct delivery *d, struct share_ranges *changes);
 
@@ -95,7 +105,10 @@ struct share_extent {
     int64_t from, end; /* end is at most the end of the last batch */
     struct share_batch *batches;
     uint32_t n_batches;
-    struct share_ranges times; /* records whose header names a delivery time */
+    /* With a time header: the records that have it, with the result of
+     * delivery_time_parse, and as SKIPPED the offsets that batches have lost.
+     */
+    struct share_ranges times;
 };
 
 struct share_demand {
@@ -116,13 +129,19 @@ struct share_grant {
     struct buffer pieces; /* of struct iovec: the batches of those ranges */
     int32_t n_records, bytes;
     bool alone; /* a last attempt: the response must hold nothing else */
+    /* Only on the leader. */
+    bool has_suspects; /* records that failed repeatedly: add no others */
+    int64_t n_offsets; /* of the batches */
+    int64_t from; /* lower offsets are not acquired; moves past each batch */
 };
 
-/* The lowest offset that may be acquired, which may not have been produced yet;
- * SHARE_NEVER if a limit or the delay allows none. */
-int64_t delivery_next(const struct delivery *d);
-/* Acquires from an extent that contains delivery_next(). Returns false if
- * nothing changed, because the next record does not suit the demand. */
+/* The lowest offset, at or after `from`, that may be acquired. It may not have
+ * been produced yet. SHARE_NEVER if a limit or the delay allows none. */
+int64_t delivery_next(const struct delivery *d, int64_t from);
+/* Schedules the extent's records in the tail that are not due. */
+void delivery_schedule(struct delivery *d, const struct share_extent *extent);
+/* Adds to the grant from an extent that contains delivery_next(grant->from).
+ * False if nothing changed, because that record does not suit the demand. */
 bool delivery_acquire(struct delivery *d, uint64_t member,
                       const struct share_demand *demand,
                       const struct share_extent *extent,

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "partition/limits.h"
 #include "partition/share/delivery.h"
+#include "partition/share/delivery_time.h"
 
 struct acquisition {
     struct delivery *d;
@@ -24,21 +25,43 @@ struct acquisition {
 static int64_t ceiling(const struct delivery *d)
 {
     int64_t last = SHARE_OFFSET_MAX;
-    if (d->map.n >= LIMIT_SHARE_RANGES || delivery_tail_is_held(d)) {
-        last = d->map.at[d->map.n - 1].first - 1;
+    uint32_t limit = d->large ? LIMIT_SHARE_LARGE_RANGES : LIMIT_SHARE_RANGES;
+    if (delivery_tail_is_held(d)) {
+        last = d->map.tail - 1;
+    } else if (delivery_is_full(d)) {
+        last = share_max(d->map.tail, d->stored_tail) - 1;
     }
-    if (d->map.n >= 2 * LIMIT_SHARE_RANGES || d->crowded) {
-        last = share_min(last, d->map.at[0].first + d->policy.max_locks - 1);
+    if (d->map.n >= 2 * limit || d->crowded) {
+        last = share_min(last, d->map.start + d->policy.max_locks - 1);
     }
     return last;
 }
 
-int64_t delivery_next(const struct delivery *d)
+int64_t delivery_next(const struct delivery *d, int64_t from)
 {
-    int64_t next = d->map.at[d->summary.first_available].first;
+    struct share_cursor c = {
+        .map = &d->map, .filter = SHARE_AVAILABLE, .from = from};
+    int64_t next = d->summary.first_available;
+    if (from > next && share_cursor_next(&c)) {
+        next = share_max(from, c.range.first);
+    }
     bool blocked = d->summary.acquired >= d->policy.max_locks ||
                    d->journal.n >= LIMIT_SHARE_CHANGES || next > ceiling(d);
     return blocked ? SHARE_NEVER : next;
+}
+
+void delivery_schedule(struct delivery *d, const struct share_extent *extent)
+{
+    struct share_ranges changes = {0};
+    for (uint32_t i = 0; i < extent->times.n; i++) {
+        struct share_range r =
+            share_range_cut(extent->times.at[i], d->map.tail, extent->end - 1);
+        if (r.until_ms > share_max(0, d->wall_ms)) {
+            r.state = DELIVERY_WAITING;
+            share_ranges_push(&changes, r);
+        }
+    }
+    delivery_change(d, &changes);
 }
 
 /* ---- the grant ----------------------------------------------------------- */
@@ -61,12 +84,15 @@ static bool grant_batch(struct acquisition *a)
     }
     struct iovec piece = {(void *)(uintptr_t)b->data, b->size};
     struct iovec *last = last_item(&g->pieces, sizeof *last);
-    if (last != NULL && (uint8_t *)last->iov_base + last->iov_len == b->data) {
+    if (a->sent != NULL && last != NULL &&
+        (uint8_t *)last->iov_base + last->iov_len == b->data) {
         last->iov_len += b->size;
     } else {
         buffer_append(&g->pieces, &piece, sizeof piece);
     }
     g->bytes += (int32_t)b->size;
+    g->n_offsets += b->last - b->first + 1;
+    g->from = b->last + 1;
     a->sent = b;
     return true;
 }
@@ -115,21 +141,49 @@ static int64_t group_due_ms(const struct acquisition *a)
     return share_min(a->batch->timestamp, d->wall_ms) + d->policy.delay_ms;
 }
 
-/* Shortens the piece to records with one delivery time, and returns that. */
-static int64_t header_due_ms(const struct acquisition *a,
-                             struct share_range *piece)
+/* Shortens the piece to one entry of the extent's times, and returns that. */
+static struct share_range header_time(const struct acquisition *a,
+                                      struct share_range *piece)
 {
     const struct share_ranges *times = &a->extent->times;
     uint32_t i = share_ranges_find(times, piece->first);
-    if (i == times->n) {
-        return INT64_MIN;
+    if (i < times->n && times->at[i].first <= piece->first) {
+        piece->last = share_min(piece->last, times->at[i].last);
+        return times->at[i];
     }
-    if (times->at[i].first > piece->first) {
+    if (i < times->n) {
         piece->last = share_min(piece->last, times->at[i].first - 1);
-        return INT64_MIN;
     }
-    piece->last = share_min(piece->last, times->at[i].last);
-    return times->at[i].until_ms;
+    return (struct share_range){.until_ms = DELIVERY_TIME_NONE};
+}
+
+static bool decide_first_attempt(struct acquisition *a,
+                                 struct share_range *piece, int64_t header_ms,
+                                 bool in_tail)
+{
+    struct delivery *d = a->d;
+    int64_t group_ms = piece->delayed ? INT64_MIN : group_due_ms(a);
+    bool scheduled = header_ms > share_max(0, d->wall_ms);
+    if (in_tail && group_ms > d->wall_ms && a->batch->timestamp <= d->wall_ms) {
+        /* Later batches arrived later, so they need no ranges of their own. */
+        d->held_offset = piece->first;
+        d->held_timestamp = a->batch->timestamp;
+        return false;
+    }
+    if (scheduled || group_ms > d->wall_ms) {
+        piece->state = DELIVERY_WAITING;
+        piece->until_ms = scheduled ? header_ms : group_ms;
+        piece->delayed = !scheduled;
+        return true;
+    }
+    if (!lock_piece(a, piece)) {
+        return false;
+    }
+    if (header_ms == DELIVERY_TIME_INVALID) {
+        d->invalid_times += (uint64_t)share_range_size(piece);
+        d->invalid_offset = piece->first;
+    }
+    return true;
 }
 
 /* Turns the beginning of an available piece into a change. False ends the
@@ -137,34 +191,20 @@ static int64_t header_due_ms(const struct acquisition *a,
 static bool decide(struct acquisition *a, struct share_range *piece,
                    bool in_tail)
 {
-    struct delivery *d = a->d;
     while (a->batch->last < piece->first) {
         a->batch++;
     }
     const struct share_batch *b = a->batch;
     bool in_gap = piece->first < b->first;
     piece->last = share_min(piece->last, in_gap ? b->first - 1 : b->last);
-    if (in_gap || b->skipped) {
+    struct share_range time = header_time(a, piece);
+    if (in_gap || b->skipped || time.state == DELIVERY_SKIPPED) {
         *piece = share_range_as(*piece, DELIVERY_SKIPPED);
         return true;
     }
-    if (piece->count > 0 || piece->delayed) {
-        return lock_piece(a, piece);
-    }
-    int64_t due = group_due_ms(a);
-    if (in_tail && due > d->wall_ms && b->timestamp <= d->wall_ms) {
-        /* Later batches arrived later, so they need no ranges of their own. */
-        d->held_offset = piece->first;
-        d->held_timestamp = b->timestamp;
-        return false;
-    }
-    due = share_max(due, header_due_ms(a, piece));
-    if (due <= d->wall_ms) {
-        return lock_piece(a, piece);
-    }
-    piece->state = DELIVERY_WAITING;
-    piece->until_ms = due;
-    return true;
+    return piece->count > 0
+               ? lock_piece(a, piece)
+               : decide_first_attempt(a, piece, time.until_ms, in_tail);
 }
 
 /* ---- one range ----------------------------------------------------------- */
@@ -184,15 +224,15 @@ static bool isolate_suspects(struct acquisition *a, const struct share_range *r)
     }
     int64_t size = share_min(share_range_size(r), a->budget);
     a->budget = is_last ? 1 : share_max(1, size >> halvings);
-    a->exact = true;
+    a->exact = a->grant->has_suspects = true;
     a->grant->alone = is_last;
     return true;
 }
 
 static bool acquire_range(struct acquisition *a, const struct share_range *r,
-                          int64_t last)
+                          int64_t first, int64_t last)
 {
-    struct share_range rest = share_range_cut(*r, 0, last);
+    struct share_range rest = share_range_cut(*r, first, last);
     if (rest.first > rest.last || !isolate_suspects(a, r)) {
         return false;
     }
@@ -222,17 +262,17 @@ bool delivery_acquire(struct delivery *d, uint64_t member,
         .extent = extent,
         .grant = grant,
         .batch = extent->batches,
-        .budget = share_min(demand->max_records,
+        .budget = share_min((int64_t)demand->max_records - grant->n_records,
                             d->policy.max_locks - d->summary.acquired),
         .exact = demand->exact,
     };
     int64_t last = share_min(ceiling(d), extent->end - 1);
-    ASSERT(delivery_next(d) >= extent->from && delivery_next(d) <= last);
-    bool more = a.budget > 0;
-    for (uint32_t i = d->summary.first_available; more && i < d->map.n; i++) {
-        if (d->map.at[i].state == DELIVERY_AVAILABLE) {
-            more = acquire_range(&a, &d->map.at[i], last);
-        }
+    int64_t first = delivery_next(d, grant->from);
+    struct share_cursor c = {
+        .map = &d->map, .filter = SHARE_AVAILABLE, .from = first};
+    ASSERT(first >= extent->from && first <= last);
+    for (bool more = a.budget > 0; more && share_cursor_next(&c);) {
+        more = acquire_range(&a, &c.range, first, last);
     }
     bool changed = a.changes.n > 0;
     delivery_change(d, &a.changes);

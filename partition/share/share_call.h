@@ -10,6 +10,7 @@
 
 #include "base/codec/wire.h"
 #include "base/kafka_error.h"
+#include "partition/share/share_limit.h"
 #include "raft/group.h"
 
 /* The numbers are sent to peers. */
@@ -45,6 +46,10 @@ struct share_stats {
     int64_t dead_letters; /* written to the dead-letter topic */
     int64_t discarded;    /* rejected or exhausted without such a topic */
     int64_t expired;      /* deleted by retention before they were finished */
+    /* The rest is 0 if the leader's release is too old to report it. */
+    int64_t invalid_times; /* first attempts that ignored an invalid header */
+    int64_t limits;        /* a bit for each enum share_limit that is reached */
+    int64_t retention_needed_ms; /* with SHARE_LIMIT_RETENTION_MS */
 };
 
 /* The caller keeps it, and all that it points to, until `cb`. */

@@ -9,13 +9,16 @@ static void count_records(const struct share_queue *q, struct share_stats *out)
     const struct share_state *s = q->state;
     const struct delivery *d = &q->delivery;
     int64_t log_start = q->partition->log_start.v;
-    uint32_t i = share_ranges_find(&s->map, log_start);
-    out->start_offset = share_max(s->map.at[i].first, log_start);
+    out->start_offset =
+        share_max(share_map_find(&s->map, log_start).first, log_start);
     out->end_offset = share_queue_end(q);
-    for (out->lag = 0; i < s->map.n; i++) {
-        struct share_range r =
-            share_range_cut(s->map.at[i], log_start, out->end_offset - 1);
-        out->lag += share_max(0, share_range_size(&r));
+    struct share_summary stored =
+        share_map_summary(&s->map, log_start, out->end_offset - 1);
+    out->lag = stored.available + stored.waiting + stored.archiving;
+    /* A job that was scheduled last week is not a week late. */
+    if (d->policy.time_header[0] != '\0' && out->lag > 0 &&
+        q->drained_wall_ms > 0) {
+        out->oldest_timestamp = q->drained_wall_ms;
     }
     out->in_flight = d->summary.acquired;
     out->waiting = d->summary.waiting;
@@ -33,7 +36,8 @@ static void count_records(const struct share_queue *q, struct share_stats *out)
 static struct share_op *take_timestamp(struct partition_timestamp *lookup)
 {
     struct share_op *op = lookup->arg;
-    op->call->stats.oldest_timestamp = lookup->timestamp_ms;
+    int64_t *oldest = &op->call->stats.oldest_timestamp;
+    *oldest = share_max(*oldest, lookup->timestamp_ms);
     mem_free(lookup);
     return op;
 }
@@ -55,6 +59,13 @@ void share_describe(struct partition *p, const struct share_queue *q,
                                   .leader_epoch = p->leader_epoch};
     if (q != NULL && q->delivery.map.n > 0) {
         count_records(q, stats);
+        share_warnings_find(q, stats);
+    }
+    if (!share_table_admits(&p->shares.table, op->group)) {
+        stats->limits |= 1 << SHARE_LIMIT_GROUPS;
+    }
+    if (op->disk_is_full) {
+        stats->limits |= 1 << SHARE_LIMIT_DISK;
     }
     if (stats->lag <= 0) {
         share_complete(p, NULL, op, KAFKA_NONE);

@@ -12,7 +12,7 @@
 struct share_leader {
     raft_term_t term;
     uint32_t n_removed; /* the table's, when the queues were last checked */
-    bool crowded;
+    uint64_t n_ranges;  /* of the table */
     struct share_queue *queues;
     struct share_op *committing; /* INITIALIZE, RESET and DELETE */
     struct env_timer timer;
@@ -25,7 +25,8 @@ void share_complete(struct partition *p, struct share_op **list,
     if (list != NULL) {
         DL_DELETE(*list, op);
     }
-    op->error = error;
+    /* An acquisition that fails to add records returns those that it has. */
+    op->error = op->records != NULL ? KAFKA_NONE : error;
     DL_APPEND(p->shares.completed, op);
 }
 
@@ -73,7 +74,7 @@ static struct share_queue *queue_of(struct partition *p, struct wire_str group)
     }
     struct share_queue *q = share_queue_new(p, s);
     DL_APPEND(l->queues, q);
-    share_queue_refresh(q, l->crowded);
+    share_queue_refresh(q, l->n_ranges);
     return q;
 }
 
@@ -86,7 +87,7 @@ static void queue_remove(struct share_leader *l, struct share_queue *q)
 /* Also removes the queues whose state was reset or deleted. */
 static void refresh_queues(struct share_leader *l, const struct share_table *t)
 {
-    l->crowded = share_table_range_count(t) >= LIMIT_SHARE_PARTITION_RANGES;
+    l->n_ranges = share_table_range_count(t);
     for (struct share_queue *q = l->queues, *next; q != NULL; q = next) {
         next = q->next;
         if (l->n_removed != t->n_removed) {
@@ -95,7 +96,7 @@ static void refresh_queues(struct share_leader *l, const struct share_table *t)
         if (q->state == NULL || q->state->generation != q->generation) {
             queue_remove(l, q);
         } else {
-            share_queue_refresh(q, l->crowded);
+            share_queue_refresh(q, l->n_ranges);
         }
     }
     l->n_removed = t->n_removed;

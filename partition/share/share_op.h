@@ -26,7 +26,13 @@ struct share_records {
     struct share_grant grant;
     struct share_window *window; /* of a local partition, or */
     uint8_t *copy;               /* received from another broker */
+    struct buffer extracted;     /* from windows (share_extract.h) */
     struct env_post post;
+    /* Private to share_serve.c. */
+    struct partition *partition;
+    struct env_work work;
+    int64_t gather_until_ms;
+    bool sweeps, has_more;
 };
 /* On any shard. Accepts NULL. */
 void share_records_free(struct share_records *records);
@@ -43,6 +49,7 @@ struct share_op {
     uint32_t n_acks;
     struct share_call *call; /* ADMIN: arguments and results, but for `error` */
     struct wire_bytes batch; /* APPEND */
+    bool disk_is_full;       /* ADMIN; set by the leader's broker */
     void (*cb)(struct share_op *op); /* once, never inside the call */
     void *arg;
 

@@ -2,18 +2,10 @@
 
 #include <utlist.h>
 
+#include "base/feature_level.h"
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
-
-/* After a proposal was rejected, or a read had no memory. */
-#define RETRY_MS 5
-#define LARGE_READ_BYTES (1 << 20)
-/* Small enough to use the page cache, and to leave the read-ahead alone. */
-#define SMALL_READ_BYTES (192 << 10)
-#define WINDOW_KEEP_MS 1000
-/* Reads and acquisitions of one queue in one turn. */
-#define TURN_STEPS 32
 
 struct start_lookup {
     struct partition_list_offset request;
@@ -29,7 +21,7 @@ void share_queue_wake_at(struct share_queue *q, int64_t ms)
 
 static void retry_soon(struct share_queue *q)
 {
-    share_queue_wake_at(q, q->delivery.now_ms + RETRY_MS);
+    share_queue_wake_at(q, q->delivery.now_ms + SHARE_RETRY_MS);
 }
 
 int64_t share_queue_end(const struct share_queue *q)
@@ -37,11 +29,6 @@ int64_t share_queue_end(const struct share_queue *q)
     return partition_limit(q->partition,
                            (int8_t)q->delivery.policy.read_committed)
         .v;
-}
-
-static bool has_records(const struct share_queue *q)
-{
-    return delivery_next(&q->delivery) < share_queue_end(q);
 }
 
 /* ---- share.auto.offset.reset --------------------------------------------- */
@@ -106,126 +93,6 @@ static void resolve_start(struct share_queue *q)
     q->lookup = NULL;
 }
 
-/* ---- acquiring ----------------------------------------------------------- */
-static void finish_acquire(struct share_queue *q, enum kafka_error error)
-{
-    q->acquiring->drained = !has_records(q);
-    share_complete(q->partition, &q->acquiring, q->acquiring, error);
-}
-
-/* With many busy partitions, large windows would be dropped half used. */
-static int32_t backlog_read_bytes(const struct partition_shard *shard)
-{
-    return fetch_read_bytes(&shard->fetch) < shard->options.read_bytes_max / 4
-               ? LARGE_READ_BYTES
-               : SMALL_READ_BYTES;
-}
-
-static void start_read(struct share_queue *q, int64_t offset)
-{
-    const struct delivery *d = &q->delivery;
-    bool in_tail = d->summary.first_available == d->map.n - 1;
-    q->reading = &q->windows[in_tail ? WINDOW_BACKLOG : WINDOW_REDELIVERY];
-    share_window_drop(q->reading);
-    *q->reading = share_window_read(
-        q->partition, offset,
-        in_tail ? backlog_read_bytes(q->partition->shard) : SMALL_READ_BYTES,
-        &d->policy);
-}
-
-/* False if acquisitions must wait. */
-static bool finish_read(struct share_queue *q)
-{
-    const struct share_window *w = *q->reading;
-    if (!w->ready) {
-        return false;
-    }
-    q->reading = NULL;
-    if (w->error == KAFKA_KAFKA_STORAGE_ERROR) {
-        share_complete_all(q->partition, &q->acquiring, w->error);
-    } else if (w->extent.n_batches == 0) {
-        retry_soon(q);
-        return false;
-    }
-    return true;
-}
-
-static void acquire_from(struct share_queue *q, struct share_window *w)
-{
-    struct share_op *op = q->acquiring;
-    struct share_grant grant = {0};
-    bool changed = delivery_acquire(&q->delivery, op->member, &op->demand,
-                                    &w->extent, &grant);
-    if (grant.n_records > 0) {
-        op->records = mem_zalloc(sizeof *op->records);
-        op->records->grant = grant;
-        op->records->window = share_window_ref(w);
-    }
-    if (grant.n_records > 0 || !changed) {
-        finish_acquire(q, KAFKA_NONE);
-    }
-}
-
-static bool declines(const struct share_queue *q, struct share_op *op,
-                     int64_t offset)
-{
-    if (op->min_bytes <= 1) {
-        return false;
-    }
-    int64_t bytes = partition_available(
-        q->partition, (kafka_offset){offset},
-        (int8_t)q->delivery.policy.read_committed, op->min_bytes);
-    op->declined_bytes = bytes < op->min_bytes ? (int32_t)bytes : 0;
-    return bytes < op->min_bytes;
-}
-
-static void acquire_step(struct share_queue *q, int64_t offset)
-{
-    for (int i = 0; i < WINDOW_COUNT; i++) {
-        if (share_window_serves(q->windows[i], offset, &q->delivery.policy)) {
-            acquire_from(q, q->windows[i]);
-            return;
-        }
-    }
-    start_read(q, offset);
-}
-
-static void serve_acquires(struct share_queue *q)
-{
-    int steps = 0;
-    while ((q->reading == NULL || finish_read(q)) && q->acquiring != NULL) {
-        int64_t next = delivery_next(&q->delivery);
-        if (!has_records(q) || declines(q, q->acquiring, next)) {
-            finish_acquire(q, KAFKA_NONE);
-        } else if (steps++ < TURN_STEPS) {
-            acquire_step(q, next);
-        } else {
-            share_queue_wake_at(q, 0);
-            return;
-        }
-    }
-}
-
-/* A window is kept briefly, while it has unfinished records and other fetches
- * do not need its memory. */
-static void trim_windows(struct share_queue *q)
-{
-    const struct delivery *d = &q->delivery;
-    for (int i = 0; i < WINDOW_COUNT; i++) {
-        const struct share_window *w = q->windows[i];
-        if (w == NULL || q->reading == &q->windows[i]) {
-            continue;
-        }
-        if (d->now_ms >= w->ready_ms + WINDOW_KEEP_MS ||
-            d->map.at[0].first >= w->extent.end ||
-            !fetch_has_spare_memory(q->partition->shard)) {
-            share_window_drop(&q->windows[i]);
-        } else {
-            share_queue_wake_at(q, w->ready_ms + WINDOW_KEEP_MS);
-        }
-    }
-}
-
 /* ---- committing ---------------------------------------------------------- */
 /* False if some of it must wait for space in the log. */
 static bool propose_journal(struct share_queue *q)
@@ -245,11 +112,27 @@ static bool propose_journal(struct share_queue *q)
     return true;
 }
 
+/* If the log has no space, a later turn tries again. */
+static void propose_invalid_times(struct share_queue *q)
+{
+    struct delivery *d = &q->delivery;
+    const struct share_entry entry = {
+        .kind = SHARE_ENTRY_INVALID_TIMES,
+        .group = q->group,
+        .epoch = q->generation,
+        .start_offset = (int64_t)d->invalid_times};
+    if (d->large && d->invalid_times > 0 &&
+        share_propose(q->partition, &entry, &q->proposed)) {
+        d->invalid_times = 0;
+    }
+}
+
 /* An operation waits for all earlier changes too, because its outcome may
  * depend on them. */
 static void commit(struct share_queue *q)
 {
     struct partition *p = q->partition;
+    propose_invalid_times(q);
     if (propose_journal(q)) {
         for (struct share_op *op = q->journaled; op != NULL; op = op->next) {
             op->index = q->proposed;
@@ -279,7 +162,7 @@ static enum kafka_error change(struct share_queue *q, struct share_op *op)
 }
 
 /* ---- the turn ------------------------------------------------------------ */
-void share_queue_refresh(struct share_queue *q, bool crowded)
+void share_queue_refresh(struct share_queue *q, uint64_t partition_ranges)
 {
     const struct partition *p = q->partition;
     const struct partition_shard_options *o = &p->shard->options;
@@ -287,7 +170,13 @@ void share_queue_refresh(struct share_queue *q, bool crowded)
     o->share->read_policy(o->share_arg, q->group, &d->policy);
     d->now_ms = (int64_t)env_now_ms(p->env);
     d->wall_ms = env_wall_ms(p->env);
-    d->crowded = crowded;
+    d->large = group_level(p->group) >= LEVEL_RECOVERY;
+    uint64_t limit = d->large ? LIMIT_SHARE_LARGE_PARTITION_RANGES
+                              : LIMIT_SHARE_PARTITION_RANGES;
+    d->half_crowded = partition_ranges >= limit / 2;
+    d->crowded = partition_ranges >= limit;
+    d->stored_ranges = q->state->map.n;
+    d->stored_tail = q->state->map.tail;
     q->wake_ms = SHARE_NEVER;
     if (d->map.n == 0) {
         delivery_start(d, &q->state->map);
@@ -313,11 +202,14 @@ static void deliver(struct share_queue *q)
     struct delivery *d = &q->delivery;
     /* Records that were just released may be below the log start. */
     delivery_advance(d, q->partition->log_start.v);
-    serve_acquires(q);
-    trim_windows(q);
+    share_serve(q);
+    if (d->summary.first_available >= share_queue_end(q)) {
+        q->drained_wall_ms = d->wall_ms;
+    }
+    share_warnings_log(q);
     dead_letters_run(q);
     commit(q);
-    if (has_records(q)) {
+    if (share_has_records(q)) {
         share_complete_all(q->partition, &q->watching, KAFKA_NONE);
     }
     int64_t idle_ms = delivery_idle_ms(d);
@@ -374,6 +266,7 @@ void share_queue_free(struct share_queue *q)
     for (int i = 0; i < WINDOW_COUNT; i++) {
         share_window_drop(&q->windows[i]);
     }
+    share_window_drop(&q->scan.window);
     dead_letters_stop(&q->dead_letters);
     delivery_free(&q->delivery);
     mem_free(q);

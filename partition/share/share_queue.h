@@ -8,6 +8,9 @@
 #include "partition/share/share_table.h"
 #include "partition/share/share_window.h"
 
+/* After a proposal was rejected, or a read had no memory. */
+#define SHARE_RETRY_MS 5
+
 /* Redeliveries have their own window, so that they do not evict the backlog. */
 enum { WINDOW_BACKLOG, WINDOW_REDELIVERY, WINDOW_COUNT };
 
@@ -21,6 +24,16 @@ struct share_queue {
     log_index proposed;          /* this queue's last entry */
     struct share_window *windows[WINDOW_COUNT];
     struct share_window **reading; /* the one whose result is awaited */
+    int64_t sweep_offset;          /* see share_serve.c */
+    bool sweeps;                   /* the next acquisition does */
+    int64_t drained_wall_ms; /* when no record was last available; 0: never */
+    struct share_scan {
+        struct share_window *window; /* being read, or NULL */
+        int64_t offset, next_ms;
+    } scan;
+    struct share_warnings { /* when each may happen next */
+        int64_t check_ms, invalid_ms, limit_ms[SHARE_LIMITS];
+    } warnings;
     struct dead_letters dead_letters;
     /* Waiting operations, oldest first. */
     struct share_op *acquiring, *watching, *journaled, *committing;
@@ -34,7 +47,7 @@ struct share_queue *share_queue_new(struct partition *p,
 /* Fails the waiting operations with NOT_LEADER_OR_FOLLOWER. */
 void share_queue_free(struct share_queue *q);
 /* A turn refreshes the queue, submits the new operations, and runs it. */
-void share_queue_refresh(struct share_queue *q, bool crowded);
+void share_queue_refresh(struct share_queue *q, uint64_t partition_ranges);
 void share_queue_submit(struct share_queue *q, struct share_op *op);
 void share_queue_run(struct share_queue *q);
 void share_queue_wake_at(struct share_queue *q, int64_t ms);
@@ -53,6 +66,16 @@ int64_t share_complete_overdue(struct partition *p, struct share_op **list,
                                enum kafka_error error);
 MUST_USE bool share_propose(struct partition *p,
                             const struct share_entry *entry, log_index *index);
+
+/* ---- share_serve.c ------------------------------------------------------- */
+bool share_has_records(const struct share_queue *q);
+/* Serves the waiting acquisitions, and reads ahead for scheduled records. */
+void share_serve(struct share_queue *q);
+
+/* ---- share_warnings.c ---------------------------------------------------- */
+/* Adds the limits, the needed retention and the invalid times. */
+void share_warnings_find(const struct share_queue *q, struct share_stats *out);
+void share_warnings_log(struct share_queue *q);
 
 /* ---- share_describe.c ---------------------------------------------------- */
 /* `q` is NULL if the group has no state. */

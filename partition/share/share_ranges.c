@@ -43,25 +43,12 @@ void share_ranges_push(struct share_ranges *list, struct share_range r)
     list->at[list->n++] = r;
 }
 
-/* Replaces the ranges from index `from` up to `to`. */
-static void splice(struct share_ranges *list, uint32_t from, uint32_t to,
-                   const struct share_ranges *with)
-{
-    ASSERT(from <= to && to <= list->n);
-    uint32_t n = list->n - (to - from) + with->n;
-    fit(list, n > list->n ? n : list->n);
-    memmove(list->at + from + with->n, list->at + to,
-            (list->n - to) * sizeof *list->at);
-    if (with->n > 0) {
-        memcpy(list->at + from, with->at, with->n * sizeof *list->at);
-    }
-    list->n = n;
-    fit(list, n);
-}
-
 void share_ranges_drop(struct share_ranges *list, uint32_t n)
 {
-    splice(list, 0, n, &(struct share_ranges){0});
+    ASSERT(n > 0 && n <= list->n);
+    list->n -= n;
+    memmove(list->at, list->at + n, list->n * sizeof *list->at);
+    fit(list, list->n);
 }
 
 uint32_t share_ranges_find(const struct share_ranges *map, int64_t offset)
@@ -78,19 +65,20 @@ uint32_t share_ranges_find(const struct share_ranges *map, int64_t offset)
     return low;
 }
 
-/* Rebuilds the affected part of the map, with the neighbours that may merge. */
-static void apply_run(struct share_ranges *map, const struct share_range *run,
-                      uint32_t n)
+struct share_ranges share_ranges_merge(const struct share_ranges *old,
+                                       const struct share_range *run,
+                                       uint32_t n)
 {
     struct share_ranges merged = {0};
-    uint32_t from = share_ranges_find(map, run[0].first - 1), i = from;
+    uint32_t i = 0;
+    ASSERT(n > 0 && old->n > 0 && old->at[old->n - 1].last > run[n - 1].last);
     int64_t next = 0; /* offsets below it are done */
     for (const struct share_range *c = run; c < run + n; c++) {
         ASSERT(c->first >= 0 && c->last <= SHARE_OFFSET_MAX);
-        for (;; i++) { /* the tail ends the loop */
+        for (;; i++) {
             share_ranges_push(&merged,
-                              share_range_cut(map->at[i], next, c->first - 1));
-            if (map->at[i].last > c->last) {
+                              share_range_cut(old->at[i], next, c->first - 1));
+            if (old->at[i].last > c->last) {
                 break;
             }
         }
@@ -99,22 +87,9 @@ static void apply_run(struct share_ranges *map, const struct share_range *run,
         }
         next = c->last + 1;
     }
-    share_ranges_push(&merged,
-                      share_range_cut(map->at[i], next, SHARE_TAIL_LAST));
-    splice(map, from, i + 1, &merged);
-    share_ranges_free(&merged);
-}
-
-void share_ranges_apply(struct share_ranges *map,
-                        const struct share_ranges *changes)
-{
-    ASSERT(map->n > 0 && map->at[map->n - 1].last == SHARE_TAIL_LAST);
-    uint32_t from = 0;
-    for (uint32_t i = 1; i <= changes->n; i++) {
-        if (i == changes->n ||
-            changes->at[i].first <= changes->at[i - 1].last) {
-            apply_run(map, changes->at + from, i - from);
-            from = i;
-        }
+    for (; i < old->n; i++) {
+        share_ranges_push(&merged,
+                          share_range_cut(old->at[i], next, SHARE_TAIL_LAST));
     }
+    return merged;
 }

@@ -1,9 +1,4 @@
-/* Ranges of offsets with a delivery state. Pure.
- *
- * One array type serves as a list of changes and as a map. A map holds only
- * unfinished offsets, so its size does not depend on the backlog. Its ranges
- * ascend, are disjoint, and differ from adjacent ones. The last, the tail, has
- * the offsets that were never delivered, and ends at SHARE_TAIL_LAST. */
+/* Ranges of offsets with a delivery state, and lists of them. Pure. */
 #ifndef PARTITION_SHARE_SHARE_RANGES_H
 #define PARTITION_SHARE_SHARE_RANGES_H
 
@@ -35,7 +30,7 @@ struct share_range {
     uint64_t owner; /* ACQUIRED */
     uint8_t state;  /* enum delivery_state */
     uint8_t count;  /* of deliveries */
-    bool delayed;   /* AVAILABLE, and its delivery delay has passed */
+    bool delayed;   /* the group's delay is running, or has passed */
 };
 
 /* All zero is empty. */
@@ -69,6 +64,12 @@ static inline bool share_range_is_archiving(const struct share_range *r)
     return r->state == DELIVERY_REJECTED || r->state == DELIVERY_EXHAUSTED;
 }
 
+/* It waits for the time in its header, not for a backoff or a delay. */
+static inline bool share_range_is_scheduled(const struct share_range *r)
+{
+    return r->state == DELIVERY_WAITING && r->count == 0 && !r->delayed;
+}
+
 /* The part of `r` between two offsets; first > last if there is none. */
 static inline struct share_range share_range_cut(struct share_range r,
                                                  int64_t first, int64_t last)
@@ -93,8 +94,10 @@ void share_ranges_push(struct share_ranges *list, struct share_range r);
 void share_ranges_drop(struct share_ranges *list, uint32_t n);
 /* Index of the first range that ends at or after `offset`; map->n if none. */
 uint32_t share_ranges_find(const struct share_ranges *map, int64_t offset);
-/* Applies changes in their order. Each ascending run takes one pass. */
-void share_ranges_apply(struct share_ranges *map,
-                        const struct share_ranges *changes);
+/* A new list: `old` with `n` changes applied. Both ascend, and `old` ends after
+ * the last change. */
+struct share_ranges share_ranges_merge(const struct share_ranges *old,
+                                       const struct share_range *run,
+                                       uint32_t n);
 
 #endif

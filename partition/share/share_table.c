@@ -7,6 +7,8 @@
 #include "partition/limits.h"
 
 #define RANGE_BYTES 26
+#define PACKED UINT32_MAX
+#define LOAD_RANGES 1024 /* unpacked at a time */
 
 /* ---- states -------------------------------------------------------------- */
 bool share_id_is_valid(struct wire_str group)
@@ -46,7 +48,7 @@ static struct share_state *state_add(struct share_table *table,
 static void state_remove(struct share_table *table, struct share_state *s)
 {
     DL_DELETE(table->states, s);
-    share_ranges_free(&s->map);
+    share_map_free(&s->map);
     mem_free(s);
     table->n_removed++;
 }
@@ -82,9 +84,8 @@ bool share_table_admits(const struct share_table *table, struct wire_str group)
 static void set_start(struct share_state *s, int64_t offset)
 {
     if (s->map.n == 0 && offset >= 0) {
-        share_ranges_push(
-            &s->map,
-            (struct share_range){.first = offset, .last = SHARE_TAIL_LAST});
+        struct share_range tail = {.first = offset, .last = SHARE_TAIL_LAST};
+        share_map_append(&s->map, &(struct share_ranges){.at = &tail, .n = 1});
     }
 }
 
@@ -161,8 +162,10 @@ static void apply(struct share_table *table, const struct share_entry *e)
     }
     if (e->kind == SHARE_ENTRY_START) {
         set_start(s, e->start_offset);
+    } else if (e->kind == SHARE_ENTRY_INVALID_TIMES) {
+        s->totals.invalid_times += (uint64_t)e->start_offset;
     } else if (s->map.n > 0) {
-        share_ranges_apply(&s->map, &e->changes);
+        share_map_apply(&s->map, &e->changes);
         for (uint32_t i = 0; i < e->changes.n; i++) {
             count_change(&s->totals, &e->changes.at[i]);
         }
@@ -170,24 +173,37 @@ static void apply(struct share_table *table, const struct share_entry *e)
 }
 
 /* ---- formats ------------------------------------------------------------- */
-static void put_ranges(struct buffer *b, const struct share_ranges *list)
+static void put_range(struct buffer *b, const struct share_range *r)
 {
-    codec_put_u32(b, list->n);
-    for (uint32_t i = 0; i < list->n; i++) {
-        const struct share_range *r = &list->at[i];
-        uint8_t *to = buffer_reserve(b, RANGE_BYTES);
-        put_i64(to, r->first);
-        put_i64(to + 8, r->last);
-        put_i64(to + 16, r->until_ms);
-        to[24] = r->state;
-        to[25] = r->count;
-        buffer_added(b, RANGE_BYTES);
+    uint8_t *to = buffer_reserve(b, RANGE_BYTES);
+    put_i64(to, r->first);
+    put_i64(to + 8, r->last);
+    put_i64(to + 16, r->until_ms);
+    to[24] = r->state;
+    to[25] = r->count;
+    buffer_added(b, RANGE_BYTES);
+}
+
+static void put_map(struct buffer *b, const struct share_state *s)
+{
+    if (s->totals.invalid_times > 0 ||
+        share_map_summary(&s->map, 0, SHARE_TAIL_LAST).scheduled > 0) {
+        codec_put_u32(b, PACKED);
+        codec_put_u64(b, s->totals.invalid_times);
+        codec_put_u32(b, s->map.n);
+        share_map_pack(&s->map, b);
+        return;
+    }
+    codec_put_u32(b, s->map.n);
+    for (struct share_cursor c = {.map = &s->map}; share_cursor_next(&c);) {
+        put_range(b, &c.range);
     }
 }
 
 static bool is_storable(const struct share_range *r, bool is_tail)
 {
-    if (r->first < 0 || r->first > r->last || r->until_ms < 0) {
+    if (r->first < 0 || r->first > r->last || r->until_ms < 0 ||
+        r->owner != 0 || r->delayed) {
         return false;
     }
     if (is_tail) {
@@ -197,25 +213,54 @@ static bool is_storable(const struct share_range *r, bool is_tail)
            r->state <= DELIVERY_EXPIRED;
 }
 
-static void get_ranges(struct reader *in, bool is_map, struct share_ranges *out)
+static struct share_range get_range(struct reader *in)
 {
-    int64_t previous = -1;
-    uint32_t n = codec_get_count(in, RANGE_BYTES,
-                                 is_map ? UINT32_MAX : LIMIT_SHARE_CHANGES);
-    for (; n > 0; n--) {
-        struct share_range r = {.first = (int64_t)codec_get_u64(in)};
-        r.last = (int64_t)codec_get_u64(in);
-        r.until_ms = (int64_t)codec_get_u64(in);
-        r.state = codec_get_u8(in);
-        r.count = codec_get_u8(in);
-        if (!is_storable(&r, is_map && n == 1) ||
-            (is_map && (r.first <= previous || share_range_is_finished(&r)))) {
+    struct share_range r = {.first = (int64_t)codec_get_u64(in)};
+    r.last = (int64_t)codec_get_u64(in);
+    r.until_ms = (int64_t)codec_get_u64(in);
+    r.state = codec_get_u8(in);
+    r.count = codec_get_u8(in);
+    return r;
+}
+
+static void get_changes(struct reader *in, struct share_ranges *out)
+{
+    for (uint32_t n = codec_get_count(in, RANGE_BYTES, LIMIT_SHARE_CHANGES);
+         n > 0; n--) {
+        struct share_range r = get_range(in);
+        if (!is_storable(&r, false)) {
             in->bad = true;
             return;
         }
-        previous = r.last;
         share_ranges_push(out, r);
     }
+}
+
+static void get_map(struct reader *in, struct share_state *s)
+{
+    struct share_ranges list = {0};
+    uint32_t n = codec_get_u32(in);
+    bool packed = n == PACKED;
+    if (packed) {
+        s->totals.invalid_times = codec_get_u64(in);
+        n = codec_get_u32(in);
+    }
+    for (int64_t previous = -1; n > 0; n--) {
+        struct share_range r =
+            packed ? share_range_unpack(in, previous) : get_range(in);
+        if (!codec_ok(in) || !is_storable(&r, n == 1) || r.first <= previous ||
+            share_range_is_finished(&r)) {
+            in->bad = true;
+            break;
+        }
+        previous = r.last;
+        share_ranges_push(&list, r);
+        if (n == 1 || list.n == LOAD_RANGES) {
+            share_map_append(&s->map, &list);
+            share_ranges_free(&list);
+        }
+    }
+    share_ranges_free(&list);
 }
 
 static struct wire_str get_group(struct reader *in)
@@ -234,7 +279,10 @@ void share_entry_encode(const struct share_entry *entry, struct buffer *out)
     codec_put_blob(out, entry->group.p, (uint32_t)entry->group.n);
     codec_put_u64(out, (uint64_t)entry->epoch);
     codec_put_u64(out, (uint64_t)entry->start_offset);
-    put_ranges(out, &entry->changes);
+    codec_put_u32(out, entry->changes.n);
+    for (uint32_t i = 0; i < entry->changes.n; i++) {
+        put_range(out, &entry->changes.at[i]);
+    }
 }
 
 bool share_table_apply(struct share_table *table, const uint8_t *data,
@@ -245,9 +293,9 @@ bool share_table_apply(struct share_table *table, const uint8_t *data,
     e.group = get_group(&in);
     e.epoch = (int64_t)codec_get_u64(&in);
     e.start_offset = (int64_t)codec_get_u64(&in);
-    get_ranges(&in, false, &e.changes);
+    get_changes(&in, &e.changes);
     bool valid = codec_done(&in) && e.kind >= SHARE_ENTRY_INITIALIZE &&
-                 e.kind <= SHARE_ENTRY_UPDATE &&
+                 e.kind <= SHARE_ENTRY_INVALID_TIMES &&
                  e.start_offset <= SHARE_OFFSET_MAX;
     if (valid) {
         apply(table, &e);
@@ -272,7 +320,7 @@ void share_table_save(const struct share_table *table, struct buffer *out)
         codec_put_u64(out, s->totals.dead_letters);
         codec_put_u64(out, s->totals.discarded);
         codec_put_u64(out, s->totals.expired);
-        put_ranges(out, &s->map);
+        put_map(out, s);
     }
 }
 
@@ -292,7 +340,7 @@ static void load_state(struct share_table *table, struct reader *in)
     s->totals.dead_letters = codec_get_u64(in);
     s->totals.discarded = codec_get_u64(in);
     s->totals.expired = codec_get_u64(in);
-    get_ranges(in, true, &s->map);
+    get_map(in, s);
 }
 
 enum err share_table_load(struct share_table *table, const uint8_t *data,

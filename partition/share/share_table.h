@@ -7,18 +7,23 @@
  *             u8 delivery count
  *   entry     u8 kind, blob group, i64 epoch, i64 start offset, ranges
  *   snapshot  u32 count, each: blob group, i64 epoch, i64 generation,
- *             bool deleted, the five u64 of share_totals, ranges */
+ *             bool deleted, the first five u64 of share_totals, ranges
+ *
+ * Only at LEVEL_RECOVERY do entries have scheduled ranges or invalid times. The
+ * snapshot of a state with either has, in place of its ranges: u32 0xffffffff,
+ * u64 invalid times, u32 count, and packed ranges (share_map.h). */
 #ifndef PARTITION_SHARE_SHARE_TABLE_H
 #define PARTITION_SHARE_SHARE_TABLE_H
 
 #include "base/buffer.h"
 #include "base/codec/wire.h"
 #include "base/err.h"
-#include "partition/share/share_ranges.h"
+#include "partition/share/share_map.h"
 
 /* See struct share_stats. */
 struct share_totals {
     uint64_t accepted, redeliveries, dead_letters, discarded, expired;
+    uint64_t invalid_times;
 };
 
 struct share_state {
@@ -27,8 +32,8 @@ struct share_state {
     int64_t generation; /* the epoch at which this state was created */
     bool deleted;       /* kept only to fence older epochs */
     struct share_totals totals;
-    struct share_ranges map; /* empty while the start offset is unknown */
-    struct wire_str group;   /* refers to `name` */
+    struct share_map map;  /* empty while the start offset is unknown */
+    struct wire_str group; /* refers to `name` */
     char name[];
 };
 
@@ -48,6 +53,7 @@ enum share_entry_kind {
     /* These are ignored unless their epoch is the state's generation. */
     SHARE_ENTRY_START = 4, /* sets a start offset that was unknown */
     SHARE_ENTRY_UPDATE = 5,
+    SHARE_ENTRY_INVALID_TIMES = 6, /* adds its start offset to that total */
 };
 
 struct share_entry {

@@ -4,8 +4,9 @@
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
+#include "partition/share/delivery_time.h"
 
-#define TIME_DIGITS_MAX 18
+#define TIMES_MAX 10000
 
 struct share_window *share_window_ref(struct share_window *w)
 {
@@ -31,6 +32,7 @@ static void records_destroy(struct env_post *post)
     share_window_drop(&records->window);
     buffer_free(&records->grant.ranges);
     buffer_free(&records->grant.pieces);
+    buffer_free(&records->extracted);
     mem_free(records->copy);
     mem_free(records);
 }
@@ -98,28 +100,15 @@ static void list_batches(struct share_window *w)
 }
 
 /* ---- delivery times, on a worker ----------------------------------------- */
-/* Zero unless the value is a decimal number. */
-static int64_t parse_time(const struct record_header *h)
-{
-    int64_t ms = 0;
-    for (int32_t i = 0; i < h->value_size; i++) {
-        if (i == TIME_DIGITS_MAX || h->value[i] < '0' || h->value[i] > '9') {
-            return 0;
-        }
-        ms = ms * 10 + (h->value[i] - '0');
-    }
-    return ms;
-}
-
 static int64_t record_time(const struct batch_record *record, const char *name)
 {
     const uint8_t *at = record->headers;
     struct record_header h;
-    int64_t ms = 0;
+    int64_t ms = DELIVERY_TIME_NONE;
     while (batch_record_header(record, &at, &h)) {
         if (wire_str_is((struct wire_str){(const char *)h.key, h.key_size},
                         name)) {
-            ms = parse_time(&h);
+            ms = delivery_time_parse(h.value, h.value_size);
         }
     }
     return ms;
@@ -133,19 +122,32 @@ static size_t read_batch_times(struct share_window *w,
     struct share_extent *x = &w->extent;
     struct batch_records records;
     struct batch_record record;
+    struct share_range gap = {.first = share_max(b->first, x->from),
+                              .last = b->last,
+                              .state = DELIVERY_SKIPPED};
     enum err status =
-        batch_records_open(&records, b->data, b->size, LIMIT_BATCH_PLAIN);
+        batch_records_open(&records, b->data, b->size, LIMIT_BATCH_CHECKED);
     while (status == ERR_OK && batch_records_next(&records, &record)) {
-        struct share_range r = {.until_ms =
-                                    record_time(&record, w->time_header)};
-        r.first = r.last = b->first + record.offset_delta;
-        if (x->times.n == LIMIT_SHARE_RANGES) {
-            x->end = r.first;
+        int64_t offset = b->first + record.offset_delta;
+        if (offset < x->from) {
+            continue;
+        }
+        if (x->times.n >= TIMES_MAX) {
+            x->end = offset;
             break;
         }
-        if (r.until_ms > 0 && r.first >= x->from) {
+        struct share_range r = {
+            .first = offset,
+            .last = offset,
+            .until_ms = record_time(&record, w->time_header)};
+        share_ranges_push(&x->times, share_range_cut(gap, 0, offset - 1));
+        gap.first = offset + 1;
+        if (r.until_ms != DELIVERY_TIME_NONE) {
             share_ranges_push(&x->times, r);
         }
+    }
+    if (status == ERR_OK && records.status == ERR_OK) {
+        share_ranges_push(&x->times, share_range_cut(gap, 0, x->end - 1));
     }
     size_t bytes = status == ERR_OK ? records.plain.size : LIMIT_BATCH_PLAIN;
     batch_records_close(&records);

@@ -35,12 +35,12 @@ WARM_SECONDS = {"flotilla": 15, "kafka": 90}
 
 
 class Client:
-    """QueueClient.java."""
+    """A Java program in this folder that reads commands."""
 
-    def __init__(self):
+    def __init__(self, source="QueueClient.java"):
         self.process = subprocess.Popen(
             ["java", "-Xms512m", "-Xmx512m", "-XX:+UseSerialGC", "-cp", f"{jars()}/*",
-             Path(__file__).with_name("QueueClient.java")],
+             Path(__file__).with_name(source)],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, preexec_fn=die_with_parent)
         self.lines = Lines(self.process.stdout)
 

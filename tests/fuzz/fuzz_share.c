@@ -3,12 +3,14 @@
  *   1  a snapshot; with bit 7 set, its outer checksum is corrected
  *   2  a peer's request, which is then applied to a share-partition
  *   3  a peer's response, after the u8 kind of its operation
- *   4  an ISO 8601 duration */
+ *   4  an ISO 8601 duration, or a delivery time */
 #include <string.h>
 
+#include "base/feature_level.h"
 #include "base/mem.h"
 #include "broker/share/share_wire.h"
 #include "config/iso_duration.h"
+#include "partition/share/delivery_time.h"
 #include "partition/state_snapshot.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -70,7 +72,10 @@ static void execute(const struct share_op *op)
     struct delivery d = {.policy = {.count_limit = 5, .max_locks = 100}};
     struct share_grant grant = {0};
     struct buffer entry = {0};
-    delivery_start(&d, &(struct share_ranges){ranges, 2, 2});
+    struct share_map map = {0};
+    share_map_append(&map, &(struct share_ranges){ranges, 2, 2});
+    delivery_start(&d, &map);
+    share_map_free(&map);
     (void)delivery_acknowledge(&d, op->member, op->acks, op->n_acks);
     if (op->call != NULL) {
         (void)delivery_redrive(&d, op->call, extent.end);
@@ -110,7 +115,7 @@ static void decode_response(struct fuzz_in in)
     struct buffer again = {0};
     FUZZ_CHECK(share_response_decode(in.p, in.left, &op) || op.records == NULL);
     if (op.records != NULL) {
-        share_response_encode(&op, &again);
+        share_response_encode(&op, LEVEL_NEWEST, &again);
         check_equal(&again, in.p, in.left);
     }
     share_records_free(op.records);
@@ -122,6 +127,8 @@ static void parse_duration(struct fuzz_in in)
     char *text = memcpy(mem_zalloc(in.left + 1), in.p, in.left);
     int64_t ms;
     FUZZ_CHECK(!iso_duration_parse(text, &ms) || ms >= 0);
+    FUZZ_CHECK(delivery_time_parse(in.p, (int32_t)in.left) >=
+               DELIVERY_TIME_INVALID);
     mem_free(text);
 }
 
@@ -215,7 +222,7 @@ void fuzz_seeds(void)
         share_request_encode(&op, &b);
         sample(REQUEST, &b);
         buffer_append(&b, &(uint8_t){(uint8_t)op.kind}, 1);
-        share_response_encode(&op, &b);
+        share_response_encode(&op, LEVEL_NEWEST, &b);
         sample(RESPONSE, &b);
     }
     buffer_append(&b, bytes, sizeof bytes);

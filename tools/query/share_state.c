@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "base/kafka_error.h"
+#include "partition/share/share_limit.h"
 #include "schema/describe_share_state.h"
 #include "tools/client/request.h"
 
@@ -27,6 +28,30 @@ static json_t *number(int64_t n)
     return n < 0 ? json_null() : json_integer(n);
 }
 
+static json_t *limit_names(int64_t limits)
+{
+    json_t *names = json_array();
+    for (enum share_limit i = 0; i < SHARE_LIMITS; i++) {
+        if (share_limit_in(limits, i)) {
+            json_array_append_new(names, json_string(share_limit_text(i).name));
+        }
+    }
+    return names;
+}
+
+int64_t share_state_limits(const json_t *row)
+{
+    const json_t *names = json_object_get(row, "limits");
+    int64_t limits = 0;
+    for (size_t k = 0; k < json_array_size(names); k++) {
+        const char *name = json_string_value(json_array_get(names, k));
+        for (enum share_limit i = 0; i < SHARE_LIMITS; i++) {
+            limits |= strcmp(name, share_limit_text(i).name) == 0 ? 1 << i : 0;
+        }
+    }
+    return limits;
+}
+
 static json_t *partition_row(struct wire_str topic, const partition_state *p)
 {
     const struct {
@@ -45,6 +70,8 @@ static json_t *partition_row(struct wire_str topic, const partition_state *p)
         {"dead_letters", p->dead_letters},
         {"discarded", p->discarded},
         {"expired", p->expired},
+        {"invalid_times", p->invalid_times},
+        {"retention_needed_ms", p->retention_needed_ms},
     };
     json_t *row = json_pack(
         "{s:o, s:i, s:o, s:o}", "topic", output_bytes(topic.p, (size_t)topic.n),
@@ -54,6 +81,7 @@ static json_t *partition_row(struct wire_str topic, const partition_state *p)
         json_object_set_new(row, fields[i].key,
                             number(p->start_offset < 0 ? -1 : fields[i].value));
     }
+    json_object_set_new(row, "limits", limit_names(p->limits));
     return row;
 }
 

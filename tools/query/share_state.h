@@ -11,5 +11,7 @@
  * offset is set. NULL: *status is set, and the error was printed. */
 json_t *share_state_rows(const struct cli *cli, const char *group,
                          struct wire_str *topics, int n_topics, int *status);
+/* A row's limits, with a bit for each enum share_limit. */
+int64_t share_state_limits(const json_t *row);
 
 #endif

@@ -68,6 +68,9 @@ static void described(struct share_call *call)
         .expired = s->expired,
         .state = wire_str_of(lag_state_names[lag.state]),
         .why = wire_str_of(lag.why),
+        .invalid_times = s->invalid_times,
+        .limits = s->limits,
+        .retention_needed_ms = s->retention_needed_ms,
     };
     mem_free(q);
     d->n_pending--;

@@ -21,6 +21,9 @@ static const char *explain(enum kafka_error error)
         return "The group has too many unfinished records in this partition, "
                "or these dead letters are still being written. Retry later.";
     }
+    if (error == KAFKA_INCONSISTENT_TOPIC_ID) {
+        return "The records belong to another topic of the same name.";
+    }
     return NULL;
 }
 
@@ -47,6 +50,10 @@ static enum kafka_error prepare(struct request *rq,
     }
     if (error != KAFKA_NONE) {
         return error;
+    }
+    if (!uuid_is_zero(&in->topic_id) &&
+        !uuid_equal(&in->topic_id, &topic->id)) {
+        return KAFKA_INCONSISTENT_TOPIC_ID;
     }
     if (in->n_ranges > LIMIT_SHARE_STEP_RANGES) {
         return KAFKA_INVALID_REQUEST;

@@ -2,7 +2,6 @@
 
 import random
 import subprocess
-from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -75,7 +74,8 @@ def await_finished(client, workers, records):
     def totals():
         assert all(worker.poll() is None for worker in workers.running), "a consumer failed"
         state = client.request("describe_share_state", 0, group_id="workers", topics=["jobs"])
-        return sum(map(Counter, state["topics"][0]["partitions"]), Counter())
+        return {key: sum(p[key] for p in state["topics"][0]["partitions"])
+                for key in ("accepted", "dead_letters")}
     return comes_to(totals, lambda t: t["accepted"] + t["dead_letters"] >= records, seconds=600)
 
 

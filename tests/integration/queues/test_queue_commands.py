@@ -172,6 +172,23 @@ def test_redrive_reaches_one_group_once(cluster):
     assert q.consume(group="NAME-b") == []
 
 
+def test_redrive_ignores_the_letters_of_an_earlier_topic(brokers):
+    q = Queue(brokers, 3, settings=f"{DLQ}topic.name=dlq.NAME")
+    q.create_dead_letter_topic()
+    q.consume("-e --ack reject")
+    q.reaches(dead_letters=3)
+    q.call("topic delete NAME -y")
+    q.call("topic create NAME -p 1")
+    q.produce([{"value": str(i)} for i in range(10, 15)])
+    assert q.consume("-n 1 --ack reject") == [10]
+    q.consume("-n 4")
+    q.reaches(dead_letters=1, lag=0)
+    assert q.redrive(status=5) == (1, 0, 3)
+    assert q.consume() == [10]
+    q.refused("group redrive NAME --dry-run --from beginning", 5, "--ignore-topic-id")
+    assert q.redrive("-y --from beginning --ignore-topic-id") == (3, 1, 0)
+
+
 def test_redrive_reports_duplicate_malformed_and_deleted_records(brokers):
     q = Queue(brokers, 10)
     q.consume()

@@ -9,6 +9,7 @@
 #include "jepsen/support/random.h"
 #include "raft/limits.h"
 #include "tests/sim/whole/impl.h"
+#include "tests/sim/whole/queue/queue.h"
 
 static struct whole_broker *any_broker(struct world *w)
 {
@@ -443,10 +444,12 @@ static bool strike_with(struct world *w, enum fault_kind kind)
             }
             fail_disk(w, b);
             return true;
-        case FAULT_CLOCK:
-            sim_node_set_wall_offset_ms(
-                b->node, (int64_t)prng_between(&w->prng, 0, 7200000) - 3600000);
+        case FAULT_CLOCK: {
+            int64_t ms = (int64_t)prng_between(&w->prng, 0, 7200000) - 3600000;
+            sim_node_set_wall_offset_ms(b->node, ms);
+            queue_note_clock(w, ms);
             return true;
+        }
         case FAULT_STOP:
             return broker_stop_cleanly(b);
         case FAULT_RESHARD:

@@ -11,6 +11,7 @@
 #include "schema/init_producer_id.h"
 #include "schema/produce.h"
 #include "tests/sim/whole/impl.h"
+#include "tests/sim/whole/queue/queue.h"
 
 #define QUEUE_MAX 20
 /* Of the compacted topic, whose segments are small. */
@@ -337,8 +338,11 @@ static void add_record(struct producer *p, struct batch_builder *b,
                                             ? (uint64_t)w->plan.value_max
                                             : RECORD_VALUE_MIN + 60);
     record_value(id, value, len);
-    batch_builder_add(b, env_wall_ms(p->client.env), NULL, -1, value, len, NULL,
-                      0);
+    uint8_t due[8];
+    struct record_header header;
+    int n_headers = queue_time_header(&p->client, due, &header);
+    batch_builder_add(b, env_wall_ms(p->client.env), NULL, -1, value, len,
+                      &header, n_headers);
     mem_free(value);
 }
 

@@ -9,7 +9,7 @@
 #define TOPIC "dlq.g"
 #define REJECTED "The consumer rejected the record."
 
-/* Each as "key/value bytes", and the values of its headers. */
+/* Each as "key/value bytes", and the values of KIP-1191's headers. */
 static const char *letters[100];
 
 static const char *format(const struct batch_record *r)
@@ -19,6 +19,10 @@ static const char *format(const struct batch_record *r)
                      r->key != NULL ? (const char *)r->key : "", r->value_size);
     struct record_header h;
     for (const uint8_t *at = r->headers; batch_record_header(r, &at, &h);) {
+        if (wire_str_is((struct wire_str){(const char *)h.key, h.key_size},
+                        "__dlq.errors.topic.id")) {
+            continue;
+        }
         text = arena_printf(&world.arena, "%s %.*s", text, h.value_size,
                             (const char *)h.value);
     }
@@ -77,8 +81,8 @@ static struct redrive_share_group_response redrive(int64_t first, int64_t last,
                                                    bool dry_run)
 {
     struct redrive_share_group_request_range range = {first, last};
-    struct redrive_share_group_request q = {WIRE_STR("g"), WIRE_STR("t"), 0,
-                                            dry_run,       &range,        1};
+    struct redrive_share_group_request q = {
+        WIRE_STR("g"), WIRE_STR("t"), 0, dry_run, &range, 1, {{0}}};
     struct redrive_share_group_response a;
     world_ask(2, API_REDRIVE_SHARE_GROUP, 0, &q, &a);
     return a;

@@ -100,7 +100,7 @@ START_TEST(test_acquire__finishes_compacted_and_aborted_batches)
     ck_assert_str_eq(acquire(1, 20), "20-29:1 40-49:1");
     ck_assert_int_eq(grant.bytes, 2);
     commit();
-    ck_assert_int_eq(table.states->map.at[0].first, 20);
+    ck_assert_int_eq(table.states->map.start, 20);
 }
 END_TEST
 
@@ -144,8 +144,7 @@ START_TEST(test_acquire__a_poison_record_fails_alone)
     d.policy.count_limit = _i == 0 ? 3 : 5;
     while (acquire(1, 40)[0] != '\0') {
         const struct share_acquired *r = (const void *)grant.ranges.data;
-        if (d.map.at[share_ranges_find(&d.map, 17)].state !=
-                DELIVERY_ACQUIRED ||
+        if (share_map_find(&d.map, 17).state != DELIVERY_ACQUIRED ||
             r->first > 17) {
             ack(r->first, r->first + grant.n_records - 1, SHARE_ACK_ACCEPT);
         }
@@ -246,7 +245,7 @@ static int64_t start_after(enum share_entry_kind kind, int64_t epoch,
                            int64_t start)
 {
     apply_entry((struct share_entry){kind, GROUP, epoch, start, {0}});
-    return table.states->map.n > 0 ? table.states->map.at[0].first : -1;
+    return table.states->map.n > 0 ? table.states->map.start : -1;
 }
 
 START_TEST(test_table__epochs_fence_late_entries)

@@ -209,11 +209,15 @@ static bool same(const struct record *a, const struct record *b)
 }
 
 /* The map equals the model, with as few ranges as possible. */
-static void compare(const struct share_ranges *map, const struct record *model)
+static void compare(const struct share_map *map, const struct record *model)
 {
+    struct share_cursor c = {.map = map};
     uint32_t n = !same(&model[RECORDS - 1], &(struct record){0}); /* the tail */
     for (int i = 0; i < RECORDS; i++) {
-        const struct share_range *r = &map->at[share_ranges_find(map, i)];
+        const struct share_range *r = &c.range;
+        if (i == c.from) {
+            (void)share_cursor_next(&c);
+        }
         struct record got = {r->state, r->count, r->owner, r->until_ms};
         if (r->first > i ? !is_finished(&model[i]) : !same(&got, &model[i])) {
             ck_abort_msg("offset %d differs from the model", i);

@@ -212,7 +212,8 @@ START_TEST(test_state__reset_describe_and_delete)
 {
     struct share_member *m = member_new("a");
     struct wire_str topics[] = {WIRE_STR("missing"), WIRE_STR("t")};
-    struct describe_share_state_request q = {WIRE_STR("g"), topics, 2};
+    struct describe_share_state_request q = {
+        .group_id = WIRE_STR("g"), .topics = topics, .n_topics = 2};
     struct describe_share_state_response a;
     world_produce(0, 1, 10);
     member_fetch(m, 10);
@@ -393,7 +394,8 @@ START_TEST(test_acls__on_the_topic_and_on_the_group)
     struct redrive_share_group_request redrive = {.group_id = WIRE_STR("g"),
                                                   .topic = WIRE_STR("t")};
     struct redrive_share_group_response redriven;
-    struct describe_share_state_request q = {WIRE_STR("g"), &redrive.topic, 1};
+    struct describe_share_state_request q = {
+        .group_id = WIRE_STR("g"), .topics = &redrive.topic, .n_topics = 1};
     struct describe_share_state_response a;
     world_produce(0, 1, 10);
     member_fetch(m, 10);

@@ -19,8 +19,8 @@ START_TEST(test_gateway__locks_nothing_while_its_memory_is_used_up)
     struct broker *gateway = world.brokers[1].broker;
     struct share_member *members[WORLD_SESSIONS];
     unsigned served = 0;
-    world.value_bytes = 1000;
-    world_produce(0, 1, 100);
+    world.value_bytes = 100000;
+    world_produce(0, 3 * WORLD_SESSIONS, 1);
     for (unsigned i = 0; i < broker_n_shards(gateway); i++) {
         broker_shard(gateway, i)->clients->router->relayed_max = 100000;
     }
@@ -61,6 +61,7 @@ START_TEST(test_full_disk__pauses_delivery_but_takes_acknowledgements)
     ck_assert_str_eq(member_fetch(m, 5), "0-4:1");
     set_disk_capacity(1 << 20);
     ck_assert_str_eq(member_fetch(m, 5), "");
+    ck_assert_int_eq(world_stats().limits, 1 << SHARE_LIMIT_DISK);
     member_ack(m, 0, 4, SHARE_ACK_ACCEPT);
     set_disk_capacity(0);
     ck_assert_str_eq(member_fetch(member_new("b"), 5), "5-9:1");

@@ -2,7 +2,6 @@
  * moves and repair. No test has an idempotent producer, so the snapshot exists
  * only for the share group. */
 #include "partition/partition_impl.h"
-#include "schema/alter_partition_reassignments.h"
 #include "schema/alter_share_group_offsets.h"
 #include "schema/delete_topics.h"
 #include "schema/find_coordinator.h"
@@ -61,22 +60,6 @@ static void roll_segments(void)
     await_flush();
 }
 
-/* Leaves one replica, on this broker. */
-static void move_to(int broker)
-{
-    int32_t node = broker + 1;
-    struct alter_partition_reassignments_request_partition p = {0, &node, 1};
-    struct alter_partition_reassignments_request_topic t = {WIRE_STR("t"), &p,
-                                                            1};
-    struct alter_partition_reassignments_request q = {10000, true, &t, 1};
-    struct alter_partition_reassignments_response a;
-    WORLD_AWAIT(world.brokers[broker].ready);
-    world_ask(broker, API_ALTER_PARTITION_REASSIGNMENTS, 1, &q, &a);
-    ck_assert_int_eq(a.responses[0].partitions[0].error_code, KAFKA_NONE);
-    WORLD_AWAIT(world_replica((broker + 1) % 3, "t", 0) == NULL &&
-                world_replica((broker + 2) % 3, "t", 0) == NULL);
-}
-
 START_TEST(test_survival__failover)
 {
     make_state();
@@ -115,7 +98,7 @@ START_TEST(test_survival__an_isolated_leader_confirms_nothing)
     ck_assert_int_ne(world_leader("t", 0), 0);
     sim_net_heal_all(world.sim);
     world_run_ms(5000);
-    move_to(0); /* it must have forgotten the failed acknowledgement */
+    world_move_to(0); /* it must have forgotten the failed acknowledgement */
     expect_state();
 }
 END_TEST
@@ -182,8 +165,8 @@ START_TEST(test_survival__replica_move)
     }
     await_flush();
     lose_power();
-    move_to(1);
-    move_to(2);
+    world_move_to(1);
+    world_move_to(2);
     expect_state();
 }
 END_TEST
@@ -194,9 +177,9 @@ START_TEST(test_survival__replica_move_without_segments)
     world_delete_records(10);
     await_flush();
     lose_power();
-    move_to(1);
+    world_move_to(1);
     ck_assert_uint_eq(world_replica(1, "t", 0)->flush.state.slots, 0);
-    move_to(2);
+    world_move_to(2);
     lose_power();
     expect_totals();
     world_produce(0, 1, 2);
@@ -229,7 +212,7 @@ START_TEST(test_survival__repair)
     sim_disk_list(world.brokers[2].node, corrupt, suffixes[_i]);
     ck_assert_int_gt(n_corrupted, 0);
     world_restart(2);
-    move_to(2);
+    world_move_to(2);
     expect_state();
 }
 END_TEST
@@ -264,7 +247,7 @@ START_TEST(test_survival__deletion_of_the_offsets_topic)
     struct delete_topics_request q = {
         .topic_names = &name, .n_topic_names = 1, .timeout_ms = 10000};
     struct delete_topics_response a;
-    move_to(_i);
+    world_move_to(_i);
     for (int i = 0; i < 5; i++) {
         resets_to(1);
     }

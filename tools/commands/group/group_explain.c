@@ -29,7 +29,7 @@ const char group_explain_more[] =
     "consumers\n"
     "  gone     no member owns the partition\n"
     "In a share group, stuck means that old records are available and none is\n"
-    "in flight. It has two more states:\n"
+    "in flight, or that a limit holds them back. It has two more states:\n"
     "  delayed    no record is available, and some are in a backoff or delay\n"
     "  archiving  dead letters are waiting to be written\n";
 

@@ -36,6 +36,21 @@ static int64_t decimal(struct wire_str text)
     return n;
 }
 
+/* False if it is malformed. Earlier releases wrote none. */
+static bool read_topic_id(struct redrive_batch *b, const rd_kafka_message_t *m,
+                          struct uuid *id)
+{
+    struct wire_str value = header(m, "__dlq.errors.topic.id");
+    char text[UUID_TEXT_SIZE + 1];
+    *id = (struct uuid){0};
+    if (cli_has(b->cli, "ignore-topic-id")) {
+        return true;
+    }
+    b->n_without_id += value.n == 0;
+    snprintf(text, sizeof text, "%.*s", (int)value.n, value.p);
+    return value.n == 0 || uuid_parse(text, id);
+}
+
 void redrive_batch_add(struct redrive_batch *b, const rd_kafka_message_t *m)
 {
     static const char legal[] =
@@ -51,7 +66,8 @@ void redrive_batch_add(struct redrive_batch *b, const rd_kafka_message_t *m)
     r->offset = decimal(header(m, "__dlq.errors.offset"));
     if (group.n > 0 && topic.n > 0 &&
         strspn(r->topic, legal) == (size_t)topic.n && r->partition >= 0 &&
-        r->partition <= INT32_MAX && r->offset >= 0) {
+        r->partition <= INT32_MAX && r->offset >= 0 &&
+        read_topic_id(b, m, &r->topic_id)) {
         b->n++;
     } else {
         b->n_malformed++;
@@ -63,6 +79,9 @@ static int compare_partitions(const struct redrive_record *x,
                               const struct redrive_record *y)
 {
     int order = strcmp(x->topic, y->topic);
+    if (order == 0) {
+        order = memcmp(&x->topic_id, &y->topic_id, sizeof x->topic_id);
+    }
     return order != 0
                ? order
                : (x->partition > y->partition) - (x->partition < y->partition);
@@ -86,6 +105,7 @@ static void increase(json_t *row, const char *key, int64_t by)
 static bool has_no_state(int16_t error)
 {
     return error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+           error == KAFKA_INCONSISTENT_TOPIC_ID ||
            error == KAFKA_GROUP_ID_NOT_FOUND;
 }
 
@@ -110,6 +130,7 @@ static void count(struct redrive_batch *b, const struct redrive_record *records,
     increase(row, "skipped", n - gone - out->redriven);
     increase(row, "gone", gone);
     b->n_gone += gone;
+    b->n_other_topic += out->error_code == KAFKA_INCONSISTENT_TOPIC_ID ? n : 0;
 }
 
 /* `out` keeps only its numbers. */
@@ -149,6 +170,7 @@ static int send_partition(struct redrive_batch *b,
     struct redrive_share_group_request in = {
         .group_id = wire_str_of(cli_argument(b->cli, 0)),
         .topic = wire_str_of(records->topic),
+        .topic_id = records->topic_id,
         .partition_index = (int32_t)records->partition,
         .dry_run = cli_has(b->cli, "dry-run"),
         .ranges = ranges};

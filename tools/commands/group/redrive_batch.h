@@ -3,6 +3,7 @@
 #ifndef TOOLS_COMMANDS_GROUP_REDRIVE_BATCH_H
 #define TOOLS_COMMANDS_GROUP_REDRIVE_BATCH_H
 
+#include "base/types.h"
 #include "partition/limits.h"
 #include "tools/client/client.h"
 
@@ -12,12 +13,15 @@ struct redrive_batch {
     const struct cli *cli;
     struct redrive_record {
         char topic[256];
+        struct uuid topic_id; /* zero: not checked */
         int64_t partition, offset;
     } records[REDRIVE_BATCH_MAX];
     int n;
     /* Over all batches. */
     json_t *rows; /* an object with a row for each source partition */
     int64_t n_malformed, n_gone;
+    int64_t n_other_topic; /* gone, because the topic has another id */
+    int64_t n_without_id;
 };
 /* The batch must not be full. Letters of other groups are ignored. */
 void redrive_batch_add(struct redrive_batch *b, const rd_kafka_message_t *m);

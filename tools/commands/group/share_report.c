@@ -26,7 +26,8 @@ static struct lag lag_of(const json_t *row, int64_t stuck_ms,
                                       .lag = field(row, "lag"),
                                       .in_flight = field(row, "in_flight"),
                                       .waiting = field(row, "waiting"),
-                                      .archiving = field(row, "archiving")};
+                                      .archiving = field(row, "archiving"),
+                                      .limits = share_state_limits(row)};
     return lag_of_share(&stats, 1000 * optional(row, "seconds"),
                         field(row, "members") > 0, stuck_ms, text);
 }
@@ -75,6 +76,22 @@ bool share_report_add(const struct cli *cli, json_t *group, int *status)
 }
 
 /* ---- describe ------------------------------------------------------------ */
+static void print_limits(const json_t *row)
+{
+    for (enum share_limit i = 0; i < SHARE_LIMITS; i++) {
+        if (!share_limit_in(share_state_limits(row), i)) {
+            continue;
+        }
+        cli_print(stdout, "Limit in %s/%lld: %s",
+                  json_string_value(json_object_get(row, "topic")),
+                  field(row, "partition"), share_limit_text(i).advice);
+        if (i == SHARE_LIMIT_RETENTION_MS) {
+            printf(" above %lld", field(row, "retention_needed_ms"));
+        }
+        putchar('\n');
+    }
+}
+
 static void print_summary(const struct cli *cli, const json_t *group)
 {
     cli_print(stdout, "%s: %s, share group, coordinator %lld, ",
@@ -89,6 +106,14 @@ static void print_summary(const struct cli *cli, const json_t *group)
     if (total(group, "expired") > 0) {
         printf("Unfinished records deleted by retention: %lld\n",
                total(group, "expired"));
+    }
+    if (total(group, "invalid_times") > 0) {
+        printf("Records delivered despite an invalid delivery time: %lld\n",
+               total(group, "invalid_times"));
+    }
+    const json_t *rows = json_object_get(group, "offsets");
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        print_limits(json_array_get(rows, i));
     }
 }
 

@@ -102,6 +102,9 @@ static void created(void *arg, const struct answer *a)
         {WIRE_STR("share.auto.offset.reset"), 0, WIRE_STR("earliest")},
         {WIRE_STR("share.retry.backoff.ms"), 0, wire_str_of(backoff)},
         {WIRE_STR("share.delivery.delay.ms"), 0, wire_str_of(delay)},
+        {WIRE_STR("share.delivery.time.header"), 0,
+         wire_str_of(o->client.world->queue->schedules ? QUEUE_TIME_HEADER
+                                                       : "")},
         {DLQ_KEY("topic.name"), 0, WIRE_STR(QUEUE_LETTERS)},
         {DLQ_KEY("copy.record.enable"), 0, WIRE_STR("true")},
     };

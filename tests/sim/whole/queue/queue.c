@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/mem.h"
 #include "broker/shard/shard.h"
 #include "jepsen/support/random.h"
@@ -24,6 +25,7 @@ void queue_plan(struct world *w)
     q->lock_ms = (int)prng_between(&rng, 1000, 4000);
     q->backoff_ms = prng_chance(&rng, 1, 3) ? 100 : 0;
     q->delay_ms = prng_chance(&rng, 1, 4) ? 500 : 0;
+    q->schedules = w->options.seed % 2 == 1;
     snprintf(w->plan.properties + n, sizeof w->plan.properties - n,
              "group.share.min.record.lock.duration.ms=1000\n"
              "group.share.record.lock.duration.ms=%d\n"
@@ -34,6 +36,27 @@ void queue_plan(struct world *w)
              "group.share.min.session.timeout.ms=5000\n"
              "group.share.session.timeout.ms=5000\n",
              q->lock_ms, q->count_limit, prng_chance(&rng, 1, 2) ? 100 : 2000);
+}
+
+int queue_time_header(struct client *producer, uint8_t value[8],
+                      struct record_header *out)
+{
+    const struct queue *q = producer->world->queue;
+    if (q == NULL || !q->schedules || prng_chance(&producer->prng, 1, 4)) {
+        return 0;
+    }
+    put_i64(value, env_wall_ms(producer->env) +
+                       (int64_t)prng_below(&producer->prng, 15000));
+    *out = (struct record_header){(const uint8_t *)QUEUE_TIME_HEADER,
+                                  sizeof QUEUE_TIME_HEADER - 1, value, 8};
+    return 1;
+}
+
+void queue_note_clock(struct world *w, int64_t offset_ms)
+{
+    if (w->queue != NULL) {
+        w->queue->clock_lead_ms = share_max(w->queue->clock_lead_ms, offset_ms);
+    }
 }
 
 int queue_actors(const struct world *w)
@@ -185,7 +208,7 @@ static bool is_drained(const struct world *w, int part, bool print)
     bool drained = true;
     for (int i = states_of(w, part, states); i-- > 0;) {
         struct share_range head = {.first = -1};
-        head = states[i] != NULL ? states[i]->map.at[0] : head;
+        head = states[i] != NULL ? share_map_find(&states[i]->map, 0) : head;
         drained &= head.first == end;
         if (print && head.first != end) {
             fprintf(stderr, "queue t%d-%d: offset %lld of %lld has state %d\n",

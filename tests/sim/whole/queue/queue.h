@@ -15,6 +15,10 @@ void queue_plan(struct world *w);
 /* Creates the dead-letter topic and configures the group, until queue_ready. */
 void queue_prepare(struct world *w);
 bool queue_ready(void *world);
+/* Gives some records a delivery time. Returns the number of headers, 0 or 1. */
+int queue_time_header(struct client *producer, uint8_t value[8],
+                      struct record_header *out);
+void queue_note_clock(struct world *w, int64_t offset_ms);
 void queue_add_workers(struct world *w);
 int queue_actors(const struct world *w);
 struct sim_node *queue_node(const struct world *w, int n);
@@ -28,10 +32,13 @@ void queue_free(struct world *w);
 /* ---- within this folder -------------------------------------------------- */
 #define QUEUE_GROUP "workers"
 #define QUEUE_LETTERS "dlq.workers"
+#define QUEUE_TIME_HEADER "at"
 #define QUEUE_WORKERS_MAX 4
 
 struct queue {
     int n_workers, count_limit, lock_ms, backoff_ms, delay_ms;
+    bool schedules;
+    int64_t clock_lead_ms; /* the most that a broker's clock has been ahead */
     struct client *workers[QUEUE_WORKERS_MAX];
     struct queue_owner { /* prepares the group, then reads its dead letters */
         struct client client;

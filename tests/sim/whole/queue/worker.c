@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "jepsen/support/random.h"
 #include "partition/share/delivery.h"
 #include "schema/find_coordinator.h"
@@ -250,6 +251,17 @@ struct coverage {
     int part, n_found;
 };
 
+static void check_due(const struct client *c, const struct batch_record *record)
+{
+    const uint8_t *at = record->headers;
+    struct record_header h;
+    if (batch_record_header(record, &at, &h) &&
+        get_i64(h.value) >
+            env_wall_ms(c->env) + c->world->queue->clock_lead_ms) {
+        sim_fail(c->world->sim, "%s got a record before it was due", c->name);
+    }
+}
+
 static void match_record(void *arg, int64_t offset,
                          const struct batch_record *record)
 {
@@ -258,6 +270,7 @@ static void match_record(void *arg, int64_t offset,
     if (c->n_found < p->n_held && p->held[c->n_found].offset == offset) {
         queue_check_record(c->session->worker->client.world, c->part, offset,
                            record);
+        check_due(&c->session->worker->client, record);
         c->n_found++;
     }
 }

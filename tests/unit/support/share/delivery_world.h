@@ -31,9 +31,12 @@ static inline void apply_entry(struct share_entry entry)
 
 static inline void commit(void)
 {
-    apply_entry(
-        (struct share_entry){SHARE_ENTRY_UPDATE, GROUP, 1, 0, d.journal});
-    share_ranges_free(&d.journal);
+    while (d.journal.n > 0) {
+        struct share_entry e = {SHARE_ENTRY_UPDATE, GROUP, 1, 0, d.journal};
+        e.changes.n = (uint32_t)share_min(e.changes.n, LIMIT_SHARE_CHANGES);
+        apply_entry(e);
+        share_ranges_drop(&d.journal, e.changes.n);
+    }
 }
 
 /* The new leader has loaded a snapshot. The journal is lost. */
@@ -58,7 +61,7 @@ static inline void grant_clear(void)
 static inline void acquire_as(uint64_t member, struct share_demand demand)
 {
     grant_clear();
-    while (grant.n_records == 0 && delivery_next(&d) < extent.end &&
+    while (grant.n_records == 0 && delivery_next(&d, 0) < extent.end &&
            delivery_acquire(&d, member, &demand, &extent, &grant)) {
     }
 }

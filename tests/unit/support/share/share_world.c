@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/share/share_calls.h"
+#include "schema/alter_partition_reassignments.h"
 #include "schema/create_topics.h"
 #include "schema/delete_records.h"
 #include "schema/incremental_alter_configs.h"
@@ -81,12 +82,18 @@ void world_restart(int broker)
 
 void world_begin(void)
 {
+    world_begin_at(NULL);
+}
+
+void world_begin_at(const struct levels *levels)
+{
     world = (struct share_world){
         .sim = sim_new(1), .value_bytes = 10, .producer_id = -1};
     sim_set_verbose(world.sim, getenv("SIM_VERBOSE") != NULL);
     arena_init(&world.arena, 0);
     for (int i = 0; i < WORLD_BROKERS; i++) {
         world.brokers[i].n_shards = SHARDS;
+        world.brokers[i].levels = levels;
         world.brokers[i].properties = arena_printf(
             &world.arena,
             "node.id=%d\npeer.listener=b%d:9093\ngateway.listeners=GATE\n"
@@ -211,19 +218,39 @@ static struct wire_records make_batch(int n_records)
     return (struct wire_records){.p = bytes, .n = (int32_t)size};
 }
 
+void world_append(int32_t partition, struct wire_records batch)
+{
+    struct produce_request_partition p = {partition, batch};
+    struct produce_request_topic t = {WIRE_STR("t"), topic_id, &p, 1};
+    struct produce_request q = {
+        world.producer_id >= 0 ? WIRE_STR("x") : WIRE_NULL_STR, -1, 10000, &t,
+        1};
+    struct produce_response a;
+    world_ask(world_leader("t", partition), API_PRODUCE, 12, &q, &a);
+    ck_assert_int_eq(a.responses[0].partition_responses[0].error_code,
+                     KAFKA_NONE);
+}
+
 void world_produce(int32_t partition, int n_batches, int n_records)
 {
     for (int i = 0; i < n_batches; i++) {
-        struct produce_request_partition p = {partition, make_batch(n_records)};
-        struct produce_request_topic t = {WIRE_STR("t"), topic_id, &p, 1};
-        struct produce_request q = {
-            world.producer_id >= 0 ? WIRE_STR("x") : WIRE_NULL_STR, -1, 10000,
-            &t, 1};
-        struct produce_response a;
-        world_ask(world_leader("t", partition), API_PRODUCE, 12, &q, &a);
-        ck_assert_int_eq(a.responses[0].partition_responses[0].error_code,
-                         KAFKA_NONE);
+        world_append(partition, make_batch(n_records));
     }
+}
+
+void world_move_to(int broker)
+{
+    int32_t node = broker + 1;
+    struct alter_partition_reassignments_request_partition p = {0, &node, 1};
+    struct alter_partition_reassignments_request_topic t = {WIRE_STR("t"), &p,
+                                                            1};
+    struct alter_partition_reassignments_request q = {10000, true, &t, 1};
+    struct alter_partition_reassignments_response a;
+    WORLD_AWAIT(world.brokers[broker].ready);
+    world_ask(broker, API_ALTER_PARTITION_REASSIGNMENTS, 1, &q, &a);
+    ck_assert_int_eq(a.responses[0].partitions[0].error_code, KAFKA_NONE);
+    WORLD_AWAIT(world_replica((broker + 1) % 3, "t", 0) == NULL &&
+                world_replica((broker + 2) % 3, "t", 0) == NULL);
 }
 
 void world_delete_records(int64_t before)

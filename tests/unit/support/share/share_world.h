@@ -30,6 +30,7 @@ extern struct share_world {
 
 /* Group "g" starts at offset 0 of t-0. Broker 0 leads all partitions. */
 void world_begin(void);
+void world_begin_at(const struct levels *levels);
 /* Stops and frees the brokers, which asserts that no read buffer is left. */
 void world_end(void);
 void world_run_ms(uint64_t ms);
@@ -53,6 +54,9 @@ enum kafka_error world_try_set(bool of_group, const char *name, const char *key,
 void world_set_group(const char *key, const char *value);
 void world_set_topic(const char *topic, const char *key, const char *value);
 void world_produce(int32_t partition, int n_batches, int n_records);
+void world_append(int32_t partition, struct wire_records batch);
+/* Leaves one replica, on this broker. */
+void world_move_to(int broker);
 void world_delete_records(int64_t before);
 /* Sent by a broker that does not lead the partition. */
 enum kafka_error world_call(enum share_call_kind kind, const char *group,

@@ -1,0 +1,14 @@
+/* Parses the value of a record's delivery time header. Pure. */
+#ifndef PARTITION_SHARE_DELIVERY_TIME_H
+#define PARTITION_SHARE_DELIVERY_TIME_H
+
+#include <stdint.h>
+
+#define DELIVERY_TIME_NONE 0 /* a null or empty value, or the number 0 */
+#define DELIVERY_TIME_INVALID (-1)
+
+/* Milliseconds since 1970, rounded up, or one of the two values above.
+ * docs/queues.md lists the forms. */
+int64_t delivery_time_parse(const uint8_t *value, int32_t size);
+
+#endif

@@ -1,0 +1,306 @@
+/* Reads the log for the acquisitions of one share-partition.
+ *
+ * Due records and retries are scattered over the log, and each may need a read
+ * of its own. An acquisition therefore extracts its records from one window
+ * after another, for a short time. If records become due faster than they are
+ * read, the lowest offsets would starve the others. So in a group with a time
+ * header, every second acquisition continues a sweep over all offsets. */
+#include <utlist.h>
+
+#include "base/mem.h"
+#include "partition/limits.h"
+#include "partition/partition_impl.h"
+#include "partition/share/share_extract.h"
+#include "partition/share/share_queue.h"
+
+#define LARGE_READ_BYTES (1 << 20)
+/* Small enough to use the page cache, and to leave the read-ahead alone. */
+#define SMALL_READ_BYTES (192 << 10)
+#define WINDOW_KEEP_MS 1000
+/* Reads and acquisitions of one queue in one turn. */
+#define TURN_STEPS 32
+/* An acquisition that has records starts no further read beyond these. */
+#define GATHER_MS 50
+#define GATHER_BYTES (128 << 10)
+/* Gives the members' own reads the chance to make a scan unnecessary. */
+#define SCAN_PAUSE_MS 200
+/* The scan waits for the members once it has passed this many available
+ * records, so that the state of an unused group stops growing. */
+#define SCAN_LEAD_RECORDS 100000
+
+/* Deleted records are dropped in steps, and are not delivered meanwhile. */
+static int64_t next_from(const struct share_queue *q, int64_t from)
+{
+    return delivery_next(&q->delivery,
+                         share_max(from, q->partition->log_start.v));
+}
+
+bool share_has_records(const struct share_queue *q)
+{
+    return next_from(q, 0) < share_queue_end(q);
+}
+
+/* ---- extracting ---------------------------------------------------------- */
+static void extract(struct env_work *work)
+{
+    struct share_op *op = work->arg;
+    share_extract(&op->records->grant, &op->records->extracted);
+}
+
+/* The queue may be gone, so the operation is submitted again for more. */
+static void extracted(struct env_work *work)
+{
+    struct share_op *op = work->arg;
+    struct share_records *r = op->records;
+    struct partition *p = r->partition;
+    if (r->has_more && r->grant.bytes < GATHER_BYTES &&
+        !partition_is_closed(p) &&
+        (int64_t)env_now_ms(p->env) < r->gather_until_ms) {
+        share_window_drop(&r->window);
+        partition_share(p, op);
+    } else {
+        op->cb(op);
+    }
+    partition_unref(p);
+}
+
+static void start_extraction(struct share_queue *q, struct share_op *op)
+{
+    op->drained = !share_has_records(q);
+    op->records->partition = q->partition;
+    DL_DELETE(q->acquiring, op);
+    partition_ref(q->partition);
+    partition_work(q->partition->env, &op->records->work, extract, extracted,
+                   op);
+}
+
+/* ---- acquiring ----------------------------------------------------------- */
+static void finish_acquire(struct share_queue *q, enum kafka_error error)
+{
+    q->acquiring->drained = !share_has_records(q);
+    share_complete(q->partition, &q->acquiring, q->acquiring, error);
+}
+
+/* With many busy partitions, large windows would be dropped half used. */
+static int32_t backlog_read_bytes(const struct partition_shard *shard)
+{
+    return fetch_read_bytes(&shard->fetch) < shard->options.read_bytes_max / 4
+               ? LARGE_READ_BYTES
+               : SMALL_READ_BYTES;
+}
+
+static void start_read(struct share_queue *q, int64_t offset)
+{
+    const struct delivery *d = &q->delivery;
+    bool in_tail = offset >= d->map.tail;
+    q->reading = &q->windows[in_tail ? WINDOW_BACKLOG : WINDOW_REDELIVERY];
+    share_window_drop(q->reading);
+    *q->reading = share_window_read(
+        q->partition, offset,
+        in_tail ? backlog_read_bytes(q->partition->shard) : SMALL_READ_BYTES,
+        &d->policy);
+}
+
+/* False if acquisitions must wait. */
+static bool finish_read(struct share_queue *q)
+{
+    const struct share_window *w = *q->reading;
+    if (!w->ready) {
+        return false;
+    }
+    q->reading = NULL;
+    if (w->error == KAFKA_KAFKA_STORAGE_ERROR) {
+        share_complete_all(q->partition, &q->acquiring, w->error);
+    } else if (w->extent.n_batches == 0) {
+        share_queue_wake_at(q, q->delivery.now_ms + SHARE_RETRY_MS);
+        return false;
+    }
+    return true;
+}
+
+/* The first acquisition has got records from the window. */
+static void take_grant(struct share_queue *q, struct share_window *w,
+                       const struct share_grant *g, bool from_tail)
+{
+    const struct delivery *d = &q->delivery;
+    struct share_op *op = q->acquiring;
+    if (op->records == NULL) {
+        op->records = mem_zalloc(sizeof *op->records);
+        op->records->gather_until_ms =
+            op->deadline_ms - SHARE_WAIT_MS + GATHER_MS;
+        op->records->sweeps = q->sweeps;
+        q->sweeps = !q->sweeps && d->policy.time_header[0] != '\0';
+    }
+    struct share_records *r = op->records;
+    r->grant = *g;
+    r->window = share_window_ref(w);
+    r->has_more = g->n_records < op->demand.max_records && !g->has_suspects &&
+                  next_from(q, g->from) < d->map.tail;
+    if (r->sweeps) {
+        q->sweep_offset = from_tail ? 0 : g->from;
+    }
+    if (r->has_more || g->n_records < g->n_offsets) {
+        start_extraction(q, op);
+    } else {
+        finish_acquire(q, KAFKA_NONE);
+    }
+}
+
+static void acquire_from(struct share_queue *q, struct share_window *w,
+                         int64_t offset)
+{
+    struct share_op *op = q->acquiring;
+    struct share_grant grant =
+        op->records != NULL ? op->records->grant : (struct share_grant){0};
+    int32_t before = grant.n_records;
+    bool from_tail = offset >= q->delivery.map.tail;
+    grant.from = offset;
+    bool changed = delivery_acquire(&q->delivery, op->member, &op->demand,
+                                    &w->extent, &grant);
+    if (grant.n_records > before) {
+        take_grant(q, w, &grant, from_tail);
+    } else if (!changed || before > 0) {
+        finish_acquire(q, KAFKA_NONE);
+    }
+}
+
+static bool declines(const struct share_queue *q, struct share_op *op,
+                     int64_t offset)
+{
+    if (op->min_bytes <= 1 || op->records != NULL) {
+        return false;
+    }
+    int64_t bytes = partition_available(
+        q->partition, (kafka_offset){offset},
+        (int8_t)q->delivery.policy.read_committed, op->min_bytes);
+    op->declined_bytes = bytes < op->min_bytes ? (int32_t)bytes : 0;
+    return bytes < op->min_bytes;
+}
+
+static void acquire_step(struct share_queue *q, int64_t offset)
+{
+    for (int i = 0; i < WINDOW_COUNT; i++) {
+        if (share_window_serves(q->windows[i], offset, &q->delivery.policy)) {
+            acquire_from(q, q->windows[i], offset);
+            return;
+        }
+    }
+    start_read(q, offset);
+}
+
+static int64_t next_offset(const struct share_queue *q)
+{
+    const struct share_records *r = q->acquiring->records;
+    if (r != NULL) {
+        int64_t next = next_from(q, r->grant.from);
+        return next < q->delivery.map.tail ? next : SHARE_NEVER;
+    }
+    int64_t next =
+        q->sweeps
+            ? next_from(q, share_min(q->sweep_offset, q->delivery.map.tail))
+            : SHARE_NEVER;
+    return next < share_queue_end(q) ? next : next_from(q, 0);
+}
+
+static void serve_acquires(struct share_queue *q)
+{
+    int steps = 0;
+    while ((q->reading == NULL || finish_read(q)) && q->acquiring != NULL) {
+        int64_t next = next_offset(q);
+        if (next >= share_queue_end(q) || declines(q, q->acquiring, next)) {
+            finish_acquire(q, KAFKA_NONE);
+        } else if (steps++ < TURN_STEPS) {
+            acquire_step(q, next);
+        } else {
+            share_queue_wake_at(q, 0);
+            return;
+        }
+    }
+}
+
+/* A window is kept briefly, while it has unfinished records and other fetches
+ * do not need its memory. */
+static void trim_windows(struct share_queue *q)
+{
+    const struct delivery *d = &q->delivery;
+    for (int i = 0; i < WINDOW_COUNT; i++) {
+        const struct share_window *w = q->windows[i];
+        if (w == NULL || q->reading == &q->windows[i]) {
+            continue;
+        }
+        if (d->now_ms >= w->ready_ms + WINDOW_KEEP_MS ||
+            d->map.start >= w->extent.end ||
+            !fetch_has_spare_memory(q->partition->shard)) {
+            share_window_drop(&q->windows[i]);
+        } else {
+            share_queue_wake_at(q, w->ready_ms + WINDOW_KEEP_MS);
+        }
+    }
+}
+
+/* ---- scanning ------------------------------------------------------------ */
+/* A group's delay holds the tail back without ranges. A link resets the state
+ * of a mirror again and again. A full disk must get no more entries. */
+static bool may_scan(const struct share_queue *q)
+{
+    const struct delivery *d = &q->delivery;
+    const struct partition *p = q->partition;
+    const struct partition_shard_options *o = &p->shard->options;
+    int64_t unread =
+        SHARE_TAIL_LAST - share_max(q->scan.offset, d->map.tail) + 1;
+    return d->large && d->summary.available - unread < SCAN_LEAD_RECORDS &&
+           d->policy.time_header[0] != '\0' && d->policy.delay_ms == 0 &&
+           !delivery_is_full(d) && !d->crowded &&
+           d->journal.n < LIMIT_SHARE_CHANGES &&
+           mirror_check_write(p) == KAFKA_NONE &&
+           (o->refuses == NULL ||
+            o->refuses(o->refuses_arg, &p->id, 1) == NULL);
+}
+
+static void finish_scan(struct share_queue *q)
+{
+    struct share_scan *s = &q->scan;
+    const struct share_extent *x = &s->window->extent;
+    bool usable = may_scan(q) &&
+                  share_window_serves(s->window, x->from, &q->delivery.policy);
+    /* Members that keep up would make every read a duplicate. */
+    bool overtaken = q->delivery.map.tail > x->from;
+    if (usable) {
+        delivery_schedule(&q->delivery, x);
+        s->offset = x->end;
+    }
+    if (!usable || overtaken || s->offset >= share_queue_end(q)) {
+        s->next_ms = q->delivery.now_ms + SCAN_PAUSE_MS;
+    }
+    share_window_drop(&s->window);
+}
+
+/* Finds the scheduled records that no member has reached, so that a later fetch
+ * need not read past them, and so that statistics and warnings include them. */
+static void scan(struct share_queue *q)
+{
+    struct share_scan *s = &q->scan;
+    const struct delivery *d = &q->delivery;
+    if (s->window != NULL && s->window->ready) {
+        finish_scan(q);
+    }
+    s->offset = share_max(s->offset, d->map.tail);
+    if (s->window != NULL || s->offset >= share_queue_end(q) || !may_scan(q)) {
+        return;
+    }
+    if (d->now_ms >= s->next_ms) {
+        s->window = share_window_read(q->partition, s->offset,
+                                      backlog_read_bytes(q->partition->shard),
+                                      &d->policy);
+    }
+    if (s->window == NULL || s->window->ready) {
+        share_queue_wake_at(q, s->next_ms);
+    }
+}
+
+void share_serve(struct share_queue *q)
+{
+    serve_acquires(q);
+    trim_windows(q);
+    scan(q);
+}
