@@ -58,6 +58,8 @@ static void add_queue(struct queues *q)
                                           .in_flight = 1,
                                           .waiting = 2,
                                           .archiving = 3,
+                                          .invalid_times = 1,
+                                          .limits = (1 << SHARE_LIMITS) - 1,
                                           .accepted = 4,
                                           .redeliveries = 5,
                                           .dead_letters = 6,

@@ -338,6 +338,27 @@ START_TEST(test_delay__of_the_group_and_of_a_record)
 }
 END_TEST
 
+START_TEST(test_delay__of_aborted_and_open_transactions)
+{
+    world_set_group("share.isolation.level", "read_committed");
+    world_set_group("share.delivery.time.header", "at");
+    WORLD_AWAIT(init_producer());
+    world.deliver_at = env_wall_ms(sim_env(world.brokers[0].node, 0)) + 8000;
+    for (int i = 0; i < 2; i++) {
+        world_produce(0, 1, 4);
+        end_transaction(i == 1);
+    }
+    world_produce(0, 1, 4);
+    struct share_member *m = member_new("a");
+    ck_assert_str_eq(member_fetch(m, 100), "6-8:1");
+    ck_assert_int_eq(world_stats().waiting, 1);
+    world_run_ms(8000);
+    ck_assert_str_eq(member_fetch(m, 100), "5-5:1");
+    end_transaction(true);
+    ck_assert_str_eq(member_fetch(m, 100), "10-13:1");
+}
+END_TEST
+
 START_TEST(test_gateway__forwards_and_hides_a_failover)
 {
     struct share_member *a = member_at("a", "b1:9094"),
@@ -438,6 +459,7 @@ int main(void)
     tcase_add_loop_test(c, test_fetch__read_committed, 0, 2);
     tcase_add_test(c, test_fetch__over_the_quota_is_delivered_and_throttled);
     tcase_add_test(c, test_delay__of_the_group_and_of_a_record);
+    tcase_add_test(c, test_delay__of_aborted_and_open_transactions);
     tcase_add_test(c, test_gateway__forwards_and_hides_a_failover);
     tcase_add_test(c, test_gateway__releases_its_clients_records_when_it_stops);
     tcase_add_loop_test(c, test_acls__on_the_topic_and_on_the_group, 0, 2);
