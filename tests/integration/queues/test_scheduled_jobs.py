@@ -110,6 +110,21 @@ def test_time_formats_and_warnings(start_cluster, port):
     explained(cluster, limits=[])
 
 
+@pytest.mark.slow
+def test_pending_jobs_keep_their_times_after_a_restore(start_cluster, build, port, tmp_path):
+    cluster = start_cluster(1)
+    create_queue(cluster)
+    due = now_ms() + DAY_MS
+    produce(cluster, range(due, due + 30_000), "later")
+    produce(cluster, [0], "now")
+    explained(cluster, waiting=30_000)
+    cluster.call(f"backup create {tmp_path}/backup")
+    with Members(build, 1, port + 20) as restored:
+        restored.call(f"backup restore {tmp_path}/backup")
+        assert consume(restored, 1) == ["now"]
+        explained(restored, waiting=30_000, lag=30_000)
+
+
 def test_range_errors_state_the_range(start_cluster):
     cluster = start_cluster(1)
     cluster.call(f"config set --group w share.delivery.delay.ms={30 * DAY_MS}")
