@@ -427,6 +427,9 @@ kafka_offset partition_high_watermark(const struct partition *p)
 
 kafka_offset partition_last_stable(const struct partition *p)
 {
+    if (flush_is_unusable(&p->flush)) { /* its open transactions are unknown */
+        return p->log_start;
+    }
     kafka_offset open = producers_first_open(p->producers);
     return open.v < 0                ? p->high_watermark
            : open.v < p->log_start.v ? p->log_start

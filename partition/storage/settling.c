@@ -362,8 +362,8 @@ static enum err load(struct partition *p)
         leftovers_keep(p);
         p->flush.salvage = SALVAGE_EXACT;
     }
-    p->flush.state.stable = partition_last_stable(p);
     p->flush.unusable = status != ERR_OK;
+    p->flush.state.stable = partition_last_stable(p);
     return status;
 }
 
