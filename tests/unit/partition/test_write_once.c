@@ -435,8 +435,11 @@ static void check_loss_is_known(const struct last_round *r)
 START_TEST(test_last_round__a_lost_segment_is_corruption)
 {
     struct last_round r = write_last_round(10000);
-    sim_node_call(r.node->sim_node, 0, _i == 0 ? delete_segment : cut_segment,
-                  &r);
+    if (_i >= 2) {
+        sim_node_call(r.node->sim_node, 0, delete_receipts, r.node);
+    }
+    sim_node_call(r.node->sim_node, 0,
+                  _i % 2 == 0 ? delete_segment : cut_segment, &r);
     crash(r.node, SIM_KILL);
     check_loss_is_known(&r);
 }
@@ -448,6 +451,24 @@ START_TEST(test_last_round__with_a_receipt_is_never_torn)
     crash(r.node, SIM_DROP_ALL);
     ck_assert(sim_disk_flip(r.node->sim_node, r.path, r.position + 5000, 1));
     check_loss_is_known(&r);
+}
+END_TEST
+
+/* A batch's last block may be written again if its successor is truncated. */
+START_TEST(test_last_round__of_large_batches_is_durable)
+{
+    struct last_round r = write_last_round(140000);
+    uint64_t before = r.node->p->end_bytes;
+    stall(r.node, 50);
+    send_to(r.node, 3); /* the last two share a run */
+    sim_run_for(sim, 100 * SIM_MS);
+    uint64_t batch_bytes = (r.node->p->end_bytes - before) / 3;
+    crash(r.node, SIM_DROP_ALL);
+    ck_assert(sim_disk_flip(r.node->sim_node, r.path,
+                            r.position + 3 * batch_bytes - 1, 1));
+    ck_assert(restart(r.node));
+    ck_assert_uint_eq(group_last(r.node->p->group), r.index + 3);
+    heal_and_end();
 }
 END_TEST
 
@@ -517,7 +538,8 @@ int main(void)
     tcase_add_loop_test(tc, test_last_round__is_kept_unless_a_run_is_torn, 0,
                         3);
     tcase_add_loop_test(tc, test_last_round__a_lost_segment_is_corruption, 0,
-                        2);
+                        4);
+    tcase_add_test(tc, test_last_round__of_large_batches_is_durable);
     tcase_add_loop_test(tc, test_last_round__with_a_receipt_is_never_torn, 0,
                         2);
     tcase_add_test(tc, test_last_round__is_attested_by_the_next_write);
