@@ -80,6 +80,18 @@ static bool copy_fits(const uint8_t *copy, size_t got,
     return size <= got && get_u32(copy + 4) == tail_crc(copy, size);
 }
 
+/* Reads the state that a copy belongs to. False: the copy is corrupt. */
+static bool copy_state(const uint8_t *copy, size_t got, struct log_state *out)
+{
+    if (got < TAIL_HEAD) {
+        return false;
+    }
+    out->index.v = get_u64(copy + 8);
+    out->position = get_u64(copy + 16);
+    out->slots = get_u64(copy + 28);
+    return copy_fits(copy, got, out);
+}
+
 enum err tail_load(struct env_file *log, struct env_file *side,
                    const struct log_state *state, uint8_t *block)
 {
@@ -119,18 +131,38 @@ static enum err put_back(struct env_file *file, const uint8_t *bytes,
     return env_file_pwritev(file, &iov, 1, end - size, true);
 }
 
+/* Without a copy, the next interrupted append could destroy the last blocks. */
+static enum err replace_copy(struct env_file *log, struct env_file *side,
+                             const struct log_state *state)
+{
+    uint8_t tail[ENV_BLOCK_SIZE];
+    uint32_t size = rest_of(state->position);
+    enum err status = read_exactly(log, tail, size, state->position - size);
+    status = status == ERR_OK ? tail_save(side, state, tail) : status;
+    return status == ERR_OK ? env_file_sync(side) : status;
+}
+
 enum err tail_repair(struct env_file *log, struct env_file *side,
                      const struct log_state *state, const char *name)
 {
     uint8_t *copy = mem_alloc(TAIL_MAX);
     size_t got = 0;
-    enum err status =
-        env_file_pread(side, copy, TAIL_MAX, place_of(state), &got);
+    enum err status = ERR_OK;
+    /* One wrong read must not cost an intact copy. */
+    for (int reads = 0;
+         reads < 2 && status == ERR_OK && !copy_fits(copy, got, state);
+         reads++) {
+        status = env_file_pread(side, copy, TAIL_MAX, place_of(state), &got);
+    }
     if (status == ERR_OK && !copy_fits(copy, got, state)) {
+        /* An intact copy of another state belongs to a lost checkpoint. */
+        struct log_state other;
+        bool keep = copy_state(copy, got, &other);
         log_warn("partition",
                  "%s: the segment index has a corrupt copy of the segment's "
-                 "last block; the copy is ignored",
-                 name);
+                 "last block; the copy is %s",
+                 name, keep ? "ignored" : "written again");
+        status = keep ? ERR_OK : replace_copy(log, side, state);
     } else if (status == ERR_OK) {
         uint32_t log_bytes = get_u32(copy + 24);
         status =
@@ -154,10 +186,7 @@ uint64_t tail_slots_written(struct env_file *side)
         size_t got = 0;
         enum err status =
             env_file_pread(side, copy, TAIL_MAX, place_of(&s), &got);
-        s.index.v = get_u64(copy + 8);
-        s.position = get_u64(copy + 16);
-        s.slots = get_u64(copy + 28);
-        bool valid = status == ERR_OK && copy_fits(copy, got, &s);
+        bool valid = status == ERR_OK && copy_state(copy, got, &s);
         if (!valid || s.slots < fewest) {
             fewest = valid ? s.slots : 0;
         }

@@ -1180,6 +1180,12 @@ START_TEST(test_partition__torn_tail)
         settle();
         uint64_t log = w.p->flush.state.position;
         uint64_t side = side_offset(w.p->flush.state.slots);
+        if (round % 3 == 2) { /* a restart replaces a corrupt copy */
+            uint64_t copy = SIDE_TAILS_AT +
+                            (w.p->flush.state.tail_area ? SIDE_TAIL_BYTES : 0);
+            ck_assert(sim_disk_flip(w.node, active_path("side"), copy + 50, 3));
+            crash(SIM_KILL);
+        }
         if (round % 3 == 1) { /* one more settle that comes to no checkpoint */
             (void)produce_plain(1, 1000, 700);
             end++;
@@ -1878,6 +1884,21 @@ static void call_write_later_list(struct env *env, void *arg)
         ERR_OK);
 }
 
+static void call_load_list(struct env *env, void *arg)
+{
+    struct segment *list;
+    size_t n;
+    kafka_offset compacted;
+    bool frames_good;
+    (void)arg;
+    ck_assert_int_eq(
+        manifest_load(env, w.p->dir, w.p->log_start, w.p->flush.state.base,
+                      &list, &n, &compacted, &frames_good),
+        ERR_OK);
+    ck_assert(n > 0 && list[0].base.v == 0);
+    mem_free(list);
+}
+
 /* A transfer writes its segment list before the checkpoint that switches. */
 START_TEST(test_partition__crash_before_a_transfer_switches)
 {
@@ -1888,6 +1909,8 @@ START_TEST(test_partition__crash_before_a_transfer_switches)
         (void)produce_plain(2, 1000 + i, 100);
     }
     settle_and_evict();
+    sim_node_call(w.node, 0, call_write_later_list, NULL);
+    sim_node_call(w.node, 0, call_load_list, NULL);
     sim_node_call(w.node, 0, call_write_later_list, NULL);
     crash(SIM_KILL);
     ck_assert_int_eq(read_all(0, 20, 1000), 10);
