@@ -309,7 +309,8 @@ static bool selects_group(struct survey *s, const struct sync_group *g)
         group_configs_add_share_group(s, g->id);
         survey_notice(s, false, "group", g->id,
                       "The positions of share groups are not synced. Set them "
-                      "before its consumers move.");
+                      "before its consumers move, or its unfinished and "
+                      "scheduled records may be skipped.");
     }
     return !g->is_share;
 }

@@ -4,12 +4,14 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
+#include "base/crc32c.h"
 #include "partition/limits.h"
 
 /* Upper bounds of the varints around a record and around a header. */
 #define RECORD_OVERHEAD 24
 #define HEADER_OVERHEAD 3
-#define N_HEADERS 7
+#define N_HEADERS 8
 #define NUMBER_SIZE 24
 /* A batch ends at this size, even if its topic allows more. With the smallest
  * wal.file.bytes, a broker rejects batches above 512 KiB. */
@@ -63,15 +65,40 @@ static struct wire_str decimal(char text[NUMBER_SIZE], int64_t value)
     return wire_str_of(text);
 }
 
-/* Adds the letter for r->first, unless the batch would exceed `max_bytes`. */
+static uint32_t checksum_bytes(uint32_t crc, struct wire_bytes bytes)
+{
+    return bytes.n > 0 ? crc32c(crc, bytes.p, (size_t)bytes.n) : crc;
+}
+
+uint32_t dead_letter_checksum(int64_t timestamp, struct wire_bytes key,
+                              struct wire_bytes value)
+{
+    uint8_t head[12];
+    put_i64(head, timestamp);
+    put_i32(head + 8, key.n > 0 ? key.n : 0);
+    return checksum_bytes(checksum_bytes(crc32c(0, head, sizeof head), key),
+                          value);
+}
+
+static uint32_t checksum_of(const struct batch_record *r)
+{
+    return dead_letter_checksum(r->timestamp,
+                                (struct wire_bytes){r->key, r->key_size},
+                                (struct wire_bytes){r->value, r->value_size});
+}
+
+/* Adds the letter for r->first, unless the batch would exceed `max_bytes`. A
+ * note says why it has no copy. */
 static bool add_letter(struct dead_letter_batch *b, const struct share_range *r,
                        const struct batch_record *original, const char *note,
                        int64_t max_bytes)
 {
     static const struct batch_record empty = {.key_size = -1, .value_size = -1};
-    const struct batch_record *from = original != NULL ? original : &empty;
+    const struct batch_record *from =
+        original != NULL && b->copies && note[0] == '\0' ? original : &empty;
+    int n_headers = original != NULL ? N_HEADERS : N_HEADERS - 1;
     char partition[NUMBER_SIZE], offset[NUMBER_SIZE], count[NUMBER_SIZE];
-    char message[160];
+    char checksum[NUMBER_SIZE], message[160];
     snprintf(message, sizeof message, "%s%s",
              r->state == DELIVERY_REJECTED
                  ? "The consumer rejected the record."
@@ -85,19 +112,21 @@ static bool add_letter(struct dead_letter_batch *b, const struct share_range *r,
         header("__dlq.errors.delivery.count", decimal(count, r->count)),
         header("__dlq.errors.message", wire_str_of(message)),
         header("__dlq.errors.topic.id", wire_str_of(b->topic_id)),
+        header("__dlq.errors.checksum",
+               decimal(checksum, original != NULL ? checksum_of(original) : 0)),
     };
     int64_t size = (int64_t)batch_builder_bytes(&b->builder) +
                    BATCH_HEADER_SIZE + RECORD_OVERHEAD +
                    share_max(from->key_size, 0) +
                    share_max(from->value_size, 0);
-    for (int i = 0; i < N_HEADERS; i++) {
+    for (int i = 0; i < n_headers; i++) {
         size += HEADER_OVERHEAD + headers[i].key_size + headers[i].value_size;
     }
     if (size > max_bytes) {
         return false;
     }
     batch_builder_add(&b->builder, b->wall_ms, from->key, from->key_size,
-                      from->value, from->value_size, headers, N_HEADERS);
+                      from->value, from->value_size, headers, n_headers);
     b->last = r->first;
     return true;
 }
@@ -113,14 +142,16 @@ static bool add_record(struct dead_letter_batch *b, struct cursor *c,
             return false;
         }
         original = c->batch != NULL ? cursor_seek(c, r->first) : NULL;
-        note = original != NULL ? "" : " It was no longer available to copy.";
+        note = original != NULL || !b->copies
+                   ? ""
+                   : " It was no longer available to copy.";
     }
     if (b->last >= 0) {
         return add_letter(b, r, original, note,
                           share_min(b->max_bytes, BATCH_BYTES_WANTED));
     }
     return add_letter(b, r, original, note, b->max_bytes) ||
-           add_letter(b, r, NULL, " It was too large to copy.", INT64_MAX);
+           add_letter(b, r, original, " It was too large to copy.", INT64_MAX);
 }
 
 void dead_letter_batch_build(struct dead_letter_batch *b)

@@ -1,5 +1,5 @@
-/* Builds a batch of dead letters with the headers of KIP-1191, and the id of
- * the source topic. Pure. */
+/* Builds a batch of dead letters with the headers of KIP-1191, the id of the
+ * source topic, and a checksum of the original record. Pure. */
 #ifndef PARTITION_SHARE_DEAD_LETTER_BATCH_H
 #define PARTITION_SHARE_DEAD_LETTER_BATCH_H
 
@@ -12,7 +12,8 @@ struct dead_letter_batch {
     int32_t partition;
     struct wire_str group;
     struct share_ranges failed;           /* ascending */
-    const struct share_extent *originals; /* NULL: write only headers */
+    const struct share_extent *originals; /* NULL: no checksums or copies */
+    bool copies;                          /* keys and values */
     int64_t wall_ms;
     int32_t max_bytes;
 
@@ -25,5 +26,9 @@ struct dead_letter_batch {
 
 /* A record that no longer exists, or cannot fit, gets no key and value. */
 void dead_letter_batch_build(struct dead_letter_batch *b);
+/* Recognizes a record in a restored or mirrored topic. Letters store it. Null
+ * and empty bytes are alike. */
+uint32_t dead_letter_checksum(int64_t timestamp, struct wire_bytes key,
+                              struct wire_bytes value);
 
 #endif

@@ -8,6 +8,9 @@
 #include "partition/share/share_queue.h"
 
 #define READ_BYTES (192 << 10)
+/* Each scattered failure costs a read and a write of its own. With more ranges
+ * than this to write, letters without copies omit the checksum to catch up. */
+#define CHECKSUM_RANGES_MAX 500
 #define RETRY_STEP_MS 100
 #define RETRY_MAX_MS 2000
 /* Fewer failures are normal while the dead-letter topic elects a leader. */
@@ -110,7 +113,10 @@ static void write_when_read(struct share_queue *q, struct dead_letter_job *job)
     if (job->window != NULL && !job->window->ready) {
         return;
     }
-    if (job->window != NULL && job->window->extent.n_batches == 0) {
+    bool unreadable = job->window != NULL && job->window->extent.n_batches == 0;
+    if (unreadable && !job->batch.copies) {
+        job->batch.originals = NULL;
+    } else if (unreadable) {
         retry_later(
             q,
             "the original records cannot be read; check this broker's disks");
@@ -173,6 +179,7 @@ static void job_start(struct share_queue *q)
         .partition = p->id.partition,
         .group = {job->group, q->group.n},
         .failed = failed,
+        .copies = policy->copies_records,
         .wall_ms = q->delivery.wall_ms,
         .max_bytes = job->target.max_bytes,
     };
@@ -180,7 +187,7 @@ static void job_start(struct share_queue *q)
     q->dead_letters.job = job;
     if (why != NULL) {
         retry_later(q, why);
-    } else if (policy->copies_records) {
+    } else if (policy->copies_records || failed.n <= CHECKSUM_RANGES_MAX) {
         read_originals(job);
     }
 }

@@ -239,8 +239,8 @@ static void trim_windows(struct share_queue *q)
 }
 
 /* ---- scanning ------------------------------------------------------------ */
-/* A group's delay holds the tail back without ranges. A link resets the state
- * of a mirror again and again. A full disk must get no more entries. */
+/* A group's delay holds the tail back without ranges. A mirror is not scanned
+ * until it is writable. A full disk must get no more entries. */
 static bool may_scan(const struct share_queue *q)
 {
     const struct delivery *d = &q->delivery;

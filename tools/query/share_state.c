@@ -52,6 +52,13 @@ int64_t share_state_limits(const json_t *row)
     return limits;
 }
 
+int64_t share_state_finished_ahead(const partition_state *p)
+{
+    bool known =
+        p->start_offset >= 0 && p->lag >= 0 && p->end_offset >= p->start_offset;
+    return known ? at_least_zero(p->end_offset - p->start_offset - p->lag) : 0;
+}
+
 static json_t *partition_row(struct wire_str topic, const partition_state *p)
 {
     const struct {
@@ -65,6 +72,7 @@ static json_t *partition_row(struct wire_str topic, const partition_state *p)
         {"in_flight", p->in_flight},
         {"waiting", p->waiting},
         {"archiving", p->archiving},
+        {"finished_ahead", share_state_finished_ahead(p)},
         {"accepted", p->accepted},
         {"redeliveries", p->redeliveries},
         {"dead_letters", p->dead_letters},

@@ -11,6 +11,10 @@
  * offset is set. NULL: *status is set, and the error was printed. */
 json_t *share_state_rows(const struct cli *cli, const char *group,
                          struct wire_str *topics, int n_topics, int *status);
+/* The finished offsets after the start offset; 0 if that is unknown. */
+struct describe_share_state_response_partition;
+int64_t share_state_finished_ahead(
+    const struct describe_share_state_response_partition *p);
 /* A row's limits, with a bit for each enum share_limit. */
 int64_t share_state_limits(const json_t *row);
 

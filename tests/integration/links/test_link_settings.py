@@ -1,5 +1,6 @@
 """Producers and queues behave after a cutover as they did on the source."""
 
+import json
 import os
 import time
 
@@ -54,6 +55,33 @@ def test_source_defaults_for_timestamps_and_compression(east, west):
     link.run("promote --yes")
     west.write("weather", forecast)
     assert "zstd" in west.run("topic describe weather").stdout
+
+
+def test_pending_jobs_and_dead_letters_can_be_moved(east, west):
+    later = {"value": b"later", "headers": {"at": str(tomorrow())}}
+    east.topic("bill", [{"value": b"failed"}, later, {"value": b"done"}])
+    east.topic("dlq.bill", options=f"-p 1 --config {DLQ}group.enable=true")
+    east.run(f"config set --group bill share.delivery.time.header=at {DLQ}topic.name=dlq.bill")
+    reset = "group reset-offsets bill --share -t bill -p 0 --yes --to"
+    consume = "consume bill --group bill --share --count"
+    east.run(f"{reset} 0")
+    east.run(f"{consume} 1 --ack reject")
+    east.run(f"{consume} 1")
+
+    def reaches(site, **fields):
+        comes_to(lambda: json.loads(site.run("group describe bill -o json").stdout)["offsets"][0],
+                 lambda row: fields.items() <= row.items())
+
+    reaches(east, start=1, finished_ahead=1)
+    link = Link("bill", east, west)
+    link.create()
+    link.run("update --topics bill|dlq.bill")
+    link.catch_up("dlq.bill")
+    link.run("promote --yes")
+    west.run(f"{reset} 1")
+    west.run("group redrive bill --yes")
+    assert sorted(west.run(f"{consume} 2").stdout.split()) == ["done", "failed"]
+    reaches(west, lag=1, waiting=1)
 
 
 def test_queue_keeps_its_settings(east, west):

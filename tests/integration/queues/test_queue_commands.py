@@ -179,14 +179,51 @@ def test_redrive_ignores_the_letters_of_an_earlier_topic(brokers):
     q.reaches(dead_letters=3)
     q.call("topic delete NAME -y")
     q.call("topic create NAME -p 1")
-    q.produce([{"value": str(i)} for i in range(10, 15)])
+    q.produce([{"value": str(i), "timestamp": 1} for i in range(10, 15)])
     assert q.consume("-n 1 --ack reject") == [10]
     q.consume("-n 4")
     q.reaches(dead_letters=1, lag=0)
     assert q.redrive(status=5) == (1, 0, 3)
     assert q.consume() == [10]
-    q.refused("group redrive NAME --dry-run --from beginning", 5, "--ignore-topic-id")
-    assert q.redrive("-y --from beginning --ignore-topic-id") == (3, 1, 0)
+    q.refused("group redrive NAME --dry-run --from beginning", 5, "--no-verify")
+    assert q.redrive("-y --from beginning --no-verify") == (3, 1, 0)
+
+
+@pytest.mark.parametrize("timestamps", ["CreateTime", "LogAppendTime"])
+def test_redrive_recognizes_the_records_of_a_restored_topic(brokers, tmp_path, timestamps):
+    q = Queue(brokers, settings=f"{DLQ}topic.name=dlq.NAME")
+    q.call(f"topic alter NAME --config message.timestamp.type={timestamps}")
+    q.create_dead_letter_topic()
+    ahead = int(time.time() + 1800) * 1000
+    q.produce([{"key": "k", "value": str(i), "timestamp": ahead + i} for i in range(12_003)])
+    failed = q.consume("-n 2 --ack reject")
+    q.consume("-n 12000")
+    failed += q.consume("-n 1 --ack reject")
+    q.reaches(dead_letters=3, lag=0)
+    q.call(f"backup create {tmp_path}/backup")
+    q.call("topic delete NAME -y")
+    q.call(f"backup restore {tmp_path}/backup --topic NAME")
+    q.call("group reset-offsets NAME --share -t NAME --to end -y")
+    assert q.redrive() == (3, 0, 0)
+    assert q.consume() == failed
+
+
+def test_redrive_compares_letters_without_a_topic_id_with_their_records(brokers):
+    q = Queue(brokers, settings=f"{DLQ}topic.name=dlq.NAME")
+    q.create_dead_letter_topic()
+    now = int(time.time()) * 1000
+    q.produce([{"value": str(i), "timestamp": now} for i in range(5)])
+    q.consume()
+
+    def letter(offset, after_ms, copy=None):
+        headers = {"group": q.name, "topic": q.name, "partition": "0", "offset": str(offset)}
+        return {"value": copy, "timestamp": now + after_ms, "partition": 0,
+                "headers": {"__dlq.errors." + k: v for k, v in headers.items()}}
+
+    q.produce([letter(0, -5000), letter(1, 5), letter(2, -500), letter(3, 5, "other"),
+               letter(4, -5000, "4")], prefix="dlq.")
+    assert q.redrive(status=5) == (3, 0, 2)
+    assert q.consume() == [1, 2, 4]
 
 
 def test_redrive_reports_duplicate_malformed_and_deleted_records(brokers):

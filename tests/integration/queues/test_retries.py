@@ -111,6 +111,7 @@ def test_dead_letters_wait_for_their_topic_and_are_redriven(start_queue, gateway
     letters = queue.dead_letters()
     assert sorted(letters) == [10, 11]
     assert letters[11][2].pop("__dlq.errors.topic.id")
+    assert letters[11][2].pop("__dlq.errors.checksum")
     assert letters[11] == (b"k11", b"v11", {
         "__dlq.errors.topic": "jobs", "__dlq.errors.partition": "0", "__dlq.errors.offset": "11",
         "__dlq.errors.group": "workers", "__dlq.errors.delivery.count": "3",

@@ -125,6 +125,18 @@ def test_pending_jobs_keep_their_times_after_a_restore(start_cluster, build, por
         explained(restored, waiting=30_000, lag=30_000)
 
 
+def test_a_backup_reports_the_jobs_that_a_restore_repeats(start_cluster, tmp_path):
+    cluster = start_cluster(1)
+    create_queue(cluster)
+    produce(cluster, [0, 0, now_ms() + DAY_MS, 0, 0, 0, 0])
+    create = f"backup create {tmp_path}/backup"
+    assert cluster.ask(create)["repeated_share_records"] == 0
+    consume(cluster, 6)
+    explained(cluster, start=2, lag=1, finished_ahead=4)
+    assert cluster.ask(create)["repeated_share_records"] == 4
+    cluster.refused(create, 0, "about 4 finished record(s) again")
+
+
 def test_range_errors_state_the_range(start_cluster):
     cluster = start_cluster(1)
     cluster.call(f"config set --group w share.delivery.delay.ms={30 * DAY_MS}")

@@ -1,4 +1,5 @@
 /* Dead letters and redrive on simulated brokers. */
+#include "partition/partition_impl.h"
 #include "partition/share/dead_letter_batch.h"
 #include "schema/delete_topics.h"
 #include "schema/fetch.h"
@@ -21,7 +22,7 @@ static const char *format(const struct batch_record *r)
     for (const uint8_t *at = r->headers; batch_record_header(r, &at, &h);) {
         if (wire_str_is((struct wire_str){(const char *)h.key, h.key_size},
                         "__dlq.errors.topic.id")) {
-            continue;
+            break;
         }
         text = arena_printf(&world.arena, "%s %.*s", text, h.value_size,
                             (const char *)h.value);
@@ -209,6 +210,7 @@ START_TEST(test_dead_letters__a_batch_fits_the_smallest_wal)
 {
     struct share_range rejected = {.last = 9999, .state = DELIVERY_REJECTED};
     struct dead_letter_batch b = {.topic = "t",
+                                  .copies = true,
                                   .group = WIRE_STR("g"),
                                   .failed = {&rejected, 1, 1},
                                   .max_bytes = 1 << 20};
@@ -216,6 +218,26 @@ START_TEST(test_dead_letters__a_batch_fits_the_smallest_wal)
     ck_assert_int_le(b.bytes.n,
                      config_key_find(CONFIG_BROKER, "wal.file.bytes")->min / 2);
     batch_builder_free(&b.builder);
+}
+END_TEST
+
+START_TEST(test_dead_letters__skip_checksums_to_clear_a_backlog)
+{
+    struct share_member *m = begin("false");
+    world_create(TOPIC, 1);
+    world_produce(0, 12, 100);
+    ck_assert_str_eq(member_fetch(m, 1200), "10-1209:1");
+    for (int offset = 0; offset < 1200; offset += 2) {
+        member_ack(m, offset, offset, SHARE_ACK_REJECT);
+    }
+    const struct partition *p = world_replica(0, "t", 0);
+    uint64_t read = p->traffic.bytes_out;
+    world_set_topic(TOPIC, DLQ "group.enable", "true");
+    WORLD_AWAIT(world_stats().dead_letters == 600);
+    ck_assert_uint_eq(p->traffic.bytes_out, read);
+    member_ack(m, 1, 1, SHARE_ACK_REJECT);
+    WORLD_AWAIT(world_stats().dead_letters == 601);
+    ck_assert_uint_gt(p->traffic.bytes_out, read);
 }
 END_TEST
 
@@ -232,6 +254,7 @@ int main(void)
     tcase_add_test(c, test_redrive__reaches_one_group_and_survives_a_failover);
     tcase_add_loop_test(c, test_dead_letters__are_interrupted_cleanly, 0, 2);
     tcase_add_test(c, test_dead_letters__a_batch_fits_the_smallest_wal);
+    tcase_add_test(c, test_dead_letters__skip_checksums_to_clear_a_backlog);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -174,13 +174,14 @@ static void print_result(const struct backup *b, json_t *skipped)
     if (cli_output(b->brokers.cli) == OUTPUT_JSON) {
         uuid_format(&m->snapshot_id, id);
         json_t *result = json_pack(
-            "{sIsssIsIsIsIsIsIsisO}", "snapshot", (json_int_t)m->number, "id",
+            "{sIsssIsIsIsIsIsIsisOsI}", "snapshot", (json_int_t)m->number, "id",
             id, "topics", (json_int_t)totals.topics, "partitions",
             (json_int_t)totals.partitions, "records",
             (json_int_t)totals.records, "bytes", (json_int_t)totals.bytes,
             "copied_bytes", (json_int_t)b->sink.bytes, "commits_held_ms",
             (json_int_t)b->held_ms, "attempts", b->attempt + 1,
-            "skipped_topics", skipped);
+            "skipped_topics", skipped, "repeated_share_records",
+            (json_int_t)b->repeated_share_records);
         output_json(result);
         json_decref(result);
         return;
@@ -191,6 +192,14 @@ static void print_result(const struct backup *b, json_t *skipped)
            " record%s, %s (%s copied).\n",
            m->number, totals.topics, totals.topics == 1 ? "" : "s",
            totals.records, totals.records == 1 ? "" : "s", size, copied);
+    if (b->repeated_share_records > 0) {
+        fflush(stdout);
+        cli_fail(b->brokers.cli, EXIT_DONE,
+                 "After a restore, share groups will get about %" PRId64
+                 " finished record(s) again, because each resumes at its "
+                 "oldest unfinished record.",
+                 b->repeated_share_records);
+    }
 }
 
 static void run(struct backup *b)

@@ -24,6 +24,8 @@ struct backup {
     struct backup_manifest manifest; /* partitions are filled in to save it */
     struct arena arena, topics_arena;
     struct buffer resources, share_offsets; /* the manifest's arrays */
+    /* Finished offsets after the start offsets of share groups. */
+    int64_t repeated_share_records;
 
     struct source_partition *known; /* uthash, by id */
     /* The partitions of the manifest's topics. The first `n_group_partitions`

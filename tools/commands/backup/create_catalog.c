@@ -6,8 +6,10 @@
 #include "schema/backup_catalog.h"
 #include "schema/describe_acls.h"
 #include "schema/describe_share_group_offsets.h"
+#include "schema/describe_share_state.h"
 #include "schema/list_groups.h"
 #include "tools/commands/backup/create.h"
+#include "tools/query/share_state.h"
 
 static struct wire_str keep(struct arena *arena, struct wire_str s)
 {
@@ -275,6 +277,27 @@ static void list_share_groups(void *arg, struct leader_batch *batch)
     brokers_advanced(&b->brokers);
 }
 
+/* Only for the report, so a partition that does not respond is left out. */
+static void count_repeats(struct backup *b,
+                          const struct describe_share_state_request *in)
+{
+    struct describe_share_state_response out;
+    struct arena arena = {0};
+    const struct client_request call = {
+        .cli = b->brokers.cli,
+        .api = API_DESCRIBE_SHARE_STATE,
+        .timeout_ms = client_patience_ms(b->brokers.cli)};
+    bool ok = in->n_topics > 0 && client_request(&call, in, &arena, &out);
+    for (int32_t t = 0; ok && t < out.n_topics; t++) {
+        for (int32_t i = 0; i < out.topics[t].n_partitions; i++) {
+            b->repeated_share_records +=
+                share_state_finished_ahead(&out.topics[t].partitions[i]);
+        }
+    }
+    arena_free(&arena);
+    brokers_advanced(&b->brokers);
+}
+
 static bool read_share_group(struct backup *b, struct wire_str name)
 {
     struct describe_share_group_offsets_request_group group = {.group_id = name,
@@ -284,9 +307,11 @@ static bool read_share_group(struct backup *b, struct wire_str name)
     struct describe_share_group_offsets_response out;
     const struct exchange x = {API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, &in, &out};
     int16_t error = brokers_ask(&b->brokers, name, &x);
+    struct buffer topics = {0};
     for (int32_t t = 0; out.n_groups == 1 && t < out.groups->n_topics; t++) {
         const struct describe_share_group_offsets_response_topic *topic =
             &out.groups->topics[t];
+        buffer_append(&topics, &topic->topic_name, sizeof topic->topic_name);
         for (int32_t p = 0; p < topic->n_partitions; p++) {
             const struct backup_manifest_share_offset offset = {
                 .group_id = name,
@@ -298,6 +323,12 @@ static bool read_share_group(struct backup *b, struct wire_str name)
             }
         }
     }
+    const struct describe_share_state_request state = {
+        .group_id = name,
+        .topics = (void *)topics.data,
+        .n_topics = (int32_t)(topics.size / sizeof *state.topics)};
+    count_repeats(b, &state);
+    buffer_free(&topics);
     return error == KAFKA_GROUP_ID_NOT_FOUND ||
            brokers_check(&b->brokers, error, WIRE_NULL_STR,
                          "read the offsets of share group %.*s", STR_ARG(name));
@@ -314,6 +345,7 @@ bool backup_read_share_offsets(struct backup *b)
                                   &listing);
     const struct wire_str *names = (void *)listing.names.data;
     buffer_clear(&b->share_offsets);
+    b->repeated_share_records = 0;
     for (size_t i = 0; ok && i < listing.names.size / sizeof *names; i++) {
         ok = read_share_group(b, names[i]);
     }

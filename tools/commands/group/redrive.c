@@ -20,8 +20,8 @@ const struct cli_option redrive_options[] = {
      "read the dead letters here (default: the group's setting)"},
     {"from", 0, "WHERE",
      "start at beginning, end or @TIME (default: after the last redrive)"},
-    {"ignore-topic-id", 0, NULL,
-     "the source topic is a restored or mirrored copy, with the same offsets"},
+    {"no-verify", 0, NULL,
+     "redrive an offset even if its record does not match the letter"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
@@ -282,25 +282,6 @@ static void print_rows(const struct redrive *r)
     json_decref(rows);
 }
 
-static void report_topic_ids(const struct redrive *r)
-{
-    if (r->batch.n_other_topic > 0) {
-        cli_fail(r->cli, EXIT_PARTLY,
-                 "%lld of them belong to an earlier topic of the same name "
-                 "(INCONSISTENT_TOPIC_ID). If the current topic was restored "
-                 "or mirrored from it, run the command again with "
-                 "--ignore-topic-id and --from.",
-                 (long long)r->batch.n_other_topic);
-    }
-    if (r->batch.n_without_id > 0) {
-        cli_fail(
-            r->cli, EXIT_DONE,
-            "%lld dead letter(s) have no topic id. If their topic was "
-            "recreated, they name unrelated records: exclude them with --from.",
-            (long long)r->batch.n_without_id);
-    }
-}
-
 static int report(const struct redrive *r, int status)
 {
     if (status != EXIT_DONE && json_object_size(r->batch.rows) == 0) {
@@ -327,7 +308,13 @@ static int report(const struct redrive *r, int status)
                           "them with `flotilla consume`.",
                           (long long)r->batch.n_gone, r->topic);
     }
-    report_topic_ids(r);
+    if (r->batch.n_other_topic > 0) {
+        cli_fail(r->cli, EXIT_PARTLY,
+                 "%lld of them do not match the record at their offset, so "
+                 "the topic was probably recreated. To redrive those offsets "
+                 "anyway, run the command again with --no-verify and --from.",
+                 (long long)r->batch.n_other_topic);
+    }
     return status;
 }
 
@@ -350,6 +337,7 @@ static int connect_and_redrive(struct redrive *r)
     if (status == EXIT_DONE) {
         status = report(r, redrive_topic(r));
     }
+    log_reader_close(&r->batch.reader);
     client_free(r->rk);
     return status;
 }

@@ -5,6 +5,7 @@
 #include "base/kafka_error.h"
 #include "schema/redrive_share_group.h"
 #include "tools/client/request.h"
+#include "tools/commands/group/redrive_verify.h"
 
 #define DIGITS_MAX 18 /* cannot overflow */
 /* A later retry would time out, and hide the reason for the failure. */
@@ -37,16 +38,11 @@ static int64_t decimal(struct wire_str text)
 }
 
 /* False if it is malformed. Earlier releases wrote none. */
-static bool read_topic_id(struct redrive_batch *b, const rd_kafka_message_t *m,
-                          struct uuid *id)
+static bool read_topic_id(const rd_kafka_message_t *m, struct uuid *id)
 {
     struct wire_str value = header(m, "__dlq.errors.topic.id");
     char text[UUID_TEXT_SIZE + 1];
     *id = (struct uuid){0};
-    if (cli_has(b->cli, "ignore-topic-id")) {
-        return true;
-    }
-    b->n_without_id += value.n == 0;
     snprintf(text, sizeof text, "%.*s", (int)value.n, value.p);
     return value.n == 0 || uuid_parse(text, id);
 }
@@ -67,7 +63,9 @@ void redrive_batch_add(struct redrive_batch *b, const rd_kafka_message_t *m)
     if (group.n > 0 && topic.n > 0 &&
         strspn(r->topic, legal) == (size_t)topic.n && r->partition >= 0 &&
         r->partition <= INT32_MAX && r->offset >= 0 &&
-        read_topic_id(b, m, &r->topic_id)) {
+        read_topic_id(m, &r->topic_id)) {
+        r->evidence =
+            redrive_evidence_of(m, decimal(header(m, "__dlq.errors.checksum")));
         b->n++;
     } else {
         b->n_malformed++;
@@ -109,8 +107,10 @@ static bool has_no_state(int16_t error)
            error == KAFKA_GROUP_ID_NOT_FOUND;
 }
 
+/* `n` records were sent, and `n_other` were not, as they do not match. */
 static void count(struct redrive_batch *b, const struct redrive_record *records,
-                  int n, const struct redrive_share_group_response *out)
+                  int n, int n_other,
+                  const struct redrive_share_group_response *out)
 {
     char key[300]; /* sorts by topic, then by partition */
     snprintf(key, sizeof key, "%s %010d", records->topic,
@@ -125,12 +125,12 @@ static void count(struct redrive_batch *b, const struct redrive_record *records,
     while (gone < n && records[gone].offset < out->log_start_offset) {
         gone++;
     }
-    increase(row, "letters", n);
+    increase(row, "letters", n + n_other);
     increase(row, "redriven", out->redriven);
     increase(row, "skipped", n - gone - out->redriven);
-    increase(row, "gone", gone);
-    b->n_gone += gone;
-    b->n_other_topic += out->error_code == KAFKA_INCONSISTENT_TOPIC_ID ? n : 0;
+    increase(row, "gone", gone + n_other);
+    b->n_gone += gone + n_other;
+    b->n_other_topic += n_other;
 }
 
 /* `out` keeps only its numbers. */
@@ -163,14 +163,16 @@ static int request(const struct cli *cli,
 }
 
 /* The records are sorted, and may repeat. */
-static int send_partition(struct redrive_batch *b,
-                          const struct redrive_record *records, int n)
+static int reopen(const struct redrive_batch *b,
+                  const struct redrive_record *records, int n,
+                  struct uuid topic_id,
+                  struct redrive_share_group_response *out)
 {
     struct redrive_share_group_request_range ranges[REDRIVE_BATCH_MAX];
     struct redrive_share_group_request in = {
         .group_id = wire_str_of(cli_argument(b->cli, 0)),
         .topic = wire_str_of(records->topic),
-        .topic_id = records->topic_id,
+        .topic_id = topic_id,
         .partition_index = (int32_t)records->partition,
         .dry_run = cli_has(b->cli, "dry-run"),
         .ranges = ranges};
@@ -180,10 +182,30 @@ static int send_partition(struct redrive_batch *b,
         }
         ranges[in.n_ranges - 1].last_offset = records[i].offset;
     }
+    return request(b->cli, &in, out);
+}
+
+static int send_partition(struct redrive_batch *b,
+                          struct redrive_record *records, int n)
+{
+    const struct uuid any = {0};
     struct redrive_share_group_response out = {0};
-    int status = request(b->cli, &in, &out);
+    bool verifies = !cli_has(b->cli, "no-verify");
+    bool lacks_id = verifies && uuid_is_zero(&records->topic_id);
+    int kept = n;
+    /* A request without records shows whether the partition has a state. */
+    int status = reopen(b, records, lacks_id ? 0 : n,
+                        verifies ? records->topic_id : any, &out);
+    if (status == EXIT_DONE &&
+        out.error_code ==
+            (lacks_id ? KAFKA_NONE : KAFKA_INCONSISTENT_TOPIC_ID)) {
+        status = redrive_verify(b, records, &kept);
+        if (status == EXIT_DONE) {
+            status = reopen(b, records, kept, any, &out);
+        }
+    }
     if (status == EXIT_DONE) {
-        count(b, records, n, &out);
+        count(b, records, kept, n - kept, &out);
     }
     return status;
 }
