@@ -5,6 +5,7 @@
 #include "jepsen/support/random.h"
 #include "raft/group/group_impl.h"
 #include "raft/host/disk.h"
+#include "raft/log/wal_internal.h"
 #include "tests/unit/support/cluster_world.h"
 
 #define SEGMENT "00000000000000000000.log"
@@ -472,6 +473,27 @@ START_TEST(test_last_round__of_large_batches_is_durable)
 }
 END_TEST
 
+START_TEST(test_last_round__at_the_start_of_a_file_is_durable)
+{
+    begin(1, 140000, 1 << 30);
+    sim_run_for(sim, 5 * SIM_S); /* the preferred replica leads by then */
+    struct node *n = leader();
+    for (int i = 0; !wal_is_bypassing(n->host->wal) ||
+                    !n->host->wal->bypass.round.runs_first;
+         i++) {
+        ck_assert_int_lt(i, 1000);
+        sim_run_for(sim, 20 * SIM_MS);
+        send_to(n, 1);
+    }
+    uint64_t last = group_last(n->p->group);
+    ck_assert(sim_run_while_not(sim, round_has_ended, n, SIM_S));
+    crash(n, SIM_DROP_ALL);
+    ck_assert(restart(n));
+    ck_assert_uint_eq(group_last(n->p->group), last);
+    end();
+}
+END_TEST
+
 START_TEST(test_last_round__is_attested_by_the_next_write)
 {
     struct last_round r = write_last_round(10000);
@@ -542,6 +564,7 @@ int main(void)
     tcase_add_test(tc, test_last_round__of_large_batches_is_durable);
     tcase_add_loop_test(tc, test_last_round__with_a_receipt_is_never_torn, 0,
                         2);
+    tcase_add_test(tc, test_last_round__at_the_start_of_a_file_is_durable);
     tcase_add_test(tc, test_last_round__is_attested_by_the_next_write);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
