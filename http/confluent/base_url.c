@@ -1,6 +1,7 @@
 /* The URL by which a client has reached the API, from the headers of reverse
  * proxies. It only goes into that client's response, so it needs no trust. */
 #include <ctype.h>
+#include <strings.h>
 
 #include "http/confluent/proxy.h"
 
@@ -68,14 +69,26 @@ static const char *path_of(struct rest_call *call)
                         (int)prefix.n, prefix.p, call->path_prefix);
 }
 
+/* nginx's $host lacks the port, which may then be only in Host. */
+static struct http_text host_of(const struct http_request *r)
+{
+    struct http_text host = forwarded(r, "host", "x-forwarded-host");
+    if (!is_url_part(host, "-._:[]")) {
+        return r->host;
+    }
+    bool lost_port = r->host.n > host.n && r->host.p[host.n] == ':' &&
+                     strncasecmp(r->host.p, host.p, host.n) == 0 &&
+                     first_item(r, "x-forwarded-port").n == 0;
+    return lost_port ? r->host : host;
+}
+
 const char *proxy_base_url(struct rest_call *call)
 {
     const struct http_request *r = &call->request;
-    struct http_text host = forwarded(r, "host", "x-forwarded-host");
+    struct http_text host = host_of(r);
     struct http_text scheme = forwarded(r, "proto", "x-forwarded-proto");
     bool tls = http_text_is_word(scheme, "https") ||
                (call->tls && !http_text_is_word(scheme, "http"));
-    host = is_url_part(host, "-._:[]") ? host : r->host;
     if (host.n == 0 || host.n > PART_MAX) {
         return path_of(call);
     }
