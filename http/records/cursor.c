@@ -33,6 +33,9 @@ void cursor_write(const struct rest_read *read, struct buffer *out)
         wire_write_uvarint(&w, (uint32_t)(p->partition - 1 - previous));
         wire_write_uvarint(&w, (uint32_t)(p->offset >> 32));
         wire_write_uvarint(&w, (uint32_t)p->offset);
+        if (p->offset == REST_LATEST) {
+            wire_write_i32(&w, p->leader_epoch);
+        }
         previous = p->partition;
     }
     wire_write_i32(&w, (int32_t)crc32c(0, w.own, w.n_own));
@@ -59,14 +62,14 @@ static bool read_positions(struct wire_reader *r, bool unresolved,
         partition += 1 + (int64_t)wire_read_uvarint(r);
         uint64_t high = wire_read_uvarint(r);
         int64_t offset = (int64_t)(high << 32 | wire_read_uvarint(r));
-        bool is_start = offset == REST_EARLIEST || offset == REST_AT_TIME;
-        if (partition > INT32_MAX ||
-            (offset < 0 && !(unresolved && is_start))) {
+        if (partition > INT32_MAX || offset < (unresolved ? REST_AT_TIME : 0)) {
             return false;
         }
         any_resolved |= offset >= 0;
         read->positions[i] = (struct rest_position){
-            .partition = (int32_t)partition, .offset = offset};
+            .partition = (int32_t)partition,
+            .leader_epoch = offset == REST_LATEST ? wire_read_i32(r) : -1,
+            .offset = offset};
     }
     return any_resolved;
 }

@@ -6,7 +6,8 @@
  * offset's high and low 32 bits; i32 CRC-32C.
  *
  * Version 2 is written only while a start offset is unresolved. It has i64
- * time_ms and i64 last after the topic, and offsets may be negative. */
+ * time_ms and i64 last after the topic, and offsets may be negative. The i32
+ * leader epoch follows the offset REST_LATEST. */
 #ifndef HTTP_RECORDS_CURSOR_H
 #define HTTP_RECORDS_CURSOR_H
 

@@ -11,14 +11,15 @@
 #include "partition/record/batch.h"
 
 /* Start offsets that rest_read_open resolves. An unavailable partition keeps
- * REST_EARLIEST or REST_AT_TIME until a later page can resolve it. */
+ * its value until a later page can resolve it. */
 #define REST_LATEST (-1)
 #define REST_EARLIEST (-2)
 #define REST_AT_TIME (-3)
 
 struct rest_position {
     int32_t partition;
-    int64_t offset; /* of the next record */
+    int32_t leader_epoch; /* with REST_LATEST: when the read started */
+    int64_t offset;       /* of the next record */
     /* Results of the last page. */
     int64_t end;     /* the partition's readable end; -1: not known yet */
     int64_t deleted; /* offsets skipped because retention had removed them */
@@ -43,8 +44,8 @@ struct rest_read {
      * opened, and at their first offset later. */
     bool all_partitions;
     int64_t start;
-    int64_t time_ms; /* for REST_AT_TIME */
-    int64_t last;    /* start this many records before the end or the time */
+    int64_t time_ms; /* for REST_AT_TIME, and a deferred REST_LATEST */
+    int64_t last;    /* start this many records before REST_LATEST */
     bool uncommitted;
     /* A deleted topic or an offset beyond the end is a position's error, like
      * a retriable one, and does not end the call. */

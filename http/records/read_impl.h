@@ -11,6 +11,7 @@
 /* The search for one partition's start offset. */
 struct lookback {
     bool has_end, has_time; /* ListOffsets has returned these */
+    bool has_epoch_end;
     int64_t log_start, window_end;
     /* For read_last.c. */
     bool active;

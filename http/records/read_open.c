@@ -10,6 +10,7 @@
 #include "http/records/read_impl.h"
 #include "http/records/topic.h"
 #include "schema/list_offsets.h"
+#include "schema/offset_for_leader_epoch.h"
 
 static bool fail_too_many(struct rest_call *call)
 {
@@ -157,6 +158,16 @@ bool reading_add_partitions(struct rest_call *call, int32_t count,
     return true;
 }
 
+/* Whether the partition was unavailable when the read started at its end. That
+ * end is at or before both the end of the leader epoch of that time, and the
+ * first later timestamp. Neither is enough alone: producers buffer records
+ * during an outage, and a leader may have been merely out of reach. */
+static bool is_deferred_end(const struct reading *g,
+                            const struct rest_position *p)
+{
+    return p->offset == REST_LATEST && !g->opening;
+}
+
 /* The end is listed first. A search by time that finds nothing starts there,
  * and so cannot miss a record that arrives between the two requests. */
 static int64_t next_question(const struct reading *g,
@@ -166,8 +177,8 @@ static int64_t next_question(const struct reading *g,
     if (p->offset != REST_EARLIEST && !l->has_end) {
         return REST_LATEST;
     }
-    return p->offset == REST_AT_TIME && !l->has_time ? g->read->time_ms
-                                                     : REST_EARLIEST;
+    bool by_time = p->offset == REST_AT_TIME || is_deferred_end(g, p);
+    return by_time && !l->has_time ? g->read->time_ms : REST_EARLIEST;
 }
 
 static void take_offset(struct reading *g, struct rest_position *p,
@@ -178,7 +189,9 @@ static void take_offset(struct reading *g, struct rest_position *p,
     if (next_question(g, p) != REST_EARLIEST) {
         l->has_time = l->has_end;
         l->has_end = true;
-        l->window_end = offset >= 0 ? offset : l->window_end;
+        if (offset >= 0 && (!l->has_epoch_end || offset < l->window_end)) {
+            l->window_end = offset;
+        }
         if (last == 0 && next_question(g, p) == REST_EARLIEST) {
             p->offset = l->window_end;
         }
@@ -209,21 +222,6 @@ static bool may_defer(const struct rest_call *call, const struct reading *g)
                                LIMIT_REST_PARTIAL_MS &&
                            count_unresolved(g->read) < g->read->n_positions &&
                            image_level(call->shard->image) >= LEVEL_RECOVERY);
-}
-
-/* The end of an unavailable partition is later found by the time of this
- * request, so that records written after its return are not skipped. */
-static void defer_unresolved(struct rest_call *call, const struct reading *g)
-{
-    struct env *env = call->shard->env;
-    for (int32_t i = 0; i < g->read->n_positions; i++) {
-        if (g->read->positions[i].offset == REST_LATEST) {
-            g->read->positions[i].offset = REST_AT_TIME;
-            g->read->time_ms =
-                env_wall_ms(env) - (int64_t)(env_now_ms(env) - g->begun_ms);
-        }
-    }
-    reading_look_back(call);
 }
 
 static void list_offsets(struct rest_call *call);
@@ -259,7 +257,7 @@ static void on_offsets(struct rest_call *call, const void *response)
     if (progress || unavailable == NULL) {
         rest_after(call, 0, list_offsets);
     } else if (may_defer(call, g)) {
-        defer_unresolved(call, g);
+        reading_look_back(call);
     } else if (env_now_ms(call->shard->env) - g->begun_ms <
                LIMIT_REST_TIMEOUT_MS) {
         rest_after(call, rest_backoff_ms(g->attempts++), list_offsets);
@@ -280,7 +278,8 @@ static void list_offsets(struct rest_call *call)
 
     for (int32_t i = 0; i < read->n_positions; i++) {
         const struct rest_position *p = &read->positions[i];
-        if (p->offset < 0) {
+        if (p->offset < 0 &&
+            (!is_deferred_end(g, p) || g->lookbacks[i].has_epoch_end)) {
             topic.partitions[topic.n_partitions++] =
                 (struct list_offsets_request_partition){
                     .partition_index = p->partition,
@@ -293,6 +292,68 @@ static void list_offsets(struct rest_call *call)
         return;
     }
     reading_list_offsets(call, &topic, on_offsets);
+}
+
+static void on_epoch_ends(struct rest_call *call, const void *response)
+{
+    const struct offset_for_leader_epoch_response *r = response;
+    struct reading *g = call_of(call)->reading;
+    if (!rest_has_one(call, r->n_topics)) {
+        return;
+    }
+    for (int32_t i = 0; i < r->topics->n_partitions; i++) {
+        const struct offset_for_leader_epoch_response_partition *result =
+            &r->topics->partitions[i];
+        struct rest_position *p =
+            rest_read_position(g->read, result->partition);
+        if (p == NULL) {
+            continue;
+        }
+        if (rest_topic_may_recover(call, &g->read->topic_id,
+                                   result->error_code)) {
+            p->error = rest_as_retriable(result->error_code);
+        } else if (reading_failed(call, result->error_code, p->partition)) {
+            return;
+        } else {
+            struct lookback *l = &g->lookbacks[p - g->read->positions];
+            l->has_epoch_end = true;
+            l->window_end =
+                result->end_offset >= 0 ? result->end_offset : INT64_MAX;
+        }
+    }
+    rest_after(call, 0, list_offsets);
+}
+
+static void list_epoch_ends(struct rest_call *call, struct reading *g)
+{
+    const struct rest_read *read = g->read;
+    struct offset_for_leader_epoch_request_topic topic = {
+        .topic = read->topic,
+        .partitions = arena_array(&g->round, (size_t)read->n_positions,
+                                  sizeof *topic.partitions)};
+    const struct offset_for_leader_epoch_request in = {
+        .replica_id = -1, .topics = &topic, .n_topics = 1};
+    for (int32_t i = 0; i < read->n_positions; i++) {
+        const struct rest_position *p = &read->positions[i];
+        if (is_deferred_end(g, p)) {
+            topic.partitions[topic.n_partitions++] =
+                (struct offset_for_leader_epoch_request_partition){
+                    .partition = p->partition,
+                    .current_leader_epoch = -1,
+                    .leader_epoch = p->leader_epoch};
+        }
+    }
+    if (topic.n_partitions == 0) {
+        list_offsets(call);
+        return;
+    }
+    rest_kafka_with(call, &(struct rest_kafka_options){
+                              .api_key = API_OFFSET_FOR_LEADER_EPOCH,
+                              .version = 4,
+                              .request = &in,
+                              .done = on_epoch_ends,
+                              .retry_ms = REST_NO_RETRY,
+                              .arena = &g->round});
 }
 
 static void resolve(struct rest_call *call, bool opening, rest_step next)
@@ -308,7 +369,7 @@ static void resolve(struct rest_call *call, bool opening, rest_step next)
     g->lookback_bytes = 0;
     g->opening = opening;
     g->resolved = next;
-    list_offsets(call);
+    list_epoch_ends(call, g);
 }
 
 void reading_resolve(struct rest_call *call, rest_step next)
@@ -333,6 +394,22 @@ void reading_list_offsets(struct rest_call *call,
                                                  .done = done,
                                                  .retry_ms = REST_NO_RETRY,
                                                  .arena = &g->round});
+}
+
+/* Saves what is needed to find a deferred end. */
+static void note_start(struct rest_call *call, struct rest_read *read,
+                       const struct metadata_response_topic *topic)
+{
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        struct rest_position *p =
+            rest_read_position(read, topic->partitions[i].partition_index);
+        if (p != NULL) {
+            p->leader_epoch = topic->partitions[i].leader_epoch;
+        }
+    }
+    if (read->start == REST_LATEST) {
+        read->time_ms = env_wall_ms(call->shard->env);
+    }
 }
 
 static void on_topic(struct rest_call *call,
@@ -363,6 +440,7 @@ static void on_topic(struct rest_call *call,
     if (resumed) {
         done(call);
     } else {
+        note_start(call, read, topic);
         resolve(call, true, done);
     }
 }

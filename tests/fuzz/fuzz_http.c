@@ -107,9 +107,9 @@ static void check_cursor(const uint8_t *data, size_t size, struct arena *a)
         for (int32_t i = 0; i < read.n_positions; i++) {
             struct rest_position p = read.positions[i], q = again.positions[i];
             FUZZ_CHECK(p.offset >= 0 ||
-                       (data[0] == 2 && (p.offset == REST_EARLIEST ||
-                                         p.offset == REST_AT_TIME)));
-            FUZZ_CHECK(p.offset == q.offset && p.partition == q.partition);
+                       (data[0] == 2 && p.offset >= REST_AT_TIME));
+            FUZZ_CHECK(p.offset == q.offset && p.partition == q.partition &&
+                       p.leader_epoch == q.leader_epoch);
         }
     }
     buffer_free(&b);

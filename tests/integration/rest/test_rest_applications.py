@@ -2,15 +2,18 @@
 
 import itertools
 import json
+import os
 import re
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPResponse
 
 import pytest
 from confluent_kafka import Producer
-from harness import comes_to
+from harness import ROOT, comes_to
 from proxy_client import Instance, error, media_type, post_records, proxy_client, write
+from release import release
 from rest_cluster import RestCluster, b64, create, follow, ok, produce, read_all, values
 
 JSON = {"Content-Type": media_type("json")}
@@ -99,6 +102,15 @@ def test_text_that_was_cut_inside_an_emoji(v1, http, v3, name):
     assert Instance(http, name, [name]).take(5) == [[cut], 2, [cut], 2, cut]
     ok(v1.post(path, content=json.dumps({"records": [{"value": cut}]}), headers=JSON))
     assert values(read_all(v1, path, last=1)) == ["\ufffd \ufffd😀\ufffd"]
+
+
+@pytest.mark.parametrize("encoding", ["json", "utf8"])
+def test_the_command_line_imports_an_export_with_a_cut_emoji(cluster, v1, name, encoding):
+    path, value = create(v1, name), r'["\ud83d"]'
+    produce(v1, path, [{"value": value}])
+    [exported] = read_all(v1, path, encoding=encoding)
+    cluster.call(f"produce {name} --json", stdin=json.dumps(exported).encode())
+    assert values(read_all(v1, path)) == [value] * 2
 
 
 @pytest.mark.parametrize("subscribes", [False, True])
@@ -244,6 +256,9 @@ def test_a_second_records_array_is_rejected(v1, http, name):
      "https://a.example:8443/api"),
     ({"X-Forwarded-Host": "a.example:81", "X-Forwarded-Port": "82"}, "http://a.example:81"),
     ({"X-Forwarded-Host": "a.example", "X-Forwarded-Port": "80"}, "http://a.example"),
+    ({"Host": "localhost:81", "X-Forwarded-Host": "localhost"}, "http://localhost:81"),
+    ({"Host": "localhost:81", "X-Forwarded-Host": "localhost", "X-Forwarded-Port": "80"},
+     "http://localhost"),
     ({"Forwarded": 'for=x;Host="[::1]:81";proto=https, host=inner'}, "https://[::1]:81"),
     ({"X-Forwarded-Host": "a/b", "X-Forwarded-Prefix": "/a?b", "X-Forwarded-Port": "81"},
      "http://127.0.0.1:81"),
@@ -322,6 +337,7 @@ def test_a_read_starts_without_an_offline_partition(cluster, v1, name):
     [offline] = [p for p, replicas in enumerate(cluster.replicas(name)) if replicas == [3]]
     produce(v1, path, [{"value": v, "partition": p} for p in range(3) for v in "ab"])
     cluster.end(3)
+    buffered_at = int(time.time() * 1000) - 1  # by a producer that waits for the partition
     starts = [({}, "ab"), ({"timestamp": 1}, "ab"), ({"last": 1}, "b"), ({"from": "latest"}, "")]
     with ThreadPoolExecutor(4) as pool:
         reads = pool.map(lambda start: ok(v1.get(path, params=start[0])), starts)
@@ -332,7 +348,7 @@ def test_a_read_starts_without_an_offline_partition(cluster, v1, name):
                 assert [w["partition"] for w in page["warnings"]] == [offline]
                 assert not page["at_end"]
             cluster.restart(3)
-            produce(v1, path, [{"value": "c", "partition": offline}])
+            produce(v1, path, [{"value": "c", "partition": offline, "timestamp": buffered_at}])
             seen = []
             comes_to(lambda: seen.extend(values(next(events).json()["records"])) or seen,
                      lambda now: now == list("bbbc"))
@@ -340,3 +356,30 @@ def test_a_read_starts_without_an_offline_partition(cluster, v1, name):
         assert "".join(values(read_all(v1, path, cursor=page["cursor"]))) == old + "c"
     assert v1.post(f"/groups/{name}/offsets", json={"cursor": pages[0]["cursor"]}).is_success
     assert values(read_all(v1, path, group=name)) == list("abc")
+
+
+@pytest.mark.slow
+def test_cursors_stay_readable_by_the_previous_release_until_finalization(build, flotilla, port):
+    with RestCluster(release(os.path.relpath(build, ROOT), "6236231f448b"), 3, port) as mixed:
+        mixed.binary = str(flotilla)
+
+        def upgrade(node):
+            mixed.end(node)
+            mixed.restart(node)
+            mixed.healthy()
+
+        upgrade(1)
+        new, old = (mixed.client(ports=[p]) for p in mixed.http_ports[:2])
+        path, latest = "/topics/t/records", {"from": "latest"}
+        mixed.call("topic create t -p 3 -r 1")
+        cursor = ok(new.get(path, params=latest))["cursor"]
+        produce(old, path, [{"value": "a"}])
+        assert values(read_all(old, path, cursor=cursor)) == ["a"]
+        mixed.end(3)
+        ok(new.get(path, params=latest), 503)
+        mixed.restart(3)
+        mixed.healthy()
+        upgrade(2)
+        mixed.call("cluster finalize --yes")
+        mixed.end(3)
+        assert len(ok(new.get(path, params=latest))["warnings"]) == 1
