@@ -31,16 +31,31 @@ bool topic_is_internal(const char *name)
            strcmp(name, SHARES) == 0;
 }
 
-/* Whether it uses POSIX syntax that RE2 would read as plain characters. */
+/* Whether it has an escape that POSIX would read as plain characters. */
+static bool has_re2_escape(const char *text)
+{
+    bool in_brackets = false;
+    for (const char *c = text; *c != '\0'; c++) {
+        if (*c != '\\' || c[1] == '\0') {
+            in_brackets = *c == '[' || (in_brackets && *c != ']');
+        } else if (strchr(in_brackets ? "dDpPxsSwW-" : "dDpPxAzQ", *++c) !=
+                   NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether it is a POSIX pattern to which RE2 would give another meaning. */
 static bool is_posix_only(const char *text)
 {
-    static const char *const marks[] = {"\\<", "\\>", "\\`", "\\'",
-                                        "{,",  "[[.", "[[="};
+    static const char *const marks[] = {"\\<", "\\>", "\\`", "\\'", "{,",
+                                        "[[.", "[[=", "+?",  "}?"};
     bool found = false;
     for (size_t i = 0; i < sizeof marks / sizeof *marks; i++) {
         found = found || strstr(text, marks[i]) != NULL;
     }
-    return found;
+    return found && !has_re2_escape(text);
 }
 
 /* The syntax is that of subscriptions and links. Earlier releases used POSIX

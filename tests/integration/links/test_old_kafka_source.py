@@ -44,6 +44,8 @@ class OldKafka(KafkaPeer):
                 "authorizer.class.name=kafka.security.auth.SimpleAclAuthorizer",
                 "allow.everyone.if.no.acl.found=true",
                 "auto.create.topics.enable=false",
+                "offsets.topic.replication.factor=1",
+                "offsets.topic.num.partitions=1",
                 "log.cleaner.enable=false",
             ],
             "org.apache.zookeeper.server.ZooKeeperServerMain": [
@@ -160,3 +162,15 @@ def test_timestamp_limits_are_translated(kafka, site):
         for hours in -4, 2, 4:
             record = [{"value": b"x", "timestamp": int(time.time() * 1000) + hours * HOUR_MS}]
             assert site.try_write(topic, record) == kafka.try_write(topic, record)
+
+
+def test_a_group_that_consumes_a_pattern_finds_new_topics(kafka, flotilla):
+    kafka.topic("day-1")
+    kafka.write("day-1", [b"1"])
+    command = ["timeout", "-sKILL", "90", flotilla, "consume", "^day-", "-g", "days", "-n", "2"]
+    with subprocess.Popen([*command, "-b", kafka.bootstrap], stdout=subprocess.PIPE) as reader:
+        assert reader.stdout.readline() == b"1\n"
+        kafka.topic("day-2")
+        kafka.write("day-2", [b"2"])
+        assert reader.stdout.readline() == b"2\n"
+    assert reader.returncode == 0

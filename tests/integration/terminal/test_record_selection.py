@@ -89,6 +89,11 @@ def test_patterns_have_the_syntax_of_subscriptions_and_posix_ones_still_work(clu
         r"\<shard\>": [0, 1],
         r"shard-7{,1}$": [0],
         r"shard-(7)\1": [2],
+        r"^(re)+?shard-7": [0, 2],
+        r"^[a-z]{2}?shard-7": [0, 2],
+        r"shard-7+[\._]": [2],
+        r"shard-\d+?": [0, 2],
+        r"^[\w]+?shard": [2],
     }.items():
         assert sorted(read(cluster, f"-e --regex '{pattern}'")) == values, pattern
     assert tool(cluster, "consume -e --regex 'shard('").returncode == 2

@@ -102,7 +102,8 @@ static void report_topics(struct topic_watch *w,
         json_object_del(before, name);
         if (t->error_code == KAFKA_NONE && t->n_partitions > 0) {
             seen(arg, name, t->n_partitions,
-                 is_recreated(w, name, t->topic_id));
+                 !uuid_is_zero(&t->topic_id) &&
+                     is_recreated(w, name, t->topic_id));
         }
     }
     json_object_foreach(before, gone, unused)
@@ -157,7 +158,8 @@ void topic_watch_look_now(struct topic_watch *watch, topic_seen seen, void *arg)
                                                              watch->turn % n)),
         .timeout_ms = CALL_MS,
         .api = API_METADATA,
-        .version = METADATA_VERSION};
+        .version = METADATA_VERSION,
+        .or_older = topic_match_has_pattern(watch->match)};
     build_request(watch, &in);
     if (client_request(&call, &in, &arena, &out)) {
         keep_brokers(watch, &out);
