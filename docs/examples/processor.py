@@ -20,7 +20,7 @@ def process(order: bytes) -> tuple[str, bytes]:
         fields = json.loads(order)
         total = int(fields["quantity"]) * int(fields["cents"])
         return "invoices", json.dumps({"order": fields["id"], "cents": total}).encode()
-    except (ValueError, KeyError, TypeError, OverflowError):
+    except (ValueError, KeyError, TypeError, OverflowError, RecursionError):
         return "orders.invalid", order
 
 

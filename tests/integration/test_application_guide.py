@@ -36,9 +36,9 @@ def cluster(start_cluster):
 
 @pytest.fixture
 def start(cluster, tmp_path, request):
-    def start_program(name, *arguments):
+    def start_program(name, *arguments, **options):
         command = [sys.executable, DOCS / "examples" / name, cluster.bootstrap, *arguments]
-        process = subprocess.Popen(command, cwd=tmp_path)
+        process = subprocess.Popen(command, cwd=tmp_path, **options)
         request.addfinalizer(process.wait)
         request.addfinalizer(process.kill)
         return process
@@ -114,3 +114,22 @@ def test_exactly_once_processor(cluster, start, request):
     stored = [json.loads(line) for line in cluster.call("consume invoices -e").splitlines()]
     assert sorted((r["order"], r["cents"]) for r in stored) == [(i, 2 * i) for i in range(6300)]
     assert cluster.call("consume orders.invalid -e") == b"not JSON\n"
+
+
+def test_the_processor_repeats_the_orders_of_an_aborted_transaction(cluster, start, tmp_path):
+    """The invoices are written, but the invalid order is at first too large for its topic."""
+    invalid, log = "[" * 200_000, tmp_path / "log"
+    cluster.call("config set --topic orders.invalid max.message.bytes=1000")
+    orders = [json.dumps({"id": i, "quantity": 1, "cents": 2}) for i in range(9)]
+    produce(cluster, "orders", [*orders, invalid])
+    with log.open("w") as file:
+        processor = start("processor.py", "one", stderr=file)
+    comes_to(log.read_text, lambda text: "Aborting" in text or processor.poll() is not None)
+    assert processor.poll() is None, log.read_text()
+    cluster.call("config set --topic orders.invalid max.message.bytes=1000000")
+    comes_to(lambda: cluster.call("consume invoices orders.invalid -e").count(b"\n"),
+             lambda n: n >= 10)
+    stop(processor)
+    invoices = cluster.call("consume invoices -e").splitlines()
+    assert sorted(json.loads(line)["order"] for line in invoices) == list(range(9))
+    assert cluster.call("consume orders.invalid -e").decode().split() == [invalid]
