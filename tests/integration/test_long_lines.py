@@ -62,8 +62,9 @@ def test_a_long_file_is_named_and_a_large_record_still_fits(cluster, tmp_path):
     assert tool(cluster, "consume t -o beginning -e -f %S").stdout.strip() == str(31 * MIB)
 
 
-def test_json_with_millions_of_values_needs_little_memory(cluster, tmp_path):
-    limit = address_space(cluster, 1024)
+def test_json_with_millions_of_values_needs_little_memory(cluster, tmp_path, monkeypatch):
+    monkeypatch.setenv("MALLOC_ARENA_MAX", "1")  # or glibc reserves 64 MiB for each thread
+    limit = address_space(cluster, 400)
     if limit == resource.RLIM_INFINITY:
         pytest.skip("this build cannot run with a limited address space")
     path = tmp_path / "dump"
