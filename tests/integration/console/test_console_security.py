@@ -70,11 +70,11 @@ def test_a_user_with_acls_and_a_quota(console, cluster):
 
 
 def test_controls_follow_permissions_and_rejections_name_them(visitor, cluster):
-    cluster.topic("ledger", ["entry"])
-    cluster.commit("auditors", "ledger", 0)
+    cluster.topic("vault", ["entry"])
+    cluster.commit("auditors", "vault", 0)
     for operation, resource in (
-        ("read", "topic:ledger"),
-        ("describe-configs", "topic:ledger"),
+        ("read", "topic:vault"),
+        ("describe-configs", "topic:vault"),
         ("describe", "group:auditors"),
         ("describe", "cluster"),
         ("describe-configs", "cluster"),
@@ -84,10 +84,10 @@ def test_controls_follow_permissions_and_rejections_name_them(visitor, cluster):
     cluster.add_user("viewer")
     visitor.log_in("viewer")
     for path, button, operation, resource in (
-        ("topics/ledger", "Produce record", "Write", "topic “ledger”"),
-        ("topics/ledger", "Delete topic", "Delete", "topic “ledger” or on the cluster"),
-        ("topics/ledger/partitions", "Add partitions", "Alter", "topic “ledger”"),
-        ("topics/ledger/settings", "Edit retention.ms", "AlterConfigs", "topic “ledger”"),
+        ("topics/vault", "Produce record", "Write", "topic “vault”"),
+        ("topics/vault", "Delete topic", "Delete", "topic “vault” or on the cluster"),
+        ("topics/vault/partitions", "Add partitions", "Alter", "topic “vault”"),
+        ("topics/vault/settings", "Edit retention.ms", "AlterConfigs", "topic “vault”"),
         ("groups/auditors", "Reset offsets", "Read", "group “auditors”"),
         ("brokers/1", "Drain", "AlterConfigs", "cluster"),
         ("acls", "Create ACLs", "Alter", "cluster"),
@@ -104,9 +104,9 @@ def test_controls_follow_permissions_and_rejections_name_them(visitor, cluster):
     assert "the Create permission on the topic “other”" in visitor.submit()
     visitor.fill({"Name": "scratch"})
     visitor.confirm()
-    visitor.open("topics/ledger?record=0:0")
+    visitor.open("topics/vault?record=0:0")
     visitor.click("Resend")
-    assert "the Write permission on the topic “ledger”" in visitor.submit()
+    assert "the Write permission on the topic “vault”" in visitor.submit()
     visitor.fill({"Topic": "scratch"})
     visitor.confirm()
     expect(visitor.button("Resend")).to_be_enabled()
