@@ -13,19 +13,19 @@
 
 static const struct route {
     const char *path;
-    void (*answer)(struct admin *a, struct http_exchange *exchange,
-                   const struct http_request *request);
+    void (*serve)(struct admin *a, struct http_exchange *exchange,
+                  const struct http_request *request);
 } routes[] = {
-    {"/metrics", answer_metrics},
-    {"/metrics/kafka_exporter", answer_exporter},
-    {"/livez", answer_livez},
-    {"/readyz", answer_readyz},
-    {"/healthz", answer_healthz},
-    {"/v1/status/ready", answer_readyz}, /* for Redpanda's probes */
+    {"/metrics", serve_metrics},
+    {"/metrics/kafka_exporter", serve_exporter},
+    {"/livez", serve_livez},
+    {"/readyz", serve_readyz},
+    {"/healthz", serve_healthz},
+    {"/v1/status/ready", serve_readyz}, /* for Redpanda's probes */
 };
 #define N_ROUTES (sizeof routes / sizeof routes[0])
 
-static void answer_unknown(struct http_exchange *exchange)
+static void serve_not_found(struct http_exchange *exchange)
 {
     struct buffer body = {0};
     text_add(&body, "Not found. Available paths:\n");
@@ -41,16 +41,16 @@ static void handle(void *arg, struct http_exchange *exchange,
     /* HAProxy's default check is "OPTIONS /"; it must fail while not ready */
     if (request->options && (http_text_is(request->path, "/") ||
                              http_text_is(request->path, "*"))) {
-        answer_readyz(arg, exchange, request);
+        serve_readyz(arg, exchange, request);
         return;
     }
     for (size_t i = 0; i < N_ROUTES; i++) {
         if (http_text_is(request->path, routes[i].path)) {
-            routes[i].answer(arg, exchange, request);
+            routes[i].serve(arg, exchange, request);
             return;
         }
     }
-    answer_unknown(exchange);
+    serve_not_found(exchange);
 }
 
 static void reject(void *arg, struct http_exchange *exchange,

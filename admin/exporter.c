@@ -17,7 +17,7 @@ static const char *text_of(int32_t number)
 static void brokers(struct page *p, const struct broker_stats *n)
 {
     if (n->is_controller) {
-        tell_count(p, n->brokers_up);
+        page_count(p, n->brokers_up);
     }
 }
 
@@ -33,33 +33,33 @@ static void partitions(struct page *p, const struct broker_stats *n)
     EACH_LED(led, n)
     {
         if (led->partition == 0) {
-            tell_count(p, (uint64_t)led->n_partitions, led->topic);
+            page_count(p, (uint64_t)led->n_partitions, led->topic);
         }
     }
 }
 
-#define TELL_LED(name, value)                                         \
+#define LED_METRIC(name, value)                                       \
     static void name(struct page *p, const struct broker_stats *n)    \
     {                                                                 \
         EACH_LED(led, n)                                              \
         {                                                             \
-            tell_count(p, (uint64_t)(value), text_of(led->partition), \
+            page_count(p, (uint64_t)(value), text_of(led->partition), \
                        led->topic);                                   \
         }                                                             \
     }
-TELL_LED(newest, led->newest.v)
-TELL_LED(oldest, led->oldest.v)
-TELL_LED(in_sync, led->n_in_sync)
-TELL_LED(leader, n->node)
-TELL_LED(preferred, led->preferred)
-TELL_LED(replicas, led->n_replicas)
-TELL_LED(under_replicated, led->n_in_sync < led->n_needed)
+LED_METRIC(newest, led->newest.v)
+LED_METRIC(oldest, led->oldest.v)
+LED_METRIC(in_sync, led->n_in_sync)
+LED_METRIC(leader, n->node)
+LED_METRIC(preferred, led->preferred)
+LED_METRIC(replicas, led->n_replicas)
+LED_METRIC(under_replicated, led->n_in_sync < led->n_needed)
 
 /* ---- groups coordinated here --------------------------------------------- */
 static void members(struct page *p, const struct broker_stats *n)
 {
     for (size_t i = 0; i < n->lags.n_groups; i++) {
-        tell_count(p, n->lags.groups[i].n_members, n->lags.groups[i].name);
+        page_count(p, n->lags.groups[i].n_members, n->lags.groups[i].name);
     }
 }
 
@@ -69,7 +69,7 @@ static void committed(struct page *p, const struct broker_stats *n)
         const struct lag_row *row = n->lags.partitions[i].row;
         const struct end *end = &n->lags.ends[i];
         if (end->offset.v >= 0) {
-            tell_count(p, (uint64_t)end->offset.v, row->group,
+            page_count(p, (uint64_t)end->offset.v, row->group,
                        text_of(end->id.partition), row->topic);
         }
     }
@@ -82,7 +82,7 @@ static void lag(struct page *p, const struct broker_stats *n)
         const struct end *end = &n->lags.ends[i];
         int64_t records = n->lags.partitions[i].records;
         if (records >= 0 && end->offset.v >= 0) {
-            tell_count(p, (uint64_t)records, row->group,
+            page_count(p, (uint64_t)records, row->group,
                        text_of(end->id.partition), row->topic);
         }
     }
@@ -93,15 +93,15 @@ static void lag_sum(struct page *p, const struct broker_stats *n)
     for (const struct lag_row *row = n->lags.rows; row != NULL;
          row = row->hh.next) {
         if (row->known) {
-            tell_count(p, row->records, row->group, row->topic);
+            page_count(p, row->records, row->group, row->topic);
         }
     }
 }
 
 /* ---- the table ----------------------------------------------------------- */
-#define GAUGE(name, help, tell, ...)                              \
-    {                                                             \
-        name, METRIC_GAUGE, {__VA_ARGS__}, NULL, NULL, help, tell \
+#define GAUGE(name, help, collect, ...)                              \
+    {                                                                \
+        name, METRIC_GAUGE, {__VA_ARGS__}, NULL, NULL, help, collect \
     }
 
 /* clang-format off */

@@ -10,7 +10,7 @@
 #include "net/front.h"
 #include "raft/limits.h"
 
-#define ANSWER_MS 5000
+#define RESPONSE_TIMEOUT_MS 5000
 #define ENDS_MS 1000
 #define QUEUES_MS 1000
 #define DISK_MS 100
@@ -104,9 +104,9 @@ static void round_done(struct gathering *g)
     g->n->disk_available = g->disk.available;
     env_usage(g->admin->env, &g->n->process);
     g->under_way = g->counted = false;
-    waiters_answer(g->admin, respond_with_metrics);
+    waiters_respond(g->admin, respond_with_metrics);
     for (struct waiter *w = g->admin->waiters; w != NULL; w = w->next) {
-        if (w->answer == respond_with_metrics) {
+        if (w->respond == respond_with_metrics) {
             begin_round(g, true);
             return;
         }
@@ -315,28 +315,29 @@ static void begin_round(struct gathering *g, bool detailed)
     post_to(g, a->options.shards[0], begin);
 }
 
-static void answer_page(struct admin *a, struct http_exchange *exchange,
-                        enum page_kind kind)
+static void serve_page(struct admin *a, struct http_exchange *exchange,
+                       enum page_kind kind)
 {
-    struct waiter *w = waiter_new(a, exchange, ANSWER_MS, respond_with_metrics);
+    struct waiter *w =
+        waiter_new(a, exchange, RESPONSE_TIMEOUT_MS, respond_with_metrics);
     w->kind = (int)kind;
     if (!a->gathering->under_way) {
         begin_round(a->gathering, kind == PAGE_EXPORTER);
     }
 }
 
-void answer_metrics(struct admin *a, struct http_exchange *exchange,
+void serve_metrics(struct admin *a, struct http_exchange *exchange,
+                   const struct http_request *request)
+{
+    (void)request;
+    serve_page(a, exchange, PAGE_METRICS);
+}
+
+void serve_exporter(struct admin *a, struct http_exchange *exchange,
                     const struct http_request *request)
 {
     (void)request;
-    answer_page(a, exchange, PAGE_METRICS);
-}
-
-void answer_exporter(struct admin *a, struct http_exchange *exchange,
-                     const struct http_request *request)
-{
-    (void)request;
-    answer_page(a, exchange, PAGE_EXPORTER);
+    serve_page(a, exchange, PAGE_EXPORTER);
 }
 
 struct gathering *gathering_new(struct admin *a)

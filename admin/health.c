@@ -3,7 +3,7 @@
 #include "admin/impl.h"
 
 /* Probes time out after one second. */
-#define ANSWER_MS 900
+#define RESPONSE_TIMEOUT_MS 900
 
 enum kind { READY, HEALTHY };
 
@@ -56,7 +56,7 @@ static void health_received(struct env_post *post)
 {
     struct admin *a = post->arg;
     a->health.asking = false;
-    waiters_answer(a, respond_with_health);
+    waiters_respond(a, respond_with_health);
 }
 
 /* On shard 0's thread. */
@@ -68,10 +68,11 @@ static void query_health(struct env_post *post)
     env_post(a->env, &a->health.post);
 }
 
-static void answer_kind(struct admin *a, struct http_exchange *exchange,
+static void serve_probe(struct admin *a, struct http_exchange *exchange,
                         const struct http_request *request, enum kind kind)
 {
-    struct waiter *w = waiter_new(a, exchange, ANSWER_MS, respond_with_health);
+    struct waiter *w =
+        waiter_new(a, exchange, RESPONSE_TIMEOUT_MS, respond_with_health);
     w->kind = (int)kind;
     w->verbose = http_request_has_parameter(request, "verbose");
     if (!a->health.asking) {
@@ -81,14 +82,14 @@ static void answer_kind(struct admin *a, struct http_exchange *exchange,
     }
 }
 
-void answer_readyz(struct admin *a, struct http_exchange *exchange,
-                   const struct http_request *request)
+void serve_readyz(struct admin *a, struct http_exchange *exchange,
+                  const struct http_request *request)
 {
-    answer_kind(a, exchange, request, READY);
+    serve_probe(a, exchange, request, READY);
 }
 
-void answer_healthz(struct admin *a, struct http_exchange *exchange,
-                    const struct http_request *request)
+void serve_healthz(struct admin *a, struct http_exchange *exchange,
+                   const struct http_request *request)
 {
-    answer_kind(a, exchange, request, HEALTHY);
+    serve_probe(a, exchange, request, HEALTHY);
 }

@@ -15,7 +15,7 @@ struct waiter {
     struct http_exchange *exchange;
     struct env_timer timer;
     /* must call waiter_end */
-    void (*answer)(struct waiter *waiter, bool in_time);
+    void (*respond)(struct waiter *waiter, bool in_time);
     bool verbose;
     int kind; /* for the creator's use */
 };
@@ -43,11 +43,11 @@ struct admin {
 /* ---- wait.c -------------------------------------------------------------- */
 struct waiter *waiter_new(struct admin *admin, struct http_exchange *exchange,
                           uint32_t most_ms,
-                          void (*answer)(struct waiter *waiter, bool in_time));
+                          void (*respond)(struct waiter *waiter, bool in_time));
 void waiter_end(struct waiter *waiter);
 /* Responds to all waiters that have this callback. */
-void waiters_answer(struct admin *admin,
-                    void (*answer)(struct waiter *waiter, bool in_time));
+void waiters_respond(struct admin *admin,
+                     void (*respond)(struct waiter *waiter, bool in_time));
 void waiters_free(struct admin *admin);
 void text_add(struct buffer *out, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -55,22 +55,22 @@ void text_add(struct buffer *out, const char *format, ...)
 /* ---- liveness.c ---------------------------------------------------------- */
 struct loop *loops_new(struct admin *admin);
 void loops_free(struct loop *loops);
-void answer_livez(struct admin *admin, struct http_exchange *exchange,
-                  const struct http_request *request);
+void serve_livez(struct admin *admin, struct http_exchange *exchange,
+                 const struct http_request *request);
 
 /* ---- health.c ------------------------------------------------------------ */
-void answer_readyz(struct admin *admin, struct http_exchange *exchange,
+void serve_readyz(struct admin *admin, struct http_exchange *exchange,
+                  const struct http_request *request);
+void serve_healthz(struct admin *admin, struct http_exchange *exchange,
                    const struct http_request *request);
-void answer_healthz(struct admin *admin, struct http_exchange *exchange,
-                    const struct http_request *request);
 
 /* ---- gather.c ------------------------------------------------------------ */
 struct gathering *gathering_new(struct admin *admin);
 void gathering_free(struct gathering *gathering);
-void answer_metrics(struct admin *admin, struct http_exchange *exchange,
+void serve_metrics(struct admin *admin, struct http_exchange *exchange,
+                   const struct http_request *request);
+void serve_exporter(struct admin *admin, struct http_exchange *exchange,
                     const struct http_request *request);
-void answer_exporter(struct admin *admin, struct http_exchange *exchange,
-                     const struct http_request *request);
 
 /* admin.c: an HTTP server with the dialect and the limits of this port. */
 struct http_server *admin_server_new(struct env *env, http_handler handler,

@@ -132,7 +132,7 @@ static void put_mirrors(struct page *p, const struct link_stats *stats,
         for (const struct mirror_row *r = link->mirrors; r != NULL;
              r = r->hh.next) {
             if (value(r) >= 0) {
-                tell_number(p, value(r), link->name, r->topic);
+                page_number(p, value(r), link->name, r->topic);
             }
         }
     }
@@ -176,7 +176,7 @@ void link_metric_partitions(struct page *p, const struct broker_stats *n)
     for (int i = 0; i < n->links.n_links; i++) {
         const struct link_row *link = &n->links.links[i];
         for (int state = 0; state < MIRROR_HEALTH_COUNT; state++) {
-            tell_count(p, link->partitions[state], link->name, states[state]);
+            page_count(p, link->partitions[state], link->name, states[state]);
         }
     }
 }
@@ -186,7 +186,7 @@ void link_metric_sync_age(struct page *p, const struct broker_stats *n)
     for (int i = 0; i < n->links.n_links; i++) {
         const struct link_row *link = &n->links.links[i];
         if (link->sync_age_ms >= 0) {
-            tell_number(p, (double)link->sync_age_ms / 1000, link->name);
+            page_number(p, (double)link->sync_age_ms / 1000, link->name);
         }
     }
 }

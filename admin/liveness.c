@@ -6,7 +6,7 @@
 #include "base/mem.h"
 
 /* Probes time out after one second. */
-#define ANSWER_MS 500
+#define RESPONSE_TIMEOUT_MS 500
 
 struct loop {
     struct admin *admin;
@@ -29,7 +29,7 @@ static void on_pong(struct env_post *post)
             return;
         }
     }
-    waiters_answer(a, respond_with_liveness);
+    waiters_respond(a, respond_with_liveness);
 }
 
 /* On the shard's thread. */
@@ -61,8 +61,8 @@ static void respond_with_liveness(struct waiter *w, bool in_time)
     waiter_end(w);
 }
 
-void answer_livez(struct admin *a, struct http_exchange *exchange,
-                  const struct http_request *request)
+void serve_livez(struct admin *a, struct http_exchange *exchange,
+                 const struct http_request *request)
 {
     (void)request;
     if (!atomic_load(&a->serving)) {
@@ -80,7 +80,7 @@ void answer_livez(struct admin *a, struct http_exchange *exchange,
             env_post(l->shard, &l->post);
         }
     }
-    waiter_new(a, exchange, ANSWER_MS, respond_with_liveness);
+    waiter_new(a, exchange, RESPONSE_TIMEOUT_MS, respond_with_liveness);
 }
 
 struct loop *loops_new(struct admin *a)

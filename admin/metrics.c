@@ -11,12 +11,12 @@
 /* ---- the broker ---------------------------------------------------------- */
 static void build_info(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, 1, n->version, n->commit);
+    page_count(p, 1, n->version, n->commit);
 }
 
 static void ready(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->health.checks[HEALTH_STARTED].ok &&
+    page_count(p, n->health.checks[HEALTH_STARTED].ok &&
                       n->health.checks[HEALTH_CREDENTIALS].ok &&
                       n->health.checks[HEALTH_IN_SERVICE].ok &&
                       n->health.checks[HEALTH_IN_SYNC].ok);
@@ -24,18 +24,18 @@ static void ready(struct page *p, const struct broker_stats *n)
 
 static void registered(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->health.checks[HEALTH_REGISTERED].ok);
+    page_count(p, n->health.checks[HEALTH_REGISTERED].ok);
 }
 
 static void controller(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->is_controller);
+    page_count(p, n->is_controller);
 }
 
 static void brokers(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->brokers_up, "up");
-    tell_count(p, n->brokers - n->brokers_up, "down");
+    page_count(p, n->brokers_up, "up");
+    page_count(p, n->brokers - n->brokers_up, "down");
 }
 
 static void unfit(struct page *p, const struct broker_stats *n)
@@ -43,7 +43,7 @@ static void unfit(struct page *p, const struct broker_stats *n)
     for (int i = 0; i < n->n_unfit; i++) {
         char node[16];
         snprintf(node, sizeof node, "%d", (int)n->unfit[i].node);
-        tell_count(p, 1, node, fitness_cause_name(n->unfit[i].fitness.cause));
+        page_count(p, 1, node, fitness_cause_name(n->unfit[i].fitness.cause));
     }
 }
 
@@ -53,7 +53,7 @@ static void demoted(struct page *p, const struct broker_stats *n)
     for (int i = 0; i < n->n_unfit; i++) {
         count += n->unfit[i].fitness.demoted;
     }
-    tell_count(p, count);
+    page_count(p, count);
 }
 
 /* ---- clients ------------------------------------------------------------- */
@@ -78,7 +78,7 @@ static void requests(struct page *p, const struct broker_stats *n)
 {
     for (int i = 0; i < codec_n_apis; i++) {
         if (n->net->apis[i] != NULL) {
-            tell_histogram(p, &n->net->apis[i]->seconds,
+            page_histogram(p, &n->net->apis[i]->seconds,
                            api_name(&codec_apis[i]));
         }
     }
@@ -91,7 +91,7 @@ static void errors(struct page *p, const struct broker_stats *n)
         for (int k = 0; a != NULL && a->n_errors > 0 && k < STATS_ERRORS; k++) {
             if (a->errors[k] > 0) {
                 int16_t code = (int16_t)(k + STATS_ERROR_FIRST);
-                tell_count(p, a->errors[k], api_name(&codec_apis[i]),
+                page_count(p, a->errors[k], api_name(&codec_apis[i]),
                            kafka_error_name(code));
             }
         }
@@ -100,38 +100,38 @@ static void errors(struct page *p, const struct broker_stats *n)
 
 static void faults(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->net->faults);
+    page_count(p, n->net->faults);
 }
 
 static void failed_logins(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->net->failed_logins);
+    page_count(p, n->net->failed_logins);
 }
 
 static void client_bytes(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->net->bytes_in, "in");
-    tell_count(p, n->net->bytes_out, "out");
+    page_count(p, n->net->bytes_in, "in");
+    page_count(p, n->net->bytes_out, "out");
 }
 
 static void connections(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->net->connections);
+    page_count(p, n->net->connections);
 }
 
 static void connections_opened(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->net->opened);
+    page_count(p, n->net->opened);
 }
 
 static void throttled(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->net->throttled);
+    page_count(p, n->net->throttled);
 }
 
 static void throttled_seconds(struct page *p, const struct broker_stats *n)
 {
-    tell_number(p, SECONDS(n->net->throttled_ms));
+    page_number(p, SECONDS(n->net->throttled_ms));
 }
 
 static void http_responses(struct page *p, const struct broker_stats *n)
@@ -140,7 +140,7 @@ static void http_responses(struct page *p, const struct broker_stats *n)
         if (n->http.responses[status] > 0) {
             char label[12];
             snprintf(label, sizeof label, "%d", status);
-            tell_count(p, n->http.responses[status], label);
+            page_count(p, n->http.responses[status], label);
         }
     }
 }
@@ -148,15 +148,15 @@ static void http_responses(struct page *p, const struct broker_stats *n)
 static void http_seconds(struct page *p, const struct broker_stats *n)
 {
     if (n->http.n_servers > 0) {
-        tell_histogram(p, &n->http.seconds[HTTP_STATS_GET], "GET");
-        tell_histogram(p, &n->http.seconds[HTTP_STATS_POST], "POST");
-        tell_histogram(p, &n->http.seconds[HTTP_STATS_OTHER], "other");
+        page_histogram(p, &n->http.seconds[HTTP_STATS_GET], "GET");
+        page_histogram(p, &n->http.seconds[HTTP_STATS_POST], "POST");
+        page_histogram(p, &n->http.seconds[HTTP_STATS_OTHER], "other");
     }
 }
 
 static void http_connections(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->http.connections);
+    page_count(p, n->http.connections);
 }
 
 static void certificates(struct page *p, const struct broker_stats *n)
@@ -164,7 +164,7 @@ static void certificates(struct page *p, const struct broker_stats *n)
     for (int i = 0; i < CONFIG_LISTENERS_MAX; i++) {
         const struct certificate_stats *c = &n->certificates[i];
         if (c->listener != NULL) {
-            tell_number(p, SECONDS(c->expires_ms), c->listener);
+            page_number(p, SECONDS(c->expires_ms), c->listener);
         }
     }
 }
@@ -180,8 +180,8 @@ static void topic_bytes(struct page *p, const struct broker_stats *n)
 {
     EACH_TOPIC(row, n)
     {
-        tell_count(p, row->bytes_in, row->name, "in");
-        tell_count(p, row->bytes_out, row->name, "out");
+        page_count(p, row->bytes_in, row->name, "in");
+        page_count(p, row->bytes_out, row->name, "out");
     }
 }
 
@@ -189,7 +189,7 @@ static void topic_records(struct page *p, const struct broker_stats *n)
 {
     EACH_TOPIC(row, n)
     {
-        tell_count(p, row->records_in, row->name);
+        page_count(p, row->records_in, row->name);
     }
 }
 
@@ -197,7 +197,7 @@ static void topic_log_bytes(struct page *p, const struct broker_stats *n)
 {
     EACH_TOPIC(row, n)
     {
-        tell_count(p, row->bytes, row->name);
+        page_count(p, row->bytes, row->name);
     }
 }
 
@@ -205,7 +205,7 @@ static void topic_open_transaction(struct page *p, const struct broker_stats *n)
 {
     EACH_TOPIC(row, n)
     {
-        tell_number(p, SECONDS(row->open_transaction_ms), row->name);
+        page_number(p, SECONDS(row->open_transaction_ms), row->name);
     }
 }
 
@@ -213,20 +213,20 @@ static void compaction_backlog(struct page *p, const struct broker_stats *n)
 {
     EACH_TOPIC(row, n)
     {
-        tell_count(p, row->compaction_backlog, row->name);
+        page_count(p, row->compaction_backlog, row->name);
     }
 }
 
 /* ---- corruption ---------------------------------------------------------- */
 static void corruptions_found(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->partitions.corruptions_found, "segment");
-    tell_count(p, n->raft.corrupt_logs, "wal");
+    page_count(p, n->partitions.corruptions_found, "segment");
+    page_count(p, n->raft.corrupt_logs, "wal");
 }
 
 static void corruptions_repaired(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->partitions.corruptions_repaired);
+    page_count(p, n->partitions.corruptions_repaired);
 }
 
 static void corrupt_replicas(struct page *p, const struct broker_stats *n)
@@ -236,84 +236,84 @@ static void corrupt_replicas(struct page *p, const struct broker_stats *n)
     {
         sum += row->corrupt_replicas;
     }
-    tell_count(p, sum);
+    page_count(p, sum);
 }
 
 /* ---- memory -------------------------------------------------------------- */
 static void memory(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->net->memory, "requests");
-    tell_count(p, n->raft.buffer_bytes, "log");
-    tell_count(p, n->partitions.read_bytes, "reads");
+    page_count(p, n->net->memory, "requests");
+    page_count(p, n->raft.buffer_bytes, "log");
+    page_count(p, n->partitions.read_bytes, "reads");
 }
 
 static void memory_max(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->net->memory_max, "requests");
-    tell_count(p, n->raft.buffer_bytes_max, "log");
-    tell_count(p, n->partitions.read_bytes_max, "reads");
+    page_count(p, n->net->memory_max, "requests");
+    page_count(p, n->raft.buffer_bytes_max, "log");
+    page_count(p, n->partitions.read_bytes_max, "reads");
 }
 
 /* ---- the write-ahead log ------------------------------------------------- */
 static void wal_flush(struct page *p, const struct broker_stats *n)
 {
-    tell_histogram(p, &n->raft.flush);
+    page_histogram(p, &n->raft.flush);
 }
 
 static void wal_written(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->raft.log_written);
+    page_count(p, n->raft.log_written);
 }
 
 static void wal_bypassed(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->raft.log_bypassed);
+    page_count(p, n->raft.log_bypassed);
 }
 
 static void wal_files(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->raft.log_files);
+    page_count(p, n->raft.log_files);
 }
 
 static void wal_bytes(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->raft.log_bytes);
+    page_count(p, n->raft.log_bytes);
 }
 
 static void wal_bytes_max(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->raft.log_bytes_max);
+    page_count(p, n->raft.log_bytes_max);
 }
 
 /* ---- partitions and their replicas --------------------------------------- */
 static void replicas(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->raft.groups);
+    page_count(p, n->raft.groups);
 }
 
 static void leaders(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->raft.leaders);
+    page_count(p, n->raft.leaders);
 }
 
 static void leaderless(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, (uint64_t)n->cluster.health.leaderless.n);
+    page_count(p, (uint64_t)n->cluster.health.leaderless.n);
 }
 
 static void under_replicated(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->raft.lagging);
+    page_count(p, n->raft.lagging);
 }
 
 static void elections(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->raft.elections);
+    page_count(p, n->raft.elections);
 }
 
 static void terms(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->raft.terms);
+    page_count(p, n->raft.terms);
 }
 
 static void cluster_problems(struct page *p, const struct broker_stats *n)
@@ -324,7 +324,7 @@ static void cluster_problems(struct page *p, const struct broker_stats *n)
         found[q->kind] = true;
     }
     for (int i = 0; n->brokers > 0 && i < PROBLEM_KINDS; i++) {
-        tell_count(p, found[i], problem_kind_names[i]);
+        page_count(p, found[i], problem_kind_names[i]);
     }
 }
 
@@ -338,7 +338,7 @@ static void cluster_problems(struct page *p, const struct broker_stats *n)
 static void group_members(struct page *p, const struct broker_stats *n)
 {
     for (size_t i = 0; i < n->lags.n_groups; i++) {
-        tell_count(p, n->lags.groups[i].n_members, n->lags.groups[i].name);
+        page_count(p, n->lags.groups[i].n_members, n->lags.groups[i].name);
     }
 }
 
@@ -347,7 +347,7 @@ static void group_lag(struct page *p, const struct broker_stats *n)
     EACH_LAG(row, n)
     {
         if (row->known) {
-            tell_count(p, row->records, row->group, row->topic);
+            page_count(p, row->records, row->group, row->topic);
         }
     }
 }
@@ -357,7 +357,7 @@ static void group_lag_seconds(struct page *p, const struct broker_stats *n)
     EACH_LAG(row, n)
     {
         if (row->known) {
-            tell_number(p, SECONDS(row->age_ms), row->group, row->topic);
+            page_number(p, SECONDS(row->age_ms), row->group, row->topic);
         }
     }
 }
@@ -368,7 +368,7 @@ static void group_partitions(struct page *p, const struct broker_stats *n)
     {
         for (int i = 0; i < LAG_STATES; i++) {
             if (row->partitions[i] > 0) {
-                tell_count(p, (uint64_t)row->partitions[i], row->group,
+                page_count(p, (uint64_t)row->partitions[i], row->group,
                            row->topic, lag_state_names[i]);
             }
         }
@@ -376,7 +376,7 @@ static void group_partitions(struct page *p, const struct broker_stats *n)
     for (const struct queue_row *r = n->lags.queues.rows; r != NULL;
          r = r->next) {
         if (r->n_known < r->n_partitions) {
-            tell_count(p, (uint64_t)(r->n_partitions - r->n_known), r->group,
+            page_count(p, (uint64_t)(r->n_partitions - r->n_known), r->group,
                        r->topic, lag_state_names[LAG_UNKNOWN]);
         }
     }
@@ -384,7 +384,7 @@ static void group_partitions(struct page *p, const struct broker_stats *n)
 
 static void lag_left_out(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->lags.left_out);
+    page_count(p, n->lags.left_out);
 }
 
 /* ---- other brokers ------------------------------------------------------- */
@@ -406,7 +406,7 @@ static void peer_up(struct page *p, const struct broker_stats *n)
 {
     EACH_PEER(peer)
     {
-        tell_count(p, peer->up, name_of(peer));
+        page_count(p, peer->up, name_of(peer));
     }
 }
 
@@ -414,7 +414,7 @@ static void peer_lag(struct page *p, const struct broker_stats *n)
 {
     EACH_PEER(peer)
     {
-        tell_count(p, peer->lag, name_of(peer));
+        page_count(p, peer->lag, name_of(peer));
     }
 }
 
@@ -422,7 +422,7 @@ static void peer_seconds(struct page *p, const struct broker_stats *n)
 {
     EACH_PEER(peer)
     {
-        tell_number(p, peer->rtt_us / 1e6, name_of(peer));
+        page_number(p, peer->rtt_us / 1e6, name_of(peer));
     }
 }
 
@@ -430,50 +430,50 @@ static void peer_bytes(struct page *p, const struct broker_stats *n)
 {
     EACH_PEER(peer)
     {
-        tell_count(p, peer->received, name_of(peer), "in");
-        tell_count(p, peer->sent, name_of(peer), "out");
+        page_count(p, peer->received, name_of(peer), "in");
+        page_count(p, peer->sent, name_of(peer), "out");
     }
 }
 
 /* ---- the machine --------------------------------------------------------- */
 static void disk(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->disk_bytes);
+    page_count(p, n->disk_bytes);
 }
 
 static void disk_available(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->disk_available);
+    page_count(p, n->disk_available);
 }
 
 static void offline_dirs(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->offline_dirs);
+    page_count(p, n->offline_dirs);
 }
 
 static void process_memory(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->process.memory_bytes);
+    page_count(p, n->process.memory_bytes);
 }
 
 static void process_cpu(struct page *p, const struct broker_stats *n)
 {
-    tell_number(p, (double)n->process.cpu_us / 1e6);
+    page_number(p, (double)n->process.cpu_us / 1e6);
 }
 
 static void process_files(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->process.files);
+    page_count(p, n->process.files);
 }
 
 static void process_files_max(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->process.files_max);
+    page_count(p, n->process.files_max);
 }
 
 static void process_start(struct page *p, const struct broker_stats *n)
 {
-    tell_number(p, SECONDS(n->started_ms));
+    page_number(p, SECONDS(n->started_ms));
 }
 
 /* ---- the table ----------------------------------------------------------- */

@@ -22,7 +22,7 @@ struct metric {
     const char *across;
     const char *panel; /* its title on the dashboard; NULL: no panel */
     const char *help;
-    void (*tell)(struct page *page, const struct broker_stats *n);
+    void (*collect)(struct page *page, const struct broker_stats *n);
 };
 extern const struct metric metrics[];
 extern const int n_metrics;

@@ -79,7 +79,7 @@ static void add_labels(struct page *p, va_list values, const char *le)
     }
 }
 
-void tell_count(struct page *p, uint64_t value, ...)
+void page_count(struct page *p, uint64_t value, ...)
 {
     va_list args;
     va_start(args, value);
@@ -89,7 +89,7 @@ void tell_count(struct page *p, uint64_t value, ...)
     va_end(args);
 }
 
-void tell_number(struct page *p, double value, ...)
+void page_number(struct page *p, double value, ...)
 {
     va_list args;
     va_start(args, value);
@@ -99,7 +99,7 @@ void tell_number(struct page *p, double value, ...)
     va_end(args);
 }
 
-void tell_histogram(struct page *p, const struct histogram *h, ...)
+void page_histogram(struct page *p, const struct histogram *h, ...)
 {
     va_list args;
     va_start(args, h);
@@ -135,5 +135,5 @@ void page_add(struct page *p, const struct metric *m,
     p->metric = m;
     text_add(&p->text, "# HELP %s %s\n# TYPE %s %s\n", m->name, m->help,
              m->name, types[m->type]);
-    m->tell(p, n);
+    m->collect(p, n);
 }

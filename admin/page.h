@@ -17,10 +17,10 @@ void page_add(struct page *page, const struct metric *metric,
  * escapes such as "\xff". Free the result with mem_free. */
 char *page_label(const char *text, size_t n);
 
-/* For a metric's `tell` callback: appends one sample. The variadic arguments
+/* For a metric's `collect` callback: appends one sample. The variadic arguments
  * are its label values, in order. */
-void tell_count(struct page *page, uint64_t value, ...);
-void tell_number(struct page *page, double value, ...);
-void tell_histogram(struct page *page, const struct histogram *value, ...);
+void page_count(struct page *page, uint64_t value, ...);
+void page_number(struct page *page, double value, ...);
+void page_histogram(struct page *page, const struct histogram *value, ...);
 
 #endif

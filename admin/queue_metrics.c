@@ -6,7 +6,7 @@ static void put(struct page *p, const struct queue_row *row, int64_t value,
 {
     int32_t needed = p->metric->type == METRIC_COUNTER ? row->n_partitions : 1;
     if (row->n_reported >= needed) {
-        tell_count(p, value > 0 ? (uint64_t)value : 0, row->group, row->topic,
+        page_count(p, value > 0 ? (uint64_t)value : 0, row->group, row->topic,
                    detail);
     }
 }
@@ -79,5 +79,5 @@ void queue_metric_limits(struct page *p, const struct broker_stats *n)
 
 void queue_metric_left_out(struct page *p, const struct broker_stats *n)
 {
-    tell_count(p, n->lags.queues.left_out);
+    page_count(p, n->lags.queues.left_out);
 }

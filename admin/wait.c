@@ -11,17 +11,17 @@
 static void too_late(struct env_timer *timer)
 {
     struct waiter *w = timer->arg;
-    w->answer(w, false);
+    w->respond(w, false);
 }
 
 struct waiter *waiter_new(struct admin *a, struct http_exchange *exchange,
                           uint32_t most_ms,
-                          void (*answer)(struct waiter *waiter, bool in_time))
+                          void (*respond)(struct waiter *waiter, bool in_time))
 {
     struct waiter *w = mem_zalloc(sizeof *w);
     w->admin = a;
     w->exchange = exchange;
-    w->answer = answer;
+    w->respond = respond;
     env_timer_init(a->env, &w->timer, too_late, w);
     env_timer_start(&w->timer, most_ms);
     DL_APPEND(a->waiters, w);
@@ -35,15 +35,15 @@ void waiter_end(struct waiter *w)
     mem_free(w);
 }
 
-void waiters_answer(struct admin *a,
-                    void (*answer)(struct waiter *waiter, bool in_time))
+void waiters_respond(struct admin *a,
+                     void (*respond)(struct waiter *waiter, bool in_time))
 {
     struct waiter *w = NULL;
     struct waiter *next = NULL;
     DL_FOREACH_SAFE(a->waiters, w, next)
     {
-        if (w->answer == answer) {
-            answer(w, true);
+        if (w->respond == respond) {
+            respond(w, true);
         }
     }
 }

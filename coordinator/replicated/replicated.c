@@ -118,7 +118,7 @@ static void before_add(struct replicated *r, struct replicated_tail *tail,
 static void before_free(struct replicated *r, struct replicated_before *b)
 {
     struct replicated_before *newer = b->newer;
-    ASSERT(b->newest != NULL); /* the oldest entry of its key */
+    ASSERT(b->newest != NULL); /* set only in a key's oldest entry */
     HASH_DEL(r->befores, b);
     if (newer != NULL) {
         newer->newest = b->newest;

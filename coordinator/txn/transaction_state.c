@@ -131,7 +131,8 @@ struct producer_identity transaction_skip_epochs(
     if (p.epoch < TRANSACTION_EPOCH_LAST - TRANSACTION_SKIP_MAX) {
         p.epoch = (int16_t)(p.epoch + 1 + (int)(random % TRANSACTION_SKIP_MAX));
     } else if (begun->before.id < 0 && spare >= 0) {
-        /* Only for a new producer: `precedes` must recognize a retry. */
+        /* Too few epochs are left, so use a new id. An existing producer keeps
+         * its id, or `precedes` would not recognize its retried request. */
         p = (struct producer_identity){spare, 0};
     }
     return p;

@@ -9,8 +9,9 @@
 
 #include "http/call/call.h"
 
-/* Must precede status 404 for a topic, which may have been created through
- * another broker. Sets the call's `synced`. */
+/* Waits until this broker's metadata is current. Call it before responding 404
+ * for a topic, which another broker may just have created. Sets the call's
+ * `synced`. */
 void rest_metadata_sync(struct rest_call *call, rest_step next);
 
 /* The cluster's random secret, or NULL if it has none yet. */

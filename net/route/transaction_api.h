@@ -17,9 +17,9 @@ struct transaction_step {
     struct env_post post;
     struct env_deferred turn;
 };
-/* Call before running a request that changes a producer's state. The request
- * then has no effect if its connection has closed. Its client has timed out and
- * retried, and the delayed request would fence it, as it does in Kafka. Sets
+/* Makes the request do nothing if its connection closes before it runs. Use it
+ * for requests that change a producer's state: the client may have retried on a
+ * new connection, and the late original would then fence it. Sets
  * the request's handler_data to `step`. */
 void transaction_api_guard(struct request *rq, struct transaction_step *step);
 /* Authorizes `op` on the transactional id, and sends the request to the

@@ -71,8 +71,8 @@ void raft_host_on_room(struct raft_host *host, struct group_room_wait *wait)
     host->waiters.room_tail = &wait->next;
 }
 
-/* Waiters return in the same order, and the first may take all that is freed.
- * So they take turns at being first. */
+/* Moves the first waiter for WAL space to the end of the queue. Waiters queue
+ * again in the order they were woken, so it could otherwise starve the rest. */
 static void rotate_room_waiters(struct raft_host *host)
 {
     struct group_room_wait *first = host->waiters.room_head;

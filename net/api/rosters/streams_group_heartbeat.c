@@ -5,7 +5,8 @@
 #include "net/api/rosters/roster_api.h"
 #include "net/quota/throttle.h"
 
-/* The topics are still created if this passes. */
+/* How long a heartbeat waits for its missing topics to be created. Their
+ * creation continues after the timeout. */
 #define CREATE_WAIT_MS 1000
 #define QUOTED_MAX 256
 

@@ -231,7 +231,7 @@ START_TEST(test_data_dirs__replicas_are_spread_and_found_again)
             places[i][p] = replica(i, p)->dir;
             n[places[i][p]]++;
         }
-        ck_assert_int_eq(n[0], n[1]); /* of this broker, and all before it */
+        ck_assert_int_eq(n[0], n[1]); /* both directories have as many */
     }
     for (int i = 0; i < BROKERS; i++) {
         stop_at_once(i, SIM_DROP_ALL);
