@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromText } from "../src/decode/bytes";
+import { PARTITIONERS } from "../src/decode/partitioners";
 import { describeReaders } from "../src/model/groups";
 import { placeKey } from "../src/model/keys";
 import { Scan } from "../src/model/scan";
@@ -90,4 +91,17 @@ test("in a large topic, a tombstone follows the other keys or is not written", a
   };
   assert.deepEqual((await place(0xe8b7be43 % 1000)).partitions, [0xcbf43926 % 1000]); // CRC-32
   await assert.rejects(place(0), /no single partitioner/);
+});
+
+test("in a large topic, a key is not placed by a guess between partitioners", async () => {
+  const partitions = Array(2).fill({ isr_nodes: [1], replica_nodes: [1] });
+  const places = (key: string) => PARTITIONERS.map(({ hash }) => hash(fromText(key)) % 2).join("");
+  const keys = Array.from({ length: 1000 }, (_, i) => `key-${i}`);
+  const [common, disputed = ""] = ["000", "011"].map((p) => keys.find((k) => places(k) === p));
+  const records = Array(10_000).fill({ key: common, value: "", headers: [], partition: 0 });
+  serve({
+    metadata: () => ({ topics: [{ name: "t", partitions }] }),
+    records: () => ({ records, warnings: [] }),
+  });
+  await assert.rejects(placeKey("t", fromText(disputed), true), /several partitioners/);
 });

@@ -44,7 +44,7 @@ async function survey(topic: string, key: Bytes, count: number, signal?: AbortSi
     complete = page.at_end;
   }
   const newestFirst = [...found].sort(([, a], [, b]) => b - a).map(([partition]) => partition);
-  return { found: newestFirst, partitioner: keys > 0 ? fitting[0] : undefined, records, complete };
+  return { found: newestFirst, fitting: keys > 0 ? fitting : [], records, complete };
 }
 
 async function place(
@@ -55,11 +55,14 @@ async function place(
 ): Promise<Placement> {
   const count = (await loadTopics([topic]))[0]?.partitions.length ?? 0;
   if (count === 1) return { partitions: [0] };
-  const { found, partitioner, records, complete } = await survey(topic, key, count, signal);
+  const { found, fitting, records, complete } = await survey(topic, key, count, signal);
   if (complete && found.length > 0) return { partitions: tombstone ? found : found.slice(0, 1) };
   const searched = complete
     ? "The key was not in the topic."
     : `Only the first ${plural(records, "record")} were searched.`;
+  if (!complete && new Set(fitting.map(({ hash }) => hash(key) % count)).size > 1)
+    throw new Error(`${searched} They fit several partitioners, which disagree on this key.`);
+  const [partitioner] = fitting;
   if (partitioner)
     return {
       partitions: [partitioner.hash(key) % count],
