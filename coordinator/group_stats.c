@@ -23,6 +23,7 @@ struct walk {
     const struct group_stats_visitor *visitor;
     void *arg;
     uint32_t silent_ms; /* of the current member */
+    int n_assigned; /* partitions read from the current group's assignments */
 };
 
 /* NULL: no such topic. */
@@ -56,6 +57,7 @@ static void own(struct walk *w, struct wire_str topic,
                 const int32_t *partitions, int n)
 {
     struct group_topic *t = n > 0 ? topic_get(w, topic) : NULL;
+    w->n_assigned += n;
     for (int i = 0; t != NULL && i < n; i++) {
         if (partitions[i] >= 0 && partitions[i] < t->n_partitions) {
             t->owners[partitions[i]] = w->silent_ms + 1;
@@ -244,7 +246,7 @@ bool coordinator_group_stats(struct coordinator *c, int32_t index,
                              const struct group_stats_visitor *visitor,
                              void *arg)
 {
-    struct walk w = {at, c->options.image, visitor, arg, 0};
+    struct walk w = {at, c->options.image, visitor, arg, 0, 0};
     struct group_partition *gp = NULL;
     const struct classic_group *g = NULL;
     if (partition_live(c, index, &gp) == KAFKA_NONE) {
@@ -255,9 +257,10 @@ bool coordinator_group_stats(struct coordinator *c, int32_t index,
         struct committed_offset *o = NULL;
         if (!at->in_group) {
             visitor->group(arg, bytes_text(&g->id), count_members(g));
+            w.n_assigned = 0;
             visit_members(&w, g);
-            *left -=
-                1 + (int)count_members(g) + visit_share_topics(g, visitor, arg);
+            *left -= 1 + w.n_assigned + (int)count_members(g) +
+                     visit_share_topics(g, visitor, arg);
             o = g->offsets;
         } else if (at->offset.size > 0) {
             HASH_FIND(hh, g->offsets, at->offset.data, at->offset.size, o);
@@ -281,7 +284,7 @@ enum kafka_error coordinator_explain(struct coordinator *c, int32_t index,
                                      void *arg)
 {
     struct group_stats_cursor at = {0};
-    struct walk w = {&at, c->options.image, visitor, arg, 0};
+    struct walk w = {&at, c->options.image, visitor, arg, 0, 0};
     struct group_partition *gp = NULL;
     enum kafka_error error = partition_live(c, index, &gp);
     const struct classic_group *g =

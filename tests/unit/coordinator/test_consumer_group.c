@@ -497,6 +497,28 @@ START_TEST(test_group__has_a_size_limit_of_its_own)
 }
 END_TEST
 
+static void ignore_group(void *arg, struct wire_str id, uint32_t n_members)
+{
+    (void)arg, (void)id, (void)n_members;
+}
+
+/* Otherwise one step of a scrape reads the assignments of hundreds of groups.
+ */
+START_TEST(test_group_stats__assigned_partitions_count_as_work)
+{
+    static const struct group_stats_visitor visitor = {.group = ignore_group};
+    struct group_stats_cursor at = {0};
+    int left = 100;
+    begin(1);
+    struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
+    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_gt(b.n_assigned, 2);
+    ck_assert(coordinator_group_stats(w.c, INDEX, &at, &left, &visitor, NULL));
+    ck_assert_int_ge(100 - left, b.n_assigned);
+    end();
+}
+END_TEST
+
 /* A null field keeps its previous value, even if other fields change. */
 START_TEST(test_instance__is_kept_when_it_is_not_told)
 {
@@ -901,6 +923,7 @@ int main(void)
     tcase_add_test(tc, test_pattern__without_what_is_hidden);
     tcase_add_test(tc, test_instance__is_kept_when_it_is_not_told);
     tcase_add_test(tc, test_group__has_a_size_limit_of_its_own);
+    tcase_add_test(tc, test_group_stats__assigned_partitions_count_as_work);
     tcase_add_test(tc, test_revocation__has_its_whole_time);
     tcase_add_test(tc,
                    test_pattern__is_looked_up_once_for_all_who_say_the_same);
