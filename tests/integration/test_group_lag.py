@@ -2,10 +2,13 @@
 
 import json
 import os
+import signal
 from contextlib import closing
+from urllib.request import urlopen
 
 import pytest
-from confluent_kafka import Consumer
+from client_retries import commit_offsets
+from confluent_kafka import Consumer, TopicPartition
 from harness import ROOT, comes_to, run
 from members import Members
 from release import release
@@ -61,3 +64,38 @@ def test_lag_and_state(build, flotilla, port, commit):
                 )
     finally:
         cluster.close(failed=True)
+
+
+@pytest.mark.slow
+def test_lag_and_health_during_an_upgrade(build, flotilla, port):
+    old = release(os.path.relpath(build, ROOT), "6236231f448b")
+    settings = ["offsets.topic.num.partitions=3", f"http.listener=127.0.0.1:{port + 21}"]
+
+    def rest(node, path):
+        with urlopen(f"http://127.0.0.1:{port + 20 + node}/v1/{path}") as response:
+            return json.load(response)
+
+    with Members(old, 3, port, settings) as cluster:
+        cluster.end(1, signal.SIGTERM)
+        cluster.binary = flotilla
+        cluster.restart(1)
+        cluster.healthy()
+        cluster.call("topic create t -p 4 -r 1")
+        for partition in range(4):
+            cluster.call(f"produce t -p {partition}", stdin=b"x\n" * 10)
+        for group in "abc":  # one for each coordinator
+            client = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group})
+            with closing(client):
+                commit_offsets(client, *(TopicPartition("t", p, 1) for p in range(3)))
+            for node in cluster.ports:
+                rows = rest(node, f"groups/{group}/offsets")["offsets"]
+                assert [row["lag"] for row in rows] == [9, 9, 9]
+        cluster.call("topic trim t --before 6 -y")
+        groups = [cluster.ask(f"group explain {group}") for group in "abc"]
+        assert [group["lag"] for group in groups] == [12, 12, 12]
+        # Only the upgraded coordinator lists the partition without an offset.
+        assert {group["unknown_partitions"] for group in groups} == {0, 1}
+        comes_to(lambda: rest(1, "cluster/health")["problems"], [].__eq__)
+        cluster.end(3)
+        down = {"kind": "broker-down", "reason": "broker 3 is down"}
+        comes_to(lambda: rest(1, "cluster/health")["problems"], lambda found: down in found)

@@ -79,20 +79,46 @@ static json_t *open_transaction(struct report *r, const offset *o, int64_t last)
 }
 
 /* ---- Apache Kafka and earlier releases ----------------------------------- */
-static void add_assigned(struct report *r,
-                         rd_kafka_topic_partition_list_t *list)
+/* An older coordinator omits the state, and an older leader the log start. */
+static bool has_all_facts(const struct explain_group_response *lags)
+{
+    for (int i = 0; i < lags->n_offsets; i++) {
+        const offset *o = &lags->offsets[i];
+        if (o->state.n <= 0 || (o->end >= 0 && o->start < 0)) {
+            return false;
+        }
+    }
+    return lags->n_offsets > 0;
+}
+
+static void add_once(rd_kafka_topic_partition_list_t *list, const char *topic,
+                     int32_t partition)
+{
+    if (!rd_kafka_topic_partition_list_find(list, topic, partition)) {
+        rd_kafka_topic_partition_list_add(list, topic, partition);
+    }
+}
+
+static void add_uncommitted(struct report *r,
+                            rd_kafka_topic_partition_list_t *list)
 {
     const char *name;
     json_t *member;
+    for (int i = 0; i < r->lags.n_offsets; i++) {
+        const offset *o = &r->lags.offsets[i];
+        if (o->offset < 0) {
+            add_once(list,
+                     arena_printf(&r->arena, "%.*s", o->topic.n, o->topic.p),
+                     o->partition);
+        }
+    }
     json_object_foreach(r->owners, name, member)
     {
         char *topic = arena_strdup(&r->arena, name),
              *slash = strrchr(topic, '/');
         int32_t partition = (int32_t)strtol(slash + 1, NULL, 10);
         *slash = '\0';
-        if (!rd_kafka_topic_partition_list_find(list, topic, partition)) {
-            rd_kafka_topic_partition_list_add(list, topic, partition);
-        }
+        add_once(list, topic, partition);
     }
 }
 
@@ -105,7 +131,7 @@ static int collect(struct report *r)
     if (list == NULL) {
         return status;
     }
-    add_assigned(r, list);
+    add_uncommitted(r, list);
     (void)explain_group_complete(&r->lags, 0, NULL); /* sorts */
     offset *rows = arena_array(&r->arena, (size_t)list->cnt + 1, sizeof *rows);
     const rd_kafka_topic_partition_t *p = list->elems;
@@ -211,8 +237,7 @@ int group_lag_add(const struct cli *cli, json_t *group, int64_t stuck_ms)
         r.lags = (struct explain_group_response){0};
     }
     index_members(&r, group);
-    bool complete = r.lags.n_offsets > 0 && r.lags.offsets->state.n > 0;
-    int status = complete ? EXIT_DONE : collect(&r);
+    int status = has_all_facts(&r.lags) ? EXIT_DONE : collect(&r);
     if (status == EXIT_DONE && r.lags.n_offsets == 0 && group_is_dead(group)) {
         status = client_no_group(cli, name);
     } else if (status == EXIT_DONE && r.explain && !explained) {
