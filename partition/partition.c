@@ -239,6 +239,7 @@ void partition_configure(struct partition *p,
                          const struct partition_config *config)
 {
     p->config = *config;
+    corruption_recount(p);
     if (config->mirror.goal != MIRROR_GOAL_NONE && p->life == PARTITION_OPEN) {
         partition_turn_later(p);
     }

@@ -54,6 +54,7 @@ struct partition_config {
     int64_t min_compaction_lag_ms, max_compaction_lag_ms;
     bool throttled;          /* its new replicas are: raft_host_throttle */
     bool takes_dead_letters; /* of share groups */
+    bool deleted;            /* its topic is kept only for an undelete */
     struct mirror_config mirror;
 };
 

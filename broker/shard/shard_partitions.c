@@ -497,6 +497,7 @@ void shard_partitions_renamed(struct broker_shard *s,
                               const struct image_topic *topic)
 {
     coordinator_topic_renamed(s->coordinator);
+    shard_partitions_configure(s, topic);
     if (!topic_is_deleted(topic)) {
         return;
     }

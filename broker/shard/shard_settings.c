@@ -4,6 +4,7 @@
 
 #include "broker/limits.h"
 #include "metadata/image/config_effective.h"
+#include "metadata/image/topic_history.h"
 #include "base/assert.h"
 #include "base/limits.h"
 #include "broker/broker_impl.h"
@@ -135,6 +136,7 @@ struct partition_config shard_topic_settings(struct broker_shard *s,
         .throttled = is_set(s, t, "leader.replication.throttled.replicas") ||
                      is_set(s, t, "follower.replication.throttled.replicas"),
         .takes_dead_letters = letters != NULL && strcmp(letters, "true") == 0,
+        .deleted = topic_is_deleted(t),
         .mirror = mirror_config_of(s->image, t->mirror.state),
     };
     if ((strcmp(t->name, OFFSETS_TOPIC) == 0 ||

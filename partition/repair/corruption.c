@@ -35,13 +35,20 @@ static void mark(struct partition *p, const struct segment *s, bool corrupt)
 }
 
 /* ---- the list ------------------------------------------------------------ */
-static void set_count(struct partition *p, size_t n)
+void corruption_recount(struct partition *p)
 {
+    bool counts = p->corruption.n > 0 && !p->config.deleted;
     atomic_int *replicas = p->shard->options.corrupt_replicas;
     if (replicas != NULL) {
-        atomic_fetch_add(replicas, (n > 0) - (p->corruption.n > 0));
+        atomic_fetch_add(replicas, counts - p->corruption.counted);
     }
+    p->corruption.counted = counts;
+}
+
+static void set_count(struct partition *p, size_t n)
+{
     p->corruption.n = n;
+    corruption_recount(p);
 }
 
 /* Moves the segment to the end of the list. False: it is not listed. */

@@ -18,6 +18,7 @@ struct corrupt_segment {
 struct corrupt_segments {
     struct corrupt_segment *list; /* the least recently tried is first */
     size_t n;
+    bool counted; /* in the broker's corrupt_replicas */
 };
 
 static inline bool corruption_is_known(const struct corrupt_segments *c)
@@ -30,6 +31,9 @@ void corruption_note(struct partition *p, struct corrupt_segment found);
 void corruption_clear(struct partition *p, const struct segment *segment);
 /* Forgets segments that are gone, and has the others tried again. */
 void corruption_maintain(struct partition *p);
+/* Updates the broker's count of corrupt replicas, which omits deleted topics.
+ */
+void corruption_recount(struct partition *p);
 /* Leaves the files. */
 void corruption_free(struct partition *p);
 

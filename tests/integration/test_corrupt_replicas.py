@@ -20,10 +20,10 @@ FIRST_SLOT, SLOT = 28672, 104
 
 
 class Brokers(Site):
-    def __init__(self, build, n, port):
+    def __init__(self, build, n, port, *settings):
         super().__init__(build, n, port, f"admin.listener=127.0.0.1:{port + 20}",
                          "log.retention.check.interval.ms=200", "settle.interval.ms=100",
-                         "log.scrub.max.bytes.per.second=0")
+                         "log.scrub.max.bytes.per.second=0", *settings)
         self.admin_port = port + 20
 
     def filled(self, topic):
@@ -197,6 +197,36 @@ def test_a_compacted_log_is_rebuilt(build, port):
             file.unlink()
         c.start_up()
         assert {record[1]: record for record in c.read("t")} == table
+
+
+@pytest.mark.parametrize("topic_is", ["deleted", "hidden"])
+def test_the_command_and_the_broker_agree_on_corruption(build, port, topic_is):
+    def both_report(corrupt):
+        c.metric_becomes('flotilla_cluster_problem{kind="corrupt"}', int(corrupt))
+        output = c.run("cluster health", status=int(corrupt)).stdout
+        assert ("broker 1 has corrupt data" in output) == corrupt
+        return output
+
+    with Brokers(build, 1, port, "topic.delete.grace.ms=600000",
+                 "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                 "allow.everyone.if.no.acl.found=true") as c:
+        c.filled("t")
+        c.shut_down()
+        c.corrupt_record(1, "t", 8)
+        c.start_up()
+        assert c.recover("t", "--dry-run")["state"] == "corrupt"
+        assert "t/0" in both_report(True)
+        if topic_is == "hidden":
+            c.run("acl allow other read topic:t")
+            comes_to(lambda: both_report(True), lambda output: "t/0" not in output)
+        else:
+            c.run("topic delete t --yes")
+            both_report(False)
+            c.shut_down()
+            c.start_up()
+            both_report(False)
+            c.run("topic undelete t")
+            both_report(True)
 
 
 def test_only_the_corrupt_batches_are_dropped_and_only_on_request(build, port):

@@ -50,6 +50,7 @@ def test_operators_see_one_verdict(start_cluster, port, tmp_path, fsync, cause, 
         lines = get(at, "/metrics")[1].splitlines()
         assert f'flotilla_broker_unfit{{broker="3",cause="{cause}"}} 1' in lines
         assert "flotilla_demoted_brokers 1" in lines
+        assert 'flotilla_cluster_problem{kind="unfit"} 1' in lines
     for path, status in {"/livez": 200, "/readyz": ready, "/healthz": ready}.items():
         comes_to(
             lambda path=path: [get(admin + i, path)[0] for i in range(3)], [200, 200, status].__eq__

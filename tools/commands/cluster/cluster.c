@@ -305,7 +305,7 @@ const char cluster_health_more[] =
     "KAFKA_LOG_DIRS or -D log.dirs=DIR, or else from the usual locations. The\n"
     "exit status is 0 or 1.\n";
 
-/* NULL if they are all of deleted topics, or of ones hidden from the user. */
+/* Empty if the user may not describe their topics. */
 static const char *corrupt_partitions(const struct cli *cli,
                                       const struct rd_kafka_metadata *m,
                                       int node, struct arena *text)
@@ -334,7 +334,7 @@ static const char *corrupt_partitions(const struct cli *cli,
         }
     }
     json_decref(rows);
-    return found.n > 0 ? arena_strdup(text, found.names) : NULL;
+    return arena_strdup(text, found.names);
 }
 
 /* A broker that is drained is cordoned with any disk. */

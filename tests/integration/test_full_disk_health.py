@@ -1,0 +1,40 @@
+"""A full disk makes the cluster unhealthy for the command and for every broker."""
+
+import contextlib
+import json
+import os
+import subprocess
+from urllib.request import urlopen
+
+import pytest
+from command_line import tool
+from harness import comes_to
+from members import TOLERATE_STALLS, Members
+
+
+@pytest.mark.slow
+def test_every_broker_reports_a_full_disk(build, port, tmp_path):
+    def full_disks(node):
+        with urlopen(f"http://127.0.0.1:{port + 20 + node}/v1/cluster/health") as response:
+            problems = json.load(response)["problems"]
+        return [p["reason"] for p in problems if p["kind"] == "disk-full"]
+
+    def all_report(*reasons):
+        comes_to(lambda: [full_disks(node) for node in (1, 2, 3)], ([[*reasons]] * 3).__eq__)
+
+    disk, reason = tmp_path / "3", "broker 3 rejects writes because its disk is full"
+    settings = TOLERATE_STALLS, f"http.listener=127.0.0.1:{port + 21}", f"log.dirs={tmp_path}/{{n}}"
+    disk.mkdir()
+    if subprocess.call(["mount", "-t", "tmpfs", "-o", "size=100m", "none", disk]) != 0:
+        pytest.skip("mounting a tmpfs needs root")
+    with contextlib.ExitStack() as stack:
+        stack.callback(subprocess.call, ["umount", disk])
+        cluster = stack.enter_context(Members(build, 3, port, settings))
+        cluster.healthy()
+        space = os.statvfs(disk)
+        (disk / "filler").write_bytes(bytes(space.f_bavail * space.f_frsize - 2**19))
+        all_report(reason)
+        assert reason in tool(cluster, "cluster health").stdout
+        (disk / "filler").unlink()
+        all_report()
+        cluster.healthy()
