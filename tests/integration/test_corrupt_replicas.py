@@ -134,8 +134,11 @@ def test_the_only_replica_rebuilds_derived_files(build, port):
         c.run("topic trim trimmed --before 20 --yes")
         c.shut_down()
         # Without the checkpoint, a bad slot is detected only if another flush followed.
+        index = c.files(1, "active-slot", "*.side")[-1]
+        size = index.stat().st_size
         c.start_up()
         c.run("topic trim active-slot --before 1 --yes")
+        comes_to(lambda: index.stat().st_size, lambda now: now > size)
         c.shut_down()
         exact = {f: f.read_bytes() for f in c.files(1, "snapshot", "*.producers")}
         for topic, fault in faults.items():
@@ -267,7 +270,10 @@ def test_share_group_state_is_given_up_only_on_request(build, port):
         c.write("t", VALUES[5:25], producer)
         assert take(17) == VALUES[5:22]
         c.write("t", VALUES[25:], producer)
+        comes_to(lambda: c.stored(1, "t"), lambda n: n == len(VALUES))
+        first = c.files(1, "t", "*.log")[0]
         c.run("topic trim t --before 20 --yes")
+        comes_to(first.exists, lambda exists: not exists)  # else the state can be rebuilt
         c.shut_down()
         flip(c.files(1, "t", "*.producers")[-1])
         c.start_up()
