@@ -1,4 +1,4 @@
-/* Which event loop is running, for asserts on state that one shard owns. */
+/* The calling thread: an event loop, or a worker. */
 #ifndef BASE_ENV_ENV_THREAD_H
 #define BASE_ENV_ENV_THREAD_H
 
@@ -10,5 +10,10 @@ struct env;
  * loop, or the loop is not running (before the start, after the stop, and
  * between the simulator's events). Callable from any thread. */
 bool env_is_current(const struct env *env);
+
+/* For a job of ENV_POOL_IO that is about to wait for the network: another
+ * thread takes its place, so disk jobs do not wait. The caller limits the
+ * number of such jobs. */
+void env_worker_leave_pool(void);
 
 #endif

@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include "base/assert.h"
+#include "base/env/env_thread.h"
 #include "base/env/env_uv_impl.h"
 
 #define THREADS_MAX 64
@@ -23,6 +24,8 @@ static struct {
 } pool = {.mutex = PTHREAD_MUTEX_INITIALIZER,
           .wake = PTHREAD_COND_INITIALIZER,
           .ended = PTHREAD_COND_INITIALIZER};
+
+static _Thread_local bool in_pool; /* counted in n_threads */
 
 /* Called with the mutex held. Returns NULL if this thread should exit. */
 static struct env_work *next_work(void)
@@ -46,7 +49,8 @@ static void *thread_main(void *arg)
 {
     struct env_work *work;
     pthread_mutex_lock(&pool.mutex);
-    while ((work = next_work()) != NULL) {
+    in_pool = true;
+    while (in_pool && (work = next_work()) != NULL) {
         struct uv_env *env = uv_env_of(work->env);
         pthread_mutex_unlock(&pool.mutex);
         work->run(work);
@@ -56,7 +60,7 @@ static void *thread_main(void *arg)
             pthread_cond_broadcast(&pool.ended);
         }
     }
-    pool.n_threads--;
+    pool.n_threads -= in_pool;
     pthread_mutex_unlock(&pool.mutex);
     return arg;
 }
@@ -71,6 +75,18 @@ static void thread_add(void)
         pool.n_threads++;
     }
     ASSERT(pool.n_threads > 0); /* otherwise no job would ever run */
+}
+
+void env_worker_leave_pool(void)
+{
+    pthread_mutex_lock(&pool.mutex);
+    unsigned before = pool.n_threads;
+    if (in_pool) {
+        thread_add();
+        in_pool = pool.n_threads == before; /* no thread could be created */
+        pool.n_threads = before;
+    }
+    pthread_mutex_unlock(&pool.mutex);
 }
 
 void uv_pool_submit(struct uv_env *env, struct env_work *work)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/env/env_thread.h"
 #include "base/kafka_error.h"
 #include "config/listeners.h"
 #include "link/client/client_impl.h"
@@ -261,6 +262,7 @@ static bool kerberos_open(struct source_connection *c)
     struct source_kerberos *k = &c->login.kerberos;
     char host[LIMIT_ADDRESS], service[2 * LIMIT_ADDRESS];
     int32_t port;
+    env_worker_leave_pool(); /* only the first step contacts the KDC */
     enum err e =
         s->for_command
             ? gss_client_new(s->principal, s->command.keytab_path,
@@ -310,7 +312,7 @@ static void kerberos_done(struct env_work *work)
     source_connection_unref(c);
 }
 
-/* Connections take turns, so that a dead KDC blocks one worker per shard. */
+/* Connections take turns, so that a dead KDC blocks one thread per shard. */
 static void kerberos_turn(struct env_timer *timer)
 {
     struct source_connection *c = timer->arg;

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/env/env.h"
+#include "base/env/env_thread.h"
 #include "base/env/env_uv.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -286,6 +287,34 @@ START_TEST(test_work__some_hang)
     env_uv_run(env);
     ck_assert_int_eq(atomic_load(&held), HELD);
     ck_assert_int_eq(dones, 200);
+}
+END_TEST
+
+static void on_run_outside(struct env_work *work)
+{
+    env_worker_leave_pool();
+    on_run_held(work);
+}
+
+/* The loop is not running yet, so it adds no threads for jobs that hang. */
+START_TEST(test_work__network_waits_leave_every_worker_free)
+{
+    enum { ALL = HELD + ENV_UV_THREADS };
+    static struct env_work works[ALL];
+    held = 0;
+    let_go = false;
+    dones = 200 - ALL;
+    for (int i = 0; i < ALL; i++) {
+        works[i] = (struct env_work){
+            .run = i < HELD ? on_run_outside : on_run_held, .done = on_done};
+        env_work_submit(env, ENV_POOL_IO, &works[i]);
+    }
+    for (int ms = 0; held < ALL && ms < 10000; ms++) {
+        usleep(1000);
+    }
+    ck_assert_int_eq(held, ALL);
+    let_go = true;
+    env_uv_run(env);
 }
 END_TEST
 
@@ -1230,6 +1259,7 @@ int main(void)
     tcase_add_test(tc, test_post__arrives_in_order_from_another_thread);
     tcase_add_test(tc, test_work__both_pools);
     tcase_add_test(tc, test_work__some_hang);
+    tcase_add_test(tc, test_work__network_waits_leave_every_worker_free);
     tcase_add_test(tc, test_file__open_read_write);
     tcase_add_test(tc, test_file__many_pieces);
     tcase_add_loop_test(tc, test_file__batch, 0, 3);
