@@ -16,6 +16,7 @@
 
 #include "base/assert.h"
 #include "base/buffer.h"
+#include "base/env/env_lookup.h"
 #include "base/env/env_uv_impl.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -54,6 +55,8 @@ struct uv_lookup {
     void *arg;
     struct uv_lookup *prev, *next;
 };
+
+static atomic_int wanted_family = AF_UNSPEC;
 
 /* Shared by all loops of the process, and protected by the mutex. */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -190,7 +193,8 @@ static int resolve(const char *host, struct sockaddr_storage *address,
                    struct others *others)
 {
     struct addrinfo *list = NULL;
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    struct addrinfo hints = {.ai_family = wanted_family,
+                             .ai_socktype = SOCK_STREAM};
     int error = getaddrinfo(host, NULL, &hints, &list);
     if (error != 0 || list == NULL) {
         return error != 0 ? error : EAI_NONAME;
@@ -327,6 +331,11 @@ struct uv_lookup *uv_lookup_begin(struct uv_env *env, const char *host,
     }
     pthread_mutex_unlock(&mutex);
     return l;
+}
+
+void env_lookup_set_family(int family)
+{
+    wanted_family = family;
 }
 
 bool uv_lookup_other(const char *host, uint16_t port, unsigned i,

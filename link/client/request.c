@@ -76,6 +76,7 @@ static bool is_idempotent(const struct source_call *call)
         case API_DELETE_SHARE_GROUP_OFFSETS:
         case API_OFFSET_COMMIT:
         case API_OFFSET_DELETE:
+        case API_REDRIVE_SHARE_GROUP: /* delivery is at least once */
         case API_UPDATE_FEATURES:
             return true;
         default:

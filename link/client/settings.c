@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "auth/oauth/extensions.h"
 #include "auth/oauth/https_get.h"
 #include "auth/settings/jaas.h"
 #include "base/digest.h"
@@ -207,7 +208,8 @@ static struct tls_store pem_store(const struct source_settings *s, enum key key)
 static const char *parse_oauth(struct source_settings *s)
 {
     char address[LIMIT_ADDRESS];
-    const char *path, *list = s->values[EXTENSIONS];
+    const char *path;
+    char *extensions = arena_alloc(&s->arena, OAUTH_EXTENSIONS_SIZE);
     s->oauth = (struct token_endpoint){.url = s->values[TOKEN_URL],
                                        .client_id = s->values[TOKEN_CLIENT],
                                        .secret = s->values[TOKEN_SECRET],
@@ -217,8 +219,10 @@ static const char *parse_oauth(struct source_settings *s)
                                         .v1_2 = true,
                                         .v1_3 = true,
                                         .ciphers = ""};
-    s->extensions =
-        arena_printf(&s->arena, "%s%s", list, list[0] != '\0' ? "," : "");
+    s->extensions = extensions;
+    if (!oauth_extensions_read(s->values[EXTENSIONS], extensions)) {
+        return OAUTH_EXTENSIONS_RULE;
+    }
     if (https_url_is_plain(s->oauth.url) ||
         !https_url_read(s->oauth.url, address, sizeof address, &path) ||
         !source_address_is_valid(address)) {

@@ -132,11 +132,12 @@ def read_frame(sock):
     return head + sock.recv(struct.unpack(">i", head)[0], socket.MSG_WAITALL)
 
 
-def relay(client, port, is_lost, lost_api):
+def relay(client, port, is_lost, lost_api, on_request):
     """Forwards requests, but disconnects instead of returning a change's response."""
-    with client, socket.create_connection(("127.0.0.1", port)) as broker:
-        with contextlib.suppress(OSError):
+    with client, contextlib.suppress(OSError):
+        with socket.create_connection(("127.0.0.1", port)) as broker:
             while request := read_frame(client):
+                on_request(request)
                 broker.sendall(request)
                 response = read_frame(broker)
                 api = struct.unpack_from(">h", request, 4)[0]
@@ -146,11 +147,13 @@ def relay(client, port, is_lost, lost_api):
 
 
 @contextlib.contextmanager
-def lossy_proxy(port, is_lost=lambda: True, lost_api=INCREMENTAL_ALTER_CONFIGS):
+def lossy_proxy(
+    port, is_lost=lambda: True, lost_api=INCREMENTAL_ALTER_CONFIGS, on_request=lambda _: None
+):
     def serve():
         with contextlib.suppress(OSError):
             while True:
-                args = (server.accept()[0], port, is_lost, lost_api)
+                args = (server.accept()[0], port, is_lost, lost_api, on_request)
                 threading.Thread(target=relay, args=args, daemon=True).start()
 
     with socket.create_server(("127.0.0.1", 0)) as server:

@@ -6,10 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/socket.h>
 
 #include "auth/oauth/token_request.h"
 #include "base/buffer.h"
 #include "base/digest.h"
+#include "base/env/env_lookup.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "auth/settings/security.h"
@@ -99,6 +101,7 @@ static void request_token(const struct cli *cli, const char *url,
                 " uses http://, so the client secret is sent unencrypted.\n");
     }
     tls = tls != NULL ? tls : env_tls_new(loop_env());
+    env_lookup_set_family(AF_UNSPEC); /* the provider is not a broker */
     token_request_begin(&request, &endpoint, loop_env(), tls, context);
     env_timer_start(&request.http.deadline, (uint64_t)client_patience_ms(cli));
     loop_run_until(&f->done);
@@ -193,8 +196,10 @@ const struct bearer *bearer_take(const struct cli *cli)
                       .why = "OAUTHBEARER requires a token source: set -X " URL
                              "=https://... or file:///..."};
     const char *list = client_property(cli, "sasl.oauthbearer.extensions", "");
-    snprintf(b->extensions, sizeof b->extensions, "%s%s", list,
-             list[0] != '\0' ? "," : "");
+    if (!oauth_extensions_read(list, b->extensions) && b->token == NULL) {
+        cli_fail(cli, EXIT_DONE,
+                 "Warning: " OAUTH_EXTENSIONS_RULE " It is ignored.");
+    }
     if (url != NULL && config_url_file(url) != NULL) {
         (void)read_file(config_url_file(url), &f.token, f.why, sizeof f.why);
     } else if (url != NULL) {

@@ -7,12 +7,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "auth/oauth/extensions.h"
 #include "auth/scram.h"
 #include "tools/cli/cli.h"
 
 struct bearer {
     char *token;
-    char extensions[1024];         /* each is "KEY=VALUE," */
+    char extensions[OAUTH_EXTENSIONS_SIZE]; /* each is "KEY=VALUE," */
     char user[SCRAM_USER_MAX + 1]; /* the token's subject, unverified */
     int64_t expires_ms;            /* since 1970 */
 };

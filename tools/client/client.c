@@ -26,15 +26,8 @@
 /* -X bootstrap.servers=..., as Kafka's users may have it; NULL: not given. */
 static const char *property_addresses(const struct cli *cli)
 {
-    static const char key[] = "bootstrap.servers=";
-    const char *text;
-    const char *found = NULL;
-    for (int i = 0; (text = cli_value_at(cli, "property", i)) != NULL; i++) {
-        if (strncmp(text, key, sizeof key - 1) == 0) {
-            found = text + sizeof key - 1;
-        }
-    }
-    return found;
+    return client_property(cli, "metadata.broker.list",
+                           client_property(cli, "bootstrap.servers", NULL));
 }
 
 /* The library would take any number for a port, and what is left of it. */
@@ -167,6 +160,7 @@ rd_kafka_conf_t *client_conf(const struct cli *cli)
 static bool is_ours(const char *key)
 {
     return strcmp(key, "bootstrap.servers") == 0 ||
+           strcmp(key, "metadata.broker.list") == 0 ||
            strcmp(key, "https.ca.location") == 0 ||
            (strncmp(key, "sasl.oauthbearer.", 17) == 0 &&
             strcmp(key, "sasl.oauthbearer.config") != 0);

@@ -11,6 +11,7 @@
 
 #include "base/buffer.h"
 #include "base/mem.h"
+#include "auth/oauth/extensions.h"
 #include "auth/settings/jaas.h"
 #include "config/properties.h"
 #include "tools/client/bearer.h"
@@ -34,6 +35,7 @@ struct reading {
     const char *keystore;
     char *truststore_password, *provider_password; /* NULL: not set */
     struct providers *providers;
+    char extensions[2 * OAUTH_EXTENSIONS_SIZE]; /* if cut, still too long */
 };
 
 static void add_property(struct reading *r, const char *key, const char *value)
@@ -87,6 +89,11 @@ static void take_login(void *arg, const char *option, const char *value)
     struct reading *r = arg;
     if (strcmp(option, "ssl.truststore.password") == 0) {
         keep_password(&r->provider_password, value);
+    } else if (strncmp(option, "extension_", 10) == 0) {
+        size_t n = strlen(r->extensions);
+        snprintf(r->extensions + n, sizeof r->extensions - n, "%s%s=%s",
+                 n > 0 ? "," : "", option + 10, value);
+        add_property(r, "sasl.oauthbearer.extensions", r->extensions);
     }
     (void)take_named(r, option, value);
 }

@@ -1,8 +1,11 @@
 #include "tools/client/connect.h"
 
 #include <stdlib.h>
+#include <strings.h>
+#include <sys/socket.h>
 
 #include "base/buffer.h"
+#include "base/env/env_lookup.h"
 #include "tools/client/address.h"
 #include "tools/client/bearer.h"
 #include "tools/client/client.h"
@@ -110,5 +113,9 @@ struct source_client *client_connect(const struct cli *cli)
         s.command.token = bearer->token;
         s.extensions = bearer->extensions;
     }
+    const char *family = client_property(cli, "broker.address.family", "any");
+    env_lookup_set_family(strcasecmp(family, "v4") == 0   ? AF_INET
+                          : strcasecmp(family, "v6") == 0 ? AF_INET6
+                                                          : AF_UNSPEC);
     return client;
 }

@@ -1,5 +1,7 @@
 #include "tools/client/properties.h"
 
+#define OPENSSL_SUPPRESS_DEPRECATED /* for ssl.engine.location */
+#include <openssl/engine.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
@@ -91,17 +93,19 @@ static bool use_certificate(SSL_CTX *ctx, X509 *one, int i)
                   : SSL_CTX_add1_chain_cert(ctx, one) == 1;
 }
 
-/* Loads the trusted CAs from inline PEM, a file, a directory or the system. */
+/* Loads the trusted CAs from inline PEM and a file or directory. With neither,
+ * loads those of the system. */
 static bool load_trust(const struct cli *cli, SSL_CTX *ctx)
 {
     BIO *text;
-    if (has_text(cli, "ssl.ca.pem", &text)) {
-        return each_certificate(text, ctx, trust_certificate);
+    bool has_pem = has_text(cli, "ssl.ca.pem", &text);
+    if (has_pem && !each_certificate(text, ctx, trust_certificate)) {
+        return false;
     }
     const char *path = client_property(cli, "ssl.ca.location", NULL);
     struct stat st;
     if (path == NULL || strcmp(path, "probe") == 0) {
-        return SSL_CTX_set_default_verify_paths(ctx) == 1;
+        return has_pem || SSL_CTX_set_default_verify_paths(ctx) == 1;
     }
     bool directory = stat(path, &st) == 0 && S_ISDIR(st.st_mode);
     return SSL_CTX_load_verify_locations(ctx, directory ? NULL : path,
@@ -198,6 +202,29 @@ static void load_providers(const struct cli *cli)
     mem_free(names);
 }
 
+/* As in librdkafka, an engine supplies the client's certificate and key. */
+static bool load_engine(const struct cli *cli, SSL_CTX *ctx)
+{
+    const char *path = client_property(cli, "ssl.engine.location", NULL);
+    bool loaded = path == NULL;
+#ifdef OPENSSL_NO_ENGINE
+    (void)ctx;
+#else
+    if (path != NULL) {
+        ENGINE *e =
+            ENGINE_by_id(client_property(cli, "ssl.engine.id", "dynamic"));
+        e = e != NULL ? e : ENGINE_by_id("dynamic");
+        ERR_clear_error();
+        loaded = e != NULL &&
+                 ENGINE_ctrl_cmd_string(e, "SO_PATH", path, 0) == 1 &&
+                 ENGINE_ctrl_cmd_string(e, "LOAD", NULL, 0) == 1 &&
+                 SSL_CTX_set_client_cert_engine(ctx, e) == 1;
+        ENGINE_free(e);
+    }
+#endif
+    return loaded;
+}
+
 static void restrict_algorithms(const struct cli *cli, SSL_CTX *ctx)
 {
     static const char *const commands[][2] = {
@@ -235,6 +262,7 @@ struct tls_context *client_broker_tls(const struct cli *cli)
             "ssl.ca.location or ssl.ca.pem");
     require(cli, load_own(cli, ctx),
             "ssl.certificate.*, ssl.key.* or ssl.keystore.*");
+    require(cli, load_engine(cli, ctx), "ssl.engine.location");
     restrict_algorithms(cli, ctx);
     if (crl != NULL) {
         require(cli, SSL_CTX_load_verify_file(ctx, crl) == 1,

@@ -10,6 +10,7 @@ from link_clusters import Link, Site, numbered
 from provider import Provider
 from realm import REALM, Realm
 from stores import Authority
+from test_no_quorum import lossy_proxy
 from wire_client import WireClient
 
 SECRET = "client-s3cret-55d1"
@@ -78,6 +79,44 @@ def test_oauth(build, first_port, tmp_path, request):
         source.call("produce oauth", stdin=b"later\n")
         link.catch_up("oauth")
         assert_hidden(destination, SECRET, provider.issuer.token("alice").split(".")[0])
+
+
+def test_oauth_extensions(build, first_port, tmp_path, request):
+    ca = Authority(tmp_path)
+    provider = Provider(tmp_path, ca)
+    request.addfinalizer(provider.shutdown)
+    keys = f"sasl.oauthbearer.jwks.endpoint.url=file://{tmp_path}/keys.json"
+    file, requests, expected = tmp_path / "client", [], {b"pool=p-1\1zone=a=b\1\1"}
+
+    def sent():
+        logins = [r.partition(b"auth=Bearer ")[2] for r in requests]
+        requests.clear()
+        return {login.partition(b"\1")[2].rstrip(b"\0") for login in logins if login}
+
+    with (
+        sasl_site(build, first_port, "OAUTHBEARER", keys) as source,
+        plain_site(build, first_port) as destination,
+        lossy_proxy(source.port + 2, lambda: False, on_request=requests.append) as proxy,
+    ):
+        jaas = f'M required clientId="a" clientSecret="b" ssl.truststore.location="{ca.pem}"'
+        jaas = f'sasl.jaas.config={jaas} extension_pool="p-1" extension_zone="a=b";'
+        lines = "sasl.mechanism=OAUTHBEARER", f"{URL}={provider.url}", jaas
+        login = source_config(file, source, *lines)
+        source.topic("t", numbered(0, 1))
+        consume = f"consume t -n 1 -b {proxy} --command-config {file}"
+        for option in "-X 'sasl.oauthbearer.extensions=pool=p-1 , zone=a=b,'", "":
+            source.run(f"{consume} {option}")
+            assert sent() == expected
+        assert "ignored" in source.run(f"{consume} -X sasl.oauthbearer.extensions=pool").stderr
+        assert sent() == {b"\1"}
+
+        link = Link("t", source, destination)
+        link.create(f"{login} --from {proxy}")
+        link.catch_up("t")
+        assert sent() == expected
+        for bad in "pool", "pool=", "=1", "a1=b", "auth=x", "a=é", "a=" + "x" * 1021:
+            done = link.run(f"update -c sasl.oauthbearer.extensions={bad}", 1)
+            assert "KEY=VALUE" in done.stderr
 
 
 @pytest.mark.skipif(not shutil.which("krb5kdc"), reason="needs the package krb5-kdc")

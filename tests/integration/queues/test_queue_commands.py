@@ -9,15 +9,18 @@ import urllib.request
 import uuid
 
 import pytest
+from command_line import tool
 from confluent_kafka import Producer
 from gateway_cluster import GatewayCluster
 from harness import comes_to, die_with_parent
 from members import TOLERATE_STALLS
 from rosters import share_join, streams_join, subtopology
 from suite_monitoring import Prometheus
+from test_no_quorum import lossy_proxy
 from wire_client import WireClient, heartbeat
 
 DLQ = "errors.deadletterqueue."
+REDRIVE_SHARE_GROUP = 10011
 ROUTES = ["bootstrap", "gateway"]
 SETTINGS = [
     "default.replication.factor=3",
@@ -170,6 +173,21 @@ def test_redrive_reaches_one_group_once(cluster):
     assert q.consume() == again
     assert "no new dead letters" in q.call("group redrive NAME -y")
     assert q.consume(group="NAME-b") == []
+
+
+def test_redrive_completes_after_a_lost_response(brokers):
+    q = Queue(brokers, 3, settings=f"{DLQ}topic.name=dlq.NAME")
+    q.create_dead_letter_topic()
+    q.consume("-e --ack reject")
+    q.reaches(dead_letters=3)
+    losses = []
+    with lossy_proxy(brokers.ports[1], lambda: losses and losses.pop(), REDRIVE_SHARE_GROUP) as at:
+        for option in "--dry-run", "-y":
+            losses.append(True)
+            done = tool(brokers, f"group redrive {q.name} {option} -b {at}")
+            assert (done.returncode, losses) == (0, []), done.stderr
+            assert ("sent again" in done.stderr) == (option == "-y")
+    assert q.consume() == [0, 1, 2]
 
 
 def test_redrive_ignores_the_letters_of_an_earlier_topic(brokers):

@@ -151,6 +151,12 @@ static int request(const struct cli *cli,
             bool retriable = error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
                              error == KAFKA_THROTTLING_QUOTA_EXCEEDED;
             done = error == KAFKA_NONE || has_no_state(error);
+            if (client_lost_response() && !in->dry_run) {
+                cli_fail(cli, EXIT_DONE,
+                         "Warning: A connection broke, so the request was sent "
+                         "again. Records that the first attempt redrove count "
+                         "as skipped, or run twice.");
+            }
             if (!done &&
                 !(retriable && client_timeout_ms(cli) > LAST_RETRY_MS &&
                   client_pause(cli))) {

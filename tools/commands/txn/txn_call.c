@@ -33,40 +33,24 @@ bool txn_request_list(const struct cli *cli, const struct node *node,
     return false;
 }
 
-static void print_error(const struct cli *cli,
-                        const struct coordinator_call *call, int *status)
+int txn_fail(const struct cli *cli, const struct coordinator_call *call)
 {
+    bool temporary = coordinator_error_passes(call->error);
     if (call->error == KAFKA_TRANSACTIONAL_ID_NOT_FOUND) {
-        *status = cli_fail(
+        return cli_fail(
             cli, EXIT_NOT_FOUND,
             "Transactional id %s does not exist (TRANSACTIONAL_ID_NOT_FOUND). "
             "Run `flotilla txn list` to see the ids.",
             call->name);
-    } else if (coordinator_error_passes(call->error) &&
-               call->api == API_INIT_PRODUCER_ID) {
-        *status = change_timed_out(cli, call->name);
-    } else if (coordinator_error_passes(call->error) && client_lacks_quorum()) {
-        *status = client_no_answer(
-            cli, "The transaction coordinator did not respond");
-    } else {
-        *status =
-            cli_fail(cli,
-                     coordinator_error_passes(call->error) ? EXIT_TIMED_OUT
-                                                           : EXIT_REFUSED,
-                     "The request to the coordinator of transactional id %s "
-                     "failed (%s, %d).",
-                     call->name, kafka_error_name(call->error), call->error);
     }
-}
-
-bool txn_request_coordinator(const struct cli *cli,
-                             struct coordinator_call *call, int *status)
-{
-    if (coordinator_ask(cli, call)) {
-        return true;
+    if (temporary && client_lacks_quorum()) {
+        return client_no_answer(cli,
+                                "The transaction coordinator did not respond");
     }
-    print_error(cli, call, status);
-    return false;
+    return cli_fail(cli, temporary ? EXIT_TIMED_OUT : EXIT_REFUSED,
+                    "The request to the coordinator of transactional id %s "
+                    "failed (%s, %d).",
+                    call->name, kafka_error_name(call->error), call->error);
 }
 
 bool txn_request_state(const struct cli *cli, const char *id,
@@ -91,7 +75,7 @@ bool txn_describe(const struct cli *cli, const char *id,
     if (txn_request_state(cli, id, call, out)) {
         return true;
     }
-    print_error(cli, call, status);
+    *status = txn_fail(cli, call);
     return false;
 }
 

@@ -21,10 +21,8 @@ bool txn_request_list(const struct cli *cli, const struct node *node,
                       const struct list_transactions_request *in,
                       struct list_transactions_response *out, struct arena *a);
 
-/* Sends a request to the id's coordinator. On failure, prints an error, sets
- * *status and returns false. */
-bool txn_request_coordinator(const struct cli *cli,
-                             struct coordinator_call *call, int *status);
+/* Prints the error of a call, and returns the exit status. */
+int txn_fail(const struct cli *cli, const struct coordinator_call *call);
 /* Describes a transactional id. On success, the caller calls
  * arena_free. On failure, returns false with call->error set. */
 bool txn_request_state(const struct cli *cli, const char *id,

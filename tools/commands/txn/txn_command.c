@@ -258,9 +258,42 @@ int txn_describe_run(struct cli *cli)
 
 /* ---- abort --------------------------------------------------------------- */
 
-/* Fences the producer with InitProducerId, which aborts its open
- * transaction. */
-static int fence(const struct cli *cli, const char *id, int32_t timeout_ms)
+enum outcome { STILL_OPEN, ABORTING, ABORTED, UNKNOWN };
+
+/* What has become of a transaction that was open. */
+static enum outcome outcome_of(
+    const struct cli *cli, const char *id,
+    const struct describe_transactions_response_transaction_state *open)
+{
+    struct describe_transactions_response out;
+    struct coordinator_call call;
+    if (!txn_request_state(cli, id, &call, &out)) {
+        return UNKNOWN;
+    }
+    const struct describe_transactions_response_transaction_state *now =
+        out.transaction_states;
+    struct wire_str state = now->transaction_state;
+    enum outcome outcome = UNKNOWN;
+    if (wire_str_is(state, "Empty") || wire_str_is(state, "CompleteAbort")) {
+        outcome = ABORTED;
+    } else if (wire_str_is(state, "PrepareAbort") ||
+               wire_str_is(state, "PrepareEpochFence")) {
+        outcome = ABORTING;
+    } else if (wire_str_is(state, "Ongoing") &&
+               now->producer_id == open->producer_id &&
+               now->producer_epoch == open->producer_epoch) {
+        outcome = STILL_OPEN;
+    }
+    arena_free(&call.arena);
+    return outcome;
+}
+
+/* Fences the producer with InitProducerId, which aborts its open transaction.
+ * After a lost response, it checks first: a blind repeat could fence the
+ * producer's successor. */
+static int fence(
+    const struct cli *cli, const char *id,
+    const struct describe_transactions_response_transaction_state *open)
 {
     struct init_producer_id_request in;
     struct init_producer_id_response out;
@@ -270,15 +303,22 @@ static int fence(const struct cli *cli, const char *id, int32_t timeout_ms)
                                     .version = 4,
                                     .request = &in,
                                     .response = &out};
-    int status = EXIT_DONE;
+    enum outcome outcome = STILL_OPEN;
     init_producer_id_request_init(&in);
     in.transactional_id = wire_str_of(id);
-    in.transaction_timeout_ms = timeout_ms;
+    in.transaction_timeout_ms = open->transaction_timeout_ms;
     in.producer_epoch = -1;
-    if (txn_request_coordinator(cli, &call, &status)) {
-        arena_free(&call.arena);
-    }
-    return status;
+    do {
+        if (outcome == STILL_OPEN && coordinator_ask(cli, &call)) {
+            arena_free(&call.arena);
+            return EXIT_DONE;
+        }
+        if (!coordinator_error_passes(call.error)) {
+            return txn_fail(cli, &call);
+        }
+        outcome = client_pause(cli) ? outcome_of(cli, id, open) : UNKNOWN;
+    } while (outcome == STILL_OPEN || outcome == ABORTING);
+    return outcome == ABORTED ? EXIT_DONE : change_timed_out(cli, id);
 }
 
 /* On success, appends the outcome to `rows`. */
@@ -291,7 +331,6 @@ static int abort_one(const struct cli *cli, const char *id, json_t *rows)
         return status;
     }
     struct wire_str state = out.transaction_states[0].transaction_state;
-    int32_t timeout_ms = out.transaction_states[0].transaction_timeout_ms;
     bool open = wire_str_is(state, "Ongoing");
     if (!open) {
         status = cli_fail(cli, EXIT_REFUSED,
@@ -299,10 +338,10 @@ static int abort_one(const struct cli *cli, const char *id, json_t *rows)
                           "abort (its state is %.*s).",
                           id, (int)state.n, state.p);
     }
-    arena_free(&call.arena);
     if (open && !cli_has(cli, "dry-run")) {
-        status = fence(cli, id, timeout_ms);
+        status = fence(cli, id, out.transaction_states);
     }
+    arena_free(&call.arena);
     if (status == EXIT_DONE) {
         json_array_append_new(
             rows,

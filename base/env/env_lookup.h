@@ -1,0 +1,9 @@
+/* How the process resolves host names. Any thread. */
+#ifndef BASE_ENV_ENV_LOOKUP_H
+#define BASE_ENV_ENV_LOOKUP_H
+
+/* Later lookups find only AF_INET or AF_INET6 addresses; with AF_UNSPEC, both.
+ */
+void env_lookup_set_family(int family);
+
+#endif
