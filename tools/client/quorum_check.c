@@ -1,12 +1,12 @@
 #include "tools/client/quorum_check.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "base/kafka_error.h"
 #include "schema/create_topics.h"
 #include "tools/client/address.h"
 #include "tools/client/connect.h"
+#include "tools/client/loop.h"
 #include "tools/client/metadata.h"
 #include "tools/client/probe.h"
 #include "tools/client/request.h"
@@ -123,7 +123,6 @@ static enum verdict ask_each(const struct cli *cli, int timeout_ms,
 static enum verdict await_quorum(const struct cli *cli)
 {
     static bool confirmed; /* once per command */
-    const struct timespec pause = {0, PAUSE_MS * 1000000L};
     int64_t deadline = cli_now_ms() + client_timeout_ms(cli);
     int64_t end = cli_has(cli, "wait") ? deadline : cli_now_ms() + PATIENCE_MS;
     int timeout_ms = FIRST_REQUEST_MS;
@@ -131,7 +130,7 @@ static enum verdict await_quorum(const struct cli *cli)
     enum verdict verdict =
         confirmed ? QUORUM : ask_each(cli, timeout_ms, deadline);
     while (verdict == NO_QUORUM && cli_now_ms() < end) {
-        nanosleep(&pause, NULL);
+        loop_sleep(PAUSE_MS);
         timeout_ms *= timeout_ms < LONGEST_REQUEST_MS ? 2 : 1;
         verdict = ask_each(cli, timeout_ms, end) == QUORUM ? QUORUM : NO_QUORUM;
     }

@@ -525,26 +525,43 @@ static json_t *move_among(const json_t *moves, struct wire_str topic,
     return NULL;
 }
 
+const struct metadata_response_topic *nodes_topic(const struct nodes *nodes,
+                                                  struct wire_str name)
+{
+    for (int i = 0; i < nodes->metadata.n_topics; i++) {
+        if (wire_str_equal(nodes->metadata.topics[i].name, name)) {
+            return &nodes->metadata.topics[i];
+        }
+    }
+    return NULL;
+}
+
+const struct metadata_response_partition *nodes_partition(
+    const struct nodes *nodes, struct wire_str topic, int64_t partition)
+{
+    const struct metadata_response_topic *t = nodes_topic(nodes, topic);
+    for (int i = 0; t != NULL && i < t->n_partitions; i++) {
+        if (t->partitions[i].partition_index == partition) {
+            return &t->partitions[i];
+        }
+    }
+    return NULL;
+}
+
+const struct node *nodes_leader(const struct nodes *nodes,
+                                struct wire_str topic, int32_t partition)
+{
+    const struct metadata_response_partition *p =
+        nodes_partition(nodes, topic, partition);
+    return p != NULL ? nodes_find(nodes, p->leader_id) : NULL;
+}
+
 bool nodes_is_without(const struct nodes *nodes, const char *topic,
                       int32_t partition, int32_t id)
 {
-    for (int i = 0; i < nodes->metadata.n_topics; i++) {
-        const struct metadata_response_topic *t = &nodes->metadata.topics[i];
-        if (!wire_str_equal(t->name, wire_str_of(topic))) {
-            continue;
-        }
-        for (int k = 0; k < t->n_partitions; k++) {
-            const struct metadata_response_partition *p = &t->partitions[k];
-            int at = 0;
-            while (at < p->n_replica_nodes && p->replica_nodes[at] != id) {
-                at++;
-            }
-            if (p->partition_index == partition) {
-                return at == p->n_replica_nodes;
-            }
-        }
-    }
-    return false;
+    const struct metadata_response_partition *p =
+        nodes_partition(nodes, wire_str_of(topic), partition);
+    return p != NULL && !nodes_among(p->replica_nodes, p->n_replica_nodes, id);
 }
 
 json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,

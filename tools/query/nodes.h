@@ -75,6 +75,13 @@ bool nodes_ask_moves(const struct cli *cli, const char *addresses,
 /* The partition's current or just finished move, or NULL. */
 json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
                       int32_t partition);
+/* These return NULL if there is none. */
+const struct metadata_response_topic *nodes_topic(const struct nodes *nodes,
+                                                  struct wire_str name);
+const struct metadata_response_partition *nodes_partition(
+    const struct nodes *nodes, struct wire_str topic, int64_t partition);
+const struct node *nodes_leader(const struct nodes *nodes,
+                                struct wire_str topic, int32_t partition);
 /* Whether there is such a partition, and it has no replica on that broker. */
 bool nodes_is_without(const struct nodes *nodes, const char *topic,
                       int32_t partition, int32_t id);

@@ -2,13 +2,13 @@
 
 #include <stdarg.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "metadata/image/features.h"
 #include "schema/api_versions.h"
 #include "schema/find_coordinator.h"
 #include "tools/cli/interrupt.h"
+#include "tools/client/loop.h"
 #include "tools/client/request.h"
 #include "tools/commands/backup/manifest.h"
 
@@ -90,12 +90,6 @@ void brokers_advanced(struct brokers *b)
 {
     b->advanced = true;
     b->advanced_ms = cli_now_ms();
-}
-
-void brokers_sleep(int64_t ms)
-{
-    const struct timespec pause = {ms / 1000, ms % 1000 * 1000000};
-    nanosleep(&pause, NULL);
 }
 
 /* ---- requests ------------------------------------------------------------ */
@@ -183,7 +177,7 @@ static bool retry(struct brokers *b)
                                 "cluster health`, or raise --wait. %s",
                                 b->trouble);
         }
-        brokers_sleep(RETRY_MS);
+        loop_sleep(RETRY_MS);
         b->current = (b->current + 1) % b->n_endpoints;
         struct endpoint *next = &b->endpoints[b->current];
         if (next->failed) {

@@ -53,7 +53,6 @@ bool brokers_check(struct brokers *b, int16_t error, struct wire_str message,
     __attribute__((format(printf, 4, 5)));
 /* Restarts --wait. */
 void brokers_advanced(struct brokers *b);
-void brokers_sleep(int64_t ms);
 
 /* The response is valid until the next request. */
 struct exchange {

@@ -6,6 +6,7 @@
 
 #include "tools/cli/output.h"
 #include "tools/cli/status_line.h"
+#include "tools/client/loop.h"
 #include "tools/commands/backup/backup.h"
 
 #define CUT_ATTEMPTS 10
@@ -132,7 +133,7 @@ static bool take_snapshot(struct backup *b)
 {
     for (; b->attempt < CUT_ATTEMPTS && b->brokers.status == EXIT_DONE;
          b->attempt++) {
-        brokers_sleep((int64_t)b->attempt * CUT_BACKOFF_MS);
+        loop_sleep((int64_t)b->attempt * CUT_BACKOFF_MS);
         if (catch_up(b) && backup_cut(b) && backup_copy(b) &&
             backup_confirm_cut(b)) {
             /* The settings may have changed during a long copy. */

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "tools/client/loop.h"
 #include "tools/commands/backup/create.h"
 
 #define FETCH_VERSION 13
@@ -190,9 +191,8 @@ static void send_fetch(void *arg, struct leader_batch *batch)
     progress_step(&b->brokers.progress, b->sink.offsets, b->sink.records);
     checkpoint_if_due(b);
     if (out.throttle_time_ms > 0) {
-        brokers_sleep(out.throttle_time_ms < THROTTLE_MS_MAX
-                          ? out.throttle_time_ms
-                          : THROTTLE_MS_MAX);
+        loop_sleep(out.throttle_time_ms < THROTTLE_MS_MAX ? out.throttle_time_ms
+                                                          : THROTTLE_MS_MAX);
         brokers_advanced(&b->brokers);
     }
 }

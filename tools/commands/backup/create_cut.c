@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "coordinator/txn/limits.h"
 #include "schema/hold_commits.h"
+#include "tools/client/loop.h"
 #include "tools/commands/backup/create.h"
 
 #define PARTITIONS_PER_REQUEST 2000
@@ -213,7 +214,7 @@ static void send_hold(void *arg, struct leader_batch *batch)
         waits = (c != NULL && take_hold(h, c, r)) || waits;
     }
     if (waits) {
-        brokers_sleep(HOLD_POLL_MS);
+        loop_sleep(HOLD_POLL_MS);
     }
 }
 

@@ -3,9 +3,9 @@
 #include "tools/commands/cluster/cluster_balance.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "metadata/placement/balance.h"
+#include "tools/client/loop.h"
 #include "tools/commands/config/broker_config_set.h"
 #include "tools/commands/partition/move_watch.h"
 #include "tools/commands/node/node_plan.h"
@@ -74,7 +74,6 @@ static bool poll_progress(const struct cli *cli, struct status_line *line,
 
 static int watch(const struct cli *cli, int total)
 {
-    const struct timespec pause = {0, LOOK_MS * 1000000L};
     int64_t end = cli_has(cli, "wait") ? cli_now_ms() + client_patience_ms(cli)
                                        : INT64_MAX;
     struct status_line line;
@@ -82,7 +81,7 @@ static int watch(const struct cli *cli, int total)
     bool goes_on = true, heard = true;
     status_line_begin(&line, cli);
     while (goes_on && heard && cli_now_ms() < end) {
-        nanosleep(&pause, NULL);
+        loop_sleep(LOOK_MS);
         heard = poll_progress(cli, &line, &moves, total, &goes_on);
     }
     status_line_end(&line, !goes_on);

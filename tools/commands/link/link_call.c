@@ -1,11 +1,11 @@
 #include "tools/commands/link/link_call.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "base/kafka_error.h"
 #include "metadata/links/links.h"
 #include "schema/alter_link.h"
+#include "tools/client/loop.h"
 #include "tools/client/request.h"
 #include "tools/query/links.h"
 
@@ -128,8 +128,7 @@ void link_print_done(const struct cli *cli, enum link_action action)
 
 json_t *link_poll(const struct cli *cli, int *status)
 {
-    const struct timespec pause = {0, POLL_MS * 1000000L};
-    nanosleep(&pause, NULL);
+    loop_sleep(POLL_MS);
     client_restart_timeout();
     return links_selected(cli, status);
 }

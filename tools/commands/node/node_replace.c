@@ -4,9 +4,9 @@
 #include "tools/commands/node/node_replace.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "metadata/placement/replace_disk.h"
+#include "tools/client/loop.h"
 #include "tools/client/request.h"
 #include "tools/commands/config/broker_config_set.h"
 #include "tools/commands/node/node_command.h"
@@ -179,7 +179,6 @@ static bool is_done(const struct cli *cli, struct status_line *line,
 
 static int watch(const struct cli *cli, int32_t id)
 {
-    const struct timespec pause = {0, LOOK_MS * 1000000L};
     int64_t end = cli_has(cli, "wait") ? cli_now_ms() + client_patience_ms(cli)
                                        : INT64_MAX;
     struct status_line line;
@@ -187,7 +186,7 @@ static int watch(const struct cli *cli, int32_t id)
     status_line_begin(&line, cli);
     bool done = is_done(cli, &line, &moves, id);
     while (!done && cli_now_ms() < end) {
-        nanosleep(&pause, NULL);
+        loop_sleep(LOOK_MS);
         done = is_done(cli, &line, &moves, id);
     }
     status_line_end(&line, done);
@@ -207,7 +206,6 @@ static int watch(const struct cli *cli, int32_t id)
 static bool query_when_current(const struct cli *cli, int32_t id,
                                struct nodes *out, int *status)
 {
-    const struct timespec pause = {0, LOOK_MS * 1000000L};
     while (node_ask(cli, out, status)) {
         const struct node *n = nodes_find(out, id);
         if (n == NULL || !n->up || !n->settings.silent ||
@@ -216,7 +214,7 @@ static bool query_when_current(const struct cli *cli, int32_t id,
             return true;
         }
         nodes_free(out);
-        nanosleep(&pause, NULL);
+        loop_sleep(LOOK_MS);
     }
     return false;
 }

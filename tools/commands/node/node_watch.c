@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "tools/client/client.h"
+#include "tools/client/loop.h"
 #include "tools/commands/partition/move_watch.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/cli/status_line.h"
@@ -167,12 +167,11 @@ static void begin(struct watch *w, const struct nodes *nodes)
 int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
                enum drain until)
 {
-    const struct timespec pause = {0, LOOK_MS * 1000000L};
     struct watch w = {.cli = cli, .id = id, .until = until};
     begin(&w, nodes);
     enum look found = poll_progress(&w);
     while (found == LOOK_GOES_ON && cli_now_ms() < w.end_ms) {
-        nanosleep(&pause, NULL);
+        loop_sleep(LOOK_MS);
         found = poll_progress(&w);
     }
     status_line_end(&w.line, found != LOOK_GOES_ON);

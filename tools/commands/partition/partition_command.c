@@ -4,12 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/arena.h"
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "schema/alter_partition_reassignments.h"
+#include "tools/client/loop.h"
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
 #include "tools/query/move_list.h"
@@ -426,7 +426,6 @@ static void show(const struct cli *cli, struct status_line *line,
  * timeout. */
 static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
 {
-    const struct timespec pause = {0, LOOK_MS * 1000000L};
     bool endless = look == poll_moves && !cli_has(cli, "wait");
     int64_t shown = cli_now_ms(),
             end = endless ? INT64_MAX : shown + client_patience_ms(cli);
@@ -445,7 +444,7 @@ static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
             show(cli, &line, &watch, left, json_array_size(rows));
             shown = cli_now_ms();
         } else if (n > 0) {
-            nanosleep(&pause, NULL);
+            loop_sleep(LOOK_MS);
         }
         json_decref(left);
     }

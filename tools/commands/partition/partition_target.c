@@ -26,17 +26,7 @@ const struct metadata_response_partition *partition_of_row(
 {
     const char *name = json_string_value(json_object_get(row, "topic"));
     json_int_t index = json_integer_value(json_object_get(row, "partition"));
-    for (int t = 0; t < nodes->metadata.n_topics; t++) {
-        const struct metadata_response_topic *topic =
-            &nodes->metadata.topics[t];
-        int n = wire_str_is(topic->name, name) ? topic->n_partitions : 0;
-        for (int i = 0; i < n; i++) {
-            if (topic->partitions[i].partition_index == index) {
-                return &topic->partitions[i];
-            }
-        }
-    }
-    return NULL;
+    return nodes_partition(nodes, wire_str_of(name), index);
 }
 
 static bool query(const struct cli *cli, int32_t id, struct nodes *out,

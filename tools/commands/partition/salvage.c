@@ -1,16 +1,16 @@
 #include "tools/commands/partition/salvage.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "metadata/placement/force_recover.h"
 #include "schema/elect_leaders.h"
 #include "tools/cli/output.h"
+#include "tools/client/loop.h"
 #include "tools/client/request.h"
 
 #define ELECT_VERSION 2
-#define POLL_NS 200000000
+#define POLL_MS 200
 /* For a replica that has become usable to win an ordinary election. */
 #define ELECTION_MS 8000
 
@@ -65,7 +65,7 @@ static const json_t *leader_of(const json_t *row)
 
 static bool pause_before(int64_t deadline_ms)
 {
-    nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+    loop_sleep(POLL_MS);
     return cli_now_ms() < deadline_ms;
 }
 

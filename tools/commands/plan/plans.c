@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "tools/client/client.h"
+#include "tools/client/loop.h"
 #include "tools/commands/partition/move_watch.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_command.h"
@@ -14,7 +14,7 @@
 /* The rate is measured over polls half a second apart. A few are enough if they
  * agree. Otherwise more are taken, so that a brief disk stall has little
  * effect. */
-#define SAMPLE_NS 500000000
+#define SAMPLE_MS 500
 #define SAMPLES_LEAST 3
 #define SAMPLES_MOST 10
 #define STEADY_PERCENT 15
@@ -334,7 +334,6 @@ static bool any_moves(const json_t *plans)
 
 json_t *plans_query(const struct cli *cli, bool rates, int *status)
 {
-    const struct timespec pause = {0, SAMPLE_NS};
     int64_t begun = cli_now_ms(), looked = begun;
     struct move_watch watch = {0};
     json_t *first = poll_plans(cli, &watch, status),
@@ -342,7 +341,7 @@ json_t *plans_query(const struct cli *cli, bool rates, int *status)
     json_int_t slowest = INT64_MAX, fastest = 0;
     for (int n = 1; rates && json_array_size(plans) > 0; n++) {
         json_t *before = plans;
-        nanosleep(&pause, NULL);
+        loop_sleep(SAMPLE_MS);
         int64_t now = cli_now_ms();
         plans = poll_plans(cli, &watch, status);
         add_rates(plans, before, now - looked);

@@ -68,17 +68,6 @@ bool txn_request_state(const struct cli *cli, const char *id,
     return coordinator_ask(cli, call);
 }
 
-bool txn_describe(const struct cli *cli, const char *id,
-                  struct coordinator_call *call,
-                  struct describe_transactions_response *out, int *status)
-{
-    if (txn_request_state(cli, id, call, out)) {
-        return true;
-    }
-    *status = txn_fail(cli, call);
-    return false;
-}
-
 json_t *txn_text(struct wire_str s)
 {
     char text[1 << 15]; /* the protocol's maximum string length */

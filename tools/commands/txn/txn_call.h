@@ -29,10 +29,6 @@ bool txn_request_state(const struct cli *cli, const char *id,
                        struct coordinator_call *call,
                        struct describe_transactions_response *out);
 /* The same, but on failure also prints an error and sets *status. */
-bool txn_describe(const struct cli *cli, const char *id,
-                  struct coordinator_call *call,
-                  struct describe_transactions_response *out, int *status);
-
 json_t *txn_text(struct wire_str s);
 
 #endif

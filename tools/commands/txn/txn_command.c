@@ -140,18 +140,8 @@ static json_t *first_offset(const struct cli *cli, const struct nodes *nodes,
     struct describe_producers_request in = {.topics = &t, .n_topics = 1};
     struct describe_producers_response out;
     struct arena a;
-    const struct node *leader = NULL;
+    const struct node *leader = nodes_leader(nodes, topic, partition);
     json_t *found = json_null();
-    for (int i = 0; i < nodes->metadata.n_topics; i++) {
-        const struct metadata_response_topic *m = &nodes->metadata.topics[i];
-        for (int k = 0; k < m->n_partitions; k++) {
-            if (m->name.n == topic.n &&
-                memcmp(m->name.p, topic.p, (size_t)topic.n) == 0 &&
-                m->partitions[k].partition_index == partition) {
-                leader = nodes_find(nodes, m->partitions[k].leader_id);
-            }
-        }
-    }
     if (leader == NULL || !leader->up) {
         return found;
     }
@@ -232,7 +222,9 @@ int txn_describe_run(struct cli *cli)
     if (!node_ask(cli, &nodes, &status)) {
         return status;
     }
-    if (txn_describe(cli, cli_argument(cli, 0), &call, &out, &status)) {
+    if (!txn_request_state(cli, cli_argument(cli, 0), &call, &out)) {
+        status = txn_fail(cli, &call);
+    } else {
         const struct describe_transactions_response_transaction_state *t =
             &out.transaction_states[0];
         int64_t open_ms =
@@ -327,8 +319,8 @@ static int abort_one(const struct cli *cli, const char *id, json_t *rows)
     struct describe_transactions_response out;
     struct coordinator_call call;
     int status = EXIT_DONE;
-    if (!txn_describe(cli, id, &call, &out, &status)) {
-        return status;
+    if (!txn_request_state(cli, id, &call, &out)) {
+        return txn_fail(cli, &call);
     }
     struct wire_str state = out.transaction_states[0].transaction_state;
     bool open = wire_str_is(state, "Ongoing");

@@ -266,17 +266,6 @@ static bool query_coordinators(const struct cli *cli, const struct nodes *nodes,
 }
 
 /* ---- the whole scan ------------------------------------------------------ */
-static const struct metadata_response_topic *state_topic(
-    const struct nodes *nodes)
-{
-    for (int t = 0; t < nodes->metadata.n_topics; t++) {
-        if (wire_str_is(nodes->metadata.topics[t].name, STATE_TOPIC)) {
-            return &nodes->metadata.topics[t];
-        }
-    }
-    return NULL;
-}
-
 static bool is_up(const struct nodes *nodes, int32_t id)
 {
     const struct node *node = nodes_find(nodes, id);
@@ -286,8 +275,10 @@ static bool is_up(const struct nodes *nodes, int32_t id)
 /* Whether every coordinator stayed the same and stayed up. */
 static bool is_same_state(const struct nodes *before, const struct nodes *after)
 {
-    const struct metadata_response_topic *a = state_topic(before),
-                                         *b = state_topic(after);
+    const struct metadata_response_topic *a = nodes_topic(
+                                             before, wire_str_of(STATE_TOPIC)),
+                                         *b = nodes_topic(
+                                             after, wire_str_of(STATE_TOPIC));
     if (a == NULL || b == NULL || a->n_partitions != b->n_partitions) {
         return a == b;
     }
@@ -534,16 +525,7 @@ static enum kafka_error write_abort_marker(const struct cli *cli,
     if (!node_ask(cli, &nodes, &status)) {
         return error;
     }
-    const struct node *leader = NULL;
-    for (int t = 0; t < nodes.metadata.n_topics; t++) {
-        const struct metadata_response_topic *m = &nodes.metadata.topics[t];
-        for (int i = 0; i < m->n_partitions; i++) {
-            if (wire_str_is(m->name, topic.name.p) &&
-                m->partitions[i].partition_index == partition) {
-                leader = nodes_find(&nodes, m->partitions[i].leader_id);
-            }
-        }
-    }
+    const struct node *leader = nodes_leader(&nodes, topic.name, partition);
     if (leader != NULL && leader->up) {
         if (txn_request(cli, leader->address, API_WRITE_TXN_MARKERS, 1, &in,
                         &out, &a) &&
