@@ -225,7 +225,8 @@ static uint64_t blame(const struct fitness_cluster *c, int x, int n_broken)
         seen_failing |= e->unstable;
         blamed |= e->cause == FITNESS_LINK_DOWN;
     }
-    int rank = 8 * (LIMIT_BROKERS * lossy + n_broken) + 4 * faulty + 2 * seen_failing + blamed;
+    int rank = 8 * (LIMIT_BROKERS * lossy + n_broken) + 4 * faulty +
+               2 * seen_failing + blamed;
     return (uint64_t)rank << 32 | (uint32_t)c->brokers[x].node;
 }
 
