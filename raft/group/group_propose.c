@@ -89,6 +89,11 @@ static enum err propose_allowed(struct group *g, enum entry_type type,
     if (is_records(g, type) &&
         (settle_is_late(g) || !uncommitted_allowed(g, size)))
         return ERR_BUSY;
+    /* Entries kept for slow followers must leave space for the partitions that
+     * this broker follows, or the brokers would wait for each other. */
+    if (is_records(g, type) && g->host->wal != NULL &&
+        !wal_has_headroom(g->host->wal))
+        return ERR_BUSY;
     return g->host->backend.reserve(g->host->backend_arg, size, 1) ? ERR_OK
                                                                    : ERR_BUSY;
 }

@@ -54,6 +54,7 @@ static bool chunk_release_entries(struct wal *wal, struct log_chunk *chunk)
         if (pin->group != NULL && !pin->group->forgotten &&
             !wal->ops.evict(wal->arg, &pin->group->id, pin->upto)) {
             env_timer_start(&wal->buffer.retry_timer, EVICT_AGAIN_MS);
+            wal->buffer.declined = true;
             return false;
         }
         pin->group = NULL;
@@ -69,6 +70,7 @@ static bool evict_one(struct wal *wal)
     if (!wal->buffer.evict_due) {
         return false; /* nothing was flushed since the last attempt */
     }
+    wal->buffer.declined = false;
     struct log_chunk *chunk = wal->buffer.chunks->oldest;
     for (; chunk != wal->buffer.chunks->newest; chunk = chunk->next) {
         if (chunk_is_flushed(chunk) && chunk_release_entries(wal, chunk)) {
@@ -122,6 +124,17 @@ bool wal_buffer_has_room(struct wal *wal, uint64_t need)
         }
     }
     return true;
+}
+
+bool wal_buffer_is_held(struct wal *wal)
+{
+    while (wal->buffer.chunks->bytes_count >
+           wal->options.buffer_bytes_max / 2) {
+        if (!evict_one(wal)) {
+            return wal->buffer.declined;
+        }
+    }
+    return false;
 }
 
 bool wal_buffer_is_nearly_full(const struct wal *wal)

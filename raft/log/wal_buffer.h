@@ -16,7 +16,8 @@ struct wal_buffer {
     uint64_t bytes_low; /* flushed chunks beyond this are evicted */
     uint64_t moved_ms;  /* when wal_move last ran */
     bool evict_due;     /* a chunk may have become evictable */
-    bool full;          /* a reservation failed for lack of memory */
+    bool declined; /* the owner kept flushed entries at the last eviction */
+    bool full;     /* a reservation failed for lack of memory */
     struct env_timer retry_timer, trim_timer;
     uint8_t *next_page; /* a worker is touching it; or NULL */
     struct env_work prefault;
@@ -44,6 +45,9 @@ uint32_t wal_buffer_rest(const struct wal *wal);
 /* Evicts chunks until `need` more bytes fit. If they do not, wal_buffer_turn
  * tries harder. */
 bool wal_buffer_has_room(struct wal *wal, uint64_t need);
+/* Whether the buffer stays over half full because the owner keeps
+ * flushed entries. */
+bool wal_buffer_is_held(struct wal *wal);
 /* The most that `records` records with `bytes` of payload take in a file and in
  * the buffer. If `records` is 0, `bytes` includes their frames. */
 uint64_t wal_record_bytes(const struct wal *wal, uint64_t bytes,

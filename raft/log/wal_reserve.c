@@ -55,6 +55,13 @@ bool wal_reserve(struct wal *wal, uint64_t bytes, uint32_t records)
     return true;
 }
 
+bool wal_has_headroom(struct wal *wal)
+{
+    bool held = wal_buffer_is_held(wal);
+    wal->reserved.room_wanted |= held;
+    return !held;
+}
+
 void wal_reserve_consume(struct wal *wal, uint64_t bytes, uint64_t records)
 {
     wal->reserved.bytes -=

@@ -287,6 +287,23 @@ START_TEST(test_regions__a_small_wal_starves_no_partition)
 }
 END_TEST
 
+/* Each broker keeps entries for its followers, while it follows the others. */
+START_TEST(test_regions__leaders_do_not_wait_for_each_other)
+{
+    struct load *loads[3];
+    begin(3, 60, "wal.bytes.max=16777216\nwal.file.bytes=4194304\n");
+    create(3, "");
+    for (int i = 0; i < 3; i++) {
+        AWAIT(leader(i) >= 0, 10000);
+        loads[i] = start_load(i, 64000, 120);
+    }
+    run_ms(20000);
+    for (int i = 0; i < 3; i++) {
+        ck_assert_int_gt(loads[i]->acknowledged, 1200);
+    }
+}
+END_TEST
+
 /* ---- failure detection --------------------------------------------------- */
 START_TEST(test_regions__lost_packets_start_no_election)
 {
@@ -433,6 +450,7 @@ int main(void)
         0, 2);
     tcase_add_loop_test(c, test_regions__a_small_wal_starves_no_partition, 0,
                         2);
+    tcase_add_test(c, test_regions__leaders_do_not_wait_for_each_other);
     tcase_add_test(c, test_regions__lost_packets_start_no_election);
     tcase_add_loop_test(
         c, test_regions__failover_takes_one_election_at_any_distance, 0, 4);
