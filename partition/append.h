@@ -33,7 +33,8 @@ bool produce_may_append(struct partition *p, struct partition_produce *req);
 void produce_checked(struct partition *p, struct partition_produce *req);
 void produce_fail(struct partition_produce *req, enum kafka_error error,
                   const char *message);
-/* The same for a retriable error, which may leave a gap in the sequence. */
+/* Like produce_fail, but for a retriable error, which may leave a gap in the
+ * producer's sequence numbers. */
 void produce_turn_away(struct partition_produce *req, enum kafka_error error,
                        const char *message);
 

@@ -56,7 +56,8 @@ static size_t inline_budget(struct partition_shard *shard)
                : 0;
 }
 
-/* False: a worker has to do it. */
+/* Validates the batch on the shard's thread. Returns false if a worker must
+ * validate it instead. */
 static bool validate_inline(struct partition *p, struct partition_produce *req)
 {
     struct partition_shard *shard = p->shard;
@@ -118,7 +119,8 @@ static void validate_run(struct env_work *work)
     enum batch_codec codec = codec_of(req);
     bool decided = batch_validate(req->batch, req->size, &req->limits,
                                   LIMIT_BATCH_CHECKED, &window, &req->verdict);
-    ASSERT(decided); /* there is no larger bound */
+    /* LIMIT_BATCH_CHECKED is the highest limit, so the verdict is final. */
+    ASSERT(decided);
     buffer_free(&window);
     if (req->verdict.error == KAFKA_NONE && needs_recompression(req, codec)) {
         recompress(req, codec);

@@ -91,9 +91,10 @@
  * records. Redelivery can still split ranges, so at twice this number it is
  * confined to the oldest records. */
 #define LIMIT_SHARE_LARGE_RANGES 2000000
-/* Ranges of all groups of a partition at which all are confined that way. From
- * half of it, a group with LIMIT_SHARE_RANGES gets no new records. A range
- * takes at most 26 bytes of LIMIT_SNAPSHOT_BYTES. */
+/* When all share groups of a partition together have this many ranges, each
+ * group is confined to its oldest records. From half this number on, a group
+ * with LIMIT_SHARE_RANGES ranges gets no new records. A range takes at most 26
+ * bytes of LIMIT_SNAPSHOT_BYTES. */
 #define LIMIT_SHARE_LARGE_PARTITION_RANGES 8000000
 /* The same two limits below LEVEL_RECOVERY. */
 #define LIMIT_SHARE_RANGES 10000

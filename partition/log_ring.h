@@ -28,9 +28,9 @@ struct log_entry {
 struct log_ring {
     struct log_entry *entries;
     uint32_t capacity; /* a power of two, or 0 */
-    uint32_t head;     /* place of the first */
+    uint32_t head;     /* place of the first entry */
     uint32_t count;
-    log_index first; /* of the first, if there is one */
+    log_index first; /* index of the first entry, if any */
 };
 
 static inline uint32_t ring_count(const struct log_ring *ring)

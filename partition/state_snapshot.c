@@ -63,7 +63,8 @@ bool state_snapshot_matches(const struct buffer *made,
     if (memcmp(made->data, corrupt->data, body) == 0) {
         return true;
     }
-    /* The outer CRC says nothing about a section that ends with its own. */
+    /* Compare the producer snapshot's CRC too. The outer CRC does not depend on
+     * the contents of a section that ends with its own CRC. */
     size_t inner = get_u16(made->data) == VERSION_SHARES
                        ? HEAD_BYTES + get_u32(made->data + 2) - CRC_BYTES
                        : body;

@@ -11,15 +11,17 @@
 #include "partition/share/share_table.h"
 #include "partition/txn/producer_state.h"
 
-/* Into an empty buffer, which stays empty if there is no state. */
+/* Writes the snapshot to an empty buffer, which stays empty if there is no
+ * state. */
 void state_snapshot_save(const struct producers *producers,
                          const struct share_table *shares, struct buffer *out);
-/* Into empty states, which may be partly filled after ERR_CORRUPT. */
+/* Loads a snapshot into empty states, which may be partly filled after
+ * ERR_CORRUPT. */
 MUST_USE enum err state_snapshot_load(struct producers *producers,
                                       struct share_table *shares,
                                       const uint8_t *data, size_t size,
                                       uint64_t now_ms);
-/* Whether it would load. */
+/* Checks whether state_snapshot_load would accept these bytes. */
 MUST_USE enum err state_snapshot_verify(const uint8_t *data, size_t size);
 
 /* Whether the contents or the checksums of a corrupt snapshot show that it was

@@ -14,7 +14,7 @@ struct partition_traffic {
     uint64_t records_out; /* counted in offsets */
 };
 struct partition_traffic partition_traffic(const struct partition *p);
-/* How its requests fared since then. */
+/* Request statistics of a partition since it was opened on this broker. */
 struct partition_activity {
     uint64_t batches, batches_ms; /* acknowledged, and their summed latency */
     uint64_t rejected_batches;
@@ -22,14 +22,15 @@ struct partition_activity {
     uint64_t segment_bytes_out; /* fetched from files, not the log buffer */
 };
 struct partition_activity partition_activity(const struct partition *p);
-/* The age of the oldest batch that waits for each; -1: none does. */
+/* The age of the oldest batch that waits for its commit, and of the oldest that
+ * waits for WAL space; -1 if no batch waits. */
 struct partition_waits {
     int64_t commit_ms, wal_space_ms;
 };
 struct partition_waits partition_waits(const struct partition *p);
 /* How long this replica has known of its oldest open transaction; 0: none. */
 uint64_t partition_open_transaction_ms(const struct partition *p);
-/* It has a corrupt segment that is not repaired yet. */
+/* Whether the partition has a corrupt segment that is not repaired yet. */
 bool partition_awaits_repair(const struct partition *p);
 /* Uncompacted bytes, if the topic's settings call for a compaction; else 0. */
 uint64_t partition_compaction_backlog(const struct partition *p);

@@ -12,8 +12,8 @@
 #include "schema/produce.h"
 
 /* ---- Produce ------------------------------------------------------------- */
-/* Blocked partitions of a shard, at about 150 bytes each. Beyond that, a
- * connection may have only a few. */
+/* The most blocked partitions in a shard, at about 150 bytes each. Beyond this
+ * limit, each connection may have only a few. */
 #define LIMIT_SHARD_BLOCKED 100000
 #define LIMIT_FEW_BLOCKED 64
 
@@ -135,9 +135,10 @@ void relay_fetch_prepare(struct relay *relay)
         struct fetch_request *part = leg->items.nodes[0];
         if (part != NULL) {
             part->n_forgotten_topics_data = 0; /* there is no session */
-            /* Rounded up: a share of 0 would not wait for records. */
+            /* Round up: a leg with max_bytes 0 would not wait for records. */
             part->max_bytes = (total + relay->n_legs - 1) / relay->n_legs;
-            /* Whole batches seldom fill a share, however many are waiting. */
+            /* Whole batches seldom fill max_bytes exactly, so a leg waits for
+             * at most half of that size. */
             int32_t enough = (part->max_bytes + 1) / 2;
             part->min_bytes = in->min_bytes < enough ? in->min_bytes : enough;
         }

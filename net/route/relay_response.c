@@ -26,8 +26,9 @@ void relay_release(struct request *rq)
     arena_free(&relay->responses);
 }
 
-/* A response that is about as large as its request is bounded by the limits on
- * requests. A request's own legs never keep each other out. */
+/* Whether there is memory for a leg's response. A response about as large as
+ * its request always fits, because request memory is already limited. The other
+ * legs of the same request do not count against the limit. */
 static bool has_room(const struct relay *relay, size_t size)
 {
     const struct router *router = relay->router;
@@ -117,7 +118,8 @@ static void finish(struct relay *relay)
     if (why != NULL) {
         request_close(relay->rq, why);
     } else if (relay->silent || relay->legs->response == NULL) {
-        request_no_response(relay->rq); /* session.c reports a missing one */
+        /* If a response was expected, session.c reports that it is missing. */
+        request_no_response(relay->rq);
     } else {
         merge(relay);
     }
@@ -204,7 +206,8 @@ void relay_leg_done(struct channel_call *call, enum err status,
     if (--relay->n_pending == 0) {
         finish(relay);
     } else if (relay->api->key == API_FETCH) {
-        /* One leader has records or an error, or the time is up. */
+        /* One leader has responded, with records, with an error or after the
+         * maximum wait. The other legs therefore stop waiting. */
         for (struct leg *other = relay->legs; other != NULL;
              other = other->next) {
             channel_hurry(&other->call);

@@ -12,8 +12,8 @@
 #include "net/wire/connection.h"
 #include "schema/apis.h"
 
-/* A younger connection stays with an isolated broker, so that clients do not
- * reconnect in a loop while most of the cluster is down. */
+/* An isolated broker does not close connections younger than this, so that
+ * clients do not reconnect in a loop while most of the cluster is down. */
 #define ISOLATED_STAY_MS 1000
 
 struct router *router_new(struct broker_shard *shard)
@@ -36,7 +36,7 @@ void router_free(struct router *router)
 
 bool router_is_short(const struct router *router)
 {
-    /* The other half is for the fetches that are in flight. */
+    /* Half of the limit is reserved for fetches that are already in flight. */
     return router->relayed >= router->relayed_max / 2;
 }
 
@@ -123,15 +123,17 @@ enum kafka_error router_select(struct request *rq, node_id broker)
         return KAFKA_BROKER_NOT_AVAILABLE;
     }
     struct route_client *client = route_client_of(rq);
-    route_client_ended(client); /* its channels have the old view */
+    /* Close the client's channels, which were opened with its previous view. */
+    route_client_ended(client);
     client->selected = broker;
     connection_client(rq)->view = VIEW_TAGGED;
     return KAFKA_NONE;
 }
 
 /* ---- requests ------------------------------------------------------------ */
-/* These depend on the connection's own state, such as how it authenticated or
- * its share session. Only its handler can count a ShareFetch for the quota. */
+/* Whether the API depends on the connection's own state, such as how it
+ * authenticated or its share session. Also, only the ShareFetch handler can
+ * count a ShareFetch toward the quota. */
 static bool is_about_connection(int16_t api_key)
 {
     return api_key == API_SASL_HANDSHAKE || api_key == API_SASL_AUTHENTICATE ||
@@ -150,7 +152,8 @@ static node_id target_of(const struct request *rq)
     return rq->target < 0 && client != NULL ? client->selected : rq->target;
 }
 
-/* It reaches fewer than half of the live brokers, itself included. */
+/* Whether this broker reaches fewer than half of the live brokers, itself
+ * included. */
 static bool is_isolated(const struct broker_shard *shard)
 {
     const struct image_broker *const *brokers = NULL;
@@ -163,7 +166,8 @@ static bool is_isolated(const struct broker_shard *shard)
     return 2 * reached < live;
 }
 
-/* It cannot reach some leaders, or does not learn who they are. */
+/* Whether this broker is demoted because it cannot reach some leaders, or
+ * cannot learn who they are. */
 static bool is_unfit_to_route(const struct broker_shard *shard)
 {
     struct fitness f =
@@ -171,8 +175,9 @@ static bool is_unfit_to_route(const struct broker_shard *shard)
     return f.demoted && (f.out_of_service || f.partly_connected);
 }
 
-/* A gateway's client knows no other broker, and would stay with an isolated one
- * for as long as it responds. */
+/* Makes the client leave if this broker is isolated. A gateway's client knows
+ * no other broker, so it would otherwise stay for as long as it gets
+ * responses. */
 static void leave_if_isolated(struct request *rq)
 {
     if (rq->client->view == VIEW_GATEWAY &&

@@ -13,15 +13,17 @@
 #include "net/wire/request.h"
 
 struct router *router_new(struct broker_shard *shard);
-/* After the shard's connections have been closed. */
+/* Call after the shard's connections have been closed. */
 void router_free(struct router *router);
 /* Whether fetches wait for the memory that other brokers' responses hold. */
 bool router_is_short(const struct router *router);
-/* That memory, for handlers that get records from other brokers themselves.
- * They reserve an estimate while they ask, and must not ask if that fails. */
+/* Reserves memory for other brokers' responses. A handler that requests records
+ * from other brokers itself reserves an estimate for the duration of the
+ * request, and must not send the request if the reservation fails. */
 MUST_USE bool router_reserve(struct router *router, size_t bytes);
 void router_unreserve(struct router *router, size_t bytes);
-/* They charge what arrived, until the client has read it. */
+/* Accounts for the bytes that such a handler has received, until the client has
+ * read them. */
 void router_charge(struct router *router, size_t bytes);
 void router_uncharge(struct router *router, size_t bytes);
 

@@ -13,8 +13,9 @@ struct router {
     struct forwarded *forwarded;
     /* Bytes of brokers' responses that clients have not read yet. */
     size_t relayed, relayed_max;
-    size_t reserved;  /* by router_reserve */
-    size_t n_blocked; /* partitions, of all its clients (produce_order.h) */
+    size_t reserved; /* by router_reserve */
+    /* Blocked partitions of all the router's clients (produce_order.h). */
+    size_t n_blocked;
 };
 
 /* The state of one routed connection. */
@@ -22,8 +23,9 @@ struct route_client {
     struct router *router;
     struct route_channel *channels;
     struct produce_order order;
-    unsigned n_blocked; /* of `order`, in router.n_blocked */
-    node_id selected;   /* by SelectBroker; -1: none */
+    /* Blocked partitions of `order` that are counted in router.n_blocked. */
+    unsigned n_blocked;
+    node_id selected; /* by SelectBroker; -1: none */
 };
 
 /* In place of a broker: the router itself rejects these items. */
@@ -34,7 +36,7 @@ struct leg {
     struct leg *prev, *next;
     struct relay *relay;
     node_id node;
-    struct tree_subset items;  /* empty: it is the whole request */
+    struct tree_subset items;  /* empty: the leg is the whole request */
     struct leg_batch *batches; /* of a Produce, in the order of its items */
     struct channel_call call;
     enum err status; /* as channel_call.done reports it */
@@ -47,11 +49,13 @@ struct relay {
     struct router *router;
     struct route_client *client;
     const struct codec_api *api;
-    const struct route_rule *rule; /* NULL: it goes to a named broker */
+    /* NULL: the request goes to a broker that the caller named. */
+    const struct route_rule *rule;
     struct tree_shape request_shape, response_shape;
     void *request;
-    bool silent;  /* a Produce with acks=0 */
-    bool delayed; /* it has waited to see whether its client is gone */
+    bool silent; /* a Produce with acks=0 */
+    /* The request has already waited to see whether its client is gone. */
+    bool delayed;
     struct leg *legs;
     int n_legs, n_pending;
     struct api_walk walk;
@@ -59,14 +63,14 @@ struct relay {
     struct leg *merging;
     struct tree_union merged;
     struct arena responses;
-    size_t charged; /* of `responses`, in router.relayed */
+    size_t charged; /* bytes of `responses` counted in router.relayed */
 };
 
 /* router.c */
 struct route_client *route_client_of(struct request *rq);
 struct route_channel *route_channel_to(struct request *rq, node_id node);
 
-/* relay.c: with a rule, or else to `target`. */
+/* relay.c: routes the request by its rule, or to `target` if it has none. */
 void relay_begin(struct request *rq, const struct route_rule *rule,
                  node_id target);
 struct leg *relay_leg(struct relay *relay, node_id node);

@@ -21,7 +21,7 @@ struct route_rule {
     int depth;
 };
 
-/* NULL: there is none. */
+/* Returns NULL if this version of the API has no rule. */
 const struct route_rule *route_rule_find(int16_t api_key, int16_t version);
 
 #endif

@@ -26,8 +26,8 @@ void transaction_api_guard(struct request *rq, struct transaction_step *step);
  * coordinator. On an error, calls `back` at once. */
 void transaction_api_run(struct request *rq, struct transaction_step *step,
                          enum access op);
-/* The partition of __transaction_state that an id belongs to, and its shard.
- * NONE, COORDINATOR_NOT_AVAILABLE. */
+/* Finds the partition of __transaction_state that a transactional id belongs
+ * to, and its shard. Returns NONE or COORDINATOR_NOT_AVAILABLE. */
 enum kafka_error transaction_api_locate(const struct request *rq,
                                         struct wire_str id, int32_t *index,
                                         struct broker_shard **owner);

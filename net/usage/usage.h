@@ -38,7 +38,8 @@ struct usage_row {
     int64_t requests;
     uint64_t throttled_ms; /* includes the time up to `throttled_until_ms` */
     uint64_t throttled_until_ms;
-    const char *quota; /* that throttled it last; NULL: none has */
+    /* The quota that last throttled the client, or NULL. */
+    const char *quota;
 };
 
 struct usage *usage_new(unsigned shard, int64_t wall_ms, uint64_t now_ms);

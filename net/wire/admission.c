@@ -34,7 +34,7 @@ struct address {
 
 struct refusals {
     uint64_t told_ms; /* 0: never */
-    unsigned n;       /* since then */
+    unsigned n;       /* rejections since told_ms */
 };
 
 struct admission {
@@ -165,7 +165,7 @@ void admission_leave(struct admission_place *place)
     atomic_fetch_sub(&a->by_listener[place - address->by_listener], 1);
     unsigned before = atomic_fetch_sub(&a->n, 1);
     ASSERT(before > 0);
-    /* shard 0 may free it from here on */
+    /* After this decrement, shard 0 may free the address entry. */
     before = atomic_fetch_sub(&address->n, 1);
     ASSERT(before > 0);
 }

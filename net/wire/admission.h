@@ -22,7 +22,8 @@ struct admission_limits {
 struct admission_place;
 
 struct admission *admission_new(void);
-void admission_free(struct admission *a); /* all have left */
+/* Call after all connections have been released. */
+void admission_free(struct admission *a);
 /* Returns NULL if the connection is rejected, which is logged periodically.
  * `host` has no port. */
 struct admission_place *admission_enter(struct admission *a,
@@ -36,8 +37,9 @@ unsigned admission_places(const struct admission *a);
 struct admission_pace {
     uint64_t used_until_ns;
 };
-/* How long the next connection must wait. A burst of one second's worth does
- * not. A `rate` below 1, or INT32_MAX, means no limit. */
+/* How long the next connection must wait. A burst of up to one second's worth
+ * of connections does not wait. A `rate` below 1, or INT32_MAX, means no
+ * limit. */
 uint64_t admission_wait_ms(const struct admission_pace *pace, int64_t rate,
                            uint64_t now_ms);
 /* Counts a connection that is admitted, now or after its wait. */

@@ -24,7 +24,8 @@ struct connection *inner_open(struct connections *all,
     c->client.principal.p = c->principal;
     c->client.listener = c->inner.listener;
     c->client.connection = number;
-    /* Its first request may have been sent long ago (end_guard.h). */
+    /* The client may have sent the first request long before this connection
+     * was opened (end_guard.h). */
     c->client.opened_ms = 0;
     return c;
 }
@@ -32,7 +33,7 @@ struct connection *inner_open(struct connections *all,
 void inner_submit(struct connection *c, uint8_t *frame, size_t size,
                   node_id target)
 {
-    if (c->doomed) { /* `ended` follows */
+    if (c->doomed) { /* the `ended` callback will follow */
         mem_free(frame);
         return;
     }

@@ -95,7 +95,7 @@ static void on_read(struct env_stream *stream, size_t size, enum err status)
     if (p->wanted < 0) {
         reject(p);
     } else if (p->wanted == 0) {
-        /* A move gives a stream that can be started again. */
+        /* Moving the stream yields a stream that its next owner can start. */
         env_timer_stop(&p->deadline);
         p->stream = NULL;
         p->references++;

@@ -7,13 +7,14 @@
 #include <string.h>
 
 #define V1_UNKNOWN "PROXY UNKNOWN"
-#define V1_MIN 15 /* that, with CRLF */
+#define V1_MIN 15 /* the length of V1_UNKNOWN with CRLF */
 #define V1_MAX 107
 #define V2_SIGNATURE "\r\n\r\n\0\r\nQUIT\n"
 #define V2_FIXED 16
 enum { V2_LOCAL = 0x20, V2_PROXY = 0x21, V2_TCP4 = 0x11, V2_TCP6 = 0x21 };
 
-/* In the form that sockets report, because ACLs compare text. */
+/* Formats an address exactly as sockets report it, because ACLs compare
+ * addresses as text. */
 static void format(bool v6, const uint8_t *ip, unsigned long port,
                    char out[PROXY_ADDRESS_SIZE])
 {

@@ -37,7 +37,7 @@ static void poll_queue(struct env_timer *timer)
     }
     gathering_resume(all);
     if (g->gatherer == NULL) {
-        leave_queue(g); /* no request needs it any more */
+        leave_queue(g); /* no request needs the shard's turn any more */
     }
 }
 
@@ -109,7 +109,8 @@ static bool admit(struct slot *s)
         set_gathered(s, wanted);
         return true;
     }
-    /* A response behind a paused one could never be sent. */
+    /* Only a connection's oldest request may exceed the budget. A later
+     * response could not be sent while an earlier request is paused. */
     if (g->gatherer == NULL && s == s->c->slots && join_queue(g)) {
         env_timer_stop(&g->poll);
         g->gatherer = s;

@@ -26,7 +26,7 @@ struct net_stats {
 };
 struct net_stats *net_stats_new(void);
 void net_stats_free(struct net_stats *numbers);
-/* Adds what `more` has. */
+/* Adds the counters of `more` to `numbers`. */
 void net_stats_sum(struct net_stats *numbers, const struct net_stats *more);
 
 /* NULL: there is no such API. */

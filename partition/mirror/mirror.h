@@ -18,7 +18,7 @@
 
 #include "partition/partition.h"
 
-/* Stored: only append. */
+/* These values are stored on disk: add new ones only at the end. */
 enum mirror_phase {
     MIRROR_PHASE_NONE, /* it has never been a mirror */
     MIRROR_PHASE_COPYING,
@@ -34,19 +34,23 @@ struct mirror_position {
     int32_t last_epoch;
     kafka_offset fork; /* the first offset not copied; -1 before ENDING */
     int64_t skipped;   /* offsets that the source deleted before their copy */
-    /* They would be aborted now; partition_each_producer lists them. */
+    /* The transactions that would be aborted if the mirror ended now.
+     * partition_each_producer lists them. */
     uint32_t open_transactions;
 };
 struct mirror_position partition_mirror_position(const struct partition *p);
 /* The leader epoch of the record at `offset`; -1 if unknown. */
 int32_t partition_epoch_at(const struct partition *p, kafka_offset offset);
-/* Of the committed records; -1 if there is none. Reads no file. */
+/* The newest timestamp of the committed records, or -1 if there is none. Reads
+ * no file. */
 int64_t partition_newest_timestamp(const struct partition *p);
 int64_t partition_delete_retention_ms(const struct partition *p);
-/* By its cleanup.policy, or under an earlier one. */
+/* Whether the log is compacted under its current cleanup.policy, or was under
+ * an earlier policy. */
 bool partition_is_compacted(const struct partition *p);
 
-/* Why a link has stopped copying a partition. Stored: only append. */
+/* Why a link has stopped copying a partition. These values are stored on disk:
+ * add new ones only at the end. */
 enum mirror_fault {
     MIRROR_FAULT_NONE,
     MIRROR_FAULT_TRUNCATED,
@@ -72,15 +76,20 @@ struct mirror_health {
     kafka_offset fault_offset;
     uint64_t version; /* of the metadata when `fault` or `uncompared` was set */
     struct mirror_window window;
-    bool accepts_gaps;       /* beyond the window, until it has caught up */
-    bool keeps_deleted_keys; /* possibly, because it has copied such gaps */
-    bool lacks_start;        /* the source has records before the log start */
-    bool uncompared; /* the source compacted what would show a restore */
+    /* Gaps may be copied although `window` has expired, until the mirror has
+     * caught up. */
+    bool accepts_gaps;
+    /* The mirror may have missed tombstones in the gaps that it copied. */
+    bool keeps_deleted_keys;
+    bool lacks_start; /* the source has records before the log start */
+    /* The source compacted records before they were compared with the mirror's,
+     * so a restore of the source could have gone unnoticed. */
+    bool uncompared;
 };
-/* The newest in the log; maybe uncommitted. */
+/* Returns the newest health in the log, which may be uncommitted. */
 struct mirror_health partition_mirror_health(const struct partition *p);
-/* Appends it if that is possible now, which needs a leader that is copying, and
- * LEVEL_RECOVERY. The caller repeats this until the log has it. */
+/* Appends `health` to the log if possible, which requires LEVEL_RECOVERY and a
+ * leader that is copying. The caller retries until the log contains it. */
 void partition_store_mirror_health(struct partition *p,
                                    const struct mirror_health *health);
 
@@ -102,27 +111,27 @@ enum copy_result {
     /* The same records will fail again: */
     COPY_INVALID,
     COPY_TOO_LARGE,
-    COPY_GAP,                /* `gaps` does not allow the next one */
-    COPY_GAP_IN_TRANSACTION, /* it may have held the transaction's marker */
-    COPY_DIVERGED            /* they do not continue this log */
+    COPY_GAP,                /* `gaps` does not allow the next gap */
+    COPY_GAP_IN_TRANSACTION, /* the gap may have held a marker */
+    COPY_DIVERGED            /* the records do not continue this log */
 };
 
 /* Copies are processed in order. After an error, the batches before the one
  * that failed stay in the log. Zero the fields that do not apply. */
 struct partition_copy {
-    /* As in a Fetch response, in any message format. They may be empty, begin
-     * before the end of the log, have gaps, and stop inside a batch. They must
-     * stay valid until `cb`. */
+    /* The source's batches, as in a Fetch response and in any message format.
+     * They may be empty, begin before the end of the log, have gaps, and stop
+     * inside a batch. They must stay valid until `cb`. */
     const uint8_t *records;
     size_t size;
-    /* The offset that was requested: the source has no other records between
-     * it and these. At most the greater of the log's end and `log_start`. */
+    /* The offset that was requested: the source has nothing between this offset
+     * and `records`. At most the greater of the log's end and `log_start`. */
     kafka_offset from;
     /* The source's log start offset, which this log adopts. If it is beyond
      * the end, all that was copied before is deleted. A batch that contains it
      * keeps its bytes only if both come in the same copy. */
     kafka_offset log_start;
-    /* The source has no records between these and this offset. */
+    /* The source has nothing between the end of `records` and this offset. */
     kafka_offset fill_to;
     enum copy_gaps gaps;
     int32_t source_epoch; /* the source's current leader epoch */

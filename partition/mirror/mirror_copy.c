@@ -286,7 +286,8 @@ static bool skip(struct copy_job *job)
     struct mirror_entry entry = {.kind = MIRROR_ENTRY_SKIP,
                                  .offset = job->copy->log_start,
                                  .forget = PRODUCER_IDS_ALL};
-    /* An empty source's start is recorded too, so that a later one counts. */
+    /* The log start of an empty source is recorded too, so that a later advance
+     * counts as skipped offsets. */
     bool is_first = p->end.v == 0 && job->copy->size == 0 &&
                     entry.offset.v > mirror_committed(&p->mirror).skipped_to.v;
     if (entry.offset.v <= p->end.v && !is_first) {

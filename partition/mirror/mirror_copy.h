@@ -47,7 +47,7 @@ bool copy_job_run(struct copy_job *job, struct partition *p,
                   struct partition_copy *copy);
 void copy_job_reset(struct copy_job *job);
 
-/* Meanwhile the job must not be run or reset. */
+/* While this returns true, the job must not be run or reset. */
 static inline bool copy_job_is_on_worker(const struct copy_job *job)
 {
     return job->on_worker;

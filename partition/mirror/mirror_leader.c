@@ -22,7 +22,7 @@ struct mirror_leader {
     uint32_t n_copies;
     struct copy_job job; /* of the first copy */
     raft_term_t term;
-    log_index awaited;          /* the last control entry of that term */
+    log_index awaited;          /* the last control entry of `term` */
     uint64_t election_until_ms; /* 0: the term is not being raised */
     struct env_timer retry;
     struct group_room_wait room;
@@ -122,7 +122,8 @@ static int32_t last_batch_epoch(const struct partition *p)
     if (mirror_is_copying(&p->mirror)) {
         return partition_mirror_position(p).last_epoch;
     }
-    /* The other cluster may have skipped deleted records, and their epoch. */
+    /* An empty log reports no epoch: the other cluster may have skipped the
+     * deleted records, and so may not know their epoch. */
     if (p->log_start.v == p->end.v) {
         return -1;
     }

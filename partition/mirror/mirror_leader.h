@@ -29,7 +29,8 @@ void mirror_leader_free(struct partition *p);
 /* Takes the status of a proposal. If it failed, schedules another attempt and
  * returns false. */
 bool mirror_proposed(struct partition *p, enum err status);
-/* The same for a control entry, which the next step waits for. */
+/* Like mirror_proposed, for a control entry. The next step waits for the
+ * entry. */
 bool mirror_proposed_control(struct partition *p, enum err status);
 /* Whether the term is far enough above `epoch`. If not, raises it. */
 bool mirror_term_covers(struct partition *p, int32_t epoch);

@@ -19,7 +19,7 @@
 #define MIRROR_LOG_BYTES 37
 #define MIRROR_HEALTH_BYTES 34
 
-/* Stored: only append. */
+/* These values are stored on disk: add new ones only at the end. */
 enum mirror_entry_kind {
     MIRROR_ENTRY_BEGIN = 1,
     /* The source's log starts beyond the end of this one. Markers may have been

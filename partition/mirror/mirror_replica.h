@@ -37,7 +37,8 @@ enum mirror_goal mirror_goal(const struct partition *p);
 /* Whether clients may change the log: POLICY_VIOLATION on a mirror, and
  * NOT_LEADER_OR_FOLLOWER, which they retry, while it ends. */
 enum kafka_error mirror_check_write(const struct partition *p);
-/* epochs_end, also for the epochs between a mirror's last and its Raft term. */
+/* Like epochs_end, but also covers the epochs between a mirror's last copied
+ * epoch and its Raft term. */
 bool partition_epoch_end(const struct partition *p, int32_t epoch,
                          int32_t *found, kafka_offset *end);
 

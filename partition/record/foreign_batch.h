@@ -6,7 +6,8 @@
 
 #include "partition/record/batch.h"
 
-/* Leave room for the offsets and Raft terms that follow. */
+/* These maximums leave space for the offsets and Raft terms that follow the
+ * copied ones. */
 #define FOREIGN_OFFSET_MAX ((int64_t)1 << 62)
 #define FOREIGN_EPOCH_MAX (INT32_MAX - (1 << 24))
 

@@ -20,7 +20,8 @@ struct partition_catchup {
     bool leased;                         /* a peer is reading our segments */
     /* Since the lease began, or compaction last replaced segments: */
     uint64_t sent_bytes;
-    uint64_t size_then, flushed_then; /* of the log; of all batches ever */
+    /* The size of the log, and the total bytes ever flushed, at that time. */
+    uint64_t size_then, flushed_then;
     bool outrun_logged;
 };
 

@@ -24,7 +24,7 @@ bool transfer_next(void *sm, struct catchup_range *out)
     uint64_t left = part->size - part->asked;
     out->file = part->number;
     out->offset = part->asked;
-    /* All but the first and the last are whole blocks. */
+    /* Every range but a part's first and last consists of whole blocks. */
     uint64_t most = CATCHUP_RANGE_MAX - part->asked % ENV_BLOCK_SIZE;
     out->size = (uint32_t)(left < most ? left : most);
     part->asked += out->size;

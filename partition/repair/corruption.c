@@ -13,7 +13,8 @@ struct marking {
     char path[LIMIT_PATH];
 };
 
-/* After a failure, the scrub finds out again. */
+/* Creates or deletes a `.corrupt` file. Errors are ignored, because the scrub
+ * checks the segment again. */
 static void mark_run(struct env_work *work)
 {
     const struct marking *m = work->arg;

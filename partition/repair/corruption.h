@@ -29,12 +29,13 @@ static inline bool corruption_is_known(const struct corrupt_segments *c)
 /* With `batches` 0, the whole segment is in doubt. */
 void corruption_note(struct partition *p, struct corrupt_segment found);
 void corruption_clear(struct partition *p, const struct segment *segment);
-/* Forgets segments that are gone, and has the others tried again. */
+/* Forgets segments that are gone, and schedules another repair of the
+ * others. */
 void corruption_maintain(struct partition *p);
 /* Updates the broker's count of corrupt replicas, which omits deleted topics.
  */
 void corruption_recount(struct partition *p);
-/* Leaves the files. */
+/* Frees the list. The `.corrupt` files stay on disk. */
 void corruption_free(struct partition *p);
 
 #endif

@@ -61,7 +61,8 @@ static bool require(struct rebuild *b, bool condition)
     return succeeds(b, condition ? ERR_OK : ERR_CORRUPT);
 }
 
-/* For reads that may find corruption. */
+/* Whether a read succeeded. Corrupt or missing data is expected here, so only
+ * other errors fail the rebuild. */
 static bool found(struct rebuild *b, enum err e)
 {
     return e != ERR_CORRUPT && e != ERR_NOT_FOUND && succeeds(b, e);
@@ -258,8 +259,9 @@ static struct side_entry gap_to(const struct rebuild *b,
                                .max_timestamp = -1};
 }
 
-/* Compaction leaves out offsets, but no bytes. If the segment list is lost, a
- * whole segment may be missing after this one. */
+/* Whether a gap between two boundaries means that records were lost. Compaction
+ * skips offsets, but never bytes of the file. If the segment list is lost, a
+ * whole segment may be missing after the current segment. */
 static bool is_loss(const struct rebuild *b, const struct boundary *from,
                     const struct boundary *to)
 {
@@ -343,7 +345,8 @@ static void transactions_open_next(struct rebuild *b)
     }
 }
 
-/* Markers come in offset order. */
+/* Returns the first offset of the transaction that ends at `marker`. Call with
+ * ascending marker offsets. */
 static kafka_offset transaction_start(struct rebuild *b, kafka_offset marker)
 {
     struct transactions *t = &b->transactions;
@@ -426,7 +429,8 @@ static void run_walk(struct rebuild *b, struct run *run, bool writes)
     run->exact = at.index.v == run->end.index.v && at.chain == run->end.chain;
 }
 
-/* A gap does not say where it begins, so it becomes part of the run. */
+/* Finds the end of a run of corrupt slots: the next intact entry. A gap entry
+ * does not record where it begins, so it becomes part of the run. */
 static struct boundary run_find_end(struct rebuild *b)
 {
     struct side_entry e;
@@ -490,8 +494,8 @@ static void rebuild_run(struct rebuild *b)
 }
 
 /* ---- intact slots -------------------------------------------------------- */
-/* A marker is never dropped: that would change the outcome of its transaction.
- * Its slot has all that it said. */
+/* Rebuilds a corrupt transaction marker from its index slot, which has all of
+ * the marker's fields. Dropping it would change the transaction's outcome. */
 static void recreate_marker(struct rebuild *b, struct side_entry *e)
 {
     struct batch_builder builder;

@@ -17,8 +17,8 @@ struct index_rebuild {
     struct env *env;
     const char *dir, *name;
     struct partition_id group;
-    /* The active one is last. For a segment with 0 slots, the rebuild fills in
-     * the sizes and the maximum timestamp. */
+    /* The active segment is last. For a segment with 0 slots, the rebuild fills
+     * in the sizes and the maximum timestamp. */
     struct segment *segments;
     size_t n_segments;
     struct log_state state; /* its aborted_slot is updated */

@@ -45,7 +45,8 @@ static inline bool repair_is_verifying(const struct partition_repair *r)
     return r->verifying;
 }
 
-/* Starts that pass, unless one with at least this mode is in progress. */
+/* Starts a pass over all segments without the rate limit, unless a pass with at
+ * least this mode is in progress. */
 void repair_verify_all(struct partition *p, enum salvage_mode mode);
 
 void scrub_start(struct partition_shard *shard);
@@ -53,7 +54,7 @@ void scrub_stop(struct partition_shard *shard);
 
 /* Corruption was found at or near `offset`: scans and repairs its segment. */
 void repair_found(struct partition *p, kafka_offset offset);
-/* The same, and logs an error the first time. */
+/* Like repair_found, but also logs an error the first time. */
 void partition_tell_damage(struct partition *p, kafka_offset offset);
 /* The repair at `offset` failed: retries after a backoff. */
 void repair_again(struct partition *p, kafka_offset offset);

@@ -101,7 +101,8 @@ enum err salvage_segments(struct partition *p, enum salvage_mode mode)
     for (size_t i = job.n_segments; e == ERR_OK && i-- > 0;) {
         e = index_rebuild(&job, i);
         if (listed && e == ERR_CORRUPT) {
-            e = ERR_OK; /* the replica may start without it */
+            /* The replica may be able to start without this index. */
+            e = ERR_OK;
         }
     }
     if (e == ERR_OK && !listed) {
@@ -172,8 +173,8 @@ static enum err replay_log(struct partition *p, bool *complete)
     return e;
 }
 
-/* Without a flush: a leader may need to send the snapshot before it can commit.
- */
+/* Writes the rebuilt snapshot now instead of in the next flush: a leader may
+ * need to send the snapshot before it can commit. */
 static enum err write_snapshot(struct partition *p, const char *path,
                                struct buffer *made,
                                const struct buffer *to_save)
@@ -192,7 +193,8 @@ static enum err write_snapshot(struct partition *p, const char *path,
                : e;
 }
 
-/* `old` is what is left of the snapshot. */
+/* Replaces the snapshot with the replayed state, if that state is exact or
+ * `mode` allows the difference. `old` holds the corrupt snapshot's bytes. */
 static enum err accept_state(struct partition *p, enum salvage_mode mode,
                              bool complete, const char *path,
                              const struct buffer *old)

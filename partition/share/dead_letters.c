@@ -25,7 +25,8 @@ struct dead_letter_job {
     bool abandoned; /* its queue was freed while it was writing */
     struct dead_letter_target target;
     struct share_window *window;
-    struct share_extent deleted; /* in its place, below the log start */
+    /* Replaces the window's extent for records below the log start. */
+    struct share_extent deleted;
     struct dead_letter_batch batch;
     struct env_work work;
     struct share_op append;
@@ -128,8 +129,9 @@ static void write_when_read(struct share_queue *q, struct dead_letter_job *job)
 }
 
 /* ---- choosing and finishing records -------------------------------------- */
-/* The lowest records whose failure is committed. The replicated map also has
- * those whose write is not recorded yet, so both maps must agree. */
+/* Returns the lowest records whose failure is committed. Both the leader's map
+ * and the replicated map must list a record, because the replicated map still
+ * has records whose dead letter was just written. */
 static struct share_ranges committed_failures(const struct share_queue *q)
 {
     struct share_cursor live = {.map = &q->delivery.map,

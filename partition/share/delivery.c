@@ -191,8 +191,8 @@ static void expire_locks(struct delivery *d)
     delivery_change(d, &changes);
 }
 
-/* The clock that started a wait may have been ahead of the current one. No
- * backoff or group delay has more than its full length left. */
+/* Caps the remaining time of each backoff and group delay at its full length.
+ * The clock that started a wait may have been ahead of the current clock. */
 static void cap_waits(struct delivery *d)
 {
     const struct share_policy *p = &d->policy;

@@ -18,7 +18,7 @@
 #include "partition/share/share_map.h"
 
 #define SHARE_NAME_SIZE 256
-/* As ListOffsets has them. */
+/* The same values as the special timestamps of ListOffsets. */
 #define SHARE_RESET_LATEST (-1)
 #define SHARE_RESET_EARLIEST (-2)
 
@@ -52,17 +52,21 @@ struct delivery {
     struct share_policy policy;
     int64_t now_ms, wall_ms;
     bool large; /* LEVEL_RECOVERY: large limits, and a journaled schedule */
-    /* The partition's groups have half of their limit of ranges, or all. */
+    /* Whether the partition's share groups together have reached half of their
+     * limit on ranges, and the full limit. */
     bool half_crowded, crowded;
-    /* Of the replicated map, in which ranges do not merge when they are due. */
+    /* The range count and tail of the replicated map, in which ranges do not
+     * merge when they become due. */
     uint32_t stored_ranges;
     int64_t stored_tail;
 
     struct share_map map;
     struct share_ranges journal;
     uint64_t invalid_times; /* not proposed yet */
-    int64_t invalid_offset; /* of the latest; -1 once it is logged */
-    /* The group's delay holds the tail back, if that begins at this offset. */
+    /* The offset of the latest invalid time; -1 once it is logged. */
+    int64_t invalid_offset;
+    /* While the tail begins at held_offset, it waits for the group's delay,
+     * counted from held_timestamp. */
     int64_t held_offset, held_timestamp;
     int64_t advanced_wall_ms;     /* SHARE_NEVER before the first advance */
     struct share_summary summary; /* of the map */
@@ -76,7 +80,8 @@ void delivery_advance(struct delivery *d, int64_t log_start);
 /* Milliseconds until something is due; SHARE_NEVER if nothing will be. */
 int64_t delivery_idle_ms(const struct delivery *d);
 bool delivery_tail_is_held(const struct delivery *d);
-/* It has too many ranges to take records from the tail. */
+/* Whether the share-partition has too many ranges to take records from the
+ * tail. */
 bool delivery_is_full(const struct delivery *d);
 /* Applies and journals changes, and frees the list. */
 void delivery_change(struct delivery *d, struct share_ranges *changes);
@@ -115,7 +120,8 @@ struct share_demand {
     int32_t max_records, max_bytes;
     int32_t batch_size; /* records after which a new range begins */
     bool exact;         /* do not round up to the end of a batch */
-    bool has_records;   /* the response has some from another partition */
+    /* The response already has records from another partition. */
+    bool has_records;
 };
 
 struct share_acquired {

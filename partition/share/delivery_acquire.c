@@ -165,7 +165,8 @@ static bool decide_first_attempt(struct acquisition *a,
     int64_t group_ms = piece->delayed ? INT64_MIN : group_due_ms(a);
     bool scheduled = header_ms > share_max(0, d->wall_ms);
     if (in_tail && group_ms > d->wall_ms && a->batch->timestamp <= d->wall_ms) {
-        /* Later batches arrived later, so they need no ranges of their own. */
+        /* Hold back the whole tail. The following batches arrived later, so
+         * they must wait too, and need no ranges of their own. */
         d->held_offset = piece->first;
         d->held_timestamp = a->batch->timestamp;
         return false;

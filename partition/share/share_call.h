@@ -36,7 +36,7 @@ struct share_stats {
     int64_t oldest_timestamp; /* of the oldest of them; -1 if there is none */
     int64_t end_offset;
     int32_t leader_epoch;
-    /* Records now. */
+    /* The current number of records in each state. */
     int64_t in_flight; /* acquired by members */
     int64_t waiting;   /* for a backoff or a delay to end */
     int64_t archiving; /* not yet written to the dead-letter topic */

@@ -15,7 +15,8 @@ static void count_records(const struct share_queue *q, struct share_stats *out)
     struct share_summary stored =
         share_map_summary(&s->map, log_start, out->end_offset - 1);
     out->lag = stored.available + stored.waiting + stored.archiving;
-    /* A job that was scheduled last week is not a week late. */
+    /* A scheduled record's timestamp may be long before its delivery time. So
+     * measure the lag from the last time that no record was available. */
     if (d->policy.time_header[0] != '\0' && out->lag > 0 &&
         q->drained_wall_ms > 0) {
         out->oldest_timestamp = q->drained_wall_ms;

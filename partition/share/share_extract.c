@@ -13,7 +13,8 @@ struct extraction {
     struct buffer out;
 };
 
-/* For ascending values of `first`. */
+/* Whether one acquired range covers `first` to `last`. Call with ascending
+ * values of `first`. */
 static bool is_acquired(struct extraction *x, int64_t first, int64_t last)
 {
     while (x->range < x->last_range && x->range->last < first) {

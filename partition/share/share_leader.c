@@ -11,8 +11,9 @@
 
 struct share_leader {
     raft_term_t term;
-    uint32_t n_removed; /* the table's, when the queues were last checked */
-    uint64_t n_ranges;  /* of the table */
+    /* The table's n_removed when the queues were last checked. */
+    uint32_t n_removed;
+    uint64_t n_ranges; /* of the table */
     struct share_queue *queues;
     struct share_op *committing; /* INITIALIZE, RESET and DELETE */
     struct env_timer timer;
@@ -123,7 +124,8 @@ static void propose_epoch(struct partition *p, struct share_op *op)
         share_complete(p, NULL, op, KAFKA_GROUP_MAX_SIZE_REACHED);
         return;
     }
-    /* The caller has seen the feature level, so this broker soon will. */
+    /* The error is retriable: the caller has already seen the required feature
+     * level, so this broker soon will. */
     if (group_level(p->group) < LEVEL_QUEUES ||
         !share_propose(p, &entry, &op->index)) {
         share_complete(p, NULL, op, KAFKA_NOT_LEADER_OR_FOLLOWER);

@@ -238,7 +238,8 @@ static uint32_t apply_run(struct share_map *map, const struct share_range *run,
 {
     struct share_ranges old = {0};
     ASSERT(run->first >= 0 && run->last <= SHARE_OFFSET_MAX);
-    /* These have the neighbours. The change covers the pages between them. */
+    /* Pages `low` and `high` hold the ranges adjacent to the first change,
+     * which covers all pages between them. */
     uint32_t low = page_find(map, run->first - 1);
     uint32_t high = page_find(map, run->last + 1), n = 1;
     ASSERT(high < map->n_pages);

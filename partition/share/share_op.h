@@ -42,9 +42,10 @@ struct share_op {
     enum share_op_kind kind;
     struct partition_id partition;
     struct wire_str group;
-    uint64_t member;              /* a hash of the member id */
-    struct share_demand demand;   /* ACQUIRE */
-    int32_t min_bytes;            /* ACQUIRE: nothing, if there are fewer */
+    uint64_t member;            /* a hash of the member id */
+    struct share_demand demand; /* ACQUIRE */
+    /* ACQUIRE: acquires nothing if fewer bytes are available. */
+    int32_t min_bytes;
     const struct share_ack *acks; /* ACKNOWLEDGE */
     uint32_t n_acks;
     struct share_call *call; /* ADMIN: arguments and results, but for `error` */

@@ -8,7 +8,7 @@
 #include "partition/share/share_table.h"
 #include "partition/share/share_window.h"
 
-/* After a proposal was rejected, or a read had no memory. */
+/* The retry delay after a proposal was rejected, or a read had no memory. */
 #define SHARE_RETRY_MS 5
 
 /* Redeliveries have their own window, so that they do not evict the backlog. */
@@ -23,9 +23,9 @@ struct share_queue {
     struct start_lookup *lookup; /* in progress, or NULL */
     log_index proposed;          /* this queue's last entry */
     struct share_window *windows[WINDOW_COUNT];
-    struct share_window **reading; /* the one whose result is awaited */
+    struct share_window **reading; /* the window that is being read */
     int64_t sweep_offset;          /* see share_serve.c */
-    bool sweeps;                   /* the next acquisition does */
+    bool sweeps;             /* the next acquisition continues the sweep */
     int64_t drained_wall_ms; /* when no record was last available; 0: never */
     struct share_scan {
         struct share_window *window; /* being read, or NULL */

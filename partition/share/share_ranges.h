@@ -64,7 +64,8 @@ static inline bool share_range_is_archiving(const struct share_range *r)
     return r->state == DELIVERY_REJECTED || r->state == DELIVERY_EXHAUSTED;
 }
 
-/* It waits for the time in its header, not for a backoff or a delay. */
+/* Whether the range waits for the time in its record header, rather than for a
+ * backoff or the group's delay. */
 static inline bool share_range_is_scheduled(const struct share_range *r)
 {
     return r->state == DELIVERY_WAITING && r->count == 0 && !r->delayed;

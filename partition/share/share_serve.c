@@ -19,7 +19,8 @@
 #define WINDOW_KEEP_MS 1000
 /* Reads and acquisitions of one queue in one turn. */
 #define TURN_STEPS 32
-/* An acquisition that has records starts no further read beyond these. */
+/* An acquisition that already has records starts no further read after this
+ * time or this many bytes. */
 #define GATHER_MS 50
 #define GATHER_BYTES (128 << 10)
 /* Gives the members' own reads the chance to make a scan unnecessary. */
@@ -47,7 +48,8 @@ static void extract(struct env_work *work)
     share_extract(&op->records->grant, &op->records->extracted);
 }
 
-/* The queue may be gone, so the operation is submitted again for more. */
+/* Completes the acquisition, or submits it again to gather more records. It
+ * cannot continue directly, because its queue may have been freed meanwhile. */
 static void extracted(struct env_work *work)
 {
     struct share_op *op = work->arg;
@@ -81,7 +83,8 @@ static void finish_acquire(struct share_queue *q, enum kafka_error error)
     share_complete(q->partition, &q->acquiring, q->acquiring, error);
 }
 
-/* With many busy partitions, large windows would be dropped half used. */
+/* The size of a backlog read, which shrinks when fetch memory is in demand.
+ * With many busy partitions, large windows would be dropped half used. */
 static int32_t backlog_read_bytes(const struct partition_shard *shard)
 {
     return fetch_read_bytes(&shard->fetch) < shard->options.read_bytes_max / 4
@@ -118,7 +121,8 @@ static bool finish_read(struct share_queue *q)
     return true;
 }
 
-/* The first acquisition has got records from the window. */
+/* Gives the oldest waiting acquisition the records that it was granted from
+ * `w`. */
 static void take_grant(struct share_queue *q, struct share_window *w,
                        const struct share_grant *g, bool from_tail)
 {
@@ -263,7 +267,8 @@ static void finish_scan(struct share_queue *q)
     const struct share_extent *x = &s->window->extent;
     bool usable = may_scan(q) &&
                   share_window_serves(s->window, x->from, &q->delivery.policy);
-    /* Members that keep up would make every read a duplicate. */
+    /* Pause if the members have overtaken the scan, which would then only
+     * repeat their reads. */
     bool overtaken = q->delivery.map.tail > x->from;
     if (usable) {
         delivery_schedule(&q->delivery, x);

@@ -60,7 +60,8 @@ void share_table_clear(struct share_table *table)
     }
 }
 
-/* The oldest deleted, or live, state if there is no space for another. */
+/* Returns the oldest of the deleted states, or of the live states, if there are
+ * LIMIT_SHARE_GROUPS of that kind. Otherwise returns NULL. */
 static struct share_state *oldest_if_full(const struct share_table *table,
                                           bool deleted)
 {

@@ -53,7 +53,8 @@ enum share_entry_kind {
     /* These are ignored unless their epoch is the state's generation. */
     SHARE_ENTRY_START = 4, /* sets a start offset that was unknown */
     SHARE_ENTRY_UPDATE = 5,
-    SHARE_ENTRY_INVALID_TIMES = 6, /* adds its start offset to that total */
+    /* Adds the count in `start_offset` to the total of invalid times. */
+    SHARE_ENTRY_INVALID_TIMES = 6,
 };
 
 struct share_entry {
@@ -73,13 +74,14 @@ bool share_id_is_valid(struct wire_str group);
 /* Also finds deleted states. NULL if there is none. */
 struct share_state *share_table_find(const struct share_table *table,
                                      struct wire_str group);
-/* The group has state, or there is space for it. */
+/* Whether the group already has state, or the table has space for another
+ * group. */
 bool share_table_admits(const struct share_table *table, struct wire_str group);
 uint64_t share_table_range_count(const struct share_table *table);
 void share_table_clear(struct share_table *table);
 
 void share_table_save(const struct share_table *table, struct buffer *out);
-/* Into an empty table, which stays empty after ERR_CORRUPT. */
+/* Loads a snapshot into an empty table, which stays empty after ERR_CORRUPT. */
 MUST_USE enum err share_table_load(struct share_table *table,
                                    const uint8_t *data, size_t size);
 

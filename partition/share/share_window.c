@@ -51,7 +51,8 @@ void share_records_free(struct share_records *records)
 }
 
 /* ---- batches ------------------------------------------------------------- */
-/* For batches in ascending order; *from skips transactions that have ended. */
+/* Whether the batch belongs to an aborted transaction. Call in offset order:
+ * *from advances past the transactions that have ended. */
 static bool is_aborted(const struct partition_fetch *f,
                        const struct batch_header *h, int32_t *from)
 {

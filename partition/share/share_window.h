@@ -27,7 +27,8 @@ struct share_window {
 struct share_window *share_window_read(struct partition *p, int64_t offset,
                                        int32_t max_bytes,
                                        const struct share_policy *policy);
-/* Whether it is ready, contains the offset, and was read as `policy` says. */
+/* Whether the window is ready, contains the offset, and was read as `policy`
+ * requires. */
 bool share_window_serves(const struct share_window *w, int64_t offset,
                          const struct share_policy *policy);
 struct share_window *share_window_ref(struct share_window *w);

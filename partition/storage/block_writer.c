@@ -45,8 +45,8 @@ void block_writer_start(struct block_writer *w, struct env_file *file,
     }
 }
 
-/* What the file holds where the stage belongs; empty unless it is unverified.
- */
+/* The file's current bytes at the stage's position. Empty unless that range is
+ * unverified. */
 struct on_disk {
     uint8_t *data;
     size_t size;

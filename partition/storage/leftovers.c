@@ -9,7 +9,8 @@
 #include "raft/recovery/unusable.h"
 
 #define ASIDE ".aside"
-/* Files of one name. Beyond that, the last one is replaced. */
+/* The most copies that are kept of one file name. A further copy replaces the
+ * last one. */
 #define COPIES_MAX 4
 
 struct sweep {
@@ -141,7 +142,7 @@ static void delete_aside(void *arg, const char *name)
     }
 }
 
-/* The next start finds what is left after a failure. */
+/* If a deletion fails, the next startup finds the remaining files. */
 static void delete_run(struct env_work *work)
 {
     struct partition *p = work->arg;

@@ -82,7 +82,7 @@ uint64_t relocation_plan(struct relocation *r, const struct partition *p)
     for (size_t i = 0; i < n; i++) {
         struct segment s = partition_segment_at(p, i);
         bool closed = i < segments_closed_count(&p->segments);
-        /* the last block of the active one is written again */
+        /* Omit the active segment's partial last block, which will change. */
         uint64_t bytes =
             closed ? s.bytes : s.bytes / ENV_BLOCK_SIZE * ENV_BLOCK_SIZE;
         if (closed) {
@@ -199,17 +199,20 @@ enum err relocation_copy(struct relocation *r, uint64_t most)
         struct copy c;
         enum err e = at < end ? copy_open(r, f->name, &c) : ERR_OK;
         if (at < end) {
-            if (e == ERR_OK && at == 0) { /* it may be copied again */
+            if (e == ERR_OK && at == 0) { /* discard any earlier copy */
                 e = env_file_truncate(c.to, 0);
             }
             if (e == ERR_OK) {
                 e = copy_bytes(r, &c, at, end);
             }
-            if (e == ERR_OK) { /* a later descriptor could miss the error */
+            /* Fsync before closing: a descriptor that is opened later could
+             * miss a write error. */
+            if (e == ERR_OK) {
                 e = sync_and_compare(&c, at, end);
             }
             copy_close(&c);
-            if (e != ERR_OK && e != ERR_NOT_FOUND) { /* removed since */
+            /* ERR_NOT_FOUND: the file was removed after the plan was made. */
+            if (e != ERR_OK && e != ERR_NOT_FOUND) {
                 return e;
             }
             note_done(r, f, end);
@@ -335,7 +338,9 @@ enum err relocation_finish(struct relocation *r)
     }
     if (e == ERR_OK && !empty) {
         e = mark(r->env, r->from, MOVED_AWAY);
-        if (e != ERR_OK) { /* else the next start would remove all of it */
+        if (e != ERR_OK) {
+            /* A leftover marker would make the next startup remove the old
+             * directory. */
             unmark(r->env, r->from, MOVED_AWAY);
         }
     }

@@ -26,7 +26,8 @@ struct rewritten_segments {
     int64_t first, end;
 };
 
-/* On the shard, after the write. NULL: any segment may have changed. */
+/* Records that a segment was changed in place. Call on the shard's thread,
+ * after the write. A NULL `segment` means that any segment may have changed. */
 struct segment;
 void relocation_note_rewrite(struct partition *p,
                              const struct segment *segment);
@@ -42,10 +43,11 @@ struct relocation {
     _Atomic uint64_t bytes;  /* copied so far */
     _Atomic int64_t reached; /* the copy is complete below this offset */
     bool counts;             /* the copy is valid, and `from` no longer is */
-    bool is_told;            /* the copy's own markers show that */
+    bool is_told;            /* the copy's own markers show that it is valid */
 };
 
-/* On the shard, while no worker copies: has those segments copied again. */
+/* Schedules the rewritten segments to be copied again. Call on the shard's
+ * thread, while no worker copies. */
 void relocation_redo_rewritten(struct relocation *r, struct partition *p);
 /* On the shard: lists what can be copied while the replica is online. Returns
  * the bytes of that still to copy. */

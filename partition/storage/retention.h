@@ -14,7 +14,9 @@
 struct retention {
     struct partition_link deletes;      /* waiting to be applied, by index */
     struct partition_link deletes_done; /* waiting for their callback */
-    uint64_t spared_until_ms; /* for a peer that holds a lease; 0: none are */
+    /* Expired segments are kept until this time for a peer that holds a lease.
+     * 0: no segments are being kept. */
+    uint64_t spared_until_ms;
 };
 
 struct shard_retention {
@@ -34,12 +36,13 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size);
 /* Proposes an encoded share_entry; fails as group_propose does. */
 MUST_USE enum err control_propose_share(struct partition *p, const void *body,
                                         size_t size, log_index *index);
-/* These fail in the same way. */
+/* The next proposals also fail as group_propose does. */
 MUST_USE enum err control_propose_mirror(struct partition *p,
                                          const struct mirror_entry *entry);
 MUST_USE enum err control_propose_log_start(struct partition *p,
                                             kafka_offset offset);
-/* Expires some producers last seen before then. ERR_NOT_FOUND: none can. */
+/* Proposes to expire some producers last seen before `before_ms`. Returns
+ * ERR_NOT_FOUND if no producer can be expired. */
 MUST_USE enum err control_propose_forget(struct partition *p,
                                          uint64_t before_ms);
 /* False if the control entry is of another kind. */
@@ -49,7 +52,8 @@ bool control_read_mirror(const uint8_t *payload, uint32_t size,
 void retention_touch(struct partition *p);
 /* The number of closed segments below the flushed log start. */
 size_t retention_expired_segments(const struct partition *p);
-/* Removes them. A peer's lease delays that for a limited time. */
+/* Removes the expired segments. A peer's lease delays the removal for a limited
+ * time. */
 void retention_remove(struct partition *p);
 
 void delete_records_init(struct partition *p);

@@ -84,7 +84,7 @@ static inline uint32_t segments_new_generation(struct segment_list *l)
     return l->next_generation++;
 }
 
-/* These three include the active segment, which is the last. */
+/* The next three functions count the active segment as the last segment. */
 size_t partition_segment_count(const struct partition *p);
 struct segment partition_segment_at(const struct partition *p, size_t i);
 /* The number of the segment that may hold `offset`. */

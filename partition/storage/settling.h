@@ -19,7 +19,7 @@ struct segment_flush {
     log_index bad_snapshot; /* a corrupt producer snapshot, to be replaced */
     bool running;
     bool dir_made;
-    bool snapshot_wanted; /* the next flush writes one */
+    bool snapshot_wanted; /* the next flush writes a snapshot */
     bool
         unusable; /* the files could not be loaded (raft/recovery/unusable.h) */
     enum salvage_mode salvage; /* of the first or the last failed load */

@@ -6,10 +6,11 @@
 
 #include "partition/partition.h"
 
-/* Their end offset, or 0 if there are none beyond the end of the log. */
+/* The end offset of the stranded records, or 0 if there are none beyond the end
+ * of the log. */
 kafka_offset stranded_end(const struct partition *p);
-/* Copies those in the active segment, which the next flush overwrites, to a
- * .saved file. Later segments are leftovers (leftovers.h). */
+/* Copies the stranded records of the active segment, which the next flush
+ * overwrites, to a .saved file. Later segments are leftovers (leftovers.h). */
 MUST_USE enum err stranded_save(const struct partition *p);
 
 #endif

@@ -98,7 +98,8 @@ static bool place_entries(const struct partition *p, struct bypass_run *run)
     return true;
 }
 
-/* False: the blocks of the first entry are taken. */
+/* Chooses the block at which the run starts. Returns false if a flush or an
+ * earlier run already uses the blocks of the first entry. */
 static bool choose_start(const struct partition *p, struct bypass_run *run)
 {
     uint64_t flushed =

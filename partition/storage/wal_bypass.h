@@ -57,7 +57,7 @@ static inline void bypass_set_file_bytes(struct bypass *b, uint64_t bytes)
 /* group_ops.bypass and bypass_failed. */
 bool bypass_begin(void *sm, struct bypass_run *run);
 void bypass_fail(void *sm, const struct bypass_run *run);
-/* A flush of all applied entries begins; it has ended. */
+/* Called when a flush of all applied entries begins, and when it has ended. */
 void bypass_flush_begins(struct partition *p, bool may_end_segment);
 void bypass_flush_ended(struct partition *p);
 /* Recovery found this entry in the WAL; its bytes may be in the segment. */
@@ -67,7 +67,8 @@ void bypass_recovered(struct partition *p, log_index index,
 void bypass_invalidate(struct partition *p);
 /* The entries from `first` on have been removed from the log. */
 void bypass_truncated(struct partition *p, log_index first);
-/* How much of the active segment is flushed or holds such batches. */
+/* How many bytes of the active segment are flushed, or hold batches that
+ * bypassed the WAL. */
 uint64_t bypass_needed_bytes(const struct partition *p);
 
 #endif

@@ -133,7 +133,8 @@ static void search_run(struct env_work *work)
     }
     if (s->status == ERR_OK && s->view.segment.base.v > s->from.v &&
         head.stable.v >= s->upto.v) {
-        /* all that began before `upto` ended before this segment */
+        /* Every transaction that began before `upto` ended before this
+         * segment. */
         s->over = true;
     } else if (s->status == ERR_OK && s->view.segment.slots > 1) {
         s->status = scan_segment(s);
@@ -149,7 +150,8 @@ static kafka_offset memory_from(const struct partition *p)
                                     : p->high_watermark;
 }
 
-/* Memory may still have markers that compaction took out of a segment. */
+/* Whether the search at `offset` must read a segment index. For a compacted
+ * segment it must, because memory may still have markers that were removed. */
 static bool is_in_files(const struct partition *p, kafka_offset offset)
 {
     if (offset.v >= flush_state(&p->flush)->next.v ||

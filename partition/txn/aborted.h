@@ -25,10 +25,11 @@ void aborted_check_invariants(const struct aborted_list *list,
                               kafka_offset high_watermark);
 void aborted_add(struct aborted_list *list,
                  const struct aborted_transaction *transaction);
-/* The one with this marker; NULL: it aborted nothing. */
+/* Returns the transaction that this marker aborted, or NULL if it aborted
+ * none. */
 const struct aborted_transaction *aborted_at(const struct aborted_list *list,
                                              kafka_offset marker);
-/* Forgets those with a marker before `offset`. */
+/* Forgets the transactions whose marker is before `offset`. */
 void aborted_forget(struct aborted_list *list, kafka_offset offset);
 void aborted_free(struct aborted_list *list);
 /* Adds to `out` the transactions that may have batches in [from, upto): they
@@ -38,7 +39,8 @@ void aborted_find(const struct aborted_list *list, kafka_offset from,
 /* Sorts by first offset, as clients expect. */
 void aborted_sort(struct aborted_list *list);
 
-/* The same search in the segment indexes, and then in memory. */
+/* Like aborted_find, but searches the segment indexes first, and then
+ * memory. */
 struct aborted_search {
     struct partition *partition;
     kafka_offset from, upto;

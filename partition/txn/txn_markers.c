@@ -226,7 +226,9 @@ bool hold_batch(struct partition *p, struct partition_produce *req,
     bool transactional = (h->attributes & BATCH_TRANSACTIONAL) != 0;
     if (req->own || (!transactional && list_empty(&p->holds.producers) &&
                      error != KAFKA_CONCURRENT_TRANSACTIONS)) {
-        return false; /* holding a coordinator's write would block its others */
+        /* A coordinator's write is never held: that would block its other
+         * writes. */
+        return false;
     }
     struct hold *d = hold_of(p, h->producer_id);
     bool queued = d != NULL && d->passing != req;

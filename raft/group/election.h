@@ -44,15 +44,15 @@ static inline uint64_t election_leader_since_ms(
     return election->leader_since_ms;
 }
 
-/* libraft restarts its election timer. */
+/* Call when libraft restarts its election timer. */
 void election_draw_timeout(struct group *group);
 /* The replica has become leader. */
 void election_on_elected(struct group *group);
 /* The leader becomes a follower in the same term, which writes nothing. The
  * caller must call group_run. */
 void election_step_down(struct group *group);
-/* Schedule the first election: of a Raft group that was found on disk, and of
- * all open ones after raft_host_hold. */
+/* These functions schedule the first election: for a Raft group that was found
+ * on disk, and for all open Raft groups when raft_host_hold ends. */
 void election_on_open(struct group *group);
 void election_on_release(struct raft_host *host);
 /* Without a leader, campaigns after `ms` (and a little more for replicas that

@@ -23,8 +23,9 @@ struct group_receiver {
     struct message_queue held;
     uint64_t seen_term, seen_round;     /* the leader's newest read round */
     uint64_t commit_term, commit_heard; /* the leader's commit index */
-    /* Of the newest append. libraft keeps a follower's leader when a vote
-     * raises the term, but clients must not see two leaders in one epoch. */
+    /* The term of the newest append. libraft keeps a follower's leader when a
+     * vote raises the term, but clients must not see two leaders in one
+     * epoch. */
     uint64_t followed_term;
     /* the message that is being delivered */
     uint64_t append_end; /* prev_index + n_entries */

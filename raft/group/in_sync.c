@@ -76,7 +76,8 @@ static uint64_t lagging_now(struct group *g)
     return lagging;
 }
 
-/* It cannot lead, and has no leader to recover its log from. */
+/* Tracks whether this replica is offline: its log is not intact, so it cannot
+ * lead, and there is no leader to recover the log from. */
 static void note_offline(struct group *g)
 {
     bool offline = !proof_log_is_intact(&g->proof) && g->role.leader < 0;

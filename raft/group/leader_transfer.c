@@ -103,7 +103,8 @@ static void transfer_tick(struct group *g)
 
 static bool may_take_over(const struct group *g, const struct group_peer *to)
 {
-    /* Under load, a whole window is always on its way over a long link. */
+    /* Allow more lag over a long link, where a whole window of entries is
+     * always in flight under load. */
     uint64_t lag = long_link_ms(g, to->node) > 0 ? 2 * LIMIT_RAFT_WINDOW_ENTRIES
                                                  : LIMIT_RAFT_APPEND_ENTRIES;
 
@@ -185,7 +186,8 @@ void leader_transfer_resign(struct group *g)
 
 void leader_transfer_tick(struct group *g)
 {
-    /* Otherwise it has not resigned because a successor would need its vote. */
+    /* A leader that cannot commit starts no transfer. It still leads only
+     * because a successor would need its vote. */
     if (group_demotion(g, g->host->options.node) < DEMOTION_ISOLATED)
         preferred_tick(g);
     transfer_tick(g);

@@ -47,10 +47,11 @@ void raft_host_relieve(struct raft_host *host, const node_id *nodes, int n)
         memcpy(host->brokers.drained, nodes, size);
     for (uint32_t i = 0; i < host->n_groups; i++)
         if (host->groups[i]->raft.state == RAFT_LEADER)
-            rest_wake(host->groups[i]); /* another one may be preferred now */
+            rest_wake(host->groups[i]); /* the preferred leader may differ */
 }
 
-/* Whether that broker leads, or is the preferred leader while there is none. */
+/* Whether `node` is the leader, or is the preferred leader while there is
+ * none. */
 static bool follows(const struct group *g, node_id node)
 {
     const struct raft_member *first = group_preferred(g);
@@ -92,8 +93,8 @@ unsigned group_leader_penalty(const struct group *g, node_id node)
            (raft_host_is_relieved(g->host, node) ? DEMOTION_ISOLATED : 0u);
 }
 
-/* The broker is demoted at least so far, and a majority of the voters is not.
- */
+/* Whether `node` is demoted to `least` or worse, while a majority of the voters
+ * is not. */
 static bool is_outnumbered(const struct group *g, node_id node,
                            enum demotion least)
 {
@@ -126,7 +127,9 @@ bool group_should_depose(const struct group *g, node_id node)
     return is_outnumbered(g, node, DEMOTION_ISOLATED);
 }
 
-/* Without a leader, this replica may be waiting for that one to campaign. */
+/* Whether the most preferred replica is on another broker, which is demoted.
+ * Without a leader, this replica may be waiting for that replica to
+ * campaign. */
 static bool waits_for_demoted(const struct group *g)
 {
     return g->members.n > 0 && g->members.list[0].id != g->creation.self &&
@@ -149,7 +152,8 @@ static void demotions_changed(struct group *g)
         rest_wake(g);
         group_leader_gone(g);
     } else if (group_can_spare(g, g->role.leader)) {
-        rest_wake(g); /* its leader may step down unheard */
+        /* A quiesced follower might not notice its demoted leader step down. */
+        rest_wake(g);
     }
 }
 

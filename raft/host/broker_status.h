@@ -36,7 +36,7 @@ struct broker_status {
 bool raft_host_is_down(const struct raft_host *host, node_id node);
 /* Whether the broker should lead nothing, for example because it is drained. */
 bool raft_host_is_relieved(const struct raft_host *host, node_id node);
-/* Whether this broker leads a Raft group of the host. */
+/* Whether `node` leads any Raft group of the host. */
 bool raft_host_is_led_by(const struct raft_host *host, node_id node);
 /* Replaces the list of demoted brokers. */
 void raft_host_demote(struct raft_host *host,

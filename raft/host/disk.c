@@ -126,7 +126,7 @@ void group_shelve(struct group *g)
 bool raft_host_shelve(struct raft_host *host, struct group *g)
 {
     ASSERT(g->host == host && g->in_core == 0);
-    /* it is already being closed */
+    /* The Raft group or its host is already being closed. */
     if (g->life != GROUP_OPEN || host->life >= HOST_CLOSING)
         return true;
     /* A flush round on a dead disk may never end. It keeps the old Raft group,

@@ -25,9 +25,9 @@ struct group_list {
     uint32_t n, size;
 };
 
-/* False: it is in that list already. */
+/* Returns false if the Raft group is already in the list. */
 bool group_list_add(struct group *group, enum host_list list);
-/* Keeps those in the list for which `stays` is true. */
+/* Keeps only the Raft groups for which `stays` returns true. */
 void group_list_sift(struct raft_host *host, enum host_list list,
                      bool (*stays)(struct group *group));
 void group_list_leave_all(struct group *group);

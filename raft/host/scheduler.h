@@ -41,7 +41,8 @@ void scheduler_shut_down(struct raft_host *host);
 void scheduler_free(struct raft_host *host);
 void scheduler_check_invariants(const struct raft_host *host);
 
-/* The host's array of Raft groups has grown; a Raft group has moved in it. */
+/* Called when the host's array of Raft groups has grown, and when a Raft group
+ * has moved within the array. */
 void scheduler_resize(struct raft_host *host);
 void scheduler_move_slot(struct raft_host *host, uint32_t from, uint32_t to);
 

@@ -78,7 +78,7 @@ void settle_durable(struct raft_host *host);
 void settle_check(struct group *group);
 /* Whether a round is in progress on any disk. */
 bool settle_busy(const struct raft_host *host);
-/* The same on the group's disk. */
+/* Whether a round is in progress on the Raft group's disk. */
 bool settle_is_under_way(const struct group *group);
 /* For a Raft group in a round: whether the round is stuck on a dead disk, and
  * may never end. A round with only its checkpoint left is not. */

@@ -29,8 +29,8 @@ struct raft_stats {
 };
 /* Adds this shard's statistics, except `leaders` and the peers' `lag`. */
 void raft_host_stats(const struct raft_host *host, struct raft_stats *sum);
-/* Adds those two for a slice of the Raft groups, starting at `at`. Returns the
- * next `at`, or 0 when it is done. */
+/* Adds `leaders` and the peers' `lag` for a slice of the Raft groups, starting
+ * at `at`. Returns the next `at`, or 0 after the last slice. */
 uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
                        struct raft_stats *sum);
 

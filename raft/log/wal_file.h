@@ -21,7 +21,8 @@ struct wal_file {
     uint64_t bytes; /* usable, whole blocks */
     uint64_t made;  /* its known size on disk; it may have grown since */
     uint64_t generation;
-    uint64_t reclaimed; /* from bypassed entries, in this generation */
+    /* Bytes that bypassed entries gave back to the file in this generation. */
+    uint64_t reclaimed;
     enum wal_file_state state;
     struct env_file *file;
     struct wal_pins pins; /* entries not yet flushed to segments */

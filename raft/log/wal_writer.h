@@ -45,7 +45,7 @@ struct wal_writer {
     uint32_t work_crc;
     enum err work_status, work_bypass_status;
     uint64_t submitted_ns;
-    bool no_space; /* it failed because the device is full */
+    bool no_space; /* the write failed because the device is full */
     struct env_timer space_timer;
 
     bool attested; /* the last flush written is an attestation */

@@ -104,7 +104,7 @@ enum err group_force_recover(struct group *g, raft_term_t term)
                         .n_entries = 1};
     struct message_entry e = {.term = term.v, .type = ENTRY_CONFIG};
 
-    /* Metadata that has lost everything would disown all topics. */
+    /* Recovering a metadata log that lost everything would drop all topics. */
     if (partition_id_equal(&g->creation.id, &GROUP_METADATA) &&
         !group_log_is_intact(g) && (g->proof.unusable || group_last(g) == 1))
         return ERR_LOST;

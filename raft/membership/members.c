@@ -284,7 +284,7 @@ static void peers_unvoted(struct group *g)
 
     for (int i = 0; i < g->n_peers; i++)
         g->peers[i].unvoted = 0;
-    /* that entry is already flushed */
+    /* The newest configuration entry is already flushed. */
     if (g->members.index <= g->config.index)
         return;
     group_config_at(g, g->members.index - 1, &before);

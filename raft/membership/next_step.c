@@ -11,7 +11,7 @@ struct view {
     int voters;
     int fit;          /* voters that are alive and caught up */
     bool newcomers;   /* a desired voter has no vote yet */
-    bool replacement; /* and could be promoted now */
+    bool replacement; /* such a voter could be promoted now */
     struct step wait; /* the first reason to wait; STEP_NONE: none */
 };
 

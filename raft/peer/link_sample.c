@@ -3,7 +3,8 @@
 #include "base/env/env_peer.h"
 #include "raft/peer/transport_impl.h"
 
-/* Long enough for the peer to measure the lag first. */
+/* How long a ping may be unanswered before its connection is replaced: long
+ * enough for the peer to measure the lag first. */
 #define REDIAL_MS 2300
 /* A stall of this event loop cannot explain silence in so many iterations. */
 #define SILENT_SAMPLES 6
@@ -24,7 +25,8 @@ void link_sample_pong(struct link *link, uint32_t round_trip_ms)
     link->resent = resent;
 }
 
-/* The peer has closed it or restarted, and the news was lost. */
+/* Whether a newer connection supersedes `in`: the peer has closed `in` or has
+ * restarted, and this broker never saw the connection close. */
 static bool is_replaced(const struct incoming *in)
 {
     for (const struct incoming *k = in->t->incoming; k != NULL;

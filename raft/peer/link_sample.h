@@ -12,8 +12,10 @@ struct transport;
 
 struct link_sample {
     node_id node;
-    bool refused; /* the last attempt to connect was */
-    bool quiet; /* for so long that other brokers may consider the peer down */
+    bool refused; /* the last connection attempt was refused */
+    /* The peer has been silent for so long that other brokers may consider it
+     * down. */
+    bool quiet;
     /* For how long the peer's ping on the main lane has been overdue while the
      * peer was heard on other connections. */
     uint32_t lag_ms;

@@ -49,14 +49,17 @@ struct peer_login {
     bool proved[PEER_CLASSES]; /* acceptor: the secrets that the dialer has */
     uint8_t nonces[2][PEER_NONCE_SIZE];
     uint8_t key[DIGEST_MAX]; /* dialer */
-    /* The acceptor's: as it was dialled, or as it advertises it. */
+    /* The acceptor's address, as the dialer dialled it or as the acceptor
+     * advertises it. */
     char address[PEER_LOGIN_ADDRESS_SIZE];
-    bool redirected; /* dialer: it failed, and `address` is the one to dial */
+    /* On the dialer: the login failed, and `address` must be dialled
+     * instead. */
+    bool redirected;
 };
 
 struct peer_login_step {
     enum { LOGIN_CONTINUES, LOGIN_DONE, LOGIN_FAILED } result;
-    const char *why; /* it failed; static */
+    const char *why; /* why the login failed; static */
     size_t size;     /* of `message`, to be sent; 0: none */
     uint8_t message[PEER_LOGIN_MAX];
 };

@@ -231,8 +231,8 @@ static void incoming_claim(struct incoming *in, const struct peer_hello *hello,
         t->n_shards > 1 ? t->shards[hello->shard % t->n_shards] : t;
     char why[PEER_WHY_SIZE];
     if (hello->metadata_only && security_is_connected_broker(t, hello->node)) {
-        /* Not a refusal: that broker may just have restarted as a controller.
-         */
+        /* Close without sending a rejection: the connected broker may just have
+         * restarted as a controller. */
         tls_complain_of(t, peer_conn_stream(in->conn),
                         "a controller has the node.id of a connected broker");
         incoming_close(in, false);
@@ -259,7 +259,7 @@ static void incoming_claim(struct incoming *in, const struct peer_hello *hello,
                 incoming_adopt(in, hello);
             else if (peer_conn_is_between_frames(in->conn))
                 incoming_hand_on(in, to, hello);
-            else /* it did not wait for the answer */
+            else /* the dialer sent more before it got the hello's response */
                 incoming_close(in, false);
     }
 }
@@ -312,7 +312,8 @@ static void incoming_hello(struct incoming *in, const struct peer_frame *frame,
         struct peer_hello answer;
         hello_of_self(t, hello.lane, &answer);
         hello_send(in->conn, PEER_HELLO_ACK, &answer);
-        incoming_close(in, true); /* that is all it is for */
+        /* The connection served only to identify the seed. */
+        incoming_close(in, true);
         return;
     }
     if (peer_find(t, hello.node) == NULL && t->n_peers >= LIMIT_PEERS) {

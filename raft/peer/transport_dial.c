@@ -175,7 +175,8 @@ static void link_redirect(struct link *link, const char *why)
 {
     bool is_controller = link->peer->is_controller;
     link_close(link, why);
-    link->peer->is_controller = is_controller; /* the guess was not tested */
+    /* Keep the guess of the peer's class, which this attempt did not test. */
+    link->peer->is_controller = is_controller;
     peer_learn_address(link->peer, link->login.address);
 }
 

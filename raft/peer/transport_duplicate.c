@@ -50,7 +50,9 @@ enum claim claim_judge(const struct transport *t,
 {
     const struct peer *peer = peer_find(t, hello->node);
     if (peer == NULL || !uuid_equal(&peer->directory, &hello->directory))
-        return CLAIM_FREE; /* another directory is for the owner to judge */
+        /* The transport's owner decides about a peer with another data
+         * directory. */
+        return CLAIM_FREE;
     const struct link *link = &peer->links[LANE_MAIN];
     if (link->state != LINK_UP ||
         !is_comparable(hello, t->options.shard % hello->n_shards))

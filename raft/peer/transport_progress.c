@@ -43,8 +43,9 @@ void progress_tell(struct peer *peer)
     peer->seen.untold = false;
 }
 
-/* Its memory is as outdated as its disk: it may believe that it still leads.
- * After a restart it is an ordinary rolled-back directory. */
+/* Ends the process if a peer has seen it write more than it now holds. Its
+ * memory is then as outdated as its disk, and it may believe that it still
+ * leads. After a restart, the directory is handled as an ordinary rollback. */
 static void check_seen(const struct transport *transport, node_id by,
                        uint64_t incarnation, uint64_t progress)
 {

@@ -60,8 +60,9 @@ void security_dial_failed(struct link *link)
 {
     struct transport *t = link->peer->t;
     if (t->options.security.has_controllers) {
-        /* Strict alternation could stay in step with that of the peer's two
-         * addresses. */
+        /* Guess the peer's class again. Two addresses are tried alternately, so
+         * the guess is then random, or some combinations might never be
+         * tried. */
         link->peer->is_controller = link->peer->spare[0] == 0
                                         ? !link->metadata_only
                                         : env_random(t->env) % 2 == 0;

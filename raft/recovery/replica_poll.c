@@ -58,8 +58,8 @@ static bool members_are_committed(const struct group *g)
            g->members.index <= g->config.index;
 }
 
-/* A restart forgets the commit index, and the removed replica may be deleted.
- */
+/* Whether the host's owner knows that the replica's removal was committed. A
+ * restart forgets the commit index, and the removed replica may be deleted. */
 static bool removal_is_recorded(const struct group *g, replica_id id)
 {
     const struct raft_host_options *o = &g->host->options;
@@ -230,7 +230,9 @@ static void poll_next(struct replica_poll *p)
                    sizeof body, TIMEOUT_MS, &p->call);
 }
 
-/* Of two equal logs, the one with fewer members knows of a removal's commit. */
+/* Whether a response has a newer member list than the poll. The longer log
+ * wins. For equal logs the shorter list wins, because its sender knows that a
+ * removal was committed. */
 static bool has_newer_members(const struct replica_poll *p, struct log_end end,
                               int n)
 {

@@ -110,7 +110,8 @@ bool rollback_admits(struct group *g, const struct message *m)
 
 /* ---- polling ------------------------------------------------------------- */
 
-/* The replica may have voted in any term up to this one. */
+/* Advances to `term` and uses up the vote in it, because the replica may have
+ * voted in any term up to `term` before the rollback. */
 static void spend_vote(struct group *g, uint64_t term)
 {
     struct raft *r = &g->raft;

@@ -22,7 +22,8 @@
 struct group_rollback;
 
 struct host_rollback {
-    struct partition_filter to_mark; /* when they are opened or created */
+    /* The replicas to mark when they are opened or created. */
+    struct partition_filter to_mark;
 };
 
 static inline bool rollback_is_marked(const struct group_rollback *rollback)

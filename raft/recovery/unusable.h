@@ -20,7 +20,7 @@ void group_files_rebuilt(struct group *group);
 
 /* False: the replica may lack entries that it acknowledged. */
 bool group_log_is_intact(const struct group *group);
-/* No other replica needs to have what this one committed. */
+/* Whether this replica can commit entries that no other replica has. */
 bool group_is_alone(const struct group *group);
 /* Forced recovery: the log counts as intact, without the entries after a hole,
  * whose batches are saved to a file.

@@ -46,12 +46,13 @@ static enum err run_recover(struct wal *wal, const struct wal_reference *r,
         if (e == ERR_OK) {
             e = run_compare(file, &r->run, torn);
         }
-        if (e == ERR_OK && *torn) { /* one bad read must not discard a round */
+        /* Compare again, so that a single bad read cannot discard a round. */
+        if (e == ERR_OK && *torn) {
             e = run_compare(file, &r->run, torn);
         }
         env_file_close(file);
     } else if (!err_is_shortage(e)) {
-        return ERR_OK; /* deleted or corrupt */
+        return ERR_OK; /* the segment was deleted, or is corrupt */
     }
     if (e != ERR_OK) {
         log_error("wal",

@@ -101,7 +101,8 @@ uint64_t wal_copy_bypassed(struct wal *wal, const struct partition_id *group,
                            log_index index, raft_term_t term,
                            const struct wal_place *place)
 {
-    const struct wal_place kept = *place; /* reserving may evict others */
+    /* Copy the place first, because wal_reserve may evict other entries. */
+    const struct wal_place kept = *place;
     if (!may_have_bypassed(wal, group, index, kept.size) ||
         !wal_reserve(wal, kept.size, 1)) {
         return 0;
@@ -139,7 +140,8 @@ static bool owner_places(struct wal *wal, struct wal_run *r)
     ASSERT(r->run.from % WAL_BLOCK == 0 && r->run.to % WAL_BLOCK == 0);
     ASSERT(r->run.from < r->run.to);
     if (strncmp(r->run.path, wal->dir, wal_bypass_root_bytes(wal)) != 0) {
-        wal->ops.bypass_failed(wal->arg, &r->group, &r->run); /* another disk */
+        /* The segment is not on the WAL's disk. */
+        wal->ops.bypass_failed(wal->arg, &r->group, &r->run);
         return false;
     }
     return true;
@@ -302,7 +304,8 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first)
                 first->file_offset + round->length <= first->file->made;
     if (fits && round_collect(wal, first->position + round->n_frames - 1)) {
         if (takes_open) {
-            wal_open_end(wal); /* before the owner can append to it */
+            /* Seal the open flush before the WAL's owner can append to it. */
+            wal_open_end(wal);
         }
         /* Recovery would not overwrite a torn image that starts a file. */
         round->runs_first = first->file_offset == 0;

@@ -146,7 +146,8 @@ static bool reference_of(const struct wal *wal, const struct wal_candidate *e,
     return wal_reference_bytes(out) < e->size;
 }
 
-/* An upper bound, because no run is described yet. */
+/* Allocates the image's buffer. The size is an upper bound, because no run is
+ * marked `described` yet. */
 static void image_reserve(struct wal *wal)
 {
     struct wal_bypass *b = &wal->bypass;
@@ -262,7 +263,9 @@ struct wal_round_result wal_bypass_write(struct wal *wal,
     enum err written = ERR_OK;
     stage_prepare(b);
     struct batch batch = {.env = wal->env, .stage = b->stage};
-    if (b->round.image_length == 0) { /* else only the image's write failed */
+    /* If the image exists, this is a retry in which the runs are already
+     * written. */
+    if (b->round.image_length == 0) {
         written = runs_write(&batch, &b->round);
         image_build(wal, first);
     }

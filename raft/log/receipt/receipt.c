@@ -136,7 +136,7 @@ enum err wal_receipts_load(struct wal *wal)
         e = env_file_pread(r->file, r->slots + at, WAL_RECEIPT_SLOT_BYTES, at,
                            &got);
         note_slot(wal, slot);
-        if (e == ERR_IO) { /* like a corrupt receipt */
+        if (e == ERR_IO) { /* treated like a corrupt receipt */
             log_warn("wal", "ignoring an unreadable part of %s", path);
             e = ERR_OK;
         }
@@ -253,7 +253,7 @@ const struct wal_receipt *wal_receipts_copy_before(
     return NULL;
 }
 
-/* Frees the blocks. */
+/* Writes the blocks durably to a WAL file, and frees their memory. */
 static enum err put_blocks(struct wal *wal, struct wal_file *file,
                            uint64_t offset, struct iovec blocks)
 {

@@ -79,7 +79,8 @@ static void require(const struct reading *r, bool condition, const char *what)
            r->log->partition, r->region->name, r->next, what);
 }
 
-/* The consumer gets nothing before `offset`. */
+/* Advances the reading to `offset`, and checks that the consumer was allowed to
+ * miss every record in between. */
 static void pass_to(struct reading *r, int64_t offset)
 {
     require(r, offset <= r->log->end, "offsets that nobody has written follow");

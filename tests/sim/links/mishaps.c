@@ -5,7 +5,8 @@
 #define DELETED_KEY 200 /* the load does not use it */
 #define UNDONE_RECORDS 3
 
-/* Without its source, the standby cannot find the fault a second time. */
+/* Checks that the fault survives a restart. The source is unreachable
+ * meanwhile, so the standby cannot simply detect the fault again. */
 static void check_fault_lasts(struct linked *w, const struct model_log *log)
 {
     region_await_stored_fault(w->standby, log);
@@ -21,7 +22,8 @@ static void check_fault_lasts(struct linked *w, const struct model_log *log)
     link_alter(w, LINK_RESUME);
 }
 
-/* False: it has reached the end of the log instead. */
+/* Waits until the mirror is faulted. Returns false if the mirror reaches the
+ * end of the log instead. */
 static bool await_fault(struct linked *w, const struct model_log *log)
 {
     uint64_t since = sim_now_ns(w->sim);

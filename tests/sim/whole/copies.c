@@ -13,7 +13,7 @@
 #include "raft/peer/transport_impl.h"
 #include "tests/sim/whole/impl.h"
 
-/* A refusal may be this long on its way, behind a cut and a pause. */
+/* How long a network partition and a process pause can delay a rejection. */
 #define REFUSAL_NS (SIM_TCP_TIMEOUT_NS + 10 * SIM_S)
 
 static bool is_duplicate(const char *sentence)
@@ -21,7 +21,8 @@ static bool is_duplicate(const char *sentence)
     return strstr(sentence, "is already running") != NULL;
 }
 
-/* No other broker can make up for a sole voter. */
+/* Whether the broker's disk may be copied. A Raft group's sole voter is
+ * excluded, because no other broker could supply the entries that it loses. */
 static bool may_be_copied(const struct whole_broker *b)
 {
     if (!b->ready || b->stopping) {
@@ -275,7 +276,7 @@ bool copies_event(struct world *w, struct sim_node *node)
     struct copies *c = &w->copies;
     struct whole_broker *restored = &w->brokers[w->plan.rotten];
     if (c->clone != NULL && !sim_node_up(c->clone_node)) {
-        clone_end(w); /* it has read rotten bytes */
+        clone_end(w); /* the clone has exited after reading corrupt bytes */
     }
     if (c->clone != NULL && node == c->clone_node) {
         judge_clone(w);

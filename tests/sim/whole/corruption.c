@@ -136,7 +136,8 @@ static void corrupt(const struct choice *c)
                   : sim_disk_zero(c->b->node, r->path, at - at % size, size);
 }
 
-/* A vote may be lost, or the WALs cannot be found. */
+/* Whether corrupting this file may prevent startup, because a vote may be lost
+ * or the WALs cannot be found. */
 static bool can_prevent_start(const char *path)
 {
     return strstr(path, "/wal-") != NULL || strcmp(path, "/data/shards") == 0;

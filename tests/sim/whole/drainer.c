@@ -22,7 +22,8 @@ struct drainer {
     int at;               /* broker; -1: none */
     enum drain want;      /* NONE: undrained */
     enum request request; /* the newest one */
-    /* by then all brokers know that it may rejoin */
+    /* For each removed broker, the time by which all brokers know that it may
+     * rejoin. */
     uint64_t back_ns[BROKERS_MAX];
     bool stops;   /* stop the broker once it is empty */
     bool empty;   /* the broker was seen empty */
@@ -160,7 +161,7 @@ static void take_back(struct drainer *d)
 
 static void ask(struct drainer *d)
 {
-    char node[16] = ""; /* of all */
+    char node[16] = ""; /* empty: the setting applies to all brokers */
     bool drains = d->request == DRAINS;
     bool back = drains ? d->want == DRAIN_NONE : d->request == RESUMES;
     struct incremental_alter_configs_request q;
@@ -231,7 +232,8 @@ static void tick(struct env_timer *timer)
     if (d->sure) {
         next(d);
     } else if (w->brokers[d->at].held && prng_chance(&d->client.prng, 1, 4)) {
-        /* the metadata may have no majority without it */
+        /* The metadata group may have no majority without the stopped
+         * broker. */
         sim_at(w->sim, sim_now_ns(w->sim), release, &w->brokers[d->at]);
     }
     d->sure = false;

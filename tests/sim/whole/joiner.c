@@ -3,7 +3,8 @@
 #include "jepsen/support/random.h"
 #include "tests/sim/whole/impl.h"
 
-/* Somewhere between its first write and its first replica. */
+/* Crashes a joining broker, at some point between its first write and its first
+ * replica. */
 static void interrupt(void *arg)
 {
     struct whole_broker *b = arg;

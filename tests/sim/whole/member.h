@@ -73,7 +73,8 @@ void classic_member_leave(struct member *m);
 void consumer_member_join(struct member *m);
 void consumer_member_beat(struct member *m);
 void consumer_member_leave(struct member *m);
-/* Its coordinator knows that it has had the partition since this epoch. */
+/* Whether the coordinator knows that the member has owned the partition since
+ * `epoch`. */
 bool consumer_member_had(const struct member *m, int part, int32_t epoch);
 
 #endif

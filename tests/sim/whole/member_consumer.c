@@ -62,7 +62,7 @@ static void beat_done(void *arg, const struct answer *a)
 {
     struct member *m = arg;
     bool unbroken = m->beat.told_by == a->broker && m->state == MEMBER_READS;
-    m->beat.tells_all = true; /* unless this one went well */
+    m->beat.tells_all = true; /* reset below if this heartbeat succeeded */
     m->beat.told_by = -1;
     m->beat.lost = m->beat.lost || a->fate == FATE_UNKNOWN;
     if (!member_answered(m, a)) {

@@ -102,7 +102,7 @@ static void tick(struct env_timer *timer)
         .replicas = nodes,
         .n_replicas = draw_nodes(m, nodes)};
     if (prng_chance(rng, 1, m->same ? 2 : 5)) {
-        p.replicas = NULL; /* back */
+        p.replicas = NULL; /* cancels the reassignment */
         p.n_replicas = -1;
     }
     topic_name(m->topic, name);

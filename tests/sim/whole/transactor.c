@@ -451,9 +451,9 @@ static void late_marker_sent(void *arg, const struct answer *a)
     after_batch(arg);
 }
 
-/* The marker that ended a transaction has the epoch of the next one, which it
- * must not end. No coordinator epoch fences this one, and its result is the
- * opposite of what the open transaction will have. */
+/* Resends the previous transaction's marker. The marker has the epoch of the
+ * open transaction, but must not end it. No coordinator epoch fences the
+ * marker, and its result is the opposite of the open transaction's. */
 static void send_late_marker(struct transactor *t)
 {
     char name[16];
@@ -621,7 +621,8 @@ static void read_all(struct txn_reader *r, int part,
         if (control_batch_read(bytes, batch_size(&h), &h, &control) != ERR_OK) {
             sim_fail(r->client.world->sim, "a control batch cannot be read");
         }
-        if (!r->client.world->plan.txn_compacted) { /* else it has gaps */
+        /* A compacted log has gaps, so its sequences cannot be checked. */
+        if (!r->client.world->plan.txn_compacted) {
             txn_log_add(r->client.world, &r->logs[part], &h);
         }
         if (control.type == CONTROL_ABORT && i < n_gone) {

@@ -38,8 +38,8 @@ static void adopt_identity(struct transactor *t, struct producer_identity next,
 void txn_epochs_begun(struct transactor *t, struct producer_identity next)
 {
     /* One epoch aborts the open transaction, and one is the producer's own.
-     * Each attempt may also have been a new coordinator's first, which skips.
-     */
+     * Each attempt may also have reached a new coordinator, which skips
+     * epochs. */
     int attempts = 1 + t->epochs.n_lost + t->epochs.n_failed;
     adopt_identity(t, next, 1 + attempts * (1 + TRANSACTION_SKIP_MAX));
     t->epochs.n_failed = 0;
@@ -51,8 +51,8 @@ void txn_epochs_ended(struct transactor *t, struct producer_identity next)
 }
 
 /* ---- near the end -------------------------------------------------------- */
-/* A record that was not acknowledged may come at any time: its id is never
- * used. */
+/* Switches to a new transactional id. An id whose record was not acknowledged
+ * is never used, because that record may still be written at any time. */
 static void take_new_id(struct transactor *t)
 {
     snprintf(t->id, sizeof t->id, "x%d-%d", t->at, ++t->epochs.n_ids);

@@ -12,7 +12,8 @@
 #define PAUSE_MAX_MS 500
 
 /* ---- invariants ---------------------------------------------------------- */
-/* No transaction is open. -1: none was committed. */
+/* Checks the group's stable offset while no transaction is open. An `offset` of
+ * -1 means that no offset was committed. */
 static void check_stable_offset(struct transactor *t, int64_t offset)
 {
     if (offset < -1 || offset >= t->n_deals ||
@@ -54,7 +55,8 @@ static void found(void *arg, const struct answer *a)
     }
 }
 
-/* If not, finds it and then repeats the step. */
+/* Whether the group coordinator is known. If not, finds the coordinator and
+ * then repeats the step. */
 static bool has_coordinator(struct transactor *t)
 {
     if (t->offsets.coordinator < 0) {
@@ -155,7 +157,7 @@ static void fetched(void *arg, const struct answer *a)
         t->offsets.pause_ms = 0;
         transactor_schedule(t, NEXT, 0);
     } else if (e == KAFKA_UNSTABLE_OFFSET_COMMIT) {
-        /* Soon, to meet the marker while it is written. */
+        /* Retry soon, so that a request races with the write of the marker. */
         uint64_t ms = t->offsets.pause_ms;
         t->offsets.pause_ms = ms < PAUSE_MAX_MS / 2 ? 2 * ms + 1 : PAUSE_MAX_MS;
         transactor_schedule(t, ASK_OFFSET, ms);

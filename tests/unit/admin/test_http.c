@@ -265,7 +265,7 @@ START_TEST(test_http_server__closes_who_does_not_go_on)
     ck_assert(idle->closed && !gone->closed);
     sim_net_reset(sim, host, server);
     sim_run_for(sim, 1000 * SIM_MS);
-    answer(kept, 4, 'l'); /* for nobody */
+    answer(kept, 4, 'l'); /* the client has already disconnected */
     sim_run_for(sim, 1000 * SIM_MS);
     end();
 }

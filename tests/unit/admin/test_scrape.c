@@ -155,7 +155,8 @@ START_TEST(test_scrape__another_takes_its_name)
 }
 END_TEST
 
-/* One that was counted already, or one that was not: no counter falls. */
+/* A replica leaves during a scrape, before or after it was counted. No counter
+ * may decrease. */
 START_TEST(test_scrape__a_replica_leaves)
 {
     begin();

@@ -116,7 +116,7 @@ static void ask(struct tls_client *c)
     if (!c->shaken || c->arg != NULL) {
         return;
     }
-    c->arg = c; /* asked */
+    c->arg = c; /* marks the request as sent */
     api_versions_request_init(&body);
     wire_writer_init(&w, 0);
     wire_write_i32(&w, 0);
@@ -150,7 +150,7 @@ static void expect_shown(const struct tls_pair *pair)
     ck_assert_int_eq(
         X509_cmp(SSL_get0_peer_certificate(c.ssl), pair->certificate), 0);
     ck_assert_uint_gt(c.in.size, 100);
-    ck_assert_uint_eq(c.in.data[7], 7); /* its number */
+    ck_assert_uint_eq(c.in.data[7], 7); /* the correlation id */
     sim_node_call(host, 0, call_close, &c);
     sim_run_for(sim, SIM_S / 10);
     tls_client_free(&c);

@@ -296,7 +296,7 @@ START_TEST(test_fetched__trouble_is_told_once)
     begin("DNS:provider");
     log_set_sink(count_errors, &n);
     sim_run_for(sim, 3 * SIM_S);
-    for (int k = 0; k < 2; k++) { /* one kind of it, then the other */
+    for (int k = 0; k < 2; k++) { /* two kinds of failure, in turn */
         snprintf(answer, sizeof answer, "%s",
                  _i == k ? "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
                          : "HTTP/1.1 503 No\r\n\r\n");

@@ -49,7 +49,7 @@ static void teardown(void)
 static struct jwt token;
 static bool missed;
 
-/* NULL: believed. */
+/* Returns NULL if the token is accepted. */
 static const char *check(const struct jws_keys *keys, const char *text,
                          size_t size)
 {

@@ -331,7 +331,7 @@ START_TEST(test_login__without_headers)
 {
     static const uint8_t right[] = "\0\0\0\x0d" ADMIN;
     static const uint8_t wrong[] = "\0\0\0\x0d\0admin\0sesamE";
-    /* and ApiVersions 0, number 7 */
+    /* The login, followed by ApiVersions v0 with correlation id 7. */
     static const uint8_t both[] =
         "\0\0\0\x0d" ADMIN "\0\0\0\x0a\0\x12\0\0\0\0\0\x07\xff\xff";
     struct wire_reader r;
@@ -570,7 +570,7 @@ START_TEST(test_login__ends_with_its_token)
     ck_assert_int_eq(show(&issuer, "alice", 20).error_code, KAFKA_NONE);
     ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_NONE);
     ck_assert_int_eq(show(&issuer, "alice", 20).error_code, KAFKA_NONE);
-    /* not twice a second */
+    /* A client may not reauthenticate twice within a second. */
     ck_assert_int_eq(choose("OAUTHBEARER", 1), KAFKA_ILLEGAL_SASL_STATE);
     sim_run_for(sim, 15 * SIM_S);
     ck_assert(is_in());
@@ -614,7 +614,7 @@ START_TEST(test_login__has_to_come_again)
 END_TEST
 
 /* ---- delegation tokens --------------------------------------------------- */
-/* By SCRAM, with a token's id and secret. */
+/* Logs in by SCRAM, with a delegation token's id and secret. */
 static int16_t by_delegation(struct wire_str id, struct wire_bytes secret)
 {
     char password[BASE64_SIZE(64)], user[64];

@@ -68,7 +68,8 @@ START_TEST(test_scram__as_the_rfc_has_it)
 }
 END_TEST
 
-/* The nonce of the client twice, and a proof that is made with it. */
+/* Old librdkafka versions send the client nonce twice in the final message, and
+ * compute the proof over that message. */
 START_TEST(test_scram__as_old_librdkafka_has_it)
 {
     static const char without_proof[] =

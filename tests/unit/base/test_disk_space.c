@@ -123,7 +123,7 @@ START_TEST(test_disk_space__others_do_not_get_what_is_held)
     ck_assert_uint_eq(disk_space_spare(space, false), 0);
     ck_assert(disk_space_fits(space, MIB));
     ck_assert(!disk_space_fits(space, 2 * MIB));
-    /* a start on a full disk has it too */
+    /* The same space is available after a restart on the full disk. */
     sim_node_crash(node, SIM_KILL);
     file = NULL;
     sim_node_start(node, boot, NULL);
