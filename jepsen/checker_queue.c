@@ -6,10 +6,11 @@
 #include "base/mem.h"
 
 struct queue_record {
-    int64_t fetched;   /* the latest, except from deposed leaders; 0: never */
-    int64_t confirmed; /* the earliest; 0: never */
-    int64_t term;      /* the newest that is known */
-    uint32_t counts;   /* a bit for each delivery count in that term */
+    /* The time of the latest delivery, ignoring deposed leaders; 0: never. */
+    int64_t fetched;
+    int64_t confirmed;        /* time of the first confirmation; 0: never */
+    int64_t term;             /* the newest that is known */
+    uint32_t counts;          /* a bit for each delivery count in that term */
     int32_t accepts, rejects; /* that may have taken effect */
     bool produced, delivered, dead_letter;
     bool attempts_left; /* according to a dead letter */

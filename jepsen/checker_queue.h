@@ -69,7 +69,7 @@ struct queue_checker;
 /* `count_limit` is share.delivery.count.limit. */
 struct queue_checker *queue_checker_new(int count_limit);
 void queue_checker_add(struct queue_checker *c, const struct queue_event *e);
-/* When the group has no lag, and all dead letters have been read. */
+/* Call it when the group has no lag, and all dead letters have been read. */
 struct queue_verdict queue_checker_judge(const struct queue_checker *c);
 void queue_checker_free(struct queue_checker *c);
 

@@ -36,7 +36,8 @@ struct wire_txn {
 bool wire_txn_begin_anew(struct wire_txn *t);
 /* Adds the key's partition; `out` is for a batch of one record to it. */
 bool wire_txn_add(struct wire_txn *t, int64_t key, struct batch_producer *out);
-/* Commits an offset of `group`, whose coordinator is `b`, as part of it. */
+/* Commits an offset of `group`, whose coordinator is `b`, as part of the
+ * transaction. */
 bool wire_txn_offset(struct wire_txn *t, struct wire_broker *b,
                      struct wire_str group, int64_t key, int64_t offset);
 /* EndTxn, with a few retries. False if the outcome is unknown. Sometimes the

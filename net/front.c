@@ -75,7 +75,7 @@ struct shared {
     struct jwks *jwks;
     struct kerberos *kerberos;
     struct gathering_queue large_responses;
-    void (*loaded)(void *arg); /* of await_credentials */
+    void (*loaded)(void *arg); /* the callback of await_credentials */
     void *loaded_arg;
     struct config_listeners listeners;
     struct sasl_rules *sasl[CONFIG_LISTENERS_MAX]; /* per listener, or NULL */

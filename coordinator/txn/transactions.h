@@ -103,8 +103,9 @@ struct transaction_request {
     struct transactions *owner;
     struct transaction_request *prev_waiting, *next_waiting;
     uint64_t deadline_ms;
-    bool ends;    /* it wrote a PrepareCommit or PrepareAbort */
-    bool fenced;  /* that fenced the previous producer */
+    /* The request wrote a PrepareCommit or PrepareAbort. */
+    bool ends;
+    bool fenced;  /* that record fenced the previous producer */
     bool doubted; /* an END that may belong to an earlier transaction */
     struct replicated_write write;
     struct env_deferred deferred;
@@ -129,7 +130,7 @@ struct commit_hold {
     enum kafka_error error;
     int32_t coordinator_epoch;
     int32_t committing; /* earlier commits that still lack markers */
-    bool began;         /* with this call */
+    bool began;         /* this call began the hold */
     /* private */
     struct replicated_read read;
 };

@@ -17,7 +17,7 @@ struct login_attempt {
     struct sasl sasl;
     struct wire_str password;
     rest_step next;
-    const char *why; /* it failed */
+    const char *why; /* why the login failed */
 };
 
 static const struct sasl_rules *rules_of(struct rest_call *call)

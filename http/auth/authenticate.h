@@ -8,12 +8,13 @@
 
 #include "http/call/call.h"
 
-/* Its value is one of these prefixes, a dot, and the proof. */
+/* The cookie's value is one of the prefixes below, a dot, and the proof. */
 #define REST_COOKIE "flotilla_session"
 #define REST_COOKIE_PASSWORD "p"
 #define REST_COOKIE_TOKEN "t"
 
-/* By the certificate, the Authorization header or the session cookie. */
+/* Identifies the user by the certificate, the Authorization header or the
+ * session cookie. */
 void rest_authenticate(struct rest_call *call, rest_step next);
 void rest_authenticate_password(struct rest_call *call, struct wire_str user,
                                 struct wire_str password, rest_step next);

@@ -58,8 +58,8 @@ void password_cache(struct rest_shard *home, const uint8_t *key,
     memcpy(home->passwords->macs[slot], mac, sizeof mac);
 }
 
-/* False: the cluster has no secret. Without it, a stolen cookie would allow
- * offline guessing of the password. */
+/* False: the cluster has no secret. Without the secret, a stolen cookie would
+ * allow offline guessing of the password. */
 static bool sign_cookie(struct rest_call *call, const void *data, size_t size,
                         uint8_t *mac)
 {

@@ -18,7 +18,8 @@ bool password_is_cached(const struct rest_shard *home, const uint8_t *key,
 void password_cache(struct rest_shard *home, const uint8_t *key,
                     struct wire_str password);
 
-/* For the call's user, key and expiry time. Needs rest_secret_ensure first. */
+/* Creates a cookie from the call's user, key and expiry time. Needs
+ * rest_secret_ensure first. */
 const char *password_cookie_write(struct rest_call *call);
 /* Returns the user, and sets the call's key and expiry time. NULL: the cookie
  * is invalid or has expired. */

@@ -32,7 +32,7 @@ static void call_free(struct env_deferred *d)
     struct call *c = d->arg;
     struct rest_shard *home = c->home;
     if (c->holds > 0) {
-        return; /* rest_release comes back here */
+        return; /* rest_release schedules call_free again */
     }
     for (const struct cleanup *at = c->cleanups; at != NULL; at = at->next) {
         at->run(at->arg);
@@ -101,7 +101,8 @@ void rest_after(struct rest_call *call, uint64_t ms, rest_step next)
 static void on_readable(void *arg)
 {
     struct call *c = arg;
-    if (c->after_body != NULL) { /* not after rest_body_poll */
+    /* No step waits for the body after rest_body_poll. */
+    if (c->after_body != NULL) {
         call_body_take(c);
     }
 }

@@ -47,7 +47,8 @@ struct rest_api {
     const char *content_type;        /* NULL: application/json */
     /* What status 415 recommends; NULL: application/json. */
     const char *request_type;
-    const char *optional_prefix; /* that its paths may have, or NULL */
+    /* A prefix that the API's paths may have, or NULL. */
+    const char *optional_prefix;
     /* Writes an error's body to call->out, and may change its status. NULL:
      * {"error": NAME, "message": ...}. */
     void (*write_error)(struct rest_call *call, struct rest_error *error);
@@ -57,7 +58,8 @@ struct rest_call {
     struct broker_shard *shard;
     struct arena arena;
     struct http_request request;
-    const char *path_prefix;  /* that was removed from request.path, or "" */
+    /* The prefix that was removed from request.path, or "". */
+    const char *path_prefix;
     const char *user;         /* without "User:"; NULL on a public route */
     bool tls;                 /* the connection is encrypted */
     struct buffer body;       /* application/json or any "+json" type */
@@ -65,7 +67,7 @@ struct rest_call {
     bool body_ended;          /* for rest_body_more */
     struct json_out out;      /* the response */
     const char *content_type; /* of the response; the route may change it */
-    void *state;              /* the route's */
+    void *state;              /* for the route's own use */
     /* If `list` is set, rest_fail's messages start with "LIST[INDEX]: ". */
     struct {
         const char *list;
@@ -176,7 +178,8 @@ void rest_stream_event(struct rest_call *call, const char *event,
 void rest_stream_end(struct rest_call *call);
 
 /* ---- waiting ------------------------------------------------------------- */
-/* One at a time. With 0 ms, it lets the event loop do other work. */
+/* Runs the next step after a delay. A call has only one such timer. With 0 ms,
+ * it lets the event loop do other work. */
 void rest_after(struct rest_call *call, uint64_t ms, rest_step next);
 /* Runs `run`, then `next`. If `bytes` exceeds LIMIT_REST_INLINE, `run` is on a
  * worker thread, where it may use the call's fields except `shard`. No other

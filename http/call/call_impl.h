@@ -62,9 +62,10 @@ struct call {
     rest_step cancel; /* stops an operation that holds the call; or NULL */
     struct env_deferred free_later;
     bool streaming, events, has_policy;
-    const char *ignored_fields;       /* see rest_warn_of_fields; or NULL */
-    bool synced;                      /* see rest_metadata_sync */
-    size_t body_bytes, fetched_bytes; /* its shares of the shard's */
+    const char *ignored_fields; /* see rest_warn_of_fields; or NULL */
+    bool synced;                /* see rest_metadata_sync */
+    /* This call's shares of the same counters in struct rest_shard. */
+    size_t body_bytes, fetched_bytes;
 
     struct env_timer timer;
     rest_step after_timer, after_body, after_send;

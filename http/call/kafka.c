@@ -17,7 +17,7 @@
 #define BACKOFF_FIRST_MS 10
 #define BACKOFF_MAX_MS 250
 
-/* Each has a session of its own, so that none waits behind another. */
+/* Each request has its own session, so that it never waits behind another. */
 struct kafka_request {
     struct kafka_request *prev, *next;
     struct call *call;
@@ -32,7 +32,7 @@ struct kafka_request {
     bool complete; /* the timer delivers `response` instead of retrying */
     const void *response;
     size_t held_bytes; /* its share of home->fetched_bytes */
-    const char *why;   /* there is no response */
+    const char *why;   /* why there is no response */
 };
 
 uint64_t rest_backoff_ms(unsigned attempt)
@@ -223,7 +223,8 @@ static void on_synced(struct rest_call *call)
     }
 }
 
-/* A topic is unknown only if it still is with current metadata. */
+/* If the response reports an unknown topic, refreshes this broker's metadata
+ * and retries, because the topic may be new. Returns true if it does so. */
 static bool sync_and_retry(struct kafka_request *r,
                            const struct route_response *response)
 {

@@ -56,7 +56,8 @@ static void respond(struct rest_call *call, enum http_status status)
 void rest_respond(struct rest_call *call, enum http_status status)
 {
     const struct call *c = call_of(call);
-    /* Reads of records wait for memory before their positions move. */
+    /* A read of records is not rejected here, because its positions have
+     * already moved. It waited for memory before moving them. */
     bool repeatable =
         http_text_is(call->request.method, "GET") && c->reading == NULL;
     if (repeatable && call->out.text.size > LIMIT_REST_INLINE &&

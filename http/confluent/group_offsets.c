@@ -34,8 +34,8 @@ void consumer_request(struct rest_call *call, struct rest_kafka_options options)
     rest_kafka_with(call, &options);
 }
 
-/* How many partitions the topic has that starts at `i`; 0 if none starts there.
- */
+/* The number of partitions of the topic that starts at index `i`, or 0 if no
+ * topic starts there. */
 static int32_t topic_at(struct partition_selection s, int32_t i)
 {
     return i > 0 && wire_str_equal(s.list[i - 1].topic, s.list[i].topic)

@@ -20,8 +20,9 @@
 struct instance_partition {
     int32_t index;
     int64_t offset; /* of the next record, once it is not negative */
-    int64_t
-        delivered; /* `offset` if the last poll's response was sent; or -1 */
+    /* The value that `offset` takes if the last poll's response was sent; or
+     * -1. */
+    int64_t delivered;
     int64_t committed; /* the group's offset when it was last seen; or -1 */
     /* If not 0, records up to here may have been processed meanwhile, so a new
      * committed offset moves `offset` forward. */
@@ -31,7 +32,8 @@ struct instance_partition {
 struct instance_topic {
     struct wire_str name;
     struct uuid id;
-    struct instance_partition *partitions; /* a part of the instance's */
+    /* A slice of the instance's `partitions`. */
+    struct instance_partition *partitions;
     int32_t n_partitions;
     int32_t first; /* the partition that is read first; it rotates */
     bool deleted;  /* not encoded: each request checks again */
@@ -41,7 +43,7 @@ struct instance {
     enum record_format format;
     int64_t reset; /* REST_LATEST, REST_EARLIEST or NO_POSITION */
     bool auto_commit, read_committed;
-    int32_t timeout_ms; /* of a poll that names none */
+    int32_t timeout_ms; /* for polls that specify no timeout */
 
     struct wire_str *subscribed;
     int32_t n_subscribed;
@@ -53,8 +55,9 @@ struct instance {
     int32_t n_topics;
     struct instance_partition *partitions;
     int32_t n_partitions;
-    int32_t first;   /* the topic that is read first; it rotates */
-    node_id witness; /* that has the receipt for `delivered`, or -1 */
+    int32_t first; /* the topic that is read first; it rotates */
+    /* The broker that has the receipt for `delivered`, or -1. */
+    node_id witness;
 };
 
 struct wire_bytes instance_encode(const struct instance *instance,

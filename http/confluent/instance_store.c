@@ -8,7 +8,7 @@
 #include "net/api/rest/instance_copies.h"
 
 #define HOLDERS 3
-#define CONFLICTS_MAX 20 /* of one request */
+#define CONFLICTS_MAX 20 /* save conflicts per request */
 
 struct holder {
     node_id node;

@@ -19,10 +19,13 @@ struct membership {
     rest_step done;
     bool best_effort;
     uint64_t deadline_ms;
-    /* Of the last heartbeat, or NULL. */
+    /* The assignment in the last heartbeat response, or NULL. */
     const struct consumer_group_heartbeat_response_assignment *assignment;
-    bool released;     /* partitions, which the coordinator has yet to learn */
-    bool has_new_ends; /* to resolve, besides those that earlier polls left */
+    /* Partitions were released, and the coordinator does not know yet. */
+    bool released;
+    /* There are new REST_LATEST or REST_EARLIEST positions to resolve, besides
+     * those that earlier polls left. */
+    bool has_new_ends;
 };
 
 static void next_stage(struct rest_call *call)
@@ -65,7 +68,7 @@ static void list_owned(struct consumer *c,
     }
 }
 
-/* With all fields, so that every response has the assignment. */
+/* Always sends a full heartbeat, so that every response has the assignment. */
 static void send_heartbeat(struct rest_call *call, int32_t epoch,
                            rest_kafka_done done)
 {
@@ -92,7 +95,9 @@ static void send_heartbeat(struct rest_call *call, int32_t epoch,
 
 static void heartbeat(struct rest_call *call);
 
-/* Other members may have consumed its partitions in the meantime. */
+/* Joins the group again. Other members may have consumed the instance's
+ * partitions in the meantime, so their commits may move its positions
+ * forward. */
 static void rejoin(struct rest_call *call)
 {
     struct consumer *c = call->state;
@@ -220,7 +225,9 @@ static void check_topics(struct rest_call *call)
     for (int i = 0; i < c->instance.n_topics; i++) {
         if (image_topic_by_id(call->shard->image, &c->instance.topics[i].id) ==
             NULL) {
-            rest_metadata_sync(call, mark_deleted); /* or this broker lags */
+            /* Either the topic was deleted, or this broker's metadata is
+             * stale. */
+            rest_metadata_sync(call, mark_deleted);
             return;
         }
     }
@@ -304,7 +311,8 @@ static bool any(const struct instance_partition *p)
     return p != NULL;
 }
 
-/* So that a commit from before a seek does not look new afterwards. */
+/* Reads the committed offsets of all assigned partitions, so that a commit from
+ * before a seek does not look new afterwards. */
 static void read_all_committed(struct rest_call *call)
 {
     request_for(call, any, consumer_fetch_offsets, on_committed_read);

@@ -51,7 +51,7 @@ bool proxy_field_list(struct rest_call *call, const char *name,
 
 struct proxy_lookup {
     const struct metadata_response *cluster; /* NULL if there is a topic */
-    /* Those that the path names, or NULL. */
+    /* The topic and partition that the path names, or NULL. */
     const struct metadata_response_topic *topic;
     const struct metadata_response_partition *partition;
     const struct describe_configs_response_result *configs;

@@ -11,8 +11,8 @@
 #include "http/limits.h"
 
 #define ROUND_MS 1000
-/* Only one topic can be waited for. With more, or none, rounds are this far
- * apart. */
+/* A poll can wait on only one topic. With several topics, or none, it pauses
+ * this long between rounds. */
 #define PAUSE_MS 100
 #define PAUSE_PER_TOPIC_MS 5
 
@@ -84,7 +84,8 @@ static void end_round(struct rest_call *call)
         c->instance.witness = broker_node(call->shard->broker);
         consumer_save(call, respond);
     } else {
-        instance_confirm(&c->instance, true); /* it may have passed markers */
+        /* Even an empty round may have moved past transaction markers. */
+        instance_confirm(&c->instance, true);
         consumer_save(call, after_empty_round);
     }
 }
@@ -114,7 +115,8 @@ static bool add_record(struct rest_call *call, const struct rest_read_record *r)
 
 static void read_next_topic(struct rest_call *call);
 
-/* Applies auto.offset.reset. False: it is none, and the call has ended. */
+/* Applies auto.offset.reset. False: the setting is "none", and the call has
+ * ended. */
 static bool reset_position(struct rest_call *call, struct instance_partition *p)
 {
     const struct consumer *c = call->state;

@@ -287,8 +287,9 @@ void v2_commit(struct rest_call *call)
             return;
         }
         for (int i = 0; i < commit->named->n; i++) {
-            commit->named->list[i]
-                .offset++; /* it names the last processed record */
+            /* The client names the last processed record, but Kafka stores the
+             * offset of the next. */
+            commit->named->list[i].offset++;
         }
     }
     consumer_load(call, commit, prepare_commit);

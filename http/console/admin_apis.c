@@ -68,7 +68,8 @@ struct admin_call {
 static void write_response(struct rest_call *call)
 {
     const struct admin_call *a = call->state;
-    if (a->api->key == API_EXPLAIN_GROUP) { /* the coordinator may be older */
+    /* A coordinator of an older release omits the lag, so compute it here. */
+    if (a->api->key == API_EXPLAIN_GROUP) {
         struct explain_group_response r =
             *(const struct explain_group_response *)a->response;
         (void)explain_group_complete(&r, LAG_STUCK_MS, &call->arena);

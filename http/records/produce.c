@@ -167,8 +167,9 @@ static void lane_drop_rejected(const struct producing *p, struct lane *l)
     l->n_batched = 0;
 }
 
-/* The error is that of the first named record. Those that may have another
- * cause get theirs in the next round. Returns whether any record was failed. */
+/* Fails the records that record_errors names. The response's error code
+ * describes only the first of them, so records that may have another cause are
+ * left for the next round. Returns whether any record was failed. */
 static bool fail_named_records(struct producing *p, const struct lane *l)
 {
     const struct produce_response_partition *result = l->result;
@@ -204,7 +205,9 @@ static bool lane_isolate_error(struct producing *p, struct lane *l,
                   message_of(p, code, l->result->error_message));
         l->batched_max = INT32_MAX;
     } else if (invalid && l->result->n_record_errors == 0) {
-        return p->names_records; /* other lanes used up the response's limit */
+        /* Other lanes may have used up the response's limit on record
+         * errors. */
+        return p->names_records;
     } else if (!invalid || !fail_named_records(p, l)) {
         return false;
     }
@@ -469,7 +472,8 @@ static void on_producer_id(struct rest_call *call, const void *response)
         p->producer = rest_producer_new(r->producer_id, r->producer_epoch);
         rest_work(call, p->cost, make_lanes, begin_round);
     } else if (r->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
-        fail_topic(call, KAFKA_TOPIC_AUTHORIZATION_FAILED); /* of every topic */
+        /* A producer id is denied only if the user may write to no topic. */
+        fail_topic(call, KAFKA_TOPIC_AUTHORIZATION_FAILED);
     } else if (rest_is_retriable(r->error_code) && ms_left(call) > 0) {
         rest_after(call, rest_backoff_ms(p->attempts++), find_producer);
     } else {

@@ -211,7 +211,8 @@ static void decode(struct rest_call *call)
     struct rest_read *read = g->read;
     int32_t first = read->first;
     if (call_of(call)->work.congested) {
-        return; /* the pages before it in the queue have used up the memory */
+        /* Earlier pages in the worker queue have used up the memory. */
+        return;
     }
     for (int32_t n = 0; n < read->n_positions && !g->full; n++) {
         int32_t i = (first + n) % read->n_positions;
@@ -250,8 +251,9 @@ static void on_counted(void *arg, uint32_t throttle_ms)
     rest_after(call, throttle_ms, end_page);
 }
 
-/* An empty page that is not at the end is tried for a little longer than the
- * client wanted to wait: a leader may be changing. */
+/* If the page is empty although the read is not at the end, a leader may be
+ * changing. The read is then retried a little longer than the client's wait
+ * time. */
 static void after_round(struct rest_call *call)
 {
     struct reading *g = reading_of(call);

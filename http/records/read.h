@@ -18,8 +18,9 @@
 
 struct rest_position {
     int32_t partition;
-    int32_t leader_epoch; /* with REST_LATEST: when the read started */
-    int64_t offset;       /* of the next record */
+    /* With REST_LATEST: the leader epoch when the read started. */
+    int32_t leader_epoch;
+    int64_t offset; /* of the next record */
     /* Results of the last page. */
     int64_t end;     /* the partition's readable end; -1: not known yet */
     int64_t deleted; /* offsets skipped because retention had removed them */

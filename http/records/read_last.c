@@ -77,7 +77,7 @@ static void on_fetched(struct rest_call *call, const void *response)
             }
         }
     }
-    /* The page reports any errors. */
+    /* Fetch errors are ignored here: reading the page reports them later. */
     bool repeats =
         g->lookback_bytes > before || (r != NULL && r->throttle_time_ms > 0);
     g->fetched_bytes = g->lookback_bytes - before;

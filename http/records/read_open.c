@@ -101,7 +101,9 @@ static bool read_start(struct rest_call *call, struct rest_read *read)
 bool rest_read_from_cursor(struct rest_call *call, struct rest_read *read,
                            struct wire_str cursor)
 {
-    read->start = 0; /* of partitions that were added since */
+    /* Partitions that are newer than the cursor are read from their
+     * beginning. */
+    read->start = 0;
     if (!cursor_read(cursor, &call->arena, read)) {
         rest_fail(call, HTTP_BAD_REQUEST,
                   "The cursor is not valid. Pass the cursor of an earlier page "

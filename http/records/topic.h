@@ -13,7 +13,9 @@ struct rest_topic_lookup {
     struct wire_str name; /* null: by id */
     struct uuid id;       /* with a name: zero, or the id that it must have */
     bool auto_create;
-    int32_t partition; /* if it is missing, it is waited for in the same way */
+    /* If this partition is unknown, the lookup is repeated as for an unknown
+     * topic. */
+    int32_t partition;
     /* Must check error_code. The topic is valid until the next lookup. */
     void (*done)(struct rest_call *call,
                  const struct metadata_response_topic *topic);

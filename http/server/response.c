@@ -137,7 +137,7 @@ void http_response(struct http_exchange *c, enum http_status status,
     exchange_release(c);
 }
 
-/* Otherwise the end of the connection ends the stream. */
+/* A stream that is not chunked is ended by closing the connection. */
 static bool is_chunked(const struct http_exchange *c)
 {
     return !c->rq.v1_0 && !c->rq.head;

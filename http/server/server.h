@@ -45,7 +45,8 @@ size_t http_server_unsent(const struct http_server *server);
  * Calls back later, once. */
 void http_server_close(struct http_server *server, uint32_t ms,
                        void (*closed)(void *arg), void *arg);
-/* After that, or when its env no longer runs. */
+/* Call it after http_server_close has called back, or when the server's env no
+ * longer runs. */
 void http_server_free(struct http_server *server);
 
 /* ---- one request --------------------------------------------------------- */

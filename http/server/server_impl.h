@@ -68,7 +68,7 @@ static inline bool exchange_is_sending(const struct http_exchange *c)
 
 /* server.c */
 void exchange_close(struct http_exchange *c);
-/* The handler has ended it. May free it. */
+/* Called when the handler has ended the exchange. May free the exchange. */
 void exchange_release(struct http_exchange *c);
 /* The whole response is written. */
 void exchange_finish(struct http_exchange *c);

@@ -73,7 +73,8 @@ static void count_records(struct rest_call *call)
 {
     struct rest_produce *job = call->state;
     struct json_in list;
-    /* The others are those of a page, which can be posted as it is. */
+    /* The fields besides "records" are allowed so that a consumed page can be
+     * posted unchanged. */
     if (!rest_fields_are(call, call->json, "records|cursor|at_end|warnings") ||
         !rest_field(call, call->json, "records", REST_REQUIRED, JSON_IN_ARRAY,
                     &list)) {

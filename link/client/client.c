@@ -401,7 +401,8 @@ void source_broker_responded(struct source_broker *broker)
     if (broker->client->settings->for_command &&
         !broker->connection->selected &&
         names_gateway(call->api, call->response)) {
-        source_call_release(call); /* it is sent again */
+        /* The call stays queued, and is sent again after SelectBroker. */
+        source_call_release(call);
         source_login_select(broker->connection);
         return;
     }

@@ -25,7 +25,8 @@ struct source_pool *source_pool_new(struct env *env);
  * are closed. */
 void source_pool_close(struct source_pool *pool, void (*closed)(void *arg),
                        void *arg);
-/* After that, or if it never had a client. All calls must be released. */
+/* Call it after source_pool_close has called back, or if the pool never had a
+ * client. All calls must be released. */
 void source_pool_free(struct source_pool *pool);
 
 struct source_client;
@@ -80,7 +81,9 @@ struct source_call {
     int version;
     const void *response; /* the API's response struct, or NULL */
     size_t response_size; /* on the wire */
-    uint64_t connection;  /* that carried it; unique in the pool, and not 0 */
+    /* The id of the connection that carried the call; unique in the pool, and
+     * not 0. */
+    uint64_t connection;
 
     /* private */
     struct source_call *next;

@@ -52,8 +52,9 @@ struct source_client {
     struct source_broker *addressed; /* for calls that name an address */
     unsigned any_position, any_attempts;
     char preferred[LIMIT_ADDRESS]; /* requests to any broker try it first */
-    uint64_t greeting_ms;          /* that was enough for the latest request */
-    char *token;                   /* the latest OAuth token, or NULL */
+    /* The ApiVersions timeout that was long enough for the latest request. */
+    uint64_t greeting_ms;
+    char *token; /* the latest OAuth token, or NULL */
     uint64_t token_until_ms;
     struct {
         struct env_work work;
@@ -136,8 +137,8 @@ void source_broker_failed(struct source_broker *broker, enum err status,
 struct source_connection *source_connection_open(struct source_broker *broker);
 void source_connection_close(struct source_connection *c);
 void source_connection_unref(struct source_connection *c);
-/* Reports to the broker, which closes it. The text continues "Source broker
- * HOST:PORT ". */
+/* Reports a failure to the source_broker, which closes the connection. The text
+ * continues "Source broker HOST:PORT ". */
 void source_connection_fail(struct source_connection *c, enum err status,
                             const char *format, ...)
     __attribute__((format(printf, 3, 4)));

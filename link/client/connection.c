@@ -305,7 +305,8 @@ static int choose_version(const struct source_connection *c,
                           const struct source_call *call)
 {
     if (c->versions == NULL) {
-        return 0; /* of ApiVersions, which every broker accepts */
+        /* This is the ApiVersions request; every broker accepts version 0. */
+        return 0;
     }
     if (api->offer_min < 0) {
         return (uint8_t)call->min_version; /* our own APIs are not advertised */

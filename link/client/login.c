@@ -70,7 +70,8 @@ static void on_selected(struct source_call *call)
     int16_t error =
         ((const struct select_broker_response *)call->response)->error_code;
     source_call_release(call);
-    /* Selecting no broker fails where a real one has the gateway's id. */
+    /* If the address names no broker id, an error is ignored: it occurs when a
+     * real broker has the gateway's id. */
     if (error == KAFKA_NONE ||
         source_address_dialled(c->address) == c->address) {
         c->ready = true;

@@ -12,11 +12,10 @@
 #include "schema/metadata.h"
 
 #define PAUSE_MS 100
-#define GREETING_MS                                          \
-    1000 /* for ApiVersions; doubles while that is too short \
-          */
-#define IDLE_MS \
-    200 /* after it, a connection no longer proves its broker alive */
+/* The initial ApiVersions timeout. It doubles while it proves too short. */
+#define GREETING_MS 1000
+/* A connection that was idle this long no longer proves its broker alive. */
+#define IDLE_MS 200
 #define CHANGE_ATTEMPTS 3
 /* New credentials take a moment to reach every broker. */
 #define LOGIN_ATTEMPTS 3
@@ -232,7 +231,9 @@ static void on_failure(struct source_request *r, const struct source_call *call)
     r->reached |= call->sent || call->status == ERR_REFUSED;
     r->connected |=
         call->status != ERR_UNREACHABLE && call->status != ERR_TIMEOUT;
-    if (!r->refused) { /* that explains more than a dead broker does */
+    /* Keep an earlier TLS or SASL failure, which explains more than a dead
+     * broker does. */
+    if (!r->refused) {
         r->status = call->status;
         memcpy(r->why, call->why, sizeof r->why);
     }
@@ -320,7 +321,8 @@ static void attempt(struct source_request *r)
     }
     source_call_send(r->client, call);
 
-    /* A read leaves time for other bootstrap servers. A change gets it all. */
+    /* A read leaves time to try other bootstrap servers. A change gets all the
+     * remaining time. */
     uint64_t left = left_until(r, r->end_ms);
     unsigned n = any && source_api_is_read(call->api)
                      ? (unsigned)MIN(r->client->settings->n_bootstrap, 3)

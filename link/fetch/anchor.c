@@ -205,7 +205,8 @@ void anchor_compare(struct cursor *c, const struct fetch_response_partition *r)
         r->records.n > 0
             ? foreign_frame_read(r->records.p, (size_t)r->records.n, &frame)
             : ERR_NOT_FOUND;
-    c->at.feed->session_stale = true; /* so that the next response lists it */
+    /* Force a full fetch, so that the next response lists this partition. */
+    c->at.feed->session_stale = true;
     if (r->high_watermark < c->at.offset) {
         cursor_retry(c,
                      "The source's high watermark is %" PRId64

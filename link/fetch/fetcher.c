@@ -148,7 +148,8 @@ static void cursor_update(struct cursor *c, bool wanted, struct group_role role)
         cursor_clear_problem(c);
     }
     if (wanted && !role.is_leader && role.leader >= 0) {
-        /* A follower cannot know the lag, except that a pause adds to it. */
+        /* A follower cannot measure the lag, so it assumes that the leader
+         * keeps up unless the mirror is paused. */
         c->source.complete_ms = upstream_now(c->upstream);
         c->source.goal = -1;
         c->source.measured = false;

@@ -52,7 +52,8 @@ struct attachment {
     int64_t log_start;    /* the highest that the source has reported */
     bool requested;       /* in the feed's request in flight */
     bool responded;       /* some Fetch response has described it */
-    bool offset_unknown;  /* until its operations are done */
+    /* The offset to fetch is unknown until the cursor's operations are done. */
+    bool offset_unknown;
     struct anchor anchor; /* to be compared before anything is copied */
     bool in_session;
     int64_t session_offset;
@@ -67,8 +68,9 @@ struct sighting {
     /* The mirror has everything that the source had at complete_ms. That time
      * advances to goal_ms when the mirror reaches `goal`. */
     uint64_t complete_ms, goal_ms;
-    int64_t goal;  /* -1: none */
-    bool measured; /* otherwise complete_ms is when this broker took over */
+    int64_t goal; /* -1: none */
+    /* If false, complete_ms is only the time at which this broker took over. */
+    bool measured;
 };
 
 /* The topic's settings on the source. */
@@ -103,12 +105,14 @@ struct cursor {
     const char *notice;  /* static, or NULL */
 
     struct mirror_health health;
-    raft_term_t health_term; /* in which it was loaded */
+    raft_term_t health_term; /* the term in which `health` was loaded */
     char *fault_reason;
     /* Replaces health.window when the mirror reaches the offset. */
     struct mirror_window next_window;
     int64_t next_window_offset;
-    uint64_t first_copy_ms; /* when it began; 0 once it has ended or paused */
+    /* When the copy into an empty mirror began; 0 once that copy has ended or
+     * was paused. */
+    uint64_t first_copy_ms;
     int64_t source_retention_ms; /* as last read, if has_source_retention */
     bool has_source_retention;
     bool saw_compaction; /* in any cleanup.policy that was read */
@@ -189,12 +193,13 @@ struct cursor *upstream_find(const struct upstream *u, struct wire_str topic,
                              int32_t partition);
 
 /* cursor.c */
-/* NULL unless it is led here and is to be fetched at this moment. */
+/* The cursor's partition, or NULL unless it is led here and is to be fetched at
+ * this moment. */
 struct partition *cursor_partition(const struct cursor *c);
 void cursor_attach(struct cursor *c, struct partition *p, node_id leader,
                    int32_t leader_epoch);
 void cursor_detach(struct cursor *c);
-/* Detaches it, and tries again after a backoff. */
+/* Detaches the cursor, and tries again after a backoff. */
 void cursor_retry(struct cursor *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void cursor_retry_error(struct cursor *c, int16_t error);
@@ -203,7 +208,7 @@ void cursor_warn(struct cursor *c, const char *event, const char *reason);
 void cursor_free_if_unused(struct cursor *c);
 
 /* health.c */
-/* Detaches it until the fault is resolved. `cause` may be NULL. */
+/* Detaches the cursor until the fault is resolved. `cause` may be NULL. */
 void cursor_fault(struct cursor *c, enum mirror_fault fault, int64_t offset,
                   const char *cause);
 /* On the leader: loads the health, applies the metadata, and stores changes. */
@@ -211,12 +216,13 @@ void health_update(struct cursor *c);
 /* The response to `x` has confirmed c->source. */
 void health_observe(struct cursor *c, const struct exchange *x);
 void health_note_uncompared(struct cursor *c);
-/* A doubt that does not stop the copying, or NULL. */
+/* A warning about the mirror that does not stop the copying, or NULL. */
 const char *health_notice(const struct mirror_health *h);
 /* The response to `x` has given the source's settings. */
 void health_apply_cleanup(struct cursor *c, const struct exchange *x,
                           struct source_cleanup source);
-/* Whether an attached cursor must keep reading them. */
+/* Whether an attached cursor must keep reading the source's cleanup
+ * settings. */
 bool health_watches_cleanup(const struct cursor *c);
 /* Which gaps are safe in the records that have just arrived. */
 enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps);
@@ -229,7 +235,8 @@ struct feed *feed_of(struct upstream *u, node_id node);
 /* It must have no cursors, and no request pending in the client. */
 void feed_free(struct feed *feed);
 void feed_wake(struct feed *feed);
-/* `c` if the feed's response applies to it, once; otherwise NULL. */
+/* Returns `c` if the feed's response applies to that cursor, and otherwise
+ * NULL. A cursor can be claimed only once per response. */
 struct cursor *feed_claim(const struct feed *feed, struct cursor *c);
 void exchange_unref(struct exchange *x);
 

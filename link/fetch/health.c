@@ -13,9 +13,9 @@
  * new leader overestimate the lag, which is safe. */
 #define STORES_PER_RETENTION 16
 #define STORE_INTERVAL_MIN_MS 5000
-/* Otherwise a topic with a very short delete.retention.ms could never be
- * mirrored. Exceeding the setting within this time gives a notice, unless a
- * transaction is open. */
+/* The first copy may take this long regardless of delete.retention.ms, or a
+ * topic with a very short setting could never be mirrored. Exceeding the
+ * setting within this time gives a notice, unless a transaction is open. */
 #define FIRST_COPY_MS 60000
 
 /* ---- faults -------------------------------------------------------------- */
@@ -24,7 +24,7 @@
     ": the source compacted its log while the mirror was behind by more than " \
     "delete.retention.ms. "
 
-/* An offset stands between the two parts. */
+/* A fault's message is the first text, an offset, and the second text. */
 static const char *const fault_texts[MIRROR_FAULT_COUNT][2] = {
     [MIRROR_FAULT_TRUNCATED] = {"The source's log was truncated to offset",
                                 " or earlier, and has diverged from the "
@@ -236,7 +236,8 @@ void health_observe(struct cursor *c, const struct exchange *x)
     if (p == NULL) {
         return;
     }
-    /* The response may have waited in a socket, so its own time is too late. */
+    /* Use the request's time: the response may have waited in a socket, so its
+     * arrival time is too late. */
     struct mirror_window now = {x->sent_wall_ms, current_retention(c, p)};
     advance_window(c, p);
     bool empty = c->at.offset <= c->at.log_start;
@@ -254,7 +255,8 @@ void health_observe(struct cursor *c, const struct exchange *x)
     }
 }
 
-/* Regardless of cleanup.policy, which may have changed in the meantime. */
+/* Gaps are checked regardless of the source's cleanup.policy, which may have
+ * changed in the meantime. */
 enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps)
 {
     struct mirror_health *h = &c->health;
@@ -267,7 +269,8 @@ enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps)
         if (has_gaps && !h->keeps_deleted_keys) {
             h->keeps_deleted_keys = h->uncompared = true;
             advance_version(c);
-            health_update(c); /* so that the log has it before the gaps */
+            /* Store the flags in the log before the records with gaps. */
+            health_update(c);
         }
         return COPY_GAPS_STABLE;
     }

@@ -95,7 +95,8 @@ static void apply_topic(struct upstream *u,
             uuid_equal(linked, &r->topic_id)) {
             apply_partition(c, &r->partitions[i]);
         } else {
-            /* The controller faults the whole topic if this is not stale. */
+            /* The response may be stale. If it is not, the controller faults
+             * the whole topic. */
             cursor_retry(c,
                          "The topic was recreated on the source: it has "
                          "another topic id. Rebuild the mirror, or fail over.");

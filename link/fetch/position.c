@@ -185,7 +185,8 @@ static void apply_retention(struct feed *feed,
     }
 }
 
-/* After an error the local setting applies, and the link's sync reports it. */
+/* If the source's settings could not be read, the local setting applies, and
+ * the link's sync reports the error. */
 static void apply_retentions(struct feed *feed,
                              const struct describe_configs_response *r)
 {

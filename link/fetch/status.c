@@ -103,7 +103,8 @@ static void describe_health(const struct cursor *c, const struct partition *p,
     }
 }
 
-/* A doubt may arise during the promotion, so it must outlast it. */
+/* The notice for a topic that is no longer mirrored. A possible difference may
+ * be found during the promotion, so it is still reported afterwards. */
 static const char *released_notice(const struct partition *p)
 {
     struct mirror_health h = partition_mirror_health(p);

@@ -24,7 +24,9 @@ struct fetcher_status {
     const char *reason;
     bool verified;    /* the source's log is known to continue the mirror's */
     bool lacks_start; /* the source has records before the mirror's start */
-    bool uncompared;  /* it may differ, and no operator has accepted that */
+    /* The mirror may differ from the source, and no operator has accepted
+     * that. */
+    bool uncompared;
     /* As last seen; -1: never. source_end is the high watermark. */
     int64_t source_start, source_end, source_last_stable;
     int64_t source_age_ms;

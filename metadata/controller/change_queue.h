@@ -15,9 +15,11 @@
 struct metadata;
 
 struct change_queue {
-    int64_t producer_ids_end; /* of the last block decided here; 0: none */
-    struct work *works;       /* in order of arrival */
-    struct work *proposed;    /* in the log and not applied yet; or NULL */
+    /* The end of the last producer id block that this controller decided; 0:
+     * none. */
+    int64_t producer_ids_end;
+    struct work *works;    /* in order of arrival */
+    struct work *proposed; /* in the log and not applied yet; or NULL */
     int n_works;
 };
 

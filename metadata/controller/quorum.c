@@ -14,7 +14,7 @@
 #include "metadata/controller/voters.h"
 
 #define BEHIND_MS 10000
-/* A voter that is silent for this long is replaced, if not earlier. */
+/* A voter is replaced after at most this much silence. */
 #define EXCHANGE_MS 300000
 
 struct candidates {
@@ -69,7 +69,8 @@ static void find_candidates(struct metadata *m, struct candidates *all)
     for (int i = 0; i < m->identity.n_members; i++) {
         node_id node = m->identity.members[i].node;
         if (image_joined(m->image, node) == NULL) {
-            /* otherwise it rejoined with a new disk */
+            /* A founder that is also listed as joined has rejoined with a new
+             * disk. */
             add(all, m, (struct group_replica){(replica_id)(i + 1), node},
                 false);
         }

@@ -23,7 +23,7 @@ struct session {
     bool proposed_live;   /* the value in that record */
     uint64_t told_epoch;  /* registration of the level report; 0: none yet */
     struct levels levels; /* that the broker supports */
-    uint64_t started_ms;  /* of the broker, by this clock */
+    uint64_t started_ms;  /* when the broker started, by the local clock */
 };
 
 static struct session *session_of(struct metadata *m, node_id node)
@@ -72,8 +72,8 @@ bool sessions_broker_serves(void *arg, const struct image_broker *broker)
            !metadata_is_out_of_service(arg, broker->node);
 }
 
-/* A connection is no evidence: it may belong to another process with the same
- * id. */
+/* Only heartbeats count. An open connection may belong to another process with
+ * the same node id. */
 bool sessions_broker_silent(void *arg, const struct image_broker *broker)
 {
     struct metadata *m = arg;

@@ -30,11 +30,11 @@ void sessions_serve_heartbeat(void *arg, struct rpc_request *request,
 
 /* The time since the broker's last heartbeat. */
 uint64_t sessions_silent_ms(struct metadata *m, node_id node);
-/* It is unfenced and connected. */
+/* Whether the broker is unfenced and connected. */
 bool sessions_broker_usable(void *arg, const struct image_broker *broker);
-/* It is usable, and not out of service (metadata_ops). */
+/* Whether the broker is usable, and not out of service (metadata_ops). */
 bool sessions_broker_serves(void *arg, const struct image_broker *broker);
-/* It has sent no heartbeat for a third of a session. */
+/* Whether the broker has sent no heartbeat for a third of a session. */
 bool sessions_broker_silent(void *arg, const struct image_broker *broker);
 bool sessions_all_usable(struct metadata *m);
 /* The highest index that every serving broker has applied. */

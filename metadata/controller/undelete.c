@@ -65,7 +65,7 @@ static void release_if_unlinked(struct decide *d,
     }
 }
 
-/* Both requests may be repeated. */
+/* Like a purge, an undelete succeeds if the request is repeated. */
 static void undelete(struct decide *d, const struct image_topic *topic,
                      const char *name, struct metadata_topic_result *result)
 {
@@ -122,7 +122,7 @@ void decide_undelete_or_purge(struct decide *d, const struct change *change)
 }
 
 /* ---- automatic purges ---------------------------------------------------- */
-/* It has a replica on the broker that a drain cannot move. */
+/* Whether the topic has a replica on `node` that a drain cannot move. */
 static bool is_stuck_on(struct decide *d, const struct image_topic *topic,
                         node_id node)
 {

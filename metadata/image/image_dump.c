@@ -22,8 +22,8 @@ static void dump_emit(struct dumping *d)
     d->each(d->arg, d->batch.data, d->batch.size);
 }
 
-/* A cluster whose feature level was never raised has none, so its files keep
- * the old format. */
+/* A cluster whose feature level was never raised has no feature records, so its
+ * files keep the old format. */
 static void dump_features(const struct image *image, struct buffer *b)
 {
     for (int i = 0; i < image->n_features; i++) {

@@ -334,7 +334,8 @@ static void steer(struct decide *d, const struct image_link *link,
                    topic->name);
         } else if (c->action == LINK_RESUME &&
                    mirror_is_faulted(&topic->mirror)) {
-            /* Without topic ids, only the user knows that it is the same. */
+            /* Without topic ids, only the user can know that the source's topic
+             * is still the same, so a resume clears the fault. */
             put_mirror(
                 d, topic,
                 (struct image_mirror){MIRROR_ACTIVE, SOURCE_FAULT_NONE,
@@ -364,7 +365,8 @@ bool decide_set_aside(struct decide *d, const struct image_topic *topic,
     if (!decide_rename_topic(d, topic, name, result)) {
         return false;
     }
-    /* It may hold the only copy of some records. */
+    /* Disable retention: the renamed topic may hold the only copy of some
+     * records. */
     record_put_topic_config(decide_records(d), &topic->id, "retention.ms",
                             "-1");
     record_put_topic_config(decide_records(d), &topic->id, "retention.bytes",

@@ -108,15 +108,18 @@ struct producer_ranges image_producer_ranges(const struct image *image);
 /* The link to fetch from, or NULL if the topic is not to be fetched now. */
 const struct image_link *mirror_fetches_from(const struct image *image,
                                              const struct image_mirror *mirror);
-/* Its source topic is missing or was recreated. */
+/* Whether the mirror's source topic is missing or was recreated. */
 bool mirror_is_faulted(const struct image_mirror *mirror);
-/* Its partitions are to be mirrors, and reject clients' records. */
+/* Whether the topic's partitions are to be mirrors, and reject clients'
+ * records. */
 bool mirror_is_read_only(enum mirror_state state);
-/* Its partitions are to end their mirrors, if they have not yet. */
+/* Whether the topic's partitions are to stop mirroring, if they have not
+ * yet. */
 bool mirror_is_released(enum mirror_state state);
-/* It is released, but not all partitions are known to be writable. */
+/* Whether the topic is released, but not all partitions are known to be
+ * writable. */
 bool mirror_is_ending(enum mirror_state state);
-/* It is read-only, and belongs to a link. */
+/* Whether the topic is read-only, and belongs to a link. */
 bool mirror_follows_link(enum mirror_state state);
 /* As the API reports it, such as "mirroring". */
 const char *mirror_state_name(enum mirror_state state);

@@ -16,16 +16,18 @@ enum call_state { CALL_SENDING, CALL_PAUSED, CALL_APPLYING, CALL_DONE };
 struct call {
     struct call *prev, *next;
     struct metadata *m;
-    struct metadata_call *user;      /* NULL: the broker's own registration */
-    void (*done)(struct call *call); /* instead of user's */
-    struct rpc_request *joiner;      /* join.c: the joining broker's request */
+    struct metadata_call *user; /* NULL: the broker's own registration */
+    /* Called instead of the callback of `user`. */
+    void (*done)(struct call *call);
+    struct rpc_request *joiner; /* join.c: the joining broker's request */
     struct buffer body;
     uint64_t order; /* of its request; all parts of a change share it */
     uint64_t begun_ms, deadline_ms;
     enum call_state state;
     node_id asked; /* the broker it was sent to; -1: none */
-    bool sent;     /* at least once, so it may be in some leader's log */
-    bool writes;   /* it changes something for a client */
+    /* It was sent at least once, so it may be in some leader's log. */
+    bool sent;
+    bool writes; /* it changes something for a client */
     struct rpc_call rpc;
     struct env_timer timer;
     struct change_answer answer;

@@ -13,7 +13,8 @@
 
 /* Skips past any term that the lost voters could have reached. */
 #define TERMS_LATER 1000
-/* Beyond the producer ids that follow on from this copy's counter. */
+/* Skips the producer ids that the lost majority may have issued after this
+ * copy's counter. */
 #define PRODUCERS_LATER 1000000000
 #define TEXT_MAX 32
 /* If a majority is alive, its leader contacts us within this time. */
@@ -78,7 +79,8 @@ static void remove_run(struct env_work *work)
 static void remove_done(struct env_work *work)
 {
     struct removal *r = work->arg;
-    if (r->e != ERR_OK) { /* harmless: the term is reached */
+    /* A leftover marker is harmless, because its term has been reached. */
+    if (r->e != ERR_OK) {
         log_warn("metadata", "cannot remove the forced recovery marker %s: %s",
                  r->path, err_text(r->e));
     }
@@ -193,7 +195,7 @@ void quorum_recovery_step(struct metadata *m)
         }
     } else if (m->quorum_recovery.first_id != 0 &&
                image_next_replica(m->image) >= m->quorum_recovery.first_id) {
-        /* otherwise the controller has yet to advance the ids */
+        /* The controller has advanced the ids, so the marker can be removed. */
         file_remove(m);
     }
 }

@@ -20,7 +20,7 @@ struct replica_report {
 struct replica_reports;
 struct replica_reports *replica_reports_new(void);
 void replica_reports_free(struct replica_reports *m);
-/* True when it has to be sent. */
+/* Returns true if the report has to be sent to the controller. */
 bool replica_reports_add(struct replica_reports *m, const struct image *image,
                          const struct replica_report *report);
 /* Appends the reports that are due (never sent, or sent before `now_ms` - 1000

@@ -41,7 +41,8 @@ int image_survivors(const struct image *image, const struct partition_id *id,
     const struct image_partition *p = &topic->partitions[id->partition];
     int n = 0;
     add_survivors(image, p->replicas, p->n_replicas, out, &n);
-    if (now != NULL) { /* these may have joined the Raft group */
+    /* The replicas of a reassignment may already have joined the Raft group. */
+    if (now != NULL) {
         add_survivors(image, now->target, now->n_target, out, &n);
         add_survivors(image, now->given, now->n_given, out, &n);
     }

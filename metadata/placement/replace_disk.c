@@ -220,7 +220,7 @@ void decide_replace(struct decide *d, const struct image_broker *new)
         broker.directory = new->directory;
         broker.peer_address = new->peer_address;
         broker.live = false;
-        broker.epoch = 0; /* the entry's index */
+        broker.epoch = 0; /* 0 stands for the index of this log entry */
         record_put_broker(decide_records(d), &broker);
         if (broker.listeners != NULL) {
             record_put_broker_listeners(decide_records(d), &broker);
@@ -278,8 +278,8 @@ static int restore_topic(struct decide *d, const struct image_topic *topic,
     int n = 0;
     for (int32_t i = 0; i < topic->n_partitions && n < room; i++) {
         const struct partition_id id = {.topic = topic->id, .partition = i};
-        /* During a move not all listed replicas vote, so it may still have a
-         * majority. */
+        /* During a move not all listed replicas vote, so the partition may
+         * still have a majority. */
         if (needs_restore(d, &wanted[i]) &&
             (image_move(d->image, &id) != NULL ||
              decide_can_move(d, &topic->partitions[i]))) {

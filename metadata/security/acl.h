@@ -88,7 +88,7 @@ struct acls {
 void acls_clear(struct acls *acls);
 /* Asserts the set's invariants. */
 void acls_check(const struct acls *acls);
-/* Copies the texts; false: it was there, or there are too many. */
+/* Copies the ACL's strings. False: the set already has the ACL, or is full. */
 bool acls_add(struct acls *acls, const struct acl *acl);
 /* False: it was not there. */
 bool acls_remove(struct acls *acls, const struct acl *acl);

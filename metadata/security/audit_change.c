@@ -116,7 +116,8 @@ static void describe_resource(struct telling *t, const struct record *r)
         RESOURCE(t, "%s:%.*s", scope == CONFIG_GROUP ? "group" : "quota",
                  TEXT(r->u.config.resource));
         describe_setting(t, scope, r->u.config.name, r->u.config.value);
-    } else if (r->u.config.resource.size > 0) { /* else CONFIG_SECRET */
+    } else if (r->u.config.resource.size > 0) {
+        /* The entry with an empty name is CONFIG_SECRET, not a user. */
         t->action = r->u.config.value.s == NULL ? "unset" : "set";
         RESOURCE(t, "user:%.*s", TEXT(r->u.config.resource));
         DETAIL(t, "%.*s", TEXT(r->u.config.name));

@@ -20,7 +20,8 @@
 static bool is_allowed(const struct request *rq, enum access op,
                        enum acl_resource type, struct wire_str name)
 {
-    ASSERT(request_is_active(rq)); /* the image is its shard's */
+    /* The image may be read only on the request's shard. */
+    ASSERT(request_is_active(rq));
     const struct authorizer *authorizer = front_authorizer(rq->shard->broker);
     const struct acls *acls = image_acls(rq->shard->image);
     struct acl_question q = {.user = rq->client->principal,

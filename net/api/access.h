@@ -47,7 +47,7 @@ enum kafka_error access_topic_name(const struct request *rq, enum access op,
  * TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_create_topic(const struct request *rq,
                                      struct wire_str name);
-/* DELETE on the cluster lets it delete any topic. */
+/* DELETE on the cluster lets the client delete any topic. */
 bool access_deletes_any_topic(const struct request *rq);
 /* Lists the topics on which `op` is allowed, sorted by name, and returns their
  * number. The list lives as long as the request, but the topics only for this

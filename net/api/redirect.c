@@ -40,7 +40,8 @@ void api_send_client_elsewhere(struct request *rq)
     }
 }
 
-/* Operators use it to inspect and recover a survivor. */
+/* Operators use the flotilla command to inspect and recover a surviving
+ * broker. */
 static bool is_command_line(const struct request *rq)
 {
     return wire_str_is(rq->client_id, "flotilla");
@@ -55,7 +56,8 @@ bool api_avoids_broker(const struct request *rq, node_id node)
     }
     bool may_be_survivor = node == broker_node(s->broker) &&
                            (f.cause == FITNESS_ISOLATED || !f.demoted);
-    /* It stays the controller only if no other broker is in service. */
+    /* The broker is still shown as the controller only if no other broker is in
+     * service. It must then stay listed. */
     if ((may_be_survivor && is_command_line(rq)) ||
         api_shown_controller(rq) == node) {
         return false;
@@ -84,7 +86,8 @@ node_id api_likely_leader(const struct broker_shard *s,
             !shard_broker_is_up(s, node)) {
             continue;
         }
-        /* Of three replicas, both others run, or there is no leader at all. */
+        /* With three replicas, a leader needs both of the others, so assume
+         * that they run. */
         bool runs =
             p->n_replicas == 3 || peer_status_is_reached(s->peer_status, node);
         if (runs && (likely < 0 || node == p->leader)) {

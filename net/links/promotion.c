@@ -7,7 +7,8 @@
 #include "base/assert.h"
 #include "net/links/sync_impl.h"
 
-/* For so long, neither the source's ends nor its group offsets may move. */
+/* Before a promotion, the source's end offsets and group offsets must stay
+ * unchanged for this long. */
 #define STANDSTILL_MS 2000
 
 static const char *find_obstacle(struct survey *s, const struct sync_topic *t)

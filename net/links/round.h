@@ -26,7 +26,7 @@ struct round_call {
     struct round *round;
     /* Called once, unless the round ends first. The call is then freed. */
     void (*done)(struct round_call *call);
-    void *item; /* the caller's, as is the count */
+    void *item; /* `item` and `n_items` are for the caller's use */
     int n_items;
     struct arena arena; /* for the request; a local response is added */
     bool keep;          /* the response stays valid until the round ends */

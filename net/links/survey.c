@@ -223,7 +223,9 @@ struct sync_topic *survey_add(struct survey *s, const char *name,
             .topic = t, .index = i, .source_leader = -1, .source_end = -1};
     }
     s->round.work += n / 64;
-    if ((s->n_topics & (s->n_topics + 1)) == 0) { /* 0, 1, 3, 7: it is full */
+    /* The array's capacity is 0, 1, 3, 7, ..., so it is full at these
+     * counts. */
+    if ((s->n_topics & (s->n_topics + 1)) == 0) {
         s->topics = mem_realloc(s->topics, (2 * (size_t)s->n_topics + 1) *
                                                sizeof(struct sync_topic *));
     }

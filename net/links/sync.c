@@ -241,7 +241,7 @@ static void run_task(struct link_sync *sync, const struct image_link *link)
     }
 }
 
-/* Those of deleted links, or all. */
+/* Ends the tasks of deleted links, or every task if `all` is set. */
 static void end_tasks(struct link_sync *sync, bool all)
 {
     struct link_task *task, *next;

@@ -19,7 +19,7 @@ struct acl_sync {
     struct acls source; /* all of the response */
     int n_local_only;
     const char *first_local_only;
-    struct acls grants; /* among the local-only ones */
+    struct acls grants; /* the local-only ACLs that allow access */
     uint64_t grants_fingerprint;
     const struct describe_audit_response *audit; /* the source's */
 };
@@ -318,7 +318,8 @@ static int64_t revoked_at(const struct describe_audit_response *audit,
     return -1;
 }
 
-/* At the latest: a grant without an event is older than the local audit log. */
+/* The latest time at which the ACL can have been granted here. A grant without
+ * an event is older than the local audit log. */
 static int64_t granted_at(const struct audit *audit,
                           const struct grant_texts *grant)
 {
@@ -333,7 +334,8 @@ static int64_t granted_at(const struct audit *audit,
     return at_ms;
 }
 
-/* The next round removes them, as if this broker had copied them. */
+/* Finds local grants that the source has since revoked. The next round removes
+ * them, as if this broker had copied them. */
 bool stage_find_revoked_acls(struct round *round)
 {
     struct survey *s = survey_of(round);

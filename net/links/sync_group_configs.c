@@ -148,7 +148,8 @@ bool stage_recall_group_configs(struct round *round)
         struct configured_group *g = find_or_add(s, wire_str_of(old->id));
         if (g != NULL) {
             g->copied = old->copied;
-            /* Its coordinator may have failed to list it. */
+            /* The group's coordinator may have failed to list the group in this
+             * round. */
             g->is_share |= old->is_share && s->incomplete;
         }
     }

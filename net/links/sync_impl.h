@@ -38,12 +38,13 @@ struct sync_topic {
     struct uuid id;                   /* zero: there is no local topic */
     struct image_mirror mirror, next; /* as found, and as it is to be */
     struct uuid source_id;
-    int32_t n_local, n_source;         /* partitions; 0: none are known */
-    struct sync_partition *partitions; /* as many as the greater of them */
-    struct image_config *configs;      /* to change */
+    int32_t n_local, n_source; /* partitions; 0: none are known */
+    /* The length is the greater of n_local and n_source. */
+    struct sync_partition *partitions;
+    struct image_config *configs; /* to change */
     int n_configs;
-    bool configs_unsettled; /* there is a notice about them */
-    const char *obstacle;   /* to its promotion, or NULL */
+    bool configs_unsettled; /* a notice concerns the topic's settings */
+    const char *obstacle;   /* what blocks the topic's promotion, or NULL */
     UT_hash_handle hh;
 };
 
@@ -84,7 +85,7 @@ struct survey {
     } group_configs;
 
     bool promotes, promotes_link;
-    const char *obstacle; /* the first one to the promotion, or NULL */
+    const char *obstacle; /* the first obstacle to the promotion, or NULL */
     uint64_t fingerprint; /* of the ends and offsets that must stand still */
 
     struct sync_notice notices[LIMIT_LINK_NOTICES];
@@ -110,12 +111,14 @@ struct link_task {
     struct survey *report;         /* the last round that did not fail */
     char error[LIMIT_LINK_REASON]; /* of the last round, or "" */
     uint64_t synced_ms;
-    uint64_t n_rounds; /* that succeeded with these settings */
+    uint64_t n_rounds; /* successful rounds with the current settings */
     bool has_synced;
     struct synced_offset *offsets; /* uthash */
     struct arena offsets_arena;
     struct acls copied_acls;
-    uint64_t audited_grants; /* fingerprint of those last looked up */
+    /* The fingerprint of the grants last looked up in the source's audit
+     * log. */
+    uint64_t audited_grants;
     struct {
         bool holds;
         uint64_t fingerprint, since_ms;
@@ -149,7 +152,8 @@ void survey_free(struct survey *s);
 const struct image *survey_image(const struct survey *s);
 struct metadata *survey_metadata(const struct survey *s);
 uint64_t survey_now(const struct survey *s);
-/* NULL if it has been deleted, which ends the round. */
+/* The survey's link, or NULL if the link has been deleted, which ends the
+ * round. */
 const struct image_link *survey_link(struct survey *s);
 /* A copy in the round's arena. */
 struct wire_str survey_copy(struct survey *s, struct wire_str text);
@@ -193,7 +197,8 @@ struct round_call *survey_batch(struct survey *s,
                                             const struct sync_topic *t),
                                 int total,
                                 void (*done)(struct round_call *call));
-/* By the image of this moment. Check it before changing a mirror. */
+/* Consults the current image, not the survey. Check it before changing a
+ * mirror. */
 bool survey_still_mirrors(const struct survey *s, const struct sync_topic *t);
 uint64_t fingerprint_add(uint64_t hash, const void *data, size_t size);
 uint64_t partition_fingerprint(const struct sync_partition *p);

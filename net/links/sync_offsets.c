@@ -15,8 +15,8 @@
 /* A source with this version of Metadata takes several groups per OffsetFetch.
  */
 #define METADATA_WITH_BATCHES 12
-/* An unchanged offset is committed again so often, lest it expire as soon as
- * its topic is promoted. */
+/* An unchanged offset is committed again at this interval, so that it does not
+ * expire as soon as its topic is promoted. */
 #define REFRESH_MS 3600000
 
 struct sync_offset {
@@ -67,7 +67,8 @@ static struct synced_offset *synced_offset(struct link_task *task, uint64_t key)
         return found;
     }
     if (task->offsets_arena.used > 2 * LIMIT_LINK_GROUP_BYTES) {
-        synced_offsets_clear(task); /* many are of deleted groups */
+        /* At this size, many entries belong to deleted groups. */
+        synced_offsets_clear(task);
     }
     found = arena_alloc(&task->offsets_arena, sizeof *found);
     *found = (struct synced_offset){.key = key, .offset = -1, .sent = -1};

@@ -385,7 +385,8 @@ static void on_grown(struct round_call *call)
         }
         t->n_local = t->n_source;
         for (int k = 0; k < t->n_local; k++) {
-            t->partitions[k].local = NULL; /* of a topic that it replaced */
+            /* Any report describes the topic that the new mirror replaced. */
+            t->partitions[k].local = NULL;
         }
     }
 }

@@ -48,8 +48,8 @@ static void transmit(struct route_channel *channel, enum envelope_kind kind,
 static void on_response(struct rpc_call *rpc, enum err status,
                         const uint8_t *body, size_t size);
 
-/* It may be lost. A fetch then waits its full time, and the other broker closes
- * its end when it is idle. */
+/* Sends a notification, which may be lost. A fetch then waits its full time,
+ * and the other broker closes its end of the channel once that is idle. */
 static void notify(struct route_channel *channel, enum envelope_kind kind)
 {
     struct transport *transport = channel->shard->transport;

@@ -33,7 +33,8 @@ struct envelope {
     uint64_t sequence;                /* from 0 in each generation */
     bool hurried;
     struct request_client client; /* principal, host, listener and view */
-    char listener[CONFIG_LISTENER_NAME_MAX]; /* holds the one that was read */
+    /* Storage for the client's listener name after envelope_read. */
+    char listener[CONFIG_LISTENER_NAME_MAX];
 };
 
 void envelope_write(struct wire_writer *w, const struct envelope *e);

@@ -150,7 +150,7 @@ static enum err admit(const struct forwarded *all,
                       const struct envelope *e, size_t size)
 {
     if (!all->shard->caught_up) {
-        return ERR_NOT_READY; /* its ACLs may be out of date */
+        return ERR_NOT_READY; /* this broker's ACLs may be out of date */
     }
     if (e->sequence != (client != NULL ? client->next_sequence : 0)) {
         return ERR_OUT_OF_ORDER;

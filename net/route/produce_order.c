@@ -129,7 +129,7 @@ void produce_order_result(struct produce_order *order,
     } else if (error == KAFKA_NONE && p->blocked &&
                same_producer(batch, &p->failed) &&
                !follows(&p->failed, batch)) {
-        /* The failed one was written after all, and need not be retried. */
+        /* The failed batch was written after all, and need not be retried. */
         p->failed.sequence = sequence_add(batch->sequence, batch->n_records);
     }
 }

@@ -173,7 +173,8 @@ static void send_leg(struct relay *relay, struct leg *leg)
     struct route_channel *channel = route_channel_to(rq, leg->node);
     channel_submit(channel, &leg->call);
     if (atomic_load(&rq->client_gone)) {
-        channel_end(channel); /* limits how long it lingers */
+        /* The client is gone, so limit how long the call lingers. */
+        channel_end(channel);
     }
 }
 
@@ -222,7 +223,8 @@ void relay_begin(struct request *rq, const struct route_rule *rule,
                   &relay->response_shape);
     arena_init(&relay->responses, rq->response_max / 2);
     rq->handler_data = relay;
-    if (rq->must_not_wait) { /* its handler rejects it */
+    /* The API's own handler rejects a request that must not wait. */
+    if (rq->must_not_wait) {
         request_dispatch(rq);
         return;
     }

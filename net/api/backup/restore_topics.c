@@ -142,8 +142,8 @@ static void take_result(struct topics_call *call, int i)
             call->step.results[item->sent].replication_factor;
     } else if (item->sent >= 0 &&
                out->error_code == KAFKA_TOPIC_ALREADY_EXISTS) {
-        /* An earlier try may have created it just now; the next one will see.
-         */
+        /* An earlier attempt may just have created the topic. Make the client
+         * retry, so that the topic is checked again. */
         out->error_code = KAFKA_REQUEST_TIMED_OUT;
     }
 }

@@ -13,7 +13,7 @@
 
 #define NS_PER_US 1000
 
-/* Beside each row of `out.topics`. */
+/* Extra state for each row of `out.topics`. */
 struct listed_topic {
     int32_t n_partitions;
     bool is_here;
@@ -25,10 +25,11 @@ struct statistics_call {
     struct describe_statistics_response out;
     struct api_walk walk;
     bool allocated;
-    char last_name[TOPIC_NAME_MAX + 1]; /* that the walk has looked at */
+    /* The last topic that the walk has looked at. */
+    char last_name[TOPIC_NAME_MAX + 1];
     struct listed_topic *listed;
     int topics_max;
-    struct uuid detailed_topic; /* `partitions_of` */
+    struct uuid detailed_topic; /* the topic that `partitions_of` names */
     int32_t n_detailed;
 
     /* Used by the shard that is being visited. */

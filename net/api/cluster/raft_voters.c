@@ -13,7 +13,7 @@
 struct voter_call {
     struct request *rq;
     bool adds;
-    bool waits; /* until the change is committed */
+    bool waits; /* respond only once the change is committed */
     node_id node;
     struct uuid directory;
     enum { VOTER_CHECKING, VOTER_SETTING, VOTER_WAITING } state;

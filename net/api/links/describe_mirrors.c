@@ -10,7 +10,7 @@
 
 struct mirror_part {
     struct partition_step step;
-    bool with_detail; /* which may name the source's brokers */
+    bool with_detail; /* the detail may name the source's brokers */
     partition_report *out;
 };
 

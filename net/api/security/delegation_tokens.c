@@ -67,7 +67,8 @@ static bool may_manage_tokens(const struct request *rq)
 {
     const struct sasl *sasl = rq->client->sasl;
     if (rq->client->forwarded) {
-        return false; /* it may have logged in with a token */
+        /* The client may have used a token to log in to the entry broker. */
+        return false;
     }
     return sasl != NULL
                ? !sasl->by_token

@@ -287,7 +287,8 @@ static void begin_next(struct broker_shard *shard)
 static void abandoned(struct request *rq)
 {
     struct login *l = rq->handler_data;
-    l->gone = l != rq->shard->clients->logins; /* a worker is using the first */
+    /* The first login in the queue must stay, because a worker is using it. */
+    l->gone = l != rq->shard->clients->logins;
 }
 
 /* Queues a login after all from its address, and after the one that is

@@ -10,10 +10,11 @@
 /* For what no watch reports: min_bytes, free memory or disk space, and a new
  * leader behind a gateway. */
 #define POLL_MS 50
-/* Records wait for at most this many further partitions. */
+/* Once a fetch has records, it tries at most this many more partitions. */
 #define EXTRA_PARTITIONS 16
 #define VISITS_PER_TURN 500
-/* An acquisition returns no more, unless a single batch is larger. */
+/* The most bytes that a remote acquisition returns, unless a single batch is
+ * larger. */
 #define REMOTE_BYTES (1 << 20)
 
 static struct share_watch_key key_of(const struct share_request *r,
@@ -143,7 +144,8 @@ static bool has_enough(const struct share_request *r)
         a->n_extra >= EXTRA_PARTITIONS || atomic_load(&r->rq->client_gone)) {
         return true;
     }
-    if (a->n_visited < r->n_parts) { /* unless slow leaders took too long */
+    /* Finish the round, unless slow leaders have taken too long. */
+    if (a->n_visited < r->n_parts) {
         return env_now_ms(r->rq->env) >= a->deadline_ms + SHARE_WAIT_MS;
     }
     return a->demand.has_records || a->failed || a->last_round;

@@ -259,7 +259,8 @@ static void session_used(struct request *rq)
         r->lock_ms = share_lock_ms(rq->shard, r->session.group);
         add_session_parts(r);
     } else {
-        /* At the limit the response waits, or the client would spin. */
+        /* At the session limit the response is delayed, or the client would
+         * retry in a tight loop. */
         r->acquire.done |= r->error != KAFKA_SHARE_SESSION_LIMIT_REACHED;
         r->n_parts = 0;
     }

@@ -36,7 +36,8 @@ struct share_acquire {
     uint32_t n_extra;       /* acquisitions since the first records */
     uint32_t n_turn_visits; /* since it last yielded to the event loop */
     int64_t declined_bytes; /* in this round */
-    bool again, polls;      /* start another round at once; after a pause */
+    /* `again` starts another round at once, and `polls` after a short pause. */
+    bool again, polls;
     bool last_round, failed, done;
     struct share_part *asking; /* has `op` in flight, or is NULL */
     struct share_op op;
@@ -62,7 +63,8 @@ struct share_request {
     struct buffer acks; /* of the newest part */
     int64_t n_ack_types;
     uint64_t member;
-    uint32_t n_sent, n_pending; /* parts in step 2; their operations */
+    /* Step 2: the parts handled so far, and their operations in flight. */
+    uint32_t n_sent, n_pending;
     struct env_deferred step;
     struct env_timer timer;
 };

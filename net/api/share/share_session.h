@@ -22,7 +22,7 @@ int share_partition_compare(const void *a, const void *b);
 /* One request's use of its session. */
 struct share_session_step {
     struct request *rq;
-    struct wire_str group, member_id; /* valid */
+    struct wire_str group, member_id; /* already validated */
     int32_t epoch;
     struct share_partitions added, forgotten;
     bool lists; /* `partitions` is wanted */

@@ -13,7 +13,7 @@ struct describe_call {
     struct describe_transactions_response out;
     int32_t index;
     int at;
-    int n_back; /* of those that were sent */
+    int n_back; /* ids whose results have come back */
     struct env_timer next_turn;
 };
 

@@ -47,11 +47,13 @@ void api_end_txn(struct request *rq)
     step->back = ended;
     step->rq = rq;
     rq->handler_data = step;
-    if (!step->req.bumps) { /* otherwise its epoch exposes a delayed request */
+    /* Without an epoch bump, the epoch cannot reveal a delayed EndTxn. */
+    if (!step->req.bumps) {
         transaction_api_guard(rq, step);
     }
     if (step->req.bumps && in.producer_epoch >= TRANSACTION_EPOCH_LAST) {
-        api_producer_id(rq, end); /* its epochs are used up */
+        /* The producer has used up its epochs, and needs a new id. */
+        api_producer_id(rq, end);
     } else {
         end(rq, KAFKA_NONE, -1);
     }

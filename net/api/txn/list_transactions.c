@@ -17,7 +17,9 @@ struct list_call {
     unsigned shard;
     struct topic_pattern *pattern; /* NULL: every id */
     uint64_t work, work_max;
-    struct { /* before this shard was read, in case that is repeated */
+    /* The state before the current shard was read, in case the read is
+     * repeated. */
+    struct {
         struct list_transactions_response out;
         uint64_t work, work_max;
     } before;

@@ -85,7 +85,9 @@ static void fill_offsets(struct commit_call *call, struct request *rq)
                 access_partition(rq, ACCESS_READ, ti->name, &ti->topic_id,
                                  pi->partition_index, &topic);
             o->topic = api_text(ti->name);
-            if (topic != NULL) { /* the image may change meanwhile */
+            /* Copy the name, because the image may change during the
+             * request. */
+            if (topic != NULL) {
                 o->topic = api_text(api_copy(rq, topic->name));
                 o->topic_id = topic->id;
             }
