@@ -2,10 +2,11 @@
  * administrator would, so a coordinator rejects them while a group has members.
  * Each is clamped to the mirror's committed log when it is written, which
  * leaves nothing to correct at a failover. */
+#include "net/links/sync_offsets.h"
+
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "net/links/sync_impl.h"
 #include "schema/find_coordinator.h"
 #include "schema/list_groups.h"
 #include "schema/offset_commit.h"
@@ -18,32 +19,6 @@
 /* An unchanged offset is committed again at this interval, so that it does not
  * expire as soon as its topic is promoted. */
 #define REFRESH_MS 3600000
-
-struct sync_offset {
-    const struct sync_partition *partition;
-    struct group_position source, wanted;
-    struct wire_str metadata;
-    int64_t local; /* -1: none */
-    bool commits;
-};
-
-struct sync_group {
-    struct wire_str id;
-    node_id coordinator; /* on the source */
-    bool is_share, has_members;
-    bool blocks;                 /* a promotion needs the commit */
-    bool differs;                /* the commit is more than a refresh */
-    struct sync_offset *offsets; /* sorted by topic and partition */
-    int n_offsets;
-};
-
-struct synced_offset {
-    uint64_t key;   /* offset_key */
-    int64_t offset; /* -1: none yet */
-    int64_t sent;   /* of the last commit, whose outcome may be unknown */
-    uint64_t refresh_ms;
-    UT_hash_handle hh;
-};
 
 /* ---- what was synced before ---------------------------------------------- */
 static uint64_t offset_key(const struct sync_group *g,
@@ -90,6 +65,11 @@ static bool reserve(struct survey *s, size_t bytes)
             (int)(LIMIT_LINK_GROUP_BYTES >> 20));
     }
     return s->group_bytes <= LIMIT_LINK_GROUP_BYTES;
+}
+
+bool offsets_reserve(struct survey *s, const struct sync_group *g, int n)
+{
+    return reserve(s, (size_t)n * (sizeof *g->offsets + (size_t)g->id.n));
 }
 
 static void on_groups(struct round_call *call)
@@ -167,6 +147,21 @@ static int by_partition(const void *a, const void *b)
     const struct sync_partition *y = ((const struct sync_offset *)b)->partition;
     return x->topic != y->topic ? x->topic->index - y->topic->index
                                 : x->index - y->index;
+}
+
+void offsets_sort(struct sync_group *g)
+{
+    qsort(g->offsets, (size_t)g->n_offsets, sizeof *g->offsets, by_partition);
+}
+
+struct sync_offset *offsets_find(const struct sync_group *g,
+                                 struct sync_topic *t, int32_t index)
+{
+    const struct sync_partition partition = {.topic = t, .index = index};
+    const struct sync_offset key = {.partition = &partition};
+    return t == NULL ? NULL
+                     : bsearch(&key, g->offsets, (size_t)g->n_offsets,
+                               sizeof key, by_partition);
 }
 
 static void group_failed(struct survey *s, const struct sync_group *g,
@@ -301,21 +296,6 @@ static struct offset_fetch_request *fetch_request(struct arena *arena,
     return r;
 }
 
-static bool selects_group(struct survey *s, const struct sync_group *g)
-{
-    if (!survey_selects(s, &s->group_filter, g->id)) {
-        return false;
-    }
-    if (g->is_share) {
-        group_configs_add_share_group(s, g->id);
-        survey_notice(s, false, "group", g->id,
-                      "The positions of share groups are not synced. Set them "
-                      "before its consumers move, or its unfinished and "
-                      "scheduled records may be skipped.");
-    }
-    return !g->is_share;
-}
-
 bool stage_read_offsets(struct round *round)
 {
     struct survey *s = survey_of(round);
@@ -330,9 +310,15 @@ bool stage_read_offsets(struct round *round)
         }
         round->cursor++;
         round->work++;
-        if (selects_group(s, g)) {
-            groups[n++] = g;
+        if (!survey_selects(s, &s->group_filter, g->id)) {
+            continue;
         }
+        if (g->is_share) {
+            group_configs_add_share_group(s, g->id);
+            share_offsets_read_source(s, g);
+            break;
+        }
+        groups[n++] = g;
     }
     if (n > 0) {
         struct round_call *call =
@@ -371,6 +357,14 @@ static int16_t commit_error(const struct offset_commit_response *r)
     return KAFKA_NONE;
 }
 
+void offsets_note_written(struct survey *s, const struct sync_group *g,
+                          const struct sync_offset *o)
+{
+    struct synced_offset *synced = synced_offset(s->task, offset_key(g, o));
+    synced->offset = o->wanted.offset;
+    synced->refresh_ms = g->is_share ? UINT64_MAX : survey_now(s) + REFRESH_MS;
+}
+
 static void on_committed(struct round_call *call)
 {
     struct survey *s = survey_of(call->round);
@@ -389,8 +383,7 @@ static void on_committed(struct round_call *call)
     }
     for (int i = 0; i < g->n_offsets && error == KAFKA_NONE; i++) {
         if (g->offsets[i].commits) {
-            synced_offset(s->task, offset_key(g, &g->offsets[i]))->refresh_ms =
-                survey_now(s) + REFRESH_MS;
+            offsets_note_written(s, g, &g->offsets[i]);
         }
     }
 }
@@ -475,7 +468,8 @@ static enum offset_plan decide_offset(struct survey *s, struct sync_group *g,
         synced->offset = o->local;
     }
     enum offset_plan plan =
-        plan_offset(o->wanted.offset, o->local, synced->offset);
+        g->is_share ? share_offsets_plan(o, synced)
+                    : plan_offset(o->wanted.offset, o->local, synced->offset);
     o->commits = plan == OFFSET_COMMIT || (plan == OFFSET_IN_SYNC &&
                                            survey_now(s) >= synced->refresh_ms);
     if (plan == OFFSET_COMMIT) {
@@ -486,13 +480,14 @@ static enum offset_plan decide_offset(struct survey *s, struct sync_group *g,
     if (plan != OFFSET_KEEP_LOCAL && o->wanted.offset != o->source.offset) {
         report_clamped(s, g, o);
     }
-    if (promoted) {
+    /* A scheduled job can hold a start offset back for years. */
+    if (promoted && !g->is_share) {
         check_promotion(s, g, o);
     }
     return plan;
 }
 
-static void write_group(struct survey *s, struct sync_group *g)
+void offsets_write(struct survey *s, struct sync_group *g)
 {
     int n_commits = 0;
     bool ahead = false;
@@ -511,7 +506,9 @@ static void write_group(struct survey *s, struct sync_group *g)
             "It has committed offsets here that are ahead of the "
             "source's. They are kept; delete them to follow the source.");
     }
-    if (n_commits > 0) {
+    if (n_commits > 0 && g->is_share) {
+        share_offsets_reset(s, g, n_commits);
+    } else if (n_commits > 0) {
         commit(s, g, n_commits);
     } else {
         s->n_synced_groups++;
@@ -521,12 +518,10 @@ static void write_group(struct survey *s, struct sync_group *g)
 static void take_local(const struct survey *s, struct sync_group *g,
                        const struct offset_fetch_response_group_topic *local)
 {
-    struct sync_partition partition = {.topic = survey_find(s, local->name)};
-    const struct sync_offset key = {.partition = &partition};
-    for (int i = 0; partition.topic != NULL && i < local->n_partitions; i++) {
-        partition.index = local->partitions[i].partition_index;
-        struct sync_offset *o = bsearch(&key, g->offsets, (size_t)g->n_offsets,
-                                        sizeof key, by_partition);
+    struct sync_topic *t = survey_find(s, local->name);
+    for (int i = 0; i < local->n_partitions; i++) {
+        struct sync_offset *o =
+            offsets_find(g, t, local->partitions[i].partition_index);
         if (o != NULL) {
             o->local = local->partitions[i].committed_offset;
         }
@@ -547,7 +542,7 @@ static void on_local_offsets(struct round_call *call)
     for (int i = 0; i < found->n_topics; i++) {
         take_local(s, g, &found->topics[i]);
     }
-    write_group(s, g);
+    offsets_write(s, g);
 }
 
 bool stage_write_offsets(struct round *round)
@@ -557,7 +552,9 @@ bool stage_write_offsets(struct round *round)
         return false;
     }
     struct sync_group *g = &s->groups[round->cursor++];
-    if (g->n_offsets > 0) {
+    if (g->n_offsets > 0 && g->is_share) {
+        share_offsets_read_local(s, g);
+    } else if (g->n_offsets > 0) {
         struct round_call *call = round_call_new(round, on_local_offsets, g);
         round->work += g->n_offsets;
         round_ask_local(call, -1, API_OFFSET_FETCH, 8,

@@ -13,8 +13,6 @@ from lifecycle_traffic import end_transactions, trim_log, undelete, work_queue, 
 from lifecycle_world import (
     GROUP,
     LINK,
-    QUEUE,
-    QUEUE_GROUP,
     TRANSACTIONS,
     Backup,
     Mirror,
@@ -228,11 +226,6 @@ def swap_roles(w):
             log.group_offset = patiently(w.primary.group_offset, GROUP, name, index)
     w.restart_applications()
     w.check()
-    (log,) = w.topics[QUEUE].logs  # a link does not copy a share group's position
-    log.queue_offset = max(log.start, log.queue_offset)
-    w.primary.run(
-        f"group reset-offsets {QUEUE_GROUP} --share -t {QUEUE} --to {log.queue_offset} --yes"
-    )
 
 
 def fail_over(w):

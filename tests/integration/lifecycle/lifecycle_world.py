@@ -86,6 +86,12 @@ def compare_metadata(site, name, topic, group_limits=None):
             raise Differs(f"{name}/{index} on {site.name}: group offset {offset}, not {lowest}")
 
 
+def compare_queue(site, log):
+    start = site.start_of_queue(QUEUE_GROUP, QUEUE) or 0
+    if any((r.offset < start) != (r.offset < log.queue_offset) for r in log.visible()):
+        raise Differs(f"the share group on {site.name} starts at {start}, not {log.queue_offset}")
+
+
 def check_topic(site, name, topic):
     patiently(compare, site, name, topic, True)
     patiently(compare_metadata, site, name, topic)
@@ -133,6 +139,8 @@ class World:
             f"config set --group {QUEUE_GROUP}"
             " share.auto.offset.reset=earliest share.isolation.level=read_committed"
         )
+        # A link does not delete offsets, so every volume copy must have the group.
+        self.primary.run(f"group reset-offsets {QUEUE_GROUP} --share -t {QUEUE} --to 0 --yes")
         self.restart_applications()
         self.create_link()
 
@@ -201,6 +209,8 @@ class World:
             try:
                 compare(self.standby, name, mirror.topic)
                 compare_metadata(self.standby, name, mirror.topic, mirror.group_limits)
+                if name == QUEUE:
+                    compare_queue(self.standby, *mirror.topic.logs)
             except Unavailable:
                 # The status costs more than a comparison, and most differences are lag.
                 if next(attempts) % 8 == 0 and (report := self.reports().get(name)):

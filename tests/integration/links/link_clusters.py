@@ -93,6 +93,11 @@ class Site(Members):
         with self.consumer(group) as consumer:
             return fetch_committed(consumer, TopicPartition(topic, 0))
 
+    def start_of_queue(self, group, topic):
+        """A share group's start offset in partition 0, or None."""
+        report = json.loads(tool(self, f"group describe {group} -o json").stdout or "{}")
+        return next((r["start"] for r in report.get("offsets", []) if r["topic"] == topic), None)
+
 
 class Link:
     """A link for the topics and groups whose names begin with its own."""

@@ -46,6 +46,11 @@ def tomorrow():
     return int(time.time() * 1000) + DAY_MS
 
 
+def work(site, queue, count):
+    done = site.run(f"consume {queue} --group {queue} --share --count {count} --idle 20")
+    return sorted(done.stdout.split())
+
+
 def test_source_defaults_for_timestamps_and_compression(east, west):
     forecast = [{"value": b"rain", "timestamp": tomorrow()}]
     east.topic("weather", forecast)
@@ -78,10 +83,54 @@ def test_pending_jobs_and_dead_letters_can_be_moved(east, west):
     link.run("update --topics bill|dlq.bill")
     link.catch_up("dlq.bill")
     link.run("promote --yes")
-    west.run(f"{reset} 1")
     west.run("group redrive bill --yes")
     assert sorted(west.run(f"{consume} 2").stdout.split()) == ["done", "failed"]
     reaches(west, lag=1, waiting=1)
+
+
+def test_jobs_in_a_partition_added_to_an_idle_queue_are_kept(east, west):
+    east.topic("grown", [b"done"])
+    east.run("group reset-offsets grown --share -t grown --to 1 --yes")
+    east.run("topic add-partitions grown --to 2")
+    east.write("grown", [{"value": b"pending", "partition": 1}])
+    link = Link("grown", east, west)
+    link.create()
+    link.catch_up("grown")
+    link.run("promote --yes")
+    assert work(west, "grown", 1) == ["pending"]
+
+
+def test_pending_jobs_survive_failover_and_failback(build, first_port, west):
+    def starts_at(site, offset):
+        comes_to(lambda: site.start_of_queue("post", "post"), lambda start: start == offset)
+
+    later = {"value": b"later", "headers": {"at": str(tomorrow())}}
+    with Site(build, 1, first_port + 650) as old:
+        old.topic("post", [b"done", later, b"repeated"])
+        old.run("config set --group post share.delivery.time.header=at")
+        old.run("group reset-offsets post --share -t post --to 0 --yes")
+        assert work(old, "post", 2) == ["done", "repeated"]
+        link = Link("post", old, west)
+        link.create()
+        link.catch_up("post")
+        starts_at(west, 1)
+        comes_to(lambda: overrides(west, "post"), bool)
+        (node,) = old.ports
+        old.kill(node)
+        link.run("failover --yes")
+        assert work(west, "post", 1) == ["repeated"]
+
+        # The start offsets are equal, but only the old primary has finished the last job.
+        west.run("group reset-offsets post --share -t post --to 1 --yes")
+        west.write("post", [b"new"])
+        old.start(node)
+        back = Link("post", west, old)
+        back.create("--failback --yes")
+        back.catch_up("post")
+        back.run("promote --yes")
+        assert "diverged" not in old.run("topic list").stdout
+        assert work(old, "post", 2) == ["new", "repeated"]
+        starts_at(old, 1)
 
 
 def test_queue_keeps_its_settings(east, west):
@@ -107,9 +156,9 @@ def test_queue_keeps_its_settings(east, west):
     link.run("update --topics jobs|dlq.jobs")
     link.catch_up("dlq.jobs")
     link.run("promote --yes")
-    delivered = west.run("consume jobs --group jobs --share --count 2 --ack reject").stdout
-    assert delivered.split() == ["done", "due"]  # positions are not copied
-    comes_to(lambda: sorted(west.values("dlq.jobs")), lambda found: found == [b"done", b"due"])
+    delivered = west.run("consume jobs --group jobs --share --count 1 --ack reject").stdout
+    assert delivered.split() == ["due"]
+    comes_to(lambda: sorted(west.values("dlq.jobs")), lambda found: found == [b"due"])
     assert overrides(west, "jobs")["share.delivery.count.limit"] == "3"
 
 
@@ -135,13 +184,19 @@ def test_group_settings_follow_and_local_ones_stay(east, west):
 
 @pytest.mark.slow
 def test_group_settings_from_kafka(build, first_port, flotilla, west, request):
-    kafka = KafkaPeer(build, 1, first_port + 680)
+    single = [f"share.coordinator.state.topic.{key}=1" for key in ("replication.factor", "min.isr")]
+    kafka = KafkaPeer(build, 1, first_port + 680, single)
     kafka.folder = os.path.dirname(jars())
     request.addfinalizer(kafka.stop)
     kafka.start(600)
-    for line in "topic create kafka", "config set -g kafka share.isolation.level=read_committed":
+    for line in (
+        "topic create kafka",
+        "config set -g kafka share.isolation.level=read_committed",
+        "group reset-offsets kafka --share -t kafka --to 0 --yes",
+    ):
         run([flotilla, *line.split(), "--wait", "120", "-b", kafka.bootstrap], timeout=300)
     link = Link("kafka", kafka, west)
     link.create()
     link.run("promote --yes --wait 120")
     assert overrides(west, "kafka") == {"share.isolation.level": "read_committed"}
+    assert west.start_of_queue("kafka", "kafka") == 0

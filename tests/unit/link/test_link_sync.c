@@ -3,6 +3,9 @@
 #include <stdlib.h>
 
 #include "base/log/log.h"
+#include "schema/alter_share_group_offsets.h"
+#include "schema/describe_share_group_offsets.h"
+#include "schema/share_group_heartbeat.h"
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
 #include "schema/init_producer_id.h"
@@ -229,6 +232,126 @@ START_TEST(test_offsets_of_mirrors__do_not_expire_during_an_outage)
     sim_run_for(link_sim, 65 * SIM_S);
     ck_assert_int_eq(site_committed(&b, "g", "own").committed_offset, -1);
     ck_assert_int_eq(offset(&b, "g"), 6);
+}
+END_TEST
+
+/* ---- the share group "q" ------------------------------------------------- */
+static bool try_reset(struct site *site, int64_t start)
+{
+    struct alter_share_group_offsets_request_partition p = {.start_offset =
+                                                                start};
+    struct alter_share_group_offsets_request_topic t = {
+        .topic_name = WIRE_STR("t"), .partitions = &p, .n_partitions = 1};
+    const struct alter_share_group_offsets_request q = {
+        .group_id = WIRE_STR("q"), .topics = &t, .n_topics = 1};
+    const struct alter_share_group_offsets_response *r =
+        site_ask(site, API_ALTER_SHARE_GROUP_OFFSETS, 0, &q);
+    return r->error_code == KAFKA_NONE &&
+           r->responses->partitions->error_code == KAFKA_NONE;
+}
+
+static int64_t start_offset(struct site *site)
+{
+    int32_t partition = 0;
+    struct describe_share_group_offsets_request_topic t = {
+        .topic_name = WIRE_STR("t"),
+        .partitions = &partition,
+        .n_partitions = 1};
+    struct describe_share_group_offsets_request_group g = {
+        .group_id = WIRE_STR("q"), .topics = &t, .n_topics = 1};
+    const struct describe_share_group_offsets_request q = {.groups = &g,
+                                                           .n_groups = 1};
+    const struct describe_share_group_offsets_response *r =
+        site_ask(site, API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, &q);
+    return r->groups->n_topics > 0 ? r->groups->topics->partitions->start_offset
+                                   : -1;
+}
+
+static void join_queue(struct site *site)
+{
+    struct wire_str topic = WIRE_STR("t");
+    const struct share_group_heartbeat_request q = {
+        .group_id = WIRE_STR("q"),
+        .member_id = WIRE_STR("m"),
+        .rack_id = WIRE_NULL_STR,
+        .subscribed_topic_names = &topic,
+        .n_subscribed_topic_names = 1};
+    const struct share_group_heartbeat_response *r =
+        site_ask(site, API_SHARE_GROUP_HEARTBEAT, 1, &q);
+    ck_assert_int_eq(r->error_code, KAFKA_NONE);
+}
+
+static void begin_queue(void)
+{
+    begin_with("", "offsets.topic.num.partitions=1\n");
+    link_up(FROM_A);
+    site_commit(&a, "g", "t", 1, -1); /* creates the offsets topic */
+    EVENTUALLY(try_reset(&a, 4));
+    several_rounds();
+    EVENTUALLY(start_offset(&b) == 4);
+}
+
+START_TEST(test_start_offsets__are_clamped_and_written_only_after_a_change)
+{
+    begin_queue();
+    ck_assert(try_reset(&a, 50));
+    EVENTUALLY(start_offset(&b) == 10);
+    several_rounds();
+    int64_t written = site_end(&b, "__consumer_offsets");
+    ck_assert_int_gt(written, 0);
+    several_rounds();
+    ck_assert_int_eq(site_end(&b, "__consumer_offsets"), written);
+
+    sim_node_crash(site_controller(&b)->node, SIM_KILL);
+    ck_assert(try_reset(&a, 2));
+    site_restart(&b);
+    several_rounds();
+    EVENTUALLY(start_offset(&b) == 2);
+    several_rounds();
+    ck_assert(try_reset(&b, 7));
+    EVENTUALLY(site_has_notice(&b, "group:q", "ahead"));
+    ck_assert_int_eq(start_offset(&b), 7);
+}
+END_TEST
+
+START_TEST(test_share_members__keep_their_state_and_do_not_block_a_promotion)
+{
+    begin_queue();
+    join_queue(&b);
+    ck_assert(try_reset(&a, 6));
+    join_queue(&a);
+    EVENTUALLY(site_has_notice(&b, "group:q", "has members"));
+    site_link(&b, LINK_PROMOTE, "t");
+    several_rounds();
+    several_rounds();
+    ck_assert(site_mirror_is(&b, "t", "promoted", ""));
+    ck_assert_int_eq(start_offset(&b), 4);
+}
+END_TEST
+
+START_TEST(test_share_group_with_a_taken_name__does_not_block_a_promotion)
+{
+    begin();
+    site_commit(&b, "q", "t", 1, -1);
+    site_commit(&a, "g", "t", 1, -1);
+    EVENTUALLY(try_reset(&a, 4));
+    EVENTUALLY(site_has_notice(&b, "group:q", "may be skipped"));
+    site_link(&b, LINK_PROMOTE, "t");
+    EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
+}
+END_TEST
+
+START_TEST(test_start_offsets__stop_at_a_failover_and_return_in_a_failback)
+{
+    begin_queue();
+    site_link(&b, LINK_FAILOVER, "t");
+    EVENTUALLY(site_produce(&b, "t", 2) == KAFKA_NONE);
+    ck_assert(try_reset(&a, 9));
+    several_rounds();
+    ck_assert_int_eq(start_offset(&b), 4);
+    site_link(&a, LINK_CREATE, FAILBACK);
+    EVENTUALLY(start_offset(&a) == 4);
+    ck_assert_ptr_null(site_topic(&a, "t.diverged-1"));
 }
 END_TEST
 
@@ -686,6 +809,14 @@ int main(void)
         tc, test_restored_source__blocks_promotion_and_failback_in_place);
     tcase_add_test(tc,
                    test_failback__removes_only_the_grants_that_were_revoked);
+    tcase_add_test(
+        tc, test_start_offsets__are_clamped_and_written_only_after_a_change);
+    tcase_add_test(
+        tc, test_share_members__keep_their_state_and_do_not_block_a_promotion);
+    tcase_add_test(
+        tc, test_share_group_with_a_taken_name__does_not_block_a_promotion);
+    tcase_add_test(
+        tc, test_start_offsets__stop_at_a_failover_and_return_in_a_failback);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
