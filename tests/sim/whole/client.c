@@ -114,6 +114,7 @@ static void conn_close(struct client_conn *conn)
     if (!conn->closing) {
         conn->closing = true;
         conn->client->conns[conn->broker] = NULL;
+        conn->client->n_closed[conn->broker]++;
         env_timer_stop(&conn->timeout);
         env_stream_close(conn->stream);
     }
@@ -231,6 +232,7 @@ static void conn_closed(struct env_stream *stream)
     env_timer_stop(&conn->timeout);
     if (c->conns[conn->broker] == conn) {
         c->conns[conn->broker] = NULL;
+        c->n_closed[conn->broker]++;
     }
     conn->first = NULL;
     while (p != NULL) {

@@ -286,6 +286,7 @@ struct client {
     char name[16];
     int version[API_KEYS];
     struct client_conn *conns[BROKERS_MAX];
+    unsigned n_closed[BROKERS_MAX]; /* connections to each broker that ended */
     /* It knows only broker 0, and each connection to that reaches the gateway
      * listener of a random broker. */
     bool gateway;

@@ -32,7 +32,8 @@ struct out_part {
     int32_t next_sequence;
     struct outgoing *first, **last;
     int n_queued, n_in_flight;
-    int in_flight_to; /* the broker that has those */
+    int in_flight_to;    /* the broker that has those */
+    unsigned connection; /* client.n_closed of that broker when they left */
     uint64_t not_before_ns;
     bool drains; /* something failed: wait for the rest */
 };
@@ -203,6 +204,12 @@ static struct outgoing *next_of(struct producer *p, int part)
         out->in_flight_to != p->client.parts[part].leader) {
         return NULL;
     }
+    /* Kafka's clients fail all requests of a lost connection before they use a
+     * new one, so no batch overtakes them. */
+    if (out->n_in_flight > 0 &&
+        out->connection != p->client.n_closed[out->in_flight_to]) {
+        return NULL;
+    }
     /* Counted from the oldest that is not acknowledged, though others behind it
      * may be: brokers know the last five batches only. */
     int at = 0;
@@ -241,6 +248,7 @@ static void send(struct producer *p, int leader, struct out_request *rq)
         o->in_flight = true;
         p->parts[rq->parts[i]].n_in_flight++;
         p->parts[rq->parts[i]].in_flight_to = leader;
+        p->parts[rq->parts[i]].connection = p->client.n_closed[leader];
         record_id first = record_make(p->at, rq->parts[i], o->r);
         if (p->keyed) {
             keys_sent(p->client.world, first, o->n);
