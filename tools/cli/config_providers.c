@@ -107,7 +107,7 @@ static bool is_listed(const struct providers *p, const char *provider)
 }
 
 /* ---- access restrictions ------------------------------------------------- */
-/* Some part of the name matches param.allowlist.pattern. */
+/* Whether any part of the name matches param.allowlist.pattern. */
 static bool name_is_allowed(const char *pattern, const char *name)
 {
     int error;

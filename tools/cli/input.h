@@ -40,7 +40,8 @@ struct input {
     const char *encoding;
     struct input_buffer raw, text;
     size_t searched; /* bytes of `text` known to have no line ending */
-    bool skipping;   /* the rest of a line that is too long */
+    /* The rest of a line that is too long is being discarded. */
+    bool skipping;
     bool begun, ended, cut, cr_lines, dos, noted_cr, noted_mark, noted_bytes;
 };
 

@@ -51,7 +51,8 @@ static bool read_age(const char *text, int64_t now_ms, int64_t *ms)
     return true;
 }
 
-/* ".197" of a second, if it is there. */
+/* Adds an optional fraction of a second, such as ".197", to *ms. Returns the
+ * position after the fraction. */
 static const char *read_fraction(const char *p, int64_t *ms)
 {
     if ((*p != '.' && *p != ',') || !isdigit((unsigned char)p[1])) {
@@ -65,7 +66,8 @@ static const char *read_fraction(const char *p, int64_t *ms)
     return p;
 }
 
-/* "Z", "+01:00", "+0100", "+01" or nothing; NULL: something else. */
+/* Parses an optional time zone: "Z", "+01:00", "+0100" or "+01". Returns the
+ * position after the zone, or NULL if the zone is malformed. */
 static const char *read_zone(const char *p, int64_t *ms)
 {
     int sign = *p == '+' ? 1 : -1;
@@ -136,7 +138,8 @@ static bool is_bare_date(const char *digits, size_t n)
     return read_date(date, &ms);
 }
 
-/* From 2001, when seconds got ten digits, until a year from now. */
+/* Whether the time is between 2001, when Unix time in seconds reached ten
+ * digits, and a year from now. */
 static bool is_plausible_time(int64_t ms, int64_t now_ms)
 {
     return ms >= 1000000000000 && ms <= now_ms + YEAR_MS;

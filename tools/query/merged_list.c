@@ -11,7 +11,7 @@
 #include "tools/client/request.h"
 #include "tools/query/nodes.h"
 
-/* a partition without a leader by then has no majority */
+/* A partition that has no leader after this time has no majority. */
 #define ELECTION_MS 5000
 #define FIRST_CALL_MS 2000 /* per broker; doubled if one is slow */
 

@@ -39,7 +39,7 @@ json_t *move_list_query(const struct cli *cli, const char *addresses,
         .timeout_ms = timeout_ms,
         .api = API_LIST_PARTITION_REASSIGNMENTS};
     list_partition_reassignments_request_init(&in);
-    in.n_topics = -1; /* all */
+    in.n_topics = -1; /* all topics */
     bool answered = client_request(&call, &in, &arena, &out);
     *error = answered ? out.error_code : 0;
     json_t *rows = answered && *error == 0 ? json_array() : NULL;

@@ -60,7 +60,7 @@ int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
                                         .version = DIRS_VERSION};
     int64_t bytes = -1;
     describe_log_dirs_request_init(&in);
-    in.n_topics = -1; /* all */
+    in.n_topics = -1; /* all topics */
     if (!node->settings.silent && client_request(&call, &in, &arena, &out) &&
         out.n_results > 0) {
         bytes = 0;
@@ -266,7 +266,7 @@ static bool query_metadata(const struct client_request *call, struct nodes *out)
     c.api = API_METADATA;
     c.version = METADATA_VERSION;
     metadata_request_init(&in);
-    in.n_topics = -1; /* all */
+    in.n_topics = -1; /* all topics */
     in.allow_auto_topic_creation = false;
     return client_request(&c, &in, &out->arena, &out->metadata);
 }
@@ -434,7 +434,7 @@ bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
 
 void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes)
 {
-    int64_t end_ms = cli_now_ms() + PROBE_MS; /* for all of them */
+    int64_t end_ms = cli_now_ms() + PROBE_MS; /* one deadline for all brokers */
     for (struct node *n = nodes->list; n < nodes->list + nodes->n; n++) {
         const struct client_request call = {
             .cli = cli,

@@ -92,14 +92,14 @@ bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
  * broker that is down from that broker itself. */
 void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes);
 void nodes_free(struct nodes *nodes);
-/* NULL: it is not registered. */
+/* Returns NULL if the broker is not registered. */
 struct node *nodes_find(const struct nodes *nodes, int32_t id);
 bool nodes_among(const int32_t *ids, int n, int32_t id);
 /* Sets each broker's `votes`, if the controller responds in time. Without a
  * controller no broker is declared down, so this probes each one, marks the
  * unreachable ones as down, and prints a warning. */
 void nodes_ask_controller(const struct cli *cli, struct nodes *nodes);
-/* The three steps of that function, for callers with their own list of
+/* The three steps of nodes_ask_controller, for callers with their own list of
  * brokers. */
 bool nodes_have_controller(const struct cli *cli);
 bool nodes_is_silent(const struct cli *cli, const char *address);

@@ -15,7 +15,8 @@ static int by_row_id(const void *a, const void *b)
     return (x->row_id > y->row_id) - (x->row_id < y->row_id);
 }
 
-/* The response is out->brokers[out->n]. False: a warning was printed. */
+/* Stores the response in out->brokers[out->n]. On failure, prints a warning and
+ * returns false. */
 static bool request_from(const struct cli *cli, const struct node *node,
                          const struct describe_statistics_request *request,
                          struct statistics *out)

@@ -31,7 +31,7 @@ bool topic_is_internal(const char *name)
            strcmp(name, SHARES) == 0;
 }
 
-/* Whether it has an escape that POSIX would read as plain characters. */
+/* Whether the pattern has an escape that POSIX reads as plain characters. */
 static bool has_re2_escape(const char *text)
 {
     bool in_brackets = false;
@@ -46,7 +46,7 @@ static bool has_re2_escape(const char *text)
     return false;
 }
 
-/* Whether it is a POSIX pattern to which RE2 would give another meaning. */
+/* Whether `text` is a POSIX pattern to which RE2 would give another meaning. */
 static bool is_posix_only(const char *text)
 {
     static const char *const marks[] = {"\\<", "\\>", "\\`", "\\'", "{,",

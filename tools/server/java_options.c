@@ -17,7 +17,8 @@
 
 #define LOGIN_OPTION "-Djava.security.auth.login.config="
 
-/* As for the JVM, the last one counts. "": none is named. */
+/* Sets `path` to the file that LOGIN_OPTION names, or to "". If the option is
+ * repeated, its last value wins, as in the JVM. */
 static void find_jaas_file(char path[LIMIT_PATH])
 {
     static const char *const variables[] = {"JAVA_TOOL_OPTIONS", "KAFKA_OPTS",

@@ -8,8 +8,9 @@
 /* Whether the text of a server.properties contains literal passwords or
  * keys. */
 bool key_files_in_text(const char *text, size_t size);
-/* Writes their comma-separated names to `out`, and returns their number. `own`
- * is the configuration file if it contains secrets, or else NULL. */
+/* Writes the comma-separated names of the exposed files to `out`, and returns
+ * their number. `own` is the configuration file if it contains secrets, or else
+ * NULL. */
 int key_files_open(const struct broker_config *c, const char *own, char *out,
                    size_t size);
 

@@ -283,7 +283,8 @@ int server_check(const struct cli *cli)
 {
     struct check c = {.cli = cli, .env = env_uv_new(NULL)};
     struct broker_config *config = config_check(cli, &c.n_problems);
-    bool is_read = c.n_problems == 0; /* otherwise node.id may be wrong */
+    /* If the configuration has problems, node.id may be wrong. */
+    bool is_read = c.n_problems == 0;
     c.config = config;
     char first[LIMIT_PATH] = "";
     (void)config_log_dir(config, 0, first);

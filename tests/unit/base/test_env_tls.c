@@ -60,7 +60,7 @@ static void answered(struct env_write *write, enum err status)
     mem_free(write->arg);
 }
 
-/* In some pieces, also empty ones. */
+/* Writes the bytes as two randomly split pieces around an empty piece. */
 static void echo_send(struct env_stream *stream, const void *p, size_t size)
 {
     struct answer *a = mem_alloc(sizeof *a + size);

@@ -1,5 +1,5 @@
-/* Streams of TLS over real sockets on loopback: more than the kernel takes at
- * once, both ways, by both versions. */
+/* TLS streams over real loopback sockets. Sends more than the kernel accepts at
+ * once, in both directions, with both TLS versions. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>

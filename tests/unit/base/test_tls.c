@@ -201,7 +201,7 @@ START_TEST(test_pkcs12__with_a_password)
 }
 END_TEST
 
-/* With a password or without: nothing there needs one. */
+/* A truststore without encryption or a MAC loads with or without a password. */
 START_TEST(test_pkcs12__without_a_seal)
 {
     struct buffer trust = {0};

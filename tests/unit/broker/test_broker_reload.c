@@ -117,7 +117,7 @@ START_TEST(test_reconfigure__reaches_every_shard)
     ck_assert(is_done(NULL));
     expect_retention(7200000);
     ck_assert_int_eq(n_told, 1);
-    /* what needs a restart stays */
+    /* settings that need a restart keep their values */
     ck_assert_int_eq(
         broker_config_int(broker_current_config(unit.broker), "num.partitions"),
         1);

@@ -17,13 +17,13 @@
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS 3
-/* So many that a round syncs file systems, not files. */
+/* Enough partitions that a flush syncs whole file systems instead of files. */
 #define PARTITIONS 40
 
 static struct sim *sim;
 static struct unit_broker units[BROKERS];
 static char properties[BROKERS][256];
-static const char *more = ""; /* properties of all */
+static const char *more = ""; /* extra properties for every broker */
 
 static bool all_ready(void *arg)
 {
@@ -207,7 +207,7 @@ static void begin(uint64_t seed)
     unit_broker_create(sim, &units[0], "t", PARTITIONS);
     produce_all();
     n_records = 1;
-    sim_run_for(sim, 5 * SIM_S); /* it settles */
+    sim_run_for(sim, 5 * SIM_S); /* the WAL is flushed to segments */
     ck_assert(all_have_all(NULL));
 }
 
@@ -290,7 +290,7 @@ START_TEST(test_data_dirs__a_disk_that_fails_costs_its_replicas)
     ck_assert_int_eq(n_open(0), PARTITIONS / 2);
     produce_all(); /* others lead */
     n_records = 3;
-    /* it can be started with the disk as it is */
+    /* The broker can start while the disk is still broken. */
     stop_at_once(0, SIM_KILL);
     start(0);
     ck_assert(
@@ -298,7 +298,7 @@ START_TEST(test_data_dirs__a_disk_that_fails_costs_its_replicas)
     sim_run_for(sim, SIM_S);
     ck_assert_int_eq(n_open(1), 0);
     ck_assert_int_eq(n_open(0), PARTITIONS / 2);
-    /* and has everything once it works */
+    /* Once the disk works again, the broker has all records. */
     sim_disk_break(units[0].node, false);
     stop_at_once(0, SIM_KILL);
     start(0);
@@ -472,7 +472,8 @@ static void move_to(int32_t partition, int n, const node_id *nodes)
     ck_assert(sim_run_while_not(sim, no_moves, NULL, 60 * SIM_S));
 }
 
-/* Off the broker and back: new replicas, where there is a disk. */
+/* Moving the lost replicas off the broker and back recreates them on its
+ * working disk. */
 START_TEST(test_data_dirs__lost_replicas_are_made_anew)
 {
     static const node_id others[] = {2, 3}, all[] = {2, 3, 1};

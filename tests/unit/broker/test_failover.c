@@ -11,7 +11,7 @@
 #define BROKERS 3
 #define SHARDS 2
 #define PARTITIONS 6
-#define DEAD 3 /* its node id */
+#define DEAD 3 /* the killed broker's node id */
 #define LISTED_FOR (2 * SIM_S)
 #define MOMENT (SIM_S / 10)
 
@@ -115,7 +115,8 @@ START_TEST(test_failover__listed_to_who_names_topics)
         sim_run_for(sim, MOMENT / 2);
     }
     sim_run_for(sim, 2 * MOMENT);
-    /* also when its session ends, and while it is dialled in vain */
+    /* The broker stays unlisted when its session ends, and while attempts to
+     * connect to it fail. */
     while (sim_now_ns(sim) < killed + 5 * LISTED_FOR) {
         expect_dead(false);
         sim_run_for(sim, MOMENT);

@@ -114,7 +114,8 @@ START_TEST(test_fitness__all_blame_the_same_end_of_a_link)
     healthy(3);
     cut(0, 1, QUALITY_STUCK);
     cluster.brokers[2].report = NULL;
-    ck_assert_str_eq(judge(0), "..."); /* it knows too little */
+    /* Broker 0 has too few reports to blame any broker. */
+    ck_assert_str_eq(judge(0), "...");
     healthy(3);
     cut(0, 1, QUALITY_SILENT);
     reports[0].entries[2].lossy_seconds = 5;
@@ -151,7 +152,8 @@ START_TEST(test_fitness__a_dead_broker_is_no_broken_link)
     cut(0, 2, QUALITY_SILENT);
     ck_assert_str_eq(judge(1), "...");
     ck_assert_str_eq(judge(0), "I..");
-    cut(0, 2, QUALITY_UNKNOWN); /* it is back, and has reconnected to one */
+    /* Broker 0 is back, and has reconnected to one peer. */
+    cut(0, 2, QUALITY_UNKNOWN);
     ck_assert_str_eq(judge(0), "...");
     ck_assert_str_eq(judge(2), "...");
     cut(0, 1, QUALITY_REFUSED); /* the only survivor */

@@ -68,7 +68,7 @@ START_TEST(gone_when_nobody_reaches_it)
     ck_assert(!gone(C));
     brokers[2].reached = false;
     unreach(0, C);
-    ck_assert(!gone(C)); /* the line between A and C is cut, B reaches it */
+    ck_assert(!gone(C)); /* A cannot reach C, but B still can */
     unreach(1, C);
     ck_assert(gone(C));
     ck_assert(!gone(A) && !gone(B));
@@ -111,7 +111,7 @@ START_TEST(a_leader_that_has_not_spoken)
     brokers[1].word = NULL;
     ck_assert(in_sync(&orders, B, B));
     ck_assert(!in_sync(&orders, B, C));
-    brokers[1].silent = true; /* an older release never will */
+    brokers[1].silent = true; /* an older release never sends a report */
     ck_assert(in_sync(&orders, B, C));
 }
 END_TEST

@@ -410,7 +410,8 @@ START_TEST(test_regions__consumers_leave_a_stalled_follower)
     start_load(0, 100, 1);
     ck_assert_int_gt(fetch_in_r1(1, 0).records.n, 0);
     sim_disk_stall(brokers[1].node, sim_now_ns(sim) + 45 * SIM_S);
-    run_ms(3000); /* it is demoted long before it exceeds the lag limit */
+    /* The follower is demoted long before it exceeds the lag limit. */
+    run_ms(3000);
     ck_assert_int_eq(fetch_in_r1(0, 0).preferred_read_replica, -1);
     ck_assert_int_eq(fetch_in_r1(1, 0).error_code,
                      KAFKA_NOT_LEADER_OR_FOLLOWER);
@@ -425,7 +426,7 @@ START_TEST(test_regions__consumers_leave_a_stalled_follower)
 }
 END_TEST
 
-/* It is still in sync, but Metadata no longer lists it. */
+/* The follower is still in sync, but Metadata no longer lists it. */
 START_TEST(test_regions__consumers_leave_a_slow_follower)
 {
     begin(3, 60, "");

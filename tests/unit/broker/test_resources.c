@@ -550,7 +550,7 @@ START_TEST(test_fit__descriptors_are_for_files_first)
     uint64_t streams = resources_streams(&m, c, 1, &why);
     ck_assert_uint_gt(streams, 512);
     ck_assert_uint_lt(streams, 1024 - 256 - 64);
-    m.descriptors = 64; /* something must work */
+    m.descriptors = 64; /* even this limit must leave some streams */
     ck_assert_uint_gt(resources_streams(&m, c, 1, &why), 16);
     broker_config_free(c);
 }
@@ -575,7 +575,8 @@ START_TEST(test_fit__shards)
     struct machine m = {.processors = 1, .memory = (uint64_t)512 << 20};
     struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
     ck_assert_uint_eq(resources_shards(&m, c, 0), 1);
-    ck_assert_uint_eq(resources_shards(&m, c, 2), 1); /* no memory for both */
+    /* The machine has too little memory for two shards. */
+    ck_assert_uint_eq(resources_shards(&m, c, 2), 1);
     m.memory = (uint64_t)16 << 30;
     ck_assert_uint_eq(resources_shards(&m, c, 2), 2);
     m.processors = 9;

@@ -282,7 +282,8 @@ static const struct image_partition *partition_at(node_id node)
     return &image_topic(image, "t", 1)->partitions[0];
 }
 
-/* Both are in the group with `to` in place of `from`. */
+/* Whether away[0] sees that `to` has replaced `from` as a voter in the Raft
+ * group. */
 static bool has_changed(void *arg)
 {
     struct broker_shard *s = broker_shard(units[away[0] - 1].broker, 0);
@@ -353,13 +354,15 @@ START_TEST(test_shard_members__of_a_move_that_nobody_knows)
     sim_run_for(sim, SIM_MS); /* both have begun */
     ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[away[0] - 1],
                                 60 * SIM_S));
-    units[0].broker = units[away[0] - 1].broker; /* is_over asks it */
+    /* is_over queries units[0]. */
+    units[0].broker = units[away[0] - 1].broker;
     ck_assert(sim_run_while_not(sim, is_known, NULL, 60 * SIM_S));
     sim_free(sim);
 }
 END_TEST
 
-/* Of the others the second one away alone is left in the group. */
+/* Whether away[1] sees a Raft group of three members in which `to` and `leads`
+ * vote. */
 static bool has_moved_on(void *arg)
 {
     struct broker_shard *s = broker_shard(units[away[1] - 1].broker, 0);

@@ -14,7 +14,8 @@
 static struct sim *sim;
 static struct unit_broker units[BROKERS];
 static char properties[BROKERS][256];
-static node_id leads, coordinates; /* the metadata; the transaction */
+/* The metadata leader and the transaction coordinator. */
+static node_id leads, coordinates;
 
 static bool all_ready(void *arg)
 {
@@ -74,7 +75,8 @@ static void call_create(struct env *env, void *arg)
                            false, 5000, &c->call);
 }
 
-/* Its only partition where it is led; NULL: not yet. */
+/* Returns the leader of the topic's only partition, or NULL until it is
+ * ready. */
 static struct partition *led(const struct creation *c)
 {
     struct broker_shard *s = broker_shard(units[c->on - 1].broker, 0);
@@ -315,7 +317,8 @@ START_TEST(test_transaction_calls__offsets_of_no_part)
     ask(TRANSACTION_ADD, me); /* another partition */
     ck_assert_int_eq(commit(host, me, 3), KAFKA_INVALID_TXN_STATE);
     ck_assert_int_eq(commit(host, me, 4), KAFKA_TRANSACTION_ABORTABLE);
-    ck_assert_int_eq(commit(host, me, 5), KAFKA_NONE); /* made part of it */
+    /* Version 5 adds the group to the transaction implicitly. */
+    ck_assert_int_eq(commit(host, me, 5), KAFKA_NONE);
     ck_assert_int_eq(commit(host, me, 4), KAFKA_NONE);
     sim_free(sim);
 }

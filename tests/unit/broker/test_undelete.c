@@ -275,7 +275,8 @@ static int offset_error(const char *topic)
     return a.topics[0].partitions[0].error_code;
 }
 
-/* Bit 0: a new topic takes the name. Bit 1: it ends after the undelete. */
+/* Bit 0 of _i: a new topic takes the name. Bit 1: the transaction ends after
+ * the undelete. */
 START_TEST(test_undelete__an_open_transaction_still_commits)
 {
     commit(1, false);

@@ -121,7 +121,8 @@ START_TEST(test_scheduling__many_partitions_need_larger_runs)
 {
     begin(64, "wal.apart.bytes=8192");
     ck_assert_uint_gt(produce(32, 12000), 32 * 12000 / 4);
-    /* A few may get a round of their own. */
+    /* A few partitions may get a round of their own, and still bypass the
+     * WAL. */
     ck_assert_uint_lt(produce(64, 12000), 64 * 12000 / 4);
     ck_assert_uint_gt(produce(64, 17000), 64 * 17000 / 2);
 }

@@ -104,7 +104,7 @@ static inline void request_completed(struct roster_request *req)
     req->arg = req;
 }
 
-/* About group "g". Its `arg` is set when it completes. */
+/* Returns a request for group "g", whose `arg` is set on completion. */
 static inline struct roster_request request_new(void)
 {
     return (struct roster_request){.index = INDEX,

@@ -74,7 +74,7 @@ START_TEST(test_uniform__is_even_and_moves_little)
                 }
             }
         }
-        /* only what the new one gets has moved */
+        /* only the new member's partitions have moved */
         ck_assert_int_eq(kept, n == 1 ? 0 : 16 - members[n - 1].n_shares);
     }
 }
@@ -116,7 +116,7 @@ START_TEST(test_range__gives_neighbours_and_the_same_of_like_topics)
     assign_range(&arena, topics, N_TOPICS, members, 4);
     check_once(4);
     for (int i = 0; i < 4; i++) {
-        int n = i < 2 ? 2 : 1; /* of six */
+        int n = i < 2 ? 2 : 1; /* four members share six partitions */
         ck_assert_int_eq(members[i].n_shares, 2 * n + 1);
         for (int k = 0; k < n; k++) {
             ck_assert_int_eq(members[i].shares[k].partition,

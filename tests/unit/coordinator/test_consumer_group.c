@@ -320,7 +320,7 @@ static void step(struct prng *rng)
         case 2:
             c->silent = !c->silent;
             break;
-        case 3: /* it is behind, and does not know */
+        case 3: /* the client misses a response, and then commits */
             turn(c);
             c->forgetful = c->asking;
             run_ms(50);
@@ -618,7 +618,8 @@ static void add_long_name(uint8_t number)
     apply(&b);
 }
 
-/* It would block the shard. A member that already has the pattern keeps it. */
+/* Matching the pattern would block the shard. A member that already has the
+ * pattern keeps it. */
 START_TEST(test_pattern__that_costs_too_much_is_refused)
 {
     static char costly[12001];
@@ -645,7 +646,7 @@ START_TEST(test_pattern__that_costs_too_much_is_refused)
 }
 END_TEST
 
-/* Together these take far more than one heartbeat may. */
+/* Matching all these patterns takes far more work than one heartbeat may do. */
 START_TEST(test_patterns__that_are_costly_are_matched_in_the_background)
 {
     enum { MEMBERS = 8, SIZE = 1600 };
@@ -668,7 +669,8 @@ START_TEST(test_patterns__that_are_costly_are_matched_in_the_background)
     b = saying(id, NULL, epoch);
     b.n_owned = 0;
     ck_assert_int_eq(say(&b), KAFKA_NONE);
-    ck_assert_int_eq(b.out_epoch, epoch); /* it did not wait for them */
+    /* The heartbeat did not wait for the patterns to be matched. */
+    ck_assert_int_eq(b.out_epoch, epoch);
     ck_assert_int_eq(say(&b), KAFKA_NONE);
     ck_assert_int_eq(b.out_epoch, epoch + 1);
     /* A member that joins meanwhile gets its partitions a heartbeat later. */
@@ -839,7 +841,7 @@ START_TEST(test_heartbeats__come_as_often_as_the_load_lets_them)
         ck_assert_int_eq(told_to_wait(group, "m"),
                          i < LIMIT_BEATS_PER_SECOND ? 1000 : 2000);
     }
-    /* What the first one has is not free yet. */
+    /* The new member waits for partitions that the first member still owns. */
     ck_assert_int_eq(told_to_wait("many-0", "waits"), 1000);
     record_batch_begin(&set);
     record_put_config(&set, CONFIG_GROUP, "many-1",

@@ -36,12 +36,12 @@ struct client {
     int32_t generation;
     bool has[N_PARTITIONS];
     struct ask *ask; /* the classic request in flight */
-    bool asking;     /* newer */
+    bool asking;     /* a consumer protocol heartbeat is in flight */
     struct coordinator_consumer_heartbeat beat;
     struct share said[N_PARTITIONS];
 };
 static struct client clients[N_CLIENTS];
-static int64_t commits[N_PARTITIONS]; /* the newest offset of each */
+static int64_t commits[N_PARTITIONS]; /* each partition's newest offset */
 
 /* ---- metadata ------------------------------------------------------------ */
 static void make_topic(void)
@@ -138,7 +138,8 @@ static void commit_all(struct client *c)
 }
 
 /* ---- a classic client ---------------------------------------------------- */
-/* Its subscription, version 1: the topic, and what it has if it may keep it. */
+/* Encodes the client's subscription in version 1: the topic, and the partitions
+ * that the client still owns. */
 static int subscription(const struct client *c, uint8_t *out)
 {
     int32_t numbers[N_PARTITIONS], n = 0;
@@ -300,7 +301,7 @@ static void synced(struct client *c, const struct ask *a)
         gives = gives || (had[i] && !has[i]);
     }
     if (gives) {
-        send_join(c); /* others may have it now */
+        send_join(c); /* so that other members can get the revoked partitions */
     }
 }
 
@@ -311,7 +312,8 @@ static void classic_turn(struct client *c)
         if (a->starts == sim_node_starts(w.node)) {
             return;
         }
-        a->error = KAFKA_NOT_COORDINATOR; /* it died with the request */
+        /* The coordinator died with the request in flight. */
+        a->error = KAFKA_NOT_COORDINATOR;
     }
     c->ask = NULL;
     if (a != NULL && a->error == KAFKA_MEMBER_ID_REQUIRED) {
@@ -489,7 +491,8 @@ static bool has_newer_protocol(void)
     return state_of("g")[0] == '\0';
 }
 
-/* Bits of a test's number: cooperative, static, coordinators that change. */
+/* The bits of _i select cooperative clients, static membership and coordinator
+ * failovers. */
 START_TEST(test_rolling_restart__there_and_back)
 {
     bool changes = (_i & 4) != 0;

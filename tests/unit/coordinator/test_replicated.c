@@ -20,7 +20,7 @@ struct count {
     bool refuses;
     int keys[2];
     int64_t seen[2];
-    char was[2][16]; /* the note beside it */
+    char was[2][16]; /* the notes stored with the values in `seen` */
     char note[16];
     int done;
     bool in_call;
@@ -193,7 +193,7 @@ static void check_count(const struct count *c)
         int key = c->keys[i];
         int64_t wrote = c->seen[i] + (c->looks ? 0 : 1);
         if (c->keys[0] == c->keys[1] && !c->looks) {
-            continue; /* both say the same: it is not counted */
+            continue; /* both writes have the same key, and are not checked */
         }
         ck_assert_int_le(wrote, top[key]);
         ck_assert_str_eq(notes[key][wrote], c->looks ? c->was[i] : c->note);
@@ -212,7 +212,7 @@ static void call_room(struct env *env, void *arg)
     }
 }
 
-/* Another leader was there for a moment: what was not committed is gone. */
+/* Simulates a brief term of another leader, which drops uncommitted entries. */
 static void call_truncate(struct env *env, void *arg)
 {
     struct group *g = w.host->group;
@@ -307,7 +307,8 @@ START_TEST(test_replicated__decisions_are_a_chain)
         }
         ck_assert(!counts[i]->refuses || counts[i]->error != KAFKA_NONE);
     }
-    ck_assert_int_ge(n_good, STEPS / 4); /* or nothing was tried */
+    /* With too few successes, the test would prove nothing. */
+    ck_assert_int_ge(n_good, STEPS / 4);
     world_end();
 }
 END_TEST
@@ -427,8 +428,8 @@ static void load(const struct record *log, bool compacted, char *out)
     coordinator_ops.end(gp);
 }
 
-/* The newest record of each key stays, unless it is a tombstone that nothing
- * came before; older ones may be there still. */
+/* Keeps the newest record of each key, except that a tombstone may be dropped
+ * if no older record of its key remains. Older records may survive too. */
 static void compact(struct record *log, struct prng *prng)
 {
     for (int i = 0; i < RECORDS; i++) {

@@ -243,7 +243,7 @@ START_TEST(test_delayed_reset__is_fenced_before_members_read)
 }
 END_TEST
 
-/* By a repeated deletion, a reset, or a new member. */
+/* A repeated deletion, a reset or a new member completes the deletion. */
 START_TEST(test_interrupted_deletion__is_completed)
 {
     struct client a = {.id = "a"};

@@ -180,7 +180,8 @@ START_TEST(test_transaction_state__epochs_end_kafka_19367)
             transaction_end(&done, s.producer, true, true, -1, 1, &next),
             KAFKA_NONE);
         ck_assert_int_eq(transaction_next(&next).id, 55);
-        /* Fenced in its last epoch: the next one has another id. */
+        /* After a producer is fenced in its last epoch, its successor gets a
+         * new id. */
         s = transaction_fence(&s, 1);
         ck_assert_int_eq(s.producer.epoch, INT16_MAX);
         s = transaction_complete(&s, 2);

@@ -361,7 +361,8 @@ START_TEST(test_transactions__markers_survive_their_coordinator)
     ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_COMMIT);
     run_ms(300);
     ck_assert_int_eq(w.n_markers, 2);
-    /* KAFKA-18575: the next transaction begins as soon as they are there. */
+    /* KAFKA-18575: the next transaction begins as soon as the markers are
+     * written. */
     struct asked *add = ask(TRANSACTION_ADD, next, false, true);
     struct asked *again = ask(TRANSACTION_END, me, true, true);
     ck_assert_int_eq(add->done, 0);
@@ -392,10 +393,11 @@ START_TEST(test_transactions__next_one_stands_behind_the_end)
     sim_node_call(w.node, 0, call_release, NULL);
     run_ms(20);
     told(add, KAFKA_NONE);
-    /* Its own end comes to its markers. */
+    /* Ending the second transaction sends its own markers. */
     me = told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
     ck_assert_int_eq(w.n_markers, 2);
-    /* One that begins meanwhile ends what the first one waits to write. */
+    /* A new producer that initializes meanwhile aborts the transaction that the
+     * old producer is waiting to start. */
     add = ask(TRANSACTION_ADD, me, false, true);
     struct asked *begin =
         ask(TRANSACTION_BEGIN, (struct producer_identity){-1, -1}, false, true);
@@ -744,7 +746,8 @@ START_TEST(test_transactions__late_markers_count_for_nobody_kafka_16352)
 }
 END_TEST
 
-/* Fails those of the topics that begin with "a", which come first. */
+/* Completes all markers, but fails those for topics whose names begin with "a",
+ * which come first. */
 static void call_marked_but_first(struct env *env, void *arg)
 {
     int *n_written = arg;
@@ -757,7 +760,7 @@ static void call_marked_but_first(struct env *env, void *arg)
     }
 }
 
-/* on_mark checks how many are in flight. */
+/* on_mark checks how many markers are in flight. */
 START_TEST(test_transactions__many_markers_are_written_in_slices)
 {
     enum { N = 4 * MARKERS_MAX };
@@ -853,7 +856,8 @@ static struct end_guard_origin connect_as(uint64_t number)
     return w.by;
 }
 
-/* Of a commit and of an abort; with one leadership, and with another. */
+/* Delays the EndTxn of a commit and of an abort, with and without a leader
+ * change. */
 START_TEST(test_transactions__delayed_end_jepsen_bufstream)
 {
     world_begin(16);
@@ -882,7 +886,7 @@ START_TEST(test_transactions__delayed_end_jepsen_bufstream)
 }
 END_TEST
 
-/* A client that adds by one connection and ends by another. */
+/* A client adds partitions on one connection and sends EndTxn on another. */
 START_TEST(test_transactions__doubted_end_is_taken_when_repeated)
 {
     world_begin(17);

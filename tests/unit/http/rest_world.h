@@ -26,7 +26,7 @@ static struct sim_node *host;
 static struct unit_broker brokers[N_BROKERS];
 
 /* ---- clients ------------------------------------------------------------- */
-/* Of HTTP/1.0, so that a response ends with its connection. */
+/* A client uses HTTP/1.0, so that a response ends with its connection. */
 static struct client {
     struct client *next;
     struct env_stream *stream;
@@ -123,7 +123,7 @@ static bool has_ended(void *arg)
     return ((struct client *)arg)->ended;
 }
 
-/* Waits for the response; 0: there is none. */
+/* Waits for the response, and returns its status, or 0 if none arrives. */
 static int status_of(struct client *c)
 {
     (void)sim_run_while_not(sim, has_ended, c, 30 * SIM_S);

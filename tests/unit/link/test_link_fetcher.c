@@ -78,7 +78,8 @@ static void call_compare(struct env *env, void *arg)
     }
 }
 
-/* The same start, end and bytes. */
+/* Checks that the mirror has the same start, end and bytes as the source
+ * log. */
 static void expect_mirrored(struct script_log *log)
 {
     int32_t partition = (int32_t)(log - log0);
@@ -447,8 +448,8 @@ START_TEST(test_slow_copy_passes_old_gaps_unless_the_source_compacts)
 }
 END_TEST
 
-/* The source's is shorter from the start (0), becomes shorter (1), or is longer
- * (2). */
+/* The source's delete.retention.ms is shorter than the mirror's from the start
+ * (_i = 0), becomes shorter (1), or is longer (2). */
 START_TEST(test_excluded_delete_retention_follows_the_source)
 {
     append(log0, 10);
@@ -578,8 +579,8 @@ START_TEST(test_restored_source_is_found_by_content)
 }
 END_TEST
 
-/* 0: it has only compacted. Otherwise it was restored, and keeps 1 to 4 of the
- * records that differ. */
+/* If _i is 0, the source has only compacted its log. Otherwise the source was
+ * restored, and keeps _i of the records that differ. */
 START_TEST(test_compacted_source_is_compared_at_its_newest_batch)
 {
     mirror_ten(false, "");

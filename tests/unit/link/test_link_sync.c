@@ -731,7 +731,7 @@ START_TEST(test_failback_from_a_mirror__leaves_the_primary_alone)
 }
 END_TEST
 
-/* At several points of the first round. */
+/* The broker stops at several points of the first sync round. */
 START_TEST(test_stop_during_a_round__leaves_no_memory)
 {
     site_start(&a, "a", 1, "");

@@ -352,7 +352,7 @@ START_TEST(test_history__is_bounded_and_kept)
     struct image *copy = image_new();
     image_dump(image, collect, copy);
     check_same(audit, image_audit(copy));
-    image_dump(image, collect, copy); /* over what it has */
+    image_dump(image, collect, copy); /* load over the existing history */
     check_same(audit, image_audit(copy));
     image_free(copy);
 }
@@ -435,7 +435,8 @@ START_TEST(test_reported__not_at_an_older_level)
 }
 END_TEST
 
-/* With short details the bound is their number, with long ones their bytes. */
+/* The history is bounded by the number of events if their details are short,
+ * and by bytes if they are long. */
 START_TEST(test_reported__a_flood_evicts_only_itself)
 {
     char topic[32], detail[LIMIT_AUDIT_TEXT] = "0<1";

@@ -113,7 +113,7 @@ static enum kafka_error create(const char *name, int32_t n_partitions,
     return decide(&change);
 }
 
-/* NULL: not set any more. */
+/* A NULL value deletes the key. */
 static enum kafka_error set(node_id node, const char *key, const char *value)
 {
     char name[32], text[32];
@@ -278,7 +278,7 @@ START_TEST(test_drain__spreads_over_racks)
         if (prng_chance(&prng, 1, 2)) {
             drain_all();
         } else {
-            drain(); /* the second while replicas are on their way to it */
+            drain(); /* b is then drained while replicas are moving to it */
         }
         ck_assert_int_eq(set(b, DRAIN_KEY, "replicas"), KAFKA_NONE);
         drain_all();
@@ -356,7 +356,8 @@ static void set_live(node_id node, bool live)
     down ^= 1u << node;
 }
 
-/* Of partitions with two replicas. */
+/* Counts the moves that add a replica on `node`. Assumes two replicas per
+ * partition. */
 static int on_their_way_to(node_id node)
 {
     const struct image_move *const *moves;
@@ -407,11 +408,12 @@ START_TEST(test_drain__forgets_a_broker_that_is_down_and_empty)
     ck_assert_int_eq(set(3, DRAIN_KEY, "replicas"), KAFKA_NONE);
     ck_assert_int_eq(set(4, DRAIN_KEY, "remove"), KAFKA_NONE);
     set_live(4, false);
-    drain_all(); /* the two that stay cannot have three replicas */
+    drain_all(); /* the two remaining brokers cannot hold three replicas */
     ck_assert_int_gt(replicas_on(4, NULL), 0);
     ck_assert_int_eq(set(3, DRAIN_KEY, NULL), KAFKA_NONE);
     ck_assert(drain());
-    ck_assert_ptr_nonnull(image_broker(image, 4)); /* not before it is empty */
+    /* The broker stays registered until it has no replicas. */
+    ck_assert_ptr_nonnull(image_broker(image, 4));
     drain_all();
     ck_assert_ptr_null(image_broker(image, 4));
     ck_assert(image_is_removed(image, 4));
@@ -423,8 +425,8 @@ START_TEST(test_drain__forgets_a_broker_that_is_down_and_empty)
 }
 END_TEST
 
-/* Unregistered by Kafka's tool, with replicas: those of partitions that are
- * moved anyway go elsewhere too. */
+/* Kafka's tool unregisters a broker that still has replicas. These are replaced
+ * too when their partitions move for another reason. */
 START_TEST(test_drain__replaces_who_is_unknown)
 {
     struct buffer b = {0};
@@ -471,7 +473,8 @@ START_TEST(test_cordon__keeps_replicas_away)
     ck_assert_int_eq(decide(&move), KAFKA_INVALID_REPLICA_ASSIGNMENT);
     m.nodes = stays;
     ck_assert_int_eq(decide(&move), KAFKA_NONE);
-    down = 1u << 1; /* who is left, a majority, may get nothing */
+    /* A majority of the brokers stays up, but all of those are cordoned. */
+    down = 1u << 1;
     ck_assert_int_eq(set(2, CORDON_KEY, "*"), KAFKA_NONE);
     ck_assert_int_eq(set(3, CORDON_KEY, "*"), KAFKA_NONE);
     ck_assert_int_eq(create("late", 1, 1), KAFKA_INVALID_REPLICATION_FACTOR);
@@ -509,8 +512,8 @@ START_TEST(test_drain__new_partitions_have_the_factor_of_the_topic)
 }
 END_TEST
 
-/* Two brokers joined: they get their share, some at a time, and then it is
- * over. */
+/* Two new brokers get their share of the replicas, a few moves at a time, and
+ * then balancing ends. */
 START_TEST(test_balance__ends_by_itself)
 {
     make_brokers(4, 0);
@@ -522,7 +525,7 @@ START_TEST(test_balance__ends_by_itself)
     ck_assert_int_eq(set(-1, BALANCE_KEY, "once"), KAFKA_NONE);
     int moved = drain_all();
     ck_assert(!image_is_balancing(image));
-    ck_assert_int_ge(moved, 24); /* of some, two replicas */
+    ck_assert_int_ge(moved, 24); /* some moves replace two replicas */
     ck_assert_int_le(moved, 48 + 4);
     for (node_id node = 1; node <= 6; node++) {
         ck_assert_int_eq(replicas_on(node, image_topic(image, "a", 1)), 24);

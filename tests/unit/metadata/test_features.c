@@ -230,7 +230,7 @@ START_TEST(test_feature__comes_with_a_level)
     ck_assert_uint_eq(feature_version(image, tea, &epoch), 3);
     ck_assert_uint_eq(epoch, version);
     ck_assert_int_eq(update("tea.version", 1, FEATURE_UPGRADE).error,
-                     KAFKA_INVALID_UPDATE_VERSION); /* said by mistake */
+                     KAFKA_INVALID_UPDATE_VERSION); /* not an upgrade */
     ck_assert_int_eq(update("tea.version", 1, FEATURE_SAFE_DOWNGRADE).error,
                      KAFKA_NONE);
     ck_assert_uint_eq(feature_version(image, tea, NULL), 1);

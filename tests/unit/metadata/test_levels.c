@@ -92,7 +92,7 @@ static bool is_down(void *arg)
     return !sim_node_up(((struct unit_broker *)arg)->node);
 }
 
-/* One is stopped, and started with another release. */
+/* Stops a broker, and starts it with another release. */
 static void replace(struct unit_broker *b, const struct levels *levels)
 {
     unit_broker_stop(b);

@@ -49,7 +49,7 @@ static void teardown(void)
     arena_free(&arena);
 }
 
-/* By way of its bytes, as between brokers. */
+/* Encodes and decodes the change first, as happens between brokers. */
 static enum kafka_error run(struct change change)
 {
     struct buffer bytes = {0};

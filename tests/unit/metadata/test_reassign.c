@@ -18,7 +18,7 @@ static struct image *image;
 static struct prng prng;
 static uint64_t version;
 
-/* One entry of records that `b` has; empties it. */
+/* Applies the records in `b` as one entry, and empties `b`. */
 static void apply(struct buffer *b)
 {
     ck_assert_int_eq(image_apply(image, (log_index){++version}, b->data,
@@ -178,7 +178,8 @@ START_TEST(test_move__ends_when_its_group_has_what_is_wanted)
     ck_assert(send_report(2, 10, 4, on_the_way));
     ck_assert_int_eq(partition()->n_replicas, 4);
     ck_assert_ptr_nonnull(image_move(image, &P0));
-    ck_assert_int_eq(move(3, other, true), KAFKA_NONE); /* it is to have 3 */
+    /* The replication factor still counts as 3 during the move. */
+    ck_assert_int_eq(move(3, other, true), KAFKA_NONE);
     ck_assert(send_report(2, 14, 3, done));
     ck_assert_int_eq(partition()->n_replicas, 3);
     ck_assert_int_eq(partition()->replicas[0].node, 4);
@@ -188,7 +189,7 @@ START_TEST(test_move__ends_when_its_group_has_what_is_wanted)
     ck_assert(!send_report(2, 10, 4, on_the_way)); /* late */
     ck_assert(!send_report(1, 99, 4, on_the_way)); /* from an earlier leader */
     ck_assert_int_eq(partition()->n_replicas, 3);
-    /* from a leader that does not know that yet */
+    /* A new leader does not know yet that the move has finished. */
     ck_assert(send_report(3, 20, 4, on_the_way));
     ck_assert_int_eq(partition()->n_replicas, 4);
     ck_assert(replica_lists_equal(image_move(image, &P0)->target, 3, done, 3));
@@ -232,7 +233,8 @@ START_TEST(test_move__a_replica_keeps_its_id)
     ck_assert_int_eq(move(3, five, true), KAFKA_NONE);
     ck_assert_uint_eq(image_move(image, &P0)->target[2].id, 5);
     ck_assert(send_report(2, 10, 4, with_4));
-    ck_assert(send_report(2, 12, 4, without_4)); /* now it is void */
+    /* This report retires replica id 4. */
+    ck_assert(send_report(2, 12, 4, without_4));
     ck_assert_int_eq(move(3, four, true), KAFKA_NONE);
     ck_assert_uint_eq(image_move(image, &P0)->target[2].id, 6);
 }
@@ -275,7 +277,7 @@ START_TEST(test_move__is_in_a_dump)
         &image_topic_by_id(l.image, &ORDERS)->partitions[0];
     ck_assert_int_eq(p->replicas[2].node, 4);
     ck_assert_uint_eq(p->members_index, 10);
-    ck_assert_int_eq(l.n_told, 1); /* when all is there */
+    ck_assert_int_eq(l.n_told, 1); /* notified once, after the whole dump */
 
     struct group_replica done[3];
     memcpy(done, image_move(image, &P0)->target, sizeof done);

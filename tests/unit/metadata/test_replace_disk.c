@@ -154,7 +154,7 @@ START_TEST(test_replace__is_asked_for)
     ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_RESOURCE);
     ck_assert_ptr_nonnull(strstr(answer.sentence, "a moment ago"));
     ck_assert_int_eq(set(2, "once"), KAFKA_NONE);
-    ck_assert_int_eq(join(2, 9), 0); /* nor then */
+    ck_assert_int_eq(join(2, 9), 0); /* rejected even with "once" */
     put_broker(2, 2, false);
     ck_assert_int_eq(set(2, "ask"), KAFKA_NONE);
     ck_assert_int_eq(join(2, 9), 0);
@@ -173,7 +173,7 @@ START_TEST(test_replace__is_asked_for)
 }
 END_TEST
 
-/* Its disk is there, so it is not lost. */
+/* The broker returns with its old disk, so its replicas are not lost. */
 START_TEST(test_replace__is_over_when_the_old_disk_comes)
 {
     char host[] = "h", peer[] = "h:1";
@@ -274,7 +274,8 @@ START_TEST(test_replace__of_who_was_unregistered_and_is_needed)
 }
 END_TEST
 
-/* Its disk was lost before it had anything, or it was taken out and emptied. */
+/* A broker loses its disk before it has any replica, or is unregistered and
+ * returns with an empty disk. */
 START_TEST(test_replace__of_who_joined_and_has_nothing)
 {
     int64_t first = join(4, 4);
@@ -289,8 +290,9 @@ START_TEST(test_replace__of_who_joined_and_has_nothing)
 }
 END_TEST
 
-/* New ids on the same brokers, in the same order; what has no majority stays
- * as it is. A broker that got no new disk keeps what it has. */
+/* Lost replicas get new ids on the same brokers, in the same order. Partitions
+ * without a majority are unchanged, as are the replicas of brokers that got no
+ * new disk. */
 START_TEST(test_restore__gives_new_ids)
 {
     create("a", 6, 3);
@@ -544,7 +546,7 @@ START_TEST(test_replace__is_in_the_dump)
 }
 END_TEST
 
-/* Older releases among the brokers would not know what it means. */
+/* Brokers of older releases would not understand a disk replacement. */
 START_TEST(test_replace__needs_its_level)
 {
     teardown();

@@ -51,7 +51,8 @@ static bool is_done(void *arg)
     return done;
 }
 
-/* None of them exists; the last has the name of this one. */
+/* Runs a change of N topics that do not exist. The final topic gets the name
+ * for index `last`, which can make it a duplicate. */
 static void run_with_names(int last, void (*begin)(struct env *env, void *arg))
 {
     struct sim *sim = sim_new(1);

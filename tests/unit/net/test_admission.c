@@ -132,7 +132,8 @@ END_TEST
 START_TEST(test_admission__turns_by_a_rate)
 {
     struct admission_pace pace = {0};
-    for (uint64_t now = 5000; now <= 65000; now += 60000) { /* none saved up */
+    /* An idle minute does not increase the allowed burst. */
+    for (uint64_t now = 5000; now <= 65000; now += 60000) {
         for (uint64_t i = 1; i <= 10; i++) {
             ck_assert_uint_eq(admission_wait_ms(&pace, 4, now),
                               i <= 4 ? 0 : (i - 4) * 250);

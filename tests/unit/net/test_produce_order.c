@@ -26,7 +26,7 @@ static void finish(const struct order_batch *batch, enum kafka_error error)
     produce_order_release(&order, batch);
 }
 
-/* If it is admitted, it gets this result. */
+/* If the batch is admitted, it completes with the given result. */
 static bool passes(struct order_batch batch, enum kafka_error error)
 {
     bool admitted = admit(&batch, 2);

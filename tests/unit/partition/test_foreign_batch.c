@@ -88,8 +88,7 @@ END_TEST
 /* Compaction and share groups rely on the offsets of the records they read. */
 START_TEST(test_foreign__readers_reject_offsets_out_of_order)
 {
-    static const uint8_t zigzag[] = {1, 2,
-                                     4}; /* -1, the next one's, too large */
+    static const uint8_t zigzag[] = {1, 2, 4}; /* -1, a duplicate, too large */
     struct buffer in = {0};
     struct batch_records r;
     struct batch_record record;

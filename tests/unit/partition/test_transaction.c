@@ -158,7 +158,8 @@ static void filter(const struct fetched *f, struct seen *seen)
         from += (int32_t)batch_size(&h);
         left -= (int32_t)batch_size(&h);
     }
-    /* without its marker a client would take all that follows for aborted */
+    /* Without the abort marker, a client would treat all later records of the
+     * producer as aborted. */
     int open = 0;
     for (int i = 0; i < at; i++) {
         open += f->aborted[i].marker.v >= seen->next;
@@ -276,7 +277,7 @@ START_TEST(test_transaction__marker_sent_again_is_done_kafka_19999)
     /* The response was lost. The retry writes nothing. */
     ck_assert_int_eq(end_as(7, 4, true, true, 5), KAFKA_NONE);
     ck_assert_int_eq(partition_end(w.p).v, after);
-    /* Late, it does not end the next transaction. */
+    /* A late marker does not end the next transaction. */
     write(7, 4, 0, 1);
     ck_assert_int_eq(end_as(7, 4, true, true, 5), KAFKA_NONE);
     ck_assert_int_eq(partition_last_stable(w.p).v, after);
@@ -314,7 +315,7 @@ END_TEST
 /* ---- batches that wait --------------------------------------------------- */
 static struct partition_begin *asked;
 static int n_asked;
-static const char *asked_id; /* that is expected */
+static const char *asked_id; /* the expected transactional id */
 
 static void on_begins(void *arg, struct partition *p,
                       struct partition_begin *begin)
@@ -573,7 +574,7 @@ START_TEST(test_transaction__coordinators_come_late)
     for (int i = 0; i < 3; i++) {
         uint64_t asked_ms = env_now_ms(w.p->env);
         run();
-        if (i != 1) { /* i == 2: there is nothing that it could end */
+        if (i != 1) { /* i == 2: the marker finds no open transaction */
             end(7, 0, false);
         }
         int64_t stable = partition_last_stable(w.p).v;
@@ -779,7 +780,8 @@ static void model_step(struct prng *r)
             break;
         case 2:
             settle();
-            if (w.config.cleanup_compact) { /* while memory has it too */
+            /* Check compaction while the records are still in memory too. */
+            if (w.config.cleanup_compact) {
                 sim_run_for(w.sim, 6 * SIM_S);
                 model_check(r);
             }
@@ -824,7 +826,8 @@ static void on_dumped(void *arg, const struct dump_batch *b)
     n[1] += (b->header.attributes & BATCH_TRANSACTIONAL) != 0;
 }
 
-/* What was aborted goes, and what was committed needs no marker any more. */
+/* Compaction removes aborted records, and committed records no longer need
+ * their marker. */
 START_TEST(test_transaction__compaction_forgets_it)
 {
     static const struct dump_ops ops = {.batch = on_dumped};
@@ -864,9 +867,9 @@ START_TEST(test_transaction__compaction_forgets_it)
 }
 END_TEST
 
-/* What ends the compacted segments, right before an open transaction: a marker
- * that commits (0) or aborts (1), or a record of one that is aborted later (2).
- */
+/* The compacted segments end right before an open transaction, with a commit
+ * marker (_i = 0), an abort marker (1), or a record of a transaction that is
+ * aborted later (2). */
 START_TEST(test_transaction__reader_gets_to_the_open_one)
 {
     static struct seen seen;
@@ -882,7 +885,8 @@ START_TEST(test_transaction__reader_gets_to_the_open_one)
     }
     int64_t open = write(8, 0, 0, 1);
     if (_i == 2) {
-        write(7, 0, 1, 1); /* of a producer's last batch the header stays */
+        /* Compaction keeps the header of a producer's last batch. */
+        write(7, 0, 1, 1);
         end(7, 0, false);
     }
     settle_and_evict();
@@ -1042,7 +1046,7 @@ START_TEST(test_transaction__new_leader_sees_no_gap_librdkafka_3575)
     produce(txn_batch(7, 0, 1, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
     sim_node_call(w.node, 0, call_ready, NULL);
     run();
-    /* It was in flight after the rejected one. */
+    /* This batch was in flight behind the rejected batch. */
     produce(txn_batch(7, 0, 2, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
     write(7, 0, 1, 1);
     crash(SIM_KILL);

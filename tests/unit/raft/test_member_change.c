@@ -38,7 +38,7 @@ static void want(const char *who)
             set_desired(at, who);
 }
 
-/* What the log of one replica says: "ABd" has a learner D. */
+/* The members according to one replica's log. In "ABd", D is a learner. */
 static const char *members(int at)
 {
     static char text[GROUP_MEMBERS_MAX + 1];
@@ -126,7 +126,8 @@ static void run_without_disk(void)
     }
 }
 
-/* Even if the leader's poll interval has grown. */
+/* The learner is promoted at once even if the leader's poll interval has
+ * grown. */
 START_TEST(who_has_caught_up_votes_at_once)
 {
     begin(4, 3);
@@ -180,7 +181,7 @@ START_TEST(the_leader_leaves)
 }
 END_TEST
 
-/* One replica moves, by two that vote for a moment. */
+/* A sole replica moves, through a brief configuration with two voters. */
 START_TEST(the_only_one_moves)
 {
     begin(2, 1);
@@ -234,7 +235,7 @@ START_TEST(an_old_wish_is_void)
     begin(3, 3);
     want("ABC");
     run_until_done(1000);
-    set_desired(A, "AB"); /* newer, which B has not heard */
+    set_desired(A, "AB"); /* a newer list, which B is not given */
     for (int t = 0; t < 5000 && strcmp(members(B), "AB") != 0; t += 50)
         lab_run(lab, 50);
     ck_assert_str_eq(members(B), "AB");
@@ -462,7 +463,8 @@ START_TEST(one_goes_on_alone_below_that_level)
     ck_assert_str_eq(members(C), "C");
     want("BC");
     lab_run(lab, 5000);
-    ck_assert_uint_eq(lab->nodes[B].host->level, LEVEL_MEMBERS); /* hears it */
+    /* B learns the feature level from the leader. */
+    ck_assert_uint_eq(lab->nodes[B].host->level, LEVEL_MEMBERS);
     set_levels(B, LEVEL_MEMBERS, LEVEL_MEMBERS);
     run_until_done(10000);
     ck_assert_str_eq(members(B), "BC");

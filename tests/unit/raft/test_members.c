@@ -125,7 +125,7 @@ START_TEST(list_follows_the_log)
 }
 END_TEST
 
-/* Its member list is outdated, and lacks the leader. */
+/* The returning replica's member list is outdated, and lacks the leader. */
 START_TEST(who_was_away_hears_who_joined)
 {
     lab_crash(lab, C, 0);
@@ -133,7 +133,7 @@ START_TEST(who_was_away_hears_who_joined)
     assign(A, D_ID, MEMBER_LEARNER);
     assign(A, D_ID, MEMBER_VOTER);
     ck_assert_int_eq(group_transfer(group(A), D), ERR_OK);
-    lab_run(lab, 300); /* A takes it back after a while */
+    lab_run(lab, 300); /* A would reclaim leadership after a longer time */
     ck_assert_int_eq(lab_leader(lab), D);
     lab->cut[A][C] = lab->cut[B][C] = true;
     lab_up(lab, C);
@@ -145,7 +145,8 @@ START_TEST(who_was_away_hears_who_joined)
 }
 END_TEST
 
-/* What a restart finds, and an entry that is cut off again. */
+/* Checks the member list after a restart, and after a membership entry is
+ * truncated. */
 START_TEST(list_survives_restarts_and_truncation)
 {
     add(A, D_ID, "4@3");

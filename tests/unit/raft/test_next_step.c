@@ -416,7 +416,8 @@ START_TEST(lost_disk)
     step = next_step(members, 2, 1, wanted, 3, 3);
     ck_assert_int_eq(step.kind, STEP_ADD);
     ck_assert_uint_eq(step.who, 4);
-    members[1].lives = members[1].ready = false; /* the two must agree */
+    /* The removal needs both remaining voters. */
+    members[1].lives = members[1].ready = false;
     step = next_step(members, 3, 1, wanted, 3, 3);
     ck_assert_int_eq(step.kind, STEP_WAIT);
 }

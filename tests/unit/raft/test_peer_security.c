@@ -293,7 +293,8 @@ static void report_rollback(struct env *env, void *arg)
     transport_check_seen(t, 1, transport_incarnation(t), UINT64_MAX);
 }
 
-/* In its hello, in its response to one, and in a response to a request. */
+/* The controller reports impossible progress in its hello, in its response to a
+ * hello, and in a response to a request. */
 START_TEST(test_controller__cannot_stop_a_broker_by_reporting_progress)
 {
     sim = sim_new(1);

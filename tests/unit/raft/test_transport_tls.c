@@ -470,7 +470,8 @@ START_TEST(test_accepted__whose_certificate_is_no_good)
 }
 END_TEST
 
-/* It has a valid certificate, but claims a running broker's node id. */
+/* The impostor has a valid certificate, but claims a running broker's node
+ * id. */
 START_TEST(test_refused__who_takes_the_place_of_another)
 {
     struct broker *thief = &brokers[BROKERS];

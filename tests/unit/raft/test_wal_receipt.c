@@ -195,7 +195,8 @@ END_TEST
 START_TEST(test_recovery__zeros_before_a_restart_are_corruption)
 {
     struct written w = write_and_crash(SMALL, false);
-    for (unsigned k = 0; k < WAL_RECEIPT_SLOTS; k++) { /* replaces the copy */
+    /* Each recovery replaces a receipt, until none has a copy of the flush. */
+    for (unsigned k = 0; k < WAL_RECEIPT_SLOTS; k++) {
         ck_assert_int_eq(model_open(&m), ERR_OK);
         model_crash(&m, SIM_DROP_ALL);
     }

@@ -115,7 +115,7 @@ START_TEST(test_dead_letters__a_new_leader_resumes_failed_writes)
                      KAFKA_THROTTLING_QUOTA_EXCEEDED);
     world_set_topic(TOPIC, "max.message.bytes", "100");
     world_set_topic(TOPIC, DLQ "group.enable", "true");
-    expect_pending(2); /* it rejects the write */
+    expect_pending(2); /* the topic rejects the write as too large */
     world_delete_records(5);
     world_kill(0);
     world_set_topic(TOPIC, "max.message.bytes", "10000");

@@ -13,7 +13,7 @@ static struct partition *leader(void)
 }
 
 /* Each response waits for an acknowledgement, and holds its records meanwhile.
- * A shard of the gateway has memory for one. */
+ * A shard of the gateway has memory for only one response. */
 START_TEST(test_gateway__locks_nothing_while_its_memory_is_used_up)
 {
     struct broker *gateway = world.brokers[1].broker;

@@ -239,8 +239,9 @@ static bool resets_to(int64_t offset)
     return a.responses[0].partitions[0].error_code == KAFKA_NONE;
 }
 
-/* State epochs are offsets of that topic, which start again at zero. With each
- * leader, so that the calls are local once and remote otherwise. */
+/* State epochs are offsets in the offsets topic, which restart at zero. The
+ * test runs with each leader, so that the calls are local once and otherwise
+ * remote. */
 START_TEST(test_survival__deletion_of_the_offsets_topic)
 {
     struct wire_str name = WIRE_STR("__consumer_offsets");

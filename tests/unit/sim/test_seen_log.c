@@ -30,7 +30,7 @@ START_TEST(a_lost_disk_had_its_own_entries)
     ck_assert(seen_log_was_on(&log, &lost, 11, 6, 2));
     ck_assert(seen_log_was_on(&log, &lost, 11, 5, 2));
     ck_assert(seen_log_was_on(&log, &lost, 11, 4, 1));
-    /* of the leader after it: other entries at the same places */
+    /* the next leader wrote other entries at the same indexes */
     ck_assert(!seen_log_was_on(&log, &lost, 11, 5, 3));
     ck_assert(!seen_log_was_on(&log, &lost, 11, 6, 3));
     /* written after the disk was lost */

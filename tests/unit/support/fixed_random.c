@@ -1,6 +1,8 @@
 #include "tests/unit/support/fixed_random.h"
 
-#define OPENSSL_SUPPRESS_DEPRECATED /* the newer way is a whole provider */
+/* The replacement for the deprecated API would need a whole OpenSSL
+ * provider. */
+#define OPENSSL_SUPPRESS_DEPRECATED
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 #include <stdatomic.h>

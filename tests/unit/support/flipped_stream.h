@@ -8,7 +8,7 @@
 /* As env_stream_connect. */
 struct env_stream *flipped_connect(struct env *env, const char *address,
                                    const struct env_stream_ops *ops, void *arg);
-/* Around a stream that a listener gave; to be started, or closed. */
+/* Wraps an accepted stream. The caller must start or close the result. */
 struct env_stream *flipped_accepted(struct env_stream *inner);
 
 #endif

@@ -1,5 +1,5 @@
 /* Two simulated clusters, and an administrator's requests to them. Each call
- * lets the world go on; what goes wrong fails the test. */
+ * advances the simulation, and any error fails the test. */
 #ifndef TESTS_UNIT_SUPPORT_LINK_WORLD_H
 #define TESTS_UNIT_SUPPORT_LINK_WORLD_H
 

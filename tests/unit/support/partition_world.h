@@ -253,7 +253,7 @@ static inline void send(struct produced *d)
     sim_node_call(w.node, 0, call_produce, d);
 }
 
-/* Produces and waits; the base offset. */
+/* Produces the batch, waits for the result, and returns the base offset. */
 static inline int64_t produce(struct produced *d, enum kafka_error expected)
 {
     send(d);
@@ -284,7 +284,7 @@ struct fetched {
     int64_t first, last; /* offsets of the batches; -1 none */
     int n_batches;
     int32_t bytes;
-    uint8_t *batches; /* a copy; free */
+    uint8_t *batches; /* a copy, which the caller frees */
     int32_t n_aborted;
     struct aborted_transaction aborted[64];
     int codec; /* of the last batch */
@@ -392,7 +392,7 @@ static inline struct fetched fetch(int64_t offset, int32_t max)
     return f;
 }
 
-/* Reads all from `from`; the number of batches. */
+/* Reads all batches from offset `from` on, and returns their number. */
 static inline int read_all(int64_t from, int64_t end, int32_t max)
 {
     int n = 0;

@@ -16,7 +16,7 @@ static void on_sent(struct env_write *write, enum err status)
     mem_free(write->arg);
 }
 
-/* What the library wrote goes to the stream. */
+/* Writes OpenSSL's pending output to the stream. */
 static void flush(struct tls_client *c)
 {
     char *data;

@@ -86,7 +86,7 @@ void tls_pair_free(struct tls_pair *p)
     *p = (struct tls_pair){0};
 }
 
-/* Takes `from`. */
+/* Takes ownership of `from`. */
 static void put(struct buffer *out, BIO *from)
 {
     char *data;

@@ -30,7 +30,8 @@ struct tls_pair tls_pair_used(const char *common_name, const char *others,
                               int64_t now_ms, int days);
 void tls_pair_free(struct tls_pair *pair);
 
-/* Append text that ends with \0, which is not counted. `password`: encrypts. */
+/* These append text with a terminating \0 that is not counted in the size. A
+ * `password` encrypts the key. */
 void tls_put_certificate(struct buffer *out, const struct tls_pair *pair);
 void tls_put_key(struct buffer *out, const struct tls_pair *pair,
                  const char *password);

@@ -49,7 +49,7 @@ START_TEST(test_address__goes_through_a_list)
 }
 END_TEST
 
-/* Another port is never tried in its place. */
+/* An invalid port is rejected, and never replaced with another port. */
 START_TEST(test_address__refuses_what_is_none)
 {
     static const char *const cases[] = {"host:99999", "host:65536", "host:0",

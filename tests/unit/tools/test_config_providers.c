@@ -61,7 +61,7 @@ static void teardown(void)
     providers_free(p);
 }
 
-/* %s of a case is the folder. */
+/* A %s in `value` stands for the test's directory. */
 static char *fill(const char *value)
 {
     char text[300];

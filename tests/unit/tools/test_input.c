@@ -40,7 +40,7 @@ static void read_lines(void)
     lines[at] = '\0';
 }
 
-/* Reads a file that has these bytes; the `why` that is left. */
+/* Reads a file with these bytes, and returns the input's error text (`why`). */
 static const char *read_file(const char *bytes, size_t n, const char *encoding)
 {
     FILE *f = fopen(path, "w");
@@ -132,7 +132,7 @@ START_TEST(test_doubt__is_said_once)
     ck_assert_ptr_nonnull(strstr(read_file(FILE_OF("\0a\0b\0\n"), NULL),
                                  "--encoding UTF-16BE to convert it"));
     ck_assert_str_eq(lines, "");
-    /* "да", "“a”", a tab: no letter is Latin where it begins */
+    /* UTF-16 text that does not begin with Latin letters: "да" and "“a”" */
     ck_assert_ptr_nonnull(
         strstr(read_file(FILE_OF("\x34\x04\x30\x04\n\0\x34\x04"), NULL),
                "--encoding UTF-16LE to convert it"));
@@ -140,7 +140,7 @@ START_TEST(test_doubt__is_said_once)
         strstr(read_file(FILE_OF("\x20\x1c\0a\x20\x1d\0\n"), NULL),
                "--encoding UTF-16BE to convert it"));
     ck_assert_str_eq(lines, "");
-    /* without a line's end it may be anything */
+    /* without a line ending, the encoding cannot be guessed */
     ck_assert_str_eq(read_file(FILE_OF("\x34\x04\t\0"), NULL), "");
     ck_assert_ptr_nonnull(strstr(doubts, "contains NUL bytes"));
     ck_assert_str_eq(read_file(FILE_OF("a\xef\xbb\xbf"
@@ -200,7 +200,7 @@ START_TEST(test_packed__files_are_no_lines)
 }
 END_TEST
 
-/* What is before it is read. */
+/* The lines before the invalid text are still read. */
 START_TEST(test_broken__text_ends_there)
 {
     ck_assert_ptr_nonnull(strstr(read_file(FILE_OF("\xff\xfe"
@@ -221,7 +221,7 @@ START_TEST(test_broken__text_ends_there)
 }
 END_TEST
 
-/* Sends `text` by a pipe, `step` bytes at a time; gives its end to read. */
+/* Writes `text` to a pipe, `step` bytes at a time, and returns the read end. */
 static int slow_pipe(const char *text, size_t n, size_t step)
 {
     int ends[2];
@@ -240,7 +240,7 @@ static int slow_pipe(const char *text, size_t n, size_t step)
     return ends[0];
 }
 
-/* However it arrives: marks, line ends and characters are cut anywhere. */
+/* Reads may split byte-order marks, line endings and characters at any byte. */
 START_TEST(test_lines__of_a_pipe)
 {
     static const char text[] =

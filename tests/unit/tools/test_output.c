@@ -49,7 +49,7 @@ static const char *printed(int (*f)(struct cli *cli), const char *name)
     return out;
 }
 
-/* Each of these, alone, once hung the table or put its columns out of line. */
+/* Each of these names once made table output hang or misaligned its columns. */
 START_TEST(test_table__names_that_are_not_ascii)
 {
     static const struct {

@@ -83,7 +83,7 @@ START_TEST(test_secrets__properties)
                      "seeds=a:1,b:1\n"
                      "# not shown: the file line 9\n"
                      "# not shown: the file line 10\n");
-    /* the longest one that is there */
+    /* the longest matching secret is replaced */
     expect_hidden("long-secret-too, two-lines", "[hidden], [hidden]");
     buffer_free(&out);
     secrets_free(&secrets);

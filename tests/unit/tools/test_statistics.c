@@ -51,7 +51,7 @@ static void reset(void)
     fill(&now, 12);
 }
 
-/* Of partition 0, each followed by a space. */
+/* The causes found for partition 0, each followed by a space. */
 static const char *causes(void)
 {
     static char text[256];

@@ -110,7 +110,7 @@ START_TEST(test_time__a_number_that_is_meant_otherwise_is_doubted)
                 : doubt != NULL && strstr(doubt, cases[i].like) != NULL,
             "%s", cases[i].text);
     }
-    /* in 2034 these are the seconds of the day */
+    /* in 2034, this number is the current Unix time in seconds */
     ck_assert_ptr_null(time_text_doubt("2026112113", 2026112113000));
 }
 END_TEST

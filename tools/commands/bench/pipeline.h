@@ -8,11 +8,13 @@
 #include "schema/produce.h"
 #include "tools/client/request.h"
 
-/* Starts as all zero, which is closed. */
+/* A zeroed struct is a closed pipeline. */
 struct pipeline {
     struct pipeline_stream *stream;
-    uint32_t requests, responses; /* so far; also the next correlation ids */
-    bool broken;                  /* the caller must close it */
+    /* Counts so far, and thus the next correlation ids to send and to
+     * receive. */
+    uint32_t requests, responses;
+    bool broken; /* the caller must close the pipeline */
 };
 
 /* Connects and authenticates. On failure, see client_why. */
@@ -20,12 +22,13 @@ bool pipeline_open(struct pipeline *p, const struct cli *cli,
                    const char *address, int timeout_ms);
 void pipeline_close(struct pipeline *p);
 bool pipeline_is_open(const struct pipeline *p);
-/* Waits until any pipeline has news, or at most until this time. */
+/* Waits for an I/O event on any pipeline, at most until `until_ns`. */
 void pipeline_wait(int64_t until_ns);
 
 /* Whether the connection works and the last request is completely sent. */
 bool pipeline_is_ready(const struct pipeline *p);
-/* The pipeline must be ready. The request's records must outlive it. */
+/* The pipeline must be ready. The request's records must stay valid until they
+ * are completely sent. */
 void pipeline_send(struct pipeline *p, const struct produce_request *request);
 /* Returns false if no complete response has arrived. */
 bool pipeline_receive(struct pipeline *p, struct arena *arena,

@@ -202,7 +202,8 @@ static bool has_more(const struct producer *p, int64_t now)
             now - p->schedule.start_ns < p->schedule.duration_ns);
 }
 
-/* If the time is still ahead, the loop wakes up then. */
+/* Whether `time_ns` has been reached. If not, makes the loop wake up by
+ * then. */
 static bool has_come(struct producer *p, int64_t time_ns, int64_t now)
 {
     if (time_ns > now) {
@@ -333,7 +334,8 @@ static void complete(struct producer *p, struct batch *b, int64_t now)
     mem_free(b);
 }
 
-/* Kafka lists the partitions in any order. One that is missing has failed. */
+/* Kafka lists the partitions in any order. A partition that is missing from the
+ * response counts as failed. */
 static void on_response(struct producer *p, struct sender *s,
                         const struct produce_response *out)
 {

@@ -8,8 +8,9 @@
 
 #include "tools/cli/cli.h"
 
-#define STATS_PARTITIONS_MAX 4096 /* the gaps of the others are not tracked */
-#define STATS_STEPS 1024          /* buckets for each doubling of the latency */
+/* Acknowledgement gaps are tracked for at most this many partitions. */
+#define STATS_PARTITIONS_MAX 4096
+#define STATS_STEPS 1024 /* buckets for each doubling of the latency */
 #define STATS_BUCKETS (23 * STATS_STEPS) /* up to 2^32 microseconds */
 
 /* Starts as all zero. */
@@ -23,7 +24,8 @@ struct produce_stats {
 /* Counts records that were due at `due_ns` and acknowledged at `now_ns`. */
 void produce_stats_add(struct produce_stats *s, int32_t partition,
                        int64_t records, int64_t due_ns, int64_t now_ns);
-/* In milliseconds, for `percent` below 100 and at least one record. */
+/* Returns a latency percentile in milliseconds. Requires `percent` below 100
+ * and at least one record. */
 double produce_stats_percentile(const struct produce_stats *s, double percent);
 /* Prints nothing if no record was acknowledged. */
 void produce_stats_print(const struct produce_stats *s, const struct cli *cli,

@@ -8,7 +8,7 @@
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
 
-#define VERSION 2 /* the first with error messages */
+#define VERSION 2 /* the first version with error messages */
 #define SKEW_MAX_MS 5000
 #define REQUEST_MS 2000
 
@@ -18,7 +18,7 @@ struct self {
     /* The broker read its clock at some time during the request, so its offset
      * from cli_now_ms lies between these. */
     int64_t least_offset_ms, most_offset_ms;
-    char not_ready[512]; /* why; "": it is ready */
+    char not_ready[512]; /* the reason, or "" if the broker is ready */
 };
 
 enum outcome {
@@ -66,7 +66,7 @@ static int number(const json_t *row, const char *key)
     return (int)json_integer_value(json_object_get(row, key));
 }
 
-/* Another broker with the same address; -1: none. */
+/* Returns the id of another broker with the same address and state, or -1. */
 static int namesake(const json_t *brokers, const json_t *broker)
 {
     for (size_t i = 0; i < json_array_size(brokers); i++) {

@@ -1,17 +1,17 @@
-/* Asks an address which broker is behind it its time, and whether it is ready.
- */
+/* Queries the broker at an address for its id, its clock and its readiness. */
 #ifndef TOOLS_COMMANDS_CLUSTER_BROKER_SELF_H
 #define TOOLS_COMMANDS_CLUSTER_BROKER_SELF_H
 
 #include "tools/commands/cluster/health_warnings.h"
 
-/* Whether clients that are sent to `broker` reach another one. `brokers` are
- * the rows of `cluster status`, and `broker` is one of them. True: `why` is a
- * phrase. */
+/* Whether clients that are sent to `broker` reach a different broker. If so,
+ * `why` gets a phrase that explains the problem. `brokers` are the rows of
+ * `cluster status`, and `broker` is one of these rows. */
 bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
                                 const json_t *broker, int timeout_ms, char *why,
                                 size_t why_size);
-/* Whether it has corrupt data that no other replica could repair. */
+/* Whether the broker at `address` has corrupt data that no other replica could
+ * repair. */
 bool broker_self_has_corruption(const struct cli *cli, const char *address,
                                 int timeout_ms);
 /* Warns of each broker that fails `--local --ready`. Older releases pass. */

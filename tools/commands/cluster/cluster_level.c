@@ -16,7 +16,8 @@
 #include "tools/version.h"
 
 #define ASK_MS 2000 /* a broker that needs longer is left out */
-/* the first that reports features with minimum version 0 */
+/* The first ApiVersions version that reports features with minimum version
+ * 0. */
 #define VERSIONS_VERSION 4
 #define UPDATE_VERSION 2
 
@@ -119,7 +120,9 @@ void cluster_level_ask(const struct cli *cli,
         }
     }
     if (out->newest > out->now) {
-        int left = client_timeout_ms(cli); /* not all of it without a quorum */
+        /* Without a quorum, the request must not use up all the remaining
+         * time. */
+        int left = client_timeout_ms(cli);
         (void)raise_level(cli, out->address, left < ASK_MS ? left : ASK_MS,
                           out->newest, true, out->note, sizeof out->note);
     }

@@ -9,7 +9,7 @@
 struct cluster_level {
     unsigned now;
     unsigned newest;                 /* the highest that any broker supports */
-    char address[ADDRESS_TEXT_SIZE]; /* of a broker that supports it */
+    char address[ADDRESS_TEXT_SIZE]; /* of a broker that supports `newest` */
     char note[400]; /* when the level will be raised, or why not; or "" */
 };
 /* Queries the brokers that are up. */

@@ -5,7 +5,8 @@
 
 #include "tools/commands/cluster/health_warnings.h"
 
-/* Warns of each one that the metadata leader has not heard from lately. */
+/* Warns of each dedicated controller that the metadata leader has not heard
+ * from lately. */
 void controllers_check_health(const struct health_check *check);
 
 #endif

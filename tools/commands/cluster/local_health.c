@@ -76,7 +76,7 @@ bool local_get(const char *data, const char *path, struct buffer *answer)
     return true;
 }
 
-/* "[-]registered failed: why" */
+/* Collects the failed checks, from lines like "[-]registered failed: why". */
 static json_t *reasons_of(char *answer)
 {
     json_t *reasons = json_array();

@@ -57,7 +57,7 @@ void two_replicas_check_health(const struct health_check *check)
     }
 }
 
-/* -1: the broker does not say. */
+/* Returns the topic's replication factor, or -1 if it is not reported. */
 static int factor_of(const struct cli *cli, const char *name)
 {
     const struct client_request to = {.cli = cli, .timeout_ms = NODE_CALL_MS};

@@ -6,8 +6,8 @@
 
 #include "base/buffer.h"
 
-#define CAPTURE_NONE (-1) /* it could not be run: errno says why */
-#define CAPTURE_LATE (-2) /* it timed out, or a signal killed it */
+#define CAPTURE_NONE (-1) /* the program could not be run; see errno */
+#define CAPTURE_LATE (-2) /* the program timed out or died of a signal */
 
 /* Runs `path`, searched in PATH, with the NULL-terminated `argv`, until
  * cli_now_ms() reaches `until_ms`. Appends its standard output and standard

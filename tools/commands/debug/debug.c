@@ -62,7 +62,7 @@ struct bundle {
     struct buffer summary;
     int n_missing;
     char data[LIMIT_PATH];     /* of this machine's broker */
-    long pid;                  /* 0: none runs */
+    long pid;                  /* 0: no local broker is running */
     char files[FILES_MAX][32]; /* where children find --command-config */
     int n_files;
 };
@@ -337,7 +337,8 @@ static json_t *run_and_add(struct bundle *b, const char *name,
     return told;
 }
 
-/* An object a line. What was described before a failure is kept. */
+/* Adds the output of `NOUN describe`, one JSON object per line. If the
+ * subcommand fails, its partial output is kept. */
 static void add_described(struct bundle *b, const char *name, const char *noun,
                           const char *all)
 {

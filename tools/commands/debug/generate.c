@@ -141,7 +141,8 @@ static json_t *target_of(const struct metric *m, const char *quantile, int i)
                      "legendFormat", legend[0] != '\0' ? legend : "cluster");
 }
 
-#define PANEL_WIDTH 8 /* three a row, of Grafana's 24 columns */
+/* Three panels fill a row of Grafana's 24 columns. */
+#define PANEL_WIDTH 8
 #define PANEL_HEIGHT 8
 
 static json_t *panel_of(const struct metric *m, int number)

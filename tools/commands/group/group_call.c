@@ -14,7 +14,7 @@
 #include "tools/commands/group/membership.h"
 #include "tools/commands/group/share_offsets.h"
 
-#define LIST_VERSION 4 /* the first with states */
+#define LIST_VERSION 4 /* the first version with group states */
 
 static bool has_members(rd_kafka_resp_err_t err)
 {
@@ -282,7 +282,9 @@ rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
             p->offset =
                 r->committed_offset < 0 ? p->offset : r->committed_offset;
             p->err = r->error_code;
-            if (r->metadata.n > 0) { /* the list frees it */
+            /* rd_kafka_topic_partition_list_destroy frees the copy of the
+             * metadata. */
+            if (r->metadata.n > 0) {
                 p->metadata_size = (size_t)r->metadata.n;
                 p->metadata =
                     memcpy(rd_kafka_mem_malloc(NULL, p->metadata_size),

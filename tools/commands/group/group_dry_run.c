@@ -10,7 +10,7 @@
 #include "tools/commands/group/membership.h"
 #include "tools/query/permissions.h"
 
-#define CLASSIC_VERSION 3 /* the first with authorized operations */
+#define CLASSIC_VERSION 3 /* the first version with authorized operations */
 
 /* A group that does not exist counts as having no members. */
 struct standing {
@@ -131,7 +131,8 @@ static int check_other_types(const struct cli *cli, const char *group,
     const json_t *topics = json_object_get(m.group, "topics");
     s->operations = m.operations;
     s->members = json_array_size(json_object_get(m.group, "members")) > 0;
-    s->unknown = group_has_type(m.group, "share"); /* it must be empty */
+    /* A share group must be empty, whatever its members subscribe to. */
+    s->unknown = group_has_type(m.group, "share");
     for (size_t i = 0; s->members && i < json_array_size(topics); i++) {
         mark_read(s, wire_str_of(json_string_value(json_array_get(topics, i))));
     }

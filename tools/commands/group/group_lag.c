@@ -17,7 +17,7 @@ struct report {
     struct arena arena;
     struct explain_group_response lags;
     json_t *owners;       /* members, by "topic/partition" */
-    json_t *transactions; /* open ones, by topic; fetched on demand */
+    json_t *transactions; /* open transactions by topic; fetched on demand */
 };
 
 static long long field(const json_t *row, const char *key)
@@ -132,7 +132,7 @@ static int collect(struct report *r)
         return status;
     }
     add_uncommitted(r, list);
-    (void)explain_group_complete(&r->lags, 0, NULL); /* sorts */
+    (void)explain_group_complete(&r->lags, 0, NULL); /* sorts the rows */
     offset *rows = arena_array(&r->arena, (size_t)list->cnt + 1, sizeof *rows);
     const rd_kafka_topic_partition_t *p = list->elems;
     for (int i = 0; i < list->cnt; i++) {

@@ -10,7 +10,7 @@ struct membership {
      * `topics` of a streams group. NULL for any other group, a missing one, and
      * one that the user may not describe. The caller releases it. */
     json_t *group;
-    int32_t operations; /* that the user is authorized for */
+    int32_t operations; /* the user's authorized operations */
 };
 int membership_describe(const struct cli *cli, const char *name,
                         struct membership *out);
@@ -21,8 +21,8 @@ int membership_is_share(const struct cli *cli, const char *name, bool *share);
 int membership_check_support(const struct cli *cli, const char *name);
 /* Also fails if a group has this name. */
 int membership_check_new_share(const struct cli *cli, const char *name);
-/* The same object for a group of any type. A missing one has the state Dead.
- * NULL: *status is set. */
+/* Returns the same object as `group` above, for a group of any type. A missing
+ * group has the state Dead. On failure, sets *status and returns NULL. */
 json_t *membership_describe_any(const struct cli *cli, const char *name,
                                 int *status);
 

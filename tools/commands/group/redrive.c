@@ -118,7 +118,8 @@ static int find_starts(const struct redrive *r,
         rd_kafka_topic_partition_t *p = &starts->elems[i];
         const rd_kafka_topic_partition_t *s =
             rd_kafka_topic_partition_list_find(stored, p->topic, p->partition);
-        /* An offset beyond the end is one of an earlier topic. */
+        /* A stored offset beyond the log end belongs to an earlier topic of the
+         * same name, and is ignored. */
         if (s != NULL && s->offset > p->offset &&
             s->offset <= ends->elems[i].offset) {
             p->offset = s->offset;

@@ -37,7 +37,8 @@ static int64_t decimal(struct wire_str text)
     return n;
 }
 
-/* False if it is malformed. Earlier releases wrote none. */
+/* Returns false if the topic id header is malformed. Earlier releases wrote no
+ * such header; *id is then zero. */
 static bool read_topic_id(const rd_kafka_message_t *m, struct uuid *id)
 {
     struct wire_str value = header(m, "__dlq.errors.topic.id");
@@ -99,7 +100,8 @@ static void increase(json_t *row, const char *key, int64_t by)
     json_object_set_new(row, key, json_integer(before + by));
 }
 
-/* The partition was deleted, or the group's offsets in it. */
+/* Whether the error means that the partition, or the group's offsets in the
+ * partition, were deleted. */
 static bool has_no_state(int16_t error)
 {
     return error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
@@ -107,7 +109,8 @@ static bool has_no_state(int16_t error)
            error == KAFKA_GROUP_ID_NOT_FOUND;
 }
 
-/* `n` records were sent, and `n_other` were not, as they do not match. */
+/* Adds a response to the totals. `n` records were sent. Another `n_other` were
+ * left out because they do not match their dead letters. */
 static void count(struct redrive_batch *b, const struct redrive_record *records,
                   int n, int n_other,
                   const struct redrive_share_group_response *out)
@@ -133,7 +136,8 @@ static void count(struct redrive_batch *b, const struct redrive_record *records,
     b->n_other_topic += n_other;
 }
 
-/* `out` keeps only its numbers. */
+/* Sends the request, with retries. Only the numeric fields of `out` are valid
+ * afterwards, because the response's memory is freed. */
 static int request(const struct cli *cli,
                    const struct redrive_share_group_request *in,
                    struct redrive_share_group_response *out)

@@ -10,7 +10,7 @@
 
 #define REDRIVE_BATCH_MAX LIMIT_SHARE_STEP_RANGES
 
-/* The best that a letter has to identify its record. */
+/* The strongest evidence in a dead letter that identifies its source record. */
 struct redrive_evidence {
     enum {
         EVIDENCE_CHECKSUM, /* of the timestamp, key and value */

@@ -35,7 +35,8 @@ static int16_t any_error(const void *response)
             error = t->partitions[k].error_code;
         }
     }
-    /* coordinator_ask then waits for the election. */
+    /* Reporting a missing leader as an unavailable coordinator makes
+     * coordinator_ask wait for the election. */
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER
                ? (int16_t)KAFKA_COORDINATOR_NOT_AVAILABLE
                : error;

@@ -6,7 +6,8 @@
 
 #include "tools/client/client.h"
 
-/* The group's partitions, sorted; an unknown offset is -1. NULL: *status. */
+/* Returns the group's partitions, sorted; an unknown offset is -1. On failure,
+ * sets *status and returns NULL. */
 rd_kafka_topic_partition_list_t *share_offsets_partial(const struct cli *cli,
                                                        const char *group,
                                                        int *status);

@@ -194,7 +194,8 @@ static int report_unfinished(const struct cli *cli, const json_t *link)
                         : "");
 }
 
-/* One for each topic. The plan lacks those that arose after it was printed. */
+/* Prints at most one notice per topic. The plan that was printed earlier lacks
+ * the notices that have arisen since. */
 static void print_remaining_notices(const struct cli *cli, const json_t *link)
 {
     size_t i, k;
@@ -214,7 +215,8 @@ static void print_remaining_notices(const struct cli *cli, const json_t *link)
 }
 
 /* ---- partitions that the brokers could not compare ----------------------- */
-/* Those of a topic that are not in `seen`, to which they are added. */
+/* Returns the topic's uncompared partitions that are not yet in `seen`, and
+ * adds them to `seen`. */
 static json_t *take_uncompared(const json_t *topic, json_t *seen)
 {
     size_t i;
@@ -232,8 +234,8 @@ static json_t *take_uncompared(const json_t *topic, json_t *seen)
     return found;
 }
 
-/* A healthy mirror that was behind looks the same to the brokers, so only an
- * actual difference stops a promotion. */
+/* The brokers also report a healthy mirror as uncompared if it was behind, so
+ * only an actual difference stops a promotion. */
 static bool uncompared_differ(const struct cli *cli, const json_t *link,
                               bool writable, json_t *seen)
 {
@@ -258,7 +260,8 @@ static bool uncompared_differ(const struct cli *cli, const json_t *link,
 }
 
 /* ---- the operation ------------------------------------------------------- */
-/* A whole link also promotes the topics that it finds in its last sync. */
+/* Promoting a whole link also promotes the topics that its last sync finds, so
+ * the operation is pending until the link has stopped. */
 static bool is_pending(const struct cli *cli, const json_t *link)
 {
     return link != NULL &&
@@ -301,7 +304,7 @@ static int follow(const struct cli *cli, json_t **after)
     return status;
 }
 
-/* `before` is the link before the operation, and so the record of any loss. */
+/* `before` is the link's status before the operation, which shows any loss. */
 static void print_result(const struct cli *cli, enum link_action action,
                          json_t *before, bool finished)
 {

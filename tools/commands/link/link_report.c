@@ -144,7 +144,8 @@ void link_report_notices(const json_t *link)
         add_notice(of_sync, row_text(row, "message"),
                    json_string(row_text(row, "resource")));
     }
-    json_object_update_missing_new(notices, of_sync); /* both list faults */
+    /* Faults appear in both sets of notices, and are printed only once. */
+    json_object_update_missing_new(notices, of_sync);
     if (json_object_size(notices) > 0) {
         printf("\nNotices:\n");
     }

@@ -145,7 +145,8 @@ static void remove_nulls(json_t *settings)
     }
 }
 
-/* The link once it has synced, has kept failing, or --wait has passed. */
+/* Returns the link's status once the link has synced or has kept failing, or
+ * when --wait expires. */
 static json_t *await_contact(const struct cli *cli, int *status)
 {
     int64_t end_ms = cli_now_ms() + client_patience_ms(cli);

@@ -46,8 +46,10 @@ struct verification {
     int64_t offsets_done, records_read;
     struct log_comparison comparison; /* of the current partition */
     json_t *rows;
-    bool by_key;    /* whatever the cleanup.policy is now */
-    bool timed_out; /* the other partitions would only wait as long */
+    /* Compare as a compacted topic, whatever its cleanup.policy is now. */
+    bool by_key;
+    /* A read timed out. Reading further partitions would only time out too. */
+    bool timed_out;
 };
 
 static int64_t smaller(int64_t a, int64_t b)

@@ -27,7 +27,8 @@ struct log_reader {
 };
 
 /* Connects to `addresses` with the properties in `login`. Returns an exit
- * status, after printing the reason if it is not 0. Close it in either case. */
+ * status, after printing the reason if it is not 0. The caller must close the
+ * reader even after a failure. */
 int log_reader_open(struct log_reader *reader, const struct cli *cli,
                     const struct cli *login, const char *addresses);
 void log_reader_close(struct log_reader *reader);

@@ -338,7 +338,7 @@ static int drain_and_watch(const struct cli *cli, const struct nodes *nodes,
     return status;
 }
 
-/* 0: not given. */
+/* Returns the duration in --for, or 0 without that option. */
 static int64_t given_span_ms(const struct cli *cli)
 {
     const char *text = cli_value(cli, "for", NULL);

@@ -16,7 +16,7 @@ struct planning {
     int32_t id;
     struct placement_broker *brokers;
     json_t *rows;
-    bool named; /* the rows are given, and only they are planned */
+    bool named; /* plan only the rows that the caller supplied */
     int factor; /* 0: as many replicas as now */
 };
 

@@ -17,13 +17,13 @@ json_t *node_plan_substitute(json_t *rows, int32_t id, int32_t with);
 /* As node_plan, for the partitions that the broker leads and their next
  * leaders. */
 json_t *node_plan_leaders(const struct nodes *nodes, int32_t id);
-/* Sets "to" and "why" in rows that are given: off broker `off` (-1: none), and
- * with `factor` replicas (0: as many as now). */
+/* Sets "to" and "why" in the caller's rows. Each target excludes broker `off`
+ * (-1: none) and has `factor` replicas (0: as many as now). */
 void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
                      int factor);
 /* The moves that would balance the cluster, besides those in progress. */
 json_t *node_plan_balance(const struct nodes *nodes);
-/* Prints such rows; in a dry run with the bytes to copy. */
+/* Prints the rows of a plan. A dry run also shows the bytes to copy. */
 void node_plan_print(const struct cli *cli, json_t *rows);
 /* The broker that would lead the partition instead of `id`, or -1. */
 int32_t node_plan_successor(const struct nodes *nodes,

@@ -33,7 +33,7 @@ static void disk_query(const struct cli *cli, struct disk *disk)
                                         .api = API_DESCRIBE_LOG_DIRS,
                                         .version = DIRS_VERSION};
     describe_log_dirs_request_init(&in);
-    in.n_topics = -1; /* all */
+    in.n_topics = -1; /* all topics */
     arena_init(&disk->arena, 0);
     disk->told = disk->node->up && !disk->node->settings.silent &&
                  client_request(&call, &in, &disk->arena, &disk->dirs);

@@ -13,8 +13,8 @@
 #define STILL_MS 4000
 #define RATE_MS 10000
 #define RATE_LEAST_MS 1000
-/* Throttles admit whole ranges, not single bytes. One that has allowed less
- * than this so far may be why a copy made no progress. */
+/* Throttles admit whole ranges, not single bytes. A throttle that has allowed
+ * fewer bytes than this so far may be why a copy made no progress. */
 #define RANGES_BYTES (4 << 20)
 
 /* ---- stalled moves ------------------------------------------------------- */

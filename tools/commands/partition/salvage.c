@@ -11,7 +11,8 @@
 
 #define ELECT_VERSION 2
 #define POLL_MS 200
-/* For a replica that has become usable to win an ordinary election. */
+/* How long to wait for a replica that has become usable to win an ordinary
+ * election. */
 #define ELECTION_MS 8000
 
 static const char *text(const json_t *object, const char *key)
@@ -176,7 +177,8 @@ static void add_dropped(json_t *row, const char *what)
 
 /* ---- stranded records (partition/storage/stranded.h) ----------------------
  */
-/* Describes those that the new leader would lack, or returns NULL. */
+/* Describes the stranded records that the new leader would lack. Returns NULL
+ * if there are none. */
 static json_t *describe_stranded(const json_t *row)
 {
     json_int_t from = json_integer_value(json_object_get(row, "lost_from"));
@@ -204,7 +206,8 @@ static json_t *describe_stranded(const json_t *row)
                           (long long)from, (long long)most - 1, node);
 }
 
-/* Whether the recovery may continue. Its cost is kept in "stranded". */
+/* Whether the recovery may continue. If it would lose records, their
+ * description is stored in the row's "stranded". */
 static bool accept_stranded(const struct cli *cli, json_t *row)
 {
     json_t *what =

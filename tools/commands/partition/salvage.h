@@ -5,8 +5,9 @@
 
 #include "tools/commands/partition/surviving_replicas.h"
 
-/* Has unusable replicas of leaderless partitions rebuild their files. Returns
- * the rows that are left for an election; the others have their "state". */
+/* Makes the unusable replicas of leaderless partitions rebuild their files.
+ * Returns the rows that still need an election, and sets "state" in the
+ * others. */
 json_t *salvage_unusable(const struct cli *cli, json_t *rows);
 /* Has each partition's leader verify its segments, and with --drop-corrupt drop
  * what no replica has intact. Sets "dropped", and the states "corrupt" and

@@ -211,7 +211,8 @@ static void poll_link(struct consumer *c, struct share_link *link, bool waits)
     arena_free(&arena);
 }
 
-/* An empty fetch does not prove it: the assignment may be incomplete. */
+/* Queries the share state, because an empty fetch does not prove that no
+ * records are available: the assignment may be incomplete. */
 static bool nothing_is_available(struct consumer *c)
 {
     client_restart_timeout();

@@ -7,7 +7,8 @@
 
 /* Ends the process with EXIT_USAGE if --share or --ack is misused. */
 void consume_share_check(const struct cli *cli);
-/* `format` NULL: JSON. `count` -1 and `idle_ms` 0: no limit. */
+/* A NULL `format` prints JSON. A `count` of -1 and an `idle_ms` of 0 mean no
+ * limit. */
 int consume_share(const struct cli *cli, const char *format, int64_t count,
                   int64_t idle_ms);
 

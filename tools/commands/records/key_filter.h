@@ -1,4 +1,4 @@
-/* `consume --key`: selects the records that have exactly one key. */
+/* `consume --key`: selects the records whose key equals the given key. */
 #ifndef TOOLS_COMMANDS_RECORDS_KEY_FILTER_H
 #define TOOLS_COMMANDS_RECORDS_KEY_FILTER_H
 

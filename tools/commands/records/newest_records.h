@@ -11,7 +11,7 @@
 
 #define NEWEST_RECORDS_MAX 1000000
 
-/* All zero but `n` is ready. */
+/* To initialize, set `n` and zero the other fields. */
 struct newest_records {
     size_t n;
     struct buffer kept;

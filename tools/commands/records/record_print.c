@@ -135,7 +135,9 @@ void record_print(FILE *to, const char *format, const rd_kafka_message_t *m)
                                .payload = m->payload,
                                .len = m->len};
     if (format == NULL || strstr(format, "%h") != NULL) {
-        (void)rd_kafka_message_headers(m, &r.headers); /* parses them */
+        /* This call parses the headers, so it is made only if they are
+         * printed. */
+        (void)rd_kafka_message_headers(m, &r.headers);
     }
     record_print_fields(to, format, &r);
 }

@@ -8,7 +8,7 @@
 
 /* Exits with EXIT_USAGE if the format is invalid. */
 void record_print_check(const struct cli *cli, const char *format);
-/* `format` NULL: JSON. */
+/* A NULL `format` prints JSON. */
 void record_print(FILE *to, const char *format, const rd_kafka_message_t *m);
 
 /* The same for a record that librdkafka did not fetch. */

@@ -14,7 +14,7 @@
 #define LOOK_MS 5000
 #define HURRIED_MS 500
 #define CALL_MS 1000
-#define METADATA_VERSION 10 /* the first with the ids of topics */
+#define METADATA_VERSION 10 /* the first version with topic ids */
 
 struct topic_watch {
     const struct cli *cli;

@@ -34,7 +34,7 @@ static void find_both(struct where_batch *b, void *arg)
     }
 }
 
-/* Only of the partitions whose offset is below `wanted`. */
+/* Queries the ends of only those partitions whose offset is below `wanted`. */
 static struct uncommitted_end *ends_below(
     const struct cli *cli, const rd_kafka_topic_partition_list_t *list,
     int64_t wanted)

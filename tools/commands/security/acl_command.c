@@ -436,7 +436,8 @@ static const char *take_settings(const struct cli *cli,
     return NULL;
 }
 
-/* Reads them from the first broker. All brokers should have the same values. */
+/* Reads the settings from the first broker that returns them. All brokers
+ * should have the same values. */
 static bool read_settings(const struct cli *cli, struct settings *out,
                           int *status)
 {

@@ -25,7 +25,7 @@ static bool fetch_metadata(const struct cli *cli, bool topics, struct answer *a,
     const struct client_request call = {
         .cli = cli, .api = API_METADATA, .version = METADATA_VERSION};
     metadata_request_init(&request);
-    request.n_topics = topics ? -1 : 0; /* all of them */
+    request.n_topics = topics ? -1 : 0; /* -1: all topics */
     request.allow_auto_topic_creation = false;
     arena_init(&a->arena, 0);
     *status = EXIT_DONE;

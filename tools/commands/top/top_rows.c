@@ -20,7 +20,7 @@ struct row {
 struct table {
     struct buffer rows;
     struct statistics_span span; /* of the broker that is being added */
-    double scale;                /* turns its increases into values */
+    double scale;                /* 1 / seconds for rates, or 1 for totals */
 };
 
 static double increase(const struct table *t, int64_t before, int64_t after)

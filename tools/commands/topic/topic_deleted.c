@@ -54,8 +54,8 @@ static void keep_only(struct list_deleted_topics_response *list,
     list->live_topic_id = (struct uuid){0};
 }
 
-/* The deleted topics that match `name` and --id; NULL: all. The caller frees
- * the answer in any case. */
+/* Requests the deleted topics that match `name` and --id, or all of them if
+ * `name` is NULL. The caller frees the response, even after a failure. */
 static int request_list(const struct cli *cli, const char *name,
                         const char *failed, struct listing *out)
 {
@@ -263,8 +263,9 @@ static int purge_id(const struct cli *cli, const char *failed,
     return status;
 }
 
-/* A live topic may have been created automatically after a deletion by mistake,
- * so its deleted namesakes stay. */
+/* If a live topic has the name, only that topic is purged. It may have been
+ * created automatically after a mistaken deletion, so the deleted topics of the
+ * same name are kept. */
 static int purge_listed(const struct cli *cli, const char *failed,
                         const struct list_deleted_topics_response *list)
 {

@@ -28,7 +28,7 @@ int txn_fail(const struct cli *cli, const struct coordinator_call *call);
 bool txn_request_state(const struct cli *cli, const char *id,
                        struct coordinator_call *call,
                        struct describe_transactions_response *out);
-/* The same, but on failure also prints an error and sets *status. */
+/* Converts a protocol string to JSON. A null string becomes "". */
 json_t *txn_text(struct wire_str s);
 
 #endif

@@ -250,7 +250,9 @@ static bool query_coordinators(const struct cli *cli, const struct nodes *nodes,
         struct list_transactions_response out;
         struct arena a;
         if (!nodes->list[k].up) {
-            continue; /* is_same_state checks that it coordinates nothing */
+            /* is_same_state checks that a broker that is down coordinates
+             * nothing. */
+            continue;
         }
         told = txn_request_list(cli, &nodes->list[k], &in, &out, &a);
         for (int t = 0; told && t < out.n_transaction_states; t++) {
@@ -407,7 +409,8 @@ static json_t *scan_with_retries(const struct cli *cli, const struct place *at,
     return rows;
 }
 
-/* The same. *status may be EXIT_PARTLY even if rows are returned. */
+/* As scan_with_retries, after checking that the target exists. *status may be
+ * EXIT_PARTLY even if rows are returned. */
 static json_t *find(const struct cli *cli, const struct place *at, int *status)
 {
     int untold = 0;

@@ -7,7 +7,7 @@
 
 #include "tools/cli/cli.h"
 
-/* The options that select them. */
+/* The options that select hanging transactions. */
 #define TXN_HANGING_OPTIONS                                                   \
     {"hanging", 0, NULL, "hanging transactions, which no coordinator knows"}, \
     {                                                                         \
@@ -23,7 +23,7 @@ json_t *txn_open_in(const struct cli *cli, const char *topic);
 bool txn_hanging_selected(const struct cli *cli);
 /* Prints the transactions found, and returns the exit status. */
 int txn_hanging_list(struct cli *cli);
-/* Aborts them. Also filters by --first and --producer. */
+/* Aborts the hanging transactions. Also filters by --first and --producer. */
 int txn_hanging_abort(struct cli *cli);
 
 #endif

@@ -32,8 +32,8 @@ struct scripted_source {
     const char *cluster_id;
     struct uuid topic_id;
     const char *delete_retention_ms; /* NULL: not reported */
-    const char *cleanup_policy;      /* reported only together with it */
-    bool old;                        /* the API versions of Kafka 2.1 */
+    const char *cleanup_policy; /* reported only with delete_retention_ms */
+    bool old;                   /* the API versions of Kafka 2.1 */
     /* Otherwise a request for all topics closes its connection, which keeps
      * the link's controller out of a test. */
     bool lists_topics;

@@ -8,7 +8,7 @@
 log_index group_settled_index(const struct group *group);
 /* "host:port" really listened on; "" when not listening. */
 const char *transport_listen_address(const struct transport *transport);
-/* Closes all connections with it; peer_down is not called. */
+/* Closes all connections to the peer, without calling peer_down. */
 void transport_remove_peer(struct transport *transport, node_id node);
 /* As transport_seed_refusal, for a known broker. */
 const char *transport_refusal(const struct transport *transport, node_id node);
