@@ -10,23 +10,23 @@ struct admin;
 struct broker;
 
 struct admin_options {
-    struct env *env; /* its own, not running yet */
+    struct env *env; /* the admin port's env, not running yet */
     struct broker *broker;
     unsigned n_shards;
-    struct env *const *shards; /* the broker's */
+    struct env *const *shards; /* the envs of the broker's shards */
     const char *address;       /* "host:port"; "": no TCP listener */
     const char *socket;        /* path of a Unix socket for local processes */
     const char *version, *commit; /* of this release */
 };
 
-/* What that socket is called in a broker's data directory. */
+/* The name of the Unix socket in a broker's data directory. */
 #define ADMIN_SOCKET "admin.socket"
 
 /* Starts listening. A port that is in use only causes a warning. */
 struct admin *admin_new(const struct admin_options *options);
 /* Startup is complete, so /livez now checks the event loops. Thread-safe. */
 void admin_serving(struct admin *admin);
-/* Call after its env and the broker's have stopped. */
+/* Call after the admin port's env and the broker's envs have stopped. */
 void admin_free(struct admin *admin);
 
 #endif

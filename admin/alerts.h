@@ -5,7 +5,8 @@
 struct alert {
     const char *name;
     const char *expression;
-    const char *lasts;    /* how long it must hold before firing: "5m" */
+    /* how long the condition must hold before the alert fires: "5m" */
+    const char *lasts;
     const char *severity; /* critical: clients are affected, or soon will be */
     const char *summary, *what_to_do;
 };

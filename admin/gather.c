@@ -21,7 +21,7 @@ struct disk_look {
     struct env_work work;
     bool under_way;
     uint64_t bytes, available;
-    uint64_t found_bytes, found_available; /* by the worker */
+    uint64_t found_bytes, found_available; /* the worker's results */
 };
 
 /* The progress within the current shard. */
@@ -62,7 +62,7 @@ static void respond_with_metrics(struct waiter *w, bool in_time)
     struct page page = {0};
     bool exporter = w->kind == PAGE_EXPORTER;
     if (in_time && exporter && !n->topics.detailed) {
-        return; /* it waits for the next round */
+        return; /* the request waits for a round that collects the details */
     }
     for (int i = 0; in_time && i < (exporter ? n_exporter_metrics : n_metrics);
          i++) {

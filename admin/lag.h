@@ -13,7 +13,7 @@
 struct lag_row { /* a group's topic */
     char *key;   /* group, NUL, topic */
     const char *group, *topic;
-    bool known; /* in at least one partition */
+    bool known; /* the lag is known in at least one partition */
     uint64_t records;
     int64_t age_ms; /* of the oldest unread record */
     int32_t partitions[LAG_STATES];
@@ -35,7 +35,7 @@ struct lags {
     struct end *ends; /* one for each of `partitions` */
     struct lag_partition *partitions;
     size_t n, n_uncommitted;
-    uint64_t left_out; /* beyond the limits */
+    uint64_t left_out; /* the number omitted because of the limits */
     int64_t now_ms;    /* wall clock when the leaders had responded */
     struct queues queues;
     /* Where lags_add resumes. */
@@ -43,8 +43,8 @@ struct lags {
     struct group_stats_cursor place;
 };
 void lags_free(struct lags *lags); /* frees only the contents */
-/* Adds the next of the shard's groups and offsets. Returns true when the shard
- * is done. Runs on its thread. */
+/* Adds the next slice of the shard's groups and offsets. Returns true when the
+ * shard is done. Runs on the shard's thread. */
 bool lags_add(struct lags *lags, struct broker_shard *s);
 /* Sums the leaders' responses in `ends` into the rows. */
 void lags_count(struct lags *lags, int64_t now_ms);

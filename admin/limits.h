@@ -12,8 +12,9 @@
  * take about 10 MB during a scrape. A metric counts those that are omitted. */
 #define LIMIT_LAG_OFFSETS 100000
 #define LIMIT_LAG_ROWS 10000
-/* Share-partitions have the same two limits. A scrape queries so many of them
- * at once, which leaves half of LIMIT_SHARE_CALLS to clients. */
+/* Share-partitions that a scrape queries at once. This leaves half of
+ * LIMIT_SHARE_CALLS to clients. The two limits above also apply to
+ * share-partitions. */
 #define LIMIT_QUEUE_CALLS 64
 /* Topics with their own metrics. The rest are reported as one sum. */
 #define LIMIT_TOPIC_ROWS 1000

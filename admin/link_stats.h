@@ -33,7 +33,7 @@ struct link_row {
     struct mirror_row *mirrors; /* uthash, by topic */
 };
 
-/* All zero is empty. */
+/* A zeroed struct is empty. */
 struct link_stats {
     struct link_row links[LIMIT_LINKS];
     int n_links;

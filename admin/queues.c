@@ -43,11 +43,13 @@ void queues_free(struct queues *q)
     *q = (struct queues){0};
 }
 
-/* Calls cannot be cancelled, so these two outlive the rows after a timeout. */
+/* Calls cannot be cancelled, so after a timeout a query and its inquiries
+ * outlive the rows. */
 struct query {
     struct queues *queues; /* NULL once `done` was called */
     struct broker_shard *shard;
-    struct queue_row *row; /* with `partition`: the next to send */
+    /* `row` and `partition` name the next share-partition to query */
+    struct queue_row *row;
     int32_t partition;
     int n_in_flight;
     struct env_timer timeout;

@@ -18,7 +18,7 @@ struct queue_row {
     struct share_stats sum; /* without offsets and epoch */
 };
 
-/* All zero is empty. */
+/* A zeroed struct is empty. */
 struct queues {
     struct arena arena;
     struct queue_row *rows;

@@ -23,7 +23,7 @@ struct broker_stats {
     struct health health;
     node_id node;
     bool is_controller;
-    uint32_t brokers, brokers_up; /* that are registered */
+    uint32_t brokers, brokers_up; /* both count only registered brokers */
     struct unfit_broker {
         node_id node;
         struct fitness fitness;

@@ -10,7 +10,8 @@
 struct topic_row {
     char *name; /* TOPICS_OTHERS: all that have no row of their own */
     uint64_t records_in, bytes_in, bytes_out, bytes; /* bytes: in its logs */
-    uint64_t open_transaction_ms; /* the oldest, in partitions led here */
+    /* the age of the oldest open transaction in the partitions led here */
+    uint64_t open_transaction_ms;
     uint64_t compaction_backlog, corrupt_replicas;
     UT_hash_handle hh;
 };
@@ -30,7 +31,7 @@ struct topics {
     bool detailed;          /* also fill in `led` */
     struct led_partition *led;
     size_t n_led;
-    char **names; /* of their topics */
+    char **names; /* the topic names of the partitions in `led` */
     size_t n_names;
 };
 void topics_free(struct topics *topics); /* frees only the contents */
@@ -53,8 +54,8 @@ struct topics_place {
 /* The topic at which a walk continues, or NULL after the last one. */
 const struct image_topic *topics_place_topic(const struct broker_shard *s,
                                              struct topics_place *at);
-/* Adds the next of the shard's replicas. Returns true when the shard is done.
- * Runs on its thread. */
+/* Adds the next slice of the shard's replicas. Returns true when the shard is
+ * done. Runs on the shard's thread. */
 bool topics_add(struct topics *topics, struct broker_shard *s,
                 struct topics_place *at);
 

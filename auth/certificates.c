@@ -48,10 +48,11 @@ struct certificate {
 
 struct certificates {
     const struct broker_config *config;
-    struct broker_config *override; /* in use; NULL: `config` is */
+    /* if not NULL, it is used instead of `config` */
+    struct broker_config *override;
     struct broker_config *next; /* applies from the next poll, if `switching` */
     bool switching;
-    void (*tried)(void *arg); /* of certificates_await */
+    void (*tried)(void *arg); /* the callback of certificates_await */
     void *tried_arg;
     struct env *env; /* NULL until polling starts */
     struct env_timer timer;

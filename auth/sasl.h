@@ -27,7 +27,7 @@ void sasl_rules_free(struct sasl_rules *rules);
 int sasl_rules_mechanisms(const struct sasl_rules *rules,
                           const char *names[SASL_MECHANISMS]);
 bool sasl_rules_accept_tokens(const struct sasl_rules *rules);
-/* Whether a stored credential of this kind lets its user in. */
+/* Whether a user may log in with a stored credential of this kind. */
 bool sasl_rules_accept_password(const struct sasl_rules *rules,
                                 enum scram_mechanism m);
 /* Appends the hashes of the user's passwords in the configuration. */
@@ -78,8 +78,8 @@ bool sasl_begin_reauthentication(struct sasl *s, uint64_t now_ms);
 /* Selects the mechanism. False if it is not enabled, or it is too late to
  * choose. */
 bool sasl_choose(struct sasl *s, const char *name, size_t size);
-/* For HTTP, which has no SCRAM exchange: the next message is one of PLAIN, and
- * is checked against the credentials that the listener accepts. */
+/* For HTTP, which has no SCRAM exchange. The next message has the PLAIN format,
+ * and is checked against the credentials that the listener accepts. */
 void sasl_choose_password(struct sasl *s);
 
 /* The client chose OAUTHBEARER, and the listener has no keys yet. */

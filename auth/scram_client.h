@@ -8,8 +8,10 @@
 struct scram_client {
     enum scram_mechanism mechanism;
     const char *user, *password;
-    bool by_token; /* these are a delegation token's id and secret (base64) */
-    int iterations_max; /* that the server may demand; 0: ten million */
+    /* the user and password are a delegation token's id and secret (base64) */
+    bool by_token;
+    /* the most iterations that the server may demand; 0: ten million */
+    int iterations_max;
     /* private */
     char nonce[32];
     struct buffer signed_text;

@@ -40,7 +40,8 @@ bool base64url_read(const char *text, size_t size, void *out, size_t room,
 #define BASE64_PREFIX "base64:"
 #define BASE64_PREFIX_SIZE (sizeof BASE64_PREFIX - 1)
 bool base64_has_prefix(const void *text, size_t size);
-/* Decodes such a string in place, and leaves any other unchanged. */
+/* Decodes a string with BASE64_PREFIX in place, and leaves any other string
+ * unchanged. */
 bool base64_read_prefixed(char *text, size_t *size);
 
 #endif

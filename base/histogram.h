@@ -12,7 +12,7 @@ struct histogram {
     uint64_t sum_ns;
 };
 void histogram_add(struct histogram *h, uint64_t ns);
-/* Adds what `more` counted. */
+/* Adds the samples of `more` to `h`. */
 void histogram_sum(struct histogram *h, const struct histogram *more);
 
 #endif

@@ -66,7 +66,9 @@ void cluster_health_add_partition(struct cluster_health *h, const char *topic,
     if (!p.has_leader) {
         partition_examples_add(&h->leaderless, topic, partition);
     }
-    if (p.in_sync < p.replicas) { /* which also caps min.insync.replicas */
+    /* A fully replicated partition is never below its minimum, because the
+     * replica count caps min.insync.replicas. */
+    if (p.in_sync < p.replicas) {
         partition_examples_add(&h->under_replicated, topic, partition);
         if (p.has_leader && p.in_sync < p.min_isr) {
             partition_examples_add(&h->under_min_isr, topic, partition);

@@ -35,7 +35,7 @@ struct cluster_health { /* starts zeroed, except for `arena` */
     struct arena *arena;
     struct problem {
         enum problem_kind kind;
-        node_id broker; /* -1: it is not about one broker */
+        node_id broker; /* -1: the problem is not about one broker */
         const char *reason;
         struct problem *next;
     } * problems; /* NULL: healthy */
@@ -46,9 +46,10 @@ struct cluster_health { /* starts zeroed, except for `arena` */
 struct broker_facts {
     node_id node;
     bool up;
-    bool drained; /* of all replicas, so that it may be stopped */
+    bool drained; /* it has no replicas left, so it may be stopped */
     const char *unfit_cause, *unfit_detail; /* NULL: it has no fault */
-    /* NULL: it does not have this problem. Otherwise details, or "". */
+    /* Each is NULL if the broker does not have that problem. Otherwise it has
+     * the details, which may be "". */
     const char *corrupt, *disk_full;
 };
 void cluster_health_add_broker(struct cluster_health *h,

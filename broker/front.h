@@ -21,7 +21,7 @@ struct tls_slot;
 
 struct broker_front {
     /* Creates the state that all shards share. Runs on shard 0, before any
-     * opens. */
+     * shard opens. */
     void *(*new_shared)(const struct broker_config *config);
     void (*free_shared)(void *shared);
     /* Loads its files before serving starts. Blocks. On failure, returns
@@ -36,8 +36,9 @@ struct broker_front {
     /* The TLS context for peer connections, or NULL for plaintext. Valid from
      * `prepare` until `shared` is freed. */
     struct tls_slot *(*peers_show)(void *shared);
-    /* Calls back once, perhaps at once, when the listeners may open: what
-     * logins need was loaded, or the first attempt has failed or is slow. */
+    /* Calls back once, perhaps immediately, when the listeners may open: the
+     * credentials for checking logins are loaded, or the first attempt to load
+     * them has failed or is slow. */
     void (*await_credentials)(void *shared, void (*loaded)(void *arg),
                               void *arg);
     /* Whether a listener cannot check logins yet, and why. */
@@ -59,8 +60,8 @@ struct broker_front {
     enum err (*listen)(struct broker_shard *first, const char *address,
                        const char *name, struct listener **out);
     void (*unlisten)(struct listener *listener);
-    /* All of those listeners are open. False: the start fails, with the
-     * sentence in `why`. May be NULL. */
+    /* Called when all client listeners are open. Returns false, with a message
+     * in `why`, to fail the startup. May be NULL. */
     bool (*listening)(struct broker_shard *first, char *why, size_t why_size);
     /* This shard's cumulative Produce latencies, or NULL if they are not
      * measured. Runs on its thread. */

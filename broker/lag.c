@@ -65,7 +65,8 @@ struct lag lag_of_consumer(const struct lag_facts *f, int64_t stuck_ms,
         (f->end == 0 || from == f->end || f->unread >= f->end)) {
         return LAG(LAG_READ, "%s", "");
     }
-    if (f->committed < 0) { /* auto.offset.reset decides where it starts */
+    /* auto.offset.reset decides where the group starts */
+    if (f->committed < 0) {
         return LAG(LAG_UNKNOWN, "the group has not committed an offset yet");
     }
     records = f->end - from;

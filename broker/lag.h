@@ -25,7 +25,8 @@ enum lag_state {
 };
 extern const char *const lag_state_names[LAG_STATES];
 
-/* Times are ages. -1: there is none, or it is unknown. */
+/* The *_ms fields are ages. A field is -1 if its value does not exist or is
+ * unknown. */
 struct lag_facts {
     int64_t committed;
     int64_t committed_ms, moved_ms; /* the last commit; the last new offset */
@@ -38,14 +39,15 @@ struct lag {
     enum lag_state state;
     /* 0 if the state is unknown; negative for a commit beyond the end. */
     int64_t records;
-    const char *why; /* in `text`; NULL if that is NULL */
+    const char *why; /* points into `text`; NULL if `text` is NULL */
 };
 struct lag lag_of_consumer(const struct lag_facts *f, int64_t stuck_ms,
                            struct arena *text);
 struct share_stats;
 struct lag lag_of_share(const struct share_stats *s, int64_t age_ms,
                         bool assigned, int64_t stuck_ms, struct arena *text);
-/* -1 without a timestamp, and 0 for one in the future. */
+/* The age of a timestamp: -1 if there is no timestamp, and 0 if it is in the
+ * future. */
 int64_t lag_age_ms(int64_t timestamp_ms, int64_t now_ms);
 
 #endif

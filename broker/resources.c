@@ -144,7 +144,7 @@ static uint64_t descriptors_fixed(const struct broker_config *c,
            n_shards * (SHARD_DESCRIPTORS + resources_bypass_files(c) + logs);
 }
 
-/* Segments get a quarter at most. */
+/* Segments get at most a quarter of the file descriptors. */
 static void descriptors_fit(const struct machine *m, struct broker_config *c,
                             unsigned n_shards)
 {

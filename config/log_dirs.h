@@ -8,10 +8,10 @@
 /* Copies the `i`th directory to `out`. False if there are fewer. The first
  * always exists. */
 bool config_log_dir(const struct broker_config *c, int i, char out[LIMIT_PATH]);
-/* Is `path` one of this list of directories (`cordoned.log.dirs`), or is the
- * list *, for all? */
+/* Whether the list of directories (`cordoned.log.dirs`) contains `path`. The
+ * list "*" contains every path. */
 bool config_lists_dir(const char *list, const char *path);
-/* The same for all of these paths, with commas between them. */
+/* Whether the list contains all of the comma-separated paths. */
 bool config_lists_dirs(const char *list, const char *paths);
 /* Returns ERR_INVALID with a message if `cordoned.log.dirs` has a path that is
  * not in `dirs`. */

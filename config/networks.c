@@ -47,7 +47,8 @@ bool config_network_has(const struct in6_addr *network, unsigned prefix,
            (rest == 0 || ((a[whole] ^ b[whole]) >> (8 - rest)) == 0);
 }
 
-/* False: *list is at its end, or at a malformed item. */
+/* Parses the next item and advances *list. Returns false at the end of the list
+ * or at a malformed item. */
 static bool next(const char **list, struct in6_addr *network, unsigned *prefix)
 {
     char item[80] = "";

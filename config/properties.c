@@ -142,7 +142,7 @@ static size_t blanks_before(const char *p, size_t n)
     }
 }
 
-/* Whether a backslash that is not escaped ends it. */
+/* Whether the line ends with an unescaped backslash. */
 static bool is_continued(const char *p, size_t n)
 {
     size_t slashes = 0;

@@ -12,7 +12,8 @@
 /* ---- partition owners ---------------------------------------------------- */
 struct group_topic {
     char name[TOPIC_NAME_MAX + 1];
-    int32_t n_partitions, next; /* to visit if it has no offset */
+    /* `next` is the next partition to visit among those without an offset */
+    int32_t n_partitions, next;
     UT_hash_handle hh;
     uint32_t owners[]; /* the owner's silent_ms + 1; 0: not assigned */
 };
@@ -224,7 +225,7 @@ static uint32_t count_members(const struct classic_group *g)
                                : HASH_COUNT(g->members);
 }
 
-/* Returns their number. */
+/* Visits a share group's initialized topics, and returns their number. */
 static int visit_share_topics(const struct classic_group *g,
                               const struct group_stats_visitor *visitor,
                               void *arg)

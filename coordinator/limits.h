@@ -33,7 +33,8 @@
 #define LIMIT_SHARE_HEARTBEAT (256 << 10)
 /* Topic names in the subscriptions of all members of a share group. */
 #define LIMIT_SHARE_SUBSCRIPTIONS 100000
-/* A share group takes on no topic that brings it above so many partitions. */
+/* Partitions of a share group. A topic that would exceed the limit is not
+ * added. */
 #define LIMIT_SHARE_GROUP_PARTITIONS 20000
 /* Running and queued changes to delivery state, for the groups of one
  * partition of __consumer_offsets. */
@@ -43,7 +44,8 @@
 /* Bytes of a member's process id, endpoint and client tags. */
 #define LIMIT_STREAMS_LABELS 4096
 #define LIMIT_SUBTOPOLOGIES 1000
-/* Kafka Streams numbers them, and every assignment repeats the ids. */
+/* Bytes of a subtopology id. Kafka Streams uses numbers as ids, and every
+ * assignment repeats them. */
 #define LIMIT_SUBTOPOLOGY_ID 64
 #define LIMIT_STREAMS_TASKS 20000
 /* Partitions that all tasks read, which responses list for interactive queries.

@@ -220,7 +220,8 @@ static enum kafka_error topic_deleted_decide(struct replicated_write *w,
 static void forget_topics(void *arg, void *state)
 {
     deletion_begin(state, arg, topic_deleted_decide);
-    offset_moves_schedule(state); /* keys may have become free */
+    /* The deletion may free keys that other offsets must move to. */
+    offset_moves_schedule(state);
 }
 
 void offsets_forget_deleted(struct env_timer *timer)

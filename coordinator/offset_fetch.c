@@ -39,7 +39,7 @@ static void reject_unstable(const struct group_partition *gp,
     }
 }
 
-/* NULL: none is committed. */
+/* Returns NULL if no offset is committed. */
 static const struct offset_value *committed(const struct group_partition *gp,
                                             struct wire_str group,
                                             struct wire_str topic,

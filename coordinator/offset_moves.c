@@ -18,7 +18,7 @@ struct waiting_fetch {
 /* Outlives the partition's state if the leadership is lost. */
 struct move_step {
     struct replicated_write write;
-    struct group_partition *gp; /* NULL: gone */
+    struct group_partition *gp; /* NULL: the leadership was lost */
     int n_moved;
     bool held_back; /* some offset waits for a transaction */
 };
@@ -48,7 +48,9 @@ bool offset_is_kept(const struct coordinator *c,
            image_stored_topic(c->options.image, &o->value.topic_id) != NULL;
 }
 
-/* Without an id, it is the first topic that lost the name after the commit. */
+/* The topic that the offset belongs to. For an offset without a topic id, that
+ * is the first topic that lost the name after the commit, or else the topic
+ * that has the name now. */
 static const struct image_topic *owner_of(const struct image *image,
                                           const struct committed_offset *o)
 {
@@ -130,8 +132,8 @@ static void put_copy(struct replicated_write *w, const struct classic_group *g,
                        &copy, false);
 }
 
-/* False: it waits for a transaction, or the new key holds an offset of a topic
- * that this image does not have yet. */
+/* Returns false if the offset must wait for a transaction, or if the new key
+ * holds an offset of a topic that this image does not have yet. */
 static bool move_offset(struct replicated_write *w,
                         const struct classic_group *g,
                         const struct committed_offset *o,
@@ -182,7 +184,8 @@ static void move_group(struct move_step *step, const struct classic_group *g,
     }
 }
 
-/* A group's offsets vacate their names before any other takes one. */
+/* Within a group, offsets are parked first, which frees their topic names
+ * before parked offsets move to those names. */
 static enum kafka_error step_decide(struct replicated_write *w,
                                     const void *state)
 {

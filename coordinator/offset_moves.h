@@ -38,13 +38,16 @@ static inline bool offset_is_parked(struct wire_str topic)
 
 /* The id to store with a new offset; zero if there is none. */
 struct uuid offset_topic_id(const struct coordinator *c, struct wire_str topic);
-/* It waits for an undelete, and must not expire. */
+/* Whether the offset's topic may still be undeleted, so that the offset must
+ * not expire. */
 bool offset_is_kept(const struct coordinator *c,
                     const struct committed_offset *o);
-/* The topic of this id does not have this name now: clients must not see it. */
+/* Whether the topic with `id` no longer has the name `topic`. Clients must not
+ * see such an offset. */
 bool offset_is_outdated(const struct coordinator *c, struct wire_str topic,
                         const struct uuid *id);
-/* An open transaction keeps this offset under a former name of its topic. */
+/* Whether an open transaction keeps this offset under a former name of its
+ * topic. */
 bool offset_is_held_back(const struct group_partition *gp,
                          struct wire_str group, struct wire_str topic,
                          int32_t partition);
@@ -53,13 +56,15 @@ void offset_moves_init(struct group_partition *gp);
 void offset_moves_free(struct group_partition *gp);
 /* Checks all offsets of a live partition soon. */
 void offset_moves_schedule(struct group_partition *gp);
-/* A transaction may commit an offset after its topic has lost its name. */
+/* Call for a replayed offset, because a transaction may commit an offset after
+ * its topic has lost its name. */
 void offset_moves_replayed(struct group_partition *gp,
                            const struct committed_offset *o);
 /* Starts the moves that are due, ahead of a write that could replace them. */
 void offset_moves_start(struct group_partition *gp);
-/* True: offsets are moving, and coordinator_fetch is called again afterwards.
- * A consumer that found no offset would reset its position. */
+/* Returns true if offsets are moving; coordinator_fetch is then called again
+ * afterwards. Without the delay, a consumer could find no offset and reset its
+ * position. */
 bool offset_moves_delay_fetch(struct group_partition *gp,
                               struct coordinator_fetch *req);
 

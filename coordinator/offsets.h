@@ -9,7 +9,7 @@
 /* NULL if there is none; `g` may be NULL. */
 struct committed_offset *offset_find(const struct classic_group *g,
                                      struct wire_str topic, int32_t partition);
-/* An open transaction has committed a new value for this offset. */
+/* Whether an open transaction has a new value for this offset. */
 bool offset_is_unstable(const struct group_partition *gp, struct wire_str group,
                         struct wire_str topic, int32_t partition);
 /* These append tombstones to a write. */
@@ -22,7 +22,8 @@ void offsets_put_group_tombstone(struct replicated_write *w,
 void offsets_find_subscribed(const struct classic_group *g,
                              const struct wire_str *topics, int n, bool *out);
 
-/* The keys of so many offsets of this group exceed one request's bound. */
+/* Whether the record keys for this many offsets of the group exceed
+ * LIMIT_OFFSET_KEYS. */
 static inline bool offsets_exceed_key_limit(struct wire_str group_id,
                                             int n_offsets)
 {

@@ -98,7 +98,7 @@ struct gss {
     credential_t credential;
     char *realm;
     char cache[48]; /* the name of a private ticket cache, or "" */
-    int keytab_fd;  /* with such a cache: the keytab, in memory */
+    int keytab_fd;  /* the in-memory keytab that goes with a private cache */
     int (*init_context)(void **context);
     int (*cc_resolve)(void *context, const char *name, void **cache);
     int (*cc_destroy)(void *context, void *cache);

@@ -27,8 +27,8 @@ MUST_USE enum err gss_service_new(const struct gss_service *service,
  * principal. */
 MUST_USE enum err gss_client_new(const char *principal, const char *keytab,
                                  struct gss **out, char *why, size_t why_size);
-/* The same from a keytab's contents. It shares no tickets with the process or
- * with other credentials. */
+/* Like gss_client_new, but takes a keytab's contents. The credentials share no
+ * tickets with the process or with other credentials. */
 MUST_USE enum err gss_client_from_keytab(const char *principal,
                                          const void *keytab, size_t size,
                                          struct gss **out, char *why,

@@ -9,8 +9,8 @@
     "sasl.oauthbearer.extensions must be KEY=VALUE,... in at most 1022 " \
     "printable ASCII characters. A key has only letters, and is not auth."
 
-/* Writes "KEY=VALUE," for each item of `list`. False: it is invalid, and `out`
- * is empty. */
+/* Writes "KEY=VALUE," for each item of `list`. Returns false, and leaves `out`
+ * empty, if the list is invalid. */
 bool oauth_extensions_read(const char *list, char out[OAUTH_EXTENSIONS_SIZE]);
 
 #endif

@@ -22,7 +22,8 @@ bool https_url_is_plain(const char *url)
     return strncmp(url, "http://", 7) == 0;
 }
 
-/* 0: it has neither scheme. */
+/* The length of the URL's scheme prefix, or 0 if it is neither HTTP nor
+ * HTTPS. */
 static size_t scheme_size(const char *url)
 {
     return https_url_is_plain(url)            ? 7

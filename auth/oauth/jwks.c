@@ -23,7 +23,8 @@
 #include "auth/oauth/https_get.h"
 
 #define LOOK_MS 1000
-/* The longest that a silent provider keeps all listeners closed. */
+/* How long the listeners stay closed at most while a provider does not
+ * respond. */
 #define AWAIT_MS 2000
 
 struct jwks;
@@ -66,7 +67,8 @@ struct jwks {
     void (*closed)(void *arg);
     void *closed_arg;
     struct env_deferred finish;
-    void (*tried)(void *arg); /* of jwks_await; NULL: no caller waits */
+    /* the callback of jwks_await; NULL: no caller waits */
+    void (*tried)(void *arg);
     void *tried_arg;
     struct env_timer await_timer;
     int n;

@@ -19,7 +19,7 @@
 #define RSA_BITS_MIN 2048
 
 struct jws_key {
-    char *id;        /* NULL: it has none */
+    char *id;        /* NULL: the key has no id */
     char *algorithm; /* the only one allowed; NULL: any for this key type */
     const char *kind;
     EVP_PKEY *key;
@@ -89,8 +89,8 @@ static size_t bytes_of(const json_t *jwk, const char *name, uint8_t *out,
     return read ? n : 0;
 }
 
-/* A number of exactly `size` bytes, whether it was written with a leading zero
- * too many or without its leading zeros. */
+/* Decodes a coordinate into exactly `size` bytes. Accepts one extra leading
+ * zero, and restores leading zeros that were omitted. */
 static bool coordinate_of(const json_t *jwk, const char *name, uint8_t *out,
                           size_t size)
 {

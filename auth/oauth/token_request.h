@@ -14,8 +14,8 @@ struct token_endpoint {
 
 /* Starts zeroed, and lives until `cb`. https_get_stop cancels it. */
 struct token_request {
-    /* `lifetime_ms` is 0 if it is unknown. Without a token, `why` is a phrase
-     * that quotes no free text of the server. */
+    /* `lifetime_ms` is 0 if the lifetime is unknown. If no token was obtained,
+     * `why` is a phrase that quotes no free text from the server. */
     void (*cb)(struct token_request *request, const char *token,
                int64_t lifetime_ms, const char *why);
     void *arg;

@@ -45,7 +45,8 @@ bool jaas_read(const char *text, char *module, size_t module_size,
 {
     char name[WORD_MAX], value[WORD_MAX];
     const char *at = word_read(text, module, module_size);
-    at = at == NULL ? NULL : word_read(at, name, sizeof name); /* required */
+    /* Skip the control flag, such as "required". */
+    at = at == NULL ? NULL : word_read(at, name, sizeof name);
     while (at != NULL && *(at = skip_blanks(at)) != ';') {
         at = word_read(at, name, sizeof name);
         if (at == NULL || *(at = skip_blanks(at)) != '=') {

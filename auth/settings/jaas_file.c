@@ -68,7 +68,8 @@ static const char *find_unquoted(const char *at, char c)
     return at;
 }
 
-/* Moves *text behind the next section. False: none begins there. */
+/* Advances *text past the next section. Returns false if no section begins at
+ * *text. */
 static bool section_next(const char **text, struct section *out)
 {
     *text += strspn(*text, BLANKS ";");
@@ -143,7 +144,8 @@ static void set_key(const struct jaas_file *f, const char *listener,
 {
     char name[2 * CONFIG_NAME_MAX], why[512];
     snprintf(name, sizeof name, "listener.name.%.64s.%s", listener, key);
-    /* its length, the only rule for this key, was checked */
+    /* This cannot fail: the key only limits the value's length, which was
+     * checked. */
     (void)!broker_config_set(f->config, name, value, f->source, NULL, why,
                              sizeof why);
 }

@@ -41,7 +41,9 @@ struct peer_listener config_inter_broker_listener(const struct broker_config *c)
     bool named = name != NULL && strcasecmp(protocol, "PLAINTEXT") == 0;
     struct peer_listener l = listener_named(
         c, named ? name : protocol, "sasl.mechanism.inter.broker.protocol");
-    if (!named) { /* whatever the protocol map says of that name */
+    /* The protocol itself decides, even if the protocol map has an entry with
+     * that name. */
+    if (!named) {
         bool both = strcasecmp(protocol, "SASL_SSL") == 0;
         l.tls = both || strcasecmp(protocol, "SSL") == 0;
         l.sasl = both || strcasecmp(protocol, "SASL_PLAINTEXT") == 0;

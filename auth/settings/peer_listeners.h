@@ -13,7 +13,8 @@ struct peer_listener {
     const char *mechanism_key; /* the key that names its SASL mechanism */
 };
 
-/* A dedicated controller has none: the result is without TLS and SASL. */
+/* A dedicated controller has no inter-broker listener, so its result has
+ * neither TLS nor SASL. */
 struct peer_listener config_inter_broker_listener(
     const struct broker_config *c);
 /* The first of controller.listener.names that has TLS or SASL. */
@@ -23,8 +24,9 @@ struct peer_listener config_controller_listener(const struct broker_config *c);
 bool config_peer_tls_listener(const struct broker_config *c,
                               struct peer_listener *out);
 
-/* "user\0password\0" of its mechanism's JAAS line; returns the size, or 0 if
- * the mechanism is unsupported or has no credentials. */
+/* Writes "user\0password\0" from the JAAS line of the listener's mechanism.
+ * Returns the size, or 0 if the mechanism is unsupported or has no
+ * credentials. */
 size_t config_peer_credentials(const struct broker_config *c,
                                const struct peer_listener *l,
                                char out[2 * CONFIG_CREDENTIAL_MAX]);
@@ -36,8 +38,8 @@ bool config_peers_need_principal(const struct broker_config *c);
 bool config_peer_is_super_user(const struct broker_config *c,
                                const char *subject);
 
-/* ERR_INVALID with a message: peers cannot have all the protection that the two
- * listeners ask for. */
+/* Returns ERR_INVALID with a message if peer connections cannot have all the
+ * protection that the inter-broker and controller listeners require. */
 MUST_USE enum err config_peer_listeners_check(const struct broker_config *c,
                                               char *why, size_t why_size);
 

@@ -68,8 +68,8 @@ static bool peers_have_own(const struct broker_config *c, const char *location,
                NULL;
 }
 
-/* The settings of Kafka's listener, but for stores that peers have of their
- * own. */
+/* Copies the TLS settings of the Kafka listener `name`, but keeps any keystore
+ * or truststore that is configured for peers. */
 static void adopt_listener(const struct broker_config *c, const char *name,
                            struct config_tls *out)
 {

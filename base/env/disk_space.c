@@ -24,7 +24,8 @@ struct disk_look {
     bool refuses; /* creating a file fails, although bytes are free */
     enum err status;
     uint64_t taken; /* disk_space.taken when the check began */
-    /* unflushed bytes then; those flushed during the check count twice */
+    /* Unflushed bytes when the check began. Bytes that are flushed during the
+     * check count twice. */
     int64_t owed;
 };
 

@@ -4,7 +4,7 @@
 
 #include "base/env/env.h"
 
-/* The stream is started, and none of its callbacks is running. */
+/* The stream must be started, and none of its callbacks may be running. */
 void env_stream_redirect(struct env_stream *stream,
                          const struct env_stream_ops *ops, void *arg);
 

@@ -71,9 +71,9 @@ static void ring_complete(struct env_file_op *op, int result)
     }
 }
 
-/* Returns how many operations it has queued. Durable writes are made here
- * meanwhile: a blocking write ends before a killed process releases its locks,
- * so it cannot overwrite what the next process writes. */
+/* Queues the operations other than durable writes, and returns their number.
+ * Durable writes use blocking calls, which end before a killed process releases
+ * its locks, and so cannot overwrite what the next process writes. */
 static unsigned ring_start(struct io_uring *ring, struct env_file_op *ops,
                            unsigned n)
 {

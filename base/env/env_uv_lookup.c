@@ -35,7 +35,8 @@ struct host_name {
     char host[LIMIT_ADDRESS];        /* "": free */
     struct sockaddr_storage address; /* the last resolved address */
     bool known;                      /* `address` is valid */
-    bool restored; /* by env_uv_host_restore, and not confirmed since */
+    /* `address` was set by env_uv_host_restore, and is not confirmed yet */
+    bool restored;
     bool queued, running, slow;
     struct others others;
     uint64_t queued_ms;
@@ -387,7 +388,8 @@ bool uv_lookup_wait(const char *host, uint16_t port,
         name_confirm(n);
         n = name_find(host);
     }
-    /* A container can have a new address at each start. */
+    /* A restored address counts only if it is still local, because a container
+     * can have a new address at each start. */
     bool found =
         n != NULL && n->known && (!n->restored || is_local(&n->address));
     if (found) {

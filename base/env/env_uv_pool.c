@@ -83,7 +83,8 @@ void env_worker_leave_pool(void)
     unsigned before = pool.n_threads;
     if (in_pool) {
         thread_add();
-        in_pool = pool.n_threads == before; /* no thread could be created */
+        /* This thread stays in the pool if no replacement could be created. */
+        in_pool = pool.n_threads == before;
         pool.n_threads = before;
     }
     pthread_mutex_unlock(&pool.mutex);

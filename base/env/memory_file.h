@@ -5,7 +5,7 @@
 
 #include <stddef.h>
 
-/* Its descriptor, or -1. */
+/* Returns the file's descriptor, or -1 on failure. */
 int memory_file_open(const void *data, size_t size);
 void memory_file_close(int fd); /* accepts -1 */
 

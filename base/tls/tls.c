@@ -46,7 +46,8 @@ static void compute_validity(struct tls_context *c,
     }
 }
 
-/* Puts the certificate that the key belongs to first; false: there is none. */
+/* Moves the private key's certificate to the front. Returns false if no
+ * certificate matches the key. */
 static bool move_own_certificate_first(struct tls_found *found)
 {
     for (int i = 0; i < sk_X509_num(found->certificates); i++) {

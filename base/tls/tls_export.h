@@ -13,8 +13,8 @@ MUST_USE enum err tls_store_export(const struct tls_store *store,
                                    struct buffer *key, char *why,
                                    size_t why_size);
 
-/* A context for outgoing connections, from one that the caller has configured
- * with OpenSSL. Takes ownership of `ctx`. */
+/* Wraps an SSL_CTX that the caller has configured in a context for outgoing
+ * connections. Takes ownership of `ctx`. */
 struct ssl_ctx_st;
 struct tls_context *tls_context_adopt(struct ssl_ctx_st *ctx, bool any_host);
 

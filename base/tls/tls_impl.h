@@ -9,12 +9,14 @@
 
 struct tls_context {
     SSL_CTX *ctx;
-    BIO_METHOD *bio; /* tls_bio_new */
+    BIO_METHOD *bio; /* created by tls_bio_new */
     atomic_uint references;
     int64_t begins_ms, expires_ms;
     bool any_host;
-    bool common_name; /* may name the host, if there is no subjectAltName */
-    char *subject;    /* NULL until a certificate is loaded */
+    /* a certificate without subjectAltName may name the host in its common
+     * name */
+    bool common_name;
+    char *subject; /* NULL until a certificate is loaded */
 };
 
 /* Why a session failed (tls_errors.c). */

@@ -11,7 +11,7 @@ enum tls_result {
     TLS_DONE,
     TLS_WANTS_MORE, /* needs more input */
     TLS_ENDED,      /* the other side sent close_notify */
-    TLS_FAILED,     /* tls_session_why */
+    TLS_FAILED,     /* tls_session_why has the reason */
 };
 
 /* tls_session_new creates the server side. Clients' certificates must be valid

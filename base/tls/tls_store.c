@@ -62,8 +62,8 @@ static void put_lines(struct buffer *out, const char *at, const char *end)
     buffer_append(out, "\n", n % LINE == 0 ? 0 : 1);
 }
 
-/* Copies all blocks, each marker in a line of its own. False: the last has no
- * end. */
+/* Copies all PEM blocks, with each marker on its own line. Returns false if the
+ * last block has no END marker. */
 static bool pem_lines(const struct tls_store *store, struct buffer *out)
 {
     const char *at = store->data, *end = at + store->size;

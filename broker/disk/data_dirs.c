@@ -70,8 +70,8 @@ static enum err list_save(struct env *env, const struct data_dirs *dirs)
     return e;
 }
 
-/* Each line has an id and a path. The last has the checksum of all before
- * it. */
+/* Each line has an id and a path, except the last, which has the checksum of
+ * all earlier lines. */
 static bool list_parse(struct data_dirs *dirs, char *text)
 {
     char *at = text;
@@ -197,7 +197,7 @@ enum err data_dirs_check_first(struct env *env, const struct broker_config *c,
     enum err e =
         identity_look(env, path, node, &first, ignored, sizeof ignored);
     if (e != ERR_NOT_FOUND && (e != ERR_OK || uuid_is_zero(&first.first))) {
-        /* it is the first, or opening it will report the error */
+        /* `path` is the first directory, or opening it reports the error. */
         return ERR_OK;
     }
     bool any = false;
@@ -307,7 +307,8 @@ static enum err open_used(struct env *env, struct data_dir *dir,
     if (uuid_equal(&own->cluster, &first->cluster)) {
         return ERR_OK;
     }
-    own->cluster = first->cluster; /* formed since */
+    /* The cluster was formed after this identity was saved. */
+    own->cluster = first->cluster;
     return identity_save(env, dir->path, own);
 }
 

@@ -6,9 +6,11 @@
 #include "metadata/image/topic_history.h"
 
 #define CHECK_MS 250
-/* Until the files of a purged topic are gone, and free space is measured. */
+/* The pause after a purge, in which the topic's files are deleted and the free
+ * space is measured again. */
 #define PAUSE_MS 2000
-/* A topic with less data here frees too little to wait for. */
+/* Purging a topic with less local data frees too little to justify the
+ * pause. */
 #define PAUSE_BYTES (1 << 20)
 #define CALL_MS 5000
 

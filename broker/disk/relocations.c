@@ -129,8 +129,8 @@ static void work_run(struct env_work *work)
     }
 }
 
-/* It is not known which of the two disks failed. The next read or write on it
- * will get the error too. */
+/* It is not known which of the two disks failed. The next read or write on the
+ * failed disk will get the error too. */
 static void failed(struct relocating *m)
 {
     const char *to = data_dir(m->shard->broker->dirs, m->to)->path;
@@ -235,7 +235,7 @@ static void leave(struct relocating *m)
         return;
     }
     if (!shard_try_close_replica(s, sp, m->until_ms)) {
-        m->stage = FINISHING; /* relocation_closed */
+        m->stage = FINISHING; /* relocation_closed continues the move */
         return;
     }
     env_timer_start(&m->timer, POLL_MS);
@@ -416,7 +416,7 @@ int relocation_progress(const struct broker_shard *s,
     if (sp == NULL || m->stage > LEAVING) {
         return -1;
     }
-    /* a worker counts them while it copies */
+    /* a worker updates these counters while it copies */
     *bytes = m->files == NULL ? 0 : (int64_t)m->files->bytes;
     int64_t reached = m->files == NULL ? 0 : m->files->reached;
     *lag = partition_end(sp->partition).v - reached;

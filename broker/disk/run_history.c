@@ -116,7 +116,8 @@ bool history_peer_runs(struct history *h, const struct history_peer *peer,
         (known.id != checked->id || known.progress > checked->progress)) {
         return false;
     }
-    /* The list is in the order of starts: the oldest gives way. */
+    /* Peers are listed in the order in which they started. A full list drops
+     * its oldest entry. */
     int i = peer_index(h, peer->node);
     if (i >= 0 || h->n_peers == HISTORY_PEERS) {
         i = i < 0 ? 0 : i;

@@ -32,24 +32,29 @@ struct history_peer {
     struct run_mark mark;
 };
 
-/* All zero is the history of a directory without the file. */
+/* A directory without the file has a zeroed history. */
 struct history {
-    bool rolled_back;   /* and some replicas have not caught up yet */
+    /* the directory was rolled back, and some replicas have not caught up
+     * yet */
+    bool rolled_back;
     uint32_t lap;       /* of the layout during the last run */
     uint64_t forgotten; /* the highest number dropped from `runs` */
     int n_runs, n_peers;
     struct run_mark runs[HISTORY_RUNS]; /* the last is the current run */
     struct history_peer peers[HISTORY_PEERS];
-    struct partition_filter behind; /* those replicas, if `rolled_back` */
+    /* if `rolled_back`, the replicas that have not caught up */
+    struct partition_filter behind;
 };
 
-/* Ends the previous run at the progress that recovery `found`, and adds one. */
+/* Ends the previous run at the progress that recovery `found`, and adds a new
+ * run. */
 void history_begin_run(struct history *h, uint64_t id, uint32_t lap,
                        uint64_t found);
-/* Whether the directory holds all that it held at a peer's mark of it. True as
- * well for a mark that is too old to be judged. */
+/* Whether the directory still holds everything that it held when a peer
+ * recorded the mark. Also true if the mark is too old to be checked. */
 bool history_covers(const struct history *h, const struct run_mark *mark);
-/* Records a rollback. The mark is covered afterwards, so it counts once. */
+/* Records a rollback. history_covers accepts the mark afterwards, so the
+ * rollback is detected only once. */
 void history_note_rollback(struct history *h, const struct run_mark *mark);
 
 /* The mark of a peer's directory; all zero if there is none. */
@@ -59,15 +64,15 @@ struct run_mark history_peer_mark(const struct history *h, node_id node,
  * the peer has `checked` that mark. True: the history has changed. */
 bool history_peer_runs(struct history *h, const struct history_peer *peer,
                        const struct run_mark *checked);
-/* More progress of a run that is already known. True: the history has changed.
- */
+/* Records further progress of a peer's known run. Returns true if the history
+ * has changed. */
 bool history_peer_advanced(struct history *h, node_id node, uint64_t id,
                            uint64_t progress);
 
 void run_mark_put(struct buffer *out, const struct run_mark *mark);
 struct run_mark run_mark_get(struct reader *r);
 void history_encode(const struct history *h, struct buffer *out);
-/* False, with `out` all zero: the bytes are corrupt. */
+/* Returns false, and zeroes `out`, if the bytes are corrupt. */
 bool history_decode(const uint8_t *bytes, size_t size, struct history *out);
 
 #endif

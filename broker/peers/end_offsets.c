@@ -15,7 +15,9 @@
 #define RESPONSE_ENTRY_BYTES 16
 #define LOG_BYTES 16
 #define BOUNDS_BYTES 24
-#define MARKERS_MAX 256 /* in a row; further ones count as records */
+/* Consecutive transaction markers that are skipped. Further markers count as
+ * records. */
+#define MARKERS_MAX 256
 /* Per shard: partitions handled in one event loop iteration, and timestamp
  * lookups in flight. */
 #define PARTITIONS_PER_STEP 1000

@@ -32,15 +32,16 @@ struct end {
     /* out */
     kafka_offset high_watermark; /* -1: not known */
     int64_t start, stable;       /* log start, last stable; -1: not known */
-    /* The first record from `offset` on that is no transaction marker. Without
-     * one, they are the high watermark and -1. */
+    /* The offset and timestamp of the first record from `offset` on that is not
+     * a transaction marker. If there is no such record, they are the high
+     * watermark and -1. */
     int64_t unread, timestamp_ms;
     /* The last entry of the replica's log, whether it leads or not; 0: unknown.
      * Index 1 in term 0: the replica was never created, because its move was
      * cancelled. */
     raft_term_t last_term;
     log_index last;
-    enum majority majority; /* UNKNOWN: it does not vote */
+    enum majority majority; /* UNKNOWN: the replica does not vote */
 };
 /* The caller keeps this alive until `cb`, which is called once and never inside
  * the call. */

@@ -22,13 +22,15 @@ enum fitness_cause {
 struct fitness {
     enum fitness_cause cause;
     bool recovering; /* the fault has ended, but the back-off has not */
-    /* It leads only what no other broker can. False in spite of a cause if
-     * demotion is off, or if a minority is already demoted. */
+    /* The broker leads only partitions that no other broker can lead. False in
+     * spite of a cause if demotion is off, or if a minority is already
+     * demoted. */
     bool demoted;
-    /* It cannot keep up with the metadata, so clients are sent
+    /* The broker cannot keep up with the metadata, so clients are sent
      * elsewhere and metadata changes do not wait for it. */
     bool out_of_service;
-    /* It is at either end of a broken link, so it is a poor controller. */
+    /* The broker is at one end of a broken link, so it would be a poor
+     * controller. */
     bool partly_connected;
 };
 

@@ -11,8 +11,9 @@
 /* One broker alone may see failures because of its own network. */
 #define UNSTABLE_WITNESSES 2
 
-/* When all links of a broker fail, one is first, and its other end may be
- * blamed until the next reports arrive. */
+/* Delays a link-down finding. When all links of a broker fail, one failure is
+ * seen first, and the healthy end of that link may be blamed until the next
+ * reports arrive. */
 #define LINK_DOWN_DELAY_MS 500
 #define HOLD_FIRST_MS 10000
 #define HOLD_MAX_MS 320000
@@ -138,7 +139,8 @@ static uint32_t loss(const struct fitness_cluster *c, int a, int b)
     return there > back ? there : back;
 }
 
-/* A broken link counts too, but not alone. */
+/* Whether most links of broker x are lossy or broken. At least one link must be
+ * lossy. */
 static bool most_links_lose(const struct fitness_cluster *c, int x,
                             uint32_t seconds)
 {
@@ -213,7 +215,8 @@ static bool is_isolated(const struct fitness_cluster *c, int x, uint64_t broken)
     return 2 * count(broken) > c->n;
 }
 
-/* Both ends of a link must reach the same result. */
+/* Ranks broker x for blame_links, which blames the highest rank. Both ends of a
+ * link must compute the same rank. */
 static uint64_t blame(const struct fitness_cluster *c, int x, int n_broken)
 {
     bool faulty = most_links_lose(c, x, FITNESS_SOME_LOSS);
@@ -255,7 +258,8 @@ static void blame_links(const struct fitness_cluster *c, const uint64_t *broken,
         if (worst < 0) {
             return;
         }
-        /* Another fault stays the finding, because the blame depends on it. */
+        /* Do not replace the finding of another fault, because blame() ranks
+         * brokers by such findings. */
         struct fitness known = merged_finding(c, worst);
         if (out[worst] == FITNESS_OK &&
             (known.cause != FITNESS_DISK_SLOW || known.recovering)) {
@@ -288,7 +292,9 @@ void fitness_find(const struct fitness_cluster *c, enum fitness_cause *out)
             out[x] = FITNESS_UNSTABLE;
         }
     }
-    if (2 * n_reports > c->n) { /* else the fault is probably here */
+    /* With reports from only a minority, the fault is probably at this
+     * broker. */
+    if (2 * n_reports > c->n) {
         blame_links(c, broken, out);
     }
 }
@@ -357,7 +363,8 @@ void fitness_decide(const struct fitness_cluster *c, bool may_demote,
             f->demoted && !f->recovering &&
             (f->cause >= FITNESS_ISOLATED || f->cause == FITNESS_PACKET_LOSS);
         n_demoted += f->demoted;
-        /* The controller does not follow a lossy broker's changing links. */
+        /* Ignore a lossy broker's broken links, which keep changing, so that
+         * they do not move the controller. */
         if (!f->out_of_service &&
             (broken[x] == 0 || !most_links_lose(c, x, FITNESS_SOME_LOSS))) {
             in_service |= bit(x);

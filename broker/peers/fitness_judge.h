@@ -33,7 +33,8 @@ struct fitness_backoff {
     bool recovering;
     uint32_t hold_ms;
     uint64_t until_ms;
-    uint64_t link_down_ms; /* since when that is the finding; 0: it is not */
+    /* when the finding became FITNESS_LINK_DOWN; 0: the finding is different */
+    uint64_t link_down_ms;
 };
 void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,
                           uint64_t now_ms);

@@ -6,17 +6,19 @@
 /* The latency of a disk is forgotten after this long without a write. */
 #define DISK_IDLE_SECONDS 30
 
-/* All brokers notice a crash within this time of each other, and reconnect to
- * a broker that is back within the next. Until then it looks like a broken
- * link. */
+/* All brokers notice a crash within DOWN_CERTAIN_MS of each other, and
+ * reconnect to a restarted broker within UP_CERTAIN_MS. Until then, either
+ * event looks like a broken link. */
 #define DOWN_CERTAIN_MS 1000
 #define UP_CERTAIN_MS 3000
-/* TCP has resent a packet three times by then. */
+/* A connection with this much lag is stuck: TCP has resent a packet three times
+ * by then. */
 #define STUCK_LAG_MS 1500
-/* A stuck connection is replaced, and the new one takes time to get stuck. */
+/* How long a link still counts as stuck, because a stuck connection is replaced
+ * and the new connection takes time to get stuck. */
 #define STUCK_KEEP_MS 3000
-/* Heavy loss does not allow this many bytes a second. Such a link drops packets
- * because it is saturated. */
+/* Bytes per second that a link with heavy loss cannot reach. A link that
+ * carries this much drops packets because it is saturated. */
 #define BUSY_BYTES ((uint64_t)512 << 10)
 /* A failure after a shorter uptime than this is a repeated one. */
 #define STABLE_MS 60000
@@ -88,8 +90,9 @@ void link_meter_add(struct link_meter *m, const struct link_sample *sample)
     m->loss_ms = sample->loss_ms > m->loss_ms ? sample->loss_ms : m->loss_ms;
 }
 
-/* After a repeated failure, the peer must outlast its previous uptime. It leads
- * nothing meanwhile, so then every failure counts. */
+/* After a repeated failure, the peer is unstable until it outlasts its previous
+ * uptime. Normally a failure counts only if the peer was a leader. An unstable
+ * peer leads nothing, so all its failures count. */
 static void link_end_failure(struct link_meter *m)
 {
     bool repeated = m->has_failed && m->uptime_ms < STABLE_MS;
@@ -141,8 +144,9 @@ static void link_end_second(struct link_meter *m)
 
 static void link_tick_up(struct link_meter *m)
 {
-    /* Two ticks, because a peer that resumes does not write to all its
-     * connections at once. Lag from before it came up does not count. */
+    /* The lag must last two ticks, because a peer that resumes does not write
+     * to all its connections at once. Lag from before the peer came up does not
+     * count. */
     bool stuck = m->lag_ms >= STUCK_LAG_MS && m->previous_lag_ms > 0 &&
                  m->state_ms >= STUCK_LAG_MS;
     m->stuck_ms = stuck ? STUCK_KEEP_MS : (uint32_t)count_down(m->stuck_ms);

@@ -21,24 +21,27 @@ void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample);
 
 struct link_meter {
     bool up, refused;
-    uint64_t state_ms;                /* since it came up or went down */
-    bool quiet;                       /* in this tick */
+    uint64_t state_ms; /* time since the link came up or went down */
+    bool quiet;        /* in this tick */
     uint32_t lag_ms, previous_lag_ms; /* in this tick and the one before */
     uint32_t stuck_ms;
-    /* The current second, and one bit for each earlier one. */
+    /* Packet loss: the totals of the current second, and one bit in `lossy` for
+     * each earlier second. */
     uint32_t loss_ms;
     uint64_t bytes;
     uint32_t lossy;
-    /* Failures of the peer. */
-    bool led, blind; /* the current one cost a leader; may be our own */
+    /* Failures of the peer. `led`: the peer was a leader when it failed.
+     * `blind`: the failure may be this broker's own. */
+    bool led, blind; /* both describe the current failure */
     bool has_failed;
-    uint64_t uptime_ms; /* since the last one that counted */
+    uint64_t uptime_ms; /* since the last failure that counted */
     uint64_t unstable_ms;
 };
 /* Adds one shard's sample to the current tick. */
 void link_meter_add(struct link_meter *m, const struct link_sample *sample);
 void link_meter_set_up(struct link_meter *m, bool up);
-/* This process was paused, so the peer may have given the link up. */
+/* Call after this process was paused, because the peer may have dropped the
+ * link meanwhile. */
 void link_meter_resume(struct link_meter *m);
 /* The peer went down while it led a Raft group, so it did not stop cleanly. */
 void link_meter_lost_leader(struct link_meter *m);

@@ -20,7 +20,7 @@
 /* For this long after its own pause, a broker counts no failures of its peers:
  * they are probably as overloaded as it is. */
 #define OVERLOADED_MS 10000
-/* More than a jumbo frame holds. */
+/* The size of a probe, which does not fit into one jumbo frame. */
 #define PROBE_BYTES 9000
 
 /* A registered broker, or this one. */
@@ -32,7 +32,8 @@ struct member {
     uint64_t report_ms; /* 0: none */
     struct fitness_backoff backoff;
     struct fitness verdict;
-    unsigned logged; /* a bit for each cause since it was last fit */
+    /* a bit for each cause that was logged since the broker was last fit */
+    unsigned logged;
 };
 
 struct fitness_monitor {
@@ -316,8 +317,8 @@ static void add_findings(struct fitness_monitor *m, struct fitness_report *own)
     }
 }
 
-/* This broker's session has expired while a majority may be running, so its
- * metadata may be out of date. No report has to show why. */
+/* Whether this broker's session has expired while a majority may be running.
+ * Its metadata may then be out of date, even if no report shows a fault. */
 static bool is_fenced(struct fitness_monitor *m)
 {
     const struct fitness_report *own = &m->members[m->self]->report;

@@ -11,16 +11,17 @@ struct broker_shard;
 struct fitness_monitor;
 
 /* ---- on any shard -------------------------------------------------------- */
-/* Every FITNESS_TICK_MS. */
+/* Samples the shard's WAL and connections. Call every FITNESS_TICK_MS. */
 void fitness_sample(struct broker_shard *s);
-/* This broker went down while it led a Raft group of the shard. */
+/* Records that a peer went down while it led a Raft group of the shard. */
 void fitness_lost_leader(struct broker_shard *s, node_id node);
 bool fitness_is_isolated(const struct broker_shard *s, node_id node);
-/* This broker's own disk hangs. */
+/* Whether this broker's own disk hangs. */
 bool fitness_is_stalled(const struct broker_shard *s);
-/* It has the only replica of a partition. This scans all partitions. */
+/* Whether `node` has the only replica of some partition. Scans all
+ * partitions. */
 bool fitness_is_irreplaceable(const struct broker_shard *s, node_id node);
-/* leader.demotion.enable */
+/* The value of leader.demotion.enable. */
 bool fitness_may_demote(const struct broker_shard *s);
 /* Passes the verdicts in the shard's peer status to its Raft groups. */
 void fitness_apply(struct broker_shard *s);
@@ -28,7 +29,7 @@ void fitness_apply(struct broker_shard *s);
 /* ---- on shard 0 ---------------------------------------------------------- */
 struct fitness_monitor *fitness_monitor_new(struct broker *b);
 void fitness_monitor_free(struct fitness_monitor *m);
-/* Every FITNESS_TICK_MS. True: a verdict has changed. */
+/* Call every FITNESS_TICK_MS. Returns true if a verdict has changed. */
 bool fitness_monitor_tick(struct fitness_monitor *m);
 void fitness_monitor_peer_changed(struct fitness_monitor *m, node_id node,
                                   bool up);

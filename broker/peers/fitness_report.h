@@ -13,12 +13,12 @@
 #include "broker/peers/fitness.h"
 #include "metadata/limits.h"
 
-/* Of WAL writes, in milliseconds. */
+/* The durations of WAL writes, in milliseconds. */
 struct disk_timing {
     uint32_t pending_ms; /* the age of the write in flight */
     uint32_t peak_ms;    /* the highest recent pending_ms */
-    /* The mean in the best and in the median of the last seconds that had
-     * writes; 0: too few writes. */
+    /* The lowest and the median of the per-second means, over the last seconds
+     * that had writes; 0: too few writes. */
     uint32_t best_ms, typical_ms;
 };
 
@@ -32,7 +32,8 @@ enum link_quality {
 };
 
 #define FITNESS_LOSS_SECONDS 10
-/* So many lossy seconds explain why a link breaks now and then. */
+/* With this many lossy seconds, packet loss explains why a link breaks now and
+ * then. */
 #define FITNESS_SOME_LOSS 3
 
 /* What the reporter says about one broker, which may be itself. */

@@ -183,7 +183,8 @@ static void round_over(struct peer_history *h)
         save_now(h);
         return;
     }
-    /* A restart then leaves the replicas that have caught up their votes. */
+    /* Save the progress, so that the replicas that have caught up can still
+     * vote after a restart. */
     if (!h->incomplete && partition_filter_narrow(&h->now.behind, &h->behind)) {
         h->version++;
         save_now(h);
@@ -253,7 +254,8 @@ static void found_rollback(struct peer_history *h, node_id witness,
 /* ---- asking -------------------------------------------------------------- */
 static bool may_announce(const struct peer_history *h)
 {
-    /* A duplicate ends before its start check passes, and leaves no mark. */
+    /* A duplicate broker process exits before its start check passes, so peers
+     * never record its run. */
     return peer_history_is_on_disk(h->b) && h->b->start_check.passed;
 }
 

@@ -19,10 +19,10 @@ struct broker;
 bool peer_history_open(struct broker *b);
 /* Sends a request to each connected peer that has none in flight. */
 void peer_history_request(struct broker *b);
-/* Every connected peer has answered, and a rollback that was found is on disk.
- */
+/* Whether every connected peer has responded, and any detected rollback is
+ * recorded on disk. */
 bool peer_history_is_checked(const struct broker *b);
-/* The file has this run, and every rollback that was found. */
+/* Whether the history file records this run and every detected rollback. */
 bool peer_history_is_on_disk(const struct broker *b);
 /* A peer connected or went down. */
 void peer_history_peer_changed(struct broker *b, bool up);

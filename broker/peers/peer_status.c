@@ -23,7 +23,7 @@
 #define FORMAT 1
 #define HEAD_BYTES 9
 
-/* Another broker, on the first shard. */
+/* Shard 0's state for another broker. */
 struct neighbour {
     struct neighbour *prev, *next;
     struct peer_status_exchange *desk;
@@ -37,7 +37,7 @@ struct neighbour {
 struct peer_status_exchange {
     struct broker *broker;
     struct neighbour *neighbours;
-    struct peer_report *parts; /* of our own shards */
+    struct peer_report *parts; /* the reports of this broker's shards */
     struct peer_report own;
     bool own_changed, changed;
     uint32_t ticks;
@@ -239,7 +239,8 @@ static void neighbour_reached(struct neighbour *other, bool reached)
     other->gone_ms = env_now_ms(desk->broker->env);
     desk->own_changed = true;
     if (reached) {
-        neighbour_drop_report(other); /* it may be from before a restart */
+        /* The report may be from before the peer restarted. */
+        neighbour_drop_report(other);
         request_report(other);
     }
 }
@@ -351,7 +352,7 @@ void peer_status_peer_changed(struct broker *b, node_id node, bool up)
 /* ---- each shard's report to shard 0 -------------------------------------- */
 struct part_post {
     struct env_post post;
-    struct broker_shard *shard; /* whose part it is */
+    struct broker_shard *shard; /* the shard that sent the report */
     struct peer_report part;
 };
 
@@ -417,7 +418,7 @@ static struct peer_status_exchange *exchange_new(struct broker *b)
     struct peer_status_exchange *desk = mem_zalloc(sizeof *desk);
     desk->broker = b;
     desk->parts = mem_zalloc(b->options.n_shards * sizeof *desk->parts);
-    /* differs from that of an earlier run */
+    /* The version is random, so that it differs from that of an earlier run. */
     desk->own.version = env_random(b->env) | 1;
     desk->own_changed = true;
     return desk;

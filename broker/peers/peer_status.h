@@ -24,8 +24,8 @@
 #include "broker/peers/fitness.h"
 #include "raft/group.h"
 
-/* Replicas of a partition that are not in sync. A broker names itself
- * alone where its replica is offline (shard_disks.h). */
+/* The replicas of a partition that are not in sync. A broker whose own replica
+ * is offline (shard_disks.h) lists only itself. */
 struct peer_status_lag {
     struct partition_id id;
     int32_t n;
@@ -55,7 +55,8 @@ void peer_report_free(struct peer_report *word); /* frees only the contents */
 void peer_status_nodes_add(struct peer_status_nodes *nodes, node_id node);
 bool peer_status_nodes_have(const struct peer_status_nodes *nodes,
                             node_id node);
-/* Beyond the limit only the brokers are noted. */
+/* Beyond LIMIT_PEER_STATUS_LAGS, only the lagging brokers are recorded, without
+ * the partition. */
 void peer_report_add(struct peer_report *word, const struct partition_id *id,
                      const node_id *nodes, int n);
 void peer_report_encode(const struct peer_report *word, struct buffer *out);
@@ -68,12 +69,13 @@ struct peer_status_broker {
     node_id node;
     bool reached; /* by this broker */
     bool silent;  /* an older release, which sends no reports */
-    const struct peer_report *word; /* NULL: none yet, since it came up */
+    /* NULL: the broker has sent no report since it came up */
+    const struct peer_report *word;
     struct fitness fitness;
 };
 
 struct peer_status_view;
-/* `brokers`: all that are registered, this one among them. */
+/* `brokers` lists all registered brokers, including this broker. */
 struct peer_status_view *peer_status_view_new(
     const struct peer_status_broker *brokers, int n);
 struct peer_status_view *peer_status_view_ref(struct peer_status_view *view);
@@ -82,7 +84,7 @@ void peer_status_view_unref(struct peer_status_view *view); /* NULL is fine */
  * majority of the brokers, including this one, cannot reach it, and none
  * can. */
 bool peer_status_is_gone(const struct peer_status_view *view, node_id node);
-/* This broker has a connection to it, or is it. */
+/* Whether the given broker is the local broker or is connected to it. */
 bool peer_status_is_reached(const struct peer_status_view *view, node_id node);
 /* Whether the leader reports the replica on `node` as in sync. */
 bool peer_status_is_in_sync(const struct peer_status_view *view,
@@ -95,7 +97,8 @@ bool peer_status_is_offline(const struct peer_status_view *view,
 /* All zero if `view` is NULL or does not have the broker. */
 struct fitness peer_status_fitness(const struct peer_status_view *view,
                                    node_id node);
-/* It is demoted, and its metadata and follower replicas may be seconds old. */
+/* Whether the broker is demoted and its metadata and follower replicas may be
+ * seconds old. */
 bool peer_status_is_stale(const struct peer_status_view *view, node_id node);
 /* Whether the broker reported a full disk. */
 bool peer_status_is_full(const struct peer_status_view *view, node_id node);

@@ -41,7 +41,7 @@ void peer_report_free(struct peer_report *word)
     memset(word, 0, sizeof *word);
 }
 
-/* Grown by doubling: its size is the next power of two. */
+/* The array grows by doubling: its size is the next power of two. */
 static struct peer_status_lag *lag_new(struct peer_report *word)
 {
     int n = word->n_lags;
@@ -163,7 +163,7 @@ struct peer_status_view {
     int n_brokers, n_lags;
     bool any_full, any_slow, any_busy;
     struct view_broker *brokers;
-    struct peer_status_lag *lags; /* of all, sorted by partition */
+    struct peer_status_lag *lags; /* from all reports, sorted by partition */
 };
 
 /* Whether any reachable broker reaches `node`. One without a report, such as an
@@ -331,7 +331,7 @@ bool peer_status_any_busy(const struct peer_status_view *view)
     return view != NULL && view->any_busy;
 }
 
-/* The first one that is not before `id`. */
+/* The index of the first entry of view->lags that does not sort before `id`. */
 static int lower_bound(const struct peer_status_view *view,
                        const struct partition_id *id)
 {

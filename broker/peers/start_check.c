@@ -116,7 +116,7 @@ void start_check_begin(struct broker *b)
     env_timer_init(b->env, &c->timer, poll_peers, b);
     env_timer_start(&c->timer, 0);
     if (b->identity.state == IDENTITY_EMPTY) {
-        c->passed = true; /* its Raft groups were not held */
+        c->passed = true; /* a new broker's Raft groups were not held */
     } else {
         probe_stored_addresses(b);
     }

@@ -18,7 +18,7 @@ struct start_check {
     unsigned polls;
     bool begun;
     bool passed;    /* the Raft groups run */
-    bool timed_out; /* although a broker has not answered */
+    bool timed_out; /* the wait ended before every broker had responded */
 };
 
 /* On shard 0, once the metadata is loaded. */

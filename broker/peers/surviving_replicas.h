@@ -13,7 +13,7 @@ struct survivors_query {
     struct metadata_move *moves;
     int n;
     uint32_t timeout_ms;
-    /* Once, never inside the call. */
+    /* Called once, never inside survivors_request. */
     void (*cb)(struct survivors_query *asked);
     void *arg;
     /* private */

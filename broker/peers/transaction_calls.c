@@ -13,9 +13,10 @@
 #define FORMAT 1
 enum call_kind { CALL_MARKER = 1, CALL_ASK = 2 };
 
-#define CALL_MS 5000   /* timeout of one attempt */
-#define AGAIN_MS 20    /* delay between attempts */
-#define BEGIN_MS 10000 /* a batch waits for its transaction's coordinator */
+#define CALL_MS 5000 /* timeout of one attempt */
+#define AGAIN_MS 20  /* delay between attempts */
+/* How long a batch waits for its transaction's coordinator. */
+#define BEGIN_MS 10000
 
 struct call;
 
@@ -24,7 +25,7 @@ struct call;
 struct lookup {
     struct shard_task task;
     struct metadata_call call;
-    struct call *asks; /* NULL: it has ended */
+    struct call *asks; /* NULL: the call has ended */
 };
 
 /* One request in flight. */
@@ -34,7 +35,7 @@ struct call {
     struct transaction_calls *owner;
     struct transaction_marker *marker; /* either this or `ask` is set */
     struct transaction_ask *ask;
-    struct uuid topic; /* that it was sent to */
+    struct uuid topic; /* the topic that the request was sent to */
     enum kafka_error error;
     uint64_t deadline_ms;
     bool over, sent;
@@ -187,8 +188,8 @@ static enum kafka_error find_target(const struct call *c,
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }
     shard_leader_of(s, topic, id->partition, leader, &epoch);
-    /* The call would hang until long after a successor is elected. With fewer
-     * than three replicas, there can be none. */
+    /* A call to an isolated leader would hang until long after a successor is
+     * elected. With fewer than three replicas, no successor can be elected. */
     if (topic->partitions[id->partition].n_replicas > 2 &&
         fitness_is_isolated(s, *leader) &&
         !fitness_is_isolated(s, broker_node(s->broker))) {

@@ -38,8 +38,8 @@ struct transaction_ask {
 };
 void transaction_ask(struct broker_shard *s, struct transaction_ask *ask);
 
-/* partition_ops.begins, and transactions_options.mark; `arg` of the latter is
- * the shard. */
+/* These implement partition_ops.begins and transactions_options.mark. The
+ * latter's `arg` is the shard. */
 void transaction_begins(struct broker_shard *s, const char *topic,
                         int32_t partition, struct partition_begin *begin);
 void transaction_mark(void *shard, struct transaction_marker *marker);

@@ -42,7 +42,7 @@ struct broker_shard;
 void copy_rate_start(struct broker_shard *s);
 void copy_rate_stop(struct broker_shard *s);
 void copy_rate_free(struct broker_shard *s);
-/* This shard's share now. */
+/* This shard's current share of the copy rate. */
 uint64_t copy_rate_current(const struct broker_shard *s);
 /* Whether producers are delayed on any shard. */
 bool copy_rate_is_slow(const struct broker *b);

@@ -42,7 +42,7 @@ bool shard_is_offline(const struct broker_shard *s,
 void shard_offline_report(const struct broker_shard *s,
                           struct peer_report *report);
 uint64_t shard_offline_version(const struct broker_shard *s);
-/* The replica is offline, because it could not be opened. */
+/* Marks the replica as offline because it could not be opened. */
 void shard_open_failed(struct broker_shard *s, const struct partition_id *id,
                        enum err why);
 /* Clears the offline mark. Returns false if the replica was not offline. */

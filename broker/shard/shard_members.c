@@ -37,11 +37,11 @@ static replica_id replica_on(const struct broker_shard *s,
     return 0;
 }
 
-/* A replica that the move does not want stays if it exists. One that has been a
- * member since before the move is even created, because the move may need its
- * vote. It cannot have been deleted here, unless a later replica displaced it.
- * The target of a cancelled move is created too, because a poll may wait for it
- * (raft/recovery/replica_poll.h). */
+/* A replica that the move does not want stays if it exists. A replica that has
+ * been a member since before the move is even created, because the move may
+ * need its vote. It cannot have been deleted here, unless a later replica
+ * displaced it. The target of a cancelled move is created too, because a poll
+ * may wait for it (raft/recovery/replica_poll.h). */
 static replica_id unwanted_on(const struct broker_shard *s,
                               const struct partition_id *id,
                               const struct image_partition *p,

@@ -7,7 +7,7 @@
 
 struct broker_shard;
 
-/* The replica could not be opened, because its files are corrupt. */
+/* Whether the replica could not be opened because its files are corrupt. */
 bool shard_is_corrupt(const struct broker_shard *s,
                       const struct partition_id *id);
 /* The end offset of the replica's stranded records
@@ -15,9 +15,9 @@ bool shard_is_corrupt(const struct broker_shard *s,
  * cannot be opened. */
 int64_t shard_stranded_end(struct broker_shard *s,
                            const struct partition_id *id);
-/* partition_salvage, also for such a replica. Nothing is given up while a
- * broker that may have a better copy is unavailable. REQUEST_TIMED_OUT: call
- * again. Other errors set `why`. */
+/* Like partition_salvage, but also works for a replica that cannot be opened.
+ * No data is discarded while a broker that may have a better copy is
+ * unavailable. After REQUEST_TIMED_OUT, call again. Other errors set `why`. */
 enum kafka_error shard_salvage(struct broker_shard *s,
                                const struct partition_id *id,
                                enum salvage_mode mode, const char **why);

@@ -7,13 +7,14 @@
 #include "broker/shard/shard.h"
 #include "partition/stats.h"
 
-/* This replica leaves the shard. Nothing is kept of a deleted topic. */
+/* Saves the traffic of a replica that leaves the shard, unless its topic was
+ * deleted. */
 void past_traffic_add(struct broker_shard *s, const struct uuid *topic,
                       const struct partition *p);
 /* NULL: no replica of the topic has left. */
 const struct partition_traffic *past_traffic_of(const struct broker_shard *s,
                                                 const struct uuid *topic);
-/* The topic is deleted. */
+/* Drops the saved traffic of a deleted topic. */
 void past_traffic_forget(struct broker_shard *s, const struct uuid *topic);
 void past_traffic_free(struct broker_shard *s);
 

@@ -136,7 +136,8 @@ static void creation_finish(struct shard_task *task)
     mem_free(task->arg);
 }
 
-/* One at a time. The partition retries until the topic exists. */
+/* A shard creates one dead-letter topic at a time. The partition retries until
+ * its topic exists. */
 static void create_topic(struct broker_shard *s, const char *name)
 {
     if (s->shares->creating_topic) {

@@ -16,7 +16,8 @@ struct share_transit {
     struct share_transit *prev, *next;
     struct broker_shard *home;
     struct share_op *op;
-    void (*cb)(struct share_op *op); /* the sender's, while the op has ours */
+    /* the sender's callback, saved while op->cb points to this module's */
+    void (*cb)(struct share_op *op);
     void *arg;
     struct shard_task task;
     struct rpc_call rpc;
@@ -34,8 +35,8 @@ static void transit_end(struct env_deferred *deferred)
     op->cb(op);
 }
 
-/* Control entries are accepted even then, because some of them free space.
- * Acknowledgements must not use up what is left for those. */
+/* A full disk still accepts control entries, because some of them free space.
+ * Acknowledgements must not use up the space that is left for those entries. */
 static bool disk_is_full(const struct broker_shard *s,
                          const struct partition_id *id)
 {
@@ -155,7 +156,7 @@ struct served_op {
     struct share_op op;
     struct arena arena;
     struct rpc_request *request;
-    unsigned level; /* that the sender supports */
+    unsigned level; /* the feature level that the sender supports */
 };
 
 static void served_free(struct served_op *served)

@@ -28,7 +28,8 @@ node_id share_leader_node(const struct broker_shard *s,
 void share_send(struct broker_shard *s, struct share_op *op, bool forward);
 
 void share_route_open(struct broker_shard *s);
-/* Fails the operations at other brokers, and all new ones but RELEASE. */
+/* Fails the operations in flight to other brokers, and all new operations
+ * except RELEASE. */
 void share_route_stop(struct broker_shard *s);
 
 #endif

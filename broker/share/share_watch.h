@@ -22,12 +22,13 @@ struct share_watcher {
     struct share_watcher *prev, *next;
 };
 
-/* Starts a watch unless there is one, or too many are at other brokers. */
+/* Starts a watch, unless the share-partition already has one or the shard has
+ * too many watches at other brokers. */
 void share_watch_start(struct broker_shard *s,
                        const struct share_watch_key *key);
 /* False if there is no such watch. */
 bool share_watch_join(struct broker_shard *s, const struct share_watch_key *key,
                       struct share_watcher *watcher);
-void share_watch_leave(struct share_watcher *watcher); /* twice is fine */
+void share_watch_leave(struct share_watcher *watcher); /* idempotent */
 
 #endif

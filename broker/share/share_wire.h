@@ -26,8 +26,8 @@ MUST_USE bool share_request_decode(const uint8_t *data, size_t size,
 /* For a peer that supports `level`. */
 void share_response_encode(const struct share_op *op, unsigned level,
                            struct buffer *out);
-/* Sets the output of the operation that was sent. False if malformed; it then
- * has no records. */
+/* Sets the output of the operation that was sent. Returns false, and leaves the
+ * operation without records, if the response is malformed. */
 MUST_USE bool share_response_decode(const uint8_t *data, size_t size,
                                     struct share_op *op);
 

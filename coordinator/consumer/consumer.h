@@ -106,7 +106,7 @@ void consumer_touch(struct consumer_member *m);
 int32_t consumer_heartbeat_ms(const struct consumer_member *m);
 bool shares_have(struct shares s, const struct share *one);
 bool shares_equal(struct shares a, struct shares b);
-/* Both name the same topics and the same pattern. */
+/* Whether both subscriptions have the same topics and the same pattern. */
 bool consumer_same_topics(const struct consumer_subscription *a,
                           const struct consumer_subscription *b);
 const char *consumer_state(const struct consumer_group *cg);

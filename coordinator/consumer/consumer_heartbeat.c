@@ -322,7 +322,7 @@ static enum kafka_error heartbeat_decide(struct replicated_write *w,
     const struct classic_group *g = classic_group_find(gp, req->group_id);
     const struct consumer_group *cg = g == NULL ? NULL : g->consumer;
     if (g != NULL && (g->state != GROUP_EMPTY || g->roster != NULL)) {
-        return KAFKA_GROUP_ID_NOT_FOUND; /* it has another protocol */
+        return KAFKA_GROUP_ID_NOT_FOUND; /* the group has another protocol */
     }
     struct draft d = {
         .gp = gp,
@@ -468,8 +468,8 @@ void consumer_make_id(struct coordinator *c, char out[40])
     uuid_format(&id, out);
 }
 
-/* Usually this finishes what a new topic has left to match for the group, so
- * that this very heartbeat can assign it. */
+/* Matches the group's patterns against new topics for one slice. That usually
+ * finishes the matching, so this heartbeat can already assign those topics. */
 static void advance_patterns(struct coordinator *c,
                              const struct coordinator_consumer_heartbeat *req)
 {

@@ -11,8 +11,8 @@
 
 #define SLICE_WORK (LIMIT_PATTERN_WORK / 10) /* a few milliseconds */
 #define COMPILE_WORK_PER_BYTE 50
-/* Names of deleted topics are dropped when they outnumber the others by this.
- */
+/* Names of deleted topics are dropped when they outnumber the names of existing
+ * topics by this many. */
 #define STALE_NAMES_MAX 1024
 
 struct topic_name {
@@ -23,8 +23,8 @@ struct topic_name {
 
 struct cached_pattern {
     uint32_t references;
-    size_t n_tested;   /* of the cache's names, from the first */
-    uint64_t *matches; /* a bit for each of them */
+    size_t n_tested;   /* how many of the cache's names were tested, in order */
+    uint64_t *matches; /* a bit for each tested name */
     struct cached_pattern *prev, *next; /* in `pending`, or NULL */
     UT_hash_handle hh;
     int32_t size;
@@ -36,9 +36,10 @@ struct pattern_cache {
     struct cached_pattern *patterns; /* uthash */
     struct cached_pattern *pending;  /* with names left to test */
     struct topic_name *known;        /* uthash */
-    struct topic_name **names;       /* the same, in order of discovery */
+    /* the entries of `known`, in order of discovery */
+    struct topic_name **names;
     size_t n_names, names_room;
-    bool has_names; /* of the image at `version` */
+    bool has_names; /* the cache has the names of the image at `version` */
     uint64_t version;
     struct env_timer timer;
 };

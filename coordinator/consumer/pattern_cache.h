@@ -24,7 +24,7 @@ struct cached_pattern *pattern_cache_acquire(struct pattern_cache *cache,
 /* `pattern` may be NULL. */
 void pattern_cache_release(struct pattern_cache *cache,
                            struct cached_pattern *pattern);
-/* NULL: no member uses it. */
+/* Returns NULL if no member uses the expression. */
 const struct cached_pattern *pattern_cache_find(
     const struct pattern_cache *cache, struct wire_str regex);
 
@@ -34,7 +34,8 @@ bool pattern_cache_refresh(struct pattern_cache *cache);
 void pattern_cache_advance(struct pattern_cache *cache,
                            struct cached_pattern *pattern, uint64_t *work);
 
-/* Has it been matched against every topic of the current image? */
+/* Whether the pattern has been matched against every topic of the current
+ * image. */
 bool pattern_cache_is_ready(const struct pattern_cache *cache,
                             const struct cached_pattern *pattern);
 /* Iterates over the matching topics of a pattern that is ready. `*cursor`

@@ -116,7 +116,8 @@ static void resolve_new_pattern(struct draft *d, const struct planned *m,
     topic_pattern_free(p);
 }
 
-/* Only an expression that this request brings is matched here. */
+/* Uses the cached matches if they are ready. Otherwise a pattern is matched
+ * here only if this request introduces it. */
 static void resolve_pattern(struct draft *d, const struct planned *m,
                             struct resolved *out)
 {
@@ -272,7 +273,8 @@ static void plan_begin(struct draft *d, struct plan *plan)
                 .subscription = &m->subscription,
                 .id = bytes_text(&m->id),
                 .member = m,
-                /* until its next heartbeat */
+                /* The sender's principal stands in for an unknown one, until
+                 * that member's next heartbeat. */
                 .user =
                     m->user.p == NULL ? d->req->user : bytes_text(&m->user)};
         }

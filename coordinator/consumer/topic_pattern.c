@@ -291,7 +291,7 @@ static int digit_of(char c, int base)
     return d < base ? d : -1;
 }
 
-/* Up to `most` digits; -1: there is none. */
+/* Parses up to `most` digits. Returns -1 if there is no digit. */
 static int32_t take_number(struct parser *p, int base, int most)
 {
     int32_t value = -1;

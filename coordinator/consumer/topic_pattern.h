@@ -20,7 +20,7 @@ struct topic_pattern *topic_pattern_new_unanchored(struct wire_str text);
 /* Why topic_pattern_new rejected `text`, as a clause. */
 void topic_pattern_explain(struct wire_str text, char *why, size_t why_size);
 void topic_pattern_free(struct topic_pattern *p);
-/* `*work` grows by the steps that it took. */
+/* Adds the number of matching steps to `*work`. */
 bool topic_pattern_matches(const struct topic_pattern *p, const char *name,
                            size_t size, uint64_t *work);
 
@@ -32,7 +32,7 @@ enum pattern_verdict {
      * characters, or one of them that ignores case. */
     PATTERN_NEEDS_UNICODE
 };
-/* The same for UTF-8 text of any length. */
+/* Like topic_pattern_matches, for UTF-8 text of any length. */
 enum pattern_verdict topic_pattern_test(const struct topic_pattern *p,
                                         const char *name, size_t size,
                                         uint64_t *work, uint64_t work_max);

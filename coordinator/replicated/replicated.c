@@ -329,7 +329,8 @@ static void load_step(struct env_timer *timer)
     if (r->replayed.v < committed.v) {
         load_fetch(r);
     } else if (committed.v < partition_end(r->partition).v) {
-        /* an administrator can also produce here */
+        /* Wait for the rest of the log to commit. An administrator can also
+         * produce to this partition. */
         env_timer_start(&r->load, 1);
     } else {
         ASSERT(r->replayed.v == committed.v);

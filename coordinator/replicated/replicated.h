@@ -30,7 +30,7 @@
 #include "partition/partition.h"
 
 struct replicated_topic;
-struct replicated; /* one partition of it */
+struct replicated; /* one partition of a replicated_topic */
 
 /* The state machine. `state` is one partition's. */
 struct replicated_ops {
@@ -83,8 +83,8 @@ void replicated_partition_closed(struct replicated_topic *t,
  * COORDINATOR_LOAD_IN_PROGRESS. */
 enum kafka_error replicated_state(struct replicated_topic *t, int32_t index,
                                   void **state);
-/* Calls `each` for every live state. COORDINATOR_LOAD_IN_PROGRESS: another one
- * is being loaded. */
+/* Calls `each` for every live state. Returns COORDINATOR_LOAD_IN_PROGRESS if
+ * some partition is still loading. */
 enum kafka_error replicated_each(struct replicated_topic *t,
                                  void (*each)(void *arg, void *state),
                                  void *arg);
@@ -104,9 +104,9 @@ const void *replicated_committed(const struct replicated *r, const void *key,
 /* Does an open transaction change this key if it commits? */
 bool replicated_is_pending(const struct replicated *r, const void *key,
                            size_t size);
-/* May this producer's open transaction have more records?
- * TRANSACTION_ABORTABLE: it has too many; COORDINATOR_NOT_AVAILABLE: all open
- * ones together do. */
+/* Checks that this producer's open transaction may have more records. Returns
+ * TRANSACTION_ABORTABLE if it has too many, or COORDINATOR_NOT_AVAILABLE if all
+ * open transactions together have too many. */
 enum kafka_error replicated_transaction_check(struct replicated *r,
                                               int64_t producer_id);
 /* Visits each key that uncommitted records change, with its committed value. */
@@ -158,9 +158,10 @@ struct batch_builder *replicated_records(struct replicated_write *w);
 struct batch_builder *replicated_more_records(struct replicated_write *w);
 
 /* ---- reading ------------------------------------------------------------- */
-/* Caller-owned; `cb` comes once, never inside the call. */
+/* The caller owns this. `cb` is called once, never inside the call. */
 struct replicated_read {
-    /* `state` is NULL unless error is NONE; valid until it returns. */
+    /* `state` is NULL after an error, and otherwise valid until `cb`
+     * returns. */
     void (*cb)(struct replicated_read *read, const void *state);
     void *arg;
     /* out */

@@ -20,10 +20,10 @@ struct replicated_topic {
  * entry of each key, which holds the committed value. */
 struct replicated_before {
     UT_hash_handle hh;
-    struct replicated_before *newer; /* of the same key */
-    /* of the same key; set only in the oldest */
+    struct replicated_before *newer; /* the next entry for the same key */
+    /* the newest entry for the same key; set only in the key's oldest entry */
     struct replicated_before *newest;
-    struct replicated_before *next; /* of the same batch */
+    struct replicated_before *next; /* the next entry of the same batch */
     void *was;
     size_t size;
     uint8_t key[];
@@ -71,23 +71,27 @@ struct replicated {
     uint64_t fetch_era; /* the era in which the fetch began */
     bool fetching;
     bool trouble_told;
-    bool split;         /* a load step ended inside a transaction */
-    uint32_t rewritten; /* partition_rewritten */
+    bool split; /* a load step ended inside a transaction */
+    /* a saved result of partition_rewritten, to detect compaction */
+    uint32_t rewritten;
 
     /* uncommitted batches, oldest first */
     struct replicated_tail *tail, *tail_end;
-    struct replicated_before *befores;  /* uthash, by key */
-    struct replicated_open *open;       /* uthash: transactions, by producer */
-    struct replicated_pending *pending; /* uthash: keys that these change */
-    size_t open_bytes;                  /* memory of `open` and `pending` */
+    struct replicated_before *befores; /* uthash, by key */
+    struct replicated_open *open;      /* uthash: transactions, by producer */
+    /* uthash: the keys that open transactions change */
+    struct replicated_pending *pending;
+    size_t open_bytes; /* memory of `open` and `pending` */
 
     struct replicated_commit commit;
 
     /* writes */
     struct replicated_write *waiting; /* waits for space in the log; or NULL */
-    struct replicated_write *queue;   /* queued after it, not yet decided */
+    /* writes queued behind `waiting`, not yet decided */
+    struct replicated_write *queue;
     uint32_t n_queue;
-    /* wrote nothing, and wait until the records that they saw commit */
+    /* writes without records, which wait until the records that their decisions
+     * saw are committed */
     struct replicated_write *parked;
     struct env_deferred turn;
 };
@@ -99,11 +103,11 @@ struct replicated *replicated_find(const struct replicated_topic *t,
 /* KAFKA_NONE when there is a live state. `r` may be NULL. */
 enum kafka_error replicated_check(const struct replicated *r);
 
-/* replicated.c. `tail` NULL: it is committed. */
+/* In replicated.c. `tail` is NULL if the batch is already committed. */
 void replicated_replay_batch(struct replicated *r, const uint8_t *batch,
                              size_t size, struct replicated_tail *tail);
 
-/* The oldest batch of the tail is committed. */
+/* Call when the oldest batch of the tail has been committed. */
 void replicated_tail_committed(struct replicated *r);
 
 /* replicated_invariants.c */

@@ -12,7 +12,8 @@ struct replicated_open {
     int64_t producer_id; /* key */
     struct buffer batches;
     bool full_told;
-    struct replicated_open *next; /* of those that ended with one marker */
+    /* the next transaction that the same marker ended */
+    struct replicated_open *next;
     UT_hash_handle hh;
 };
 
@@ -85,7 +86,7 @@ static void count_keys(struct replicated *r, const uint8_t *batch, size_t size,
     batch_records_close(&records);
 }
 
-/* Calls `each` for every batch of it. */
+/* Calls `each` for every batch of the transaction. */
 static void each_batch(struct replicated *r, const struct replicated_open *o,
                        struct replicated_tail *tail,
                        void (*each)(struct replicated *r, const uint8_t *batch,

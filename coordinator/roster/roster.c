@@ -181,7 +181,8 @@ void roster_free(struct roster *r)
     mem_free(r);
 }
 
-/* A roster of the other type is older, and compaction took its tombstones. */
+/* Finds or creates the group's roster. An existing roster of the other type is
+ * replaced: it is older, and compaction removed its tombstones. */
 static struct roster *roster_make(struct classic_group *g,
                                   const struct roster_type *type)
 {
@@ -342,7 +343,8 @@ enum err roster_replay(struct group_partition *gp,
     }
     struct classic_group *g = classic_group_make(gp, k.group);
     if (g->state != GROUP_EMPTY || g->pending != NULL) {
-        classic_group_hand_over(g); /* they came while the record waited */
+        /* Classic members joined while the record waited to be appended. */
+        classic_group_hand_over(g);
     }
     if (k.key < ROSTER_MEMBER) {
         replay_group(roster_make(g, k.type), k.key, &value, record->timestamp);

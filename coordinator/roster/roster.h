@@ -18,7 +18,7 @@ enum roster_key {
     ROSTER_EPOCH, /* its value starts with the group epoch */
     ROSTER_TARGET_EPOCH,
     ROSTER_TOPICS, /* initialized partitions, or the topology */
-    /* One of each for every member. */
+    /* Every member has one record of each kind below. */
     ROSTER_MEMBER,
     ROSTER_TARGET,
     ROSTER_CURRENT,
@@ -140,16 +140,17 @@ void roster_put(struct roster_draft *d, enum roster_key key,
                 struct wire_str member, const void *value);
 bool roster_is_stored(struct roster_draft *d, enum roster_key key,
                       struct wire_str member, const void *value);
-/* Writes the value unless it is stored already. True: it was written. */
+/* Writes the value unless it is stored already. Returns true if it was
+ * written. */
 bool roster_update(struct roster_draft *d, enum roster_key key,
                    struct wire_str member, const void *value);
 /* Records that the target assignment is that of the group epoch. */
 void roster_put_target_epoch(struct roster_draft *d);
-/* The previous assignment is too recent to compute another. */
+/* Whether the previous assignment is too recent to compute a new one. */
 bool roster_assignment_waits(const struct roster_draft *d,
                              const struct roster_member *self);
 void roster_put_removal(struct roster_draft *d, struct wire_str member);
-/* Tombstones for a group without members. */
+/* Writes the tombstones of a group without members. */
 void roster_put_deletion(struct replicated_write *w, const struct roster *r);
 /* The callback of both timers of a member. */
 void roster_member_expired(struct env_timer *timer);
@@ -159,7 +160,8 @@ void roster_member_expired(struct env_timer *timer);
 enum kafka_error roster_fail(struct roster_request *req, enum kafka_error error,
                              const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* GROUP_ID_NOT_FOUND. `other` is the group that has the id, or NULL. */
+/* Fails the request with GROUP_ID_NOT_FOUND. `other` is the group that has the
+ * id, or NULL. */
 enum kafka_error roster_not_found(struct roster_request *req,
                                   const struct roster_type *type,
                                   const struct classic_group *other);

@@ -102,7 +102,8 @@ void roster_put_target_epoch(struct roster_draft *d)
     roster_put(d, ROSTER_TARGET_EPOCH, WIRE_NULL_STR, &value);
 }
 
-/* The interval batches the changes of many members. A lone one never waits. */
+/* The interval batches the changes of many members. A group's only member never
+ * waits. */
 bool roster_assignment_waits(const struct roster_draft *d,
                              const struct roster_member *self)
 {

@@ -145,7 +145,7 @@ void roster_heartbeat_begin(struct coordinator *c,
     struct roster_member *m =
         roster_member(roster_find(gp, req->group_id, type), req->member_id);
     if (m != NULL) {
-        roster_touch(m); /* it is alive, however long the write takes */
+        roster_touch(m); /* the member is alive, however long the write takes */
     }
     replicated_write(c->log, req->index, &req->write);
 }
@@ -165,7 +165,8 @@ struct roster *roster_heartbeat_end(struct group_partition *gp,
     if (req->error != KAFKA_NONE || r == NULL) {
         return NULL;
     }
-    if (req->checked.epoch == roster_epoch(r)) { /* not overtaken since */
+    /* The check is valid only if the group epoch has not changed since. */
+    if (req->checked.epoch == roster_epoch(r)) {
         r->checked = req->checked.image_version;
     }
     return r;

@@ -17,8 +17,9 @@ struct roster_request {
     enum kafka_error error;
     const char *message; /* NULL: none */
     /* Private. */
-    struct roster_checked { /* the decision found nothing left to do for these
-                             */
+    /* The image version and group epoch for which the decision found nothing
+     * left to do. */
+    struct roster_checked {
         uint64_t image_version;
         int32_t epoch;
     } checked;

@@ -19,7 +19,8 @@ struct share_fanout {
 };
 /* There must be at least one call. */
 void share_fanout_start(struct share_fanout *f, struct env *env);
-/* Fails the calls that are not sent yet. True: `done` is still to come. */
+/* Fails the calls that are not sent yet. Returns true if `done` will still be
+ * called. */
 bool share_fanout_cancel(struct share_fanout *f);
 
 #endif

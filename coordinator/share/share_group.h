@@ -43,7 +43,8 @@ struct share_group_change {
     struct share_group_item {
         struct partition_id partition;
         int64_t start_offset;
-        enum kafka_error error; /* output; skipped if preset */
+        /* output; the item is skipped if this is already set */
+        enum kafka_error error;
     } * items;
     int n_items; /* at most LIMIT_SHARE_GROUP_PARTITIONS */
 };

@@ -12,7 +12,7 @@
 
 /* The heartbeat interval while an assignment is about to be ready. */
 #define PENDING_HEARTBEAT_MS 250
-/* ShareFetch would reject a longer one. */
+/* ShareFetch would reject a longer member id. */
 #define MEMBER_ID_MAX 36
 
 typedef struct share_group_member_metadata_value subscription;
@@ -32,7 +32,7 @@ struct subscriber {
 struct decision {
     struct roster_draft draft;
     struct share_group_heartbeat *beat;
-    const struct roster_member *member; /* NULL: it is new */
+    const struct roster_member *member; /* NULL: the member is new */
     subscription subscription;
     target_assignment target;
 
@@ -42,7 +42,8 @@ struct decision {
     int n_subscribers;
     int *first; /* as in simple_assignor.h */
     int n_topics;
-    struct partition_id *partitions; /* by their number there */
+    /* indexed by the assignor's partition number */
+    struct partition_id *partitions;
 };
 
 static void *scratch(struct decision *d, int64_t count, size_t size)

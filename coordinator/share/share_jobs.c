@@ -118,7 +118,8 @@ static struct share_topic *topic_of_item(struct share_topics *ts,
     return t;
 }
 
-/* Returns the index of its call. The last item for a partition wins. */
+/* Returns the index of the partition's call. If several items name the
+ * partition, the last item wins. */
 static int plan_partition_reset(struct share_job *job, struct arena *arena,
                                 struct share_topic *t,
                                 const struct share_group_item *item)
@@ -234,7 +235,8 @@ static enum kafka_error intent_decide(struct replicated_write *w,
 }
 
 /* ---- the outcome --------------------------------------------------------- */
-/* Afterwards, the first call of a topic's deletion has the whole's outcome. */
+/* Also copies any error of a topic's deletion to the topic's first call, which
+ * then has the outcome for the whole topic. */
 static void collect_errors(struct share_job *job)
 {
     for (int i = 0; i < job->fanout.n_calls; i++) {
@@ -283,7 +285,8 @@ static void put_outcome(const struct share_job *job, struct roster_draft *d)
     share_topics_free(&ts);
 }
 
-/* Members that joined during the group's deletion keep it, without state. */
+/* If members joined during the group's deletion, the group remains, without its
+ * delivery state. */
 static enum kafka_error outcome_decide(struct replicated_write *w,
                                        const void *state)
 {

@@ -13,8 +13,9 @@ enum share_topic_phase {
 };
 
 enum share_readiness {
-    /* Created after its topic became known. All its records are new to the
-     * group, so it starts at offset 0 whatever share.auto.offset.reset is. */
+    /* The partition was created after its topic became known. All its records
+     * are new to the group, so it starts at offset 0 whatever
+     * share.auto.offset.reset is. */
     SHARE_ADDED,
     SHARE_INITIALIZING,
     SHARE_INITIALIZED,
@@ -42,10 +43,11 @@ struct share_topics {
 void share_topics_load(struct share_topics *ts, struct arena *arena,
                        const struct image *image, const struct roster *r);
 void share_topics_free(struct share_topics *ts);
-/* Finds a topic, or adds it as new. NULL: it does not exist. */
+/* Finds a topic, or adds it as new. Returns NULL if the topic is not in the
+ * metadata. */
 struct share_topic *share_topics_get(struct share_topics *ts,
                                      const struct uuid *id);
-/* The same by name, and marks it as subscribed. */
+/* Like share_topics_get, but by name. Also marks the topic as subscribed. */
 struct share_topic *share_topics_subscribe(struct share_topics *ts,
                                            struct wire_str name);
 void share_topics_sort(struct share_topics *ts);

@@ -31,8 +31,9 @@ static int ascending(const void *a, const void *b)
     return (*x > *y) - (*x < *y);
 }
 
-/* With several copies no member gets more than two partitions, so `last` is all
- * that it holds when it is offered another. */
+/* Assigns the partition to the candidate if the quotas allow it. With several
+ * copies no member gets more than two partitions, so checking `last` is enough
+ * to avoid a duplicate. */
 static bool offer(struct pool *p, struct candidate *c, int partition)
 {
     if (p->holders[partition] == p->copies || c->last == partition ||

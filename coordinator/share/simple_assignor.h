@@ -13,7 +13,8 @@
 struct simple_member {
     const int *topics;
     int n_topics;
-    int *partitions; /* input: the previous ones; replaced by the new ones */
+    /* input: the previous assignment; output: the new assignment */
+    int *partitions;
     int n_partitions;
 };
 

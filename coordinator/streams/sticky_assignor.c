@@ -158,8 +158,8 @@ static bool give_to_next(struct assignor *a, struct sticky_task *task,
     return false;
 }
 
-/* This may exceed the quota, because all threads below it can be in processes
- * that hold the task. */
+/* The chosen thread may exceed its quota, because all threads below the quota
+ * can be in processes that already hold the task. */
 static void give_to_other_process(struct assignor *a, struct sticky_task *task)
 {
     struct thread *best = previous_holder(a, task);

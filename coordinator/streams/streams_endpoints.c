@@ -41,8 +41,8 @@ static int by_endpoint(const void *a, const void *b)
                               : text_compare(&x->host, &y->host);
 }
 
-/* An input with fewer partitions than there are tasks is not part of them all.
- */
+/* An input topic may have fewer partitions than there are tasks, so only the
+ * partitions that exist are listed. */
 static void add_inputs(const struct image *image, const streams_subtopology *s,
                        int32_t *partitions, int32_t n, struct buffer *out)
 {

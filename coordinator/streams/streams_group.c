@@ -75,7 +75,8 @@ static struct wire_str reader_of(const streams_topology *t,
     return WIRE_NULL_STR;
 }
 
-/* The member has owned the task of every offset since the commit's epoch. */
+/* Whether the member has owned the task of every offset since the commit's
+ * epoch. */
 static bool has_owned_all(const struct roster_member *m,
                           const struct coordinator_commit *req)
 {
@@ -127,7 +128,7 @@ enum kafka_error streams_check_commit(const struct roster *r,
                               : KAFKA_STALE_MEMBER_EPOCH;
 }
 
-/* As in consumer groups, a member that is only behind may read. */
+/* As in consumer groups, a member with an old epoch may fetch offsets. */
 enum kafka_error streams_check_fetch(const struct roster *r,
                                      const struct coordinator_fetch *req)
 {

@@ -35,8 +35,8 @@ static void load_member(struct streams_decision *d)
     task_set_sort(&d->owned[TASK_STANDBY]);
 }
 
-/* A member that missed a response may continue, if all its tasks are its own.
- */
+/* A member that missed a response may continue, if all the tasks that it
+ * reports are still assigned to it. */
 static enum kafka_error check_epoch(struct streams_decision *d)
 {
     const struct streams_current *c = &d->current;
@@ -87,7 +87,8 @@ static bool update_metadata(struct streams_decision *d)
 }
 
 /* ---- the group ----------------------------------------------------------- */
-/* The empty classic group that had the id leaves its offsets to this one. */
+/* Replaces the empty classic group with the same id. The streams group inherits
+ * its offsets. */
 static void replace_classic_group(struct roster_draft *draft)
 {
     if (draft->group != NULL && draft->group->log == GROUP_LOG_RECORD) {

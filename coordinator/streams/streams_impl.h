@@ -11,25 +11,27 @@ typedef struct streams_group_member_metadata_value streams_member_metadata;
 struct streams_decision {
     struct roster_draft draft;
     struct streams_group_heartbeat *beat;
-    const struct roster_member *member; /* NULL: it is new */
+    const struct roster_member *member; /* NULL: the member is new */
     const streams_topology *topology;
     struct topology_layout layout;
-    /* The member, including this decision. */
+    /* The member's state, including the changes of this decision. */
     streams_member_metadata metadata;
     struct task_set target[TASK_ROLES];
     struct streams_current current;
-    /* What the request says that it owns, if it `reports` that. */
+    /* The tasks that the member owns according to its request. Valid only if
+     * `reports` is set. */
     bool reports;
     struct task_set owned[TASK_ROLES];
 };
 
-/* streams_request.c: all that can be checked without the group. */
+/* streams_request.c: makes the checks that do not need the group's state. */
 enum kafka_error streams_check_request(struct streams_group_heartbeat *beat);
 /* streams_target.c: computes and writes the target assignment. */
 void streams_assign(struct streams_decision *d);
 /* streams_reconcile.c: moves the member one step towards its target. */
 void streams_reconcile(struct streams_decision *d);
-/* streams_endpoints.c: adds them to the response, if the member's are stale. */
+/* streams_endpoints.c: adds the group's endpoints to the response, if the
+ * member's copy is stale. */
 void streams_fill_endpoints(const struct roster *r,
                             struct streams_group_heartbeat *beat);
 

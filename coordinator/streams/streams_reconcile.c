@@ -25,7 +25,8 @@ static void mark_held(const struct task_set *wanted,
     }
 }
 
-/* Which of the wanted tasks another member keeps from being assigned. */
+/* Returns a flag for each wanted task: true if it cannot be assigned yet,
+ * because another member holds it. */
 static bool *find_blocked(struct streams_decision *d, int role,
                           const struct task_set *wanted)
 {

@@ -5,7 +5,7 @@
 
 struct participant {
     struct wire_str id;
-    const struct roster_member *member; /* NULL: it is new */
+    const struct roster_member *member; /* NULL: the member is new */
     struct task_set target[TASK_ROLES];
 };
 

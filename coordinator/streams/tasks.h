@@ -56,7 +56,7 @@ void task_set_add_run(struct arena *a, struct task_set *s,
                       struct wire_str subtopology, const int32_t *partitions,
                       int n);
 
-/* The numbers are stored. */
+/* These numbers are stored in records. */
 enum streams_phase {
     STREAMS_STABLE = 1,
     STREAMS_REVOKING = 2,
@@ -69,7 +69,7 @@ struct streams_current {
     struct task_set assigned[TASK_ROLES], revoking[TASK_ROLES];
 };
 
-/* In both, `m` may be NULL. */
+/* Both functions accept a NULL `m`. */
 struct streams_current streams_current_read(struct arena *a,
                                             const struct roster_member *m);
 void streams_target_read(struct arena *a, const struct roster_member *m,

@@ -12,10 +12,11 @@ typedef struct streams_group_topology_value_subtopology streams_subtopology;
 typedef struct streams_group_topology_value_topic_info streams_internal_topic;
 
 /* ---- topology.c ---------------------------------------------------------- */
-/* The result refers to the request. */
+/* The result points into the request. */
 streams_topology *topology_from_request(
     struct arena *a, const struct streams_group_heartbeat_request_topology *in);
-/* Why no set of topics could make it work, or NULL. */
+/* Returns why the topology is invalid whichever topics exist, or NULL if it is
+ * valid. */
 const char *topology_defect(struct arena *a, const streams_topology *t);
 /* -1: there is no such subtopology. */
 int topology_find(const streams_topology *t, struct wire_str id);
@@ -28,7 +29,7 @@ struct layout_topic {
     struct wire_str name;
     const streams_internal_topic *internal; /* NULL: a source topic */
     const struct image_topic *existing;     /* NULL: it is missing */
-    int32_t partitions;                     /* that it must have */
+    int32_t partitions;                     /* the required partition count */
 };
 
 struct topology_layout {

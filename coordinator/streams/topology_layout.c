@@ -160,7 +160,8 @@ static bool raise_sinks(const struct node *node)
     return raised;
 }
 
-/* A repartition topic is as wide as the widest subtopology that writes it. */
+/* A repartition topic gets the largest partition count of the subtopologies
+ * that write it. */
 static bool size_repartition_topics(struct topology_layout *l, struct arena *a,
                                     const struct node *nodes, int n)
 {
@@ -198,7 +199,8 @@ static struct layout_topic *copartitioned(
                    g->repartition_source_topics[i - g->n_source_topics]];
 }
 
-/* Flexible topics adopt the count of the others, or else the largest one. */
+/* Flexible topics adopt the partition count of the fixed topics, or the largest
+ * count if all topics are flexible. */
 static bool copartition(
     struct topology_layout *l, struct arena *a, const struct node *node,
     const struct streams_group_topology_value_copartition_group *g)

@@ -98,8 +98,9 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
         }
         return KAFKA_CONCURRENT_TRANSACTIONS;
     }
-    /* An identity from elsewhere does not prove that this is a retry: two
-     * producers may both send it, so each gets an epoch of its own. */
+    /* Only an earlier identity of this transactional id proves a retry. Two
+     * producers may both send any other identity, so each gets its own
+     * epoch. */
     if (s->phase == TRANSACTION_EMPTY && s->producer.id >= 0 &&
         precedes(expected, s->producer)) {
         return KAFKA_NONE; /* the response was lost: repeat it */
@@ -232,7 +233,8 @@ enum kafka_error transaction_end(const struct transaction_state *s,
     }
     if (bumps && s->bumps && transaction_is_ending(s) &&
         same(producer, transaction_next(s))) {
-        /* ends the next, empty transaction */
+        /* This request ends the next, empty transaction, so it must wait for
+         * the current transaction to complete. */
         return KAFKA_CONCURRENT_TRANSACTIONS;
     }
     enum kafka_error error = check_producer(s, producer);

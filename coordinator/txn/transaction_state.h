@@ -85,8 +85,8 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
                                    struct transaction_state *out);
 /* The epochs of one producer id last for about 60 skips. */
 #define TRANSACTION_SKIP_MAX 1024
-/* The identity to issue instead of the one that transaction_begin chose, if the
- * state may have been restored: a running producer may then hold that one. */
+/* The identity to issue if the state may have been restored. A running producer
+ * may then already hold the identity that transaction_begin chose. */
 struct producer_identity transaction_skip_epochs(
     const struct transaction_state *begun, int64_t spare, uint64_t random);
 /* Adding a partition to the transaction, or verifying one. */

@@ -39,8 +39,9 @@ struct transaction {
     struct transaction_ending *ending; /* markers are being written */
     /* requests that wait for its completion */
     struct transaction_request *waiting;
-    bool active;     /* in owner->active */
-    bool begun_here; /* by an InitProducerId since the log was loaded */
+    bool active; /* in owner->active */
+    /* an InitProducerId has begun this id since the log was loaded */
+    bool begun_here;
     struct transaction *prev_active, *next_active;
     UT_hash_handle hh;
 };
@@ -194,7 +195,8 @@ static bool is_same(struct producer_identity a, struct producer_identity b)
 }
 
 /* The first transaction of an epoch needs no guard. A compacted log does not
- * show which one that is. */
+ * show which transaction is the first, so all loaded transactions are
+ * guarded. */
 static void note_ongoing(struct transaction *t, enum transaction_phase before)
 {
     const struct id_partition *ip = t->owner;
@@ -364,7 +366,8 @@ static void complete_done(struct replicated_write *w, void *state)
     struct transaction_ending *e = w->arg;
     struct transaction *t = e->transaction;
     ASSERT(e->writing && e->left == 0);
-    /* NULL if the write queue was full; `t` lives as long as the state */
+    /* `state` is NULL if the write queue was full, so use `t`, which lives as
+     * long as the partition's state. */
     (void)state;
     e->writing = false;
     if (t == NULL) {
@@ -576,13 +579,14 @@ static enum kafka_error put_union(struct replicated_write *w,
     return KAFKA_NONE;
 }
 
-/* Is its newest record in the log, but not committed? */
+/* Whether the transaction's newest record is in the log, but not committed. */
 static bool has_uncommitted_record(const struct transaction *t)
 {
     struct arena a;
     arena_init(&a, 0);
     struct wire_bytes key = transaction_record_key(&a, id_text(t));
-    /* `replay` saves no previous value */
+    /* `replay` saves no previous value, so the lookup returns NULL for a key
+     * with an uncommitted record. */
     bool under_way =
         replicated_committed(t->owner->log, key.p, (size_t)key.n, t) != t;
     arena_free(&a);
