@@ -215,7 +215,7 @@ static void on_timer(struct env_timer *timer)
     source_broker_ready(timer->arg);
 }
 
-static struct source_broker *broker_find(const struct source_client *client,
+struct source_broker *source_broker_find(const struct source_client *client,
                                          node_id node)
 {
     struct source_broker *broker;
@@ -239,8 +239,9 @@ void source_call_send(struct source_client *client, struct source_call *call)
     struct source_broker *broker =
         call->address != NULL
             ? source_broker_at(client, call->address, call->session)
-        : call->node == SOURCE_ANY_BROKER ? &client->any
-                                          : broker_find(client, call->node);
+        : call->node == SOURCE_ANY_BROKER
+            ? &client->any
+            : source_broker_find(client, call->node);
     broker = broker == NULL ? &client->unknown : broker;
     call->status = ERR_OK;
     call->sent = false;
@@ -350,7 +351,7 @@ void source_client_set_broker(struct source_client *client, node_id node,
     if (node < 0 || !source_address_write(client, host, port, address)) {
         return;
     }
-    struct source_broker *broker = broker_find(client, node);
+    struct source_broker *broker = source_broker_find(client, node);
     if (broker == NULL && HASH_COUNT(client->brokers) < LIMIT_SOURCE_BROKERS) {
         broker = mem_alloc(sizeof *broker);
         broker_init(broker, client, node);

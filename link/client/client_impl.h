@@ -116,6 +116,8 @@ const char *source_client_address(const struct source_client *client,
 /* NULL: there are too many addresses. */
 struct source_broker *source_broker_at(struct source_client *client,
                                        const char *address, bool session);
+struct source_broker *source_broker_find(const struct source_client *client,
+                                         node_id node);
 void source_broker_disconnect(struct source_broker *broker);
 /* Withdraws a queued or sent call, without its callback. */
 void source_broker_cancel(struct source_broker *broker,

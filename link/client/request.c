@@ -142,6 +142,12 @@ void source_client_prefer(struct source_client *client, const char *address)
     snprintf(client->preferred, sizeof client->preferred, "%s", address);
 }
 
+const char *source_client_route(struct source_client *client, node_id node)
+{
+    const struct source_broker *broker = source_broker_find(client, node);
+    return broker != NULL ? broker->address : NULL;
+}
+
 static bool goes_to_any(const struct source_request *r)
 {
     return r->address == NULL && r->found[0] == '\0';

@@ -54,6 +54,8 @@ void source_request_send(struct source_client *client,
                          struct source_request *request);
 /* Requests to any broker try this address first. */
 void source_client_prefer(struct source_client *client, const char *address);
+/* The address of a broker in the routing table; NULL if it is unknown. */
+const char *source_client_route(struct source_client *client, node_id node);
 bool source_api_is_read(int16_t api);
 /* Whether the error is temporary, as when a coordinator moves or loads. */
 bool coordinator_error_passes(int16_t error);

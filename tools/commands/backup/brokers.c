@@ -8,11 +8,11 @@
 #include "schema/api_versions.h"
 #include "schema/find_coordinator.h"
 #include "tools/cli/interrupt.h"
-#include "tools/client/loop.h"
+#include "tools/client/connect.h"
 #include "tools/client/request.h"
 #include "tools/commands/backup/manifest.h"
 
-#define RETRY_MS 50
+#define NO_BROKER INT32_MIN
 
 /* ---- errors -------------------------------------------------------------- */
 bool brokers_fail(struct brokers *b, int status, const char *format, ...)
@@ -40,15 +40,11 @@ bool brokers_require(struct brokers *b, bool ok)
 static bool is_retriable(int16_t error)
 {
     switch (error) {
-        case KAFKA_CONCURRENT_TRANSACTIONS:
-        case KAFKA_COORDINATOR_LOAD_IN_PROGRESS:
-        case KAFKA_COORDINATOR_NOT_AVAILABLE:
         case KAFKA_CORRUPT_MESSAGE:
         case KAFKA_KAFKA_STORAGE_ERROR:
         case KAFKA_LEADER_NOT_AVAILABLE:
         case KAFKA_NETWORK_EXCEPTION:
         case KAFKA_NOT_CONTROLLER:
-        case KAFKA_NOT_COORDINATOR:
         case KAFKA_NOT_ENOUGH_REPLICAS:
         case KAFKA_NOT_LEADER_OR_FOLLOWER:
         case KAFKA_OFFSET_NOT_AVAILABLE:
@@ -58,7 +54,7 @@ static bool is_retriable(int16_t error)
         case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
             return true;
         default:
-            return false;
+            return coordinator_error_passes(error);
     }
 }
 
@@ -89,26 +85,26 @@ bool brokers_check(struct brokers *b, int16_t error, struct wire_str message,
 void brokers_advanced(struct brokers *b)
 {
     b->advanced = true;
-    b->advanced_ms = cli_now_ms();
+    client_restart_timeout();
+    (void)client_timeout_ms(b->cli); /* starts the new period now */
 }
 
 /* ---- requests ------------------------------------------------------------ */
 
-bool brokers_call(struct brokers *b, struct endpoint *to,
-                  const struct exchange *x)
+bool brokers_call(struct brokers *b, node_id to, const struct exchange *x)
 {
     /* A broker that hangs takes two timeouts, and leaves one for its successor.
      */
     int64_t timeout_ms = b->deadline_ms != 0
                              ? b->deadline_ms - cli_now_ms()
                              : client_patience_ms(b->cli) / 3 + 1;
-    const struct client_request call = {
-        .cli = b->cli,
-        .address = to == b->endpoints ? client_addresses(b->cli) : to->address,
-        .timeout_ms = (int)timeout_ms,
-        .api = x->api,
-        .version = x->version,
-        .session = true};
+    const char *address = source_client_route(client_connect(b->cli), to);
+    const struct client_request call = {.cli = b->cli,
+                                        .address = address,
+                                        .timeout_ms = (int)timeout_ms,
+                                        .api = x->api,
+                                        .version = x->version,
+                                        .session = address != NULL};
     /* A hold of commits is finished first, so that it is released. */
     if (b->status != EXIT_DONE || (interrupt_came() && b->deadline_ms == 0)) {
         return brokers_fail(b, EXIT_FAILED, "Interrupted.");
@@ -118,7 +114,7 @@ bool brokers_call(struct brokers *b, struct endpoint *to,
         client_request(&call, x->request, &b->reply, x->response)) {
         return true;
     }
-    to->failed = true;
+    b->failed = to;
     return brokers_check(
         b, KAFKA_NETWORK_EXCEPTION,
         wire_str_of(timeout_ms > 0 ? client_why()
@@ -133,21 +129,12 @@ static int by_topic_id(const void *a, const void *b)
     return memcmp(&x->topic_id, &y->topic_id, sizeof x->topic_id);
 }
 
-static void set_endpoint(struct endpoint *e,
-                         const struct metadata_response_broker *broker)
-{
-    char host[LIMIT_ADDRESS];
-    snprintf(host, sizeof host, "%.*s", STR_ARG(broker->host));
-    address_write(host, broker->port, e->address);
-    e->node = broker->node_id;
-}
-
 bool brokers_refresh(struct brokers *b)
 {
     const struct metadata_request in = {.n_topics = -1};
     struct metadata_response out;
     const struct exchange x = {API_METADATA, 12, &in, &out};
-    if (!brokers_call(b, &b->endpoints[b->current], &x) || out.n_brokers == 0) {
+    if (!brokers_call(b, SOURCE_ANY_BROKER, &x) || out.n_brokers == 0) {
         return false;
     }
     arena_free(&b->metadata_reply);
@@ -158,58 +145,52 @@ bool brokers_refresh(struct brokers *b)
         qsort(out.topics, (size_t)out.n_topics, sizeof *out.topics,
               by_topic_id);
     }
-    b->n_endpoints = 1;
-    for (int i = 0; i < out.n_brokers && i < LIMIT_BROKERS; i++) {
-        set_endpoint(&b->endpoints[b->n_endpoints++], &out.brokers[i]);
-    }
-    b->current %= b->n_endpoints;
     return true;
 }
 
-/* Each retry uses another broker, since one that is cut off knows old leaders.
- */
+/* A broker that is cut off from the cluster keeps reporting old leaders. */
+static void prefer_next_broker(struct brokers *b)
+{
+    struct source_client *client = client_connect(b->cli);
+    for (int i = 0; i < b->metadata.n_brokers; i++) {
+        b->rotation = (b->rotation + 1) % b->metadata.n_brokers;
+        node_id node = b->metadata.brokers[b->rotation].node_id;
+        const char *address = source_client_route(client, node);
+        if (address != NULL && node != b->failed) {
+            source_client_prefer(client, address);
+            return;
+        }
+    }
+}
+
 static bool retry(struct brokers *b)
 {
     while (b->status == EXIT_DONE && b->deadline_ms == 0) {
-        if (cli_now_ms() - b->advanced_ms > client_patience_ms(b->cli)) {
+        if (!client_pause(b->cli)) {
             return brokers_fail(b, EXIT_TIMED_OUT,
                                 "Timed out without progress; see `flotilla "
                                 "cluster health`, or raise --wait. %s",
                                 b->trouble);
         }
-        loop_sleep(RETRY_MS);
-        b->current = (b->current + 1) % b->n_endpoints;
-        struct endpoint *next = &b->endpoints[b->current];
-        if (next->failed) {
-            next->failed = false; /* it is skipped once */
-        } else if (brokers_refresh(b)) {
+        prefer_next_broker(b);
+        if (brokers_refresh(b)) {
             return true;
         }
     }
     return false;
 }
 
-/* Any broker stands in for an unknown one: its error says what is wrong. */
-static struct endpoint *endpoint_of(struct brokers *b, node_id node)
-{
-    for (int i = 1; i < b->n_endpoints; i++) {
-        if (b->endpoints[i].node == node) {
-            return &b->endpoints[i];
-        }
-    }
-    return &b->endpoints[b->current];
-}
-
-static struct endpoint *coordinator_of(struct brokers *b, struct wire_str group)
+static bool call_coordinator(struct brokers *b, struct wire_str group,
+                             const struct exchange *request)
 {
     const struct find_coordinator_request in = {.key = group};
     struct find_coordinator_response out;
     const struct exchange x = {API_FIND_COORDINATOR, 3, &in, &out};
     bool found =
-        brokers_call(b, &b->endpoints[b->current], &x) &&
+        brokers_call(b, SOURCE_ANY_BROKER, &x) &&
         brokers_check(b, out.error_code, WIRE_NULL_STR,
                       "find the coordinator of group %.*s", STR_ARG(group));
-    return found ? endpoint_of(b, out.node_id) : NULL;
+    return found && brokers_call(b, out.node_id, request);
 }
 
 static void note_error(void *arg, int16_t code)
@@ -226,9 +207,8 @@ int16_t brokers_ask(struct brokers *b, struct wire_str group,
     const struct codec_api *api = codec_api_find(x->api);
     brokers_advanced(b);
     do {
-        struct endpoint *to =
-            group.n < 0 ? &b->endpoints[b->current] : coordinator_of(b, group);
-        if (to != NULL && brokers_call(b, to, x)) {
+        if (group.n < 0 ? brokers_call(b, SOURCE_ANY_BROKER, x)
+                        : call_coordinator(b, group, x)) {
             int16_t error = KAFKA_NONE;
             codec_errors(api->response, x->response, x->version, note_error,
                          &error);
@@ -244,8 +224,7 @@ int16_t brokers_ask(struct brokers *b, struct wire_str group,
 }
 
 /* ---- partitions ---------------------------------------------------------- */
-static struct endpoint *leader_of(struct brokers *b,
-                                  const struct partition_id *id)
+static node_id leader_of(struct brokers *b, const struct partition_id *id)
 {
     const struct metadata_response_topic key = {.topic_id = id->topic};
     const struct metadata_response_topic *topic =
@@ -254,8 +233,8 @@ static struct endpoint *leader_of(struct brokers *b,
             : bsearch(&key, b->metadata.topics, (size_t)b->metadata.n_topics,
                       sizeof key, by_topic_id);
     bool known = topic != NULL && id->partition < topic->n_partitions;
-    return endpoint_of(b,
-                       known ? topic->partitions[id->partition].leader_id : -1);
+    return known ? topic->partitions[id->partition].leader_id
+                 : SOURCE_ANY_BROKER;
 }
 
 /* Copies the pending items to `out`, which may be `items`, with their leaders.
@@ -267,7 +246,6 @@ static size_t keep_pending(struct brokers *b, struct leader_item *const *items,
     for (size_t i = 0; i < n; i++) {
         if (items[i]->pending) {
             items[i]->leader = leader_of(b, &items[i]->id);
-            items[i]->leader->failed = false;
             out[kept++] = items[i];
         }
     }
@@ -291,6 +269,7 @@ bool brokers_each_leader(struct brokers *b, struct leader_item *const *items,
     for (n = keep_pending(b, items, n, left); n > 0;
          n = keep_pending(b, left, n, left)) {
         b->advanced = b->troubled = false;
+        b->failed = NO_BROKER;
         qsort(left, n, sizeof *left, by_leader);
         for (size_t i = 0; i < n && b->status == EXIT_DONE;) {
             struct leader_batch batch = {.leader = left[i]->leader,
@@ -300,7 +279,7 @@ bool brokers_each_leader(struct brokers *b, struct leader_item *const *items,
                  i++) {
                 batch.n++;
             }
-            if (!batch.leader->failed) {
+            if (batch.leader != b->failed) {
                 send(arg, &batch);
             }
             arena_free(&batch.arena);
@@ -355,7 +334,7 @@ bool brokers_open(struct brokers *b, const struct cli *cli,
 {
     int status = EXIT_FAILED;
     *b = (struct brokers){
-        .cli = cli, .permissions = permissions, .n_endpoints = 1};
+        .cli = cli, .permissions = permissions, .failed = NO_BROKER};
     if (!client_meet(cli, &status)) {
         b->status = status;
         return false;

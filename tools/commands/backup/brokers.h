@@ -10,14 +10,7 @@
 #include "schema/apis.h"
 #include "schema/metadata.h"
 #include "tools/cli/progress.h"
-#include "tools/client/address.h"
 #include "tools/client/request.h"
-
-struct endpoint {
-    node_id node;
-    char address[ADDRESS_TEXT_SIZE];
-    bool failed; /* in the current pass over the leaders */
-};
 
 struct brokers {
     const struct cli *cli;
@@ -28,11 +21,10 @@ struct brokers {
     int64_t deadline_ms;
     char trouble[640]; /* the latest error that can be retried */
     /* private */
-    struct endpoint endpoints[LIMIT_BROKERS + 1]; /* [0]: the bootstrap list */
-    int n_endpoints, current;
+    int rotation;   /* index of the broker that the latest retry asked */
+    node_id failed; /* the latest broker that did not respond */
     struct metadata_response metadata; /* its topics are sorted by id */
     struct arena metadata_reply, reply;
-    int64_t advanced_ms;
     bool advanced, troubled;
 };
 
@@ -61,9 +53,9 @@ struct exchange {
     const void *request;
     void *response;
 };
-/* One try. False: there is no response. */
-bool brokers_call(struct brokers *b, struct endpoint *to,
-                  const struct exchange *x);
+/* Sends a request once. Returns false without a response. If `to` is unknown,
+ * any broker gets the request, and its error says what is wrong. */
+bool brokers_call(struct brokers *b, node_id to, const struct exchange *x);
 /* Sends to the group's coordinator, or to any broker if `group` is null, until
  * the response has no error that can be retried. Returns its first error, or
  * REQUEST_TIMED_OUT if there is no such response. */
@@ -74,11 +66,11 @@ int16_t brokers_ask(struct brokers *b, struct wire_str group,
 struct leader_item {
     struct partition_id id;
     bool pending;
-    struct endpoint *leader; /* private */
+    node_id leader; /* private */
 };
 /* The items of one request. */
 struct leader_batch {
-    struct endpoint *leader;
+    node_id leader;
     struct leader_item **items;
     int n;
     struct arena arena; /* for the request */
