@@ -35,7 +35,8 @@ struct reading {
     const char *keystore;
     char *truststore_password, *provider_password; /* NULL: not set */
     struct providers *providers;
-    char extensions[2 * OAUTH_EXTENSIONS_SIZE]; /* if cut, still too long */
+    char extensions[2 * OAUTH_EXTENSIONS_SIZE]; /* a truncated value is still
+                                                   too long */
 };
 
 static void add_property(struct reading *r, const char *key, const char *value)
@@ -236,7 +237,8 @@ static bool has_effect(const struct reading *r, const char *key)
 }
 
 /* The file is often an application's. A command must not commit for that
- * application's group or fence its producer, and options go before the file. */
+ * application's group or fence its producer. Command-line options also override
+ * the file. */
 static bool is_overridden(const struct cli *cli, const char *key)
 {
     static const struct {

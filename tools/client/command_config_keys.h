@@ -1,5 +1,5 @@
 /* Finds misspelt keys in --command-config. The file is often an application's,
- * so a key that is merely unknown is no mistake. */
+ * so an unknown key is reported only if it resembles a known one. */
 #ifndef TOOLS_CLIENT_COMMAND_CONFIG_KEYS_H
 #define TOOLS_CLIENT_COMMAND_CONFIG_KEYS_H
 

@@ -6,7 +6,7 @@
 #include "tools/client/request.h"
 
 struct snapshot {
-    struct rd_kafka_metadata view; /* first */
+    struct rd_kafka_metadata view; /* must be the first member */
     struct metadata_response response;
     struct arena arena;
 };

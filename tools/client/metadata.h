@@ -1,5 +1,5 @@
-/* The cluster's brokers, topics and partitions, in the structs that the
- * commands for records share with librdkafka. */
+/* Reads the cluster's brokers, topics and partitions. The result uses
+ * librdkafka's structs, as the commands that read and write records do. */
 #ifndef TOOLS_CLIENT_METADATA_H
 #define TOOLS_CLIENT_METADATA_H
 
@@ -14,11 +14,11 @@ const struct rd_kafka_metadata *client_metadata(const struct cli *cli,
 const struct rd_kafka_metadata *client_try_metadata(const struct cli *cli,
                                                     int timeout_ms);
 void client_metadata_free(const struct rd_kafka_metadata *m); /* or NULL */
-/* The response that it was made from. */
+/* The Metadata response from which this result was built. */
 const struct metadata_response *client_metadata_response(
     const struct rd_kafka_metadata *m);
 
-/* These set the API of `to`, and return NULL without a result. */
+/* The functions below choose the API for `to`, and return NULL on failure. */
 /* Metadata of one topic, which it does not create. */
 const struct metadata_response_topic *client_topic(
     struct client_request to, const char *name, struct arena *arena,

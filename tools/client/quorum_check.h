@@ -10,8 +10,8 @@
  * but no controller has a majority; the error was printed and *status is set.
  * Requests that follow go first to the broker that confirmed the quorum. */
 bool quorum_require(const struct cli *cli, int *status);
-/* For commands that need only a partition's leader, which may outlive the
- * metadata quorum: without one, they get a last short try. */
+/* Shortens the timeout if there is no metadata quorum. For commands that need
+ * only a partition's leader, which may still work without that quorum. */
 void quorum_shorten_wait(const struct cli *cli);
 
 #endif

@@ -17,7 +17,7 @@ struct share_client {
     const char *group;
     struct wire_str *topics;
     int n_topics;
-    /* The rest is zero at first. */
+    /* The caller zeroes the remaining fields. */
     struct share_link *links;
     int n_links;
     bool routed; /* the caller clears it after an error of a link */
@@ -33,7 +33,7 @@ struct share_client {
 /* Sends a heartbeat if one is due, and may replace the links, so no record may
  * be unacknowledged. Returns a Kafka error; the links are usable even then. */
 int16_t share_client_refresh(struct share_client *c);
-/* The name of a topic of the links; empty for any other. */
+/* The name of a topic that the links fetch from; empty for any other topic. */
 struct wire_str share_client_topic(const struct share_client *c,
                                    const struct uuid *id);
 /* Leaves the group. */

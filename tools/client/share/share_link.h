@@ -17,13 +17,14 @@ struct share_link {
     struct share_fetch_request_topic *topics;
     int32_t n_topics, epoch;
 };
-/* Before the first fetch, and topic by topic. */
+/* Adds a partition. Call before the first fetch, with each topic's partitions
+ * in a row. */
 void share_link_add(struct share_link *l, struct uuid topic, int32_t partition);
 /* Acquires at most `max_records`. Memory is managed as in client_request. */
 int16_t share_link_fetch(struct share_link *l, int32_t max_records,
                          int32_t wait_ms, struct arena *arena,
                          struct share_fetch_response *out);
-/* Returns the first error, also of a partition. */
+/* Returns the first error of the response or of any of its partitions. */
 int16_t share_link_acknowledge(struct share_link *l,
                                struct share_acknowledge_request_topic *topics,
                                int32_t n_topics);

@@ -93,8 +93,8 @@ void brokers_advanced(struct brokers *b)
 
 bool brokers_call(struct brokers *b, node_id to, const struct exchange *x)
 {
-    /* A broker that hangs takes two timeouts, and leaves one for its successor.
-     */
+    /* A third of --wait: a hung broker may use up two timeouts, which leaves
+     * one for the new leader. */
     int64_t timeout_ms = b->deadline_ms != 0
                              ? b->deadline_ms - cli_now_ms()
                              : client_patience_ms(b->cli) / 3 + 1;
@@ -105,7 +105,7 @@ bool brokers_call(struct brokers *b, node_id to, const struct exchange *x)
                                         .api = x->api,
                                         .version = x->version,
                                         .session = address != NULL};
-    /* A hold of commits is finished first, so that it is released. */
+    /* While commits are held, an interrupt waits until they are released. */
     if (b->status != EXIT_DONE || (interrupt_came() && b->deadline_ms == 0)) {
         return brokers_fail(b, EXIT_FAILED, "Interrupted.");
     }

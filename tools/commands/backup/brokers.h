@@ -32,7 +32,7 @@ struct brokers {
 bool brokers_open(struct brokers *b, const struct cli *cli,
                   const char *permissions);
 void brokers_close(struct brokers *b);
-/* Sets `status` and prints the message, unless it is set. Returns false. */
+/* On the first failure, sets `status` and prints the message. Returns false. */
 bool brokers_fail(struct brokers *b, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Sets `status` if a step that prints its own errors has failed. Returns `ok`.

@@ -1,5 +1,5 @@
-/* flotilla backup create: continues from the directory's contents, and repeats
- * the cut until one holds. */
+/* flotilla backup create: continues from the directory's contents, and retries
+ * until it has a consistent cut (the offsets at which the snapshot ends). */
 #include "tools/commands/backup/create.h"
 
 #include <inttypes.h>
@@ -11,7 +11,7 @@
 
 #define CUT_ATTEMPTS 10
 #define CUT_BACKOFF_MS 200
-/* The cut follows a pass this short, or else this many passes. */
+/* Catching up ends after a copy pass this short, or after this many passes. */
 #define SHORT_PASS_MS 1000
 #define BULK_PASSES 3
 
@@ -34,7 +34,7 @@ static const char permissions[] =
     "topics, and Describe on all groups.";
 
 /* ---- what the directory has ---------------------------------------------- */
-/* Also cuts off what was written after the checkpoint. */
+/* Also truncates data that was written after the checkpoint. */
 static bool has_files(const struct backup *b,
                       const struct backup_manifest_partition *p)
 {
@@ -115,7 +115,8 @@ static bool load_earlier(struct backup *b)
 }
 
 /* ---- the snapshot -------------------------------------------------------- */
-/* The less there is to copy after the cut, the less can be deleted under it. */
+/* Copies most records before the cut is chosen. That leaves retention and
+ * compaction less time to delete records that the cut needs. */
 static bool catch_up(struct backup *b)
 {
     int64_t pass_ms = SHORT_PASS_MS;
@@ -211,7 +212,8 @@ static void run(struct backup *b)
     bool ok = take_snapshot(b);
     progress_end(&b->brokers.progress);
     if (ok) {
-        /* The snapshot stands even if this fails; `prune` does the rest. */
+        /* The snapshot is valid even if this cleanup fails; `prune` finishes
+         * it. */
         (void)(directory_remove(&b->directory, DIRECTORY_CHECKPOINT) &&
                sweep_new_files(b, &b->manifest));
         json_t *skipped = report_skipped(b);

@@ -14,7 +14,7 @@ struct source_partition {
     const struct backup_manifest_topic *topic; /* while it is listed */
     struct log_copy copy;
     bool gone;      /* its topic was deleted */
-    bool overtaken; /* by retention */
+    bool overtaken; /* retention deleted records before they were copied */
     UT_hash_handle hh;
 };
 
@@ -65,11 +65,13 @@ bool backup_read_settings(struct backup *b);
 bool backup_read_share_offsets(struct backup *b);
 
 /* create_cut.c */
-/* Aims every partition at its last stable offset. */
+/* Sets each partition's copy target to its last stable offset. */
 bool backup_aim(struct backup *b);
-/* Aims every partition at an offset, so that no transaction is torn. */
+/* Chooses the cut: copy targets that include each transaction entirely or not
+ * at all. */
 bool backup_cut(struct backup *b);
-/* After the copy up to the cut: whether nothing was deleted under it. */
+/* Call after copying up to the cut. True if no record that the cut needs was
+ * deleted during the copy. */
 bool backup_confirm_cut(struct backup *b);
 struct uuid backup_random_id(void);
 

@@ -101,8 +101,8 @@ static void checkpoint_if_due(struct backup *b)
 }
 
 /* ---- fetching ------------------------------------------------------------ */
-/* A request has one isolation level, so tails are copied in a pass of their
- * own. */
+/* A Fetch has one isolation level, so tails (the records above the last stable
+ * offset) are copied in a separate pass. */
 struct copying {
     struct backup *backup;
     bool tails;

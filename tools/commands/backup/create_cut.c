@@ -1,4 +1,5 @@
-/* Chooses the offsets at which a snapshot ends. README.md has the argument. */
+/* Chooses the cut: the offsets at which a snapshot ends. README.md explains why
+ * they are consistent. */
 #include <sys/random.h>
 #include <time.h>
 
@@ -9,8 +10,8 @@
 #include "tools/commands/backup/create.h"
 
 #define PARTITIONS_PER_REQUEST 2000
-/* A hold lasts this long if the command dies, plus an allowance for the size of
- * the cluster. It grows with each attempt. */
+/* If the command dies, coordinators resume commits after this time, plus an
+ * allowance for the size of the cluster. It grows with each attempt. */
 #define HOLD_MS 2000
 #define HOLD_POLL_MS 2
 /* Once a cut has failed, compaction is delayed by this much per attempt. */
@@ -273,7 +274,7 @@ static bool sample_during_hold(struct backup *b, struct hold *h)
 
 bool backup_cut(struct backup *b)
 {
-    /* A rehearsal waits for missing leaders while commits still flow. */
+    /* A trial run waits for missing leaders before any commit is delayed. */
     int64_t began_ms = cli_now_ms();
     if (!backup_aim(b)) {
         return false;

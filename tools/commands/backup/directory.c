@@ -73,8 +73,8 @@ static int by_number(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* The numbers of a folder's entries with this suffix, ascending; mem_free is
- * the caller's. A missing folder is empty. NULL after an error. */
+/* The numbers of a folder's entries with this suffix, ascending. Free them with
+ * mem_free. A missing folder is empty. NULL after an error. */
 static int64_t *list_numbers(const struct directory *d, const char *folder,
                              const char *suffix, size_t *n)
 {
@@ -329,7 +329,7 @@ int64_t directory_choose(const struct directory *d)
     return 0;
 }
 
-/* NULL, or what is wrong. */
+/* Returns NULL on success, or a description of the problem. */
 static const char *read_manifest(int fd, struct arena *arena,
                                  struct backup_manifest *out)
 {

@@ -243,7 +243,7 @@ static int check_kept(const struct directory *d, size_t n)
     return status;
 }
 
-/* Manifests go first, so an interruption leaves only unused files behind. */
+/* Deletes manifests first, so an interruption leaves only unused files. */
 static bool delete_oldest(const struct directory *d, size_t n)
 {
     struct file_set used = {0};

@@ -41,7 +41,7 @@ static void check_invariants(const struct log_copy *c)
     ASSERT(s->stable_offset <= s->end_offset);
     ASSERT(IMPLIES(s->n_files > 0,
                    s->files[s->n_files - 1].end_offset <= s->end_offset));
-    /* Only a cut has a tail. */
+    /* Only a copy up to a cut goes beyond the last stable offset. */
     ASSERT(IMPLIES(s->end_offset > s->stable_offset,
                    c->is_cut && c->phase != PHASE_STABLE));
     /* An earlier copy is neither extended nor used before it is compared. */
@@ -252,8 +252,8 @@ static struct chunk select_batches(
     return chunk;
 }
 
-/* A gap may have held tombstones for records that the copy has, whatever the
- * cleanup policy is now. False: that cannot be ruled out. */
+/* A gap in the offsets may have held tombstones for copied records, whatever
+ * the cleanup policy is now. Returns false if that cannot be ruled out. */
 static bool accept_gap(struct log_copy *c, int64_t now_ms)
 {
     c->gap_after_cut = c->is_cut;

@@ -33,9 +33,9 @@ struct log_copy {
     bool gap_after_cut;
     /* private */
     bool inherited;       /* not yet compared with the cluster's log */
-    bool appendable;      /* the last file */
-    int64_t began_ms;     /* of a copy from the start, in this run; or 0 */
-    int64_t early_gap_ms; /* when a gap last passed as too early; or 0 */
+    bool appendable;      /* the last file may be extended */
+    int64_t began_ms;     /* when this run began a full copy, or 0 */
+    int64_t early_gap_ms; /* when is_early last excused a gap, or 0 */
     int64_t scan_offset;
     struct txn_filter tail;
 };
@@ -79,8 +79,8 @@ enum take_result {
 enum take_result log_copy_take(struct log_copy *c,
                                const struct fetch_response_partition *fetched,
                                struct copy_sink *sink, int64_t now_ms);
-/* After a copy with `gap_after_cut`: whether it is right, given the leader's
- * generation now. */
+/* Call after a copy that set `gap_after_cut`, with the leader's current
+ * generation. Returns whether the copy is still valid. */
 bool log_copy_confirm(struct log_copy *c, int64_t generation);
 
 #endif

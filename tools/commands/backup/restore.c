@@ -221,10 +221,9 @@ static void print_result(const struct restore *r, bool dry_run)
 }
 
 /* ---- the command --------------------------------------------------------- */
-/* Offsets come before a topic is finished, since a later run only adds those
- * that are missing. Quotas and ACLs come last, so that they do not hinder the
- * rest.
- */
+/* Group offsets are restored before a topic is marked finished, since a later
+ * run only adds missing ones. Quotas and ACLs come last, so that they cannot
+ * throttle or deny the other steps. */
 static bool run_steps(struct restore *r)
 {
     bool ok = restore_topics(r, RESTORE_CREATE) && restore_records(r) &&

@@ -12,7 +12,7 @@
 #include "tools/commands/backup/restore.h"
 
 #define OFFSETS_PER_REQUEST 1000
-/* Of a skipped group, in its message; the JSON output has all. */
+/* Offsets listed in a skipped group's message. The JSON output has all. */
 #define OFFSETS_SHOWN 8
 
 /* ---- requests ------------------------------------------------------------ */
@@ -173,7 +173,7 @@ static void report_skipped(struct restore *r,
                       output_bytes(topic.p, (size_t)topic.n), "partition",
                       (int)o->partition, "offset", (json_int_t)o->offset));
     }
-    /* Groups are expected to be busy with the original of a renamed copy. */
+    /* With --as, groups are expected to be active on the original topic. */
     r->incomplete = r->incomplete || !cli_has(r->brokers.cli, "as");
     cli_fail(r->brokers.cli, EXIT_PARTLY,
              "The offsets of group %.*s for topic %.*s were not restored, "

@@ -93,7 +93,7 @@ static const char *section_phrase(int8_t section)
     return section == CONFIG_CLIENT ? "quotas of" : "settings of group";
 }
 
-/* One that this cluster rejects does not stop the others. */
+/* A setting that this cluster rejects does not stop the others. */
 static bool send_settings(struct restore *r,
                           const struct restore_settings_request *in)
 {

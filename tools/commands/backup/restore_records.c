@@ -107,7 +107,7 @@ static bool build_request(struct upload *u, struct leader_batch *batch,
                                                    .n_partitions = 1};
     }
     batch->n = in->n_topics;
-    const uint8_t *records = u->batches.data; /* it has stopped moving */
+    const uint8_t *records = u->batches.data; /* no more reallocations */
     for (int i = 0; i < batch->n; i++) {
         parts[i].records.p = records;
         records += parts[i].records.n;
@@ -134,7 +134,7 @@ static void take_result(struct upload *u, struct target_partition *p,
     p->item.pending =
         !u->until_writable &&
         !(p->sent && result->high_watermark >= source->end_offset);
-    /* Locating the same end again is no progress. */
+    /* Reading the same log end offset again does not count as progress. */
     if (end > p->committed || !p->item.pending || p->reader.topic == NULL) {
         brokers_advanced(brokers);
     }

@@ -1,5 +1,5 @@
-/* Tells the committed batches of one partition from the others. Batches are
- * given in offset order. All zero is a filter that excludes nothing. Pure. */
+/* Separates a partition's committed batches from aborted and open ones. Pass
+ * batches in offset order. A zeroed filter excludes nothing. Does no I/O. */
 #ifndef TOOLS_COMMANDS_BACKUP_TXN_FILTER_H
 #define TOOLS_COMMANDS_BACKUP_TXN_FILTER_H
 
