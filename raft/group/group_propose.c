@@ -66,6 +66,15 @@ uint32_t raft_host_entry_max(const struct raft_host *host, unsigned level)
     return before ? LIMIT_ENTRY_BYTES_BEFORE : host->entry_bytes_max;
 }
 
+/* Entries kept for a slow follower must leave space for the partitions that the
+ * follower leads, or the two brokers would wait for each other. If a broker is
+ * demoted, it is the likely slow follower, and it leads nothing. */
+static bool leaves_headroom(const struct raft_host *host)
+{
+    return host->wal == NULL || raft_host_has_demoted(host) ||
+           wal_has_headroom(host->wal);
+}
+
 static enum err propose_allowed(struct group *g, enum entry_type type,
                                 uint64_t size)
 {
@@ -89,10 +98,7 @@ static enum err propose_allowed(struct group *g, enum entry_type type,
     if (is_records(g, type) &&
         (settle_is_late(g) || !uncommitted_allowed(g, size)))
         return ERR_BUSY;
-    /* Entries kept for slow followers must leave space for the partitions that
-     * this broker follows, or the brokers would wait for each other. */
-    if (is_records(g, type) && g->host->wal != NULL &&
-        !wal_has_headroom(g->host->wal))
+    if (is_records(g, type) && !leaves_headroom(g->host))
         return ERR_BUSY;
     return g->host->backend.reserve(g->host->backend_arg, size, 1) ? ERR_OK
                                                                    : ERR_BUSY;

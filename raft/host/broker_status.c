@@ -69,6 +69,11 @@ bool raft_host_is_led_by(const struct raft_host *host, node_id node)
     return false;
 }
 
+bool raft_host_has_demoted(const struct raft_host *host)
+{
+    return host->brokers.n_demoted > 0;
+}
+
 enum demotion group_demotion(const struct group *g, node_id node)
 {
     const struct broker_status *s = &g->host->brokers;

@@ -41,6 +41,7 @@ bool raft_host_is_led_by(const struct raft_host *host, node_id node);
 /* Replaces the list of demoted brokers. */
 void raft_host_demote(struct raft_host *host,
                       const struct demoted_broker *brokers, int n);
+bool raft_host_has_demoted(const struct raft_host *host);
 enum demotion group_demotion(const struct group *g, node_id node);
 /* Of two replicas, the one with the lower penalty should lead. It is 0 unless
  * the broker is drained or demoted. */
