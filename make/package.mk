@@ -29,8 +29,6 @@ $(PORTABLE): $(TOOL_OBJ) $(PORTABLE_OBJ) $(B)/libflotilla.a \
 	  $(PORTABLE_OBJ) $(B)/libflotilla.a $(LIBS_PORTABLE)
 
 .PHONY: dist deb deb-test
-RELEASE = $(shell sed -n 's/^.define FLOTILLA_RELEASE "\(.*\)"/\1/p' \
-  tools/version.h)
 DIST = flotilla-$(RELEASE)
 dist:
 	@mkdir -p $(B)

@@ -249,7 +249,7 @@ def main() -> None:
         os.makedirs(options.unpack, exist_ok=True)
         subprocess.run(["tar", "-xp", "-C", options.unpack], input=layer, check=True)
         return
-    version = re.findall(r'FLOTILLA_RELEASE "(.+)"', (SOURCES / "tools/version.h").read_text())[0]
+    version = (SOURCES / "VERSION").read_text().strip()
     config = configuration(layer, options.machine, version, options.time)
     tags = [f"flotilla:{version}", "flotilla:latest"]
     if options.root:  # cross build: do not replace the native image's tags

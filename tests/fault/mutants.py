@@ -142,7 +142,7 @@ def copy_tree(to):
                                 ignore=shutil.ignore_patterns("corpus", "node_modules"))
     for folder in FOLDERS:
         copy_folder(os.path.join(ROOT, folder), os.path.join(to, folder))
-    for name in ("Makefile", "pytest.ini"):
+    for name in ("Makefile", "VERSION", "pytest.ini"):
         copy_file(os.path.join(ROOT, name), os.path.join(to, name))
 
 

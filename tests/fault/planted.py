@@ -17,7 +17,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
 COPY = os.path.join(ROOT, "build-mutants", "planted")
 FOLDERS = ("base", "config", "auth", "raft", "partition", "metadata",
            "coordinator", "broker", "link", "net", "http", "admin", "console",
-           "tests", "make", "jepsen", "tools", "Makefile")
+           "tests", "make", "jepsen", "tools", "Makefile", "VERSION")
 SEED_SECONDS = 120
 
 
