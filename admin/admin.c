@@ -38,7 +38,8 @@ static void serve_not_found(struct http_exchange *exchange)
 static void handle(void *arg, struct http_exchange *exchange,
                    const struct http_request *request)
 {
-    /* HAProxy's default check is "OPTIONS /"; it must fail while not ready */
+    /* HAProxy's default health check is "OPTIONS /". Treat that request as
+     * /readyz, so that the check fails until the broker is ready. */
     if (request->options && (http_text_is(request->path, "/") ||
                              http_text_is(request->path, "*"))) {
         serve_readyz(arg, exchange, request);

@@ -16,7 +16,7 @@ struct admin_options {
     struct env *const *shards; /* the envs of the broker's shards */
     const char *address;       /* "host:port"; "": no TCP listener */
     const char *socket;        /* path of a Unix socket for local processes */
-    const char *version, *commit; /* of this release */
+    const char *version, *commit; /* identify this Flotilla build */
 };
 
 /* The name of the Unix socket in a broker's data directory. */
@@ -24,7 +24,8 @@ struct admin_options {
 
 /* Starts listening. A port that is in use only causes a warning. */
 struct admin *admin_new(const struct admin_options *options);
-/* Startup is complete, so /livez now checks the event loops. Thread-safe. */
+/* Marks startup as complete, after which /livez checks the event loops.
+ * Thread-safe. */
 void admin_serving(struct admin *admin);
 /* Call after the admin port's env and the broker's envs have stopped. */
 void admin_free(struct admin *admin);

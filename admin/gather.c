@@ -21,10 +21,10 @@ struct disk_look {
     struct env_work work;
     bool under_way;
     uint64_t bytes, available;
-    uint64_t found_bytes, found_available; /* the worker's results */
+    uint64_t found_bytes, found_available; /* written by the worker thread */
 };
 
-/* The progress within the current shard. */
+/* How far the collection of statistics has got within the current shard. */
 struct shard_place {
     enum {
         STAGE_GROUPS,
@@ -43,7 +43,7 @@ struct gathering {
     struct disk_look disk;
     struct env_timer disk_late;
     bool under_way;
-    bool counted; /* the shards are done */
+    bool counted; /* every shard has added its statistics */
     unsigned shard;
     struct shard_place at;
     struct end_offsets_query ends;
@@ -54,15 +54,15 @@ enum page_kind { PAGE_METRICS, PAGE_EXPORTER };
 
 static void begin_round(struct gathering *g, bool detailed);
 
-/* Both pages use the same statistics, but the exporter's needs partition
- * details. */
+/* Responds with the /metrics page or the kafka_exporter page. Both use the same
+ * statistics, but the kafka_exporter page also needs per-partition details. */
 static void respond_with_metrics(struct waiter *w, bool in_time)
 {
     const struct broker_stats *n = w->admin->gathering->n;
     struct page page = {0};
     bool exporter = w->kind == PAGE_EXPORTER;
     if (in_time && exporter && !n->topics.detailed) {
-        return; /* the request waits for a round that collects the details */
+        return; /* wait for the next collection, which includes the details */
     }
     for (int i = 0; in_time && i < (exporter ? n_exporter_metrics : n_metrics);
          i++) {
@@ -194,8 +194,8 @@ static void queues_done(void *arg)
     post_to(g, g->admin->env, shards_done);
 }
 
-/* Called with the end offsets of the groups' partitions, which were requested
- * from all leaders in parallel. */
+/* Called when the partition leaders have returned their end offsets. Continues
+ * with the share group statistics. */
 static void ends_received(struct end_offsets_query *asked)
 {
     struct gathering *g = asked->arg;
@@ -214,7 +214,8 @@ static void request_ends(struct env_post *post)
     end_offsets_request(g->admin->options.broker, &g->ends);
 }
 
-/* Returns true when the cluster's health is complete. */
+/* Runs a bounded part of the cluster health check. Returns true when the check
+ * has finished. */
 static bool check_health(struct broker_stats *n, struct broker_shard *s)
 {
     int work = 1;
@@ -225,8 +226,8 @@ static bool check_health(struct broker_stats *n, struct broker_shard *s)
     return work == 0;
 }
 
-/* Adds the next part of the shard's statistics. Returns false when it is
- * done. */
+/* Adds the next part of the shard's statistics. Returns false when no part is
+ * left. */
 static bool add_more(struct gathering *g, struct broker_shard *s)
 {
     struct broker_stats *n = g->n;

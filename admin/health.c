@@ -2,14 +2,14 @@
  * share the result. */
 #include "admin/impl.h"
 
-/* Probes time out after one second. */
+/* Respond before a health probe's one-second timeout expires. */
 #define RESPONSE_TIMEOUT_MS 900
 
 enum kind { READY, HEALTHY };
 
-/* Whether a check counts for this endpoint. Readiness is a gate at startup, so
- * another broker's failure never revokes it. Healthy means that the broker is
- * serving. */
+/* Whether check `id` affects the status of /readyz (READY) or /healthz
+ * (HEALTHY). Readiness is a gate at startup, so another broker's failure never
+ * makes this broker unready. Healthy means that the broker is serving. */
 static bool decides(int kind, enum health_check_id id)
 {
     return kind == READY ? health_decides_readiness(id)
@@ -33,7 +33,7 @@ static void respond_with_health(struct waiter *w, bool in_time)
         bool counts = decides(w->kind, (enum health_check_id)i);
         ok = ok && (c->ok || !counts);
         if (c->ok && (i == HEALTH_CREDENTIALS || i == HEALTH_IN_SERVICE)) {
-            continue; /* listed only when they fail */
+            continue; /* these two checks are listed only on failure */
         }
         if (c->ok) {
             text_add(&body, "[+]%s ok\n", c->name);
@@ -59,7 +59,7 @@ static void health_received(struct env_post *post)
     waiters_respond(a, respond_with_health);
 }
 
-/* On shard 0's thread. */
+/* Runs on shard 0's thread. */
 static void query_health(struct env_post *post)
 {
     struct admin *a = post->arg;

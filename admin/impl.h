@@ -14,10 +14,10 @@ struct waiter {
     struct waiter *prev, *next;
     struct http_exchange *exchange;
     struct env_timer timer;
-    /* must call waiter_end */
+    /* Sends the response, and must call waiter_end. */
     void (*respond)(struct waiter *waiter, bool in_time);
     bool verbose;
-    int kind; /* for the creator's use */
+    int kind; /* a tag for the `respond` callback */
 };
 
 struct loop;
@@ -45,7 +45,7 @@ struct waiter *waiter_new(struct admin *admin, struct http_exchange *exchange,
                           uint32_t most_ms,
                           void (*respond)(struct waiter *waiter, bool in_time));
 void waiter_end(struct waiter *waiter);
-/* Responds to all waiters that have this callback. */
+/* Responds to every waiter whose callback is `respond`. */
 void waiters_respond(struct admin *admin,
                      void (*respond)(struct waiter *waiter, bool in_time));
 void waiters_free(struct admin *admin);
@@ -72,7 +72,7 @@ void serve_metrics(struct admin *admin, struct http_exchange *exchange,
 void serve_exporter(struct admin *admin, struct http_exchange *exchange,
                     const struct http_request *request);
 
-/* admin.c: an HTTP server with the dialect and the limits of this port. */
+/* Creates an HTTP server with the admin port's options and limits (admin.c). */
 struct http_server *admin_server_new(struct env *env, http_handler handler,
                                      void *arg);
 

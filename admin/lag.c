@@ -12,7 +12,7 @@ struct adding {
     struct broker_shard *shard;
 };
 
-/* Arrays grow by doubling: their size is the next power of two. */
+/* Whether an array of `n` elements must grow. Capacities are powers of two. */
 static bool is_full(size_t n)
 {
     return (n & (n - 1)) == 0;
@@ -67,7 +67,8 @@ static void add_offset(void *arg, const struct coordinator_position *p)
     const struct image_topic *t =
         image_topic(a->shard->image, p->topic.p, (size_t)p->topic.n);
     if (t == NULL || partition < 0 || partition >= t->n_partitions) {
-        return; /* deleted; the offset will be, too */
+        /* The partition was deleted, and its offset will be deleted too. */
+        return;
     }
     struct lag_row *row = l->n - l->n_uncommitted == LIMIT_LAG_OFFSETS
                               ? NULL

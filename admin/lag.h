@@ -10,12 +10,12 @@
 #include "broker/peers/end_offsets.h"
 #include "broker/shard/shard.h"
 
-struct lag_row { /* a group's topic */
+struct lag_row { /* the lag of one consumer group in one topic */
     char *key;   /* group, NUL, topic */
     const char *group, *topic;
     bool known; /* the lag is known in at least one partition */
     uint64_t records;
-    int64_t age_ms; /* of the oldest unread record */
+    int64_t age_ms; /* age of the oldest unread record */
     int32_t partitions[LAG_STATES];
     UT_hash_handle hh;
 };
@@ -32,7 +32,7 @@ struct lags {
     struct lag_row *rows; /* uthash, by key */
     struct lag_group *groups;
     size_t n_groups;
-    struct end *ends; /* one for each of `partitions` */
+    struct end *ends; /* the end offset of each entry in `partitions` */
     struct lag_partition *partitions;
     size_t n, n_uncommitted;
     uint64_t left_out; /* the number omitted because of the limits */

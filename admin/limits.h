@@ -5,11 +5,13 @@
 
 /* Bytes of an HTTP request's headers. Enough for a browser with cookies. */
 #define LIMIT_HTTP_HEAD ((size_t)8 << 10)
-/* Connections to the admin port: a few monitoring systems and people. When all
- * are in use, the one that was idle longest is closed for the next. */
+/* The most connections to the admin port; enough for a few monitoring systems
+ * and people. At the limit, a new connection replaces the longest-idle
+ * connection. */
 #define LIMIT_HTTP_CONNECTIONS 64
-/* Committed offsets, and group-topic pairs, in a broker's lag metrics. They
- * take about 10 MB during a scrape. A metric counts those that are omitted. */
+/* The most committed offsets and group-topic pairs in a broker's lag metrics.
+ * At these limits a scrape takes about 10 MB. A metric counts the omitted
+ * entries. */
 #define LIMIT_LAG_OFFSETS 100000
 #define LIMIT_LAG_ROWS 10000
 /* Share-partitions that a scrape queries at once. This leaves half of
@@ -18,8 +20,8 @@
 #define LIMIT_QUEUE_CALLS 64
 /* Topics with their own metrics. The rest are reported as one sum. */
 #define LIMIT_TOPIC_ROWS 1000
-/* Partitions led here that are reported individually, on request: 20 MB of
- * text. */
+/* The most leader partitions for which a broker reports per-partition metrics.
+ * At this limit the page is 20 MB of text. */
 #define LIMIT_LED_PARTITIONS 20000
 /* An event loop that has not run for this long is stuck, because no single step
  * of a shard takes even a second. */

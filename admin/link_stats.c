@@ -8,7 +8,8 @@
 #include "link/fetch/status.h"
 #include "net/links/sync.h"
 
-#define STEPS_AT_ONCE 500 /* topics or partitions: under a millisecond */
+/* Topics or partitions visited per call, which takes under a millisecond. */
+#define STEPS_AT_ONCE 500
 
 void link_stats_begin(struct link_stats *stats, struct broker_shard *s)
 {
@@ -24,7 +25,8 @@ void link_stats_begin(struct link_stats *stats, struct broker_shard *s)
     }
 }
 
-/* NULL if the topic is no mirror, or its link is newer than this scrape. */
+/* Returns the row of the link that mirrors `topic`. NULL if the topic is not a
+ * mirror, or the link was created after this scrape began. */
 static struct link_row *link_of(struct link_stats *stats,
                                 const struct image *image,
                                 const struct image_topic *topic)
@@ -123,7 +125,7 @@ void link_stats_free(struct link_stats *stats)
 }
 
 /* ---- metrics ------------------------------------------------------------- */
-/* Omits a row whose value is negative. */
+/* Writes one sample per mirror topic, and skips negative values. */
 static void put_mirrors(struct page *p, const struct link_stats *stats,
                         double (*value)(const struct mirror_row *row))
 {

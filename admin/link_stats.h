@@ -19,17 +19,19 @@ enum mirror_health {
 };
 
 struct mirror_row {
-    char topic[TOPIC_NAME_MAX + 1]; /* TOPICS_OTHERS beyond LIMIT_TOPIC_ROWS */
+    /* The topic name, or TOPICS_OTHERS for the sum of the topics beyond
+     * LIMIT_TOPIC_ROWS. */
+    char topic[TOPIC_NAME_MAX + 1];
     int64_t lag_ms;
     uint64_t lag_records, skipped_offsets;
-    bool lag_unknown; /* lag_records lacks a partition */
+    bool lag_unknown; /* the lag of at least one partition is unknown */
     UT_hash_handle hh;
 };
 
 struct link_row {
     char name[LIMIT_LINK_NAME + 1];
     uint64_t partitions[MIRROR_HEALTH_COUNT];
-    int64_t sync_age_ms;        /* -1: this broker does not sync it */
+    int64_t sync_age_ms;        /* -1: this broker does not sync the link */
     struct mirror_row *mirrors; /* uthash, by topic */
 };
 
@@ -40,7 +42,7 @@ struct link_stats {
     uint32_t n_mirrors;
 };
 
-/* Lists the links. Call it first, on shard 0. */
+/* Adds a row for each cluster link. Call on shard 0, before link_stats_add. */
 void link_stats_begin(struct link_stats *stats, struct broker_shard *s);
 /* Adds some of the shard's partitions. True when all have been added. */
 bool link_stats_add(struct link_stats *stats, const struct broker_shard *s,

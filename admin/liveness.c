@@ -5,7 +5,7 @@
 #include "admin/limits.h"
 #include "base/mem.h"
 
-/* Probes time out after one second. */
+/* Respond before a liveness probe's one-second timeout expires. */
 #define RESPONSE_TIMEOUT_MS 500
 
 struct loop {
@@ -18,7 +18,7 @@ struct loop {
 
 static void respond_with_liveness(struct waiter *w, bool in_time);
 
-/* Back on the admin thread. */
+/* Runs on the admin thread when a shard has responded to the ping. */
 static void on_pong(struct env_post *post)
 {
     struct loop *l = post->arg;
@@ -32,7 +32,7 @@ static void on_pong(struct env_post *post)
     waiters_respond(a, respond_with_liveness);
 }
 
-/* On the shard's thread. */
+/* Runs on the shard's thread. */
 static void on_ping(struct env_post *post)
 {
     struct loop *l = post->arg;

@@ -11,16 +11,16 @@ struct page;
 enum metric_type {
     METRIC_COUNTER,  /* only grows, from 0 at the start of the process */
     METRIC_GAUGE,    /* a current value */
-    METRIC_HISTOGRAM /* of seconds */
+    METRIC_HISTOGRAM /* a distribution of durations, in seconds */
 };
 #define METRIC_LABELS_MAX 3
 struct metric {
     const char *name;
     enum metric_type type;
-    const char *labels[METRIC_LABELS_MAX]; /* NULL: no more */
+    const char *labels[METRIC_LABELS_MAX]; /* unused entries are NULL */
     /* How to aggregate across brokers: "sum", "max", or NULL for not at all. */
     const char *across;
-    const char *panel; /* its title on the dashboard; NULL: no panel */
+    const char *panel; /* the dashboard panel's title; NULL: no panel */
     const char *help;
     void (*collect)(struct page *page, const struct broker_stats *n);
 };

@@ -51,7 +51,7 @@ static void add_value(struct page *p, const char *value)
     }
 }
 
-/* {api="Fetch",le="0.1"}; `le` may be NULL. */
+/* Appends a label set such as {api="Fetch",le="0.1"}. `le` may be NULL. */
 static void add_labels(struct page *p, va_list values, const char *le)
 {
     const char *between = "{";

@@ -6,7 +6,7 @@
 #include "base/buffer.h"
 
 struct page {
-    const struct metric *metric; /* the one being written */
+    const struct metric *metric; /* the metric being written */
     struct buffer text;
 };
 /* Appends a metric's HELP and TYPE lines, and all its samples. */

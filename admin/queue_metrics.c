@@ -1,6 +1,7 @@
 #include "admin/queue_metrics.h"
 
-/* `detail` is the third label, if the metric has one. */
+/* Writes a sample if enough partitions reported: all for a counter, otherwise
+ * at least one. `detail` is the optional third label. */
 static void put(struct page *p, const struct queue_row *row, int64_t value,
                 const char *detail)
 {

@@ -43,8 +43,8 @@ void queues_free(struct queues *q)
     *q = (struct queues){0};
 }
 
-/* Calls cannot be cancelled, so after a timeout a query and its inquiries
- * outlive the rows. */
+/* The state of one queues_query. Calls to partition leaders cannot be
+ * cancelled, so after a timeout this struct can outlive `queues`. */
 struct query {
     struct queues *queues; /* NULL once `done` was called */
     struct broker_shard *shard;

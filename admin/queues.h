@@ -15,7 +15,7 @@ struct queue_row {
     struct uuid topic_id;
     int32_t n_partitions, n_reported;
     int32_t n_known;        /* partitions whose backlog is in the sum */
-    struct share_stats sum; /* without offsets and epoch */
+    struct share_stats sum; /* the offset and epoch fields are unused */
 };
 
 /* A zeroed struct is empty. */

@@ -38,8 +38,8 @@ struct broker_stats {
     struct lags lags;
     struct link_stats links;
     struct health_walk cluster;
-    struct arena arena; /* of `cluster` */
-    /* the file system of the data */
+    struct arena arena; /* holds the allocations of `cluster` */
+    /* Size and free space of the file system that stores the data. */
     uint64_t disk_bytes, disk_available;
     uint32_t offline_dirs;
     struct env_usage process;

@@ -29,7 +29,7 @@ static struct topic_row *row_get(struct topics *t, const char *name)
     return row;
 }
 
-/* Arrays grow by doubling: their size is the next power of two. */
+/* Makes space for one more element in an array of `n`, by doubling. */
 static void *grown(void *array, size_t n, size_t size)
 {
     return (n & (n - 1)) == 0 ? mem_realloc(array, (2 * n + 1) * size) : array;
@@ -104,7 +104,7 @@ static struct partition_traffic past_of(const struct broker_shard *s,
     return past != NULL ? *past : (struct partition_traffic){0};
 }
 
-/* Starts counting a topic, and discards the counts of an unfinished one. */
+/* Starts counting a topic, and discards the counts of any unfinished topic. */
 static void topic_begin(struct topics *t, const struct broker_shard *s,
                         const struct image_topic *topic,
                         struct topics_place *at)

@@ -8,22 +8,26 @@
 #include "partition/stats.h"
 
 struct topic_row {
-    char *name; /* TOPICS_OTHERS: all that have no row of their own */
-    uint64_t records_in, bytes_in, bytes_out, bytes; /* bytes: in its logs */
+    /* TOPICS_OTHERS for the sum of the topics without their own row. */
+    char *name;
+    /* `bytes` is the log size. */
+    uint64_t records_in, bytes_in, bytes_out, bytes;
     /* the age of the oldest open transaction in the partitions led here */
     uint64_t open_transaction_ms;
     uint64_t compaction_backlog, corrupt_replicas;
     UT_hash_handle hh;
 };
-/* No topic can have this name. */
+/* The name of the row that sums the remaining topics. Not a legal topic
+ * name. */
 #define TOPICS_OTHERS "(others)"
 
 struct led_partition {
     const char *topic;
-    int32_t partition, n_partitions; /* of the topic */
+    int32_t partition, n_partitions; /* n_partitions is the topic's total */
     int32_t n_replicas, n_in_sync;
-    int32_t n_needed; /* fewer than n_replicas while one replaces another */
-    bool preferred;   /* the preferred replica leads */
+    /* Less than n_replicas while a replica is being replaced. */
+    int32_t n_needed;
+    bool preferred; /* the preferred replica leads */
     kafka_offset oldest, newest;
 };
 struct topics {
@@ -36,8 +40,8 @@ struct topics {
 };
 void topics_free(struct topics *topics); /* frees only the contents */
 
-/* The position of a walk over all partitions; zeroed to start. It is kept by
- * name, so creating or deleting topics meanwhile does not shift it. */
+/* A cursor over all partitions; starts zeroed. The cursor stores the topic's
+ * name, so it stays valid when topics are created or deleted. */
 struct topics_place {
     char name[TOPIC_NAME_MAX + 1];
     int32_t partition;
@@ -45,10 +49,10 @@ struct topics_place {
     /* State of the current topic. */
     struct uuid id;
     struct topic_row sum;
-    bool is_here; /* it has or had a replica on the shard */
-    /* past_traffic_of when the topic was started */
+    bool is_here; /* the topic has or had a replica on this shard */
+    /* The result of past_traffic_of when the cursor reached the topic. */
     struct partition_traffic past;
-    size_t n_led; /* rows of `led` */
+    size_t n_led; /* entries that the topic has added to topics.led */
     const char *led_name;
 };
 /* The topic at which a walk continues, or NULL after the last one. */

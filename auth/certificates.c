@@ -24,11 +24,11 @@
 #define DAY_MS ((int64_t)86400000)
 #define WARN_MS (30 * DAY_MS) /* warn this long before expiry */
 
-/* The bytes of one listener's stores, as they were read. */
+/* The raw contents of one listener's keystore and truststore. */
 struct read {
     void *keys, *trust;
     size_t n_keys, n_trust;
-    uint32_t crc; /* of both stores */
+    uint32_t crc; /* covers `keys` and `trust` */
     enum err status;
     char why[768];
 };
@@ -37,10 +37,12 @@ struct certificate {
     struct config_listener listener;
     struct config_tls tls;
     struct tls_context *context;
-    uint32_t crc;         /* of the stores that `context` was built from */
-    uint32_t refused_crc; /* of the stores that were last rejected */
-    bool refused, told; /* the last poll rejected the stores; that was logged */
-    int64_t warned_ms;  /* time of the last expiry warning */
+    uint32_t crc;         /* CRC of the stores that `context` was built from */
+    uint32_t refused_crc; /* CRC of the stores that were last rejected */
+    /* `refused`: the last poll rejected the stores. `told`: the rejection has
+     * been logged. */
+    bool refused, told;
+    int64_t warned_ms; /* time of the last expiry warning */
     /* Results of the poll in progress. */
     struct tls_context *fresh;
     struct read read;
@@ -48,9 +50,10 @@ struct certificate {
 
 struct certificates {
     const struct broker_config *config;
-    /* if not NULL, it is used instead of `config` */
+    /* Replaces `config`, unless NULL. */
     struct broker_config *override;
-    struct broker_config *next; /* applies from the next poll, if `switching` */
+    /* Becomes `override` at the next poll, if `switching` is set. */
+    struct broker_config *next;
     bool switching;
     void (*tried)(void *arg); /* the callback of certificates_await */
     void *tried_arg;
@@ -111,7 +114,8 @@ static void read_free(struct read *r)
     r->keys = r->trust = NULL;
 }
 
-/* JKS is Java's default type, and Java also reads PKCS12 files under it. */
+/* Any type but PEM and PKCS12 maps to TLS_ANY: JKS is Java's default type, and
+ * Java accepts a PKCS12 file that is declared as JKS. */
 static enum tls_format format_of(const struct config_store *s)
 {
     return strcasecmp(s->type, "PEM") == 0      ? TLS_PEM
@@ -124,7 +128,8 @@ static const char *name_of(const struct config_store *s, const char *key)
     return s->location != NULL ? s->location : key;
 }
 
-/* PEM files have one password, that of the key. */
+/* Returns the keystore password if set, else the key password. PEM files always
+ * use the key password. */
 static const char *password_of(const struct config_tls *tls)
 {
     return tls->keys.password != NULL && strcasecmp(tls->keys.type, "PEM") != 0
@@ -176,7 +181,7 @@ static struct tls_context *context_make(const struct config_tls *tls,
 static void add_client_listeners(struct certificates *all)
 {
     struct config_listeners l;
-    char why[512]; /* the startup checks report this error */
+    char why[512]; /* ignored: the startup checks report any error */
     if (config_listeners_read(all->config, &l, why, sizeof why) != ERR_OK) {
         return;
     }
@@ -253,7 +258,7 @@ enum err certificates_load(struct certificates *all, struct env *env, char *why,
 }
 
 /* ---- expiry -------------------------------------------------------------- */
-/* Logs at most once a day. */
+/* Logs that the certificate has expired or soon will, at most once a day. */
 static void warn_of_expiry(struct certificate *c, int64_t now_ms)
 {
     int64_t left = tls_context_expires_ms(c->context) - now_ms;
@@ -370,7 +375,8 @@ static void poll_done(struct env_work *work)
     }
 }
 
-/* Called between polls, when no worker reads the settings. */
+/* Applies the settings passed to certificates_override. Called between polls,
+ * when no worker reads the settings. */
 static void switch_settings(struct certificates *all)
 {
     const struct broker_config *config =
@@ -439,7 +445,8 @@ void certificates_reload(struct certificates *all)
     if (all->env == NULL || all->stopped || all->n == 0) {
         return;
     }
-    if (all->under_way) { /* this poll may have read the old files */
+    if (all->under_way) {
+        /* Poll again: the running poll may have read the old files. */
         all->again = true;
         return;
     }

@@ -17,20 +17,23 @@ void certificates_free(struct certificates *all);
  * failure, returns ERR_INVALID with a message in `why`. */
 MUST_USE enum err certificates_load(struct certificates *all, struct env *env,
                                     char *why, size_t why_size);
-/* Starts polling the files. certificates_close stops it, and calls `closed`
- * once, asynchronously, when no worker uses `all` any more. */
+/* Starts polling the certificate files. certificates_close stops the polling,
+ * and calls `closed` once, asynchronously, when no worker uses `all` any
+ * more. */
 void certificates_begin(struct certificates *all, struct env *env);
 void certificates_close(struct certificates *all, void (*closed)(void *arg),
                         void *arg);
 /* Reloads the certificates now. */
 void certificates_reload(struct certificates *all);
 
-/* Switches to the stores that `config` names, and takes ownership of it. It
- * must have the same listeners. NULL restores the original configuration. */
+/* Switches to the keystores and truststores named in `config`, and takes
+ * ownership of `config`. The listeners must be unchanged. NULL restores the
+ * original configuration. */
 void certificates_override(struct certificates *all,
                            struct broker_config *config);
-/* Calls back once, at once if possible, when the latest override was tried.
- * Never calls back after `close`. */
+/* Calls `tried` once, perhaps immediately, when loading the stores of the
+ * latest certificates_override has succeeded or failed. Never calls back after
+ * certificates_close. */
 void certificates_await(struct certificates *all, void (*tried)(void *arg),
                         void *arg);
 
@@ -43,7 +46,7 @@ struct tls_context *certificates_take(const struct certificates *all,
  * lives as long as `all`. NULL if peers use plaintext. */
 struct tls_slot *certificates_of_peers(const struct certificates *all);
 
-/* For monitoring. */
+/* A listener's certificate expiry, for monitoring. */
 struct certificate_stats {
     const char *listener; /* NULL: no certificate at this index */
     int64_t expires_ms;   /* since 1970 */

@@ -31,7 +31,7 @@ static const struct {
 
 struct plain_user {
     char *name;
-    uint8_t password[32]; /* hashed, so that all have the same length */
+    uint8_t password[32]; /* hashed, so that all passwords have equal length */
 };
 struct sasl_rules {
     bool takes[SASL_MECHANISMS];
@@ -159,8 +159,8 @@ static bool matches_configured_password(const struct sasl_rules *r,
     return right;
 }
 
-/* A PLAIN password that matches no user in the configuration. It is checked
- * against the stored SCRAM credentials, which is slow. */
+/* A PLAIN password that matched no user in the configuration, and now needs the
+ * slow check against the stored SCRAM credentials. */
 struct sasl_password {
     struct scram_credential of[2]; /* SCRAM-SHA-256 and SCRAM-SHA-512 */
     bool right;
@@ -177,7 +177,8 @@ static void password_free(struct sasl *s)
     }
 }
 
-/* Checks every accepted kind of credential, whoever the user is. */
+/* Checks the password against each kind of SCRAM credential that the listener
+ * accepts, whether or not the user exists. */
 static void check_stored_password(const struct sasl_rules *r,
                                   struct sasl_password *p)
 {
@@ -238,7 +239,7 @@ static enum sasl_state token_step(struct sasl *s, const char *message,
     struct jwt token;
     bool missed = false;
     if (s->state == SASL_GOES_ON) {
-        s->refusal = NULL; /* already reported */
+        s->refusal = NULL; /* the previous step reported the reason */
         return SASL_REFUSED;
     }
     s->refusal = "the client's message is not a valid OAUTHBEARER message";
@@ -315,7 +316,8 @@ void sasl_work(struct sasl *s, const void *message, size_t size,
     }
 }
 
-/* The client chooses the names in the text, so it is logged with LOG_VALUE. */
+/* Rejects the login with the reason `why` + `name`. The client controls `name`,
+ * so the reason must be logged with LOG_VALUE. */
 static enum sasl_state kerberos_reject(struct sasl *s, const char *why,
                                        const char *name)
 {
@@ -445,11 +447,12 @@ static enum sasl_state scram_step(struct sasl *s, enum scram_mechanism m,
                                   struct buffer *out)
 {
     if (s->state == SASL_GOES_ON) {
-        if (!s->by_token) { /* for a token, s->user is already its owner */
+        if (!s->by_token) {
+            /* A token login has already set s->user to the token's owner. */
             memcpy(s->user, s->scram->user, sizeof s->user);
         }
-        /* look up again: the credential may have been deleted since the first
-         * message */
+        /* Look up the credential again, in case it was deleted after the first
+         * message. */
         return find_credential(s, m, world) &&
                        scram_final(s->scram, message, size, out)
                    ? SASL_DONE
@@ -504,7 +507,8 @@ static enum sasl_state finish_step(struct sasl *s, enum sasl_state state,
     if (s->state == SASL_DONE) {
         start_session(s, world);
     }
-    /* after a Kerberos failure, s->refusal still points into s->kerberos */
+    /* Keep the state after a Kerberos failure, because s->refusal points into
+     * s->kerberos. */
     if (s->state == SASL_DONE ||
         (s->state == SASL_REFUSED && s->kerberos == NULL)) {
         sasl_free(s);

@@ -39,7 +39,7 @@ enum sasl_state {
     SASL_BEGINS, /* no mechanism is chosen */
     SASL_CHOSEN,
     SASL_GOES_ON, /* waiting for the client's next message */
-    SASL_WORKS,   /* the message needs sasl_work */
+    SASL_WORKS,   /* the caller must pass the message to sasl_work */
     SASL_DONE,    /* authenticated; may reauthenticate (KIP-368) */
     SASL_REFUSED,
 };
@@ -48,14 +48,14 @@ struct sasl {
     enum sasl_state state;
     bool raw; /* messages have no Kafka headers (SaslHandshake v0) */
     const char *mechanism;          /* NULL: none */
-    struct scram_exchange *scram;   /* during a SCRAM exchange */
-    struct sasl_kerberos *kerberos; /* during a GSSAPI exchange */
-    struct sasl_password *password; /* during a PLAIN check */
+    struct scram_exchange *scram;   /* set during a SCRAM exchange */
+    struct sasl_kerberos *kerberos; /* set during a GSSAPI exchange */
+    struct sasl_password *password; /* set during a PLAIN check */
     char user[SCRAM_USER_MAX + 1];  /* valid at SASL_DONE */
     const char *refusal;            /* the reason for a rejection, or NULL */
     bool by_token;                  /* authenticated with a delegation token */
     int64_t expires_ms;             /* token expiry, wall clock; 0: never */
-    /* Sessions with a limited lifetime. */
+    /* Session expiry and reauthentication. */
     uint64_t lifetime_ms; /* 0: unlimited */
     uint64_t ends_ms;     /* monotonic */
     uint64_t again_ms;    /* start of the last reauthentication; 0: none */
@@ -78,11 +78,13 @@ bool sasl_begin_reauthentication(struct sasl *s, uint64_t now_ms);
 /* Selects the mechanism. False if it is not enabled, or it is too late to
  * choose. */
 bool sasl_choose(struct sasl *s, const char *name, size_t size);
-/* For HTTP, which has no SCRAM exchange. The next message has the PLAIN format,
- * and is checked against the credentials that the listener accepts. */
+/* Selects password authentication for an HTTP client, which cannot run a SCRAM
+ * exchange. The next message has the PLAIN format, and is checked against the
+ * credentials that the listener accepts. */
 void sasl_choose_password(struct sasl *s);
 
-/* The client chose OAUTHBEARER, and the listener has no keys yet. */
+/* Whether the client chose OAUTHBEARER before the listener has loaded the keys
+ * that verify tokens. */
 bool sasl_lacks_keys(const struct sasl *s);
 
 /* Whether the next message has no Kafka request header. */
@@ -106,13 +108,14 @@ typedef void (*sasl_find_token)(void *arg, enum scram_mechanism m,
                                 int64_t *expires_ms);
 struct sasl_world {
     sasl_find find;
-    /* Whether `name` is a delegation token's id and not a user. Few clients can
-     * send tokenauth=true. NULL means always false. */
+    /* Whether `name` is a delegation token's id and not a user. Needed because
+     * few clients can mark a token login with tokenauth=true. NULL means always
+     * false. */
     bool (*is_token)(void *arg, enum scram_mechanism m, const char *name);
     sasl_find_token find_token; /* NULL: no delegation tokens */
     void *arg;
     uint64_t now_ms; /* monotonic */
-    int64_t wall_ms; /* for tokens */
+    int64_t wall_ms; /* wall clock, for token expiry */
 };
 /* Processes a client message, and appends the response to `out`. */
 enum sasl_state sasl_step(struct sasl *s, const void *message, size_t size,

@@ -193,8 +193,9 @@ static bool name_read(struct at from, char *out, size_t size)
     return n > 0 && from.p == from.end;
 }
 
-/* Parses the GS2 header, such as "n,,": no channel binding ("y": the client
- * supports it), and an optional authorization id, which must equal the user. */
+/* Parses the GS2 header, such as "n,,". The flag must be "n" or "y", which both
+ * mean that channel binding is not used. The optional authorization id goes to
+ * `wanted`, and must equal the user. */
 static bool header_read(struct scram_exchange *e, struct at *at, char *wanted,
                         size_t wanted_size)
 {
@@ -309,8 +310,8 @@ static bool verify_proof(const struct scram_exchange *e, const uint8_t *proof,
     return digest_equal(stored, c->stored_key, n);
 }
 
-/* Older librdkafka releases prepend their own nonce a second time. Kafka
- * accepts that too. */
+/* Whether `value` ends with the exchange's nonce. As in Kafka, a prefix is
+ * allowed, because older librdkafka releases send the client nonce twice. */
 static bool is_nonce(const struct scram_exchange *e, struct at value)
 {
     size_t n = strlen(e->nonce), size = (size_t)(value.end - value.p);

@@ -14,7 +14,7 @@ enum digest scram_digest(enum scram_mechanism m);
 
 #define SCRAM_ITERATIONS_MIN 4096
 #define SCRAM_ITERATIONS_MAX 16384
-#define SCRAM_ITERATIONS_OURS 8192 /* of credentials that we make */
+#define SCRAM_ITERATIONS_OURS 8192 /* for credentials that Flotilla creates */
 #define SCRAM_SALT_MAX 256
 #define SCRAM_USER_MAX 1024
 
@@ -24,18 +24,18 @@ struct scram_credential {
     uint8_t salt[SCRAM_SALT_MAX];
     uint8_t stored_key[DIGEST_MAX], server_key[DIGEST_MAX];
 };
-/* Generates a random salt and returns its size. It has the same form as a fake
- * salt, so that it does not reveal that the user exists. */
+/* Generates a random salt and returns its size. Real salts look like the fake
+ * salts of unknown users, so a salt does not reveal that a user exists. */
 size_t scram_salt_new(uint8_t out[SCRAM_SALT_MAX]);
 /* Derives the keys from the salted password, which is what a client sends to
  * set a password. */
 void scram_credential_make(struct scram_credential *c, enum scram_mechanism m,
                            const uint8_t *salted_password);
-/* A fake credential for an unknown user, which matches no password. Its salt
- * looks like those of Kafka's tools, and is stable for the same name,
- * iterations and secret. The iteration count comes from a real user, chosen
- * with scram_fake_seed. When the count changes, so does the salt, as after a
- * password change. */
+/* scram_credential_fake makes a credential for an unknown user, which matches
+ * no password. The salt looks like those of Kafka's tools, and is stable for
+ * the same name, iterations and secret. The caller copies `iterations` from a
+ * real user, chosen with scram_fake_seed. A new count gives a new salt, as a
+ * password change would. */
 uint64_t scram_fake_seed(enum scram_mechanism m, const char *user,
                          const void *secret, size_t secret_size);
 void scram_credential_fake(struct scram_credential *c, enum scram_mechanism m,
@@ -45,7 +45,7 @@ void scram_credential_fake(struct scram_credential *c, enum scram_mechanism m,
 #define SCRAM_SECRET_BYTES 32
 #define SCRAM_SECRET_TEXT BASE64_SIZE(SCRAM_SECRET_BYTES)
 void scram_secret_new(char out[SCRAM_SECRET_TEXT]);
-/* The text form that is stored in the metadata. */
+/* Converts a credential to and from the text that is stored in the metadata. */
 #define SCRAM_TEXT_MAX 768
 void scram_credential_write(const struct scram_credential *c,
                             enum scram_mechanism m, char out[SCRAM_TEXT_MAX]);
@@ -59,8 +59,10 @@ struct scram_exchange {
     char user[SCRAM_USER_MAX + 1];
     bool by_token; /* `user` is a token id, and its secret is the password */
     struct scram_credential credential;
-    char nonce[SCRAM_NONCE_MAX];      /* the client's, followed by ours */
-    char binding[2 * SCRAM_USER_MAX]; /* what the client must repeat */
+    char nonce[SCRAM_NONCE_MAX]; /* client nonce, then server nonce */
+    /* The channel binding value that the client's final message must
+     * contain. */
+    char binding[2 * SCRAM_USER_MAX];
     struct buffer signed_text; /* client-first-bare "," server-first "," */
 };
 /* Parses the client's first message and sets e->user. False if it is malformed

@@ -29,7 +29,7 @@ void scram_client_first(struct scram_client *c, struct buffer *out)
     buffer_append(out, c->signed_text.data, c->signed_text.size);
 }
 
-/* "r=NONCE,s=SALT,i=ITERATIONS" */
+/* Parses the server's first message: "r=NONCE,s=SALT,i=ITERATIONS". */
 static bool server_first_read(const struct scram_client *c, char *text,
                               struct scram_credential *from)
 {

@@ -17,7 +17,7 @@ struct scram_client {
     struct buffer signed_text;
     uint8_t server_key[DIGEST_MAX];
 };
-/* Each appends a message to `out`. */
+/* scram_client_first and scram_client_final each append a message to `out`. */
 void scram_client_first(struct scram_client *c, struct buffer *out);
 /* Returns false if the server's first message is invalid. */
 bool scram_client_final(struct scram_client *c, const char *answer, size_t size,

@@ -81,8 +81,8 @@ static int url_digit_of(char c)
                                   : digit_of(c);
 }
 
-/* `size` excludes padding. OpenSSL's decoder is not used, because it accepts
- * whitespace and counts padding as data. */
+/* Decodes `size` base64 digits, not counting padding. OpenSSL's decoder is not
+ * used, because it accepts whitespace and counts padding as data. */
 static bool read_digits(int (*value)(char c), const char *text, size_t size,
                         void *out, size_t room, size_t *n)
 {

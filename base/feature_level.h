@@ -17,9 +17,9 @@
 
 enum level {
     LEVEL_NONE,     /* releases from before feature levels */
-    LEVEL_FEATURES, /* the level itself, and features, are in the metadata */
+    LEVEL_FEATURES, /* the metadata stores the feature level and features */
     LEVEL_LARGE,    /* entries beyond 8 MiB (LIMIT_ENTRY_BYTES) */
-    LEVEL_MEMBERS,  /* members of Raft groups change */
+    LEVEL_MEMBERS,  /* Raft group membership changes */
     LEVEL_SECURITY, /* credentials of users are in the metadata */
     /* transaction markers, and transaction state in segment indexes and
      * producer snapshots */
@@ -30,14 +30,17 @@ enum level {
     LEVEL_AUDIT,  /* the audit log of cluster changes is in the metadata */
     LEVEL_DIRECTORIES, /* replicas can be in other directories than the WAL */
     LEVEL_APART,       /* large entries bypass the WAL */
-    LEVEL_HISTORY,     /* all shards of a broker report one incarnation; brokers
-                        * record how far each other's directories have got */
-    LEVEL_ROLES,   /* dedicated controllers register; listeners' stores are set
-                    * while brokers run */
+    /* All shards of a broker report the same incarnation, and brokers record
+     * the write progress of each other's data directories. */
+    LEVEL_HISTORY,
+    /* Dedicated controllers register, and listeners' keystores and truststores
+     * can be set at run time. */
+    LEVEL_ROLES,
     LEVEL_ROUTING, /* brokers forward clients' requests to each other */
     LEVEL_QUEUES,  /* share groups and streams groups */
     LEVEL_LINKS,   /* cluster links, restores from backups, undelete */
-    /* the WAL bypass writes runs of entries (raft/log/wal_bypass.h) */
+    /* The WAL bypass writes several consecutive entries at a time
+     * (raft/log/wal_bypass.h). */
     LEVEL_WRITE_ONCE = LEVEL_LINKS,
     LEVEL_RECOVERY, /* durable records of faults and of uncertain writes */
     LEVEL_END
@@ -45,7 +48,7 @@ enum level {
 #define LEVEL_OLDEST LEVEL_NONE
 #define LEVEL_NEWEST (LEVEL_END - 1)
 
-/* What a release supports. */
+/* The range of feature levels that a release supports. */
 struct levels {
     uint16_t oldest, newest;
 };

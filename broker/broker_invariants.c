@@ -1,6 +1,6 @@
 /* A broker's invariants. Shard 0 checks them after each step of startup and
- * shutdown, and after a configuration change. It reads only those fields of
- * other shards that their threads no longer write. */
+ * shutdown, and after a configuration change. The checks read another shard's
+ * fields only if that shard no longer writes them. */
 #include "base/assert.h"
 #include "broker/broker_impl.h"
 
@@ -19,8 +19,8 @@ static void check_start(const struct broker *b)
     ASSERT(IMPLIES(b->was_in_sync, b->ready));
 }
 
-/* All client listeners are open or none is, unless startup failed at one of
- * them. */
+/* Either all client listeners are open or none are, unless opening a listener
+ * failed. */
 static void check_listeners(const struct broker *b)
 {
     for (int i = 0; i < CONFIG_LISTENERS_MAX; i++) {
@@ -36,7 +36,8 @@ static void check_shards(const struct broker *b)
     unsigned n_stopped = 0;
     for (unsigned i = 0; i < b->options.n_shards; i++) {
         const struct broker_shard *s = b->shards[i];
-        ASSERT((s == NULL) == (b->shards[0] == NULL)); /* made together */
+        /* All shards are created together. */
+        ASSERT((s == NULL) == (b->shards[0] == NULL));
         if (s == NULL) {
             continue;
         }
@@ -49,8 +50,8 @@ static void check_shards(const struct broker *b)
     ASSERT(b->n_stopped == n_stopped);
 }
 
-/* A shard closes its connections and then stops, but only after all have
- * started. */
+/* Shutdown begins only after all shards have started. Each shard closes its
+ * connections first, and then stops. */
 static void check_stop(const struct broker *b)
 {
     bool shards_stop = b->stopping && broker_is_open(b);

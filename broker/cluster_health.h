@@ -1,7 +1,8 @@
-/* Whether the cluster is healthy, and why not. The rule is pure. A broker
- * applies it to its metadata and peer status, for the metrics, the REST API and
- * the console. `flotilla cluster health` applies it to what a client can
- * observe, so that it also works without a majority and with Apache Kafka. */
+/* Decides whether the cluster is healthy, and lists its problems. The rule is
+ * pure. A broker feeds the rule its metadata and peer status, for the metrics,
+ * the REST API and the console. `flotilla cluster health` feeds the rule what a
+ * client can observe, so the command also works without a majority and with
+ * Apache Kafka. */
 #ifndef BROKER_CLUSTER_HEALTH_H
 #define BROKER_CLUSTER_HEALTH_H
 
@@ -9,7 +10,7 @@
 #include "metadata/image/image.h"
 #include "metadata/limits.h"
 
-enum problem_kind { /* in the order of a report */
+enum problem_kind { /* problems are reported in this order */
                     PROBLEM_UNFIT,
                     PROBLEM_NO_CONTROLLER,
                     PROBLEM_BROKER_DOWN,
@@ -46,15 +47,16 @@ struct cluster_health { /* starts zeroed, except for `arena` */
 struct broker_facts {
     node_id node;
     bool up;
-    bool drained; /* it has no replicas left, so it may be stopped */
-    const char *unfit_cause, *unfit_detail; /* NULL: it has no fault */
-    /* Each is NULL if the broker does not have that problem. Otherwise it has
-     * the details, which may be "". */
+    bool drained; /* the broker has no replicas left, and may be stopped */
+    const char *unfit_cause, *unfit_detail; /* NULL: no fault detected */
+    /* Details of each problem, possibly "". NULL if the broker does not have
+     * the problem. */
     const char *corrupt, *disk_full;
 };
 void cluster_health_add_broker(struct cluster_health *h,
                                const struct broker_facts *b);
-/* The replicas that a move is still adding do not count. */
+/* One partition's state. The counts exclude replicas that a reassignment is
+ * still adding. */
 struct partition_facts {
     bool has_leader;
     int replicas, in_sync, min_isr;
@@ -67,7 +69,7 @@ void cluster_health_finish(struct cluster_health *h, bool has_controller);
 struct broker_shard;
 struct health_walk {
     struct cluster_health health;
-    /* Selects the topics that count. NULL: all. */
+    /* Selects the topics to check. NULL selects all topics. */
     bool (*visible)(void *arg, const struct image_topic *topic);
     void *arg;
     /* private */

@@ -1,7 +1,7 @@
 /* Applies a reloaded configuration to a running broker. Each shard switches to
- * the new configuration and updates the settings of its partitions. The old one
- * is freed when all shards have switched, or with the broker if that stops
- * first. */
+ * the new configuration and updates the settings of its partitions. The old
+ * configuration is freed when all shards have switched, or when the broker is
+ * freed. */
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "metadata/image/config_effective.h"
@@ -74,7 +74,7 @@ static void arrived(struct env_post *post)
 
 void broker_reconfigure(struct broker *b, struct broker_config *config)
 {
-    /* before the shards exist, none has to switch */
+    /* If the shards do not exist yet, there are none to notify. */
     unsigned n = b->shards[0] == NULL ? 0 : b->options.n_shards;
     struct reconfiguring *r = mem_zalloc(sizeof *r + n * sizeof *r->visits);
     r->broker = b;

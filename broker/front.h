@@ -24,12 +24,12 @@ struct broker_front {
      * shard opens. */
     void *(*new_shared)(const struct broker_config *config);
     void (*free_shared)(void *shared);
-    /* Loads its files before serving starts. Blocks. On failure, returns
-     * ERR_INVALID with a message in `why`. */
+    /* Loads the client layer's files before serving starts. Blocks. On failure,
+     * returns ERR_INVALID with a message in `why`. */
     enum err (*prepare)(void *shared, struct env *env, char *why,
                         size_t why_size);
-    /* The users that a new cluster begins with, as records of the metadata.
-     * Blocks and fails as `prepare` does. */
+    /* Appends metadata records for a new cluster's initial users to `records`.
+     * Blocks, and reports errors as `prepare` does. */
     enum err (*bootstrap_users)(const struct broker_config *config,
                                 struct env *env, struct buffer *records,
                                 char *why, size_t why_size);
@@ -43,14 +43,15 @@ struct broker_front {
                               void *arg);
     /* Whether a listener cannot check logins yet, and why. */
     bool (*lacks_credentials)(void *shared, char *why, size_t why_size);
-    /* The broker's dynamic configuration may have changed. */
+    /* Called when the broker's dynamic configuration may have changed. */
     void (*settings_changed)(struct broker_shard *first);
-    /* The configuration was read again (SIGHUP). */
+    /* Called after the configuration was reloaded (SIGHUP). */
     void (*reconfigured)(void *shared);
     /* Creates s->clients, on the shard's thread. */
     void (*shard_open)(struct broker_shard *s);
     void (*shard_free)(struct broker_shard *s);
-    /* The shard's image, or the role of one of its partitions, has changed. */
+    /* Called when the shard's metadata image or a partition's Raft role has
+     * changed. */
     void (*shard_changed)(struct broker_shard *s);
     /* Stops accepting requests, and finishes those in flight for at most `ms`.
      * Then calls `closed` once, asynchronously. */
@@ -64,7 +65,7 @@ struct broker_front {
      * in `why`, to fail the startup. May be NULL. */
     bool (*listening)(struct broker_shard *first, char *why, size_t why_size);
     /* This shard's cumulative Produce latencies, or NULL if they are not
-     * measured. Runs on its thread. */
+     * measured. Runs on the shard's thread. */
     const struct histogram *(*produced)(const struct broker_shard *s);
 };
 

@@ -94,8 +94,8 @@ static void check_service(const struct broker *b, struct health_check *c)
 {
     struct fitness f = peer_status_fitness(
         b->ready ? b->shards[0]->peer_status : NULL, b->identity.node);
-    /* An isolated broker may be the only survivor, which must stay reachable.
-     */
+    /* An isolated broker passes the check, because it may be the only survivor,
+     * and clients must still reach it. */
     c->ok = !(f.demoted && f.out_of_service && fitness_is_faulty(f)) ||
             f.cause == FITNESS_ISOLATED;
     if (!c->ok) {

@@ -9,7 +9,7 @@ struct broker;
 
 enum health_check_id {
     HEALTH_STARTED,     /* the broker accepts clients */
-    HEALTH_REGISTERED,  /* the controller receives its heartbeats */
+    HEALTH_REGISTERED,  /* the controller receives this broker's heartbeats */
     HEALTH_IN_SYNC,     /* all local replicas have been in sync since startup,
                          * at least once */
     HEALTH_CREDENTIALS, /* every listener can check logins */
@@ -17,7 +17,8 @@ enum health_check_id {
     HEALTH_CHECKS
 };
 struct health {
-    int corrupt_replicas; /* that no other replica could repair */
+    /* Local replicas that no other replica could repair. */
+    int corrupt_replicas;
     struct health_check {
         const char *name;
         bool ok;

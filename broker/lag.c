@@ -9,7 +9,7 @@ const char *const lag_state_names[LAG_STATES] = {
     "waits", "stuck",   "delayed", "archiving"};
 
 #define NO_END "the end offset is not available from the leader"
-/* Uses the caller's `records` and `text`. */
+/* Builds a struct lag from the local variables `records` and `text`. */
 #define LAG(state, ...)           \
     ((struct lag){state, records, \
                   text == NULL ? NULL : arena_printf(text, __VA_ARGS__)})
@@ -21,7 +21,8 @@ int64_t lag_age_ms(int64_t timestamp_ms, int64_t now_ms)
                                    : 0;
 }
 
-/* For a partition that has an owner and unread records. */
+/* Classifies the lag of a partition that is assigned to a member and has unread
+ * records. */
 static struct lag pace(const struct lag_facts *f, int64_t records,
                        int64_t stuck_ms, struct arena *text)
 {
@@ -65,7 +66,8 @@ struct lag lag_of_consumer(const struct lag_facts *f, int64_t stuck_ms,
         (f->end == 0 || from == f->end || f->unread >= f->end)) {
         return LAG(LAG_READ, "%s", "");
     }
-    /* auto.offset.reset decides where the group starts */
+    /* Without a commit the lag is unknown, because the client's
+     * auto.offset.reset decides where the group starts. */
     if (f->committed < 0) {
         return LAG(LAG_UNKNOWN, "the group has not committed an offset yet");
     }
@@ -84,7 +86,8 @@ struct lag lag_of_consumer(const struct lag_facts *f, int64_t stuck_ms,
     return pace(f, records, stuck_ms, text);
 }
 
-/* NULL unless a limit holds back records that members could otherwise get. */
+/* Returns advice for the operator if a limit keeps records from the share
+ * group's members, or else NULL. */
 static const char *blocking_limit(int64_t limits, int64_t available)
 {
     if (share_limit_in(limits, SHARE_LIMIT_GROUPS)) {

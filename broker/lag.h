@@ -8,7 +8,8 @@
 
 #include "base/arena.h"
 
-/* Consumers commit every few seconds, so a younger lag is normal. */
+/* The age at which unread records suggest a stuck consumer. Younger lag is
+ * normal, because consumers commit only every few seconds. */
 #define LAG_STUCK_MS 30000
 
 enum lag_state {
@@ -29,10 +30,14 @@ extern const char *const lag_state_names[LAG_STATES];
  * unknown. */
 struct lag_facts {
     int64_t committed;
-    int64_t committed_ms, moved_ms; /* the last commit; the last new offset */
-    int64_t silent_ms;              /* the last heartbeat of the owner */
-    int64_t start, stable, end;     /* log start, last stable, high watermark */
-    int64_t unread, unread_ms; /* the first unread record that is no marker */
+    /* Time since the last commit, and since the committed offset last
+     * changed. */
+    int64_t committed_ms, moved_ms;
+    int64_t silent_ms; /* time since the assigned member's last heartbeat */
+    int64_t start, stable, end; /* log start, last stable, high watermark */
+    /* Offset and age of the first unread record, ignoring transaction
+     * markers. */
+    int64_t unread, unread_ms;
 };
 
 struct lag {

@@ -12,23 +12,24 @@
 /* Segment size of __consumer_offsets, regardless of segment.bytes. The active
  * segment is not compacted, and a new coordinator reads all of it. */
 #define LIMIT_OFFSETS_SEGMENT ((int32_t)8 << 20)
-/* Partitions with out-of-sync replicas that one peer report names, at most
- * about 120 KB. That usually covers all that lag for long. Beyond it, as just
- * after a restart, the report names only the lagging brokers. */
+/* The most under-replicated partitions that one peer report lists (about 120
+ * KB). Beyond the limit, as just after a restart, the report lists only the
+ * lagging brokers. */
 #define LIMIT_PEER_STATUS_LAGS 4096
 /* Partitions in one end offsets request: 280 KB. */
 #define LIMIT_ENDS 10000
-/* Partitions in all fetch sessions of one shard, some 200 bytes each: a hundred
- * consumers of ten thousand partitions. Beyond it consumers get no session and
- * name their partitions each time. */
+/* The most partitions in all fetch sessions of one shard, at about 200 bytes
+ * each: enough for 100 consumers of 10,000 partitions. Beyond the limit,
+ * consumers get no session and send full fetch requests. */
 #define LIMIT_FETCH_SESSION_PARTITIONS ((size_t)1000000)
 /* Retry delay after a partition failed to open for lack of descriptors or
  * memory. */
 #define LIMIT_OPEN_AGAIN_MS 500
 /* Administrative share group calls that a shard has in flight; more wait. */
 #define LIMIT_SHARE_CALLS 128
-/* Share-partitions that a shard watches at other brokers, for the clients of
- * gateways; more are polled. With the calls, well below LIMIT_RPC_PENDING. */
+/* The most share-partitions that a shard watches on other brokers for gateway
+ * clients; further share-partitions are polled. This limit plus
+ * LIMIT_SHARE_CALLS is well below LIMIT_RPC_PENDING. */
 #define LIMIT_SHARE_REMOTE_WATCHES 256
 
 #endif

@@ -20,7 +20,7 @@
 /* A shard's descriptors other than segments: its event loop and locks, files
  * that workers open briefly, and peer connections. */
 #define SHARD_DESCRIPTORS 32
-/* The WAL bypass gets this fraction of open.files.max in addition. */
+/* The WAL bypass may open an extra open.files.max / BYPASS_FILES_PART files. */
 #define BYPASS_FILES_PART 8
 #define BYPASS_FILES_MIN 32
 /* Process-wide descriptors. */
@@ -67,13 +67,13 @@ static void fit_one(struct broker_config *c, int i, int64_t whole, int steps)
     enum err e = broker_config_set(c, fitted[i].key, text,
                                    "automatic sizing to the available memory",
                                    NULL, why, sizeof why);
-    ASSERT(e == ERR_OK); /* it is no higher than the default */
+    ASSERT(e == ERR_OK); /* the value never exceeds the key's default */
 }
 
 #define RESPONSE_LEAST (32 * MIB)
 
-/* One large response may take what the other limits and connections leave, but
- * at least as much as a shard's ordinary responses together. */
+/* Lowers an unset response.memory.bytes to the memory that the other limits and
+ * connections leave free, but not below request.memory.bytes. */
 static void response_fit(const struct machine *m, struct broker_config *c,
                          unsigned n_shards)
 {
@@ -188,7 +188,8 @@ uint32_t resources_strangers(uint64_t descriptors)
 }
 
 /* ---- shards and the overall fit ------------------------------------------ */
-/* A container may have all processors of a large machine, and little memory. */
+/* Half the processors, or fewer if memory is short: a container may see all
+ * processors of a large machine, but have little memory. */
 static int64_t shards_that_fit(const struct machine *m,
                                const struct broker_config *c)
 {

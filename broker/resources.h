@@ -11,14 +11,14 @@ struct machine {
     uint64_t memory, descriptors;
 };
 
-/* The number of shards: `shards` if it is set; else `n_data`, the number in the
- * existing data (0: none), if memory allows; else half the processors, limited
- * by memory. */
+/* Chooses the number of shards. The `shards` setting wins. Next is `n_data`,
+ * the shard count of the existing data (0: no data), if memory allows. The
+ * default is half the processors, limited by memory. */
 unsigned resources_shards(const struct machine *m,
                           const struct broker_config *c, unsigned n_data);
 
-/* Lowers the unset keys so that their limits fit the machine. Warns if they
- * still do not. */
+/* Lowers the limits that the operator has not set until they fit the machine.
+ * Warns if the limits still do not fit. */
 void resources_fit(const struct machine *m, struct broker_config *c,
                    unsigned n_shards);
 
@@ -27,8 +27,8 @@ uint64_t resources_streams(const struct machine *m,
                            const struct broker_config *c, unsigned n_shards,
                            const char **why);
 
-/* The limit of unidentified connections per address at the peer listener, to
- * which the connection limit does not apply. */
+/* The most not-yet-identified connections per address on the peer listener. The
+ * general connection limit does not cover that listener. */
 uint32_t resources_strangers(uint64_t descriptors);
 /* How many segments the WAL bypass of a shard may have open at once. */
 uint32_t resources_bypass_files(const struct broker_config *config);

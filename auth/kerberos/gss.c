@@ -115,7 +115,7 @@ struct gss_talk {
 
 static bool load(struct gss *g)
 {
-    /* never unloaded, because it has thread-local data */
+    /* Never unload the library, because it has thread-local data. */
     g->library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
     if (g->library == NULL) {
         return false;

@@ -2,8 +2,8 @@
 
 #include <stdint.h>
 
-/* a bit per security layer; the other three bytes are the maximum message
- * size */
+/* In the four-byte security layer message, the first byte has one bit per
+ * layer, and the other three are the maximum message size. */
 #define NO_LAYER 1
 static const uint8_t no_layer[4] = {NO_LAYER, 0, 0, 0};
 

@@ -16,8 +16,8 @@ struct gssapi {
 enum gss_result gssapi_step(struct gssapi *g, const void *message, size_t size,
                             struct buffer *out);
 
-/* The client's side. Call it with an empty message first, and then with each
- * message from the server. */
+/* Runs one step of the client's side. Pass an empty message first, and then
+ * each message from the server. */
 enum gss_result gssapi_client_step(struct gssapi *g, const void *message,
                                    size_t size, struct buffer *out);
 

@@ -21,7 +21,7 @@ struct kerberos {
 struct kerberos *kerberos_new(const struct broker_config *config)
 {
     struct kerberos *k = mem_zalloc(sizeof *k);
-    char why[512]; /* config_security_check has validated the settings */
+    char why[512]; /* ignored: config_security_check validated the settings */
     k->config = config;
     if (config_listeners_read(config, &k->listeners, why, sizeof why) !=
         ERR_OK) {

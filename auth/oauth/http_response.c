@@ -98,7 +98,7 @@ struct head {
     struct at location;
 };
 
-/* "HTTP/1.1 200 OK" */
+/* Parses a status line, such as "HTTP/1.1 200 OK". */
 static bool status_read(struct at line, int *status)
 {
     struct at code = {line.p + 9, line.p + 12};
@@ -133,7 +133,7 @@ static enum http_progress head_read(struct at *at, struct head *head)
             head->chunked = true;
             if (coding.end - coding.p != 7 ||
                 strncasecmp(coding.p, "chunked", 7) != 0) {
-                return HTTP_WRONG; /* no other encoding was requested */
+                return HTTP_WRONG; /* only chunked encoding is acceptable */
             }
         }
     }

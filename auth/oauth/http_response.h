@@ -11,10 +11,12 @@ enum http_progress {
     HTTP_WRONG /* malformed or truncated */
 };
 struct http_response {
-    int status;           /* 200, ... */
-    const char *location; /* within the bytes, not terminated; NULL: none */
+    int status; /* 200, ... */
+    /* The Location header, or NULL. Points into the input, and is not
+     * NUL-terminated. */
+    const char *location;
     size_t location_size;
-    struct buffer body; /* the caller frees it after HTTP_WHOLE */
+    struct buffer body; /* freed by the caller after HTTP_WHOLE */
 };
 /* `ended`: the connection is closed, so no more bytes will arrive. */
 enum http_progress http_response_read(const char *bytes, size_t size,

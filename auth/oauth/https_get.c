@@ -58,7 +58,8 @@ bool https_url_read(const char *url, char *address, size_t address_size,
 }
 
 /* ---- completion ---------------------------------------------------------- */
-/* Closes the stream. `cb` is called when it has closed. */
+/* Ends the request, with the error `why` unless NULL. `cb` is called once the
+ * stream has closed. */
 static void end(struct https_get *g, const char *why)
 {
     if (g->over) {

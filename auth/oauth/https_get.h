@@ -1,11 +1,12 @@
-/* One document by HTTPS or HTTP. Redirects are followed, but never from HTTPS
- * to HTTP. */
+/* Fetches one document over HTTPS or HTTP. Redirects are followed, but never
+ * from HTTPS to HTTP. */
 #ifndef AUTH_OAUTH_HTTPS_GET_H
 #define AUTH_OAUTH_HTTPS_GET_H
 
 #include "base/tls/env_tls.h"
 
-/* The caller owns this, and keeps it alive until `cb` is called. */
+/* One request. The caller owns the struct, and keeps it alive until `cb` is
+ * called. */
 struct https_get {
     /* `data` is valid only during the call. On failure it is NULL, and `why`
      * has the reason. */
@@ -17,7 +18,7 @@ struct https_get {
     /* If not NULL, this form is sent by POST. No redirect is followed then, and
      * `cb` gets the body whatever the status is. */
     const char *form;
-    int status; /* of the last response; 0: there was none */
+    int status; /* HTTP status of the last response; 0: no response */
     /* private */
     struct env *env;
     struct env_stream *stream;
@@ -26,7 +27,7 @@ struct https_get {
     struct env_tls *tls;
     struct tls_context *context;
     char *url;
-    char *next_url; /* of a redirect; NULL: none */
+    char *next_url; /* the redirect target, or NULL */
     int n_redirects;
     uint64_t ends_ms;
     char *request;

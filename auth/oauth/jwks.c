@@ -23,8 +23,8 @@
 #include "auth/oauth/https_get.h"
 
 #define LOOK_MS 1000
-/* How long the listeners stay closed at most while a provider does not
- * respond. */
+/* The longest that startup waits for an identity provider's keys before opening
+ * the listeners. */
 #define AWAIT_MS 2000
 
 struct jwks;
@@ -43,11 +43,11 @@ struct set {
     void *came; /* a fetched document that awaits parsing, or NULL */
     size_t n_came;
     struct jws_slot *slot;
-    uint32_t crc;    /* of the document with the current keys */
+    uint32_t crc;    /* CRC of the document that the current keys came from */
     uint32_t failed; /* consecutive failed attempts to load the keys */
     bool unreached;  /* the last fetch from the provider failed */
     /* State of the poll in progress. */
-    void *data; /* taken from `came` */
+    void *data; /* the document to parse, moved here from `came` */
     size_t size;
     bool looked; /* there was a file or document to parse */
     struct jws_keys *fresh;
@@ -58,7 +58,7 @@ struct set {
 
 struct jwks {
     struct env *env;     /* NULL until polling starts */
-    struct env_tls *tls; /* NULL: no set is fetched */
+    struct env_tls *tls; /* NULL: no key set is fetched over HTTP(S) */
     bool tls_closing;
     int n_getting;
     struct env_timer timer;
@@ -79,7 +79,7 @@ struct jwks *jwks_new(const struct broker_config *config)
 {
     struct jwks *all = mem_zalloc(sizeof *all);
     struct config_listeners l;
-    char why[512]; /* the startup checks report this error */
+    char why[512]; /* ignored: the startup checks report any error */
     if (config_listeners_read(config, &l, why, sizeof why) != ERR_OK) {
         return all;
     }
@@ -234,7 +234,8 @@ enum err jwks_load(struct jwks *all, struct env *env, char *why,
             return ERR_INVALID;
         }
         if (set->file == NULL) {
-            /* http:// needs a truststore only if it redirects to HTTPS */
+            /* Ignore a truststore error for an http:// URL, which needs the
+             * truststore only after a redirect to HTTPS. */
             if (trust_read(env, set->jaas, &set->context, problem,
                            sizeof problem) != ERR_OK &&
                 !https_url_is_plain(set->url)) {
@@ -336,7 +337,8 @@ static void poll_done(struct env_work *work)
                      set->listener, jws_keys_count(set->fresh));
             set_publish(set);
         } else if (set->looked && set->failed == (set->file != NULL ? 2 : 1)) {
-            /* logged once; a file may be partly written at the first poll */
+            /* Log the error only once. A file must fail twice first, because
+             * the first poll may have seen it partly written. */
             log_error("net",
                       "cannot reload the OAuth keys, so any previous keys stay "
                       "in use: %s listener=%s",
@@ -361,7 +363,8 @@ static void on_fetched(struct https_get *get, const void *data, size_t size,
         set->came = mem_alloc(size + 1);
         memcpy(set->came, data, size);
         set->n_came = size;
-        if (set->unreached) { /* log the next failure again */
+        if (set->unreached) {
+            /* The outage is over, so a new failure is logged. */
             set->failed = 0;
             set->unreached = false;
         }

@@ -27,11 +27,11 @@ MUST_USE enum err jwks_truststore_check(struct env *env, const char *jaas,
 void jwks_begin(struct jwks *all, struct env *env);
 void jwks_close(struct jwks *all, void (*closed)(void *arg), void *arg);
 
-/* Calls back once, at once if possible, when every listener has keys or its
- * first fetch has failed, and after two seconds at the latest. Never calls back
- * after `close`. */
+/* Calls `tried` once, perhaps immediately, when every listener has keys or has
+ * failed its first fetch, or after two seconds at the latest. Never calls back
+ * after jwks_close. */
 void jwks_await(struct jwks *all, void (*tried)(void *arg), void *arg);
-/* Whether a listener has no keys yet; `why` names it. */
+/* Whether any listener has no keys yet. If so, `why` names the listener. */
 bool jwks_is_missing(const struct jwks *all, char *why, size_t why_size);
 
 /* The slot with the listener's current keys. It is thread-safe, and lives as

@@ -19,8 +19,9 @@
 #define RSA_BITS_MIN 2048
 
 struct jws_key {
-    char *id;        /* NULL: the key has no id */
-    char *algorithm; /* the only one allowed; NULL: any for this key type */
+    char *id; /* NULL: the key has no id */
+    /* The only algorithm allowed; NULL: any for the key type. */
+    char *algorithm;
     const char *kind;
     EVP_PKEY *key;
 };
@@ -110,7 +111,8 @@ static EVP_PKEY *key_make(const char *type, OSSL_PARAM_BLD *build)
     EVP_PKEY *key = NULL;
     OSSL_PARAM *params = OSSL_PARAM_BLD_to_param(build);
     EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_name(NULL, type, NULL);
-    ASSERT(params != NULL && context != NULL); /* out of memory */
+    /* Fails only when out of memory. */
+    ASSERT(params != NULL && context != NULL);
     if (EVP_PKEY_fromdata_init(context) != 1 ||
         EVP_PKEY_fromdata(context, &key, EVP_PKEY_PUBLIC_KEY, params) != 1) {
         key = NULL;
@@ -261,7 +263,7 @@ static bool verify(EVP_PKEY *key, const struct algorithm *a, const void *text,
 {
     EVP_PKEY_CTX *context;
     EVP_MD_CTX *digest = EVP_MD_CTX_new();
-    ASSERT(digest != NULL); /* out of memory */
+    ASSERT(digest != NULL); /* fails only when out of memory */
     bool right = EVP_DigestVerifyInit_ex(digest, &context, a->digest, NULL,
                                          NULL, key, NULL) == 1;
     if (right && a->pss) {
@@ -286,7 +288,7 @@ static bool verify_curve(EVP_PKEY *key, const struct algorithm *a,
         return false;
     }
     ECDSA_SIG *signature = ECDSA_SIG_new();
-    ASSERT(signature != NULL); /* out of memory */
+    ASSERT(signature != NULL); /* fails only when out of memory */
     BIGNUM *r = BN_bin2bn(bytes, (int)a->half, NULL);
     BIGNUM *s = BN_bin2bn(bytes + a->half, (int)a->half, NULL);
     int set = ECDSA_SIG_set0(signature, r, s); /* takes ownership */
@@ -336,7 +338,7 @@ struct jws_slot *jws_slot_new(void)
 {
     struct jws_slot *slot = mem_zalloc(sizeof *slot);
     slot->lock = CRYPTO_THREAD_lock_new();
-    ASSERT(slot->lock != NULL); /* out of memory */
+    ASSERT(slot->lock != NULL); /* fails only when out of memory */
     return slot;
 }
 

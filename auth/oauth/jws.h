@@ -22,7 +22,7 @@ int jws_keys_count(const struct jws_keys *keys);
 enum jws_result {
     JWS_RIGHT,
     JWS_WRONG,       /* not signed by the key */
-    JWS_NO_KEY,      /* no key has this id and algorithm; a newer set may */
+    JWS_NO_KEY,      /* no key in this set has the given id and algorithm */
     JWS_NO_ALGORITHM /* "none", or an unsupported algorithm */
 };
 /* `algorithm` is "RS256", "ES256", ... `id` is the key id; NULL tries all

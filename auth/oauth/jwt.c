@@ -141,9 +141,9 @@ static bool is_listed(const char *list, const json_t *value)
     return false;
 }
 
-/* A provider also issues tokens for other services. So a token with an audience
- * must name an expected one (RFC 7519, 4.1.3), and is rejected if none is
- * configured. */
+/* Checks that the token names an expected audience (RFC 7519, 4.1.3), because a
+ * provider also issues tokens for other services. If no audience is configured,
+ * the token must have no audience. */
 static bool audience_matches(const struct jwt_rules *rules,
                              const json_t *audience)
 {

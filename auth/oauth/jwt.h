@@ -10,7 +10,8 @@
 
 /* The sasl.oauthbearer.* settings. Immutable. */
 struct jwt_rules {
-    /* comma-separated, of which a token must name one; NULL: none */
+    /* A token must name one of these comma-separated audiences. NULL: a token
+     * must have no audience. */
     char *audiences;
     char *issuer; /* NULL: any */
     char *user_claim, *scope_claim;

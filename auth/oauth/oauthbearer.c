@@ -19,13 +19,13 @@ static bool is_token(char c)
            c == '.';
 }
 
-/* Bytes that a value may have. */
+/* Whether `c` is allowed in the value of a KEY=VALUE pair. */
 static bool is_value(char c)
 {
     return (c >= ' ' && c <= '~') || c == '\t' || c == '\r' || c == '\n';
 }
 
-/* "Bearer TOKEN" */
+/* Parses "Bearer TOKEN". */
 static bool read_auth(const char *at, size_t size, struct oauthbearer *out)
 {
     static const char scheme[] = "bearer";

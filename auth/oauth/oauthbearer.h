@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Views into the message. */
+/* A parsed message. The pointers refer to the message's bytes. */
 struct oauthbearer {
     const char *user; /* authorization id; NULL: the token's subject */
     size_t n_user;

@@ -8,11 +8,12 @@
 #define OAUTH_TOKEN_MAX ((size_t)64 << 10)
 
 struct token_endpoint {
-    const char *url; /* accepted by https_url_read */
+    const char *url; /* must be valid for https_url_read */
     const char *client_id, *secret, *scope;
 };
 
-/* Starts zeroed, and lives until `cb`. https_get_stop cancels it. */
+/* A request starts zeroed, and must live until `cb` is called. To cancel, call
+ * https_get_stop on `http`. */
 struct token_request {
     /* `lifetime_ms` is 0 if the lifetime is unknown. If no token was obtained,
      * `why` is a phrase that quotes no free text from the server. */

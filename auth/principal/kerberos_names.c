@@ -11,9 +11,10 @@
 #define PARTS_MAX 2 /* Kafka also rejects principals with more components */
 
 struct rule {
-    int n_parts; /* 0: DEFAULT */
+    /* Components that the principal must have; 0: the DEFAULT rule. */
+    int n_parts;
     char *format;
-    struct pattern *only; /* NULL: any */
+    struct pattern *only; /* the rule's (PATTERN); NULL: match anything */
     struct pattern *from; /* NULL: nothing is replaced */
     char *to;
     bool everywhere;
@@ -216,7 +217,8 @@ static void put_format(struct buffer *out, const char *format,
     buffer_append(out, "", 1);
 }
 
-/* False: a match took too long. */
+/* Appends the mapped name to `name` if the rule matches. Returns false if a
+ * regular expression took too long. */
 static bool rule_apply(const struct rule *r, const char *parts[PARTS_MAX + 1],
                        struct buffer *name)
 {

@@ -13,7 +13,7 @@
 
 #include <stddef.h>
 
-/* Immutable and thread-safe. */
+/* The parsed rules. Immutable and thread-safe. */
 struct kerberos_names;
 /* Returns NULL with a message in `why` if the rules are invalid. */
 struct kerberos_names *kerberos_names_new(const char *text, char *why,

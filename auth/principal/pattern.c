@@ -204,7 +204,8 @@ bool pattern_replace(const struct pattern *p, const char *text,
                                             from, 0, found, p->limits)) > 0) {
         const PCRE2_SIZE *places = pcre2_get_ovector_pointer(found);
         size_t begin = places[0], end = places[1];
-        /* caused by \K, which Java lacks */
+        /* Stop at a match with out-of-order bounds. PCRE2's \K, which Java
+         * lacks, can produce such a match. */
         odd = begin < copied || end < begin;
         if (odd) {
             break;

@@ -9,15 +9,15 @@
 
 #include "base/buffer.h"
 
-/* Immutable and thread-safe. */
+/* A compiled pattern. Immutable and thread-safe. */
 struct pattern;
 /* Returns NULL with the reason in `why` if the pattern is invalid. */
 struct pattern *pattern_new(const char *text, char *why, size_t why_size);
 void pattern_free(struct pattern *p);
 
 /* Whether `replacement` refers only to groups that the pattern has. Java would
- * report that only when a client logs in. With `literal`, an unknown group
- * number is accepted as literal text, if the pattern has any group. */
+ * report a bad reference only when a client logs in. With `literal`, an unknown
+ * group number is accepted as literal text, if the pattern has any group. */
 bool pattern_replacement_is_valid(const struct pattern *p,
                                   const char *replacement, bool literal);
 

@@ -8,7 +8,7 @@
 #include "auth/principal/pattern.h"
 
 struct rule {
-    struct pattern *pattern; /* NULL: DEFAULT */
+    struct pattern *pattern; /* NULL for the DEFAULT rule */
     char *replacement;
     char fold; /* 'L': lower case; 'U': upper case; '\0': unchanged */
 };

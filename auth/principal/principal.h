@@ -11,7 +11,7 @@
 
 #include <stddef.h>
 
-/* Immutable and thread-safe. */
+/* The parsed rules. Immutable and thread-safe. */
 struct principal_rules;
 /* Returns NULL with a message in `why` if the rules are invalid. */
 struct principal_rules *principal_rules_new(const char *text, char *why,

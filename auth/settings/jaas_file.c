@@ -14,7 +14,7 @@
 
 static const struct {
     const char *class_end, *key;
-    const char *instead; /* what applies without the entry */
+    const char *instead; /* describes the fallback if the entry is skipped */
 } modules[] = {
     {".PlainLoginModule", "plain.sasl.jaas.config", ""},
     {".ScramLoginModule", "scram-sha-256.sasl.jaas.config", ""},
@@ -26,7 +26,8 @@ static const struct {
 };
 
 /* ---- syntax -------------------------------------------------------------- */
-/* The length of the quoted text, or else of the one character, at `at`. */
+/* The length of the token at `at`: a whole quoted string, or else one
+ * character. */
 static size_t token_size(const char *at)
 {
     size_t n = 1;
@@ -86,8 +87,8 @@ static bool section_next(const char **text, struct section *out)
     return true;
 }
 
-/* The next entry of a section with its semicolon; the caller frees it. NULL:
- * the section has no more. */
+/* Returns a copy of the section's next entry, including the semicolon, or NULL
+ * at the section's end. The caller frees the copy. */
 static char *entry_next(const char **body)
 {
     const char *begin = *body + strspn(*body, BLANKS), *end = begin;
@@ -138,13 +139,13 @@ struct jaas_file {
     const struct config_problem_fn *problems;
 };
 
-/* An empty value removes the key. */
+/* Sets listener.name.LISTENER.KEY. An empty value removes the key. */
 static void set_key(const struct jaas_file *f, const char *listener,
                     const char *key, const char *value)
 {
     char name[2 * CONFIG_NAME_MAX], why[512];
     snprintf(name, sizeof name, "listener.name.%.64s.%s", listener, key);
-    /* This cannot fail: the key only limits the value's length, which was
+    /* Cannot fail: the value's only constraint is its length, which was already
      * checked. */
     (void)!broker_config_set(f->config, name, value, f->source, NULL, why,
                              sizeof why);
@@ -155,8 +156,8 @@ static bool try_entry(const struct jaas_file *f, const char *listener,
                       const char *key, const char *entry, char *why,
                       size_t why_size)
 {
-    /* Taken literally, a reference would be a password that anyone can guess.
-     */
+    /* Reject ${...} references. They are not expanded, so the literal text
+     * would become a guessable password. */
     if (strstr(entry, "${") != NULL) {
         snprintf(why, why_size, "References (${...}) are not expanded.");
         return false;
@@ -233,7 +234,7 @@ void jaas_file_apply(struct broker_config *c, const char *text,
         problems->warn(problems->arg, why);
         return;
     }
-    /* broker_config_validate reports invalid listeners */
+    /* Skip invalid listeners silently; broker_config_validate reports them. */
     bool valid = config_listeners_read(c, &l, why, sizeof why) == ERR_OK;
     for (int i = 0; valid && i < l.n; i++) {
         apply_to_listener(&f, l.listen[i].name);

@@ -13,7 +13,7 @@ typedef enum err jaas_file_probe_fn(const struct broker_config *c,
 /* Gives every SASL listener the login modules of its section, which is
  * `LISTENER.KafkaServer`, or else `KafkaServer`. As in Kafka, a
  * `sasl.jaas.config` key takes precedence. A file with a syntax error is
- * skipped with a warning, and so is an entry that would stop the start. No
+ * skipped with a warning, and so is an entry that would make startup fail. No
  * warning contains a password. `probe` may be NULL. */
 void jaas_file_apply(struct broker_config *c, const char *text,
                      const char *source, jaas_file_probe_fn *probe,

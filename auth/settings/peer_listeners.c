@@ -41,8 +41,8 @@ struct peer_listener config_inter_broker_listener(const struct broker_config *c)
     bool named = name != NULL && strcasecmp(protocol, "PLAINTEXT") == 0;
     struct peer_listener l = listener_named(
         c, named ? name : protocol, "sasl.mechanism.inter.broker.protocol");
-    /* The protocol itself decides, even if the protocol map has an entry with
-     * that name. */
+    /* If only a protocol is configured, and no listener name, derive TLS and
+     * SASL from that protocol and ignore listener.security.protocol.map. */
     if (!named) {
         bool both = strcasecmp(protocol, "SASL_SSL") == 0;
         l.tls = both || strcasecmp(protocol, "SSL") == 0;
@@ -142,7 +142,8 @@ bool config_peer_is_super_user(const struct broker_config *c,
 }
 
 /* ---- credentials --------------------------------------------------------- */
-/* NULL: peers cannot use the listener's mechanism. */
+/* Returns the JAAS config key for the listener's SASL mechanism, or NULL if
+ * peer connections do not support the mechanism. */
 static const char *jaas_key_of(const struct broker_config *c,
                                const struct peer_listener *l)
 {

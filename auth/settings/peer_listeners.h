@@ -10,17 +10,18 @@
 struct peer_listener {
     char name[CONFIG_LISTENER_NAME_MAX];
     bool tls, sasl;
-    const char *mechanism_key; /* the key that names its SASL mechanism */
+    const char *mechanism_key; /* the config key for the SASL mechanism */
 };
 
-/* A dedicated controller has no inter-broker listener, so its result has
- * neither TLS nor SASL. */
+/* Returns the inter-broker listener. A dedicated controller has no such
+ * listener, and gets a result without TLS or SASL. */
 struct peer_listener config_inter_broker_listener(
     const struct broker_config *c);
 /* The first of controller.listener.names that has TLS or SASL. */
 struct peer_listener config_controller_listener(const struct broker_config *c);
-/* The listener whose stores peers use, if peer.tls is not set. False: peer.tls
- * is set, or neither listener has TLS. */
+/* Finds the inter-broker or controller listener whose keystore and truststore
+ * peer connections use. Returns false if peer.tls is set, or neither listener
+ * has TLS. */
 bool config_peer_tls_listener(const struct broker_config *c,
                               struct peer_listener *out);
 
@@ -30,7 +31,7 @@ bool config_peer_tls_listener(const struct broker_config *c,
 size_t config_peer_credentials(const struct broker_config *c,
                                const struct peer_listener *l,
                                char out[2 * CONFIG_CREDENTIAL_MAX]);
-/* Whether peers' certificates need not name their hosts. */
+/* Whether host name verification is disabled for peer connections. */
 bool config_peers_skip_host_check(const struct broker_config *c);
 /* Whether Kafka would authorize brokers by their certificates' principals. */
 bool config_peers_need_principal(const struct broker_config *c);

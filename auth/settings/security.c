@@ -245,7 +245,7 @@ static bool kerberos_line_read(const char *jaas, struct config_kerberos *out)
     static const char module[] = ".security.auth.module.Krb5LoginModule";
     char name[256] = "";
     return jaas_read(jaas, name, sizeof name, read_kerberos_option, out) &&
-           strncmp(name, "com.", 4) == 0 && /* Sun's or IBM's */
+           strncmp(name, "com.", 4) == 0 && /* Sun's or IBM's login module */
            strlen(name) >= sizeof module &&
            strcmp(name + strlen(name) - (sizeof module - 1), module) == 0;
 }
@@ -293,7 +293,8 @@ bool config_sasl_enables(const struct config_sasl *sasl, const char *mechanism)
 
 static void count_user(void *arg, const char *option, const char *password)
 {
-    /* a line may have only the password that the broker itself uses */
+    /* Count the `password` option too, because the broker's own login may be
+     * the only credential in the JAAS line. */
     *(int *)arg += ((strncmp(option, "user_", 5) == 0 && option[5] != '\0') ||
                     strcmp(option, "password") == 0) &&
                    password[0] != '\0';
@@ -322,8 +323,8 @@ bool config_jaas_is_usable(const char *key, const char *line)
 static enum err plain_check(const struct config_sasl *sasl,
                             const char *listener, char *why, size_t why_size)
 {
-    if (sasl->plain_jaas == NULL || /* only stored users (`user create`) */
-        plain_line_has_users(sasl->plain_jaas)) {
+    /* Users then come only from `user create`. */
+    if (sasl->plain_jaas == NULL || plain_line_has_users(sasl->plain_jaas)) {
         return ERR_OK;
     }
     snprintf(why, why_size,
@@ -500,8 +501,9 @@ static enum err classes_check(const struct broker_config *c,
     return ERR_OK;
 }
 
-/* Java's built-in algorithms trust exactly what is in the truststore. Any other
- * comes from a security provider with its own rules, and is rejected. */
+/* Accepts only Java's built-in trust manager algorithms, which trust exactly
+ * the truststore's contents. Other algorithms come from security providers with
+ * their own rules. */
 static enum err trust_check(const struct broker_config *c, const char *listener,
                             char *why, size_t why_size)
 {
@@ -611,7 +613,8 @@ static enum err peer_trust_check(const struct broker_config *c,
     return ERR_INVALID;
 }
 
-/* One of Kafka's listeners between brokers, which may have no port here. */
+/* Checks the settings of a Kafka inter-broker or controller listener, even if
+ * this broker opens no port for that listener. */
 static enum err kafka_listener_check(const struct broker_config *c,
                                      const char *name, char *why,
                                      size_t why_size)
@@ -675,7 +678,8 @@ static enum err super_users_check(const struct broker_config *c, char *why,
     return ERR_OK;
 }
 
-/* A broker trusts the principal in the requests that its peers forward. */
+/* Requires authenticated peer connections if a secured listener is a gateway,
+ * because a broker trusts the principal in requests that its peers forward. */
 static enum err gateway_check(const struct broker_config *c,
                               const struct config_listeners *all,
                               const struct config_listener *l, char *why,
@@ -709,7 +713,7 @@ enum err config_security_check(const struct broker_config *c, char *why,
     if (e == ERR_OK) {
         e = peers_check(c, why, why_size);
     }
-    char unused[512]; /* another check reports this error */
+    char unused[512]; /* another check reports any error */
     if (e != ERR_OK ||
         config_listeners_read(c, &l, unused, sizeof unused) != ERR_OK) {
         return e;

@@ -14,15 +14,17 @@ struct config_store {
     const char *password; /* NULL: none */
 };
 struct config_listener;
-/* TLS of one listener; it lives as long as the configuration. */
+/* One listener's TLS settings. The strings live as long as the
+ * configuration. */
 struct config_tls {
     struct config_store keys, trust;
     const char *key_password;
     const char *client_auth; /* "none", "requested", "required" */
     const char *protocols;   /* "TLSv1.2,TLSv1.3" */
     const char *ciphers;
-    const char *principals;             /* rules (auth/principal/principal.h) */
-    bool server_certificates, any_host; /* of peers, as in base/tls/tls.h */
+    const char *principals; /* rules (auth/principal/principal.h) */
+    /* For peer connections; see struct tls_options in base/tls/tls.h. */
+    bool server_certificates, any_host;
 };
 void config_tls_read(const struct broker_config *c,
                      const struct config_listener *listener,
@@ -34,7 +36,7 @@ enum config_peer_tls config_peer_tls(const struct broker_config *c);
 void config_peer_tls_read(const struct broker_config *c,
                           struct config_tls *out);
 
-/* SASL of one listener. */
+/* One listener's SASL settings. */
 struct config_sasl {
     const char *mechanisms; /* "PLAIN,SCRAM-SHA-256" */
     const char *plain_jaas; /* NULL: none */
@@ -55,12 +57,13 @@ void config_tokens_read(const struct broker_config *c, const char *listener,
 const char *config_url_file(const char *url);
 /* A listener's Kerberos settings. */
 struct config_kerberos {
-    char keytab[1024];    /* "": the system's */
+    char keytab[1024];    /* "": the system's keytab */
     char principal[1024]; /* "": any principal of `service` */
     char service[256];    /* "kafka" */
     const char *rules;    /* auth/principal/kerberos_names.h */
 };
-/* Returns false if the listener's JAAS line is not a valid Kerberos one. */
+/* Returns false if the listener's JAAS line is not a valid Kerberos login
+ * configuration. */
 bool config_kerberos_read(const struct broker_config *c, const char *listener,
                           struct config_kerberos *out);
 /* Whether the start-up checks accept `line` as the value of `key`, which is one

@@ -8,7 +8,7 @@
 /* The key table's row for a listener's store key, or NULL if the name is not
  * such a key. */
 const struct config_key *config_store_key(const char *name);
-/* Whether such a key's listener exists in `c` and uses TLS. */
+/* Whether the listener in the store key `name` exists in `c` and uses TLS. */
 bool config_store_key_applies(const struct broker_config *c, const char *name);
 
 #endif

@@ -15,7 +15,8 @@
 #define KEPT_FILE "kept-space"
 #define TRIAL_FILE "trial-file"
 
-/* One check of the free space. The worker owns it while the check runs. */
+/* The results of one free space check. The worker thread owns the struct while
+ * the check runs. */
 struct disk_look {
     uint64_t total, available;
     uint64_t kept; /* size of the reserve file; 1: unknown */
@@ -36,14 +37,14 @@ struct disk_shard {
 
 struct disk_space {
     struct env *env;
-    char path[LIMIT_PATH]; /* of the reserve file */
+    char path[LIMIT_PATH]; /* path of the reserve file */
     char dir[LIMIT_PATH];
     unsigned n_shards;
     atomic_uint_fast64_t taken; /* total bytes appended by all shards */
-    /* client writes are rejected when `taken` reaches this */
+    /* The value of `taken` at which client writes start to be rejected. */
     atomic_int_fast64_t limit;
     atomic_int_fast64_t margin;
-    atomic_bool low; /* stays set until clearly enough space is free again */
+    atomic_bool low; /* set when space runs low, and cleared with hysteresis */
     atomic_bool ran_out;
     atomic_uint_fast64_t total, available; /* at the last check */
     struct disk_shard *shards;
@@ -122,7 +123,7 @@ static void measure_space(struct disk_space *s)
         return;
     }
     enum err e = env_fs_reserve(s->env, s->path, look->kept);
-    if (e != ERR_OK) { /* retried when there is plenty of space */
+    if (e != ERR_OK) { /* retry later, when there is plenty of space */
         look->kept = 0;
     }
     look->status = env_fs_space(s->env, s->dir, &look->total, &look->available);
@@ -242,7 +243,9 @@ struct disk_space *disk_space_new(struct env *env, const char *dir,
     s->look.needed = true;
     measure_space(s);
     apply_check(s);
-    s->look.may_keep = true; /* not in the first check, which blocks startup */
+    /* Only later checks may create the reserve file, because the first check
+     * blocks startup. */
+    s->look.may_keep = true;
     env_timer_init(env, &s->timer, tick, s);
     env_timer_start(&s->timer, TICK_MS);
     return s;

@@ -1,15 +1,14 @@
 /* Tracks the free space on a data directory's disk, and keeps a reserve.
  *
- * Every record in the WAL must be flushed to a segment before the WAL can be
- * reused. Without that, no leader could be elected, and nothing could be
- * trimmed or deleted to free space. So clients' records are rejected while
- * there is still a margin for all unflushed and in-flight data (DISK_LOW), and
- * all records once half of that margin is gone (DISK_FULL). Other programs can
- * still fill the disk, so a reserve file holds some space, which is released
- * when it is needed.
+ * WAL space can be reused only after its records are flushed to segments. If
+ * the disk had no space for that flush, no leader could be elected, and nothing
+ * could be trimmed or deleted. So clients' records are rejected while a margin
+ * remains for all unflushed and in-flight data (DISK_LOW). All records are
+ * rejected once half of the margin is gone (DISK_FULL). Other programs can
+ * still fill the disk, so a reserve file holds space that can be released.
  *
- * Create and free it on shard 0. The other functions may be called on any
- * shard. A NULL `space` stands for an unlimited disk. */
+ * Create and free the tracker on shard 0. The other functions may be called on
+ * any shard. A NULL `space` stands for an unlimited disk. */
 #ifndef BASE_ENV_DISK_SPACE_H
 #define BASE_ENV_DISK_SPACE_H
 
@@ -19,11 +18,11 @@ struct disk_space;
 
 enum disk_level { DISK_ROOM, DISK_LOW, DISK_FULL };
 
-/* Checks the free space before it returns. Releases the reserve file if the
- * disk is full, because startup needs a few blocks. */
+/* Creates the tracker, and measures the free space before returning. Releases
+ * the reserve file if the disk is full, because startup needs a few blocks. */
 struct disk_space *disk_space_new(struct env *env, const char *dir,
                                   unsigned n_shards);
-/* Call only after the other shards have stopped using it. */
+/* Call only after the other shards have stopped using `space`. */
 void disk_space_free(struct disk_space *space);
 
 enum disk_level disk_space_level(const struct disk_space *space);
@@ -38,9 +37,9 @@ bool disk_space_is_ample(const struct disk_space *space);
  * still unflushed. Call both on that shard's thread. */
 void disk_space_take(struct disk_space *space, unsigned shard, uint64_t bytes);
 void disk_space_owed(struct disk_space *space, unsigned shard, uint64_t bytes);
-/* Reports that a write failed, or would fail, for lack of space. Only this
- * releases the reserve file: any earlier, and whatever is filling the disk
- * would take that space too. */
+/* Reports that a write failed, or would fail, for lack of space. The reserve
+ * file is released only then, because a program that is filling the disk would
+ * consume space that was released earlier. */
 void disk_space_ran_out(struct disk_space *space);
 /* How many bytes may be written to segments now. Some space is held back for
  * writes that free space (`frees`), which may use nearly all of it. */

@@ -2,8 +2,8 @@
 #ifndef BASE_ENV_ENV_LOOKUP_H
 #define BASE_ENV_ENV_LOOKUP_H
 
-/* Later lookups find only AF_INET or AF_INET6 addresses; with AF_UNSPEC, both.
- */
+/* Restricts later lookups to AF_INET or AF_INET6 addresses. AF_UNSPEC allows
+ * both. */
 void env_lookup_set_family(int family);
 
 #endif

@@ -1,4 +1,4 @@
-/* The other end of a stream, and the path to it. */
+/* A stream's remote address and TCP retransmission count. */
 #ifndef BASE_ENV_ENV_PEER_H
 #define BASE_ENV_ENV_PEER_H
 

@@ -1,4 +1,4 @@
-/* The calling thread: an event loop, or a worker. */
+/* Functions about the calling thread, which is an event loop or a worker. */
 #ifndef BASE_ENV_ENV_THREAD_H
 #define BASE_ENV_ENV_THREAD_H
 
@@ -11,9 +11,9 @@ struct env;
  * between the simulator's events). Callable from any thread. */
 bool env_is_current(const struct env *env);
 
-/* For a job of ENV_POOL_IO that is about to wait for the network: another
- * thread takes its place, so disk jobs do not wait. The caller limits the
- * number of such jobs. */
+/* Call from an ENV_POOL_IO job that is about to wait for the network. A new
+ * thread replaces the calling thread in the pool, so that disk jobs are not
+ * delayed. The caller must limit the number of such jobs. */
 void env_worker_leave_pool(void);
 
 #endif

@@ -13,7 +13,7 @@
 #include "base/env/env_uv_impl.h"
 #include "base/mem.h"
 
-/* The calling thread works too. */
+/* The most helper threads. The calling thread runs operations too. */
 #define HELPERS_MAX 15
 #define HELPER_STACK_BYTES ((size_t)256 << 10)
 
@@ -31,8 +31,8 @@ struct uv_batch {
 };
 
 /* ---- io_uring ------------------------------------------------------------ */
-/* Returns 0 or an errno. Requires Linux 5.12, since which io_uring's workers
- * are threads of this process and share its limits. */
+/* Opens an io_uring, and returns 0 or an errno. Requires Linux 5.12 or later,
+ * where io_uring's workers are threads of this process and share its limits. */
 static int ring_open(struct io_uring *ring)
 {
     struct io_uring_params params = {0};
@@ -57,9 +57,9 @@ static void ring_prepare(struct io_uring *ring, struct env_file_op *op)
     io_uring_sqe_set_data(sqe, op);
 }
 
-/* The blocking path repeats a write that failed or was short, and reports the
- * cause. An fsync is never repeated: the second could succeed although the
- * first lost data. */
+/* Handles an io_uring completion. A failed or short write is retried with a
+ * blocking call, which reports the cause. A failed fsync is never retried,
+ * because the retry could succeed although data was lost. */
 static void ring_complete(struct env_file_op *op, int result)
 {
     if (result == (int)op->size) {
@@ -71,9 +71,10 @@ static void ring_complete(struct env_file_op *op, int result)
     }
 }
 
-/* Queues the operations other than durable writes, and returns their number.
- * Durable writes use blocking calls, which end before a killed process releases
- * its locks, and so cannot overwrite what the next process writes. */
+/* Queues all operations except durable writes on the ring, and returns the
+ * number queued. Durable writes use blocking calls: a blocking write ends
+ * before a killed process releases its locks, so it cannot overwrite the next
+ * process's data. */
 static unsigned ring_start(struct io_uring *ring, struct env_file_op *ops,
                            unsigned n)
 {
@@ -86,7 +87,8 @@ static unsigned ring_start(struct io_uring *ring, struct env_file_op *ops,
     }
     for (unsigned i = 0; i < n; i++) {
         if (ops[i].durable) {
-            (void)io_uring_submit(ring); /* ring_run submits what is left */
+            /* On failure, ring_run submits the remaining operations. */
+            (void)io_uring_submit(ring);
             env_file_op_run(&ops[i]);
         }
     }
@@ -112,7 +114,7 @@ static void ring_run(struct env *env, struct io_uring *ring,
 }
 
 /* ---- threads ------------------------------------------------------------- */
-/* Called with the mutex held. */
+/* Runs the batch's unclaimed operations. Called with the mutex held. */
 static void run_available(struct uv_batch *b)
 {
     while (b->n_taken < b->n_ops) {
@@ -137,7 +139,8 @@ static void *helper_main(void *arg)
     return NULL;
 }
 
-/* If a thread cannot be created, batches are only slower. */
+/* Starts up to `wanted` helper threads. Failure to create a thread is ignored,
+ * because it only makes batches slower. */
 static void helpers_start(struct uv_batch *b, unsigned wanted)
 {
     pthread_attr_t attributes;
@@ -191,7 +194,8 @@ static struct uv_batch *batch_new(const struct env_uv_options *options)
     return b;
 }
 
-/* The ring would make durable writes one after the other (ring_start). */
+/* Whether the batch has more than one durable write. Such a batch avoids
+ * io_uring, because ring_start would run those writes sequentially. */
 static bool has_several_durable(const struct env_file_op *ops, unsigned n)
 {
     unsigned n_durable = 0;

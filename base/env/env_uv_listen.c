@@ -36,7 +36,7 @@ struct tcp_listener {
     struct env_listener base;
     uv_poll_t poll;
     int fd, spare;
-    char *path; /* of a Unix domain socket, else NULL */
+    char *path; /* the Unix domain socket's path, or NULL for TCP */
     env_accept_cb accept;
     void *arg;
     struct env_timer again;
@@ -83,7 +83,8 @@ static int accept_one(const struct tcp_listener *l)
     return fd;
 }
 
-/* Whether an accept error affects only that connection, not the next ones. */
+/* Whether an accept error affects only one connection, so that accepting can
+ * continue. */
 static bool is_connection_error(int number)
 {
     switch (number) {
@@ -123,8 +124,9 @@ static void log_rejected(struct tcp_listener *l, const char *why)
     l->n_refused = 0;
 }
 
-/* Rejects the next connection by using the spare descriptor. Returns false if
- * that fails too, which leaves all pending connections in the backlog. */
+/* Frees the spare descriptor to accept and close the next connection. Returns
+ * false if accept still fails, which leaves all pending connections in the
+ * backlog. */
 static bool reject_next(struct tcp_listener *l, int number)
 {
     int fd = -1;
@@ -224,7 +226,7 @@ static bool listen_at(int fd, const struct sockaddr_storage *sa)
     socklen_t size =
         v6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
     return setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-           /* "::" is for IPv4 as well */
+           /* Make "::" accept IPv4 connections too. */
            (!v6 ||
             setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0) &&
            bind(fd, (const struct sockaddr *)sa, size) == 0 &&
@@ -264,7 +266,7 @@ static struct tcp_listener *listener_new(struct env *env, int fd,
     ASSERT(status == 0);
     uv_address_format((struct sockaddr *)&sa, l->base.address);
     status = uv_poll_init(&uv_env_of(env)->loop, &l->poll, fd);
-    ASSERT(status == 0); /* fails only without memory */
+    ASSERT(status == 0); /* fails only when out of memory */
     return l;
 }
 
@@ -273,8 +275,8 @@ static struct tcp_listener *listener_new(struct env *env, int fd,
 #define LOCAL_SIZE (sizeof LOCAL - 1)
 
 /* Binds a socket to `name` in `dir`, replacing a socket left by a killed
- * process. The path goes through the descriptor, because the kernel limits
- * socket paths to about 100 bytes. */
+ * process. The socket is addressed as /proc/self/fd/DIR/NAME, because the
+ * kernel limits socket paths to about 100 bytes. */
 static bool listen_in(int dir, const char *name, int fd)
 {
     struct sockaddr_un sa = {.sun_family = AF_UNIX};
@@ -351,7 +353,8 @@ enum err uv_listen_on(struct env *env, const char *address,
     enum err e = listen_socket(&sa, &fd);
     if (e != ERR_OK && e != ERR_BUSY && is_wildcard(host) &&
         uv_address_literal("0.0.0.0", port, &sa)) {
-        e = listen_socket(&sa, &fd); /* a machine without IPv6 */
+        /* Fall back to IPv4 on a machine without IPv6. */
+        e = listen_socket(&sa, &fd);
     }
     if (e != ERR_OK) {
         return e;

@@ -62,7 +62,7 @@ static bool write_all(int fd, const char *text, size_t size)
         if (n >= 0) {
             text += n;
             size -= (size_t)n;
-        } else if (errno == EAGAIN) { /* another process made it non-blocking */
+        } else if (errno == EAGAIN) { /* another process set O_NONBLOCK */
             writable(fd, -1);
         } else if (errno != EINTR) {
             return false;
@@ -103,7 +103,7 @@ static void queue_put(int fd, uint64_t lines, const char *text, size_t size)
 static size_t format(char text[TEXT_MAX], enum log_level level,
                      const char *component, const char *line);
 
-/* Queues a warning with the number of dropped lines, in their place. */
+/* Queues a warning that says how many lines were dropped. */
 static void queue_put_lost(void)
 {
     char text[TEXT_MAX], line[LIMIT_LOG_LINE];
@@ -189,7 +189,8 @@ void env_uv_log_begin(void)
     pthread_t thread;
     signal(SIGPIPE, SIG_IGN);
     pthread_mutex_lock(&queue.mutex);
-    if (!queue.begun) { /* without the thread, callers write synchronously */
+    if (!queue.begun) {
+        /* If the writer thread cannot start, callers write synchronously. */
         queue.begun = pthread_create(&thread, NULL, writer_main, NULL) == 0;
         if (queue.begun) {
             pthread_detach(thread);
@@ -279,7 +280,7 @@ static size_t format_text(char text[TEXT_MAX], const char *time,
     while (length > 0 && line[length - 1] == ' ') {
         length--;
     }
-    ASSERT(length < LIMIT_LOG_LINE); /* log_write truncates it */
+    ASSERT(length < LIMIT_LOG_LINE); /* log_write truncates longer lines */
     quote(line, length, message);
     int size =
         snprintf(text, TEXT_MAX, "ts=%s level=%s component=%s msg=\"%s\"%s%s\n",

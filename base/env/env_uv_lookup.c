@@ -21,18 +21,18 @@
 #include "base/limits.h"
 #include "base/mem.h"
 
-/* Enough for the name service modules that the process may load. */
+/* A lookup thread's stack size, large enough for name service (NSS) modules. */
 #define STACK_BYTES ((size_t)1 << 20)
 
 #define OTHERS_MAX 8
 
 struct others {
-    struct sockaddr_in6 list[OTHERS_MAX]; /* or IPv4 */
+    struct sockaddr_in6 list[OTHERS_MAX]; /* entries may also be IPv4 */
     unsigned n;
 };
 
 struct host_name {
-    char host[LIMIT_ADDRESS];        /* "": free */
+    char host[LIMIT_ADDRESS];        /* "": the entry is unused */
     struct sockaddr_storage address; /* the last resolved address */
     bool known;                      /* `address` is valid */
     /* `address` was set by env_uv_host_restore, and is not confirmed yet */
@@ -59,7 +59,8 @@ struct uv_lookup {
 
 static atomic_int wanted_family = AF_UNSPEC;
 
-/* Shared by all loops of the process, and protected by the mutex. */
+/* The variables below are shared by all event loops, and protected by
+ * `mutex`. */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct host_name names[LIMIT_LOOKUP_NAMES];
 static uint64_t n_asked;
@@ -74,7 +75,7 @@ static bool is_idle(const struct host_name *n)
     return !n->queued && !n->running && n->waiting == NULL;
 }
 
-/* Finds the name's entry, or reuses the least recently requested idle one. */
+/* Finds the name's entry, or reuses the least recently requested idle entry. */
 static struct host_name *name_find(const char *host)
 {
     struct host_name *oldest = NULL;
@@ -95,8 +96,8 @@ static struct host_name *name_find(const char *host)
     return oldest;
 }
 
-/* Requests a lookup, unless one is in progress. Returns how much longer its
- * result is worth waiting for, in ms. */
+/* Queues a lookup of the name, unless a lookup is already pending. Returns the
+ * milliseconds left until the lookup times out. */
 static uint64_t name_queue(struct host_name *n)
 {
     uint64_t now = uv_hrtime() / 1000000;
@@ -235,7 +236,8 @@ static void name_resolve(struct host_name *n)
     if (error == 0) {
         name_set(n, &address);
     } else if (error == EAI_NONAME && n->restored) {
-        /* The data directory may have been copied to another network. */
+        /* Forget the address that was restored from disk, because the data
+         * directory may have been copied to another network. */
         n->known = n->restored = false;
     }
     pthread_cond_broadcast(&answered);
@@ -246,8 +248,8 @@ static void name_resolve(struct host_name *n)
     }
 }
 
-/* Releases the mutex while it saves. A disk that hangs holds only one thread.
- */
+/* Passes the known addresses to the `save` callback. The mutex is released
+ * meanwhile, so that a hung disk blocks only this thread. */
 static void names_save(void)
 {
     while (unsaved && save != NULL && !saving) {
@@ -287,7 +289,8 @@ static void *thread_main(void *arg)
     return arg;
 }
 
-/* If no thread can be created, the existing ones do the work. */
+/* Starts another lookup thread if possible. Otherwise the existing threads
+ * handle the queue. */
 static void thread_begin(void)
 {
     pthread_t thread;
@@ -365,7 +368,8 @@ static bool is_local(const struct sockaddr_storage *address)
     return local;
 }
 
-/* Gives the name server LIMIT_LOOKUP_MS to correct a restored address. */
+/* Looks up a name whose address was restored from disk, and waits up to
+ * LIMIT_LOOKUP_MS for the result. */
 static void name_confirm(struct host_name *n)
 {
     struct timespec until;
@@ -388,8 +392,8 @@ bool uv_lookup_wait(const char *host, uint16_t port,
         name_confirm(n);
         n = name_find(host);
     }
-    /* A restored address counts only if it is still local, because a container
-     * can have a new address at each start. */
+    /* Use an address restored from disk only if it still belongs to this
+     * machine, because a container can get a new address at each start. */
     bool found =
         n != NULL && n->known && (!n->restored || is_local(&n->address));
     if (found) {
@@ -448,7 +452,8 @@ void uv_lookup_cancel(struct uv_lookup *l)
     pthread_mutex_unlock(&mutex);
     env_timer_stop(&l->late);
     l->done = NULL;
-    if (!posted || l->env->dying) { /* a dying loop delivers no more posts */
+    if (!posted || l->env->dying) {
+        /* A loop that is shutting down would never deliver the result. */
         mem_free(l);
     }
 }

@@ -23,8 +23,9 @@ static const char *const controls[] = {"memory", "cpu"};
 struct hierarchy {
     bool unified;          /* version 2 */
     char top[LIMIT_PATH];  /* the mount point */
-    char root[LIMIT_PATH]; /* the cgroup that is mounted there */
-    char options[256];     /* in version 1, these name the controllers */
+    char root[LIMIT_PATH]; /* the cgroup that is mounted at `top` */
+    /* Mount options, which name the controllers in cgroup v1. */
+    char options[256];
 };
 
 /* ---- small files --------------------------------------------------------- */
@@ -78,21 +79,22 @@ static void memory_of_group(const struct hierarchy *h, const char *dir,
             lower_limit(text, bytes);
         }
         if (read_text(dir, "memory.high", text, sizeof text)) {
-            lower_limit(text, bytes); /* the kernel throttles beyond it */
+            lower_limit(text, bytes); /* the kernel throttles at memory.high */
         }
         return;
     }
     if (read_text(dir, "memory.limit_in_bytes", text, sizeof text)) {
         lower_limit(text, bytes);
     }
-    /* includes ancestors that are not visible inside a container */
+    /* The limit in memory.stat also covers ancestor cgroups that are not
+     * visible inside a container. */
     if (read_text(dir, "memory.stat", text, sizeof text)) {
         const char *found = strstr(text, all);
         lower_limit(found != NULL ? found + sizeof all - 1 : "", bytes);
     }
 }
 
-/* In thousandths of a processor. */
+/* Lowers *thousandths to the cgroup's CPU quota, in thousandths of a core. */
 static void processors_of_group(const struct hierarchy *h, const char *dir,
                                 uint64_t *thousandths)
 {
@@ -279,7 +281,8 @@ struct env_uv_machine env_uv_machine(const char *root)
                                .file_bytes = file_bytes()};
     uint64_t thousandths = UINT64_MAX;
     apply_cgroup_limits(root, &m.memory, &thousandths);
-    if (thousandths / 1000 < m.processors) { /* rounded up */
+    if (thousandths / 1000 < m.processors) {
+        /* Round the CPU quota up to whole cores. */
         m.processors = (unsigned)((thousandths + 999) / 1000);
     }
     m.processors = m.processors > 0 ? m.processors : 1;

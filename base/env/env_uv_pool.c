@@ -25,7 +25,7 @@ static struct {
           .wake = PTHREAD_COND_INITIALIZER,
           .ended = PTHREAD_COND_INITIALIZER};
 
-static _Thread_local bool in_pool; /* counted in n_threads */
+static _Thread_local bool in_pool; /* this thread is counted in n_threads */
 
 /* Called with the mutex held. Returns NULL if this thread should exit. */
 static struct env_work *next_work(void)
@@ -119,8 +119,9 @@ uint64_t uv_pool_look(void)
         return STUCK_MS;
     }
     pthread_mutex_lock(&pool.mutex);
+    /* Check again, because another loop may have just added a thread. */
     if (pool.first != NULL && pool.n_idle == 0 &&
-        pool.n_threads < THREADS_MAX && /* else another loop has added one */
+        pool.n_threads < THREADS_MAX &&
         atomic_load(&pool.taken_ns) == taken_ns) {
         thread_add();
     }

@@ -1,8 +1,8 @@
 /* Logs event loop stalls. An iteration lasts from the loop's wake-up to its
- * next wait. It can also be long because the thread was not scheduled or a call
- * blocked; the thread's CPU time distinguishes these cases. Reading that time
- * is a system call, so it is sampled every few milliseconds, and may be too
- * high by as much. */
+ * next wait. The thread's CPU time shows whether a long iteration was busy, or
+ * was blocked or descheduled. Reading the CPU time costs a system call, so it
+ * is sampled only every few milliseconds, and the reported value may be too
+ * high by that interval. */
 #include <time.h>
 
 #include "base/env/env_uv_impl.h"

@@ -1,6 +1,6 @@
 /* Syncs a whole file system with syncfs, where that is known to persist the
- * data and to report errors. On FUSE, for example, it succeeds without doing
- * either. */
+ * data and to report errors. On FUSE, for example, syncfs succeeds without
+ * doing either. */
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
@@ -16,8 +16,9 @@
 #include "base/limits.h"
 #include "base/log/log.h"
 
-/* The kernel reports a failed write-back once to each descriptor that was open
- * at the time, so `fd` is opened before anything is written. */
+/* A file system to sync. `fd` is opened before anything is written, because the
+ * kernel reports a failed write-back only to descriptors that were open at the
+ * time, and only once. */
 struct file_system {
     char path[LIMIT_PATH];
     dev_t device;
@@ -58,8 +59,9 @@ static bool type_is_trusted(int fd)
            type == BTRFS_SUPER_MAGIC || type == TMPFS_MAGIC;
 }
 
-/* A known path keeps its file system, even if another is mounted there later.
- * `st` may be NULL. Called with the mutex held. */
+/* Finds a file system by path, or else by the device in `st` (may be NULL). A
+ * known path keeps its entry even after a new mount at that path. Called with
+ * the mutex held. */
 static struct file_system *find(const char *path, const struct stat *st)
 {
     struct file_system *same_device = NULL;
@@ -115,9 +117,10 @@ bool uv_syncfs_covers(const char *path, struct env_file *file)
            st.st_dev == fs->device;
 }
 
-/* Only one caller gets an error, which may concern another shard's files. So
- * calls are serialized, and after an error each file is fsynced by its owner.
- * The fsync flushes the device's cache, which syncfs does not do on ext2. */
+/* syncfs reports an error to only one caller, even if another shard's files
+ * failed. So calls are serialized, and after an error every shard falls back to
+ * fsyncing its own files. The extra fsync here flushes the device's cache,
+ * which syncfs does not do on ext2. */
 enum err uv_syncfs(struct env *env, const char *path)
 {
     struct file_system *fs = file_system_of(path);

@@ -15,7 +15,7 @@ static uint64_t count_files(void)
         n++;
     }
     closedir(dir);
-    /* without ".", ".." and the descriptor of `dir` */
+    /* Do not count ".", ".." and the descriptor of `dir`. */
     return n > 3 ? n - 3 : 0;
 }
 

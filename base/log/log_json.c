@@ -64,7 +64,7 @@ static void add_member(struct writer *w, const char *name, const char *value,
     bool fits = add(w, head, (size_t)n);
     ASSERT(fits);
     (void)add_text(w, value, size);
-    w->out[w->n++] = '"'; /* ENDING reserves space for it */
+    w->out[w->n++] = '"'; /* ENDING reserves space for this quote */
 }
 
 /* ---- fields -------------------------------------------------------------- */
@@ -118,8 +118,8 @@ static const char *fields_of(const char *line)
     return begin;
 }
 
-/* A field with a user-chosen value is always a string, even if it looks like a
- * number, so that each field has one type. */
+/* Whether to write the field as a JSON number. Fields with user-chosen values
+ * are always strings, so that each field has one type. */
 static bool is_number(const struct field *f)
 {
     static const char *const texts[] = {
@@ -138,8 +138,8 @@ static bool is_number(const struct field *f)
            (digits == 1 || f->value[sign] != '0');
 }
 
-/* Counts the earlier members with the same name as `f`, including the fixed
- * ones. */
+/* Counts the earlier members with the same name as `f`, including the four
+ * members that every line has. */
 static int count_named(const char *fields, const struct field *f)
 {
     static const char *const always[] = {"time", "level", "component",
@@ -159,7 +159,8 @@ static int count_named(const char *fields, const struct field *f)
     return n;
 }
 
-/* The escapes in a quoted value are JSON's already. */
+/* Appends a field's value. Escapes in a quoted value are already valid JSON,
+ * and are copied unchanged. */
 static bool add_value(struct writer *w, const struct field *f)
 {
     const char *begin = f->value, *end = f->value + f->value_size;
@@ -208,7 +209,7 @@ size_t log_json(char out[LOG_JSON_MAX], const char *time, enum log_level level,
     struct field f;
     for (const char *at = fields; *at != '\0';) {
         at = field_read(at, &f);
-        ASSERT(at != NULL); /* fields_of has read them */
+        ASSERT(at != NULL); /* fields_of has validated the fields */
         add_field(&w, fields, &f);
     }
     memcpy(out + w.n, "}\n", 3);

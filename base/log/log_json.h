@@ -6,7 +6,7 @@
 
 #include "base/log/log.h"
 
-/* More than any line needs, with its newline and NUL. */
+/* A buffer size that fits any JSON log line, with its newline and NUL. */
 #define LOG_JSON_MAX 4096
 
 /* Writes {"time":..., "level":..., "component":..., "message":..., KEY: VALUE,

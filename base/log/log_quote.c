@@ -37,7 +37,7 @@ size_t log_quote_escape(const char *at)
     if (at[1] == '"' || at[1] == '\\') {
         return 2;
     }
-    /* not \u0000, which many JSON parsers reject */
+    /* Accept any \u00XX except \u0000, which many JSON parsers reject. */
     bool control = strncmp(at, "\\u00", 4) == 0 &&
                    strspn(at + 4, "0123456789abcdef") >= 2 &&
                    strncmp(at + 4, "00", 2) != 0;

@@ -7,8 +7,8 @@
 
 /* Writes `text` between quotes, cut to fit `out_size` (at least 3). */
 void log_quote(const char *text, size_t size, char *out, size_t out_size);
-/* The length of the escape that log_quote may have written at `at`, in a
- * NUL-terminated line; 0: there is none. */
+/* If an escape sequence from log_quote starts at `at`, returns its length, and
+ * otherwise 0. The text must be NUL-terminated. */
 size_t log_quote_escape(const char *at);
 
 #endif

@@ -18,12 +18,12 @@
 /* Send buffers kept for reuse. An event loop iteration needs one per peer. */
 #define SPARES 4
 
-/* The part of an owner's write that is not encrypted yet. */
+/* The part of a queued write that is not encrypted yet. */
 struct plain_write {
     struct env_write *user;
     struct plain_write *next;
     int n, at;   /* length of `iov`, and the current element */
-    size_t done; /* bytes of iov[at] */
+    size_t done; /* bytes of iov[at] already encrypted */
     struct iovec iov[];
 };
 
@@ -35,23 +35,24 @@ struct tls_stream {
 
     bool shaking;
     struct tls_stream *prev, *next; /* in the list of handshakes */
-    bool queued; /* its handshake waits for a later loop iteration */
+    bool queued; /* the handshake waits for a later loop iteration */
     struct tls_stream *queue_prev, *queue_next;
     struct env_timer deadline;
-    /* NULL for an outgoing stream, which its owner already has */
+    /* The callback of env_tls_accept. NULL for an outgoing stream. */
     env_tls_cb cb;
     void *cb_arg;
 
     struct env_deferred turn; /* delivers buffered input */
     bool started, paused, read_ended, closing;
     bool failed; /* nothing can be encrypted any more */
-    /* reading is paused until the other side accepts OpenSSL's replies */
+    /* Reading is paused until the remote side reads the replies that OpenSSL
+     * generated. */
     bool held;
 
     struct plain_write *writes; /* not fully encrypted yet */
     struct env_write *sent;     /* encrypted, and being written */
-    size_t plain_bytes;         /* of `writes`, still to be encrypted */
-    struct env_write write;     /* to the inner stream */
+    size_t plain_bytes;         /* unencrypted bytes left in `writes` */
+    struct env_write write;     /* the write to the inner stream */
     struct buffer sending;
     bool writing;
 };
@@ -61,7 +62,7 @@ struct env_tls {
     struct tls_stream *shaking, *queue;
     unsigned n_shaking, n_streams;
     uint64_t turn_ms; /* loop time of the current iteration */
-    unsigned n_turn;  /* handshake steps in that iteration */
+    unsigned n_turn;  /* handshake steps in the current iteration */
     struct env_timer next_turn;
     void (*closed)(void *arg);
     void *closed_arg;
@@ -155,7 +156,8 @@ static size_t next_record(struct tls_stream *s, const void **from)
 
 static void on_written(struct env_write *req, enum err status);
 
-/* Only one write to the inner stream is in flight at a time. */
+/* Writes the session's encrypted output to the inner stream, unless a write is
+ * already in flight. */
 static void send_out(struct tls_stream *s)
 {
     struct buffer *out = tls_session_out(s->session);
@@ -170,14 +172,14 @@ static void send_out(struct tls_stream *s)
     env_stream_write(s->inner, &s->write, &all, 1);
 }
 
-/* Encrypts and sends a bounded amount. The rest stays in the owner's
- * buffers. */
+/* Encrypts and sends a bounded part of the queued writes. The remaining
+ * plaintext stays in the callers' buffers. */
 static void flush(struct tls_stream *s)
 {
     if (s->writing) {
         return;
     }
-    if (s->shaking) { /* the owner's writes wait */
+    if (s->shaking) { /* queued writes wait until the handshake ends */
         send_out(s);
         return;
     }
@@ -228,7 +230,9 @@ static void on_written(struct env_write *req, enum err status)
     }
     if (status == ERR_OK) {
         flush(s);
-    } else { /* the owner may be waiting for its writes without reading */
+    } else {
+        /* Fail the stream, because its owner may be waiting for writes without
+         * reading, and would not see a read error. */
         s->failed = true;
         env_defer(s->base.env, &s->turn);
     }
@@ -339,7 +343,7 @@ static void end(struct tls_stream *s)
     if (!s->shaking) {
         tls_session_end(s->session);
     }
-    send_out(s); /* the closing alert, if it can be sent now */
+    send_out(s); /* sends close_notify, unless a write is in flight */
     env_stream_close(s->inner);
 }
 
@@ -457,9 +461,9 @@ static void resume_handshakes(struct env_timer *timer)
 }
 
 /* ---- callbacks of the inner stream --------------------------------------- */
-/* OpenSSL replies to some input automatically (key updates, renegotiation
- * attempts). Reading pauses while the other side does not read those
- * replies. */
+/* Whether reading must pause because too much output is unsent. OpenSSL replies
+ * automatically to some input (key updates, renegotiation attempts), and the
+ * remote side may never read the replies. */
 static bool has_output_backlog(const struct tls_stream *s)
 {
     return s->writing && tls_session_out(s->session)->size >= RECORD_BYTES;
@@ -485,7 +489,8 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
     if (status != ERR_OK) {
         if (s->shaking) {
             tls_session_cut(s->session);
-            /* the TCP connection had been established */
+            /* Report ERR_CLOSED, not a connect error: the TCP connection was
+             * established. */
             handshake_fail(s, ERR_CLOSED, "");
         } else {
             read_end(s, status);
@@ -498,7 +503,7 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
     } else {
         deliver(s);
     }
-    if (s->session != NULL) { /* NULL if it moved to another shard */
+    if (s->session != NULL) { /* NULL after a move to another shard */
         tls_session_keep(s->session);
     }
 }
@@ -639,7 +644,7 @@ struct env_stream *env_tls_connect(struct env_tls *all, const char *address,
     char host[LIMIT_ADDRESS] = "";
     uint16_t port;
     ASSERT(!all->stopping);
-    /* an invalid address fails to connect below */
+    /* Ignore an invalid address here, because connecting fails below. */
     (void)env_address_split(address, host, &port);
     struct tls_stream *s = stream_new(
         all, tls_session_connect(context, host, env_wall_ms(all->env)),
@@ -674,7 +679,7 @@ static void moved(void *arg, struct env_stream *inner)
     } else {
         struct tls_stream *s = stream_new(m->to, m->session, m->peer);
         s->inner = inner;
-        /* reads once the outer stream starts */
+        /* The inner stream reads nothing until the TLS stream is started. */
         env_stream_start(inner, &inner_ops, s);
         stream = &s->base;
     }

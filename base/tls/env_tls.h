@@ -21,20 +21,20 @@ struct env_tls *env_tls_new(struct env *env);
 /* Aborts all handshakes. Calls `closed` once, asynchronously, when the
  * established streams are closed too. */
 void env_tls_close(struct env_tls *all, void (*closed)(void *arg), void *arg);
-void env_tls_free(struct env_tls *all); /* only after `closed` */
+void env_tls_free(struct env_tls *all); /* call only after `closed` has run */
 /* The number of handshakes in progress. */
 unsigned env_tls_handshake_count(const struct env_tls *all);
 
 /* Called when the handshake ends. The callee must start or close `stream`, now
  * or later. On failure `stream` is NULL, and `why` is a message that is valid
- * during the call. It is "" after a mere disconnect or env_tls_close. */
+ * during the call. `why` is "" after a plain disconnect or env_tls_close. */
 typedef void (*env_tls_cb)(void *arg, struct env_stream *stream,
                            const char *why);
-/* `inner` was accepted and not started. After env_tls_close it is closed, and
- * `cb` called at once. */
+/* Starts a server handshake on `inner`, an accepted stream that is not started
+ * yet. After env_tls_close, closes `inner` and calls `cb` immediately. */
 void env_tls_accept(struct env_tls *all, struct env_stream *inner,
                     struct tls_context *context, env_tls_cb cb, void *arg);
-/* As tls_session_subject. */
+/* Gets the subject of the client's certificate; see tls_session_subject. */
 MUST_USE bool env_tls_subject(const struct env_stream *stream, char **out);
 
 /* ---- between brokers ----------------------------------------------------- */
@@ -53,7 +53,7 @@ struct env_stream *env_tls_connect(struct env_tls *all, const char *address,
 void env_tls_move(struct env_stream *stream, struct env_tls *to,
                   env_accept_cb accept, void *arg);
 bool env_tls_is_plain(const struct env_stream *stream);
-/* As tls_session_is_host. */
+/* Whether the remote side presented a valid server certificate for `host`. */
 bool env_tls_is_host(const struct env_stream *stream, const char *host);
 /* The TLS error message, or "" if TLS has not failed. The stream must still
  * exist. */

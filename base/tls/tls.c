@@ -151,8 +151,9 @@ static enum err use_truststore(const struct tls_context *c,
 }
 
 /* ---- versions and ciphers ------------------------------------------------ */
-/* OpenSSL's three default suites, cheapest first. The TLS client's order
- * decides, so this affects only connections that brokers open. */
+/* OpenSSL's three default TLS 1.3 suites, cheapest first. The client's
+ * preference selects the suite, so the order matters only for outgoing
+ * connections. */
 #define CIPHERS_V1_3                                                       \
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_" \
     "SHA256"
@@ -281,7 +282,7 @@ struct tls_slot *tls_slot_new(void)
 {
     struct tls_slot *slot = mem_zalloc(sizeof *slot);
     slot->lock = CRYPTO_THREAD_lock_new();
-    ASSERT(slot->lock != NULL); /* out of memory, as in base/mem */
+    ASSERT(slot->lock != NULL); /* fails only when out of memory */
     return slot;
 }
 

@@ -24,9 +24,10 @@ struct tls_store {
     enum tls_format format;
     const void *data;
     size_t size;
-    const char *password;     /* NULL: none */
-    const char *key_password; /* of a JKS store's key; NULL: `password` */
-    bool truststore;          /* only its certificates are needed */
+    const char *password; /* NULL: none */
+    /* For the key in a JKS store; NULL: use `password`. */
+    const char *key_password;
+    bool truststore; /* read only the certificates */
 };
 /* Detect the format from the first bytes. */
 bool tls_store_is_jks(const struct tls_store *store);
@@ -39,11 +40,11 @@ struct tls_options {
      * NULL, the context presents no certificate and is for outgoing connections
      * only. */
     struct tls_store chain;
-    struct tls_store key;   /* or the key separately (PEM, with its password) */
+    struct tls_store key; /* the private key as PEM, if it is not in `chain` */
     struct tls_store trust; /* the CAs that sign clients' certificates */
     enum tls_client_auth client_auth;
-    /* Between brokers: the connecting side also presents a server certificate,
-     * which then needs no clientAuth. */
+    /* Accept a server certificate from the connecting side, even without the
+     * clientAuth key usage. Used between brokers. */
     bool server_certificates;
     bool any_host; /* a server's certificate need not name the dialled host */
     bool v1_2, v1_3;
@@ -64,7 +65,7 @@ void tls_context_free(struct tls_context *context);
 
 /* Holds the current context for new connections. Thread-safe. */
 struct tls_slot;
-struct tls_slot *tls_slot_new(void); /* empty */
+struct tls_slot *tls_slot_new(void); /* the slot starts empty */
 void tls_slot_free(struct tls_slot *slot);
 void tls_slot_put(struct tls_slot *slot, struct tls_context *context);
 /* Returns a new reference, or NULL if the slot is empty. */

@@ -32,7 +32,7 @@ enum err tls_store_export(const struct tls_store *store,
     }
     if (e == ERR_OK) {
         BIO *pem = BIO_new(BIO_s_mem());
-        ASSERT(pem != NULL); /* out of memory, as in base/mem */
+        ASSERT(pem != NULL); /* fails only when out of memory */
         for (int i = 0; i < n; i++) {
             (void)PEM_write_bio_X509(pem, sk_X509_value(found.certificates, i));
         }
@@ -56,7 +56,7 @@ struct tls_context *tls_context_adopt(SSL_CTX *ctx, bool any_host)
     c->any_host = any_host;
     c->common_name = true;
     c->bio = tls_bio_new();
-    ASSERT(c->bio != NULL); /* out of memory, as in base/mem */
+    ASSERT(c->bio != NULL); /* fails only when out of memory */
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION);
     return c;
 }

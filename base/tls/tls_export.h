@@ -6,15 +6,16 @@
 #include "base/buffer.h"
 #include "base/tls/tls.h"
 
-/* Appends the certificates and, unless it is a truststore, the unencrypted
- * private key, each as a NUL-terminated text. ERR_INVALID with a message. */
+/* Appends the store's certificates and, for a keystore, the unencrypted private
+ * key, each as NUL-terminated PEM. On failure, returns ERR_INVALID with a
+ * message in `why`. */
 MUST_USE enum err tls_store_export(const struct tls_store *store,
                                    struct buffer *certificates,
                                    struct buffer *key, char *why,
                                    size_t why_size);
 
-/* Wraps an SSL_CTX that the caller has configured in a context for outgoing
- * connections. Takes ownership of `ctx`. */
+/* Creates a context for outgoing connections from an already configured
+ * SSL_CTX. Takes ownership of `ctx`. */
 struct ssl_ctx_st;
 struct tls_context *tls_context_adopt(struct ssl_ctx_st *ctx, bool any_host);
 

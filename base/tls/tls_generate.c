@@ -37,7 +37,8 @@ static bool set_serial_number(X509 *c)
     if (X509_pubkey_digest(c, EVP_sha256(), hash, &n) != 1) {
         return false;
     }
-    hash[0] = (hash[0] & 0x3F) | 0x40; /* positive, and of full length */
+    /* Make the number positive, with no leading zero byte. */
+    hash[0] = (hash[0] & 0x3F) | 0x40;
     return ASN1_STRING_set(X509_get_serialNumber(c), hash, 16) == 1;
 }
 

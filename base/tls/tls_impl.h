@@ -22,11 +22,11 @@ struct tls_context {
 /* Why a session failed (tls_errors.c). */
 struct tls_failure {
     bool any;
-    bool broker;     /* the other side is a broker, else a client */
-    bool no_tls;     /* its first bytes were not TLS */
-    bool cut;        /* it responded, then disconnected during the handshake */
+    bool broker;     /* the remote side is a broker, not a client */
+    bool no_tls;     /* the first bytes received were not TLS */
+    bool cut;        /* the remote side responded, then closed mid-handshake */
     int reason;      /* OpenSSL's reason code */
-    long unbelieved; /* why its certificate failed verification, or X509_V_OK */
+    long unbelieved; /* certificate verification error, or X509_V_OK */
 };
 /* Formats the failure. Writes "" if there was none. */
 void tls_failure_text(const struct tls_failure *f, char *out, size_t size);

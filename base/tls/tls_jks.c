@@ -37,7 +37,7 @@ struct parser {
     struct reader r;
     uint32_t version;
     bool truststore;
-    struct bytes key; /* the first one, encrypted; p is NULL if none */
+    struct bytes key; /* the first key, still encrypted; p is NULL if none */
     struct tls_found *found;
 };
 
@@ -94,16 +94,18 @@ static void hash(const char *password, const char *phrase, struct bytes data,
                  uint8_t out[SHA1_SIZE])
 {
     unsigned char *wide = NULL;
-    int n = 0; /* with a terminator of two bytes */
+    /* Convert the password to UTF-16BE. `n` includes a two-byte terminator. */
+    int n = 0;
     bool converted = OPENSSL_utf82uni(password, -1, &wide, &n) != NULL;
     EVP_MD_CTX *md = EVP_MD_CTX_new();
-    ASSERT(md != NULL); /* out of memory, as in base/mem */
+    ASSERT(md != NULL); /* fails only when out of memory */
     if (!converted || EVP_DigestInit_ex(md, EVP_sha1(), NULL) != 1 ||
         EVP_DigestUpdate(md, wide, (size_t)n - 2) != 1 ||
         EVP_DigestUpdate(md, phrase, strlen(phrase)) != 1 ||
         EVP_DigestUpdate(md, data.p, data.n) != 1 ||
         EVP_DigestFinal_ex(md, out, NULL) != 1) {
-        digest_random(out, SHA1_SIZE); /* matches no checksum */
+        /* So that the checksum comparison fails. */
+        digest_random(out, SHA1_SIZE);
     }
     EVP_MD_CTX_free(md);
     OPENSSL_clear_free(wide, (size_t)n);
@@ -117,7 +119,8 @@ static bool checksum_matches(const char *password, const char *phrase,
     return digest_equal(actual, expected, SHA1_SIZE);
 }
 
-/* `data`: salt, encrypted key and checksum. NULL: the password is wrong. */
+/* Decrypts a private key. `data` holds the salt, the encrypted key and a
+ * checksum. Returns NULL if the password is wrong. */
 static EVP_PKEY *decrypt(struct bytes data, const char *password)
 {
     if (data.n <= 2 * SHA1_SIZE) {

@@ -1,5 +1,6 @@
-/* Formats distinguished names as Java does. This follows RFC 2253; attribute
- * types that it does not list are written as an OID and the encoded value. */
+/* Formats distinguished names as Java does, following RFC 2253. An attribute
+ * type that the RFC does not list is written as an OID and the encoded
+ * value. */
 #include <openssl/objects.h>
 #include <openssl/x509.h>
 #include <string.h>
@@ -57,7 +58,8 @@ static bool is_blank(unsigned char c)
     return c == ' ' || c == '\r';
 }
 
-/* Java escapes more than it must: any = and #, and all blanks at both ends. */
+/* Writes an attribute value with Java's escaping, which goes beyond RFC 2253:
+ * every = and #, and all leading and trailing blanks are escaped. */
 static void put_text(BIO *to, const unsigned char *text, int n)
 {
     int first = 0, end = n;

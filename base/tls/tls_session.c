@@ -26,7 +26,7 @@ struct tls_session {
     size_t kept_at;     /* read position in `kept` */
     struct buffer out;
     bool any;      /* some input has arrived */
-    uint8_t first; /* its first byte */
+    uint8_t first; /* the first byte of input */
     bool either;   /* an incoming peer connection, which may be plaintext */
     bool plain;
     struct tls_failure failure;
@@ -109,7 +109,7 @@ struct tls_session *tls_session_new(struct tls_context *context,
     s->context = tls_context_ref(context);
     s->ssl = SSL_new(context->ctx);
     BIO *bio = BIO_new(context->bio);
-    ASSERT(s->ssl != NULL && bio != NULL); /* out of memory, as in base/mem */
+    ASSERT(s->ssl != NULL && bio != NULL); /* fails only when out of memory */
     BIO_set_data(bio, s);
     BIO_set_init(bio, 1);
     SSL_set_bio(s->ssl, bio, bio);
@@ -130,7 +130,8 @@ static void expect_host(const struct tls_session *s, const char *host)
     ASSERT(set == 1);
 }
 
-/* SNI, by which a proxy routes. It never carries an address (RFC 6066). */
+/* Sends the host name as SNI, which proxies use for routing. RFC 6066 forbids
+ * IP addresses in SNI. */
 static void announce_host(const struct tls_session *s, const char *host)
 {
     struct in6_addr address;
@@ -230,8 +231,8 @@ static enum tls_result result_of(struct tls_session *s, int status)
     }
 }
 
-/* SSL_get_error needs the thread's error queue to be empty before each step.
- * Peeking is much cheaper than clearing. */
+/* Empties OpenSSL's error queue, as SSL_get_error requires before each TLS
+ * operation. Peeks first, which is much cheaper than clearing. */
 static void clear_errors(void)
 {
     if (ERR_peek_error() != 0) {

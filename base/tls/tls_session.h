@@ -26,7 +26,8 @@ struct tls_session *tls_session_connect(struct tls_context *context,
                                         const char *host, int64_t wall_ms);
 struct tls_session *tls_session_accept_peer(struct tls_context *context,
                                             int64_t wall_ms);
-/* Whether one of the two functions above created the session. */
+/* Whether tls_session_connect or tls_session_accept_peer created the
+ * session. */
 bool tls_session_is_broker(const struct tls_session *s);
 /* Whether the connection is plaintext. Valid after the handshake. */
 bool tls_session_is_plain(const struct tls_session *s);
@@ -40,7 +41,7 @@ void tls_session_keep(struct tls_session *s);
 struct buffer *tls_session_out(struct tls_session *s);
 
 enum tls_result tls_session_handshake(struct tls_session *s);
-/* The connection ended before the handshake did. */
+/* Records that the connection closed during the handshake. */
 void tls_session_cut(struct tls_session *s);
 /* On TLS_DONE, *got is at least 1. */
 enum tls_result tls_session_read(struct tls_session *s, void *to, size_t size,

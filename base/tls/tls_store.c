@@ -1,5 +1,5 @@
-/* Parses keystores and truststores: PEM, also on a single line as in settings,
- * and PKCS12, which keytool has written since Java 9. */
+/* Parses keystores and truststores in PEM (even on a single line, as in a
+ * setting) and in PKCS12, which keytool has written since Java 9. */
 #include "base/tls/tls_store.h"
 
 #include <ctype.h>
@@ -41,7 +41,7 @@ void tls_found_add(struct tls_found *found, X509 *certificate)
 /* ---- PEM ----------------------------------------------------------------- */
 static const char *find(const char *at, const char *end, const char *word)
 {
-    /* An empty file has no bytes at all, and memmem must not get NULL. */
+    /* `at` is NULL for an empty file, and memmem must not get NULL. */
     return at == end ? NULL
                      : memmem(at, (size_t)(end - at), word, strlen(word));
 }
@@ -75,7 +75,8 @@ static bool pem_lines(const struct tls_store *store, struct buffer *out)
         behind += strlen(DASHES);
         buffer_append(out, begin, (size_t)(body - begin));
         if (memchr(body, ':', (size_t)(last - body)) != NULL) {
-            buffer_append(out, body, (size_t)(last - body)); /* has headers */
+            /* A body with PEM headers is copied unchanged. */
+            buffer_append(out, body, (size_t)(last - body));
         } else {
             buffer_append(out, "\n", 1);
             put_lines(out, body, last);
@@ -89,10 +90,10 @@ static bool pem_lines(const struct tls_store *store, struct buffer *out)
 
 struct asked {
     const char *password;
-    bool was; /* the key is encrypted */
+    bool was; /* OpenSSL requested the password, so the key is encrypted */
 };
 
-/* OpenSSL's password callback, which keeps it from prompting on the
+/* The password callback. Without a callback, OpenSSL would prompt on the
  * terminal. */
 static int give_password(char *to, int size, int writing, void *arg)
 {
@@ -184,9 +185,9 @@ static void legacy_load(void)
     (void)ERR_pop_to_mark();
 }
 
-/* Before 2021 keytool encrypted with RC2, which is in OpenSSL's legacy
- * provider. That is loaded on first need and never unloaded, because other
- * threads use OpenSSL. Returns false if it is not installed. */
+/* Loads OpenSSL's legacy provider for RC2, which keytool used before 2021.
+ * Returns false if the provider is not installed. The provider is never
+ * unloaded, because other threads use OpenSSL. */
 static bool has_legacy(void)
 {
     static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
@@ -227,8 +228,8 @@ static enum err pkcs12_read(const struct tls_store *store,
     }
     bool sealed = PKCS12_mac_present(p12) == 1;
     if (!sealed && store->password != NULL) {
-        /* Java's own truststore has had no MAC since Java 18, but OpenSSL
-         * requires one if a password is given */
+        /* Add a MAC, which OpenSSL requires when a password is given. Java's
+         * own truststore has had no MAC since Java 18. */
         (void)PKCS12_set_mac(p12, store->password, -1, NULL, 0, 1, NULL);
     }
     if (sealed && PKCS12_verify_mac(p12, store->password, -1) != 1 &&
@@ -302,7 +303,8 @@ enum err tls_store_read(const struct tls_store *store, struct tls_found *found,
         return ERR_INVALID;
     }
     if (tls_store_is_jks(store)) {
-        /* as in Java, regardless of the configured type */
+        /* As in Java, read a JKS file regardless of the configured store
+         * type. */
         return tls_jks_read(store, found, why, why_size);
     }
     bool is_der = tls_store_is_pkcs12(store);

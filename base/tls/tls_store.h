@@ -12,7 +12,7 @@ struct tls_found {
     STACK_OF(X509) * certificates; /* the key's certificate first, if known */
 };
 void tls_found_free(struct tls_found *found);
-/* Takes the certificate; NULL is ignored. */
+/* Takes ownership of `certificate`. NULL is ignored. */
 void tls_found_add(struct tls_found *found, X509 *certificate);
 
 /* Adds the store's contents to `found`. On failure, returns ERR_INVALID with a

@@ -21,11 +21,11 @@ struct replica_files {
         struct uuid topic;
         replica_id replica;
     } key;
-    int dir; /* the valid copy, or DATA_DIR_IN_DOUBT */
-    /* an incomplete copy, and a moved-away one
-     * (partition/storage/relocate.h) */
+    int dir; /* the directory with the valid copy, or DATA_DIR_IN_DOUBT */
+    /* Remains of a move (partition/storage/relocate.h): `copy` holds the
+     * unfinished destination, and `left` holds the abandoned source. */
     int copy, left;
-    char *name; /* its subdirectory, if `copy` or `left` is set */
+    char *name; /* the replica's subdirectory, if `copy` or `left` is set */
     UT_hash_handle hh;
 };
 
@@ -70,8 +70,8 @@ static enum err list_save(struct env *env, const struct data_dirs *dirs)
     return e;
 }
 
-/* Each line has an id and a path, except the last, which has the checksum of
- * all earlier lines. */
+/* Parses the `directories` file: one id and path per line, then a line with the
+ * checksum of all earlier lines. */
 static bool list_parse(struct data_dirs *dirs, char *text)
 {
     char *at = text;
@@ -116,7 +116,7 @@ static void list_load(struct env *env, struct data_dirs *dirs)
     snprintf(path, sizeof path, "%s/" LIST_NAME, dirs->all[0].path);
     enum err e = env_file_read_whole(env, path, LIST_MAX, &data, &size);
     if (e == ERR_NOT_FOUND) {
-        return; /* there has only been one directory */
+        return; /* the broker has never had a second directory */
     }
     char *text = mem_zalloc(size + 1);
     if (e == ERR_OK) {
@@ -160,7 +160,8 @@ static struct listed_dir *listed_allocate(struct data_dirs *dirs)
             gone = one;
         }
     }
-    ASSERT(gone != NULL); /* at most half of the entries are present */
+    /* At most half of the listed directories can be present. */
+    ASSERT(gone != NULL);
     mem_free(gone->path);
     return gone;
 }
@@ -197,7 +198,8 @@ enum err data_dirs_check_first(struct env *env, const struct broker_config *c,
     enum err e =
         identity_look(env, path, node, &first, ignored, sizeof ignored);
     if (e != ERR_NOT_FOUND && (e != ERR_OK || uuid_is_zero(&first.first))) {
-        /* `path` is the first directory, or opening it reports the error. */
+        /* Either `path` is marked as the first directory, or its identity is
+         * unreadable, which is reported when the directory is opened. */
         return ERR_OK;
     }
     bool any = false;
@@ -269,8 +271,8 @@ enum err data_dirs_check_others(struct env *env, const struct broker_config *c,
     return ERR_OK;
 }
 
-/* Initializes an empty directory, unless the list shows that it was used
- * before. */
+/* Initializes an empty directory, unless the `directories` file shows that the
+ * path was used before. */
 static enum err open_empty(struct env *env, struct data_dirs *dirs,
                            struct data_dir *dir, const struct identity *first)
 {
@@ -307,13 +309,14 @@ static enum err open_used(struct env *env, struct data_dir *dir,
     if (uuid_equal(&own->cluster, &first->cluster)) {
         return ERR_OK;
     }
-    /* The cluster was formed after this identity was saved. */
+    /* Store the cluster id, which did not exist yet when this identity was
+     * saved. */
     own->cluster = first->cluster;
     return identity_save(env, dir->path, own);
 }
 
-/* ERR_REFUSED and ERR_BUSY come with a message and abort startup. Other errors
- * are only logged. */
+/* Opens and locks one directory. ERR_REFUSED and ERR_BUSY come with a message
+ * and abort startup. Other errors are only logged. */
 static enum err open_one(struct env *env, struct data_dirs *dirs,
                          struct data_dir *dir, const struct identity *first,
                          char *why, size_t why_size)
@@ -332,7 +335,9 @@ static enum err open_one(struct env *env, struct data_dirs *dirs,
     if (e == ERR_OK) {
         e = env_dir_lock(env, dir->path);
     }
-    if (e == ERR_OK) { /* repairs the file or its copy */
+    if (e == ERR_OK) {
+        /* Loading the identity also repairs meta.properties or its backup
+         * copy. */
         e = identity_load(env, dir->path, first->node, NULL, &own, reason,
                           sizeof reason);
         e = err_is_shortage(e) ? ERR_OK : e;
@@ -389,7 +394,8 @@ static struct replica_files *replica_of(struct data_dirs *dirs,
     return one;
 }
 
-/* The directory's index in the list. The first directory ranks before all. */
+/* The directory's position in the `directories` file, or -1 for the first data
+ * directory, which is not listed. */
 static int rank_of(struct data_dirs *dirs, int dir)
 {
     const struct listed_dir *one = listed_find(dirs, &dirs->all[dir].id);
@@ -418,7 +424,8 @@ static bool rank_missing_last(struct data_dirs *dirs)
     return changed;
 }
 
-/* `replaced`: another copy is known to be complete. */
+/* Deletes a copy of a replica if another copy is known to be complete
+ * (`replaced`). Otherwise only sets the copy aside. */
 static void remove_copy(struct env *env, const struct data_dirs *dirs, int dir,
                         const char *name, bool replaced)
 {
@@ -447,7 +454,8 @@ static void note_replica(void *arg, const char *name)
     snprintf(path, sizeof path, "%s/%s", l->dirs->all[l->dir].partitions, name);
     enum relocation_state state = relocation_read_state(l->env, path);
     if (state == RELOCATION_EMPTY) {
-        /* Removed durably, because the replica may now be placed elsewhere. */
+        /* Remove the empty replica directory. The removal must be durable,
+         * because the replica may now be placed in another data directory. */
         l->removed = true;
         (void)!env_dir_remove(l->env, path);
         return;
@@ -462,8 +470,9 @@ static void note_replica(void *arg, const char *name)
         return;
     }
     if (state == RELOCATION_NONE && one->dir >= 0) {
-        /* The replica had flushed nothing, and was recreated elsewhere while a
-         * directory was missing. */
+        /* Two directories hold the replica: it had flushed nothing, and was
+         * recreated while its first directory was missing. Keep the newer
+         * copy. */
         bool newer = rank_of(l->dirs, l->dir) < rank_of(l->dirs, one->dir);
         remove_copy(l->env, l->dirs, newer ? one->dir : l->dir, name, false);
         one->dir = newer ? l->dir : one->dir;
@@ -623,7 +632,8 @@ int data_dirs_choose(struct data_dirs *dirs, const char *cordoned)
                 least = n;
             }
         }
-        if (least == INT32_MAX) { /* all are cordoned, so use the first */
+        if (least == INT32_MAX) {
+            /* No directory is eligible, so use the first. */
             least = atomic_load(&dirs->all[0].n_replicas);
         }
         if (atomic_compare_exchange_strong(&dirs->all[best].n_replicas, &least,

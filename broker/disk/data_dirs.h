@@ -1,15 +1,16 @@
 /* The directories of `log.dirs`: which are present, and which holds each
  * replica.
  *
- * The first directory has the shards' WALs and checkpoints, and the metadata.
+ * The first directory holds the shards' WALs and checkpoints, and the metadata.
  * Every directory has replicas under `partitions`, and a `meta.properties` that
- * identifies its owner. The other directories also record the first one's id,
- * because their data is unusable without its WAL. The first lists the others in
- * `directories`, which reveals one that is missing, or empty because its disk
- * is not mounted. Its replicas then stay offline, and are not recreated empty.
+ * identifies its broker. Each other directory also records the first
+ * directory's id, because its data is unusable without that WAL. The file
+ * `directories` in the first directory lists the others, so the broker notices
+ * a missing or unmounted directory. The replicas of such a directory stay
+ * offline, and are not recreated empty.
  *
- * Open it before the shards start, and free it after they stop. The other
- * functions may be called on any shard. */
+ * Call data_dirs_open before the shards start, and data_dirs_free after they
+ * stop. The other functions may be called on any shard. */
 #ifndef BROKER_DISK_DATA_DIRS_H
 #define BROKER_DISK_DATA_DIRS_H
 
@@ -21,9 +22,11 @@
 
 struct data_dir {
     char *path, *partitions;
-    struct uuid id; /* zero if it could never be read */
+    struct uuid id; /* zero if the id could never be read */
     struct disk_space *space;
-    atomic_bool failed; /* also if unusable at startup; lasts until a restart */
+    /* The directory failed at startup or later; only a restart clears the
+     * flag. */
+    atomic_bool failed;
     atomic_int n_replicas; /* includes replicas that are moving here */
 };
 
@@ -34,15 +37,17 @@ struct data_dirs;
 MUST_USE enum err data_dirs_check_first(struct env *env,
                                         const struct broker_config *c,
                                         char *why, size_t why_size);
-/* Checks that the other directories belong to this broker, as data_dirs_open
- * does, but writes nothing. Returns ERR_REFUSED with a message. */
+/* Checks that all directories after the first belong to this broker, as
+ * data_dirs_open does, but writes nothing. Returns ERR_REFUSED with a
+ * message. */
 MUST_USE enum err data_dirs_check_others(struct env *env,
                                          const struct broker_config *c,
                                          const struct identity *first,
                                          char *why, size_t why_size);
-/* Opens and locks the other directories. `first` is the first one's identity.
- * An unusable directory is logged and marked as failed. Returns ERR_REFUSED or
- * ERR_BUSY with a message if one belongs to another broker. */
+/* Opens and locks all directories after the first. `first` is the first
+ * directory's identity. An unusable directory is logged and marked as failed.
+ * Returns ERR_REFUSED or ERR_BUSY with a message if a directory belongs to
+ * another broker. */
 MUST_USE enum err data_dirs_open(struct env *env, const struct broker_config *c,
                                  const struct identity *first,
                                  unsigned n_shards, struct data_dirs **out,
@@ -60,27 +65,28 @@ MUST_USE enum err data_dir_check_mounted(struct env *env,
                                          const struct data_dir *dir,
                                          node_id node);
 
-/* The directory that held this replica at startup, or -1 if no present one did.
- * DATA_DIR_IN_DOUBT: it was being moved, and the directory that would show the
- * outcome is missing. */
+/* The index of the directory in which startup found the replica, or -1. Returns
+ * DATA_DIR_IN_DOUBT if the replica was moving between directories, and the
+ * directory that would show the outcome is missing. */
 #define DATA_DIR_IN_DOUBT (-2)
 int data_dirs_of_replica(const struct data_dirs *dirs, const struct uuid *topic,
                          replica_id replica);
-/* Whether a directory with replicas is missing. It may hold any replica that
- * was not found. */
+/* Whether a previously used directory is missing. If so, any replica that was
+ * not found may be in that directory. */
 bool data_dirs_lack_one(const struct data_dirs *dirs);
 /* data_dirs_all_open reports that the shards have opened all their replicas.
  * data_dirs_offline adds `n`, which may be negative, to the offline count. */
 void data_dirs_all_open(struct data_dirs *dirs);
 void data_dirs_offline(struct data_dirs *dirs, int n);
 /* Called periodically on a worker. Forgets the missing directories once all
- * replicas are open and none is offline. An empty one in log.dirs then counts
- * as new at the next start. */
+ * replicas are open and none is offline. An empty directory in log.dirs is then
+ * treated as new at the next start. */
 void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs);
 /* Whether any directory is full, so that its replicas reject writes. */
 bool data_dirs_any_full(const struct data_dirs *dirs);
-/* Places a new replica in the directory with the fewest, and counts it there.
- * Skips failed directories and those in `cordoned`, which may be NULL. */
+/* Chooses the directory with the fewest replicas for a new replica, and
+ * increments its count. Skips failed directories and those in `cordoned`, which
+ * may be NULL. */
 int data_dirs_choose(struct data_dirs *dirs, const char *cordoned);
 
 #endif

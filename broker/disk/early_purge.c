@@ -9,18 +9,19 @@
 /* The pause after a purge, in which the topic's files are deleted and the free
  * space is measured again. */
 #define PAUSE_MS 2000
-/* Purging a topic with less local data frees too little to justify the
- * pause. */
+/* There is no pause after purging a topic with less local data than this. */
 #define PAUSE_BYTES (1 << 20)
 #define CALL_MS 5000
 
 struct early_purge {
-    struct broker_shard *shard; /* NULL: stopped while busy */
+    /* NULL if early_purge_stop was called during a query or purge. */
+    struct broker_shard *shard;
     struct env_timer timer;
     struct shard_task task;
     struct metadata_call call;
     struct metadata_topic_ref topic;
-    int64_t bytes, deleted_ms; /* of that topic; 0 bytes: none found */
+    /* Size and deletion time of `topic`; `bytes` is 0 if no topic was found. */
+    int64_t bytes, deleted_ms;
     unsigned next_shard;
     bool busy;
 };
@@ -51,7 +52,8 @@ static int64_t bytes_on_low_disks(struct broker_shard *s,
     return bytes;
 }
 
-/* On each shard. */
+/* Finds the oldest deleted topic with data on a nearly full disk. Runs on each
+ * shard in turn. */
 static void find_oldest(struct shard_task *task)
 {
     struct early_purge *purge = task->arg;

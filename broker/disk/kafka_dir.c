@@ -15,8 +15,9 @@ static bool contains(const void *data, size_t size, const char *text)
     return memmem(data, size, text, strlen(text)) != NULL;
 }
 
-/* Kafka and Flotilla both write a meta.properties. Flotilla's also has a
- * header, a state and a checksum, and corruption does not remove all three. */
+/* Whether Kafka wrote the directory's meta.properties. Flotilla's file of that
+ * name also has a header, a state and a checksum, and corruption would not
+ * remove all three. */
 static bool is_kafka_dir(struct env *env, const char *dir)
 {
     char path[LIMIT_PATH + 32];

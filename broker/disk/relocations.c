@@ -26,12 +26,12 @@
 #define RATE_LEAST ((uint64_t)64 << 10)
 
 enum stage {
-    WAITING,   /* for earlier moves */
-    COPYING,   /* while the replica stays online */
-    LEAVING,   /* transfers leadership, then closes */
-    FINISHING, /* closed: the rest is copied */
+    WAITING,   /* queued behind earlier moves */
+    COPYING,   /* copying while the replica stays online */
+    LEAVING,   /* transferring leadership, then closing the replica */
+    FINISHING, /* copying the remaining data of the closed replica */
     OPENING,
-    CLEANING /* it was reopened, or the move was cancelled */
+    CLEANING /* the replica was reopened, or the move was cancelled */
 };
 
 struct relocating {
@@ -41,7 +41,7 @@ struct relocating {
     replica_id replica;
     int from, to;
     enum stage stage;
-    bool working;  /* a worker has `files` */
+    bool working;  /* a worker is using `files` */
     bool given_up; /* cancelled, or the replica is gone */
     bool begun, handed_over, is_closed;
     int rounds;
@@ -129,8 +129,9 @@ static void work_run(struct env_work *work)
     }
 }
 
-/* It is not known which of the two disks failed. The next read or write on the
- * failed disk will get the error too. */
+/* Cancels a move after an error. Neither directory is marked as failed, because
+ * either disk may be at fault; the next I/O on the faulty disk will reveal the
+ * failure. */
 static void failed(struct relocating *m)
 {
     const char *to = data_dir(m->shard->broker->dirs, m->to)->path;
@@ -146,7 +147,7 @@ static void work_done(struct env_work *work)
     struct relocating *m = work->arg;
     m->working = false;
     if (m->shard->closing) {
-        end(m); /* the next start resolves it from the marker files */
+        end(m); /* the next startup resolves the move from its marker files */
         return;
     }
     if (m->stage == CLEANING && err_is_shortage(m->status)) {
@@ -199,7 +200,8 @@ static void plan(struct relocating *m, const struct shard_partition *sp)
     relocation_redo_rewritten(m->files, sp->partition);
     uint64_t left = relocation_plan(m->files, sp->partition);
     if (!disk_space_fits(data_dir(dirs, m->to)->space, left)) {
-        /* filling the disk would block its other replicas */
+        /* Fail the move, because filling the destination disk would block the
+         * replicas on it. */
         m->status = ERR_NOSPACE;
         failed(m);
         return;
@@ -214,7 +216,7 @@ static void copy(struct relocating *m)
 {
     const struct shard_partition *sp = replica_of(m);
     if (sp == NULL || sp->partition == NULL) {
-        m->given_up = true; /* deleted, or its disk failed */
+        m->given_up = true; /* the replica was deleted, or its disk failed */
     } else if (m->files == NULL || m->files->at == m->files->n_files) {
         plan(m, sp);
     }
@@ -246,7 +248,8 @@ static void leave(struct relocating *m)
 static bool is_free(const struct relocating *m)
 {
     struct raft_host *host = m->shard->host;
-    return raft_host_find(host, &m->id) == NULL || /* deleted meanwhile */
+    /* The replica was deleted meanwhile. */
+    return raft_host_find(host, &m->id) == NULL ||
            raft_host_may_open(host, &m->id);
 }
 
@@ -295,7 +298,7 @@ static void reopen(struct relocating *m)
     if (topic != NULL && m->id.partition < topic->n_partitions) {
         const struct image_partition *ip = &topic->partitions[m->id.partition];
         if (shard_own_replica(s, &m->id, ip) == 0) {
-            /* reassigned to other brokers */
+            /* The partition was reassigned to other brokers during the move. */
             shard_partition_abandon(s, topic, m->id.partition, m->replica);
         } else {
             shard_partition_open(s, topic, m->id.partition);
@@ -364,7 +367,7 @@ enum kafka_error relocation_ask(struct broker_shard *s,
         return KAFKA_NONE;
     }
     if (m != NULL && m->stage > COPYING) {
-        return KAFKA_REPLICA_NOT_AVAILABLE; /* temporary */
+        return KAFKA_REPLICA_NOT_AVAILABLE; /* the client may retry */
     }
     if (sp == NULL || sp->partition == NULL) {
         return shard_is_offline(s, id) ? KAFKA_KAFKA_STORAGE_ERROR

@@ -29,7 +29,7 @@ uint64_t relocation_rate(const struct broker_shard *s);
 /* Reports that this partition's replica has closed. */
 void relocation_closed(struct broker_shard *s, const struct partition_id *id,
                        struct partition *p);
-/* Ends all moves. One with a running worker job ends after that job. */
+/* Ends all moves. A move with a running worker job ends after that job. */
 void relocations_stop(struct broker_shard *s);
 /* After relocations_stop: whether a worker is still copying or deleting
  * files. */

@@ -43,7 +43,8 @@ void history_begin_run(struct history *h, uint64_t id, uint32_t lap,
         number = h->runs[i].number > number ? h->runs[i].number : number;
     }
     if (h->n_runs > 0) {
-        /* another number of shards means new WALs, with new positions */
+        /* If the shard count changed, the WALs are new, and their positions
+         * cannot be compared with the previous run's. */
         h->runs[h->n_runs - 1].progress = lap == h->lap ? found : UINT64_MAX;
     }
     h->lap = lap;

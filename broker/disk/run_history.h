@@ -37,8 +37,9 @@ struct history {
     /* the directory was rolled back, and some replicas have not caught up
      * yet */
     bool rolled_back;
-    uint32_t lap;       /* of the layout during the last run */
-    uint64_t forgotten; /* the highest number dropped from `runs` */
+    /* The shard layout's generation during the last run (layout.h). */
+    uint32_t lap;
+    uint64_t forgotten; /* the highest run number dropped from `runs` */
     int n_runs, n_peers;
     struct run_mark runs[HISTORY_RUNS]; /* the last is the current run */
     struct history_peer peers[HISTORY_PEERS];
@@ -46,8 +47,8 @@ struct history {
     struct partition_filter behind;
 };
 
-/* Ends the previous run at the progress that recovery `found`, and adds a new
- * run. */
+/* Records `found`, the WAL progress that recovery found, as the end of the
+ * previous run. Then adds a new run. */
 void history_begin_run(struct history *h, uint64_t id, uint32_t lap,
                        uint64_t found);
 /* Whether the directory still holds everything that it held when a peer
@@ -57,11 +58,13 @@ bool history_covers(const struct history *h, const struct run_mark *mark);
  * rollback is detected only once. */
 void history_note_rollback(struct history *h, const struct run_mark *mark);
 
-/* The mark of a peer's directory; all zero if there is none. */
+/* The last known run and progress of a peer's directory; all zero if
+ * unknown. */
 struct run_mark history_peer_mark(const struct history *h, node_id node,
                                   const struct uuid *directory);
-/* A peer reports its current run. That replaces the mark of another run only if
- * the peer has `checked` that mark. True: the history has changed. */
+/* Records the current run that a peer reports. A stored mark of a different run
+ * is replaced only if the peer has verified that mark (`checked`). Returns true
+ * if the history changed. */
 bool history_peer_runs(struct history *h, const struct history_peer *peer,
                        const struct run_mark *checked);
 /* Records further progress of a peer's known run. Returns true if the history

@@ -32,7 +32,7 @@ struct lookup_slot {
     bool used;
 };
 
-/* What one shard does for a request. */
+/* One shard's share of the work for a request. */
 struct part {
     struct env_post post;
     struct serving *serving;
@@ -112,7 +112,9 @@ static void lookup_done(struct partition_timestamp *lookup)
     }
 }
 
-/* Without a leader, a voter whose log is corrupt is as good as lost. */
+/* Whether the partition still has a majority of its voters. While there is no
+ * leader, an offline voter (one with a corrupt log, for example) counts as
+ * lost. */
 static enum majority majority_of(const struct broker_shard *s,
                                  struct partition *p,
                                  const struct partition_id *id)
@@ -142,7 +144,7 @@ static void read_end(struct part *part, struct end *end)
     }
     end->majority = majority_of(s, p, &end->id);
     if (partition_is_unusable(p)) {
-        end->last.v = 1; /* any replica that can lead is preferred */
+        end->last.v = 1; /* rank below every replica that can lead */
         return;
     }
     end->last_term = group_last_term(partition_group(p));
@@ -272,7 +274,8 @@ static void on_response(struct rpc_call *rpc, enum err status,
     struct reader r = codec_reader(body, size);
     r.bad = status != ERR_OK || codec_get_u8(&r) != FORMAT;
     uint32_t n = codec_get_count(&r, RESPONSE_ENTRY_BYTES, LIMIT_ENDS);
-    size_t offset_bytes = (size_t)n * RESPONSE_ENTRY_BYTES; /* known to fit */
+    /* codec_get_count checked that these bytes are present. */
+    size_t offset_bytes = (size_t)n * RESPONSE_ENTRY_BYTES;
     struct reader logs =
         codec_reader(r.at + offset_bytes, r.left - offset_bytes);
     bool has_logs = logs.left >= (size_t)n * LOG_BYTES;

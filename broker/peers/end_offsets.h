@@ -29,22 +29,22 @@ struct end {
     struct partition_id id;
     node_id leader; /* the broker to query; -1: none */
     kafka_offset offset;
-    /* out */
+    /* Results. */
     kafka_offset high_watermark; /* -1: not known */
     int64_t start, stable;       /* log start, last stable; -1: not known */
     /* The offset and timestamp of the first record from `offset` on that is not
      * a transaction marker. If there is no such record, they are the high
      * watermark and -1. */
     int64_t unread, timestamp_ms;
-    /* The last entry of the replica's log, whether it leads or not; 0: unknown.
-     * Index 1 in term 0: the replica was never created, because its move was
-     * cancelled. */
+    /* The last entry of the queried replica's log, even on a follower; 0:
+     * unknown. Index 1 in term 0 means that the replica is unusable, or was
+     * never created because its move was cancelled. */
     raft_term_t last_term;
     log_index last;
     enum majority majority; /* UNKNOWN: the replica does not vote */
 };
-/* The caller keeps this alive until `cb`, which is called once and never inside
- * the call. */
+/* The caller keeps the query alive until `cb`, which is called once and never
+ * inside end_offsets_request. */
 struct end_offsets_query {
     struct end *ends;
     size_t n;
@@ -56,11 +56,11 @@ struct end_offsets_query {
     uint64_t deadline_ms;
     struct env_deferred none;
 };
-/* On shard 0. */
+/* Call on shard 0. */
 void end_offsets_request(struct broker *broker,
                          struct end_offsets_query *asked);
 
-/* Starts serving these requests. Runs on shard 0. */
+/* Starts serving RPC_END_OFFSETS. Runs on shard 0. */
 void end_offsets_serve(struct broker_shard *first);
 
 #endif

@@ -1,30 +1,32 @@
-/* The verdict on a broker's fitness to lead. Every broker computes it for all
- * brokers from the same reports (fitness_judge.h), and each shard reads it with
- * peer_status_fitness(). Safety never depends on it. */
+/* The verdict on a broker's fitness to lead. Every broker computes all verdicts
+ * from the same reports (fitness_judge.h), and shards read them with
+ * peer_status_fitness(). Safety never depends on a verdict. */
 #ifndef BROKER_PEERS_FITNESS_H
 #define BROKER_PEERS_FITNESS_H
 
 #include <stdbool.h>
 
-/* In order of severity. The numbers are sent to other brokers. */
+/* Why a broker is unfit to lead, least severe first. The numbers are part of
+ * the peer protocol. */
 enum fitness_cause {
     FITNESS_OK,
-    FITNESS_UNSTABLE,     /* it has crashed or paused repeatedly */
-    FITNESS_DISK_SLOW,    /* its WAL writes take far longer than its peers' */
-    FITNESS_PACKET_LOSS,  /* on most of its links */
-    FITNESS_LINK_DOWN,    /* it cannot reach a broker that others reach */
-    FITNESS_ISOLATED,     /* it cannot reach a majority of the brokers */
+    FITNESS_UNSTABLE,     /* repeated crashes or pauses */
+    FITNESS_DISK_SLOW,    /* WAL writes are far slower than on its peers */
+    FITNESS_PACKET_LOSS,  /* packet loss on the links to most peers */
+    FITNESS_LINK_DOWN,    /* cannot reach a broker that others reach */
+    FITNESS_ISOLATED,     /* cannot reach a majority of the brokers */
     FITNESS_DISK_STALLED, /* a WAL write does not complete */
     FITNESS_CAUSES
 };
 
-/* All zero for a fit broker, and for one that is simply down. */
+/* The verdict on one broker. All zero if the broker is fit, or is simply
+ * down. */
 struct fitness {
     enum fitness_cause cause;
     bool recovering; /* the fault has ended, but the back-off has not */
-    /* The broker leads only partitions that no other broker can lead. False in
-     * spite of a cause if demotion is off, or if a minority is already
-     * demoted. */
+    /* The broker leads only partitions that no other broker can lead. An unfit
+     * broker is not demoted if demotion is disabled, or if the maximum (a
+     * minority of the brokers) is already demoted. */
     bool demoted;
     /* The broker cannot keep up with the metadata, so clients are sent
      * elsewhere and metadata changes do not wait for it. */

@@ -2,18 +2,19 @@
 
 #include "base/assert.h"
 
-/* A measurement counts only above its floor, and only if it is this many times
- * the median of the other brokers. */
+/* A measurement indicates a fault only if it exceeds its threshold below, and
+ * is OUTLIER_FACTOR times the median of the other brokers. */
 #define OUTLIER_FACTOR 4
 #define STALLED_MS 2000
 #define SLOW_MS 50
 #define LOSSY_SECONDS 6
-/* One broker alone may see failures because of its own network. */
+/* How many brokers must see a peer fail repeatedly. A single observer's own
+ * network may be at fault. */
 #define UNSTABLE_WITNESSES 2
 
-/* Delays a link-down finding. When all links of a broker fail, one failure is
- * seen first, and the healthy end of that link may be blamed until the next
- * reports arrive. */
+/* The delay before a broker is blamed for a broken link. When all links of a
+ * broker fail, one failure is seen first, and the healthy end of that link
+ * could be blamed until the next reports arrive. */
 #define LINK_DOWN_DELAY_MS 500
 #define HOLD_FIRST_MS 10000
 #define HOLD_MAX_MS 320000
@@ -52,14 +53,16 @@ static int count(uint64_t set)
     return n;
 }
 
-/* What broker `by` says about broker `about`; all zero if nothing. */
+/* The entry for broker `about` in the report of broker `by`; all zero if there
+ * is no entry. */
 static const struct fitness_entry *entry(const struct fitness_cluster *c,
                                          int by, int about)
 {
     static const struct fitness_entry nothing;
     const struct fitness_report *r = c->brokers[by].report;
     for (int i = 0; r != NULL && i < r->n; i++) {
-        /* Brokers with the same metadata use the same order. */
+        /* Start the search at index `about`, because brokers with the same
+         * metadata list their entries in the same order. */
         const struct fitness_entry *e = &r->entries[(about + i) % r->n];
         if (e->node == c->brokers[about].node) {
             return e;
@@ -114,7 +117,8 @@ static enum fitness_cause disk_fault(const struct fitness_cluster *c, int x)
     }
     for (int i = 0; i < c->n; i++) {
         const struct fitness_report *other = c->brokers[i].report;
-        /* A dedicated controller's disk is fast because it is nearly idle. */
+        /* Do not compare a broker's disk with a dedicated controller's disk,
+         * which is fast because it is nearly idle. */
         if (i == x || other == NULL ||
             (c->brokers[i].controller_only && !c->brokers[x].controller_only)) {
             continue;
@@ -182,8 +186,9 @@ static bool is_unstable(const struct fitness_cluster *c, int x)
 }
 
 /* ---- broken links -------------------------------------------------------- */
-/* For each broker, the running brokers to which its link is broken in either
- * direction. A broker runs if some link to it has been up for a while. */
+/* Sets broken[x] to the running brokers whose link with x is broken in either
+ * direction. A broker counts as running if some link to it has been up for a
+ * while. */
 static void find_broken(const struct fitness_cluster *c, uint64_t *broken)
 {
     uint64_t running = 0;
@@ -205,8 +210,9 @@ static void find_broken(const struct fitness_cluster *c, uint64_t *broken)
     }
 }
 
-/* This broker cannot tell whether silent peers are running, so it assumes that
- * they are. */
+/* Whether broker x cannot reach a majority. When x is the local broker, silent
+ * peers count as running but unreachable, because x cannot tell whether they
+ * are down. */
 static bool is_isolated(const struct fitness_cluster *c, int x, uint64_t broken)
 {
     for (int i = 0; i < c->n && x == c->self; i++) {
@@ -233,9 +239,9 @@ static uint64_t blame(const struct fitness_cluster *c, int x, int n_broken)
     return (uint64_t)rank << 32 | (uint32_t)c->brokers[x].node;
 }
 
-/* Leaders must reach each other, for example to write transaction markers. So
- * one end of each broken link is unfit: the one known to lose packets, or with
- * more broken links, or with another fault, or that is already blamed, or with
+/* Marks one end of each broken link as unfit, because leaders must reach each
+ * other, for example to write transaction markers. The criteria, in order:
+ * known packet loss, more broken links, another fault, being blamed already,
  * the higher id. */
 static void blame_links(const struct fitness_cluster *c, const uint64_t *broken,
                         enum fitness_cause *out)
@@ -258,8 +264,8 @@ static void blame_links(const struct fitness_cluster *c, const uint64_t *broken,
         if (worst < 0) {
             return;
         }
-        /* Do not replace the finding of another fault, because blame() ranks
-         * brokers by such findings. */
+        /* If the broker already has another fault, keep that cause, because
+         * blame() uses it for ranking. */
         struct fitness known = merged_finding(c, worst);
         if (out[worst] == FITNESS_OK &&
             (known.cause != FITNESS_DISK_SLOW || known.recovering)) {
@@ -292,8 +298,8 @@ void fitness_find(const struct fitness_cluster *c, enum fitness_cause *out)
             out[x] = FITNESS_UNSTABLE;
         }
     }
-    /* With reports from only a minority, the fault is probably at this
-     * broker. */
+    /* Blame brokers for broken links only if a majority has reported. Otherwise
+     * the fault is probably local. */
     if (2 * n_reports > c->n) {
         blame_links(c, broken, out);
     }
@@ -323,8 +329,9 @@ void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,
     b->until_ms = now_ms + b->hold_ms;
 }
 
-/* Whether x is among the worst minority of all nodes, and of the nodes with its
- * role. The worst of a role always counts as a minority of it. */
+/* Whether x is among the least fit minority, both of all nodes and of the nodes
+ * with the same role. The least fit node of a role always passes the second
+ * test. */
 static bool is_in_worst_minority(const struct fitness_cluster *c,
                                  const struct fitness *all, int x)
 {

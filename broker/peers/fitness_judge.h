@@ -18,8 +18,8 @@ struct fitness_cluster {
     int n, self;
     struct fitness_broker {
         node_id node;
-        const struct fitness_report *report; /* NULL: none that is recent */
-        bool controller_only;                /* it stores no partitions */
+        const struct fitness_report *report; /* NULL: no recent report */
+        bool controller_only;                /* the node stores no partitions */
     } brokers[LIMIT_BROKERS];
 };
 
@@ -27,13 +27,15 @@ void fitness_find(const struct fitness_cluster *c, enum fitness_cause *out);
 void fitness_decide(const struct fitness_cluster *c, bool may_demote,
                     struct fitness *out);
 
-/* Starts zeroed. */
+/* Keeps a broker marked unfit for a while after its fault has ended. Starts
+ * zeroed. */
 struct fitness_backoff {
     enum fitness_cause cause;
     bool recovering;
     uint32_t hold_ms;
     uint64_t until_ms;
-    /* when the finding became FITNESS_LINK_DOWN; 0: the finding is different */
+    /* When FITNESS_LINK_DOWN was first detected; 0 if that is not the current
+     * fault. */
     uint64_t link_down_ms;
 };
 void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,

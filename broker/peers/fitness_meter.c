@@ -14,13 +14,13 @@
 /* A connection with this much lag is stuck: TCP has resent a packet three times
  * by then. */
 #define STUCK_LAG_MS 1500
-/* How long a link still counts as stuck, because a stuck connection is replaced
- * and the new connection takes time to get stuck. */
+/* How long a link stays marked as stuck after its lag ends. A stuck connection
+ * is replaced, and the new connection takes time to get stuck too. */
 #define STUCK_KEEP_MS 3000
-/* Bytes per second that a link with heavy loss cannot reach. A link that
- * carries this much drops packets because it is saturated. */
+/* Packet loss is ignored above this many bytes per second. A faulty link cannot
+ * reach that rate, so the loss is due to saturation. */
 #define BUSY_BYTES ((uint64_t)512 << 10)
-/* A failure after a shorter uptime than this is a repeated one. */
+/* A failure counts as repeated if the peer was up for less than this time. */
 #define STABLE_MS 60000
 
 static uint64_t count_down(uint64_t ms)
@@ -90,9 +90,9 @@ void link_meter_add(struct link_meter *m, const struct link_sample *sample)
     m->loss_ms = sample->loss_ms > m->loss_ms ? sample->loss_ms : m->loss_ms;
 }
 
-/* After a repeated failure, the peer is unstable until it outlasts its previous
- * uptime. Normally a failure counts only if the peer was a leader. An unstable
- * peer leads nothing, so all its failures count. */
+/* Accounts for a peer's failure. After a repeated failure, the peer is marked
+ * unstable until it has stayed up longer than last time. A failure counts only
+ * if the peer was a leader, or was already unstable and so led nothing. */
 static void link_end_failure(struct link_meter *m)
 {
     bool repeated = m->has_failed && m->uptime_ms < STABLE_MS;

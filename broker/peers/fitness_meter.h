@@ -22,8 +22,9 @@ void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample);
 struct link_meter {
     bool up, refused;
     uint64_t state_ms; /* time since the link came up or went down */
-    bool quiet;        /* in this tick */
-    uint32_t lag_ms, previous_lag_ms; /* in this tick and the one before */
+    bool quiet;        /* describes the current tick only */
+    /* The current tick and the previous tick. */
+    uint32_t lag_ms, previous_lag_ms;
     uint32_t stuck_ms;
     /* Packet loss: the totals of the current second, and one bit in `lossy` for
      * each earlier second. */
@@ -34,7 +35,7 @@ struct link_meter {
      * `blind`: the failure may be this broker's own. */
     bool led, blind; /* both describe the current failure */
     bool has_failed;
-    uint64_t uptime_ms; /* since the last failure that counted */
+    uint64_t uptime_ms; /* the peer's uptime since its last counted failure */
     uint64_t unstable_ms;
 };
 /* Adds one shard's sample to the current tick. */
@@ -43,10 +44,11 @@ void link_meter_set_up(struct link_meter *m, bool up);
 /* Call after this process was paused, because the peer may have dropped the
  * link meanwhile. */
 void link_meter_resume(struct link_meter *m);
-/* The peer went down while it led a Raft group, so it did not stop cleanly. */
+/* Records that the peer went down while leading a Raft group, which means that
+ * it did not stop cleanly. */
 void link_meter_lost_leader(struct link_meter *m);
-/* Ends the tick, and sets the measurements in *out. Unless `is_witness`, a
- * failure of the peer may be this broker's own, and does not count. */
+/* Ends the tick, and stores the measurements in *out. If `is_witness` is false,
+ * the local broker may be at fault, so a failure of the peer is not counted. */
 void link_meter_tick(struct link_meter *m, bool is_witness,
                      struct fitness_entry *out);
 

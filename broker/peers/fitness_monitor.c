@@ -11,8 +11,9 @@
 #include "metadata/image/config_effective.h"
 #include "raft/host/broker_status.h"
 
-/* How long a report counts. Old measurements would contradict new ones, while
- * findings must also reach a broker whose links lose packets. */
+/* How long the two parts of a report stay valid. Measurements expire quickly,
+ * so that old values do not contradict new values. Findings (detected faults)
+ * last longer, because reports arrive rarely over a lossy link. */
 #define MEASUREMENTS_MS 800
 #define FINDINGS_MS 3000
 /* A longer gap between two ticks means that this process was not running. */
@@ -20,16 +21,17 @@
 /* For this long after its own pause, a broker counts no failures of its peers:
  * they are probably as overloaded as it is. */
 #define OVERLOADED_MS 10000
-/* The size of a probe, which does not fit into one jumbo frame. */
+/* The padding of a report that tests a link with large packets. Too large for
+ * one jumbo frame. */
 #define PROBE_BYTES 9000
 
-/* A registered broker, or this one. */
+/* The state kept for each registered broker and for the local broker. */
 struct member {
     node_id node;
     bool controller_only;
     struct link_meter link;
     struct fitness_report report;
-    uint64_t report_ms; /* 0: none */
+    uint64_t report_ms; /* when `report` arrived; 0: no report */
     struct fitness_backoff backoff;
     struct fitness verdict;
     /* a bit for each cause that was logged since the broker was last fit */
@@ -41,7 +43,9 @@ struct fitness_monitor {
     struct disk_meter disks[BROKER_SHARDS_MAX];
     struct member *members[LIMIT_BROKERS]; /* in the metadata's order */
     int n;
-    int self; /* -1: not registered, or the feature level is too low */
+    /* The local broker's index; -1 if it is not registered, or the feature
+     * level is too low. */
+    int self;
     bool had_controller;
     uint64_t ticked_ms, overloaded_until_ms;
 };
@@ -278,7 +282,7 @@ static void gather(const struct fitness_monitor *m, uint64_t max_age_ms,
     }
 }
 
-/* The blame for a broken link has passed from this broker to another. */
+/* Whether another broker is now blamed for a broken link instead of `b`. */
 static bool is_cleared(const struct fitness_monitor *m, const struct member *b)
 {
     if (b->backoff.cause != FITNESS_LINK_DOWN || !b->backoff.recovering ||
@@ -301,7 +305,8 @@ static void add_findings(struct fitness_monitor *m, struct fitness_report *own)
     enum fitness_cause found[LIMIT_BROKERS];
     gather(m, MEASUREMENTS_MS, &cluster);
     fitness_find(&cluster, found);
-    /* An isolated broker starts no back-off: the others may have been down. */
+    /* While the local broker is isolated, start no back-off for any broker: the
+     * peers may simply have been down. */
     bool isolated = found[m->self] == FITNESS_ISOLATED;
     for (int i = 0; i < m->n; i++) {
         struct fitness_backoff *backoff = &m->members[i]->backoff;
@@ -435,8 +440,8 @@ static bool has_suspect_links(struct fitness f)
            f.partly_connected;
 }
 
-/* A link that drops only large packets works while it is idle, so suspect links
- * are tested with large reports. A lossy link would only get worse. */
+/* Pads the report on a suspect link, to expose a link that drops only large
+ * packets. A lossy link gets no padding, which would make the loss worse. */
 void fitness_monitor_write(const struct fitness_monitor *m, node_id to,
                            struct buffer *out)
 {

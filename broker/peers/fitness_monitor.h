@@ -1,6 +1,8 @@
-/* Keeps this broker's fitness verdicts current. Every shard samples its WAL and
- * its connections; shard 0 runs the meters, keeps the other brokers' reports
- * and calls the judge. Peer status drives it and distributes the verdicts. */
+/* Keeps this broker's verdicts on which brokers are fit to lead. Every shard
+ * samples its WAL and connections. Shard 0 turns the samples into measurements
+ * (fitness_meter.h), stores the other brokers' reports, and computes the
+ * verdicts (fitness_judge.h). peer_status.c drives the monitor and distributes
+ * the verdicts. */
 #ifndef BROKER_PEERS_FITNESS_MONITOR_H
 #define BROKER_PEERS_FITNESS_MONITOR_H
 

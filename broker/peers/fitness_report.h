@@ -23,7 +23,7 @@ struct disk_timing {
 };
 
 enum link_quality {
-    QUALITY_UNKNOWN, /* it has just come up or gone down */
+    QUALITY_UNKNOWN, /* the link has just come up or gone down */
     QUALITY_WORKS,
     QUALITY_STUCK,   /* the peer is up, but a connection delivers nothing */
     QUALITY_SILENT,  /* the peer is down, or the network is */
@@ -32,17 +32,19 @@ enum link_quality {
 };
 
 #define FITNESS_LOSS_SECONDS 10
-/* With this many lossy seconds, packet loss explains why a link breaks now and
- * then. */
+/* If a link loses packets in at least this many seconds, its occasional outages
+ * are attributed to packet loss. */
 #define FITNESS_SOME_LOSS 3
 
-/* What the reporter says about one broker, which may be itself. */
+/* A report's entry for one broker, which may be the reporting broker. */
 struct fitness_entry {
     node_id node;
     enum link_quality link;
-    uint8_t lossy_seconds; /* of the last FITNESS_LOSS_SECONDS */
-    bool unstable;         /* the reporter has seen it fail repeatedly */
-    /* The reporter's own finding, kept during the back-off. */
+    /* Seconds with packet loss, out of the last FITNESS_LOSS_SECONDS. */
+    uint8_t lossy_seconds;
+    bool unstable; /* the reporter has seen the broker fail repeatedly */
+    /* The fault that the reporter itself detected. Stays set during the
+     * back-off after the fault ends. */
     enum fitness_cause cause;
     bool recovering;
 };

@@ -1,4 +1,5 @@
-/* The verdict in words, for health checks, commands and the console. */
+/* Describes a broker's fitness to lead, for health checks, commands and the
+ * console. */
 #ifndef BROKER_PEERS_FITNESS_TEXT_H
 #define BROKER_PEERS_FITNESS_TEXT_H
 
@@ -8,8 +9,8 @@
 
 #define FITNESS_TEXT_SIZE 200
 
-/* The fault is present now, which makes the cluster unhealthy. An unstable or
- * recovering broker works, and only waits for its leaderships. */
+/* Whether the broker has a fault right now, which makes the cluster unhealthy.
+ * An unstable or recovering broker works, and is only waiting to lead again. */
 static inline bool fitness_is_faulty(struct fitness f)
 {
     return f.cause > FITNESS_UNSTABLE && !f.recovering;

@@ -2,11 +2,12 @@
 
 #include "metadata/image/topic_history.h"
 
-/* Covers the difference between the clocks of coordinator and controller, and
- * brokers that learn of a deletion late. */
+/* A time margin that covers clock skew between the coordinator and the
+ * controller, and brokers that learn of a deletion late. */
 #define MARGIN_MS 60000
 
-/* A deleted partition without a leader must not block its producer. */
+/* Whether to skip the marker because the partition is deleted and has no
+ * leader. Waiting for a leader would block the producer. */
 static bool is_abandoned(const struct broker_shard *s,
                          const struct transaction_marker *marker,
                          const struct image_topic *topic)

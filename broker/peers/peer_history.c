@@ -15,7 +15,8 @@
 #define FORMAT 1
 #define TICK_MS 500
 #define CALL_TIMEOUT_MS 2000
-#define SAVE_MS 2000 /* between writes that only record progress */
+/* The interval between file writes that only record progress. */
+#define SAVE_MS 2000
 #define REPORT_MS 30000
 
 /* A connected peer. */
@@ -25,7 +26,8 @@ struct contact {
     node_id node;
     struct rpc_call call;
     bool asking, answered;
-    bool announced; /* the request in flight names this run */
+    /* The request in flight carries this broker's current run. */
+    bool announced;
     struct run_mark checked;
 };
 
@@ -37,8 +39,9 @@ struct peer_history {
     bool stopped;
     char path[BROKER_PATH_SIZE];
 
-    /* Versions of `now`: the newest, the one on disk, the one being written,
-     * and the last that changed the broker's own runs. */
+    /* Version numbers of `now`: the current version, the version on disk, the
+     * version being written, and the last version that changed this broker's
+     * own runs. */
     uint64_t version, saved, saving, own;
     bool may_save; /* the cluster is known to be at LEVEL_HISTORY */
     bool urgent;   /* the next write does not wait for SAVE_MS */
@@ -47,7 +50,8 @@ struct peer_history {
     struct buffer bytes;
     enum err status, last_status;
 
-    /* After a rollback: a round asks every shard what is left to do. */
+    /* State after a rollback, when shard 0 polls every shard for replicas that
+     * have not caught up. */
     uint64_t rollbacks;
     unsigned n_visiting;
     uint64_t n_behind, reported_ms;
@@ -119,9 +123,9 @@ static void save_now(struct peer_history *h)
     }
 }
 
-/* Blocks, so that the previous run's end is on disk before this run writes to a
- * WAL. Otherwise the next start would count those writes for the previous run.
- */
+/* Writes the history file synchronously, so that the previous run's end is on
+ * disk before this run writes to a WAL. Otherwise the next start would count
+ * those writes for the previous run. */
 static void save_at_start(struct peer_history *h)
 {
     if (h->may_save) {
@@ -131,7 +135,7 @@ static void save_at_start(struct peer_history *h)
             h->saved = h->version;
         }
     }
-    save_now(h); /* retries, and reports a failure */
+    save_now(h); /* retries a failed write, and reports the error */
 }
 
 /* ---- after a rollback ---------------------------------------------------- */
@@ -254,8 +258,8 @@ static void found_rollback(struct peer_history *h, node_id witness,
 /* ---- asking -------------------------------------------------------------- */
 static bool may_announce(const struct peer_history *h)
 {
-    /* A duplicate broker process exits before its start check passes, so peers
-     * never record its run. */
+    /* Announce this run only after the start check has passed, so that peers
+     * never record the run of a duplicate broker process. */
     return peer_history_is_on_disk(h->b) && h->b->start_check.passed;
 }
 

@@ -15,18 +15,21 @@
 
 struct broker;
 
-/* Reads the file, once all shards are open. False after broker_fail. */
+/* Reads the history file, once all shards are open. On error, calls broker_fail
+ * and returns false. */
 bool peer_history_open(struct broker *b);
-/* Sends a request to each connected peer that has none in flight. */
+/* Sends RPC_HISTORY to each connected peer that has no such request in
+ * flight. */
 void peer_history_request(struct broker *b);
 /* Whether every connected peer has responded, and any detected rollback is
  * recorded on disk. */
 bool peer_history_is_checked(const struct broker *b);
 /* Whether the history file records this run and every detected rollback. */
 bool peer_history_is_on_disk(const struct broker *b);
-/* A peer connected or went down. */
+/* Call when a peer connects or goes down. */
 void peer_history_peer_changed(struct broker *b, bool up);
-/* As transport_ops.peer_advanced; from any shard. */
+/* Records a peer's WAL progress (transport_ops.peer_advanced). Callable from
+ * any shard. */
 void peer_history_advanced(struct broker *b, node_id node, uint64_t id,
                            uint64_t progress);
 /* Sends no more requests and writes the file a last time. */

@@ -19,8 +19,9 @@ static bool is_super_user(const void *config, const char *subject)
     return config_peer_is_super_user(config, subject);
 }
 
-/* A connection between brokers carries metadata too, so it needs the
- * credentials of both listeners. Returns whether the two secrets differ. */
+/* Derives the secrets for controller and broker connections, and returns
+ * whether they differ. A broker connection also carries metadata, so its secret
+ * includes the credentials of both listeners. */
 static bool read_secrets(const struct broker_config *c,
                          struct peer_secret secrets[PEER_CLASSES])
 {

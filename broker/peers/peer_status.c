@@ -46,7 +46,7 @@ struct peer_status_exchange {
 struct peer_status_source {
     struct broker_shard *shard;
     struct env_timer timer;
-    uint64_t version; /* of the last report */
+    uint64_t version; /* version of the last report */
     bool told;
 };
 
@@ -239,7 +239,7 @@ static void neighbour_reached(struct neighbour *other, bool reached)
     other->gone_ms = env_now_ms(desk->broker->env);
     desk->own_changed = true;
     if (reached) {
-        /* The report may be from before the peer restarted. */
+        /* Drop the stored report, because the peer may have restarted since. */
         neighbour_drop_report(other);
         request_report(other);
     }

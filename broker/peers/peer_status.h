@@ -46,17 +46,17 @@ struct peer_report {
     struct peer_status_nodes vague;
     int n_lags; /* at most LIMIT_PEER_STATUS_LAGS */
     struct peer_status_lag *lags;
-    bool full; /* its disk is full, so it rejects clients' records */
-    bool slow; /* its produce latency has risen since replicas began to move */
-    bool busy; /* it has producers */
-    bool corrupt; /* it has replicas that no other replica could repair */
+    bool full; /* the broker's disk is full, so it rejects clients' records */
+    bool slow; /* produce latency has risen since replicas began to move */
+    bool busy; /* the broker has active producers */
+    bool corrupt; /* the broker has corrupt replicas that cannot be repaired */
 };
 void peer_report_free(struct peer_report *word); /* frees only the contents */
 void peer_status_nodes_add(struct peer_status_nodes *nodes, node_id node);
 bool peer_status_nodes_have(const struct peer_status_nodes *nodes,
                             node_id node);
-/* Beyond LIMIT_PEER_STATUS_LAGS, only the lagging brokers are recorded, without
- * the partition. */
+/* Records that a partition's replicas on `nodes` are out of sync. Beyond
+ * LIMIT_PEER_STATUS_LAGS partitions, only the brokers are recorded. */
 void peer_report_add(struct peer_report *word, const struct partition_id *id,
                      const node_id *nodes, int n);
 void peer_report_encode(const struct peer_report *word, struct buffer *out);
@@ -64,10 +64,10 @@ void peer_report_encode(const struct peer_report *word, struct buffer *out);
 MUST_USE enum err peer_report_decode(const uint8_t *in, size_t size,
                                      struct peer_report *out);
 
-/* A broker as this one sees it. */
+/* The local broker's view of one broker. */
 struct peer_status_broker {
     node_id node;
-    bool reached; /* by this broker */
+    bool reached; /* the local broker can reach `node` */
     bool silent;  /* an older release, which sends no reports */
     /* NULL: the broker has sent no report since it came up */
     const struct peer_report *word;
@@ -80,9 +80,9 @@ struct peer_status_view *peer_status_view_new(
     const struct peer_status_broker *brokers, int n);
 struct peer_status_view *peer_status_view_ref(struct peer_status_view *view);
 void peer_status_view_unref(struct peer_status_view *view); /* NULL is fine */
-/* Whether the broker is down, although its session may not have expired: a
- * majority of the brokers, including this one, cannot reach it, and none
- * can. */
+/* Whether `node` is down, even if its session has not expired: a majority of
+ * the brokers, including the local broker, cannot reach `node`, and no broker
+ * reports reaching it. */
 bool peer_status_is_gone(const struct peer_status_view *view, node_id node);
 /* Whether the given broker is the local broker or is connected to it. */
 bool peer_status_is_reached(const struct peer_status_view *view, node_id node);
@@ -110,15 +110,15 @@ bool peer_status_any_busy(const struct peer_status_view *view);
 /* ---- lifecycle ----------------------------------------------------------- */
 struct broker;
 struct broker_shard;
-/* Runs on each shard. It starts reporting its partitions to shard 0, which
- * starts polling the other brokers. */
+/* Call on each shard. The shard starts reporting its partitions to shard 0, and
+ * shard 0 starts polling the other brokers. */
 void peer_status_start(struct broker_shard *s);
 void peer_status_stop(struct broker_shard *s);
 void peer_status_free(struct broker_shard *s);
 /* On shard 0: picks up new brokers from the metadata now, not at the next
  * tick. */
 void peer_status_meet(struct broker *b);
-/* On shard 0: a peer went up or down. */
+/* Call on shard 0 when a peer comes up or goes down. */
 void peer_status_peer_changed(struct broker *b, node_id node, bool up);
 
 #endif

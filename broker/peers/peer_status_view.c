@@ -41,7 +41,7 @@ void peer_report_free(struct peer_report *word)
     memset(word, 0, sizeof *word);
 }
 
-/* The array grows by doubling: its size is the next power of two. */
+/* Appends an entry to word->lags, which grows by doubling. */
 static struct peer_status_lag *lag_new(struct peer_report *word)
 {
     int n = word->n_lags;
@@ -166,8 +166,8 @@ struct peer_status_view {
     struct peer_status_lag *lags; /* from all reports, sorted by partition */
 };
 
-/* Whether any reachable broker reaches `node`. One without a report, such as an
- * older release, is assumed to. */
+/* Whether any reachable broker reaches `node`. A broker without a report, such
+ * as an older release, is assumed to reach `node`. */
 static bool anybody_reaches(const struct peer_status_broker *brokers, int n,
                             node_id node)
 {

@@ -74,7 +74,7 @@ static void poll_peers(struct env_timer *timer)
     env_timer_start(timer, c->passed ? POLL_PASSED_MS : POLL_MS);
 }
 
-/* The peer address of a broker as this directory last knew it, or NULL. */
+/* The peer address stored for `node` in the local data directory, or NULL. */
 static const char *stored_address(const struct broker *b, node_id node)
 {
     const struct image_broker *registered =
@@ -86,10 +86,10 @@ static const char *stored_address(const struct broker *b, node_id node)
                               : NULL;
 }
 
-/* Copies that start together find each other through their own seeds, and might
- * never contact the original cluster. So a broker whose address has changed
- * also tries the stored addresses. A copy of a single broker harms no cluster.
- */
+/* If this broker's address has changed, also contacts the peers at their stored
+ * addresses, to detect a clone. Cloned brokers that start together find each
+ * other through their own seeds, and might never contact the original cluster.
+ * Skipped in a single-broker cluster, whose clone is harmless. */
 static void probe_stored_addresses(struct broker *b)
 {
     struct transport *t = b->shards[0]->transport;
@@ -116,7 +116,7 @@ void start_check_begin(struct broker *b)
     env_timer_init(b->env, &c->timer, poll_peers, b);
     env_timer_start(&c->timer, 0);
     if (b->identity.state == IDENTITY_EMPTY) {
-        c->passed = true; /* a new broker's Raft groups were not held */
+        c->passed = true; /* a new broker has no identity to check yet */
     } else {
         probe_stored_addresses(b);
     }

@@ -17,11 +17,11 @@ struct start_check {
     struct env_timer timer;
     unsigned polls;
     bool begun;
-    bool passed;    /* the Raft groups run */
+    bool passed;    /* the check has passed, so the Raft groups may run */
     bool timed_out; /* the wait ended before every broker had responded */
 };
 
-/* On shard 0, once the metadata is loaded. */
+/* Call on shard 0, once the metadata is loaded. */
 void start_check_begin(struct broker *b);
 void start_check_stop(struct broker *b);
 

@@ -54,7 +54,7 @@ static int find(const struct image *image, const struct metadata_move *move,
     const struct image_topic *topic =
         image_topic(image, move->topic, strlen(move->topic));
     if (topic == NULL || move->partition >= topic->n_partitions) {
-        return 0; /* deleted meanwhile; the controller reports that */
+        return 0; /* the topic was deleted; the controller reports the error */
     }
     *id =
         (struct partition_id){.topic = topic->id, .partition = move->partition};

@@ -20,7 +20,7 @@ struct survivors_query {
     struct end_offsets_query ends;
     node_id *nodes;
 };
-/* On shard 0. */
+/* Call on shard 0. */
 void survivors_request(struct broker *broker, struct survivors_query *asked);
 /* Call when `moves` is no longer read. */
 void survivors_free(struct survivors_query *asked);

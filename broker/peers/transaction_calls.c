@@ -20,8 +20,9 @@ enum call_kind { CALL_MARKER = 1, CALL_ASK = 2 };
 
 struct call;
 
-/* Syncs with the controller, to distinguish a deleted topic from one that this
- * broker has not seen yet. It may outlive its call. */
+/* A metadata sync with the controller, which distinguishes a deleted topic from
+ * a topic that this broker has not seen yet. The lookup may outlive its struct
+ * call. */
 struct lookup {
     struct shard_task task;
     struct metadata_call call;
@@ -31,9 +32,10 @@ struct lookup {
 /* One request in flight. */
 struct call {
     struct rpc_call rpc;
-    struct env_timer timer; /* until the next try, or the end */
+    struct env_timer timer; /* schedules the next attempt or the callback */
     struct transaction_calls *owner;
-    struct transaction_marker *marker; /* either this or `ask` is set */
+    /* Exactly one of `marker` and `ask` is set. */
+    struct transaction_marker *marker;
     struct transaction_ask *ask;
     struct uuid topic; /* the topic that the request was sent to */
     enum kafka_error error;
@@ -67,7 +69,7 @@ static void call_end(struct call *c)
     struct transaction_ask *ask = c->ask;
     enum kafka_error error = c->error;
     ASSERT(env_is_current(c->owner->shard->env));
-    ASSERT(!c->sent); /* the transport would still refer to it */
+    ASSERT(!c->sent); /* the transport must no longer refer to `c` */
     ASSERT((marker == NULL) != (ask == NULL));
     DL_DELETE(c->owner->calls, c);
     if (c->lookup != NULL) {
@@ -91,7 +93,8 @@ static bool is_retriable(enum kafka_error error)
            error == KAFKA_CONCURRENT_TRANSACTIONS;
 }
 
-/* Markers are not retried here, because their coordinator does that. */
+/* Records an attempt's result, and schedules a retry or the callback. Markers
+ * are not retried here, because the coordinator retries them. */
 static void call_set_result(struct call *c, enum kafka_error error)
 {
     struct broker_shard *s = c->owner->shard;
@@ -101,7 +104,8 @@ static void call_set_result(struct call *c, enum kafka_error error)
     env_timer_start(&c->timer, c->over ? 0 : AGAIN_MS);
 }
 
-/* Notes the response to a marker. True: another topic needs it too. */
+/* Records the response to a marker. Returns true if another topic that had the
+ * same name also needs the marker (marker_targets.h). */
 static bool marker_continues(struct call *c)
 {
     if (c->error != KAFKA_NONE && c->error != KAFKA_INVALID_PRODUCER_EPOCH &&
@@ -167,7 +171,8 @@ static enum kafka_error find_target(const struct call *c,
     if (c->owner->stopped) {
         return KAFKA_NOT_COORDINATOR;
     }
-    /* If the named partition is unknown, the image must catch up first. */
+    /* Choose the marker's next topic only if the named partition is known, or
+     * the metadata was just synced. Otherwise the metadata may be stale. */
     if (c->marker != NULL &&
         (c->looked ||
          (topic != NULL && c->marker->partition < topic->n_partitions))) {
@@ -188,8 +193,9 @@ static enum kafka_error find_target(const struct call *c,
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }
     shard_leader_of(s, topic, id->partition, leader, &epoch);
-    /* A call to an isolated leader would hang until long after a successor is
-     * elected. With fewer than three replicas, no successor can be elected. */
+    /* Treat an isolated leader as no leader, because a call to it would hang
+     * until long after a successor is elected. That needs at least three
+     * replicas, or no successor can be elected. */
     if (topic->partitions[id->partition].n_replicas > 2 &&
         fitness_is_isolated(s, *leader) &&
         !fitness_is_isolated(s, broker_node(s->broker))) {
@@ -249,7 +255,8 @@ static void call_send(struct call *c)
     struct buffer b = {0};
     enum kafka_error error = find_target(c, &id, &leader);
     if (error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && !c->looked) {
-        /* skipping the marker could leave the transaction open forever */
+        /* Sync the metadata before concluding that the topic is gone. Skipping
+         * a marker by mistake would leave the transaction open forever. */
         look_up(c);
         return;
     }
@@ -329,7 +336,8 @@ static void begin_done(struct transaction_ask *ask)
 {
     struct beginning *b = ask->arg;
     struct partition_begin *begin = b->begin;
-    /* every client retries this */
+    /* Report retriable errors as NOT_ENOUGH_REPLICAS, which every client
+     * retries. */
     enum kafka_error error =
         is_retriable(ask->error) ? KAFKA_NOT_ENOUGH_REPLICAS : ask->error;
     mem_free(b);
@@ -375,8 +383,9 @@ struct marking {
 static void marked(struct partition_end *end)
 {
     struct marking *m = end->arg;
-    /* The source decides the transactions of a mirror. The coordinator would
-     * retry this marker forever. */
+    /* A mirror topic rejects markers with POLICY_VIOLATION, because the source
+     * cluster decides its transactions. Report success, or the coordinator
+     * would retry forever. */
     respond(m->request,
             end->error == KAFKA_POLICY_VIOLATION ? KAFKA_NONE : end->error);
     mem_free(m);

@@ -19,8 +19,8 @@
 struct transaction_calls;
 
 /* Verifies that the partition is in the producer's transaction, or with `adds`,
- * adds it. Retriable errors are retried until the timeout. The caller keeps
- * this alive until `cb`, which is called once and never inside the call. */
+ * adds it. Retriable errors are retried until the timeout. The caller keeps the
+ * struct alive until `cb`, which is called once and never inside the call. */
 struct transaction_ask {
     struct wire_str transactional_id;
     struct producer_identity producer;
