@@ -104,7 +104,8 @@ enum err group_force_recover(struct group *g, raft_term_t term)
                         .n_entries = 1};
     struct message_entry e = {.term = term.v, .type = ENTRY_CONFIG};
 
-    /* Recovering a metadata log that lost everything would drop all topics. */
+    /* Reject the recovery of a metadata log that has lost everything, because
+     * all topics would be dropped. */
     if (partition_id_equal(&g->creation.id, &GROUP_METADATA) &&
         !group_log_is_intact(g) && (g->proof.unusable || group_last(g) == 1))
         return ERR_LOST;
@@ -113,10 +114,10 @@ enum err group_force_recover(struct group *g, raft_term_t term)
     self.id = member->id;
     self.node = member->node;
     if (g->raft.current_term >= term.v || other == 0)
-        return ERR_OK; /* done before, or not needed */
+        return ERR_OK; /* recovery is already done, or is not needed */
     if (g->host->level_saved < LEVEL_MEMBERS) {
-        /* The cluster may never have reached this level. Saving it prevents a
-         * rollback to a release that cannot read the log. */
+        /* Save this feature level, even if the cluster never reached it, to
+         * prevent a downgrade to a release that cannot read the log. */
         raft_host_set_level(g->host, LEVEL_MEMBERS);
         return ERR_NOT_READY;
     }

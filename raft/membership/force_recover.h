@@ -1,7 +1,7 @@
 /* Forced recovery of a Raft group that has permanently lost its majority
- * (group_force_recover), and detection of the two ways in which it can lose
- * committed entries: another survivor has a longer log, or a leader
- * contradicts this one.
+ * (group_force_recover), and detection of the two ways in which a recovery can
+ * lose committed entries: another survivor has a longer log, or a leader
+ * contradicts this replica's log.
  *
  * Invariant: an append that contradicts a committed entry never reaches
  * libraft. Runs on the shard's thread. */
@@ -15,7 +15,7 @@ struct message_entry;
 
 struct force_recover {
     uint64_t longer_ms;  /* when a candidate showed a longer log; 0: never */
-    node_id longer_node; /* its broker */
+    node_id longer_node; /* that candidate's broker */
     bool contradicted; /* a leader's log differs from what is committed here */
 };
 
@@ -35,12 +35,12 @@ node_id group_better_survivor(const struct group *group);
 bool group_is_contradicted(const struct group *group);
 
 /* Lists the voters of the newest configuration in the log, and returns their
- * number. Returns 0 if this replica is not among them. */
+ * number. Returns 0 if this replica is not a voter. */
 int group_electors(const struct group *group,
                    struct group_replica out[GROUP_MEMBERS_MAX]);
 
 /* The term of the configuration that group_seats returns. No leader can have
- * reported it in an earlier term. */
+ * reported that configuration in an earlier term. */
 raft_term_t group_seats_term(const struct group *group);
 
 #endif

@@ -15,8 +15,8 @@
 
 /* A replica that does not respond within this time counts as dead. */
 #define ANSWER_MS 1000
-/* The poll interval of a waiting change. It grows with the wait, because
- * thousands of Raft groups may wait for one broker. */
+/* The poll interval while a membership change is waiting. The interval grows
+ * over time, because thousands of Raft groups may wait for one broker. */
 #define AGAIN_MS 250
 #define AGAIN_MS_MAX 2000
 
@@ -68,9 +68,10 @@ bool group_has_dropped(const struct group *g, replica_id id, log_index as_of)
     return g->members.index > as_of.v && members_rank(g, id) == g->members.n;
 }
 
-/* Drops the desired list if another leader, with a newer list, removed one of
- * its members. That replica is deleted, and adding it again would bring it back
- * empty, under an id that has made promises. */
+/* Drops the list of desired members if another leader, with a newer list, has
+ * removed one of them. A removed replica is deleted. Adding it again would
+ * bring it back empty, under an id that has already voted and acknowledged
+ * entries. */
 void member_change_follow(struct group *g, const struct raft_member *had, int n)
 {
     for (int i = 0; i < n && g->change.n > 0; i++) {
@@ -164,9 +165,9 @@ enum err member_change_append(struct group *g, const struct raft_member *list,
         return wait == GROUP_WAIT_LEADER ? ERR_NOT_READY : ERR_BUSY;
     rest_wake(g);
     members_configuration(list, n, &c);
-    /* This mirrors libraft's raft_add and raft_assign. Those cannot order
-     * members or add a learner directly, and promote only a replica with the
-     * very last entry. */
+    /* The code below follows libraft's raft_add and raft_assign. Those
+     * functions cannot order members or add a learner directly, and they
+     * promote only a replica that has the very last entry. */
     g->in_core++;
     rv = logAppendConfiguration(&r->log, r->current_term, &c);
     ASSERT(rv == 0);
@@ -186,8 +187,8 @@ enum err member_change_append(struct group *g, const struct raft_member *list,
 
 /* ---- steps --------------------------------------------------------------- */
 
-/* Polls all replicas before each step. One that responded earlier may have
- * died, and a configuration that needs it would block the Raft group. */
+/* Polls all replicas before each step. A replica that responded earlier may
+ * have died, and a configuration that needs it would block the Raft group. */
 static void poll_all(struct group *g)
 {
     rest_wake(g);
@@ -245,8 +246,9 @@ static void apply_step(struct group *g, const struct step *step,
         UNREACHABLE("the membership change was checked before this step");
 }
 
-/* The rate limit throttles only file transfers, so a log that is all in memory
- * would be copied despite a pause. */
+/* Whether copying to new replicas is paused. The rate limit alone cannot
+ * enforce a pause: it throttles only file transfers, and not a log that is all
+ * in memory. */
 static bool is_paused(const struct group *g)
 {
     return catchup_newcomers_paused(&g->host->catchup) &&
@@ -303,7 +305,8 @@ static void act(struct group *g)
     }
 }
 
-/* The member whose log was waited for has everything now. */
+/* Whether the change was waiting for a member to catch up, and that member has
+ * now caught up. */
 static bool wait_is_over(const struct group *g)
 {
     if (g->change.now.wait != GROUP_WAIT_LOG)

@@ -8,9 +8,9 @@
 #include "base/codec/le.h"
 #include "raft/group/group_impl.h"
 
-#define HEAD 9         /* version, number of servers */
+#define HEAD 9         /* bytes for the version and the number of servers */
 #define ADDRESS_MAX 40 /* "REPLICA@NODE" with NUL */
-#define ENCODING 1     /* libraft's version */
+#define ENCODING 1     /* the version of libraft's encoding */
 
 _Static_assert(MEMBER_LEARNER == RAFT_STANDBY && MEMBER_VOTER == RAFT_VOTER &&
                    MEMBER_SPARE == RAFT_SPARE,
@@ -27,8 +27,8 @@ static size_t address_write(char *out, replica_id id, node_id node)
                                             (int)node));
 }
 
-/* What libraft itself would write, with the padding zeroed, so that all
- * replicas hold the same bytes. */
+/* Encodes a configuration as libraft does, but with the padding zeroed, so that
+ * all replicas hold the same bytes. */
 static uint8_t *encode(const struct raft_member *list, int n, uint32_t *size)
 {
     uint8_t *data = mem_zalloc(HEAD + (size_t)n * (8 + ADDRESS_MAX + 1) + 8);
@@ -62,8 +62,9 @@ uint8_t *members_alone(const struct raft_member *self, uint32_t *size)
     return encode(self, 1, size);
 }
 
-/* Parses the node id in an address; -1 if it has none. False unless it is this
- * replica's address in canonical form. */
+/* Parses the node id in an address into *node, which is -1 if the address has
+ * no node id. Returns false unless the address is the canonical form for
+ * replica `id`. */
 static bool address_read(const char *address, uint64_t id, node_id *node)
 {
     char same[ADDRESS_MAX];
@@ -172,7 +173,8 @@ bool members_is_alone(const struct group *g)
     return members_only_self_votes(g) || (g->n_peers == 0 && g->members.n > 0);
 }
 
-/* Where an address names no node, the creation record does. */
+/* Returns the replica's broker from the creation record, or -1. Used for
+ * addresses that have no node id. */
 static node_id created_on(const struct group *g, replica_id id)
 {
     for (int i = 0; i < g->creation.n_replicas; i++)

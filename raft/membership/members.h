@@ -15,7 +15,7 @@
 struct group;
 struct raft_configuration;
 
-enum member_role { /* libraft's numbers */
+enum member_role { /* the values match libraft's */
                    MEMBER_LEARNER = 0,
                    MEMBER_VOTER = 1,
                    MEMBER_SPARE = 2
@@ -23,7 +23,7 @@ enum member_role { /* libraft's numbers */
 
 struct raft_member {
     replica_id id;
-    node_id node; /* -1: only its leader knows */
+    node_id node; /* -1: only the leader knows the member's broker */
     enum member_role role;
 };
 
@@ -33,16 +33,18 @@ struct raft_members {
     uint64_t index, term;     /* of the configuration entry */
     struct raft_member *list; /* the most preferred leader first */
     int n;
-    /* Senders that joined while this replica was down, and are not in its list
-     * yet. A new one replaces the oldest. */
+    /* Guests are replicas that send us messages but are not in `list` yet,
+     * because they joined while this replica was down. A new guest replaces the
+     * oldest. */
     unsigned next_guest;
     struct group_replica guests[GROUP_GUESTS_MAX];
 };
 
-/* Entry 1 of a group that begins with these replicas, or with none. The caller
- * frees it. */
+/* Encodes log entry 1, the configuration with the replicas in `creation`, which
+ * may have none. The caller frees the result. */
 uint8_t *members_genesis(const struct group_creation *creation, uint32_t *size);
-/* A configuration of this voter alone. The caller frees it. */
+/* Encodes a configuration whose only member is the voter `self`. The caller
+ * frees the result. */
 uint8_t *members_alone(const struct raft_member *self, uint32_t *size);
 /* Reads a configuration strictly; false when malformed. The result is closed by
  * raft_configuration_close. */
@@ -54,10 +56,10 @@ struct group_config;
 int members_read(const struct group *group, const struct group_config *config,
                  struct raft_member out[GROUP_MEMBERS_MAX]);
 /* Encodes a configuration for libraft with every node id filled in, so that
- * later configurations have them too. The caller frees it. */
+ * later configurations inherit the ids. The caller frees the result. */
 uint8_t *members_for_core(const struct group *group, const uint8_t *data,
                           uint32_t *size);
-/* Builds libraft's struct from a list. Free it with
+/* Builds a libraft configuration from a list. Free `out` with
  * raft_configuration_close. */
 void members_configuration(const struct raft_member *list, int n,
                            struct raft_configuration *out);
@@ -65,18 +67,19 @@ void members_configuration(const struct raft_member *list, int n,
 bool members_is_nobody(const uint8_t *data, size_t size);
 
 /* Reloads the newest configuration if it has changed, and rebuilds the peers.
- * Those that remain keep their state. */
+ * Peers that remain keep their state. */
 void members_follow(struct group *group);
 void members_free(struct group *group);
-/* members_are_in_core compares the list with libraft's, ignoring the role of
- * `any_role` (0: none). members_to_core gives libraft the list if they differ,
- * and is only for followers. */
+/* members_are_in_core compares the member list with libraft's, ignoring the
+ * role of replica `any_role` (0: none). members_to_core copies the list to
+ * libraft if the two differ; call it only on a follower. */
 bool members_are_in_core(const struct group *group, replica_id any_role);
 void members_to_core(struct group *group);
 /* Resets a peer's state when this replica becomes leader. */
 struct group_peer;
 void members_peer_init(const struct group *group, struct group_peer *peer);
-/* The position in the order of preference, or members.n for a non-member. */
+/* The replica's position in the order of preferred leaders, or members.n for a
+ * non-member. */
 int members_rank(const struct group *group, replica_id id);
 const struct raft_member *members_find(const struct group *group,
                                        replica_id id);

@@ -11,7 +11,7 @@ struct view {
     int voters;
     int fit;          /* voters that are alive and caught up */
     bool newcomers;   /* a desired voter has no vote yet */
-    bool replacement; /* such a voter could be promoted now */
+    bool replacement; /* a desired voter could be promoted now */
     struct step wait; /* the first reason to wait; STEP_NONE: none */
 };
 
@@ -78,7 +78,8 @@ static void summarize(struct view *v)
     }
 }
 
-/* There are more voters than desired, so one may leave before another joins. */
+/* Whether there are more voters than desired, so that a voter may leave before
+ * another joins. */
 static bool too_many(const struct view *v)
 {
     return v->voters > v->n_voters;
@@ -96,7 +97,7 @@ static void wait_for(struct view *v, enum group_wait why, replica_id who)
         v->wait = (struct step){.kind = STEP_WAIT, .who = who, .why = why};
 }
 
-/* Waits for an unfit voter that is needed for a majority. */
+/* Waits for a dead or lagging voter that is needed for a majority. */
 static void wait_for_majority(struct view *v)
 {
     for (int i = 0; i < v->n; i++)
@@ -109,8 +110,8 @@ static void wait_for_majority(struct view *v)
 
 /* ---- the steps, in the order in which they are tried --------------------- */
 
-/* Removes an unwanted learner. A demoted one must learn of its demotion first,
- * or it would keep requesting votes. */
+/* Removes an unwanted learner. A demoted voter must learn of its demotion
+ * first, or it would keep requesting votes. */
 static bool remove_learner(struct view *v, struct step *out)
 {
     for (int i = 0; i < v->n; i++) {
@@ -125,8 +126,9 @@ static bool remove_learner(struct view *v, struct step *out)
     return false;
 }
 
-/* The replica is lost if its broker is to get a different one. It never
- * returns, so removing it costs no usable vote. */
+/* Whether the replica is lost, which shows in its broker being assigned a
+ * different replica. A lost replica never returns, so removing it costs no
+ * usable vote. */
 static bool is_lost(const struct view *v, const struct step_member *s)
 {
     for (int i = 0; i < v->n_wanted; i++)
@@ -163,8 +165,8 @@ static bool demote(struct view *v, struct step *out)
     return false;
 }
 
-/* A broker holds one replica of a Raft group, so the existing one must leave
- * first. */
+/* Whether the newcomer's broker still has a member of this Raft group. If so,
+ * waits for that member to leave, because a broker can hold only one. */
 static bool is_taken(struct view *v, const struct group_replica *newcomer)
 {
     for (int i = 0; i < v->n; i++)

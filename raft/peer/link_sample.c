@@ -6,13 +6,15 @@
 /* How long a ping may be unanswered before its connection is replaced: long
  * enough for the peer to measure the lag first. */
 #define REDIAL_MS 2300
-/* A stall of this event loop cannot explain silence in so many iterations. */
+/* A peer that is silent for this many samples really is silent: a stall of our
+ * own event loop cannot span so many iterations. */
 #define SILENT_SAMPLES 6
-/* A lone packet is resent after 200 ms at the earliest. */
+/* TCP resends a lone packet after 200 ms at the earliest. */
 #define RESEND_MS 190
 
-/* Only the bulk lane counts, because it is mostly idle. On a busy connection,
- * TCP also resends packets that are merely late. */
+/* Records a packet loss if a ping was slow and TCP has resent data. Only the
+ * bulk lane is checked, because it is mostly idle. On a busy connection, TCP
+ * also resends packets that are merely late. */
 void link_sample_pong(struct link *link, uint32_t round_trip_ms)
 {
     if (link->lane != LANE_BULK || round_trip_ms < RESEND_MS) {

@@ -1,5 +1,6 @@
-/* Samples the quality of a shard's connections from their pings. Delay alone is
- * no evidence, because an overloaded broker at either end causes it too. */
+/* Samples the quality of a shard's connections from their pings. Delay alone
+ * does not prove a bad link, because an overloaded broker at either end also
+ * causes delay. */
 #ifndef RAFT_PEER_LINK_SAMPLE_H
 #define RAFT_PEER_LINK_SAMPLE_H
 
@@ -20,7 +21,7 @@ struct link_sample {
      * peer was heard on other connections. */
     uint32_t lag_ms;
     uint32_t loss_ms; /* the round trip of a ping that TCP resent; 0: none */
-    uint64_t bytes;   /* in both directions, since the previous sample */
+    uint64_t bytes;   /* bytes sent and received since the previous sample */
 };
 
 /* Fills in at most `max` samples, one for each peer that the metadata names,

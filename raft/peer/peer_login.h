@@ -31,10 +31,11 @@ struct peer_secret {
     uint8_t bytes[PEER_SECRET_SIZE];
 };
 
-/* Between brokers; and between a broker and a dedicated controller. */
+/* The kinds of connection: between two brokers, or between a broker and a
+ * dedicated controller. */
 enum peer_class { PEER_BROKERS, PEER_CONTROLLERS, PEER_CLASSES };
 
-/* What an acceptor checks proofs against. */
+/* The salted keys with which the acceptor verifies a dialer's PROOF message. */
 struct peer_keys {
     uint8_t salt[PEER_SALT_SIZE];
     bool set[PEER_CLASSES];
@@ -46,9 +47,10 @@ void peer_keys_init(struct peer_keys *keys,
 /* All zero before the first message, except for `address`. */
 struct peer_login {
     uint8_t last; /* the type of the latest message that was sent */
-    bool proved[PEER_CLASSES]; /* acceptor: the secrets that the dialer has */
+    /* On the acceptor: which secrets the dialer has proved that it knows. */
+    bool proved[PEER_CLASSES];
     uint8_t nonces[2][PEER_NONCE_SIZE];
-    uint8_t key[DIGEST_MAX]; /* dialer */
+    uint8_t key[DIGEST_MAX]; /* used only by the dialer */
     /* The acceptor's address, as the dialer dialled it or as the acceptor
      * advertises it. */
     char address[PEER_LOGIN_ADDRESS_SIZE];

@@ -2,8 +2,8 @@
  *
  * Kafka configures the connections between brokers and those to controllers
  * separately, and its dedicated controllers often have neither certificates nor
- * passwords. A connection to one of them has only the controllers' protection,
- * and therefore carries only metadata, never records. */
+ * passwords. A connection to a dedicated controller has only the controllers'
+ * protection, and therefore carries only metadata, never records. */
 #ifndef RAFT_PEER_PEER_SECURITY_H
 #define RAFT_PEER_PEER_SECURITY_H
 
@@ -13,11 +13,14 @@
 struct peer_security {
     struct peer_secret secrets[PEER_CLASSES];
     bool is_controller; /* this node is a dedicated controller */
-    /* This is a broker, and PEER_CONTROLLERS has other protection: */
+    /* `has_controllers`: this node is a broker, and its connections to
+     * controllers are protected differently. `controllers_tls`: they use
+     * TLS. */
     bool has_controllers, controllers_tls;
     bool any_host; /* certificates need not name the peer's host */
-    /* Whether a certificate with another subject than ours is a broker's; on
-     * any shard's thread. NULL: every trusted certificate is. */
+    /* Decides whether a certificate whose subject differs from ours belongs to
+     * a broker. Called on any shard's thread. If NULL, every trusted
+     * certificate counts as a broker's. */
     bool (*is_broker)(const void *arg, const char *subject);
     const void *arg;
 };

@@ -1,15 +1,17 @@
 #include "raft/peer/round_trip.h"
 
-/* Ten seconds of pings on both lanes, by default. */
+/* The samples in one period: by default, ten seconds of pings on both lanes. */
 #define PERIOD_SAMPLES 200
-/* Zones of one region are closer than this. */
+/* Round trips between the zones of one region are shorter than this. */
 #define LOCAL_MS 5
-/* Half way round the world and back takes less. */
+/* A round trip to the other side of the world is shorter than this. */
 #define LONGEST_MS 400
-/* TCP resends after 200 ms and a round trip, and then after twice that. At
- * 60 ms this covers two losses in a row, with time to spare for queues. */
+/* How many round trips of extra silence a distant peer is allowed. TCP resends
+ * after 200 ms plus a round trip, and then after twice that time. At a round
+ * trip of 60 ms, the allowance covers two losses in a row and some queueing. */
 #define SILENT_ROUND_TRIPS 15
-/* With the default silence, still below Raft's own election timeout. */
+/* Added to the default silence limit, this maximum is still below Raft's
+ * election timeout. */
 #define EXTRA_SILENCE_MAX_MS 1400
 
 void round_trip_add(struct round_trip *rt, uint32_t us)

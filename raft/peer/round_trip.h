@@ -7,14 +7,17 @@
 #include <stdint.h>
 
 struct round_trip {
-    uint32_t min_us[2]; /* of this period and the one before; 0: no sample */
+    /* The shortest round trips of the current and the previous period; 0: no
+     * sample. */
+    uint32_t min_us[2];
     uint32_t n_samples; /* in this period */
 };
 
 void round_trip_add(struct round_trip *rt, uint32_t us);
-/* 0 on a local network, or before the first sample. */
+/* Returns the round trip to a distant peer. Returns 0 on a local network, or
+ * before the first sample. */
 uint32_t round_trip_long_ms(const struct round_trip *rt);
-/* How much longer than a local peer this one may be silent. */
+/* How much longer this peer may be silent than a peer on the local network. */
 uint32_t round_trip_extra_silence_ms(const struct round_trip *rt);
 
 #endif

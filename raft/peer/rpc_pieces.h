@@ -1,5 +1,5 @@
 /* Responses to RPC_CLIENT_REQUEST that are gathered from pieces, which saves a
- * copy of fetched records. On the shard that serves the request. */
+ * copy of fetched records. Runs on the shard that serves the request. */
 #ifndef RAFT_PEER_RPC_PIECES_H
 #define RAFT_PEER_RPC_PIECES_H
 

@@ -54,7 +54,8 @@ static void incoming_handshake_done(struct transport *t,
     incoming_new(t, stream);
 }
 
-/* Whether its address already has too many unidentified connections. */
+/* Whether the stream's remote host already has too many unidentified
+ * connections. */
 static bool is_one_too_many(const struct transport *t,
                             const struct env_stream *stream)
 {
@@ -84,9 +85,9 @@ void incoming_accept(void *arg, struct env_stream *stream)
         incoming_new(t, stream);
 }
 
-/* A connection that has missed several pings may be replaced by a newer one. An
- * active one is kept: it may briefly coexist with a seed connection, until the
- * peer sees that both lead to the same broker and closes one. */
+/* Whether the connection has missed several pings, so that a newer connection
+ * may replace it. An active connection is kept: it may briefly coexist with a
+ * seed connection, until the peer sees that both lead to the same broker. */
 static bool is_quiet(const struct incoming *in)
 {
     return env_now_ms(in->t->env) - peer_conn_heard_ms(in->conn) >
@@ -102,11 +103,11 @@ static bool is_twin(const struct peer *peer, const struct peer_hello *hello)
 }
 
 /* Closes our connections to a peer that has restarted, perhaps on another
- * machine. They are dead, and no reset may ever arrive. */
+ * machine. The connections are dead, but a TCP reset may never arrive. */
 static void peer_check_restarted(struct peer *peer,
                                  const struct peer_hello *hello)
 {
-    /* we connect to another of its shards */
+    /* Only a hello from the shard to which we connect is relevant. */
     if (hello->shard != peer->t->options.shard % hello->n_shards)
         return;
     for (int i = 0; i < LANE_COUNT; i++) {
@@ -172,7 +173,7 @@ static void incoming_handed_on(void *arg, struct env_stream *stream)
     struct handing_on *h = arg;
     if (stream != NULL && h->to->freed)
         env_stream_close(stream);
-    else if (stream != NULL) /* if it was lost, the peer reconnects */
+    else if (stream != NULL) /* if the stream was lost, the peer reconnects */
         incoming_claim(incoming_new(h->to, stream), &h->hello,
                        env_now_ns(h->to->env));
     mem_free(h);
@@ -204,7 +205,8 @@ static void incoming_reject(struct incoming *in, enum peer_lane lane,
     incoming_close(in, true);
 }
 
-/* An unauthenticated sender gets the reason, but no details of this broker. */
+/* Rejects an unauthenticated sender. The response has the reason, but no
+ * details of this broker. */
 static void incoming_distrust(struct incoming *in,
                               const struct peer_hello *hello, const char *why)
 {
@@ -222,7 +224,8 @@ static void incoming_distrust(struct incoming *in,
 }
 
 /* Adopts the connection or hands it to its shard, unless another process is
- * connected as that broker. Shard 0 and the final shard both decide. */
+ * connected as that broker. Shard 0 and the final shard both make this
+ * check. */
 static void incoming_claim(struct incoming *in, const struct peer_hello *hello,
                            uint64_t arrived_ns)
 {
@@ -290,7 +293,8 @@ static void incoming_hello(struct incoming *in, const struct peer_frame *frame,
     struct transport *t = in->t;
     struct peer_hello hello;
     char why[PEER_WHY_SIZE];
-    /* a dialer reads the login's responses before it sends its hello */
+    /* Queued output is an error too, because a dialer must read the login
+     * responses before it sends its hello. */
     if (peer_hello_read(body, frame->size, &hello) != ERR_OK ||
         peer_conn_queued(in->conn) > 0) {
         incoming_close(in, false);
@@ -308,7 +312,7 @@ static void incoming_hello(struct incoming *in, const struct peer_frame *frame,
         incoming_reject(in, hello.lane, why);
         return;
     }
-    if (hello_is_self(t, &hello)) { /* a seed that is ourselves */
+    if (hello_is_self(t, &hello)) { /* a seed address led to this broker */
         struct peer_hello answer;
         hello_of_self(t, hello.lane, &answer);
         hello_send(in->conn, PEER_HELLO_ACK, &answer);

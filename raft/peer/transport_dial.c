@@ -12,12 +12,12 @@
 #define BACKOFF_FIRST_MS 50
 #define BACKOFF_MAX_MS 1000
 #define LOG_AGAIN_MS 10000    /* between identical messages about a peer */
-#define SEED_AGAIN_MS 3600000 /* the same for a seed that is not needed */
+#define SEED_AGAIN_MS 3600000 /* the interval for a seed that is not needed */
 
 static void link_dial(struct link *link);
 
-/* Once other peers are up, an unreachable seed is logged rarely. It may belong
- * to a removed broker. */
+/* Once other peers are up, an unreachable seed is logged rarely. The seed may
+ * belong to a removed broker. */
 static uint64_t log_interval_ms(const struct peer *peer)
 {
     const struct peer *other;
@@ -89,7 +89,7 @@ static void link_down(struct link *link, const char *why)
     link_reset(link);
 }
 
-/* TLS failed and is optional, so retries at once in plaintext. */
+/* Retries at once in plaintext. Called when TLS failed and is optional. */
 static void link_to_plain(struct link *link, const char *why)
 {
     uint32_t backoff_ms = link->backoff_ms;
@@ -112,7 +112,7 @@ void link_close(struct link *link, const char *why)
     link_down(link, why);
 }
 
-/* The peer explicitly rejected the connection. */
+/* Handles an explicit rejection of the connection by the peer. */
 static void link_refused(struct link *link, const char *why)
 {
     struct peer *peer = link->peer;
@@ -121,8 +121,8 @@ static void link_refused(struct link *link, const char *why)
     peer_lose(peer, why);
 }
 
-/* The address led to another cluster, or to another copy of this one. It is not
- * dialled again if a second address is known. */
+/* Handles an address that led to another cluster, or to a copy of this cluster.
+ * The address is dropped if the peer has a second address. */
 static void link_misled(struct link *link, const char *why)
 {
     struct peer *peer = link->peer;
@@ -170,12 +170,14 @@ static void link_opened(struct peer_conn *conn, void *arg)
         link_send_hello(link);
 }
 
-/* The node advertises another address than the one that was dialled. */
+/* Switches to the address that the peer advertises, which differs from the
+ * dialled address. */
 static void link_redirect(struct link *link, const char *why)
 {
     bool is_controller = link->peer->is_controller;
     link_close(link, why);
-    /* Keep the guess of the peer's class, which this attempt did not test. */
+    /* Keep the guess whether the peer is a controller, because this attempt did
+     * not test the guess. */
     link->peer->is_controller = is_controller;
     peer_learn_address(link->peer, link->login.address);
 }
@@ -186,8 +188,9 @@ static void link_logs_in(struct link *link, const struct peer_frame *frame,
     const char *why = security_link_login(link, frame, body);
     if (link->login.redirected)
         link_redirect(link, why);
-    else if (why !=
-             NULL) /* not absent: it may accept the other class's secret */
+    else if (why != NULL)
+        /* Do not mark the peer as absent. It may still accept our other
+         * secret: brokers and controllers have separate secrets. */
         link_close(link, why);
     else if (!link->logging_in)
         link_send_hello(link);
@@ -274,7 +277,8 @@ static void link_hello_received(struct link *link,
         link_close(link, "the peer is a broker, not a dedicated controller");
         return;
     }
-    /* a controller may also accept the brokers' protection */
+    /* Code 1 identifies a dedicated controller, which may have accepted us even
+     * though we dialled it as a broker. */
     link->metadata_only =
         frame->code == 1 && peer->t->options.security.has_controllers;
     peer->foreign = clusters_differ(peer->t, &hello);
@@ -354,7 +358,8 @@ static const struct peer_conn_ops link_ops = {
     .lost = link_lost,
 };
 
-/* If the main lane fell back to plaintext, the other lane does too. */
+/* Whether the peer's main lane fell back to plaintext, in which case this lane
+ * uses plaintext too. */
 static bool is_plain_peer(const struct link *link)
 {
     const struct link *main = &link->peer->links[LANE_MAIN];
@@ -414,7 +419,7 @@ void peer_move(struct peer *peer, const char *address)
     for (int i = 0; i < LANE_COUNT; i++) {
         struct link *link = &peer->links[i];
         if (link->state == LINK_IDLE && i != LANE_MAIN)
-            continue; /* dialled once the main one is up */
+            continue; /* this lane is dialled once the main lane is up */
         if (link->conn != NULL) {
             link_count(link);
             peer_conn_close(link->conn, false);

@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-/* Part of the peer protocol: the receiver recognizes the refusal by it. */
+/* This prefix is part of the peer protocol: a rejected broker matches on it. */
 #define DUPLICATE "duplicate broker: "
 
 void duplicate_refusal(node_id node, char *why, size_t why_size)
@@ -26,7 +26,8 @@ bool is_duplicate_refusal(const char *why)
     return strncmp(why, DUPLICATE, strlen(DUPLICATE)) == 0;
 }
 
-/* Before LEVEL_HISTORY, each shard of a broker had its own incarnation. */
+/* Whether the hello's incarnation can be compared with that of the peer's shard
+ * `shard`. Before LEVEL_HISTORY, each shard had its own incarnation. */
 static bool is_comparable(const struct peer_hello *hello, uint32_t shard)
 {
     return hello->levels.newest >= LEVEL_HISTORY || hello->shard == shard;

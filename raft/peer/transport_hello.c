@@ -1,5 +1,5 @@
-/* The hello that opens a peer connection: building it, and deciding whether
- * to accept the sender of one. */
+/* The hello that opens a peer connection: building it, and deciding whether to
+ * accept a peer's hello. */
 #include "raft/peer/transport_impl.h"
 
 #include <stdio.h>

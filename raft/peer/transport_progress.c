@@ -1,6 +1,6 @@
-/* How far each broker's WALs have got. Every Raft message reports it, so a
- * broker that counts an acknowledgement also knows a position that includes the
- * acknowledged entry. */
+/* Tracks how far each broker has written its WALs. Every Raft message carries
+ * the sender's position, so a broker that counts an acknowledgement also knows
+ * a position that includes the acknowledged entry. */
 #include "raft/peer/transport_impl.h"
 
 uint64_t progress_own(const struct transport *t)
@@ -43,9 +43,10 @@ void progress_tell(struct peer *peer)
     peer->seen.untold = false;
 }
 
-/* Ends the process if a peer has seen it write more than it now holds. Its
- * memory is then as outdated as its disk, and it may believe that it still
- * leads. After a restart, the directory is handled as an ordinary rollback. */
+/* Ends the process if a peer has seen it write more than it now holds. The
+ * process was then resumed from a memory snapshot, and may believe that it
+ * still leads. After a restart, the directory is handled as an ordinary
+ * rollback. */
 static void check_seen(const struct transport *transport, node_id by,
                        uint64_t incarnation, uint64_t progress)
 {

@@ -1,5 +1,5 @@
-/* Applies struct peer_security: which connections are accepted, and what those
- * to dedicated controllers may carry. */
+/* Applies struct peer_security: which connections are accepted, and what
+ * connections to dedicated controllers may carry. */
 #include <stdio.h>
 #include <string.h>
 
@@ -60,9 +60,9 @@ void security_dial_failed(struct link *link)
 {
     struct transport *t = link->peer->t;
     if (t->options.security.has_controllers) {
-        /* Guess the peer's class again. Two addresses are tried alternately, so
-         * the guess is then random, or some combinations might never be
-         * tried. */
+        /* Guess again whether the peer is a controller. If the peer has two
+         * addresses, they are tried alternately, so guess at random: an
+         * alternating guess would miss some combinations. */
         link->peer->is_controller = link->peer->spare[0] == 0
                                         ? !link->metadata_only
                                         : env_random(t->env) % 2 == 0;
@@ -109,7 +109,8 @@ bool security_incoming_login(struct incoming *in,
     struct peer_login_step step =
         peer_login_acceptor(&in->login, &t->keys, body, frame->size);
     send_step(in->conn, &step);
-    /* a broker may try the brokers' protection first on a controller */
+    /* A controller logs no failed login, because a broker may try the brokers'
+     * secret on it first. */
     if (step.result == LOGIN_FAILED && !t->options.security.is_controller) {
         tls_complain_of(t, peer_conn_stream(in->conn), step.why);
     }

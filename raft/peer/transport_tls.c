@@ -2,10 +2,10 @@
  *
  * The connecting side requires a certificate for the host that it connects to
  * (base/tls/env_tls.h). The accepting side checks the broker named in the
- * hello. It needs a server certificate for the host at which we are connected
- * to that broker, or without such a connection, for one of its reported hosts.
- * So a client's certificate cannot pass as a broker's, and no broker can
- * replace a running one. A rejected broker is sent the reason, even over
+ * hello. That broker must present a server certificate for the host at which we
+ * are connected to it. Without such a connection, any of its reported hosts
+ * will do. So a client's certificate cannot pass as a broker's, and no broker
+ * can replace a running one. A rejected broker is sent the reason, even over
  * plaintext, because operators look in its log. */
 #include <stdio.h>
 #include <string.h>

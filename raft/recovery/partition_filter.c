@@ -5,7 +5,7 @@
 #include "base/crc32c.h"
 #include "base/codec/le.h"
 
-/* The metadata log has bit 0 to itself. */
+/* Bit 0 is reserved for the metadata log. */
 static uint32_t bit_of(const struct partition_id *id)
 {
     uint8_t partition[4];

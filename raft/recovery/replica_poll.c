@@ -36,7 +36,7 @@ struct replica_poll {
     struct replica_poll **owner;
     struct poll_options options;
     struct rpc_call call;
-    struct log_end longest; /* the log that `members` comes from */
+    struct log_end longest; /* the end of the log that `members` comes from */
     int n_members, n_polled;
     struct raft_member members[GROUP_MEMBERS_MAX];
     struct poll_response polled[POLLED_MAX];
@@ -58,8 +58,9 @@ static bool members_are_committed(const struct group *g)
            g->members.index <= g->config.index;
 }
 
-/* Whether the host's owner knows that the replica's removal was committed. A
- * restart forgets the commit index, and the removed replica may be deleted. */
+/* Whether the owner of the Raft host knows that the replica's removal was
+ * committed. Raft alone may not know: a restart forgets the commit index, and
+ * the removed replica may already be deleted. */
 static bool removal_is_recorded(const struct group *g, replica_id id)
 {
     const struct raft_host_options *o = &g->host->options;
@@ -69,7 +70,8 @@ static bool removal_is_recorded(const struct group *g, replica_id id)
                             (log_index){g->members.index});
 }
 
-/* A voter whose removal may not be committed is listed as a learner. */
+/* Lists the members and returns their number. A former voter whose removal may
+ * not be committed is included as a learner. */
 static int members_to_poll(const struct group *g,
                            struct raft_member out[GROUP_MEMBERS_MAX])
 {

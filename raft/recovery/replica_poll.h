@@ -5,15 +5,16 @@
  * A poll is conclusive in two cases:
  *
  * - Every other voter has responded. If this replica is one of only two voters,
- *   it is also a majority together with any third one. So the learners must
+ *   it is also a majority together with any third voter. So the learners must
  *   respond too, as must a voter whose removal may not be committed.
  * - A leader has responded, no response has a higher term, and the voters that
- *   have not responded, this one included, are too few to have deposed it. The
- *   leader must have committed its configuration and an entry of its term.
+ *   have not responded, this replica included, are too few to have deposed that
+ *   leader. The leader must have committed its configuration and an entry of
+ *   its term.
  *
  * Every entry that was committed with this replica's help is then on a replica
- * that has responded and that can campaign (G13). Runs on the shard's thread.
- */
+ * that has responded and that can campaign (guard G13 in raft/README.md). Runs
+ * on the shard's thread. */
 #ifndef RAFT_RECOVERY_REPLICA_POLL_H
 #define RAFT_RECOVERY_REPLICA_POLL_H
 
@@ -32,22 +33,26 @@ static inline bool log_end_reaches(struct log_end end, struct log_end other)
            (end.term == other.term && end.index >= other.index);
 }
 
-/* `index` is the settled index or a later one in the log. */
+/* `index` must be in the log, at or after the last index flushed from the
+ * WAL. */
 struct log_end log_end_at(const struct group *group, uint64_t index);
 
 struct poll_result {
     bool conclusive;
-    uint64_t term;      /* the highest, including this replica's */
+    uint64_t term;      /* the highest term, including this replica's */
     struct log_end end; /* the longest log of another voter */
 };
 
 struct poll_options {
-    node_id extra_node; /* may have joined since the local log ends; or -1 */
-    bool intact_only;   /* corrupt and restored replicas count as silent */
+    /* A further broker to poll, which may have joined after the end of the
+     * local log; or -1. */
+    node_id extra_node;
+    bool intact_only; /* corrupt and restored replicas count as silent */
     void (*done)(struct group *group, const struct poll_result *result);
 };
 
-/* `*poll` is NULL again by the time of `done`, which may be called at once. */
+/* Sets `*poll`, and resets it to NULL before calling options->done, perhaps at
+ * once. */
 void replica_poll_start(struct group *group, const struct poll_options *options,
                         struct replica_poll **poll);
 /* No callback follows. `*poll` may be NULL. */

@@ -8,10 +8,11 @@
 #define POLL_AGAIN_MS 200
 
 struct group_rollback {
-    struct replica_poll *poll; /* in progress, or NULL */
+    struct replica_poll *poll; /* the poll in progress, or NULL */
     uint64_t again_ms;
-    node_id heard; /* sent the last message, perhaps as a new member; or -1 */
-    bool polled;   /* a poll was conclusive */
+    /* The broker that sent the last message, perhaps a new member; or -1. */
+    node_id heard;
+    bool polled; /* a poll was conclusive */
     struct log_end target;
 };
 
@@ -58,7 +59,8 @@ void raft_host_rolled_back(struct raft_host *host,
                            const struct partition_filter *behind)
 {
     host->rollback.to_mark = *behind;
-    /* backwards, because a deletion moves the last Raft group into its slot */
+    /* Iterate backwards, because deleting a Raft group moves the last group
+     * into the freed slot. */
     for (uint32_t i = host->n_groups; i-- > 0;)
         if (i < host->n_groups &&
             partition_filter_has(behind, &host->groups[i]->creation.id))
@@ -75,7 +77,8 @@ uint32_t raft_host_n_rolled_back(const struct raft_host *host,
 {
     uint32_t n = 0;
 
-    /* what a poll did to the term must be durable, too */
+    /* A replica still counts until the term and vote that its poll set are
+     * durable. */
     for (uint32_t i = 0; i < host->n_groups; i++) {
         const struct group *g = host->groups[i];
 
@@ -134,7 +137,7 @@ static void poll_done(struct group *g, const struct poll_result *result)
     struct group_rollback *r = g->rollback;
 
     r->again_ms = group_now(g) + POLL_AGAIN_MS;
-    /* a term does not change while appends are in flight (G3) */
+    /* The term must not change while appends are in flight (guard G3). */
     if (!result->conclusive || io_appends_in_flight(&g->io))
         return;
     if (!r->polled)
@@ -147,8 +150,8 @@ void rollback_tick(struct group *g)
 {
     struct group_rollback *r = g->rollback;
 
-    /* Without a leader the poll is repeated: the longest log may have lost an
-     * end that was not durable. */
+    /* Without a leader the poll is repeated: the longest log may have lost a
+     * tail that was not durable. */
     if (r == NULL || r->poll != NULL || group_now(g) < r->again_ms ||
         (r->polled && g->role.leader >= 0))
         return;

@@ -1,11 +1,12 @@
 /* Replicas of a data directory that was rolled back
  * (broker/peers/peer_history.h). Unlike a corrupt replica (proof.h), such a
- * replica has also forgotten terms and votes. Guard G15 keeps it out of its
- * Raft group until a poll of the other replicas is conclusive (replica_poll.h).
+ * replica has also forgotten terms and votes. The replica is *marked*, and
+ * guard G15 (raft/README.md) keeps it out of its Raft group until a poll of the
+ * other replicas is conclusive (replica_poll.h).
  *
- * The replica then takes the highest term and gives no vote in it. It follows a
- * leader, but votes only for a candidate whose log reaches as far as the
- * longest that was reported, and does not campaign until its own log does.
+ * The replica then takes the highest term and does not vote in that term. It
+ * follows a leader, but votes only for a candidate whose log reaches as far as
+ * the longest that was reported, and does not campaign until its own log does.
  *
  * Restored replicas answer polls too, so when several directories were restored
  * from backups of different ages, the newest still wins an election.
@@ -36,15 +37,15 @@ void rollback_mark_if_behind(struct group *group);
 
 /* Does nothing to a replica that is its Raft group's only voter. */
 void rollback_mark(struct group *group);
-/* The replica is trusted again, or is being freed. */
+/* Removes the mark, because the replica is trusted again or is being freed. */
 void rollback_clear(struct group *group);
-/* The Raft group is closing: no callback may follow. */
+/* Cancels any poll without a callback. Call when the Raft group is closing. */
 void rollback_cancel(struct group *group);
-/* Polls when that is due; called at every tick. */
+/* Polls the other replicas if a poll is due. Called at every tick. */
 void rollback_tick(struct group *group);
 /* Clears the mark when the durable log reaches far enough. */
 void rollback_check(struct group *group);
-/* Whether a message may reach the core. */
+/* Whether a message may be passed to libraft. */
 bool rollback_admits(struct group *group, const struct message *message);
 void rollback_check_invariants(const struct group *group);
 

@@ -16,7 +16,7 @@ void unusable_tick(struct group *g)
     ASSERT(g->proof.unusable && g->applied == g->settled);
     g->proof.replaceable = false;
     if (g->ops->set_aside(g->sm) != ERR_OK)
-        return; /* the leader's next message retries */
+        return; /* the leader's next message triggers a retry */
     group_stop(g);
     receiver_drop_held(g);
     g->life = GROUP_FOUND;
@@ -45,8 +45,9 @@ bool group_is_alone(const struct group *g)
     return members_is_alone(g);
 }
 
-/* The file is next to the shard's directory, which a change of the shard count
- * deletes. The checksum keeps the files of different recoveries apart. */
+/* Saves the log's tail to a file. The file is outside the shard's directory,
+ * which is deleted when the shard count changes. A checksum in the name keeps
+ * the files of different recoveries apart. */
 static bool save_tail(const struct group *g)
 {
     const struct buffer *tail = &g->proof.tail;

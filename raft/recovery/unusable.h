@@ -11,20 +11,21 @@
 
 #include "raft/group.h"
 
-/* Starts over if that is due. Called at every tick. */
+/* Restarts the replica as an empty one, once that is safe. Called at every
+ * tick. */
 void unusable_tick(struct group *group);
-/* The state machine has rebuilt its files. */
+/* Call when the state machine has rebuilt its files. */
 void group_files_rebuilt(struct group *group);
 
-/* These also work on a Raft group that is not open yet. */
+/* The functions below also work on a Raft group that is not open yet. */
 
 /* False: the replica may lack entries that it acknowledged. */
 bool group_log_is_intact(const struct group *group);
 /* Whether this replica can commit entries that no other replica has. */
 bool group_is_alone(const struct group *group);
-/* Forced recovery: the log counts as intact, without the entries after a hole,
- * whose batches are saved to a file.
- * False: that is not durable yet, or the files are unusable; call again. */
+/* For a forced recovery: drops the entries after a hole in the log, saves their
+ * batches to a file, and declares the log intact. Returns false if the change
+ * is not durable yet or the files are unusable; call again later. */
 bool group_accept_loss(struct group *group);
 
 #endif

@@ -282,7 +282,7 @@ static bool copy_part(char *out, size_t size, const char *from, const char *to)
 }
 
 /* Parses the reference whose "${" is at `at`, and sets *end past it. False if
- * it is not a reference. */
+ * the text is not a reference. */
 static bool read_reference(const char *at, struct reference *r,
                            const char **end)
 {

@@ -66,7 +66,8 @@ static size_t left(const struct input_buffer *b)
     return b->end - b->begin;
 }
 
-/* Ensures `n` free bytes, by reclaiming consumed ones before growing. */
+/* Ensures `n` free bytes, by reclaiming consumed bytes before growing the
+ * buffer. */
 static void reserve_space(struct input_buffer *b, size_t n)
 {
     if (b->begin > 0 && b->room - b->end < n) {
@@ -115,8 +116,8 @@ static void read_some(struct input *in, struct input_buffer *to)
     bool wanted = await_input(in);
     size_t most = to->room - to->end < READ_MAX ? to->room - to->end : READ_MAX;
     ssize_t n = wanted ? read(in->fd, to->p + to->end, most) : 0;
-    /* EOF may be due to Ctrl-C, which also stops the pipe's writer at any
-     * point */
+    /* At EOF, check for cancellation again: Ctrl-C also stops the pipe's
+     * writer, perhaps in the middle of a line. */
     wanted = wanted && (n != 0 || in->attend == NULL || in->attend(in->arg));
     if (!wanted || (n < 0 && errno == EINTR)) {
         input_cut(in);
@@ -224,7 +225,8 @@ static const char *compression_advice(const char *p, size_t n)
     return NULL;
 }
 
-/* Detects the encoding from the first bytes. False if it needs more of them. */
+/* Detects the encoding from the first bytes. Returns false if more bytes are
+ * needed. */
 static bool find_encoding(struct input *in)
 {
     in->searched = 0;

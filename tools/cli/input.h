@@ -8,7 +8,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Keeps every byte, including byte-order marks and the \r before a \n. */
+/* An encoding name that keeps every byte, including byte-order marks and the \r
+ * before a \n. */
 #define INPUT_BYTES "bytes"
 /* librdkafka's maximum record size. */
 #define INPUT_LINE_MAX 1000000000
@@ -21,7 +22,7 @@ struct input_buffer {
 struct input {
     const char *name; /* for messages */
     int64_t line;     /* number of the last line returned */
-    int64_t read;     /* bytes of the file so far */
+    int64_t read;     /* bytes read from the file so far */
     int64_t size;     /* file size; -1: unknown */
     int fd;
     char why[400]; /* the error, or "" */
@@ -30,13 +31,14 @@ struct input {
     bool (*attend)(void *arg);
     void *arg;
     bool zeros; /* zero bytes are expected, or were already reported */
-    /* A longer line is not kept: it is returned empty, with `too_long` set, as
-     * soon as that is known. INPUT_LINE_MAX unless the caller lowers it. */
+    /* The maximum line length: INPUT_LINE_MAX unless the caller lowers it. As
+     * soon as a line exceeds the limit, it is returned empty with `too_long`
+     * set. */
     size_t line_max;
     bool too_long;
 
     /* private */
-    void *converter; /* iconv's; NULL: none */
+    void *converter; /* the iconv descriptor, or NULL */
     const char *encoding;
     struct input_buffer raw, text;
     size_t searched; /* bytes of `text` known to have no line ending */

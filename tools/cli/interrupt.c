@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define GRACE_S 2   /* for a slow reader to take the last record */
+#define GRACE_S 2   /* time for a slow reader to take the last record */
 #define SAME_MS 300 /* signals within this time count as one */
 
 static volatile sig_atomic_t came, cut, hung_up;

@@ -5,10 +5,10 @@
 
 #include <stdbool.h>
 
-/* Installs the handlers. The first signal only sets a flag. A second ends the
- * process, unless it follows immediately, because `timeout` sends its signal
- * twice. With `breaks_calls`, the signal fails a blocked read or write. If
- * standard output is still blocked a few seconds later, all writes to it
+/* Installs the handlers. The first signal only sets a flag. A second signal
+ * ends the process, unless it follows immediately, because `timeout` sends its
+ * signal twice. With `breaks_calls`, the signal fails a blocked read or write.
+ * If standard output is still blocked a few seconds later, all writes to it
  * fail. */
 void interrupt_catch(bool breaks_calls);
 /* Also catches SIGHUP, any number of times, unless it is ignored. */

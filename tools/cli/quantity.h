@@ -6,7 +6,8 @@
 
 /* Rounded to one decimal place; null if it is negative, which means unknown. */
 json_t *quantity_rounded(double value);
-/* For a table: replaces this number in every row by text like "1.5 GiB". */
+/* For a table: replaces the number under `key` in every row by text like "1.5
+ * GiB". */
 void quantity_show_as_size(json_t *rows, const char *key);
 
 #endif

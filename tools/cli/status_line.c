@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #define JSON_MS 1000
-#define LINE_MS 10000 /* between lines when stderr is not a terminal */
+#define LINE_MS 10000 /* the print interval if stderr is not a terminal */
 
 void status_line_begin(struct status_line *line, const struct cli *cli)
 {

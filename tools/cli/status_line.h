@@ -1,6 +1,6 @@
 /* One line on stderr with the progress of an operation that the cluster runs.
- * On a terminal it is redrawn; otherwise it is printed occasionally when it has
- * changed. With -o json, one object per second. */
+ * On a terminal the line is redrawn; otherwise it is printed occasionally when
+ * it has changed. With -o json, one object is printed per second. */
 #ifndef TOOLS_CLI_STATUS_LINE_H
 #define TOOLS_CLI_STATUS_LINE_H
 
@@ -15,12 +15,12 @@ struct status_line {
 };
 
 void status_line_begin(struct status_line *line, const struct cli *cli);
-/* `object` is the JSON form of `text`. Takes ownership of it. */
+/* Takes ownership of `object`, which is the JSON form of `text`. */
 void status_line_show(struct status_line *line, const char *text,
                       json_t *object);
 /* Unless the operation is `done`, its last status stays visible. */
 void status_line_end(struct status_line *line, bool done);
-/* "1.5 GiB" */
+/* Formats a size, such as "1.5 GiB". */
 void status_line_size(int64_t bytes, char *out, size_t size);
 /* Estimates ", about 2:10 remaining" from `done` of `total` since `begun_ms`.
  * Writes "" while nothing is done. */

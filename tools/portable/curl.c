@@ -1,7 +1,8 @@
 /* libcurl for the statically linked binary. Where librdkafka is built with
- * libcurl (Debian 13), it uses it only to get OIDC tokens. libcurl cannot be
- * linked statically, so it is loaded at the first request, if it is installed.
- * Otherwise librdkafka reports that it cannot create a curl handle. */
+ * libcurl (Debian 13), it uses libcurl only to get OIDC tokens. libcurl cannot
+ * be linked statically, so it is loaded at the first request, if it is
+ * installed. Otherwise librdkafka reports that it cannot create a curl
+ * handle. */
 #include <dlfcn.h>
 #include <pthread.h>
 #include <stdarg.h>
@@ -62,7 +63,8 @@ static bool available(void)
     return real.loaded;
 }
 
-/* Every client calls this when it starts, so it loads nothing. */
+/* Does not load libcurl, because every client calls this function at
+ * startup. */
 int curl_global_init(long flags)
 {
     (void)flags;

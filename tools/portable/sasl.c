@@ -65,7 +65,8 @@ static void load(void)
     real.there = all && real.client_init(NULL) == SASL_OK;
 }
 
-/* librdkafka calls this at every start, even without Kerberos. */
+/* Does not load libsasl2, because librdkafka calls this function at every
+ * start, even without Kerberos. */
 int sasl_client_init(const void *callbacks)
 {
     (void)callbacks;

@@ -5,7 +5,8 @@
 #include "schema/describe_configs.h"
 #include "tools/cli/cli.h"
 
-/* `key` selects one key, or is NULL. Errors and memory are as in admin_call. */
+/* `key` selects one key, or is NULL for all keys. Errors and memory are as in
+ * admin_call. */
 bool configs_of_topics(const struct cli *cli, const char *const *names, int n,
                        const char *key, struct arena *arena,
                        struct describe_configs_response *out, int *status);

@@ -179,7 +179,7 @@ int links_not_found(const struct cli *cli)
         cli_argument(cli, 0), client_addresses(cli));
 }
 
-/* One attempt, which prints nothing. */
+/* Sends the request once, and prints no error. */
 static bool try_request(const struct cli *cli, int16_t api, const void *request,
                         struct arena *answer, void *response)
 {
@@ -188,8 +188,9 @@ static bool try_request(const struct cli *cli, int16_t api, const void *request,
     return client_request(&call, request, answer, response);
 }
 
-/* A broker closes the connection at an unknown API. Flotilla's own APIs are not
- * advertised, so this compares with one that every broker has. */
+/* Whether the broker fails DescribeLinks but serves ApiVersions. Flotilla's own
+ * APIs are not advertised, and a broker closes the connection when it gets an
+ * unknown API. */
 static bool lacks_api(const struct cli *cli)
 {
     struct arena answer;
@@ -218,7 +219,8 @@ bool links_are_supported(const struct cli *cli, int *status)
     if (supported || !client_meet(cli, status)) {
         return supported;
     }
-    /* A connection can also close because its broker stops. */
+    /* Probe several times, because a connection also closes when its broker
+     * stops. */
     for (int i = 0; i < PROBE_ATTEMPTS && !supported; i++) {
         supported = !lacks_api(cli);
     }
@@ -270,7 +272,8 @@ static json_t *describe(const struct cli *cli, const char *name, int *status)
     while (again) {
         bool responded = admin_call(cli, API_DESCRIBE_LINKS, 0, FAILED,
                                     &request, &answer, &response, status);
-        /* The broker is stopping or busy. */
+        /* Retry after a timeout, which means that the broker is stopping or
+         * busy. */
         again = responded && response.error_code == KAFKA_REQUEST_TIMED_OUT &&
                 client_pause(cli);
         if (responded && !again) {

@@ -13,7 +13,7 @@
 
 /* A partition that has no leader after this time has no majority. */
 #define ELECTION_MS 5000
-#define FIRST_CALL_MS 2000 /* per broker; doubled if one is slow */
+#define FIRST_CALL_MS 2000 /* timeout per broker; doubled if too short */
 
 /* One broker's metadata of the internal topic. */
 struct view {
@@ -138,7 +138,8 @@ static void query_all(struct round *r, const struct view *v)
         untold += !r->told[i];
     }
     if (r->n > 0 && untold == 0) {
-        /* the brokers that did not respond lead nothing now */
+        /* The list is complete: any broker that did not respond leads no
+         * partition of the topic. */
         g->lacks[0] = '\0';
     } else if (untold > 0 && g->lacks[0] == '\0') {
         snprintf(g->lacks, sizeof g->lacks,
@@ -199,7 +200,8 @@ json_t *gather(const struct cli *cli, struct gather *g, int *status)
         return NULL;
     }
     int64_t end_ms = cli_now_ms() + ELECTION_MS;
-    /* a round without time to finish would return less than the last one */
+    /* Start another round only if there is time to finish it, or it would
+     * return fewer rows than the previous round. */
     while (run_round(&r) && g->lacks[0] != '\0' &&
            (r.slow || r.loading || cli_now_ms() < end_ms) &&
            client_timeout_ms(cli) > FIRST_CALL_MS / 4 && client_pause(cli)) {

@@ -10,7 +10,7 @@
 
 struct gather {
     const char *topic;
-    const char *what; /* "groups" */
+    const char *what; /* the items' name in messages, such as "groups" */
     /* Sets the API and version in `call`, queries broker `node`, and stores
      * each row in the object `rows` under its name. Returns the response's
      * error, or KAFKA_NETWORK_EXCEPTION if there is no response. */

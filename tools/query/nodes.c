@@ -15,9 +15,8 @@
 #include "tools/client/probe.h"
 #include "tools/client/request.h"
 
-#define VOTES_MS                                                \
-    1000 /* without a majority, DescribeQuorum gets no response \
-          */
+/* The timeout for DescribeQuorum, which gets no response without a majority. */
+#define VOTES_MS 1000
 #define PROBE_MS 1000
 #define CLUSTER_VERSION 2
 #define METADATA_VERSION 12
@@ -26,7 +25,7 @@
 #define SENDS_KEY "leader.replication.throttled.rate"
 #define RECEIVES_KEY "follower.replication.throttled.rate"
 
-enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 }; /* Kafka's */
+enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 }; /* Kafka's resource types */
 
 enum answer { ANSWER_NONE, ANSWER_REFUSED, ANSWER_TOLD };
 
@@ -101,7 +100,7 @@ static enum answer query_resource(
     return ok ? ANSWER_TOLD : answered ? ANSWER_REFUSED : ANSWER_NONE;
 }
 
-/* For broker `id`, or -1 for the cluster-wide defaults. */
+/* Queries the settings of broker `id`, or the cluster-wide defaults for -1. */
 static enum answer query_configs(const struct cli *cli, const char *addresses,
                                  int32_t id, int timeout_ms,
                                  struct wire_str *keys, int n_keys,
@@ -479,7 +478,7 @@ bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
             &node->settings);
         if (node->up && node->settings.cordoned &&
             node->settings.drain < DRAIN_REPLICAS) {
-            /* perhaps only one of its directories is cordoned */
+            /* Check whether all of the broker's directories are cordoned. */
             struct probe_disk disk;
             node->settings.cordoned =
                 !probe_disk(cli, node->address, broker_timeout_ms(timeout_ms),

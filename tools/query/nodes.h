@@ -15,7 +15,7 @@
 #include "tools/cli/cli.h"
 
 #define MOVE_LIMIT_KEY "moves.bytes.per.second"
-/* The timeout for a single broker, so that a hung one leaves time for the
+/* The timeout for a single broker, so that a hung broker leaves time for the
  * rest. */
 #define NODE_CALL_MS 3000
 
@@ -25,12 +25,13 @@ struct node_settings {
     bool silent;             /* the queried broker did not respond */
     int64_t sends, receives; /* Kafka's throttles, bytes a second; 0: none */
     enum drain drain;
-    /* It gets no new replicas. After only nodes_ask_settings, this means that
-     * at least one of its directories is cordoned. */
+    /* The broker gets no new replicas. nodes_ask_settings on its own sets this
+     * flag even if only some of the broker's directories are cordoned. */
     bool cordoned;
 };
 
-/* The brokers' verdict. All zero for a fit broker. */
+/* The cluster's assessment of a broker's health. All zero for a healthy
+ * broker. */
 struct node_fitness {
     char cause[32], detail[FITNESS_TEXT_SIZE];
     bool faulty, demoted;
@@ -46,7 +47,7 @@ struct node {
     struct node_fitness fitness;
     struct node_settings settings;
     int leaders, replicas;
-    int64_t bytes; /* of its replicas; -1: not known */
+    int64_t bytes; /* the size of the broker's replicas; -1: unknown */
     int votes;     /* 1 for a metadata voter, else 0; -1: unknown */
 };
 
@@ -58,7 +59,7 @@ struct nodes {
     struct node *list; /* sorted by id */
     /* Set only by nodes_ask_moves. */
     json_t *moves;  /* rows from move_list.h; NULL: unknown */
-    json_t *before; /* the same, read before the metadata */
+    json_t *before; /* the moves as read before the metadata */
     bool paused;
     int64_t limit; /* bytes per second; 0: auto */
 };
@@ -68,36 +69,37 @@ struct nodes {
  * and nothing to free. */
 bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
                struct nodes *out);
-/* The same, including reassignments. Planning needs them, because the metadata
- * lists a moving partition's old and new replicas together. */
+/* As nodes_ask, and also fetches the reassignments. Planning needs them,
+ * because the metadata lists a moving partition's old and new replicas
+ * together. */
 bool nodes_ask_moves(const struct cli *cli, const char *addresses,
                      int timeout_ms, struct nodes *out);
 /* The partition's current or just finished move, or NULL. */
 json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
                       int32_t partition);
-/* These return NULL if there is none. */
+/* These lookups return NULL if nothing is found. */
 const struct metadata_response_topic *nodes_topic(const struct nodes *nodes,
                                                   struct wire_str name);
 const struct metadata_response_partition *nodes_partition(
     const struct nodes *nodes, struct wire_str topic, int64_t partition);
 const struct node *nodes_leader(const struct nodes *nodes,
                                 struct wire_str topic, int32_t partition);
-/* Whether there is such a partition, and it has no replica on that broker. */
+/* Whether the partition exists and has no replica on broker `id`. */
 bool nodes_is_without(const struct nodes *nodes, const char *topic,
                       int32_t partition, int32_t id);
 /* Fetches only the brokers and whether they are up, without partitions. */
 bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
                        int timeout_ms, struct nodes *out);
-/* An isolated broker is down to its peers, so this requests the verdict of each
- * broker that is down from that broker itself. */
+/* Requests the node_fitness of each broker that is listed as down from that
+ * broker itself. The broker may be running, and only cut off from its peers. */
 void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes);
 void nodes_free(struct nodes *nodes);
 /* Returns NULL if the broker is not registered. */
 struct node *nodes_find(const struct nodes *nodes, int32_t id);
 bool nodes_among(const int32_t *ids, int n, int32_t id);
 /* Sets each broker's `votes`, if the controller responds in time. Without a
- * controller no broker is declared down, so this probes each one, marks the
- * unreachable ones as down, and prints a warning. */
+ * controller no broker is declared down, so the function then probes each
+ * broker, marks the unreachable ones as down, and prints a warning. */
 void nodes_ask_controller(const struct cli *cli, struct nodes *nodes);
 /* The three steps of nodes_ask_controller, for callers with their own list of
  * brokers. */
@@ -107,8 +109,8 @@ void nodes_warn_of_silent(const struct cli *cli, int n_silent, int of);
 /* Queries a running broker for the size of its replicas. -1: unknown. */
 int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
                         int timeout_ms);
-/* Fetches the settings of broker `id`. `address` is its own if it is up, or
- * else any other broker's. False if the request fails. */
+/* Fetches the settings of broker `id`. `address` is that broker's, or any other
+ * broker's if broker `id` is down. False if the request fails. */
 bool nodes_ask_settings(const struct cli *cli, const char *address, int32_t id,
                         int timeout_ms, struct node_settings *out);
 /* Sets *out to whether a cluster-wide key has this value. False if the request
@@ -116,7 +118,8 @@ bool nodes_ask_settings(const struct cli *cli, const char *address, int32_t id,
 bool nodes_ask_flag(const struct cli *cli, const char *addresses,
                     int timeout_ms, const char *key, const char *value,
                     bool *out);
-/* The same for broker `id` at `address`, including its configuration file. */
+/* As nodes_ask_flag, for broker `id` at `address`, including its configuration
+ * file. */
 bool nodes_ask_own_flag(const struct cli *cli, const char *address, int32_t id,
                         const char *key, const char *value, bool *out);
 /* Whether broker `id` at `address` reports a non-empty value for the key. */

@@ -3,7 +3,8 @@
 #include "schema/metadata.h"
 #include "tools/client/request.h"
 
-#define METADATA_VERSION 8 /* reports topic and cluster operations */
+#define METADATA_VERSION 8 /* reports authorized topic and cluster operations \
+                            */
 #define UNTOLD INT32_MIN
 #define ALL_ON_CLUSTER 8096 /* a bit for each operation that is reported */
 

@@ -14,7 +14,7 @@ bool permissions_on_topic(const struct cli *cli, const char *topic,
 bool permissions_on_cluster(const struct cli *cli,
                             enum acl_operation operation);
 /* Brokers never report DELETE on the cluster. A user with all reported cluster
- * permissions is assumed to have it. */
+ * permissions is assumed to have DELETE too. */
 bool permissions_to_delete_topic(const struct cli *cli, const char *topic);
 /* Prints which permission is missing, and returns `status`. `name` is NULL for
  * the cluster. */

@@ -14,7 +14,7 @@ static int64_t at_least_zero(int64_t n)
     return n > 0 ? n : 0;
 }
 
-/* -1 if it is unknown. */
+/* The age of the oldest unfinished record, or -1 if unknown. */
 static int64_t age_seconds(const partition_state *p)
 {
     if (p->oldest_timestamp < 0) {

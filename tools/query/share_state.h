@@ -6,12 +6,13 @@
 #include "base/codec/wire.h"
 #include "tools/cli/output.h"
 
-/* A row for each partition of those topics that exist. Unknown numbers are
- * null: all if the leader does not respond, and all but `end` until the start
- * offset is set. NULL: *status is set, and the error was printed. */
+/* Returns a row for each partition of the given topics that exist. All numbers
+ * are null if the leader does not respond, and all but `end` are null until the
+ * start offset is set. On failure, prints an error, sets *status and returns
+ * NULL. */
 json_t *share_state_rows(const struct cli *cli, const char *group,
                          struct wire_str *topics, int n_topics, int *status);
-/* The finished offsets after the start offset; 0 if that is unknown. */
+/* The number of finished offsets after the start offset, or 0 if unknown. */
 struct describe_share_state_response_partition;
 int64_t share_state_finished_ahead(
     const struct describe_share_state_response_partition *p);

@@ -1,5 +1,5 @@
-/* One sample of every live broker's DescribeStatistics. Commands take two and
- * compute rates from the difference. Blocks the calling thread. */
+/* One sample of every live broker's DescribeStatistics. Commands take two
+ * samples and compute rates from the difference. Blocks the calling thread. */
 #ifndef TOOLS_QUERY_STATISTICS_H
 #define TOOLS_QUERY_STATISTICS_H
 
@@ -14,17 +14,20 @@
     }
 
 struct statistics {
-    struct describe_statistics_response *brokers; /* those that responded */
+    /* The responses of the brokers that responded. */
+    struct describe_statistics_response *brokers;
     int n;
-    int n_silent;       /* up, but without a response; a warning was printed */
+    /* The number of brokers that are up but did not respond. A warning was
+     * printed for each. */
+    int n_silent;
     struct nodes nodes; /* all brokers */
     /* private */
     struct arena arena;
 };
 
 /* Returns an exit status, after printing the reason if it is not 0. With
- * `clients_optional`, a user who may not see clients gets none. Always followed
- * by statistics_free. */
+ * `clients_optional`, a user who may not see clients gets a sample without
+ * clients. Always call statistics_free afterwards. */
 int statistics_take(const struct cli *cli,
                     struct describe_statistics_request request,
                     bool clients_optional, struct statistics *out);
@@ -42,7 +45,8 @@ struct statistics_span {
 bool statistics_span(const struct statistics *before,
                      const struct statistics *after, int32_t node,
                      struct statistics_span *out);
-/* The same row in the earlier sample; all zero if it is new. */
+/* The client row with this id in the earlier sample; all zero if the row is
+ * new. */
 struct describe_statistics_response_client statistics_client_before(
     const struct statistics_span *span, int64_t row_id);
 /* The mean of the latencies added between two samples; -1: there were none. */

@@ -13,7 +13,7 @@ struct one {
     bool pattern;
     bool internal; /* also matches internal topics */
     struct topic_pattern *compiled;
-    regex_t posix; /* of a pattern without `compiled` */
+    regex_t posix; /* used if `compiled` is NULL */
 };
 
 struct topic_match {
@@ -58,8 +58,9 @@ static bool is_posix_only(const char *text)
     return found && !has_re2_escape(text);
 }
 
-/* The syntax is that of subscriptions and links. Earlier releases used POSIX
- * syntax, so the C library still matches patterns that only it understands. */
+/* Compiles a pattern in the RE2 syntax of subscriptions and links. Falls back
+ * to regcomp for patterns that need POSIX syntax, which earlier releases
+ * used. */
 static void compile(const struct cli *cli, struct one *o)
 {
     char why[200];

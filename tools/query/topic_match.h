@@ -13,8 +13,8 @@ struct topic_match;
  * names that begin with __ belong to users. */
 bool topic_is_internal(const char *name);
 
-/* From all arguments of the command; ends the process with EXIT_USAGE for a
- * malformed pattern. */
+/* Builds a matcher from all arguments of the command. Ends the process with
+ * EXIT_USAGE for a malformed pattern. */
 struct topic_match *topic_match_new(const struct cli *cli);
 void topic_match_free(struct topic_match *match);
 /* Adds the partitions of all matching topics to the list, in order, limited by

@@ -110,7 +110,7 @@ int key_files_open(const struct broker_config *c, const char *own, char *out,
         check_file(&f, tls.keys.location);
     }
     if (config_listeners_read(c, &l, why, sizeof why) != ERR_OK) {
-        return f.n; /* reported elsewhere */
+        return f.n; /* the configuration check reports the error */
     }
     for (int i = 0; i < l.n; i++) {
         struct config_sasl sasl;

@@ -31,7 +31,8 @@ void known_hosts_load(const struct broker_config *config)
     fclose(file);
 }
 
-/* A failure keeps the previous file. The broker reports a bad disk itself. */
+/* Errors are ignored: the previous file remains, and the broker reports a bad
+ * disk anyway. */
 static void save(const char *text)
 {
     (void)file_write_atomic(path, text);

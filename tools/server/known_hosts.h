@@ -6,7 +6,7 @@
 
 struct broker_config;
 
-/* Call it before the first lookup. */
+/* Call before the first host name lookup. */
 void known_hosts_load(const struct broker_config *config);
 /* Keeps the file up to date. The data directory must be locked. */
 void known_hosts_keep(void);

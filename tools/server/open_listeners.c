@@ -38,7 +38,7 @@ void open_listeners_tell(const struct broker_config *c,
     char sentence[512], host[LIMIT_ADDRESS];
     int32_t port;
     if (config_listeners_read(c, &all, sentence, sizeof sentence) != ERR_OK) {
-        return; /* reported elsewhere */
+        return; /* the configuration check reports the error */
     }
     for (int i = 0; i < all.n; i++) {
         const struct config_listener *l = &all.listen[i];

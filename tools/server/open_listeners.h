@@ -4,8 +4,8 @@
 
 #include "config/keys.h"
 
-/* Calls `tell` with a warning for each such listener, including the peer
- * listener. */
+/* Calls `tell` with a warning for each unauthenticated listener, including the
+ * peer listener. */
 void open_listeners_tell(const struct broker_config *c,
                          void (*tell)(void *arg, const char *sentence),
                          void *arg);

@@ -126,8 +126,9 @@ static bool file_sets_any(const struct reload *r, const struct broker_config *c)
     return false;
 }
 
-/* The file can be empty while it is written, or after a write to a full disk.
- * Applying the defaults could then shorten retention and delete data. */
+/* Whether the file has lost all its settings, as happens while it is written,
+ * or after a write to a full disk. Applying the defaults could then shorten
+ * retention and delete data. */
 static bool was_emptied(const struct reload *r)
 {
     return file_sets_any(r, r->asked) && !file_sets_any(r, r->fresh.asked);
@@ -162,7 +163,8 @@ static void read_done(struct env_work *work)
 void reload_begin(struct reload *r)
 {
     struct timespec now;
-    /* the reload in progress may have read the old file */
+    /* If a reload is in progress, run another afterwards, because it may have
+     * read the old file. */
     r->again = r->under_way;
     if (r->under_way) {
         return;

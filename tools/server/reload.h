@@ -14,7 +14,7 @@ struct reload *reload_new(const struct cli *cli, struct env *env,
 void reload_begin(struct reload *r);
 /* Called at shutdown. No reload is applied afterwards. */
 void reload_stop(struct reload *r);
-/* Call after its env is freed. */
+/* Call after freeing the env that was passed to reload_new. */
 void reload_free(struct reload *r);
 
 #endif

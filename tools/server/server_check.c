@@ -84,7 +84,7 @@ static void check_bootstrap_users(struct check *c)
     buffer_free(&records);
 }
 
-/* For a broker that has not joined a cluster yet. */
+/* Checks the seed addresses of a broker that has not joined a cluster yet. */
 static void check_seeds(struct check *c)
 {
     char seed[LIMIT_ADDRESS], other[LIMIT_ADDRESS], why[128];
@@ -174,7 +174,8 @@ static void check_address(struct check *c, const char *address, const char *key)
     }
 }
 
-/* Only a warning, because the broker can start without the admin listener. */
+/* Warns if the admin listener cannot be opened. The broker can start without
+ * it. */
 static void check_admin(const struct check *c, const char *address)
 {
     struct env_listener *listener;

@@ -15,9 +15,8 @@
 
 #include "tests/bench/baseline/baseline.h"
 
-#define SAMPLES_MAX                                          \
-    ((size_t)1 << 24) /* a run ends after this many messages \
-                       */
+/* A run ends after this many messages. */
+#define SAMPLES_MAX ((size_t)1 << 24)
 #define SILENCE_S 30.0
 
 struct connection {

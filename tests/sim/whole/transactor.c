@@ -26,9 +26,8 @@
 #define TIMEOUT_MS 30000
 #define SLEEPER_TIMEOUT_MS 4000
 #define RECORDS_MAX 8 /* of a batch: a transaction's fit into 64 bits */
-#define GONE_MAX                                                \
-    256 /* producers whose records are being skipped as aborted \
-         */
+/* The most producers whose aborted records a reader skips at one time. */
+#define GONE_MAX 256
 
 struct txn_reader {
     struct client client;

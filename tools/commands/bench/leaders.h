@@ -1,7 +1,8 @@
 /* The address of each partition's leader, for the pre-encoded producer.
  *
  * The first successful refresh fixes the number of partitions. A broker keeps
- * its index when it no longer leads any. Blocking; main thread only. */
+ * its index when it no longer leads any partition. Blocking; main thread
+ * only. */
 #ifndef TOOLS_COMMANDS_BENCH_LEADERS_H
 #define TOOLS_COMMANDS_BENCH_LEADERS_H
 

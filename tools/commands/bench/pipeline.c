@@ -26,7 +26,7 @@ struct pipeline_stream {
     int n_pieces, next_piece;
     bool writing, ended;
     uint8_t *input;
-    size_t start, end; /* of the unread input */
+    size_t start, end; /* the bounds of the unread input */
 };
 
 static void write_more(struct env_write *write, enum err status)
@@ -123,10 +123,11 @@ bool pipeline_is_ready(const struct pipeline *p)
 static void on_due(int signo)
 {
     (void)signo;
-    env_uv_stop(loop_env()); /* only writes to an eventfd */
+    env_uv_stop(loop_env()); /* signal-safe: only writes to an eventfd */
 }
 
-/* The loop's own timers count milliseconds, which would add to the latency. */
+/* Uses a POSIX timer. The event loop's timers have millisecond resolution,
+ * which would add to the measured latency. */
 void pipeline_wait(int64_t until_ns)
 {
     static timer_t timer;

@@ -11,8 +11,8 @@
 /* A zeroed struct is a closed pipeline. */
 struct pipeline {
     struct pipeline_stream *stream;
-    /* Counts so far, and thus the next correlation ids to send and to
-     * receive. */
+    /* The numbers of requests and responses so far, which are also the next
+     * correlation ids to send and to receive. */
     uint32_t requests, responses;
     bool broken; /* the caller must close the pipeline */
 };

@@ -30,21 +30,21 @@ struct batch {
     struct batch *prev, *next;
     int64_t due_ns, records;
     int32_t partition;
-    uint32_t request; /* its correlation id, while it is in flight */
+    uint32_t request; /* the correlation id, while the batch is in flight */
 };
 
 struct target {
-    int64_t started; /* batches */
+    int64_t started; /* the number of batches started */
     struct batch *retries;
     int64_t backoff_until_ns;
-    int16_t error; /* in the response that is being processed */
+    int16_t error; /* the error in the response being processed */
 };
 
 struct sender {
     struct pipeline pipeline;
     const struct leader *leader;
     struct batch *in_flight; /* oldest first */
-    uint32_t cursor;         /* into the leader's partitions */
+    uint32_t cursor;         /* an index into the leader's partitions */
     int64_t active_ns;
 };
 
@@ -63,7 +63,7 @@ struct producer {
     struct target *targets; /* by partition */
     struct sender *senders;
     size_t n_senders, first_sender;
-    int64_t started;    /* records */
+    int64_t started;    /* the number of records started */
     int64_t refresh_ns; /* when to look up the leaders and reconnect */
     int64_t wake_ns;    /* the next time at which there is something to do */
     int timeout_ms;
@@ -124,7 +124,7 @@ static void encode(struct encoded *e, int64_t records, size_t value_size)
     mem_free(value);
     size_t size;
     enum err err = batch_builder_finish(&e->builder, &e->bytes.p, &size);
-    ASSERT(err == ERR_OK); /* uncompressed, and of a bounded size */
+    ASSERT(err == ERR_OK); /* the batch is uncompressed and of bounded size */
     e->bytes.n = (int32_t)size;
 }
 
@@ -245,7 +245,7 @@ static struct batch *next_batch(struct producer *p, int32_t partition,
     return b;
 }
 
-/* Returns whether it sent a request. */
+/* Returns whether a request was sent. */
 static bool send_request(struct producer *p, struct sender *s)
 {
     struct pipeline *line = &s->pipeline;
@@ -396,8 +396,8 @@ static void step(struct producer *p)
     }
 }
 
-/* Waiting for a leader counts toward --wait; waiting for a due time does not.
- */
+/* Whether there has been no progress for the duration of --wait. Waiting for a
+ * leader counts; waiting until the next batch is due does not. */
 static bool is_stalled(struct producer *p)
 {
     p->pace.pending = p->started > p->stats.acked || p->refresh_ns != NEVER;

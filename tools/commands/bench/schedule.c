@@ -8,7 +8,8 @@
 
 #define POLL_MAX_NS (BENCH_SECOND_NS / 10)
 
-/* Never closed: the threads of an abandoned client may still write to it. */
+/* This descriptor is never closed, because the threads of an abandoned client
+ * may still write to it. */
 static int wakeup_fd = -1;
 
 int64_t schedule_due_ns(const struct schedule *s, int64_t record,

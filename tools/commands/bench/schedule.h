@@ -1,8 +1,8 @@
 /* When the records of a benchmark are due, and waiting for that time.
  *
  * With a rate, a record's due time depends only on its number. Latency counts
- * from that time, so a stall also shows in the records that it kept the client
- * from sending. Main thread only. */
+ * from that time, so a stall also adds to the latency of records that could not
+ * be sent on time. Main thread only. */
 #ifndef TOOLS_COMMANDS_BENCH_SCHEDULE_H
 #define TOOLS_COMMANDS_BENCH_SCHEDULE_H
 
@@ -21,11 +21,11 @@ struct schedule {
 int64_t schedule_due_ns(const struct schedule *s, int64_t record,
                         int64_t now_ns);
 
-/* librdkafka's own waits have a resolution of a millisecond and cover only one
- * client. This wait is precise, and ends when any watched queue gets an event.
- * The caller must have emptied these queues. */
+/* Waits until `until_ns`, or until a watched queue gets an event. The caller
+ * must have emptied those queues. librdkafka's own waits have only millisecond
+ * resolution, and cover only one client. */
 void schedule_wait(int64_t until_ns);
-/* Takes over the reference to the queue. */
+/* Makes schedule_wait watch the queue. Takes over the caller's reference. */
 void schedule_watch(rd_kafka_queue_t *queue);
 
 #endif

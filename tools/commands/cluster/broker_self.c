@@ -15,16 +15,17 @@
 struct self {
     int32_t node;
     bool has_corruption;
-    /* The broker read its clock at some time during the request, so its offset
-     * from cli_now_ms lies between these. */
+    /* Bounds on the offset of the broker's clock from cli_now_ms. The broker
+     * read its clock at an unknown time during the request. */
     int64_t least_offset_ms, most_offset_ms;
     char not_ready[512]; /* the reason, or "" if the broker is ready */
 };
 
 enum outcome {
     SELF_DESCRIBED,
-    SELF_DECLINED, /* an older release, or the user may not describe the cluster
-                    */
+    /* The broker runs an older release, or the user may not describe the
+     * cluster. */
+    SELF_DECLINED,
     SELF_NO_RESPONSE,
 };
 
@@ -150,7 +151,8 @@ void broker_self_check_clocks(const struct health_check *check)
             ahead = self;
         }
     }
-    /* a lower bound, so that a slow response is never taken for skew */
+    /* Use the smallest possible skew, so that a slow response is never mistaken
+     * for skew. */
     int64_t skew_ms = ahead.least_offset_ms - behind.most_offset_ms;
     if (skew_ms > SKEW_MAX_MS) {
         health_warn(check,

@@ -32,8 +32,8 @@ const char cluster_balance_more[] =
     "balance:\n"
     "  flotilla plan cancel balance\n";
 
-/* Includes the moves in progress, because balancing ends only when there are
- * none. */
+/* Returns the planned moves. Once balancing has `begun`, adds the moves in
+ * progress, because balancing also waits for them. */
 static json_t *rows_of(const struct nodes *nodes, bool begun)
 {
     json_t *rows = node_plan_balance(nodes);
@@ -97,9 +97,9 @@ static int watch(const struct cli *cli, int total)
                      : EXIT_DONE;
 }
 
-/* Without a controller the metadata is stale: dead brokers still appear to lead
- * and to be balanced. On failure, prints an error, sets *status and returns
- * false. */
+/* Waits for a controller, without which the metadata is stale: dead brokers
+ * still appear to lead and to be balanced. On failure, prints an error, sets
+ * *status and returns false. */
 static bool has_controller(const struct cli *cli, int *status)
 {
     int64_t end = cli_now_ms() + ELECTION_MS;

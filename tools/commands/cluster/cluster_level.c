@@ -15,7 +15,7 @@
 #include "tools/client/quorum_check.h"
 #include "tools/version.h"
 
-#define ASK_MS 2000 /* a broker that needs longer is left out */
+#define ASK_MS 2000 /* a broker that responds more slowly is skipped */
 /* The first ApiVersions version that reports features with minimum version
  * 0. */
 #define VERSIONS_VERSION 4
@@ -120,8 +120,8 @@ void cluster_level_ask(const struct cli *cli,
         }
     }
     if (out->newest > out->now) {
-        /* Without a quorum, the request must not use up all the remaining
-         * time. */
+        /* Limit the timeout: without a quorum, this request would use up all
+         * the remaining time. */
         int left = client_timeout_ms(cli);
         (void)raise_level(cli, out->address, left < ASK_MS ? left : ASK_MS,
                           out->newest, true, out->note, sizeof out->note);

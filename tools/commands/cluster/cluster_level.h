@@ -8,8 +8,9 @@
 
 struct cluster_level {
     unsigned now;
-    unsigned newest;                 /* the highest that any broker supports */
-    char address[ADDRESS_TEXT_SIZE]; /* of a broker that supports `newest` */
+    unsigned newest; /* the highest level that any broker supports */
+    /* The address of a broker that supports `newest`. */
+    char address[ADDRESS_TEXT_SIZE];
     char note[400]; /* when the level will be raised, or why not; or "" */
 };
 /* Queries the brokers that are up. */

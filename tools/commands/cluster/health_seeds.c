@@ -9,7 +9,8 @@ struct target {
     int32_t node;
 };
 
-/* False also if the broker does not respond or denies the request. */
+/* Whether the broker's setting has this value. Returns false if the broker does
+ * not respond or denies the request. */
 static bool has_value(const struct target *t, const char *key,
                       const char *value)
 {

@@ -15,7 +15,7 @@ int local_health_run(const struct cli *cli);
  * errno set and the expected directory in `data`. */
 bool local_find(const struct cli *cli, char data[LIMIT_PATH]);
 /* Sends a GET for `path` to the admin socket. Stores the response from its
- * status code on, NUL-terminated. False if none arrives in time. */
+ * status code on, NUL-terminated. False if no response arrives in time. */
 bool local_get(const char *data, const char *path, struct buffer *answer);
 
 #endif

@@ -24,7 +24,7 @@ static void add(struct found *found, struct wire_str topic, int partition)
     }
 }
 
-/* "orders/0 and 2 more partitions" */
+/* Returns text such as "orders/0 and 2 more partitions". */
 static const char *describe(struct found *found)
 {
     size_t used = strlen(found->first);

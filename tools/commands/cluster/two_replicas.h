@@ -12,8 +12,8 @@ void two_replicas_check_health(const struct health_check *check);
 void two_replicas_warn_created(const struct cli *cli, const char *topic);
 /* `moves`: rows with "topic", "partition" and the target brokers in "to". */
 void two_replicas_warn_moves(const struct cli *cli, const json_t *moves);
-/* Warns of replicated partitions that have no majority in sync without
- * `broker`: those with two replicas, and those that have lost one already. */
+/* Warns of replicated partitions that have no in-sync majority without
+ * `broker`, because they have two replicas or have already lost a replica. */
 void two_replicas_warn_drain(const struct cli *cli, const struct nodes *nodes,
                              int32_t broker);
 

@@ -11,10 +11,10 @@
 
 /* If no controller responds, removes the unreachable brokers from the leaders
  * and ISRs in `m`. A partition that is left without a majority loses its leader
- * too. Returns the brokers' ids. */
+ * too. Returns the ids of the unreachable brokers. */
 json_t *unreachable_brokers_remove(const struct cli *cli,
                                    const struct rd_kafka_metadata *m);
-/* The same, and prints a warning if there are any. */
+/* As unreachable_brokers_remove, and warns if any broker is unreachable. */
 json_t *unreachable_brokers_report(const struct cli *cli,
                                    const struct rd_kafka_metadata *m);
 

@@ -12,7 +12,7 @@
 #define SETTINGS_MAX 4
 
 enum { OP_SET = 0, OP_DELETE = 1 };
-enum { RESOURCE_BROKER = 4 }; /* Kafka's */
+enum { RESOURCE_BROKER = 4 }; /* Kafka's resource type */
 
 static int print_rejection(
     const struct cli *cli, const char *broker,

@@ -10,7 +10,7 @@ struct broker_setting {
 };
 /* `broker` is an id, or -1 for all. Returns the exit status, and prints an
  * error if the change is rejected (EXIT_REFUSED) or no broker responds. With
- * --dry-run the cluster only validates it. */
+ * --dry-run the cluster only validates the change. */
 int broker_set(const struct cli *cli, int broker,
                const struct broker_setting *settings, int n);
 

@@ -16,7 +16,7 @@ extern char **environ;
 
 #define PIECE 65536
 
-/* 0, or an errno. */
+/* Starts the program. Returns 0, or an errno. */
 static int start(const char *path, char *const argv[], int out, int err,
                  pid_t *pid)
 {

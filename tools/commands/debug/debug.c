@@ -28,10 +28,10 @@
 #include "tools/commands/debug/secrets.h"
 #include "tools/version.h"
 
-#define LOG_BYTES ((off_t)16 << 20) /* from the end of the log */
+#define LOG_BYTES ((off_t)16 << 20) /* how much of the log's end is kept */
 #define LOG_LINES "100000"
 #define ARGUMENTS_MAX 300
-#define FILES_MAX 16 /* of --command-config */
+#define FILES_MAX 16 /* the maximum number of --command-config files */
 
 const struct cli_option debug_bundle_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -61,9 +61,10 @@ struct bundle {
     struct secrets secrets;
     struct buffer summary;
     int n_missing;
-    char data[LIMIT_PATH];     /* of this machine's broker */
-    long pid;                  /* 0: no local broker is running */
-    char files[FILES_MAX][32]; /* where children find --command-config */
+    char data[LIMIT_PATH]; /* the local broker's data directory */
+    long pid;              /* 0: no local broker is running */
+    /* The paths at which child processes find the --command-config files. */
+    char files[FILES_MAX][32];
     int n_files;
 };
 
@@ -96,7 +97,8 @@ __attribute__((format(printf, 2, 3))) static void missing(struct bundle *b,
     b->n_missing++;
 }
 
-/* The end of a file, at most LOG_BYTES; false: errno says why. */
+/* Reads at most the last LOG_BYTES of a file. On failure, returns false with
+ * errno set. */
 static bool read_file(const char *path, struct buffer *out)
 {
     struct stat st;
@@ -306,7 +308,8 @@ static bool run_subcommand(struct bundle *b, const char *name,
     struct buffer err = {0};
     int status =
         capture("/proc/self/exe", argv, cli_now_ms() + ms + 2000, out, &err);
-    /* `cluster health` also fails when it finds problems */
+    /* Accept a failure with output: `cluster health` exits with EXIT_FAILED
+     * when it finds problems. */
     bool ok = status == EXIT_DONE || (status == EXIT_FAILED && out->size > 0);
     if (!ok) {
         buffer_append(&err, "", 1);

@@ -92,7 +92,8 @@ void generate_query(const struct metric *m, const char *quantile, char *out,
     const char *rated = m->type == METRIC_COUNTER ? "[$__rate_interval])" : "";
     labels_of(m, "", by, sizeof by);
     if (m->across == NULL) {
-        /* other programs have process_... too */
+        /* Other programs also export process_* metrics, so select only
+         * Flotilla's instances. */
         const char *ours = strncmp(m->name, "process_", 8) == 0
                                ? " and on (instance, job) flotilla_build_info"
                                : "";
@@ -105,7 +106,7 @@ void generate_query(const struct metric *m, const char *quantile, char *out,
     }
 }
 
-/* Grafana's names of units. */
+/* Returns Grafana's name for the metric's unit. */
 static const char *unit_of(const struct metric *m)
 {
     if (m->type == METRIC_COUNTER) {
@@ -127,7 +128,7 @@ static json_t *target_of(const struct metric *m, const char *quantile, int i)
         n = (size_t)snprintf(legend, sizeof legend, "{{instance}} ");
     }
     for (int k = 0; k < METRIC_LABELS_MAX && m->labels[k] != NULL; k++) {
-        /* the `peer` label is only a broker id */
+        /* The `peer` label is a bare id, so prefix it with "broker". */
         const char *before = strcmp(m->labels[k], "peer") == 0 ? "broker " : "";
         n += (size_t)snprintf(legend + n, sizeof legend - n, "%s{{%s}} ",
                               before, m->labels[k]);

@@ -19,7 +19,7 @@ char *generate_alerts(void);
  * histograms. */
 void generate_query(const struct metric *metric, const char *quantile,
                     char *out, size_t size);
-/* For Grafana to import. */
+/* Returns a dashboard that Grafana can import. */
 json_t *generate_dashboard(void);
 
 #endif

@@ -59,7 +59,7 @@ static bool collect_embedded(struct secrets *s, const char *value)
     return any;
 }
 
-/* scheme://user:password@host */
+/* Collects the passwords of URLs like scheme://user:password@host. */
 static bool collect_url_passwords(struct secrets *s, const char *value)
 {
     bool any = false;
@@ -93,8 +93,8 @@ struct showing {
     struct buffer *out;
 };
 
-/* Text that is not a key, such as the rest of a broken line, could be a
- * secret. */
+/* Whether `name` looks like a configuration key. Other text, such as the rest
+ * of a broken line, could be a secret. */
 static bool is_key(const char *name)
 {
     return config_key_find(CONFIG_BROKER, name) != NULL ||

@@ -11,7 +11,7 @@
 
 /* A zeroed struct is empty. */
 struct secrets {
-    struct buffer texts; /* each ended by \0 */
+    struct buffer texts; /* the secrets, each NUL-terminated */
 };
 
 /* Whether the name suggests a password, key, token or the like. Ignores

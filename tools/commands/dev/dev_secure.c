@@ -92,7 +92,7 @@ static bool make_password(const char *dir)
     return f != NULL && file_end(f, dir, "password");
 }
 
-/* The user may have replaced the generated password. */
+/* Reads the password from its file, which the user may have edited. */
 static bool read_password(const char *dir, char *out, size_t size)
 {
     char path[LIMIT_PATH];

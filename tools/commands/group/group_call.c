@@ -87,7 +87,8 @@ void group_set_error(rd_kafka_topic_partition_list_t *list,
     }
 }
 
-/* Some requests report an error of the group in every partition. */
+/* Stores `code` in *error if it concerns the whole group. Some responses report
+ * such an error only in their partitions. */
 static void note_group_error(void *error, int16_t code)
 {
     if (coordinator_error_passes(code) || code == KAFKA_UNKNOWN_MEMBER_ID ||

@@ -12,12 +12,13 @@
 
 #define CLASSIC_VERSION 3 /* the first version with authorized operations */
 
-/* A group that does not exist counts as having no members. */
+/* The facts that decide whether a group may be changed. A group that does not
+ * exist counts as having no members. */
 struct standing {
     int32_t operations;
     bool members;
     bool unknown; /* the members' subscriptions are unknown */
-    /* partitions to mark if they are subscribed; or NULL */
+    /* Partitions to mark if a member subscribes to their topic; or NULL. */
     rd_kafka_topic_partition_list_t *list;
 };
 
@@ -31,7 +32,7 @@ static void mark_read(struct standing *s, struct wire_str topic)
 }
 
 /* Marks the topics in a consumer's subscription, which begins with a version
- * and the topic list. False if it is malformed. */
+ * and the topic list. False if the subscription is malformed. */
 static bool mark_subscribed(struct standing *s, const uint8_t *at, int32_t left)
 {
     if (left < 6) {
@@ -140,7 +141,8 @@ static int check_other_types(const struct cli *cli, const char *group,
     return EXIT_DONE;
 }
 
-/* Without a list in `s`, any member blocks the change. */
+/* Returns the exit status that the change would have. If s->list is NULL, the
+ * group must have no members. */
 static int dry_run_check(const struct cli *cli, const char *group,
                          enum acl_operation operation, const char *done,
                          struct standing *s)

@@ -1,6 +1,6 @@
 /* Predicts, for --dry-run, whether the group coordinator would reject a change.
  * Each function returns the exit status that the change would have, and prints
- * the reason unless it is 0. */
+ * the reason unless the status is 0. */
 #ifndef TOOLS_COMMANDS_GROUP_GROUP_DRY_RUN_H
 #define TOOLS_COMMANDS_GROUP_GROUP_DRY_RUN_H
 
@@ -9,7 +9,7 @@
 #include "tools/cli/cli.h"
 
 int group_dry_run_delete(const struct cli *cli, const char *group);
-/* For setting (`set`) or deleting the listed offsets. Errors of single
+/* Checks setting (`set`) or deleting the listed offsets. Errors of single
  * partitions are stored in their `err`. */
 int group_dry_run_offsets(const struct cli *cli, const char *group, bool set,
                           rd_kafka_topic_partition_list_t *list);

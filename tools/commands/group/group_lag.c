@@ -79,7 +79,8 @@ static json_t *open_transaction(struct report *r, const offset *o, int64_t last)
 }
 
 /* ---- Apache Kafka and earlier releases ----------------------------------- */
-/* An older coordinator omits the state, and an older leader the log start. */
+/* Whether the response is complete. A coordinator of an older release omits the
+ * state, and an older leader omits the log start offset. */
 static bool has_all_facts(const struct explain_group_response *lags)
 {
     for (int i = 0; i < lags->n_offsets; i++) {
@@ -122,7 +123,8 @@ static void add_uncommitted(struct report *r,
     }
 }
 
-/* Replaces the coordinator's rows, if any, with rows that have all facts. */
+/* Builds complete rows from the committed offsets. They replace any incomplete
+ * rows from the coordinator. */
 static int collect(struct report *r)
 {
     int status;
@@ -167,7 +169,8 @@ static int collect(struct report *r)
 }
 
 /* ---- output -------------------------------------------------------------- */
-/* Only the transaction coordinators know the id of a blocking transaction. */
+/* Returns the row's explanation. Adds the id of a blocking transaction, which
+ * only the transaction coordinators know. */
 static json_t *why_of(struct report *r, const offset *o)
 {
     const json_t *t = wire_str_is(o->state, "waits")

@@ -1,6 +1,7 @@
-/* The lag of the consumer or streams group that is the first argument, as its
- * coordinator reports it. For Apache Kafka and earlier releases, this collects
- * the offsets and applies the broker's rule (broker/lag.h). Blocking. */
+/* The lag of the consumer or streams group named by the command's first
+ * argument, as its coordinator reports it. For Apache Kafka and earlier
+ * releases, the command collects the offsets and applies the broker's rule
+ * (broker/lag.h). Blocking. */
 #ifndef TOOLS_COMMANDS_GROUP_GROUP_LAG_H
 #define TOOLS_COMMANDS_GROUP_GROUP_LAG_H
 

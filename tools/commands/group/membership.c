@@ -289,7 +289,8 @@ static int fail(const struct cli *cli, const char *name, int16_t error)
     return group_call_fail(cli, name, API_DESCRIBE_GROUPS, error);
 }
 
-/* Other errors apply to a group of any type; the next request reports them. */
+/* Whether the error leaves the group's type unknown. Other errors apply to a
+ * group of any type, so the next request reports them. */
 static bool is_undecided(int16_t error)
 {
     return coordinator_error_passes(error) ||

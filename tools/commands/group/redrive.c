@@ -224,7 +224,7 @@ static int redrive_topic(struct redrive *r)
     if (status == EXIT_DONE) {
         status = find_starts(r, at, ends);
     }
-    /* Nothing is redriven unless the progress can be stored. */
+    /* Check that the progress can be stored before redriving anything. */
     if (status == EXIT_DONE) {
         status =
             cli_has(r->cli, "dry-run")
@@ -326,7 +326,8 @@ static int connect_and_redrive(struct redrive *r)
     client_set(r->cli, conf, "auto.offset.reset", "earliest");
     client_set(r->cli, conf, "enable.partition.eof", "true");
     client_set(r->cli, conf, "allow.auto.create.topics", "false");
-    /* A waiting fetch delays the other requests on its connection. */
+    /* Keep the wait short, because a waiting fetch delays the other requests on
+     * its connection. */
     client_set(r->cli, conf, "fetch.wait.max.ms", "10");
     r->rk = client_new(r->cli, RD_KAFKA_CONSUMER, conf);
     if (r->rk != NULL && client_reach(r->cli, r->rk, &status)) {

@@ -7,8 +7,9 @@
 #include "tools/client/request.h"
 #include "tools/commands/group/redrive_verify.h"
 
-#define DIGITS_MAX 18 /* cannot overflow */
-/* A later retry would time out, and hide the reason for the failure. */
+#define DIGITS_MAX 18 /* this many digits cannot overflow an int64_t */
+/* No retry starts with less time left than this. The retry would time out, and
+ * hide the reason for the failure. */
 #define LAST_RETRY_MS 1000
 
 /* ---- reading letters ----------------------------------------------------- */
@@ -26,7 +27,7 @@ static struct wire_str header(const rd_kafka_message_t *m, const char *name)
     return (struct wire_str){value, (int32_t)size};
 }
 
-/* -1 unless the text is a decimal number. */
+/* Parses a decimal number. Returns -1 for any other text. */
 static int64_t decimal(struct wire_str text)
 {
     int64_t n = text.n == 0 || text.n > DIGITS_MAX ? -1 : 0;
@@ -172,7 +173,7 @@ static int request(const struct cli *cli,
     return status;
 }
 
-/* The records are sorted, and may repeat. */
+/* Requests redelivery of the records, which are sorted and may repeat. */
 static int reopen(const struct redrive_batch *b,
                   const struct redrive_record *records, int n,
                   struct uuid topic_id,
@@ -203,7 +204,8 @@ static int send_partition(struct redrive_batch *b,
     bool verifies = !cli_has(b->cli, "no-verify");
     bool lacks_id = verifies && uuid_is_zero(&records->topic_id);
     int kept = n;
-    /* A request without records shows whether the partition has a state. */
+    /* Without a topic id, send no records yet. The empty request shows whether
+     * the group has state for the partition. */
     int status = reopen(b, records, lacks_id ? 0 : n,
                         verifies ? records->topic_id : any, &out);
     if (status == EXIT_DONE &&

@@ -1,5 +1,6 @@
-/* Collects the records that a group's dead letters name, and reopens them with
- * RedriveShareGroup. The group is the first argument. Blocking. */
+/* Collects the records that a group's dead letters refer to, and makes them
+ * available again with RedriveShareGroup. The command's first argument names
+ * the group. Blocking. */
 #ifndef TOOLS_COMMANDS_GROUP_REDRIVE_BATCH_H
 #define TOOLS_COMMANDS_GROUP_REDRIVE_BATCH_H
 
@@ -13,9 +14,9 @@
 /* The strongest evidence in a dead letter that identifies its source record. */
 struct redrive_evidence {
     enum {
-        EVIDENCE_CHECKSUM, /* of the timestamp, key and value */
+        EVIDENCE_CHECKSUM, /* a checksum of the timestamp, key and value */
         EVIDENCE_COPY,     /* a checksum of the copied key and value */
-        EVIDENCE_TIME,     /* of the letter, which is newer than its record */
+        EVIDENCE_TIME, /* the dead letter's timestamp; its record is older */
     } kind;
     int64_t value;
 };
@@ -24,20 +25,24 @@ struct redrive_batch {
     const struct cli *cli;
     struct redrive_record {
         char topic[256];
-        struct uuid topic_id; /* zero: the letter has none */
+        struct uuid topic_id; /* zero if the dead letter has no topic id */
         struct redrive_evidence evidence;
         int64_t partition, offset;
     } records[REDRIVE_BATCH_MAX];
     int n;
-    /* Over all batches. */
+    /* The fields below accumulate over all batches. */
     json_t *rows; /* an object with a row for each source partition */
     int64_t n_malformed, n_gone;
-    int64_t n_other_topic;    /* gone, because the record does not match */
+    /* Records that count as gone because they do not match their dead
+     * letters. */
+    int64_t n_other_topic;
     struct log_reader reader; /* opened on demand; the caller closes it */
 };
-/* The batch must not be full. Letters of other groups are ignored. */
+/* Adds a dead letter, unless it belongs to another group. The batch must not be
+ * full. */
 void redrive_batch_add(struct redrive_batch *b, const rd_kafka_message_t *m);
-/* Empties the batch. Returns an exit status, whose error was printed. */
+/* Sends and empties the batch. Prints any error, and returns the exit
+ * status. */
 int redrive_batch_send(struct redrive_batch *b);
 
 #endif

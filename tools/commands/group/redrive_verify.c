@@ -48,7 +48,8 @@ struct search {
     const struct compared_record *at;
 };
 
-/* For ascending offsets. NULL if the log has no committed record there. */
+/* Returns the committed record at `offset`, or NULL. Successive calls must have
+ * ascending offsets. */
 static const struct compared_record *find(struct search *s, int64_t offset)
 {
     if (offset < s->start || offset >= s->end) {

@@ -1,6 +1,6 @@
-/* Reads, sets and deletes the start offsets of a share group. Blocking. After
- * an error of the whole request, it is printed and the exit status returned.
- * Errors of single partitions go into their `err`. */
+/* Reads, sets and deletes the start offsets of a share group. Blocking. If a
+ * whole request fails, the functions print the error and return the exit
+ * status. Errors of single partitions go into their `err`. */
 #ifndef TOOLS_COMMANDS_GROUP_SHARE_OFFSETS_H
 #define TOOLS_COMMANDS_GROUP_SHARE_OFFSETS_H
 
@@ -11,11 +11,12 @@
 rd_kafka_topic_partition_list_t *share_offsets_partial(const struct cli *cli,
                                                        const char *group,
                                                        int *status);
-/* The same, but fails unless every leader responds within --wait. */
+/* As share_offsets_partial, but fails unless every leader responds within
+ * --wait. */
 rd_kafka_topic_partition_list_t *share_offsets_list(const struct cli *cli,
                                                     const char *group,
                                                     int *status);
-/* Both sort the list. A deletion applies to whole topics. */
+/* Both functions sort the list. A deletion applies to whole topics. */
 int share_offsets_alter(const struct cli *cli, const char *group,
                         rd_kafka_topic_partition_list_t *list);
 int share_offsets_delete(const struct cli *cli, const char *group,

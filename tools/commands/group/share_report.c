@@ -7,7 +7,7 @@
 #include "tools/commands/group/share_offsets.h"
 #include "tools/query/share_state.h"
 
-/* 0 if it is unknown. */
+/* Returns 0 if the field's value is unknown. */
 static long long field(const json_t *row, const char *key)
 {
     return json_integer_value(json_object_get(row, key));

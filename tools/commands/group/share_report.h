@@ -1,14 +1,15 @@
-/* `group describe` and `group explain` for the share group that is the first
- * argument. `group` comes from membership_describe. Blocking. */
+/* `group describe` and `group explain` for the share group named by the
+ * command's first argument. `group` comes from membership_describe.
+ * Blocking. */
 #ifndef TOOLS_COMMANDS_GROUP_SHARE_REPORT_H
 #define TOOLS_COMMANDS_GROUP_SHARE_REPORT_H
 
 #include "tools/cli/output.h"
 
-/* Adds `lag` and `offsets`. False: *status is set, and the error was printed.
- */
+/* Adds `lag` and `offsets` to `group`. On failure, prints an error, sets
+ * *status and returns false. */
 bool share_report_add(const struct cli *cli, json_t *group, int *status);
-/* Prints tables. */
+/* Prints the group as tables. */
 void share_report_print(const struct cli *cli, json_t *group);
 /* Diagnoses each partition, and prints a table or JSON. */
 void share_report_explain(const struct cli *cli, json_t *group,

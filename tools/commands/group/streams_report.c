@@ -6,7 +6,8 @@
 #include "base/mem.h"
 #include "tools/client/metadata.h"
 
-/* A task has no input in a topic with fewer partitions than there are tasks. */
+/* Returns the "topic/partition" names that exist. An input topic may have fewer
+ * partitions than there are tasks. */
 static json_t *existing_partitions(const json_t *names,
                                    const struct rd_kafka_metadata *m)
 {

@@ -5,8 +5,8 @@
 
 #include "tools/client/client.h"
 
-/* Adds `missing_topics` to the group, and drops the inputs that do not
- * exist. False: *status is set, and the error was printed. */
+/* Adds `missing_topics` to the group, and drops the inputs that do not exist.
+ * On failure, prints an error, sets *status and returns false. */
 bool streams_report_add(const struct cli *cli, json_t *group, int *status);
 void streams_report_print(const struct cli *cli, json_t *group);
 /* Prints why a group is NotReady, and nothing for any other group. */

@@ -21,7 +21,7 @@ int link_alter(const struct cli *cli, enum link_action action,
                json_t *settings);
 /* Prints that the action was carried out, or would be. */
 void link_print_done(const struct cli *cli, enum link_action action);
-/* links_selected after a short pause, with a new timeout. */
+/* Pauses briefly, restarts the timeout, and calls links_selected. */
 json_t *link_poll(const struct cli *cli, int *status);
 
 #endif

@@ -39,7 +39,8 @@ extern const struct cli_option link_verify_options[];
 extern const char link_verify_more[];
 int link_verify_run(struct cli *cli);
 /* Compares the latest value of each key in `topics`, which are rows of `link`.
- * Prints differences, or why it cannot compare. True only for a difference. */
+ * Prints the differences, or why the comparison failed. Returns true only if a
+ * difference was found. */
 bool link_keys_differ(const struct cli *cli, const json_t *link,
                       const json_t *topics);
 

@@ -1,5 +1,6 @@
 /* link promote and failover: show what is missing, start the operation, and
- * follow it. The cluster carries it out, also if this command is stopped. */
+ * show its progress. The cluster completes the operation even if this command
+ * is stopped. */
 #include "tools/cli/row.h"
 #include "tools/cli/status_line.h"
 #include "tools/client/client.h"
@@ -194,8 +195,8 @@ static int report_unfinished(const struct cli *cli, const json_t *link)
                         : "");
 }
 
-/* Prints at most one notice per topic. The plan that was printed earlier lacks
- * the notices that have arisen since. */
+/* Prints at most one notice per topic, because new notices may have arisen
+ * since the plan was printed. */
 static void print_remaining_notices(const struct cli *cli, const json_t *link)
 {
     size_t i, k;
@@ -234,8 +235,9 @@ static json_t *take_uncompared(const json_t *topic, json_t *seen)
     return found;
 }
 
-/* The brokers also report a healthy mirror as uncompared if it was behind, so
- * only an actual difference stops a promotion. */
+/* Compares the partitions that the brokers could not compare with the source,
+ * and returns whether any differ. A healthy mirror that was behind is also
+ * reported as uncompared, so that flag alone does not stop a promotion. */
 static bool uncompared_differ(const struct cli *cli, const json_t *link,
                               bool writable, json_t *seen)
 {
@@ -269,8 +271,9 @@ static bool is_pending(const struct cli *cli, const json_t *link)
             (!cli_has(cli, "topic") && !row_is(link, "state", "stopped")));
 }
 
-/* Only a new minimum counts as progress, because the lag behind a source that
- * is still being written rises and falls. `after` gets the last status. */
+/* Waits for the operation to finish. Only a new minimum of the remaining work
+ * counts as progress, because the lag behind a source that is still being
+ * written rises and falls. `after` gets the last status. */
 static int follow(const struct cli *cli, json_t **after)
 {
     int status;

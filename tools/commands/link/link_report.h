@@ -5,14 +5,14 @@
 
 #include "tools/cli/output.h"
 
-/* output_table, with the fields named "*_ms" shown as durations. */
+/* As output_table, but shows the fields named "*_ms" as durations. */
 void link_report_table(const struct cli *cli, json_t *rows,
                        const struct output_column *columns);
-/* The link's state, its source and its last sync. */
+/* Prints the link's state, its source and its last sync. */
 void link_report_heading(const json_t *link);
-/* A row for each partition of the link. */
+/* Prints a row for each partition of the link. */
 void link_report_partitions(const struct cli *cli, const json_t *link);
-/* Faults, and what is not synced. Prints nothing if there are none. */
+/* Prints the link's faults and whatever is not synced, if anything. */
 void link_report_notices(const json_t *link);
 
 #endif

@@ -131,7 +131,8 @@ static json_t *settings_of(const struct cli *cli)
     return settings;
 }
 
-/* A new link has nothing to reset, and its audit event would list the keys. */
+/* Removes the null settings, which reset keys. A new link has nothing to reset,
+ * and its audit event would list those keys. */
 static void remove_nulls(json_t *settings)
 {
     const char *key;

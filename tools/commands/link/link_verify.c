@@ -12,7 +12,8 @@
 #include "tools/commands/link/source_config.h"
 #include "tools/query/links.h"
 
-/* Retention may delete the records that are being compared. */
+/* A comparison is retried, because retention may delete the records that are
+ * being compared. */
 #define ATTEMPTS_MAX 3
 
 const struct cli_option link_verify_options[] = {
@@ -35,13 +36,13 @@ struct verification;
 struct side {
     struct log_reader reader;
     struct verification *v;
-    int64_t start, end; /* of the current partition */
+    int64_t start, end; /* the offset range of the current partition */
 };
 
 struct verification {
     const struct cli *cli;
     struct side sides[SIDE_COUNT];
-    int64_t last; /* --last */
+    int64_t last; /* the value of --last */
     struct progress progress;
     int64_t offsets_done, records_read;
     struct log_comparison comparison; /* of the current partition */
@@ -93,7 +94,8 @@ static const struct compared_record *next(void *arg)
     return record;
 }
 
-/* The mirror is queried first: its offsets then cannot exceed the source's. */
+/* Queries the mirror before the source, so that the mirror's offsets cannot
+ * exceed the source's. */
 static struct log_differences compare_partition(struct verification *v,
                                                 const char *topic,
                                                 const json_t *partition)
@@ -337,7 +339,8 @@ static bool lacks_login(const struct cli *cli, const json_t *link)
            !cli_has(cli, "from");
 }
 
-/* A cluster that is compared with itself would always match. */
+/* Checks that `rk` is connected to the link's source. A cluster that is
+ * compared with itself by mistake would always match. */
 static int check_cluster_id(const struct cli *cli, rd_kafka_t *rk,
                             const json_t *link)
 {

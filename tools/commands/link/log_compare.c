@@ -10,7 +10,8 @@
 
 struct key_entry {
     uint64_t hash[2];
-    int64_t latest[SIDE_COUNT]; /* the offset of its value, or NO_VALUE */
+    /* The offset of the key's latest value, or NO_VALUE. */
+    int64_t latest[SIDE_COUNT];
     UT_hash_handle hh;
 };
 
@@ -47,7 +48,8 @@ static bool timestamps_equal(const struct compared_record *source,
            (source->lacks_timestamp && mirror->timestamp == -1);
 }
 
-/* At most one of the two is NULL. Returns NULL if they do not conflict. */
+/* Describes how the records differ, or returns NULL if they do not conflict.
+ * Either record may be NULL, but not both. */
 static const char *difference_of(const struct compared_record *source,
                                  const struct compared_record *mirror,
                                  bool compacted)
@@ -148,8 +150,8 @@ static const struct key_entry *next_differing(const struct key_entry *entry)
     return entry;
 }
 
-/* A record beyond the compared range lets compaction remove its key's values
- * within the range, so that side says nothing about the key. */
+/* Treats a key as equal if `side` has a record for it beyond the compared
+ * range. Compaction may then have removed the key's values within the range. */
 static void excuse_superseded(struct pass *p, int side)
 {
     const struct compared_record *record;

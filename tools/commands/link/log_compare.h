@@ -17,7 +17,7 @@
 enum log_side { SIDE_SOURCE, SIDE_MIRROR, SIDE_COUNT };
 
 struct compared_bytes {
-    const void *data; /* NULL: null */
+    const void *data; /* NULL for a null key or value */
     size_t size;
 };
 
@@ -37,16 +37,17 @@ struct log_comparison {
     size_t keys_max;
     /* Selects the offsets that `next` returns. */
     void (*seek)(void *reader, int64_t start, int64_t end);
-    /* Valid until the reader's next call. NULL at the end or after an error. */
+    /* Returns the next record, valid until the reader's next call. Returns NULL
+     * at the end or after an error. */
     const struct compared_record *(*next)(void *reader);
     void *readers[SIDE_COUNT];
 };
 
 struct log_differences {
-    int64_t records; /* that both sides have */
+    int64_t records; /* the number of records that both sides have */
     int64_t count;
     int64_t first_offset;
-    const char *first_reason; /* static; NULL if there are none */
+    const char *first_reason; /* static; NULL if nothing differs */
 };
 
 struct log_differences log_compare(const struct log_comparison *comparison);

@@ -34,7 +34,8 @@ static bool connect_to_cluster(struct log_reader *r)
     return false;
 }
 
-/* The comparison depends on these, so they override the user's properties. */
+/* Returns the user's properties, overridden by those on which the comparison
+ * depends. */
 static struct cli *with_fixed_properties(const struct cli *login)
 {
     static const char *const fixed[] = {
@@ -65,7 +66,8 @@ int log_reader_open(struct log_reader *reader, const struct cli *cli,
                                   .options = with_fixed_properties(login)};
     rd_kafka_conf_t *conf = client_conf(cli);
     client_set(cli, conf, "bootstrap.servers", addresses);
-    /* The library pauses for a second whenever its queue is full. */
+    /* Use a large queue, because librdkafka pauses for a second whenever the
+     * queue is full. */
     client_set(cli, conf, "queued.min.messages", "500000");
     rd_kafka_conf_set_opaque(conf, reader);
     rd_kafka_conf_set_error_cb(conf, on_error);
@@ -121,7 +123,8 @@ void log_reader_close(struct log_reader *reader)
     }
 }
 
-/* Also spares a new topic the wait for the library's periodic refresh. */
+/* Fetches the topic's metadata now, so that a newly selected topic need not
+ * wait for librdkafka's periodic refresh. */
 static rd_kafka_resp_err_t refresh_leaders(const struct log_reader *r)
 {
     const struct rd_kafka_metadata *m;
@@ -149,7 +152,8 @@ static void query_offsets(struct log_reader *r, bool refresh, int64_t *start,
                 r->rk, rd_kafka_topic_name(r->topic), r->partition, start, end,
                 r->timeout_ms / 3);
         }
-        /* The library's cache can lack a partition that exists. */
+        /* An unknown partition is retried too, because librdkafka's cache can
+         * lack a partition that exists. */
         if (!client_leader_moved(r->error) &&
             r->error != RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
             return;

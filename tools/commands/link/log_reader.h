@@ -11,9 +11,10 @@
 
 struct log_reader {
     rd_kafka_t *rk;
-    /* The first error since log_reader_select. No record follows it. */
+    /* The first error since log_reader_select. No records are returned after an
+     * error. */
     rd_kafka_resp_err_t error;
-    char connection_error[512]; /* the latest, or "" */
+    char connection_error[512]; /* the latest error, or "" */
     /* private */
     struct cli *options;
     int timeout_ms;
@@ -35,7 +36,7 @@ void log_reader_close(struct log_reader *reader);
 /* Moves to a partition, and gets its start and its last stable offset. */
 void log_reader_select(struct log_reader *reader, const char *topic,
                        int32_t partition, int64_t *start, int64_t *end);
-/* As in struct log_comparison. */
+/* The `seek` and `next` functions of struct log_comparison. */
 void log_reader_seek(struct log_reader *reader, int64_t start, int64_t end);
 const struct compared_record *log_reader_next(struct log_reader *reader);
 

@@ -155,8 +155,8 @@ static void set_keystore(const struct cli *source, json_t *settings)
     buffer_free(&bytes);
 }
 
-/* The files are read here, because a link's settings cannot refer to files on
- * the brokers. */
+/* Copies the login properties to the link's settings. Any files are read here,
+ * because a link's settings cannot refer to files on the brokers. */
 static void set_login(const struct cli *source, json_t *settings)
 {
     static const char *const keys[][2] = {

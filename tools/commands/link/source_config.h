@@ -17,10 +17,12 @@
 
 /* The options of a client of the source. Free them with cli_free. */
 struct cli *source_config_read(const struct cli *cli);
-/* --from, else the file's bootstrap.servers, else NULL. Free with mem_free. */
+/* Returns --from, else the file's bootstrap.servers, else NULL. Free the result
+ * with mem_free. */
 char *source_config_addresses(const struct cli *cli, const struct cli *source);
 /* Adds every TLS and SASL setting of a link, as null if the file lacks it.
- * Brokers read no files for a link, so stores become PEM text. */
+ * Brokers read no files for a link, so key stores and trust stores become PEM
+ * text. */
 void source_config_to_settings(const struct cli *source, json_t *settings);
 
 #endif

@@ -252,8 +252,8 @@ int node_list_run(struct cli *cli)
 }
 
 /* ---- setting the drain mode ---------------------------------------------- */
-/* A drain already keeps new replicas away, so CORDON_KEY is left to the
- * operator. A `for_ms` of 0 means no time limit. */
+/* Sets the drain mode. CORDON_KEY is not changed, because a drain already keeps
+ * new replicas away. A `for_ms` of 0 means no time limit. */
 static int set_drain(const struct cli *cli, int32_t id, enum drain drain,
                      int64_t for_ms)
 {
@@ -465,8 +465,8 @@ static int check_successor(const struct cli *cli, const struct nodes *nodes,
                : EXIT_DONE;
 }
 
-/* Reports replicas that went elsewhere: the cluster does not wait indefinitely
- * for a successor that is down. */
+/* Reports replicas that went to a broker other than `with`. The cluster does
+ * not wait indefinitely for a successor that is down. */
 static int report_diverted(const struct cli *cli, int32_t with,
                            const json_t *given)
 {

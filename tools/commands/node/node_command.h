@@ -25,11 +25,11 @@ int32_t node_given_id(const struct cli *cli);
 /* Fetches the brokers and their partitions. On failure, prints an error, sets
  * *status and returns false. */
 bool node_ask(const struct cli *cli, struct nodes *out, int *status);
-/* The same, including reassignments, as nodes_ask_moves. */
+/* As node_ask, and also fetches the reassignments (see nodes_ask_moves). */
 bool node_ask_moves(const struct cli *cli, struct nodes *out, int *status);
 /* Checks that the user may describe all topics. Subcommands that act on all of
- * a broker's replicas need this, or it could look empty. On failure, prints an
- * error, sets *status and returns false. */
+ * a broker's replicas need this check, or the broker could look empty. On
+ * failure, prints an error, sets *status and returns false. */
 bool node_sees_all(const struct cli *cli, int *status);
 /* For read-only subcommands: warns if some topics are hidden from the user. */
 void node_tell_hidden(const struct cli *cli);

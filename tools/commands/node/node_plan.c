@@ -17,7 +17,7 @@ struct planning {
     struct placement_broker *brokers;
     json_t *rows;
     bool named; /* plan only the rows that the caller supplied */
-    int factor; /* 0: as many replicas as now */
+    int factor; /* the target replication factor; 0: unchanged */
 };
 
 static struct image_partition current_replicas(

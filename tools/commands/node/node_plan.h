@@ -8,8 +8,8 @@
 #include "tools/query/nodes.h"
 
 /* Returns a row for each partition with a replica on broker `id`: "topic",
- * "partition", "from" and "to". If it cannot move now, "to" is null and "why"
- * has the reason. A move in progress also has "state". */
+ * "partition", "from" and "to". If the replica cannot move now, "to" is null
+ * and "why" has the reason. A move in progress also has "state". */
 json_t *node_plan(const struct nodes *nodes, int32_t id);
 /* Changes "to" so that broker `with` replaces `id`, in the rows that allow it
  * and are not moving yet. Returns those rows. */
@@ -29,7 +29,8 @@ void node_plan_print(const struct cli *cli, json_t *rows);
 int32_t node_plan_successor(const struct nodes *nodes,
                             const struct metadata_response_partition *p,
                             int32_t id);
-/* Counts the rows without a destination, and sets *first to the first. */
+/* Counts the rows without a destination, and sets *first to the first such
+ * row. */
 int node_plan_stuck(const json_t *rows, const json_t **first);
 /* Writes advice for a node_plan row without a destination. */
 void node_plan_remedy(const json_t *row, char *out, size_t size);

@@ -1,6 +1,6 @@
-/* Lets a broker that lost its disk rejoin with an empty one, by setting
+/* Lets a broker that lost its disk rejoin with an empty disk, by setting
  * REPLACE_KEY in its dynamic configuration. The cluster deletes the key when
- * the broker has rejoined, and gives it new replicas. */
+ * the broker has rejoined, and gives the broker new replicas. */
 #include "tools/commands/node/node_replace.h"
 
 #include <stdio.h>
@@ -201,8 +201,9 @@ static int watch(const struct cli *cli, int32_t id)
 }
 
 /* ---- the command --------------------------------------------------------- */
-/* A broker that just stopped counts as up for a few seconds, as all brokers do
- * after `cluster force-recover`. Waits for that to pass, within --wait. */
+/* As node_ask, but retries within --wait while broker `id` is listed as up and
+ * does not respond. A broker counts as up for a few seconds after it stops, or
+ * after `cluster force-recover`. */
 static bool query_when_current(const struct cli *cli, int32_t id,
                                struct nodes *out, int *status)
 {

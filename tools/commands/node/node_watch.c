@@ -25,7 +25,7 @@ struct watch {
     /* From the latest poll. */
     int left;
     int64_t bytes;
-    const struct node *node; /* NULL: gone */
+    const struct node *node; /* NULL if the broker was removed */
 };
 
 /* ---- counting ------------------------------------------------------------ */

@@ -10,7 +10,8 @@
  * error if the drain did not finish. */
 int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
                enum drain until);
-/* Partitions that the broker leads though another replica could. */
+/* Counts the partitions that the broker leads and another replica could
+ * lead. */
 int node_transferable_leaders(const struct nodes *nodes, int32_t id);
 
 #endif

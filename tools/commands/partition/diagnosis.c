@@ -12,7 +12,7 @@
 #define STALLED_MS 1000
 #define LONG_TRANSACTION_MS 5000
 #define SATURATED 0.9
-#define SKEW_FACTOR 3 /* over the mean of the other partitions */
+#define SKEW_FACTOR 3 /* relative to the mean of the other partitions */
 #define BUSY_BYTES_PER_S (100 * 1024)
 
 struct diagnosis {
@@ -47,7 +47,8 @@ static const struct describe_statistics_response_partition *replica_on(
                          sizeof key, by_index);
 }
 
-/* A leader that is missing from the first sample is compared with itself. */
+/* Fills in `s` from the partition's leader; false if there is no leader. If the
+ * first sample lacks the leader, the second sample is used for both. */
 static bool find_leader(const struct diagnosis *d, int32_t partition,
                         struct subject *s)
 {
@@ -178,7 +179,8 @@ static void check_replica(const struct subject *s,
     }
 }
 
-/* A commit needs only a majority, so a slow minority does not delay it. */
+/* Whether a majority of the voters is fast. A slow minority does not delay
+ * commits. */
 static bool has_fast_majority(const struct subject *s)
 {
     int voters = 0, fast = 0;

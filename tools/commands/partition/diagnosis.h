@@ -7,8 +7,8 @@
 
 #include "tools/query/statistics.h"
 
-/* Sorts the samples' partitions. They must outlive the result, which is freed
- * with mem_free. */
+/* Sorts the samples' partitions. The samples must outlive the result, which is
+ * freed with mem_free. */
 struct diagnosis *diagnosis_new(struct statistics *before,
                                 struct statistics *after);
 /* The partition's leader, rates, latency and replicas, and its "findings":

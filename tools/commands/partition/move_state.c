@@ -365,8 +365,8 @@ static int64_t add_shares(json_t *received, const json_t *row)
     return most;
 }
 
-/* The limit applies per broker, so the one that receives the most takes
- * longest. */
+/* Estimates the duration of the moves. The rate limit applies per broker, so
+ * the broker that receives the most takes longest. */
 static int64_t seconds_at(const json_t *rows, int64_t rate)
 {
     json_t *received = json_object();
@@ -462,7 +462,8 @@ static bool is_mid_move(const struct rd_kafka_metadata_partition *p,
     return n == json_array_size(from) && p->isr_cnt < p->replica_cnt;
 }
 
-/* `older`: the moves were read before the metadata, and may have ended. */
+/* Removes from `m` the replicas that the moves are adding. `older` means that
+ * the moves were read before the metadata, and may have ended. */
 static void leave_out_all(const struct rd_kafka_metadata *m,
                           const json_t *moves, bool older)
 {
@@ -498,7 +499,7 @@ static json_t *hide_new_replicas(const struct cli *cli,
 
 /* Metadata and moves come from two requests, and a move may end between them.
  * If the moves do not explain every out-of-sync replica, the metadata is read
- * again, so that the moves are known from both before and after it. */
+ * again, so that the moves are known from both before and after that read. */
 const struct rd_kafka_metadata *move_state_metadata(const struct cli *cli,
                                                     int *status)
 {

@@ -13,13 +13,13 @@ struct nodes;
 
 /* Adds to each row (topic, partition, from, to): "left", the bytes that its new
  * replicas lack (null: unknown); "copied", the bytes that they have; and
- * "waits", what blocks it (null: nothing that a single poll shows). */
+ * "waits", what blocks the move (null if a single poll shows no cause). */
 void move_state_add(const struct cli *cli, json_t *rows);
-/* The same, for a caller that has already called nodes_ask_moves. */
+/* As move_state_add, for a caller that has already called nodes_ask_moves. */
 void move_state_fill(const struct cli *cli, const struct nodes *nodes,
                      json_t *rows);
-/* The sum of "left" over such rows. move_state_print_sum prints it as the last
- * line of a dry run, with the duration at the current rate limit. */
+/* The sum of "left" over the rows. move_state_print_sum prints the sum as the
+ * last line of a dry run, with the duration at the current rate limit. */
 int64_t move_state_sum(const json_t *rows);
 void move_state_print_sum(const struct cli *cli, const json_t *rows);
 /* Adds "bytes" and "directory" to rows (topic, partition, node). They are null

@@ -13,8 +13,8 @@
 #define STILL_MS 4000
 #define RATE_MS 10000
 #define RATE_LEAST_MS 1000
-/* Throttles admit whole ranges, not single bytes. A throttle that has allowed
- * fewer bytes than this so far may be why a copy made no progress. */
+/* Throttles release data in chunks. Until a throttle has allowed this many
+ * bytes, it may be the reason why a copy shows no progress. */
 #define RANGES_BYTES (4 << 20)
 
 /* ---- stalled moves ------------------------------------------------------- */

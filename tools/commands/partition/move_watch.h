@@ -15,8 +15,8 @@ struct move_watch {
     bool paused;
 };
 
-/* As move_state_fill. A row that has stalled for a few seconds without a
- * visible cause also gets "waits", and "held" if it is only throttled or
+/* As move_state_fill, and also sets "waits" in a row that has stalled for a few
+ * seconds without a visible cause. Sets "held" if the move is only throttled or
  * queued. */
 void move_watch_poll(struct move_watch *w, const struct cli *cli,
                      const struct nodes *nodes, json_t *rows);

@@ -293,8 +293,8 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
             json_t *row = json_array_get(rows, i);
             int16_t error =
                 out.responses[i].n_partitions > 0 ? p->error_code : 0;
-            /* when cancelling, this is no error if another partition is
-             * moving */
+            /* Cancelling a partition that is not moving is an error only if
+             * none of the partitions is moving. */
             bool idle = back && error == KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
             n_idle += idle;
             json_object_set_new(
@@ -422,8 +422,8 @@ static void show(const struct cli *cli, struct status_line *line,
                       (json_int_t)watch->left, "waits", waits)));
 }
 
-/* Waits until all rows are done or --wait expires. Copies have no default
- * timeout. */
+/* Waits until all rows are done or --wait expires. Without --wait, replica
+ * moves have no time limit. */
 static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
 {
     bool endless = look == poll_moves && !cli_has(cli, "wait");
@@ -474,8 +474,8 @@ static json_t *target_replicas(const json_t *row, const int32_t *nodes, int n)
     return to;
 }
 
-/* A moving partition lists both its old and its new replicas, so no target can
- * be derived from them. */
+/* Fails if a row's partition is already moving. Such a partition lists both its
+ * old and its new replicas, so no target can be derived from the list. */
 static int reject_if_moving(const struct cli *cli, const json_t *rows)
 {
     int status = EXIT_DONE;

@@ -23,12 +23,12 @@ json_t *partition_moving(const struct cli *cli, int *status);
 /* Cancels the rows' reassignments and updates their "state". Returns the exit
  * status. */
 int partition_move_cancel(const struct cli *cli, json_t *rows);
-/* The same for starting each row's reassignment to its "to". */
+/* As partition_move_cancel, but starts each row's reassignment to its "to". */
 int partition_move_begin(const struct cli *cli, json_t *rows);
 /* Rows (topic, partition, from, whole) of the partitions in the arguments. On
  * failure, prints an error, sets *status and returns NULL. */
 json_t *partition_named(const struct cli *cli, int *status);
-/* The row of the same topic and partition; NULL: there is none. */
+/* Returns the row with the topic and partition of `sought`, or NULL. */
 json_t *partition_find(const json_t *rows, const json_t *sought);
 
 #endif

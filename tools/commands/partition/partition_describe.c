@@ -18,8 +18,9 @@ static bool is_up(const struct node *n)
     return n != NULL && n->up;
 }
 
-/* Without a controller, the metadata may still name a leader that is down, or
- * that has lost its majority. A move lists replicas that do not vote yet. */
+/* Whether the leader and a majority of the replicas are up; without a
+ * controller, the metadata may name a stale leader. The majority is not checked
+ * during a move, whose new replicas do not vote yet. */
 static bool has_leader(const struct nodes *nodes,
                        const struct metadata_response_partition *p, bool moving)
 {

@@ -7,10 +7,11 @@
 
 #include "tools/query/nodes.h"
 
-/* Each function returns the exit status, and prints an error unless it is 0. */
+/* Each function returns the exit status, and prints an error unless the status
+ * is 0. */
 
-/* Sets "to": without broker `off` (-1: any), and `factor` replicas (0: as many
- * as now). */
+/* Sets each row's "to" to `factor` brokers (0: as many as now), excluding
+ * broker `off` (-1: none). */
 int partition_target_place(const struct cli *cli, json_t *rows, int32_t off,
                            int factor);
 /* Sets "to" to the same brokers with `leader` first (-1: the next in-sync

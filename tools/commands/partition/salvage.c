@@ -53,7 +53,7 @@ static const json_t *find_replica(const json_t *row,
     return replica_at(row, i);
 }
 
-/* The replica that leads, or else the one that would. */
+/* The replica that leads, or else the replica that would become the leader. */
 static const json_t *leader_of(const json_t *row)
 {
     for (size_t i = 0; replica_at(row, i) != NULL; i++) {
@@ -149,7 +149,8 @@ static void await(const struct cli *cli, json_t *rows,
     }
 }
 
-/* `current` is the row, or a newer copy of it. */
+/* Marks the row as corrupt. `current` is the row, or a newer copy of the
+ * row. */
 static void set_corrupt(const struct cli *cli, json_t *row,
                         const json_t *current, const json_t *replica)
 {
@@ -236,7 +237,8 @@ static bool is_blocked(const json_t *row)
            survivor_is(replica_at(row, 0), REPLICA_UNUSABLE);
 }
 
-/* Without a majority of the replicas, only a forced election can succeed. */
+/* Whether an ordinary election can succeed, which needs a majority of the
+ * replicas. */
 static bool may_elect(const json_t *row)
 {
     return salvage_state_is(row, "would be asked for") && !is_blocked(row) &&

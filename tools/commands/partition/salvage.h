@@ -10,8 +10,8 @@
  * others. */
 json_t *salvage_unusable(const struct cli *cli, json_t *rows);
 /* Has each partition's leader verify its segments, and with --drop-corrupt drop
- * what no replica has intact. Sets "dropped", and the states "corrupt" and
- * "verifying". With --dry-run it only verifies. */
+ * the data that no replica has intact. Sets "dropped", and the states "corrupt"
+ * and "verifying". With --dry-run it only verifies. */
 void salvage_verify(const struct cli *cli, json_t *rows);
 bool salvage_state_is(const json_t *row, const char *state);
 

@@ -50,8 +50,9 @@ bool survivor_is(const json_t *replica, enum replica_condition condition)
     return name != NULL && strcmp(name, conditions[condition]) == 0;
 }
 
-/* Which of two replicas should become the leader. The log of an unusable one
- * may be long and still have lost most of its files. */
+/* Whether replica `a` would be a better leader than `b`. An unusable replica is
+ * also compared by size, because it may have a long log and still have lost
+ * most of its files. */
 static bool has_more(const json_t *a, const json_t *b)
 {
     bool larger = number(a, "bytes") > number(b, "bytes");

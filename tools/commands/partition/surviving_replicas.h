@@ -17,7 +17,7 @@
  * - "lost_since": the timestamp of the last surviving record
  * The last three are null if they are unknown or the partition has a leader. */
 void survivors_add(const struct cli *cli, json_t *rows);
-/* For an element of "left". Older releases report no condition. */
+/* `replica` is an element of "left". Older releases report no condition. */
 bool survivor_is(const json_t *replica, enum replica_condition condition);
 /* Prints a table with one row per surviving replica. */
 void survivors_print(const struct cli *cli, const json_t *rows);

@@ -164,7 +164,7 @@ int plan_resume_run(struct cli *cli)
     return change(cli, PAUSED_KEY, NULL, "Replica moves are resumed.");
 }
 
-/* Bytes a second; 0: auto. */
+/* Parses the rate limit, in bytes per second. Returns 0 for "auto". */
 static uint64_t read_limit(const struct cli *cli)
 {
     static const struct {

@@ -11,9 +11,9 @@
 #include "tools/cli/output.h"
 #include "tools/commands/partition/partition_command.h"
 
-/* The rate is measured over polls half a second apart. A few are enough if they
- * agree. Otherwise more are taken, so that a brief disk stall has little
- * effect. */
+/* The rate is measured over polls half a second apart. A few polls are enough
+ * if they agree. Otherwise more are taken, so that a brief disk stall has
+ * little effect. */
 #define SAMPLE_MS 500
 #define SAMPLES_LEAST 3
 #define SAMPLES_MOST 10
@@ -239,7 +239,8 @@ static json_t *poll_plans(const struct cli *cli, struct move_watch *watch,
                               client_timeout_ms(cli), &balancing);
     add_drains(plans, &nodes, moving);
     if (balancing) {
-        /* balancing ends only when all moves have, whatever started them */
+        /* Balancing waits for all moves, so its plan includes the moves that it
+         * did not start. */
         json_t *planned = node_plan_balance(&nodes);
         json_array_extend(moving, planned);
         json_decref(planned);
@@ -270,8 +271,8 @@ static void add_rate(json_t *now, const json_t *before, int64_t ms)
         return;
     }
     json_int_t copied = json_integer_value(had) - json_integer_value(left);
-    /* retention and flushing also change the size of a partition that is not
-     * moving */
+    /* Report a rate only while a move is in progress, because retention and
+     * flushing also change the sizes of partitions. */
     bool moves = json_integer_value(json_object_get(now, "moving")) > 0;
     json_int_t rate = moves && copied > 0 ? copied * 1000 / ms : 0;
     json_object_set_new(now, "rate", json_integer(rate));

@@ -14,7 +14,7 @@
 #include "tools/query/share_state.h"
 
 #define FETCH_RECORDS 500
-#define IDLE_ROUND_MS 200 /* for polling all links once */
+#define IDLE_ROUND_MS 200 /* the time to poll all brokers once */
 #define RETRY_MS 100
 
 struct consumer {
@@ -24,7 +24,7 @@ struct consumer {
     int64_t count, idle_ms;
     int64_t idle_since_ms;
     int64_t failing_since_ms; /* 0: the last round had no error */
-    bool failed;              /* in this round, and worth a retry */
+    bool failed;              /* this round had a retriable error */
     bool drained;
     int status;
 };
@@ -203,7 +203,8 @@ static void poll_link(struct consumer *c, struct share_link *link, bool waits)
     note_link_error(c, error);
     if (error == KAFKA_NONE) {
         deliver(c, link, &r, &arena);
-        /* The broker does not read a throttled connection. */
+        /* Sleep for the throttle time, during which the broker does not read
+         * the connection. */
         (void)poll(
             NULL, 0,
             is_over(c) || r.throttle_time_ms < 0 ? 0 : r.throttle_time_ms);

@@ -15,7 +15,7 @@
 #define GROWTH 8 /* size of a range relative to the previous one */
 
 struct search {
-    rd_kafka_topic_partition_t *p; /* its offset is the start of the range */
+    rd_kafka_topic_partition_t *p; /* p->offset is the start of the range */
     rd_kafka_topic_t *rkt;
     int64_t low;     /* the log start offset */
     int64_t to;      /* end of the range, exclusive */
@@ -197,7 +197,8 @@ int last_records_find(const struct cli *cli, const struct key_filter *filter,
     client_set(cli, conf, "auto.offset.reset", "earliest");
     client_set(cli, conf, "enable.partition.eof", "true");
     client_set(cli, conf, "allow.auto.create.topics", "false");
-    /* a fetch that waits at the log end delays the next range */
+    /* Keep the wait short, because a fetch that waits at the log end delays the
+     * next range. */
     client_set(cli, conf, "fetch.wait.max.ms", "10");
     struct searches all = {.cli = cli,
                            .filter = filter,

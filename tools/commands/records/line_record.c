@@ -7,7 +7,7 @@
 #include "http/records/record_json.h"
 
 /* ---- text ---------------------------------------------------------------- */
-#define EXCERPT 40 /* bytes of a line, in a message */
+#define EXCERPT 40 /* how many bytes of a line a message quotes */
 
 /* The start of a line, for a message: only whole characters, and no binary
  * data. */
@@ -29,7 +29,7 @@ static void excerpt(const char *line, size_t n, char out[EXCERPT + 1])
 bool line_record_from_text(char *line, size_t n, const struct line_form *form,
                            struct line_record *r, char *why, size_t why_size)
 {
-    /* bytes, not text: there may be zeros */
+    /* Search with memmem, because the line may contain zero bytes. */
     char *separator = form->separator != NULL
                           ? memmem(line, n, form->separator, form->separator_n)
                           : NULL;

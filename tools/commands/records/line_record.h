@@ -8,13 +8,14 @@
 #include "base/arena.h"
 
 struct line_record {
-    const void *key, *value; /* NULL: null */
+    const void *key, *value; /* NULL for a null key or value */
     size_t key_n, value_n;
     rd_kafka_headers_t *headers; /* NULL: none */
-    int32_t partition;           /* RD_KAFKA_PARTITION_UA: by key */
-    bool keeps_timestamp;        /* set by the caller: read that JSON field */
-    int64_t timestamp;           /* 0: none */
-    struct arena arena;          /* for what is decoded from JSON */
+    int32_t partition;           /* RD_KAFKA_PARTITION_UA: chosen by the key */
+    /* Set by the caller to use the timestamp in the JSON input. */
+    bool keeps_timestamp;
+    int64_t timestamp;  /* 0: none */
+    struct arena arena; /* holds the values decoded from JSON */
 };
 
 /* How a line of text is read. */
@@ -26,13 +27,14 @@ struct line_form {
     bool null; /* an empty key or value becomes null */
 };
 
-/* Parses a text line. `r` points into it. On failure, returns false with the
- * reason in `why`. */
+/* Parses a text line. `r` points into the line. On failure, returns false with
+ * the reason in `why`. */
 bool line_record_from_text(char *line, size_t n, const struct line_form *form,
                            struct line_record *r, char *why, size_t why_size);
-/* Parses a line of JSON; `r` may point into it. Its headers are added to
- * those in `r`, and its partition applies only if `r` has none. On failure,
- * returns false with the reason in `why`. Always call line_record_free. */
+/* Parses a line of JSON; `r` may point into the line. The line's headers are
+ * added to those in `r`, and its partition applies only if `r` has none. On
+ * failure, returns false with the reason in `why`. Always call
+ * line_record_free. */
 bool line_record_from_json(const char *line, size_t n, struct line_record *r,
                            char *why, size_t why_size);
 /* Frees all but the headers, which belong to the produced message. */

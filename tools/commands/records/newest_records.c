@@ -54,7 +54,7 @@ void newest_records_add(struct newest_records *newest, int source,
         .clock = *clock, .offset = m->offset, .source = source};
     FILE *to = fopencookie(&record.text, "w",
                            (cookie_io_functions_t){.write = append});
-    ASSERT(to != NULL); /* it only allocates memory */
+    ASSERT(to != NULL); /* opening the stream only allocates memory */
     record_print(to, format, m);
     fclose(to);
     buffer_append(&newest->kept, &record, sizeof record);

@@ -18,8 +18,8 @@ struct newest_records {
 };
 
 /* `source` numbers the record's partition. `*clock` is that partition's highest
- * timestamp so far, at first 0: records are ordered by it, so a partition stays
- * in offset order even if its timestamps are not. */
+ * timestamp so far, initially 0. Records are ordered by that clock, so a
+ * partition stays in offset order even if its timestamps are not. */
 void newest_records_add(struct newest_records *newest, int source,
                         int64_t *clock, const char *format,
                         const rd_kafka_message_t *m);

@@ -11,13 +11,13 @@ void record_print_check(const struct cli *cli, const char *format);
 /* A NULL `format` prints JSON. */
 void record_print(FILE *to, const char *format, const rd_kafka_message_t *m);
 
-/* The same for a record that librdkafka did not fetch. */
+/* A record to print that librdkafka did not fetch. */
 struct printed_record {
     const char *topic;
     int32_t partition;
     int delivery_count; /* 0 outside a share group */
     int64_t offset, timestamp;
-    const void *key, *payload; /* NULL: null */
+    const void *key, *payload; /* NULL for a null key or value */
     size_t key_len, len;
     rd_kafka_headers_t *headers; /* NULL: none */
 };

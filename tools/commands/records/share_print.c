@@ -10,7 +10,8 @@ struct cursor {
     struct share_printer *printer;
     const char *topic;
     const struct share_fetch_response_partition *in;
-    struct share_acknowledge_request_acknowledgement_batch *acks; /* by range */
+    /* One acknowledgement batch for each acquired range. */
+    struct share_acknowledge_request_acknowledgement_batch *acks;
     int range;
 };
 

@@ -8,7 +8,9 @@
 
 struct share_printer {
     const char *format; /* NULL: JSON */
-    int8_t ack_type;    /* for printed records; other offsets are gaps */
+    /* How printed records are acknowledged. Other offsets are acknowledged as
+     * gaps. */
+    int8_t ack_type;
     int64_t n_printed;
 };
 /* False if the response is malformed; `acks` must not be sent then. */

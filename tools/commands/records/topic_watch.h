@@ -1,5 +1,6 @@
 /* Detects topics that are created, deleted, recreated or given more partitions
- * while they are consumed. librdkafka reports that only to groups, and late. */
+ * while they are consumed. librdkafka reports such changes only to consumer
+ * groups, and late. */
 #ifndef TOOLS_COMMANDS_RECORDS_TOPIC_WATCH_H
 #define TOOLS_COMMANDS_RECORDS_TOPIC_WATCH_H
 

@@ -8,7 +8,9 @@
 #include "tools/cli/cli.h"
 
 struct uncommitted {
-    int n; /* affected partitions; the other fields describe one */
+    /* The number of affected partitions. The other fields describe one of
+     * them. */
+    int n;
     char topic[256];
     int32_t partition;
     int64_t offset;

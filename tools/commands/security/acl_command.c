@@ -56,7 +56,8 @@ const char acl_test_more[] = WORDS
     "  flotilla acl test alice write topic:orders --from 10.1.2.3\n";
 
 /* ---- arguments ----------------------------------------------------------- */
-/* Also accepts Kafka's spellings: DescribeConfigs, DESCRIBE_CONFIGS. */
+/* Whether `text` spells `word`. Also accepts Kafka's spellings, such as
+ * DescribeConfigs and DESCRIBE_CONFIGS. */
 static bool spells(const char *word, const char *text, size_t n)
 {
     const char *end = text + n;
@@ -130,7 +131,7 @@ static struct acl read_acl(const struct cli *cli, struct arena *arena)
 }
 
 /* ---- requests ------------------------------------------------------------ */
-/* Always call arena_free, also after a failure. */
+/* The caller must free the arena `answer`, even after a failure. */
 static bool call(const struct cli *cli, int16_t api, const void *request,
                  struct arena *answer, void *response, int *status)
 {
@@ -286,7 +287,8 @@ static void note_removed(struct removal *x,
     }
 }
 
-/* Removes the allow ACL, and the deny ACL unless one was already removed. */
+/* Removes the matching allow ACL. Also removes the matching deny ACL, unless
+ * this command has already removed a deny ACL. */
 static void remove_acl(struct removal *x, const char *principal,
                        const struct acl *acl)
 {
@@ -315,9 +317,9 @@ static void remove_acl(struct removal *x, const char *principal,
     arena_free(&answer);
 }
 
-/* Other clients can store the principal or the name exactly as it is typed
- * here. Those ACLs go first, so that removing one keeps a deny ACL that works.
- */
+/* Other clients can store a principal or name literally, in a form that this
+ * command would normalize. Such ACLs are removed first, so that removing a
+ * literal deny ACL leaves the working, normalized deny ACL in place. */
 int acl_remove_run(struct cli *cli)
 {
     struct removal x = {.cli = cli, .rows = json_array()};
@@ -481,7 +483,7 @@ static json_t *why(const struct acl_decision *d, bool super, bool of_cluster)
     return row_of(d->by);
 }
 
-/* "no: deny bob write topic:a from *" */
+/* Prints a line such as "no: deny bob write topic:a from *". */
 static void print_decision(const struct cli *cli, bool allowed, json_t *because)
 {
     json_t *told = json_pack("{s:b, s:O}", "allowed", allowed, "why", because);
@@ -517,8 +519,7 @@ static bool applies_at_its_host(const struct acl *acl, struct acl_question q)
     return counts;
 }
 
-/* A test without an address uses only the ACLs for all hosts. Warns about the
- * rest. */
+/* Warns about host-specific ACLs, which a test without an address ignores. */
 static void warn_of_host_acls(const struct cli *cli, const struct acls *acls,
                               const struct acl_question *q)
 {
@@ -541,7 +542,8 @@ static void warn_of_host_acls(const struct cli *cli, const struct acls *acls,
     }
 }
 
-/* Create or Delete permission on the cluster applies to every topic. */
+/* Decides as a broker does: Create or Delete permission on the cluster applies
+ * to every topic. */
 static struct acl_decision decide_as_brokers(const struct acls *acls,
                                              struct acl_question q,
                                              bool *of_cluster)

@@ -22,7 +22,7 @@ const char audit_more[] =
     "Example:\n"
     "  flotilla audit --since 1h\n";
 
-/* 2026-11-21T13:30:00.123Z */
+/* Formats a time, such as 2026-11-21T13:30:00.123Z. */
 static json_t *time_of(int64_t ms)
 {
     char text[40], whole[48];

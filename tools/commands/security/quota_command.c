@@ -140,7 +140,8 @@ static void print_quotas(const struct cli *cli,
 }
 
 /* Describes the quotas of the entity in the options. Unless `strict`, includes
- * entities with further components. Otherwise as admin_call. */
+ * entities with further components. Errors and memory are handled as in
+ * admin_call. */
 static bool describe(const struct cli *cli, bool strict, struct arena *answer,
                      struct describe_client_quotas_response *response,
                      int *status)
@@ -296,7 +297,8 @@ int quota_set_run(struct cli *cli)
     struct arena answer;
     int status;
     check_names(cli);
-    /* ACL syntax: such a quota would match no user, but may still be removed */
+    /* The User: prefix is ACL syntax, and would match no user. Reject it when
+     * setting a quota, but not when removing one. */
     if (cli_n_arguments(cli) > 0 &&
         strncmp(cli_value(cli, "user", ""), "User:", 5) == 0) {
         cli_usage(cli,

@@ -16,7 +16,7 @@
 #include "tools/cli/output.h"
 #include "tools/query/permissions.h"
 
-#define MECHANISMS 2 /* from SCRAM_SHA_256 on */
+#define MECHANISMS 2 /* numbered consecutively from SCRAM_SHA_256 */
 #define PASSWORD_MAX 1024
 #define NOT_CHANGED "The user was not changed"
 
@@ -79,7 +79,8 @@ static bool prompt_password(const char *what, const char *user,
     struct termios silent = before;
     silent.c_lflag &= ~(tcflag_t)ECHO;
     guard_terminal(true);
-    /* before the prompt, because this discards pending input */
+    /* Turn off echo before prompting, because TCSAFLUSH discards pending
+     * input. */
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
     cli_print(stderr, "%s for %s: ", what, user);
     bool given = read_line(out);
@@ -171,7 +172,7 @@ int user_create_run(struct cli *cli)
     char password[PASSWORD_MAX];
     const char *user = cli_argument(cli, 0);
     check_name(cli, user);
-    if (strncmp(user, "User:", 5) == 0) { /* ACL syntax */
+    if (strncmp(user, "User:", 5) == 0) { /* this prefix is only for ACLs */
         cli_usage(cli, "%s: specify the user name without the User: prefix.",
                   user);
     }

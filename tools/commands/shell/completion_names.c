@@ -40,8 +40,7 @@ static bool fetch_metadata(const struct cli *cli, bool topics, struct answer *a,
     return false;
 }
 
-/* A shell would print control characters as they are, so such names are left
- * out. */
+/* Skips a name with control characters, which a shell would print unescaped. */
 static void print_name(struct wire_str name)
 {
     int32_t n = 0;

@@ -6,7 +6,7 @@
 #include "tools/cli/quantity.h"
 #include "tools/commands/top/top_rows.h"
 
-/* In the order of their enums. */
+/* The choices are in the order of enum top_view and enum top_order. */
 #define VIEWS "client|topic|broker"
 #define ORDERS "bytes|in|out|requests|throttled"
 #define CLEAR_SCREEN "\033[H\033[J"
@@ -143,7 +143,7 @@ static int report(const struct top *top, const struct statistics *before,
     if (cli_output(top->cli) == OUTPUT_JSON) {
         output_json(rows);
     } else {
-        /* Clearing the screen would hide the warning about a silent broker. */
+        /* Do not clear the screen after a warning about a silent broker. */
         fputs(top->refreshes && !partial ? CLEAR_SCREEN
               : first                    ? ""
                                          : "\n",

@@ -14,12 +14,12 @@ struct row {
     double bytes_in, records_in, bytes_out, records_out, requests;
     double throttled; /* percent of the time */
     struct wire_str quota;
-    double weight; /* for the order */
+    double weight; /* the sort key */
 };
 
 struct table {
     struct buffer rows;
-    struct statistics_span span; /* of the broker that is being added */
+    struct statistics_span span; /* the samples of the broker being added */
     double scale;                /* 1 / seconds for rates, or 1 for totals */
 };
 
@@ -134,7 +134,8 @@ static void merge_into(struct row *sum, const struct row *more)
     }
 }
 
-/* Returns how many rows remain. n > 0. */
+/* Merges rows of the same name, sorts them, and returns how many remain.
+ * Requires n > 0. */
 static size_t merge_and_sort(struct row *rows, size_t n, enum top_order order)
 {
     size_t kept = 1;

@@ -255,7 +255,7 @@ static int purge_id(const struct cli *cli, const char *failed,
     if (admin_call(cli, API_PURGE_TOPIC, 0, failed, &request, &answer,
                    &response, &status) &&
         response.error_code != KAFKA_NONE &&
-        response.error_code != KAFKA_UNKNOWN_TOPIC_ID) { /* gone already */
+        response.error_code != KAFKA_UNKNOWN_TOPIC_ID) { /* already purged */
         status = admin_rejected(cli, failed, response.error_code,
                                 response.error_message);
     }

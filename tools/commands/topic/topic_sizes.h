@@ -10,7 +10,8 @@
 #include "tools/cli/cli.h"
 
 /* Requests the sizes of `n` topics of `cluster`, unless the output format shows
- * none. The result is for the functions below, and freed with json_decref. */
+ * no sizes. The result is for the functions below, and freed with
+ * json_decref. */
 json_t *topic_sizes_request(const struct cli *cli,
                             const struct rd_kafka_metadata *cluster,
                             const struct rd_kafka_metadata_topic *topics,
@@ -20,7 +21,7 @@ json_t *topic_sizes_request(const struct cli *cli,
  * null if no broker has reported one of the partitions. */
 void topic_sizes_set(const json_t *sizes, const char *topic, int first, int n,
                      json_t *row);
-/* Formats both fields of all rows for a table. */
+/* Formats "bytes" and "disk_bytes" of all rows for a table. */
 void topic_sizes_show(json_t *rows);
 
 #endif

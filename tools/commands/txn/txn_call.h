@@ -10,7 +10,7 @@
 #include "tools/client/request.h"
 #include "tools/query/nodes.h"
 
-/* The response is valid until arena_free. Call that after an error too. */
+/* The response is allocated in `a`. Free the arena even after an error. */
 bool txn_request(const struct cli *cli, const char *addresses, int16_t api,
                  int version, const void *request, void *response,
                  struct arena *a);

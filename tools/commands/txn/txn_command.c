@@ -127,8 +127,8 @@ int txn_list_run(struct cli *cli)
 
 /* ---- describe ------------------------------------------------------------ */
 /* The first offset of the producer's open transaction, where read_committed
- * consumers stop. Null if it has not written there, or the leader does not
- * respond. */
+ * consumers stop. Null if the producer has not written to the partition, or the
+ * leader does not respond. */
 static json_t *first_offset(const struct cli *cli, const struct nodes *nodes,
                             struct wire_str topic, int32_t partition,
                             int64_t producer)
@@ -281,8 +281,8 @@ static enum outcome outcome_of(
 }
 
 /* Fences the producer with InitProducerId, which aborts its open transaction.
- * After a lost response, it checks first: a blind repeat could fence the
- * producer's successor. */
+ * After a lost response, checks the transaction's state before retrying,
+ * because a blind retry could fence the producer's successor. */
 static int fence(
     const struct cli *cli, const char *id,
     const struct describe_transactions_response_transaction_state *open)

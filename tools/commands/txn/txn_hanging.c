@@ -250,8 +250,8 @@ static bool query_coordinators(const struct cli *cli, const struct nodes *nodes,
         struct list_transactions_response out;
         struct arena a;
         if (!nodes->list[k].up) {
-            /* is_same_state checks that a broker that is down coordinates
-             * nothing. */
+            /* Skipping the broker is safe: is_same_state verifies that every
+             * coordinator is up. */
             continue;
         }
         told = txn_request_list(cli, &nodes->list[k], &in, &out, &a);
@@ -550,10 +550,10 @@ static int64_t number_of(const json_t *row, const char *key)
     return json_integer_value(json_object_get(row, key));
 }
 
-/* Checks again just before aborting. The producer may have continued with the
- * same epoch, and the marker would end its new transaction. On false, *status
- * is EXIT_DONE if the transaction was `marked` and has ended; otherwise an
- * error was printed. */
+/* Checks again, just before an abort, that the transaction is hanging. The
+ * producer may have continued with the same epoch, and the marker would end its
+ * new transaction. On false, *status is EXIT_DONE if the transaction was
+ * `marked` and has ended; otherwise an error was printed. */
 static bool is_still_hanging(const struct cli *cli, const json_t *row,
                              bool marked, int *status)
 {
