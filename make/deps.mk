@@ -2,7 +2,7 @@
 # `make deps-foreign` those for the tests with foreign clients. The names are
 # Debian's (12 and 13); deps.sh translates them for dnf.
 PACKAGES_LIBRARIES := libc6-dev libuv1-dev libisal-dev zlib1g-dev \
-  libsnappy-dev liblz4-dev libzstd-dev libsmartcols-dev libjansson-dev \
+  libsnappy-dev liblz4-dev libzstd-dev libsmartcols-dev libjansson-dev libyaml-dev \
   librdkafka-dev libpcre2-dev libssl-dev liburing-dev uthash-dev
 # Only Debian 12 packages libraft 0.15.0.
 ifneq ($(shell grep -sx VERSION_CODENAME=bookworm /etc/os-release),)

@@ -10,7 +10,7 @@ PACKAGES_DEB := debhelper
 # Only libraries that every system has are linked dynamically.
 LIBS_PORTABLE = $(LDFLAGS) $(RAFT_A) $(B)/static/libisal.a $(B)/static/libsmartcols.a \
   -Wl,-Bstatic $(firstword $(shell $(PKG_CONFIG) --libs-only-l libuv-static)) -lrdkafka \
-  -lsnappy -ljansson -lpcre2-8 -luring -lssl -lcrypto -llz4 -lzstd -lz \
+  -lsnappy -ljansson -lyaml -lpcre2-8 -luring -lssl -lcrypto -llz4 -lzstd -lz \
   $(shell $(PKG_CONFIG) --silence-errors --libs-only-l libxxhash) \
   -lstdc++ -Wl,-Bdynamic -static-libgcc -lpthread -ldl -lm
 .PHONY: portable

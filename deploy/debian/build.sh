@@ -25,7 +25,7 @@ cd "$build/deb/flotilla/debian"
 rm build.sh server.properties
 sed -i "s|@MAINTAINER@|$maintainer|" control
 for library in libuv1-dev liburing-dev libisal-dev zlib1g-dev libsnappy-dev \
-    liblz4-dev libzstd-dev libsmartcols-dev libjansson-dev librdkafka-dev \
+    liblz4-dev libzstd-dev libsmartcols-dev libjansson-dev libyaml-dev librdkafka-dev \
     libpcre2-dev libssl-dev "libstdc++-$(gcc -dumpversion)-dev" uthash-dev \
     $(pkg-config --exists libxxhash && echo libxxhash-dev); do
     printf '\n\n==== %s ====\n\n' "$library"
