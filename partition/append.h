@@ -11,13 +11,15 @@
 struct produce_room;
 
 struct produce_queues {
-    struct partition_link wait_commit, wait_durable; /* by index */
-    struct partition_link wait_room;                 /* in order of arrival */
-    struct partition_link done;                      /* to be called back */
-    struct produce_room *room; /* registered with the host, or NULL */
-    uint64_t turned_away_ms;   /* time of the last retriable error ... */
+    /* Requests, ordered by log index. */
+    struct partition_link wait_commit, wait_durable;
+    /* Requests that wait for WAL space, oldest first. */
+    struct partition_link wait_room;
+    struct partition_link done; /* requests that await their callback */
+    struct produce_room *room;  /* the registered wait for WAL space, or NULL */
+    uint64_t turned_away_ms;    /* time of the last retriable error */
     uint32_t n_wait_room;
-    bool turned_away; /* ... if there was one */
+    bool turned_away; /* turned_away_ms is set */
 };
 
 static inline bool produce_awaits_durable(const struct produce_queues *q)
@@ -29,7 +31,8 @@ static inline bool produce_awaits_durable(const struct produce_queues *q)
 void produce_begin(struct partition *p, struct partition_produce *req);
 /* Whether this broker may append now. If not, the request is failed. */
 bool produce_may_append(struct partition *p, struct partition_produce *req);
-/* The batch has been validated: appends it, queues it or fails the request. */
+/* Called after validation. Appends the batch, queues it, or fails the
+ * request. */
 void produce_checked(struct partition *p, struct partition_produce *req);
 void produce_fail(struct partition_produce *req, enum kafka_error error,
                   const char *message);

@@ -19,11 +19,11 @@ struct shard_validation {
     struct buffer window; /* for decompressing on the shard's thread */
     uint64_t budget_ms;   /* the millisecond that checked_bytes counts for */
     size_t checked_bytes;
-    size_t packed_bytes; /* of recompressed batches that requests hold */
+    size_t packed_bytes; /* memory held by recompressed batches */
 };
 
 void validate_init(struct partition *p);
-/* Validates the batch. produce_checked follows, at once or later. */
+/* Validates the batch, and then calls produce_checked, at once or later. */
 void validate_begin(struct partition *p, struct partition_produce *req);
 /* Frees the recompressed copy of the batch, if there is one. */
 void validate_release(struct partition_produce *req);

@@ -12,15 +12,16 @@ struct fetch_read;
 
 struct read_ahead {
     kafka_offset from, to;   /* the range last read with direct I/O */
-    uint64_t served_ms;      /* when that fetch completed */
-    struct fetch_read *next; /* the read that continues it, or NULL */
+    uint64_t served_ms;      /* when the fetch of that range completed */
+    struct fetch_read *next; /* the read of the next range, or NULL */
 };
 
 struct shard_fetch {
-    uint64_t read_bytes;          /* in use */
-    struct partition_link reads;  /* waiting for memory */
-    struct partition_link aheads; /* read ahead and not requested yet */
-    _Atomic bool is_short; /* the budget is used up; other threads read this */
+    uint64_t read_bytes;          /* memory in use by reads */
+    struct partition_link reads;  /* reads that wait for memory */
+    struct partition_link aheads; /* read-aheads that no fetch wants yet */
+    /* The memory budget for reads is used up. Other threads read this flag. */
+    _Atomic bool is_short;
 };
 
 static inline bool fetch_is_reading_ahead(const struct read_ahead *r)

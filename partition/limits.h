@@ -68,7 +68,8 @@
 /* Aborted transactions tracked by one compaction, 24 bytes each. */
 #define LIMIT_COMPACTION_ABORTED (1u << 20)
 
-/* Copies queued for one mirror. Their callers own and bound the memory. */
+/* Copy requests queued for one mirror. The callers own the requests' memory,
+ * and limit it. */
 #define LIMIT_MIRROR_COPIES 64
 /* Bytes that a shard's mirrors check and append in one event loop iteration:
  * about 2 ms of work. */
@@ -76,35 +77,37 @@
 /* While compaction waits for a state transfer, the log may grow by this many
  * times its size. A transfer at 1.5 times the producers' rate ends by then. */
 #define LIMIT_TRANSFER_GROWTH 2
-/* Offsets that one filler batch spans; clients compute with them in 32 bits. */
+/* Offsets that one filler (an empty batch that covers a gap in a mirror) may
+ * span. Clients compute offset deltas in 32 bits. */
 #define LIMIT_FILLER_OFFSETS ((int64_t)1 << 30)
-/* Offsets in one gap of a source: 32,768 fillers, or ten years of 100,000
- * records a second. */
+/* The largest gap in a source's offsets that a mirror accepts: 32,768 filler
+ * batches, or ten years of 100,000 records a second. */
 #define LIMIT_MIRROR_GAP ((int64_t)1 << 45)
 
-/* Share groups with state in one partition. As many deleted groups are
- * remembered, to fence late initializations. */
+/* Share groups with state in one partition. The same number of deleted groups
+ * is remembered, to fence late initializations. */
 #define LIMIT_SHARE_GROUPS 256
 /* Bytes of a share group's id, which is part of each control entry. */
 #define LIMIT_SHARE_GROUP_ID 1024
-/* Unfinished ranges of one share-partition at which it stops delivering new
- * records. Redelivery can still split ranges, so at twice this number it is
- * confined to the oldest records. */
+/* A share-partition with this many unfinished offset ranges stops delivering
+ * new records. Redelivery can still split ranges, so at twice this number only
+ * the oldest records are delivered. */
 #define LIMIT_SHARE_LARGE_RANGES 2000000
 /* When all share groups of a partition together have this many ranges, each
  * group is confined to its oldest records. From half this number on, a group
  * with LIMIT_SHARE_RANGES ranges gets no new records. A range takes at most 26
  * bytes of LIMIT_SNAPSHOT_BYTES. */
 #define LIMIT_SHARE_LARGE_PARTITION_RANGES 8000000
-/* The same two limits below LEVEL_RECOVERY. */
+/* The limits on ranges per share-partition and per partition while the feature
+ * level is below LEVEL_RECOVERY. */
 #define LIMIT_SHARE_RANGES 10000
 #define LIMIT_SHARE_PARTITION_RANGES 200000
-/* Ranges in one acknowledgement, in one control entry (26 bytes each), and
- * waiting to be proposed before acquisitions pause. */
+/* Offset ranges in one acknowledgement or one control entry (26 bytes each).
+ * Acquisitions also pause when this many changes wait to be proposed. */
 #define LIMIT_SHARE_CHANGES 20000
 /* Ranges that one acquisition or one redrive changes. */
 #define LIMIT_SHARE_STEP_RANGES 1000
-/* Records by which an acquisition is rounded up to the end of a batch. */
+/* Extra records that an acquisition may take to reach the end of a batch. */
 #define LIMIT_SHARE_ROUNDING 10000
 /* Bytes of a snapshot of producer state and delivery state. */
 #define LIMIT_SNAPSHOT_BYTES (LIMIT_PRODUCERS_BYTES + ((size_t)256 << 20))

@@ -15,10 +15,10 @@ struct log_entry {
     raft_term_t term;
     enum entry_type type;
     uint32_t size, crc;
-    int32_t last_delta;       /* not a batch: -1 */
-    kafka_offset base_offset; /* not a batch: the next offset */
-    int64_t max_timestamp;    /* not a batch: -1 */
-    uint64_t bytes;           /* of all batches before this entry */
+    int32_t last_delta;       /* -1 if the entry is not a batch */
+    kafka_offset base_offset; /* for a non-batch, the next offset */
+    int64_t max_timestamp;    /* -1 if the entry is not a batch */
+    uint64_t bytes;           /* total size of all earlier batches */
     /* The other batch header fields that producer state needs. */
     int64_t producer_id;
     int32_t base_sequence;
@@ -28,7 +28,7 @@ struct log_entry {
 struct log_ring {
     struct log_entry *entries;
     uint32_t capacity; /* a power of two, or 0 */
-    uint32_t head;     /* place of the first entry */
+    uint32_t head;     /* array position of the first entry */
     uint32_t count;
     log_index first; /* index of the first entry, if any */
 };
@@ -38,7 +38,7 @@ static inline uint32_t ring_count(const struct log_ring *ring)
     return ring->count;
 }
 
-/* The log index of the entry at place `i`. */
+/* The log index of the ring's i-th entry. */
 static inline log_index ring_index(const struct log_ring *ring, uint32_t i)
 {
     return (log_index){ring->first.v + i};
@@ -47,14 +47,16 @@ static inline log_index ring_index(const struct log_ring *ring, uint32_t i)
 void ring_free(struct log_ring *ring);
 struct log_entry *ring_at(const struct log_ring *ring, uint32_t i);
 struct partition;
-/* The entry at place `i` with its payload, valid as group_entry says. */
+/* Returns the ring's i-th entry with its payload. See struct group_entry for
+ * how long the payload stays valid. */
 struct group_entry ring_view(const struct partition *p, uint32_t i);
 struct log_entry *ring_push(struct log_ring *ring, log_index index);
 void ring_pop_front(struct log_ring *ring);
 void ring_pop_back(struct log_ring *ring);
-/* Place of the entry with this index; `count` when it is not held. */
+/* The ring position of the entry with this log index; `count` if not found. */
 uint32_t ring_find(const struct log_ring *ring, log_index index);
-/* Place of the first batch that ends at `offset` or later; `count` if none. */
+/* The ring position of the first batch that ends at or after `offset`; `count`
+ * if there is none. */
 uint32_t ring_find_offset(const struct log_ring *ring, kafka_offset offset);
 
 #endif

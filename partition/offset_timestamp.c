@@ -3,7 +3,8 @@
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 
-/* Takes the batch's timestamp, or skips a marker and returns false. */
+/* Stores the batch's timestamp as the result. Returns false instead if the
+ * batch is a transaction marker that the request skips. */
 static bool take_batch(struct partition_timestamp *req, kafka_offset base,
                        int16_t attributes, int64_t timestamp_ms)
 {
@@ -48,7 +49,8 @@ static void lookup_done(struct env_work *work)
     partition_view_give(p, req->view);
     mem_free(req->view);
     req->view = NULL;
-    /* The rest of the segment was compacted away, or has only markers. */
+    /* Continue in the next segment if the rest of this segment was compacted
+     * away, or has only transaction markers. */
     if (req->status == ERR_NOT_FOUND &&
         (end.v > req->from.v || req->is_marker)) {
         req->from = end.v > p->log_start.v ? end : p->log_start;
@@ -63,7 +65,8 @@ static void lookup_done(struct env_work *work)
     req->cb(req);
 }
 
-/* False if a worker continues the lookup. */
+/* Returns true if the lookup is complete, and false if a worker continues
+ * it. */
 static bool lookup(struct partition_timestamp *req)
 {
     struct partition *p = req->partition;

@@ -10,7 +10,7 @@
 
 struct timestamp_cache {
     kafka_offset offset;
-    int64_t timestamp_ms; /* -1: empty */
+    int64_t timestamp_ms; /* -1: nothing is cached */
 };
 
 static inline void timestamp_cache_init(struct timestamp_cache *c)

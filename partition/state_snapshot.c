@@ -72,8 +72,9 @@ bool state_snapshot_matches(const struct buffer *made,
            get_u32(made->data + inner) == get_u32(corrupt->data + inner);
 }
 
-/* Versions 1 and 2 continue with four zero bytes, unless they have more than
- * 65,535 producers. Version 3 has a size there. */
+/* Guesses whether a corrupt snapshot had share group state (version 3). The
+ * four bytes after the version are a size in version 3. In versions 1 and 2
+ * they are zero, unless there are more than 65,535 producers. */
 bool state_snapshot_may_have_shares(const struct buffer *corrupt)
 {
     return corrupt->size < HEAD_BYTES || get_u16(corrupt->data) == 0 ||

@@ -24,8 +24,8 @@ MUST_USE enum err state_snapshot_load(struct producers *producers,
 /* Checks whether state_snapshot_load would accept these bytes. */
 MUST_USE enum err state_snapshot_verify(const uint8_t *data, size_t size);
 
-/* Whether the contents or the checksums of a corrupt snapshot show that it was
- * the same as the one just made. */
+/* Whether the corrupt snapshot originally equaled the rebuilt snapshot `made`,
+ * judging by their contents or their checksums. */
 bool state_snapshot_matches(const struct buffer *made,
                             const struct buffer *corrupt);
 bool state_snapshot_may_have_shares(const struct buffer *corrupt);

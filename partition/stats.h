@@ -16,7 +16,8 @@ struct partition_traffic {
 struct partition_traffic partition_traffic(const struct partition *p);
 /* Request statistics of a partition since it was opened on this broker. */
 struct partition_activity {
-    uint64_t batches, batches_ms; /* acknowledged, and their summed latency */
+    /* Acknowledged batches, and the sum of their latencies. */
+    uint64_t batches, batches_ms;
     uint64_t rejected_batches;
     enum kafka_error last_rejection;
     uint64_t segment_bytes_out; /* fetched from files, not the log buffer */

@@ -12,7 +12,8 @@ struct waiters {
     bool wake;
 };
 
-/* The caller must also call partition_turn_later. */
+/* Marks the waiters to be woken. The caller must also call
+ * partition_turn_later. */
 static inline void waiters_signal(struct waiters *w)
 {
     w->wake = true;

@@ -27,15 +27,16 @@ struct bypass_run {
 
     /* The state machine sets the rest. */
     char path[LIMIT_PATH];
-    /* Block boundaries. The run may start with earlier entries, or less than a
-     * block into the first one. It ends at the last boundary in the last one.
-     */
+    /* The run's byte range in the file, at block boundaries. `from` is before
+     * the first entry, or less than a block into it. `to` is the last block
+     * boundary within the last entry. */
     uint64_t from, to;
     struct bypass_piece *pieces; /* the run's bytes; the WAL frees the array */
     uint32_t n_pieces;
     uint64_t durable_size; /* no crash leaves the file shorter than this */
     uint64_t allocate_to;  /* first extend the file to this size; 0: do not */
-    bool needs_flush;      /* rejected, because a flush must create the file */
+    /* The run was rejected, because a flush must first create the file. */
+    bool needs_flush;
 };
 
 #endif

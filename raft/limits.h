@@ -10,9 +10,9 @@
  * writes are no faster, and delay the next record. */
 #define LIMIT_LOG_CHUNK_BYTES ((uint32_t)1 << 20)
 /* Bytes of queued flushes that one round of the WAL bypass covers. Every record
- * in a round waits for all of it. */
+ * in a round waits for the whole round. */
 #define LIMIT_WAL_ROUND_BYTES ((uint32_t)8 << 20)
-/* Free chunks kept for the next use; more go back to the system slowly. */
+/* Free log buffer chunks kept for reuse. Any excess is freed gradually. */
 #define LIMIT_LOG_CHUNKS_FREE 4
 /* Bytes that the log buffer keeps as a cache for peers and tail fetches. Beyond
  * it, the buffer holds only entries that are not flushed to segments. */
@@ -22,11 +22,13 @@
 #define LIMIT_WAL_FIRST_FILE_BYTES ((uint64_t)4 << 20)
 /* Minimum interval between a shard's separate commit announcements to
  * followers. Under load, appends carry the commit index anyway, and each
- * message costs a system call here and a wake-up there. */
+ * message costs a system call on the leader and a wake-up on the follower. */
 #define LIMIT_RAFT_TELL_MS 5
-/* When the WAL goes idle, its last flush is attested after this delay. */
+/* After the WAL has been idle this long, it writes a further flush to show
+ * recovery that the previous flush was complete. */
 #define LIMIT_WAL_ATTEST_MS 100
-/* A checkpoint file: about 300 bytes for each of 100,000 groups, and blobs. */
+/* The size of a checkpoint file: about 300 bytes for each of 100,000 Raft
+ * groups, plus their state machines' data. */
 #define LIMIT_CHECKPOINT_BYTES ((size_t)256 << 20)
 /* The size of a block of copied messages queued for a peer. It holds a few
  * hundred small ones, a typical event loop iteration's worth. */
@@ -40,9 +42,9 @@
 /* Incoming peer connections: two lanes from a few shards of each of LIMIT_PEERS
  * peers, plus unidentified connections. */
 #define LIMIT_PEER_INCOMING 4096
-/* Unidentified connections from one address, which may also use half of the
- * handshakes below. So one machine cannot lock out the others, yet a whole
- * cluster can run on one. */
+/* Unidentified connections from one address. An address may also use half of
+ * LIMIT_PEER_HANDSHAKES. So one machine cannot lock out the others, yet a whole
+ * cluster can run on a single machine. */
 #define LIMIT_PEER_STRANGERS 1024
 /* TLS handshakes in progress with brokers or alleged brokers. Enough for all
  * peers to reconnect after a restart; they take a few MiB. */
@@ -52,8 +54,9 @@
 /* Raft groups per shard that receive a transfer at once. Many small ones finish
  * quickly, and are flushed in one round. */
 #define LIMIT_CATCHUP_TRANSFERS 64
-/* Ranges of 1 MiB that a shard has in flight for those transfers, and that it
- * reads for other brokers at once. Both bound memory. */
+/* Ranges of 1 MiB that a shard has in flight for incoming transfers (FETCHES),
+ * and reads at once for outgoing transfers (READS). Both limits bound
+ * memory. */
 #define LIMIT_CATCHUP_FETCHES 16
 #define LIMIT_CATCHUP_READS 32
 /* The rate at which a shard receives transfers. It leaves disk and network
@@ -81,13 +84,14 @@
 /* Uncommitted payload per Raft group. A follower must be able to accept it,
  * whatever other groups it follows. */
 #define LIMIT_RAFT_UNCOMMITTED_BYTES ((uint64_t)1 << 20)
-/* On a long link, this bound and a follower's window grow with the round trip:
- * enough for 250 MiB/s up to 64 ms. A quarter of the default peer.queue.bytes.
- */
+/* On a high-latency link, the limit on uncommitted bytes and a follower's
+ * window grow with the round-trip time: enough for 250 MiB/s up to 64 ms. The
+ * maximum is a quarter of the default peer.queue.bytes. */
 #define LIMIT_LONG_LINK_BYTES_PER_MS ((uint64_t)256 << 10)
 #define LIMIT_LONG_LINK_BYTES ((uint64_t)16 << 20)
-/* Messages of a group held back by a guard, and their bytes: enough for every
- * peer to have a window on the way; beyond it they are dropped. */
+/* The number and bytes of messages that the guards (raft/core/guard.h) may
+ * delay per Raft group: a full window from every peer. Further messages are
+ * dropped. */
 #define LIMIT_RAFT_HELD 256
 #define LIMIT_RAFT_HELD_BYTES ((size_t)4 << 20)
 /* Messages of a group that wait for its term and vote to be durable. */

@@ -11,13 +11,14 @@
 struct compaction;
 
 struct partition_compaction {
-    struct compaction *run; /* in progress, or NULL */
-    uint64_t not_before_ms; /* after a run that failed or made no progress */
+    struct compaction *run; /* the run in progress, or NULL */
+    /* The end of the backoff after a run that failed or made no progress. */
+    uint64_t not_before_ms;
 };
 
 struct shard_compaction {
     struct partition *current;  /* being compacted, or NULL */
-    struct partition *dirtiest; /* in this round so far, or NULL */
+    struct partition *dirtiest; /* the best candidate so far, or NULL */
     double dirtiest_need;
 };
 
@@ -32,16 +33,17 @@ static inline struct partition *compaction_current(
     return c->current;
 }
 
-/* Considers the partition as a candidate in the shard's current round. */
+/* Considers the partition for compaction, during the shard's periodic pass over
+ * its partitions. */
 void compaction_look(struct partition *p);
-/* At the end of the round, starts a run on the best candidate. */
+/* Starts to compact the best candidate that compaction_look has found. */
 void compaction_consider(struct partition_shard *shard);
 /* Resumes a run or a refetch that was waiting for other work on the files. */
 void compaction_poll(struct partition *p);
-/* Abandons the run, because another state is being restored. */
+/* Abandons the compaction, because the replica's state is being replaced. */
 void compaction_stop(struct partition *p);
 void compaction_closed(struct partition *p);
-/* The partition is leaving the shard. */
+/* Drops a partition that leaves the shard from the compaction candidates. */
 void compaction_forget(struct partition *p);
 void compaction_check(const struct partition *p);
 

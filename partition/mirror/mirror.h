@@ -20,20 +20,23 @@
 
 /* These values are stored on disk: add new ones only at the end. */
 enum mirror_phase {
-    MIRROR_PHASE_NONE, /* it has never been a mirror */
+    MIRROR_PHASE_NONE, /* the partition has never been a mirror */
     MIRROR_PHASE_COPYING,
     MIRROR_PHASE_ENDING, /* open transactions are being aborted */
     MIRROR_PHASE_ENDED
 };
 
 struct mirror_position {
-    enum mirror_phase phase; /* committed */
+    enum mirror_phase phase; /* as of the last committed entry */
     kafka_offset end;        /* the next offset to copy; maybe uncommitted */
     /* The leader epoch of the batch before `end`, for the source's divergence
-     * check; -1 if unknown. From ENDING on, of the batch before `fork`. */
+     * check; -1 if unknown. From phase ENDING on, the epoch of the batch before
+     * `fork`. */
     int32_t last_epoch;
     kafka_offset fork; /* the first offset not copied; -1 before ENDING */
-    int64_t skipped;   /* offsets that the source deleted before their copy */
+    /* The number of offsets that the source deleted before they could be
+     * copied. */
+    int64_t skipped;
     /* The transactions that would be aborted if the mirror ended now.
      * partition_each_producer lists them. */
     uint32_t open_transactions;
@@ -65,23 +68,25 @@ enum mirror_fault {
 /* For `retention_ms` after `since_ms`, the source keeps every tombstone and
  * transaction marker that the mirror needs. */
 struct mirror_window {
-    int64_t since_ms;     /* wall clock; 0: unknown */
-    int64_t retention_ms; /* the lowest delete.retention.ms seen since then */
+    int64_t since_ms; /* wall clock; 0: unknown */
+    /* The source's lowest delete.retention.ms since `since_ms`. */
+    int64_t retention_ms;
 };
 
-/* What a link's next leader must know. All zero when a mirror begins, and kept
- * after it ends. */
+/* The link's findings about a mirror, replicated so that they survive a leader
+ * change. All zero when mirroring begins, and kept after mirroring ends. */
 struct mirror_health {
     enum mirror_fault fault;
     kafka_offset fault_offset;
-    uint64_t version; /* of the metadata when `fault` or `uncompared` was set */
+    /* The metadata version at which `fault` or `uncompared` was set. */
+    uint64_t version;
     struct mirror_window window;
     /* Gaps may be copied although `window` has expired, until the mirror has
      * caught up. */
     bool accepts_gaps;
     /* The mirror may have missed tombstones in the gaps that it copied. */
     bool keeps_deleted_keys;
-    bool lacks_start; /* the source has records before the log start */
+    bool lacks_start; /* The source has records below the mirror's log start. */
     /* The source compacted records before they were compared with the mirror's,
      * so a restore of the source could have gone unnoticed. */
     bool uncompared;
@@ -93,7 +98,8 @@ struct mirror_health partition_mirror_health(const struct partition *p);
 void partition_store_mirror_health(struct partition *p,
                                    const struct mirror_health *health);
 
-/* Where a copy may pass offsets that have no record. */
+/* When a copy may skip a gap: offsets for which the source returned no
+ * record. */
 enum copy_gaps {
     COPY_GAPS_ANY,
     COPY_GAPS_STABLE, /* if no transaction from before `from` is open */
@@ -102,13 +108,15 @@ enum copy_gaps {
 
 enum copy_result {
     COPY_OK,
-    /* Read the position again, and retry: */
+    /* After these errors, read the mirror's position again and retry: */
     COPY_NOT_LEADER, /* also if the partition has closed */
-    COPY_NOT_MIRROR, /* not yet on this broker, or no longer */
-    COPY_STALE,      /* `from` is beyond the end of the log */
-    COPY_BUSY,       /* the disk is full, or too many copies are queued */
-    COPY_CORRUPT,    /* a checksum does not match */
-    /* The same records will fail again: */
+    /* The partition is no longer a mirror, or is not yet a mirror on this
+     * broker. */
+    COPY_NOT_MIRROR,
+    COPY_STALE,   /* `from` is beyond the end of the log */
+    COPY_BUSY,    /* the disk is full, or too many copies are queued */
+    COPY_CORRUPT, /* a checksum does not match */
+    /* After these errors, a retry with the same records fails again: */
     COPY_INVALID,
     COPY_TOO_LARGE,
     COPY_GAP,                /* `gaps` does not allow the next gap */
@@ -116,8 +124,9 @@ enum copy_result {
     COPY_DIVERGED            /* the records do not continue this log */
 };
 
-/* Copies are processed in order. After an error, the batches before the one
- * that failed stay in the log. Zero the fields that do not apply. */
+/* A request to append source batches to a mirror. Requests are processed in
+ * order. If a batch fails, the earlier batches stay in the log. Zero the fields
+ * that do not apply. */
 struct partition_copy {
     /* The source's batches, as in a Fetch response and in any message format.
      * They may be empty, begin before the end of the log, have gaps, and stop
@@ -127,22 +136,25 @@ struct partition_copy {
     /* The offset that was requested: the source has nothing between this offset
      * and `records`. At most the greater of the log's end and `log_start`. */
     kafka_offset from;
-    /* The source's log start offset, which this log adopts. If it is beyond
-     * the end, all that was copied before is deleted. A batch that contains it
-     * keeps its bytes only if both come in the same copy. */
+    /* The source's log start offset, which the mirror adopts. If the offset is
+     * beyond the mirror's end, all earlier records are deleted. A batch that
+     * straddles the offset is stored unchanged only if the batch and the offset
+     * come in the same request. */
     kafka_offset log_start;
     /* The source has nothing between the end of `records` and this offset. */
     kafka_offset fill_to;
     enum copy_gaps gaps;
     int32_t source_epoch; /* the source's current leader epoch */
-    bool until_committed; /* otherwise `cb` may come once all is appended */
-    void (*cb)(struct partition_copy *copy); /* once, never inside the call */
+    /* Call `cb` only when the batches are committed, not just appended. */
+    bool until_committed;
+    /* Called once, and never from inside partition_copy. */
+    void (*cb)(struct partition_copy *copy);
     void *arg;
     /* out */
     enum copy_result result;
     const char *message; /* static; why the copy stopped at `end` */
-    kafka_offset end;    /* of the log */
-    uint64_t bytes;      /* appended */
+    kafka_offset end;    /* the mirror's log end offset */
+    uint64_t bytes;      /* bytes appended */
     /* private */
     struct partition_link link;
 };

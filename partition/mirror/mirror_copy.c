@@ -1,4 +1,5 @@
-/* The steps return true if the job can continue at once. */
+/* Each step function in this file returns true if the copy job can continue at
+ * once. */
 #include "partition/mirror/mirror_copy.h"
 
 #include "base/assert.h"
@@ -68,8 +69,8 @@ static bool fill_to(struct copy_job *job, kafka_offset to)
     return true;
 }
 
-/* A source's history can have more producers than a snapshot holds, and it
- * arrives faster than they expire. */
+/* Expires producers if the batch's producer would exceed LIMIT_PRODUCERS. A
+ * source's history can bring new producers faster than they expire by age. */
 static bool make_room_for_producer(struct copy_job *job)
 {
     struct partition *p = job->partition;
@@ -189,8 +190,8 @@ static bool check_next(struct copy_job *job)
     return true;
 }
 
-/* Kafka's log cleaner leaves empty control batches, and there are types other
- * than markers. */
+/* Replaces a control batch that is not a transaction marker with a filler.
+ * Kafka has other control types, and its log cleaner leaves empty batches. */
 static bool replace_control_batch(struct copy_job *job, kafka_offset end)
 {
     if (producers_in_transaction(job->partition->producers,
@@ -202,7 +203,8 @@ static bool replace_control_batch(struct copy_job *job, kafka_offset end)
     return fill_to(job, end);
 }
 
-/* Whether the copy may pass the gap, if any, before or in the next batch. */
+/* Whether the copy may skip the offsets, if any, that are missing before or
+ * inside the next batch. */
 static bool check_gap(struct copy_job *job)
 {
     const struct partition *p = job->partition;
@@ -214,7 +216,8 @@ static bool check_gap(struct copy_job *job)
         return true;
     }
     if (partition_last_stable(p).v < copy->from.v) {
-        /* A marker that is not committed yet may end the transaction. */
+        /* Fail only once the whole log is committed: an uncommitted marker may
+         * still end the transaction. */
         return p->high_watermark.v == p->end.v &&
                fail(job, COPY_GAP_IN_TRANSACTION,
                     "records are missing while a transaction is open");
@@ -241,7 +244,8 @@ static bool copy_batch(struct copy_job *job, kafka_offset end)
         return fail(job, COPY_DIVERGED,
                     "the source's leader epoch has decreased");
     }
-    /* After a filler, the log can end inside a batch of the source. */
+    /* An overlap means divergence, unless the log ends with a filler (which has
+     * no epoch). A filler can end inside a source batch. */
     if (overlaps && partition_mirror_position(p).last_epoch >= 0) {
         return fail(
             job, COPY_DIVERGED,
@@ -278,8 +282,9 @@ static bool start(struct copy_job *job)
     return true;
 }
 
-/* The old records are deleted first: forgetting their open transactions would
- * show them to read_committed consumers. */
+/* Skips to the source's log start if that offset is beyond the mirror's end.
+ * The old records are deleted first, because the skip forgets open
+ * transactions, which would expose them to read_committed consumers. */
 static bool skip(struct copy_job *job)
 {
     struct partition *p = job->partition;

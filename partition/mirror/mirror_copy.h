@@ -22,16 +22,16 @@ enum copy_stage {
     COPY_STAGE_DONE
 };
 
-/* All zero before the first run. */
+/* The progress of one partition_copy. Zero it before the first run. */
 struct copy_job {
     struct partition *partition;
     struct partition_copy *copy;
     enum copy_stage stage;
-    size_t used; /* bytes of the copy's records */
+    size_t used; /* bytes consumed from copy->records */
     /* The next batch, once it is checked; otherwise NULL. */
     const uint8_t *batch;
     struct batch_header header;
-    kafka_offset previous_end; /* of the batch before it */
+    kafka_offset previous_end; /* end offset of the previous batch */
     /* Batches from the worker, which come before the remaining records. */
     struct buffer rewritten;
     size_t rewritten_used;
@@ -41,8 +41,9 @@ struct copy_job {
     bool on_worker;
 };
 
-/* Continues on a ready leader. True: the copy has its result. Otherwise
- * mirror_turn is called when the job can continue. */
+/* Continues the copy; the partition must be a ready leader. Returns true when
+ * the copy has its result. Otherwise mirror_turn is called when the job can
+ * continue. */
 bool copy_job_run(struct copy_job *job, struct partition *p,
                   struct partition_copy *copy);
 void copy_job_reset(struct copy_job *job);

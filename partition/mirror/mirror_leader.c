@@ -17,10 +17,11 @@
 #define ABORTS_PER_STEP 256
 
 struct mirror_leader {
-    struct partition *partition; /* NULL: freed while `room` was queued */
+    /* NULL if the partition was freed while `room` was still queued. */
+    struct partition *partition;
     struct partition_link copies;
     uint32_t n_copies;
-    struct copy_job job; /* of the first copy */
+    struct copy_job job; /* progress of the first queued copy */
     raft_term_t term;
     log_index awaited;          /* the last control entry of `term` */
     uint64_t election_until_ms; /* 0: the term is not being raised */
@@ -162,7 +163,8 @@ static enum err propose_abort(struct partition *p,
     return status;
 }
 
-/* The coordinators of the open transactions are in the source cluster. */
+/* Appends abort markers for the open transactions. Their coordinators are in
+ * the source cluster, and cannot end them here. */
 static void abort_transactions(struct partition *p)
 {
     struct producer_view open[ABORTS_PER_STEP];
@@ -191,7 +193,8 @@ static void continue_ending(struct partition *p)
     }
 }
 
-/* Takes one step towards the goal. True if the log has reached it. */
+/* Takes one step to begin or end mirroring, as mirror_goal requires. Returns
+ * true if no step is left. */
 static bool reach_goal(struct partition *p)
 {
     enum mirror_goal goal = mirror_goal(p);
@@ -266,7 +269,8 @@ static void fail_copies(struct mirror_leader *m, uint32_t keep,
     }
 }
 
-/* Follows changes of the role. True if this replica may propose. */
+/* Handles a change of Raft role or term. Returns true if this replica may
+ * propose. */
 static bool still_leads(struct mirror_leader *m, struct partition_link *done)
 {
     struct partition *p = m->partition;

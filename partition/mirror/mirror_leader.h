@@ -1,12 +1,12 @@
-/* What the leader of a mirror does: it begins and ends the mirror, and runs
- * the queued copies (mirror_copy.h).
+/* What the leader of a mirror does: it begins and ends the mirror, and runs the
+ * queued copies (mirror_copy.h).
  *
  * Invariants:
  * - Each step is decided from the log, so a new leader continues where the
- *   previous one stopped. Nothing follows a control entry until it is applied,
- *   unless it only stores the health.
- * - Copies fail when the term changes, unless this leader raised it: then all
- *   that they had appended was committed.
+ *   previous one stopped. After a control entry other than MIRROR_ENTRY_HEALTH,
+ *   nothing is proposed until that entry is applied.
+ * - Copies fail when the term changes, unless this leader raised the term
+ *   itself: in that case all appended batches were committed.
  *
  * Thread: the partition's shard, at the end of an event loop iteration. */
 #ifndef PARTITION_MIRROR_MIRROR_LEADER_H
@@ -26,15 +26,17 @@ void mirror_turn(struct partition *p);
 void mirror_leader_free(struct partition *p);
 
 /* ---- for mirror_copy.c --------------------------------------------------- */
-/* Takes the status of a proposal. If it failed, schedules another attempt and
- * returns false. */
+/* Returns whether a proposal with this status succeeded. After a failure,
+ * schedules another attempt. */
 bool mirror_proposed(struct partition *p, enum err status);
 /* Like mirror_proposed, for a control entry. The next step waits for the
  * entry. */
 bool mirror_proposed_control(struct partition *p, enum err status);
-/* Whether the term is far enough above `epoch`. If not, raises it. */
+/* Whether the Raft term is far enough above the source's leader epoch `epoch`.
+ * If not, starts to raise the term. */
 bool mirror_term_covers(struct partition *p, int32_t epoch);
-/* Accounts for work on the event loop. False: continue in a later iteration. */
+/* Charges `bytes` to the shard's copy budget for this event loop iteration.
+ * Returns false if the caller must wait for a later iteration. */
 bool mirror_may_spend(struct partition *p, size_t bytes);
 
 #endif

@@ -10,7 +10,8 @@
 #define FLAG_UNCOMPARED 8
 #define FLAGS_ALL 15
 
-/* A new mirror that starts at the source's log start has missed nothing. */
+/* Counts the offsets that a skip to `to` misses. The first skip of a new, empty
+ * mirror does not count. */
 static void count_skipped(struct mirror_log *log, kafka_offset end,
                           kafka_offset to)
 {

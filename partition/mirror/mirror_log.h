@@ -22,7 +22,7 @@
 /* These values are stored on disk: add new ones only at the end. */
 enum mirror_entry_kind {
     MIRROR_ENTRY_BEGIN = 1,
-    /* The source's log starts beyond the end of this one. Markers may have been
+    /* The source's log starts beyond the mirror's end. Markers may have been
      * missed, so all producers are forgotten, with their transactions. */
     MIRROR_ENTRY_SKIP,
     MIRROR_ENTRY_FORK,
@@ -32,8 +32,8 @@ enum mirror_entry_kind {
 
 struct mirror_entry {
     enum mirror_entry_kind kind;
-    uint64_t version;            /* BEGIN, FORK: of the metadata */
-    int32_t epoch;               /* BEGIN, FORK: of the last batch */
+    uint64_t version;            /* BEGIN, FORK: the metadata version */
+    int32_t epoch;               /* BEGIN, FORK: last batch's leader epoch */
     kafka_offset offset;         /* SKIP: the source's log start */
     struct producer_ids forget;  /* SKIP, END */
     struct mirror_health health; /* HEALTH */
@@ -46,12 +46,13 @@ struct mirror_log {
     uint64_t version; /* older metadata cannot change the phase */
     kafka_offset fork;
     int64_t skipped;
-    kafka_offset skipped_to; /* of the last SKIP; -1 before the first */
+    kafka_offset skipped_to; /* offset of the last SKIP entry, or -1 */
     bool has_health;
     struct mirror_health health;
 };
 
-/* Advances the state over an entry before which the log ends at `end`. */
+/* Applies `entry` to the state. `end` is the log end offset before the
+ * entry. */
 void mirror_log_step(struct mirror_log *log, const struct mirror_entry *entry,
                      kafka_offset end);
 

@@ -27,15 +27,16 @@ static inline struct mirror_log mirror_committed(const struct mirror_replica *m)
 }
 
 void mirror_restore(struct partition *p, const struct mirror_log *flushed);
-/* These two are called before the entry advances the partition's offsets. */
+/* Call mirror_appended and mirror_applied before the entry advances the
+ * partition's offsets. */
 void mirror_appended(struct partition *p, const struct group_entry *entry);
 void mirror_applied(struct partition *p, const struct group_entry *entry);
 void mirror_truncated(struct partition *p);
 
 /* The configured goal, unless the log was written from newer metadata. */
 enum mirror_goal mirror_goal(const struct partition *p);
-/* Whether clients may change the log: POLICY_VIOLATION on a mirror, and
- * NOT_LEADER_OR_FOLLOWER, which they retry, while it ends. */
+/* Checks whether clients may write to the log. Returns POLICY_VIOLATION on a
+ * mirror, and the retriable NOT_LEADER_OR_FOLLOWER while mirroring ends. */
 enum kafka_error mirror_check_write(const struct partition *p);
 /* Like epochs_end, but also covers the epochs between a mirror's last copied
  * epoch and its Raft term. */

@@ -26,7 +26,7 @@ void control_batch_make(struct batch_builder *b, int64_t producer_id,
     batch_builder_add(b, timestamp_ms, key, KEY_SIZE, value, VALUE_SIZE, NULL,
                       0);
     enum err status = batch_builder_finish(b, batch, size);
-    ASSERT(status == ERR_OK); /* nothing is compressed */
+    ASSERT(status == ERR_OK); /* only compression can fail */
 }
 
 enum err control_batch_read(const uint8_t *batch, size_t size,

@@ -4,7 +4,7 @@
 #include "partition/limits.h"
 
 #define MAGIC_AT 16
-#define LENGTH_MIN 14 /* of a v0 message without key and value */
+#define LENGTH_MIN 14 /* length of a v0 message without key and value */
 
 enum err foreign_frame_read(const uint8_t *data, size_t size,
                             struct foreign_frame *out)

@@ -16,25 +16,26 @@ struct foreign_frame {
     size_t size;
     int magic;
 };
-/* ERR_NOT_FOUND: the bytes end before the batch does. ERR_INVALID. */
+/* Reads the size and format of the first batch. Returns ERR_NOT_FOUND if the
+ * batch is incomplete, and ERR_INVALID if it is malformed. */
 MUST_USE enum err foreign_frame_read(const uint8_t *data, size_t size,
                                      struct foreign_frame *out);
 
 /* Checks a v2 batch of exactly `size` bytes: ERR_CORRUPT for its CRC,
  * ERR_INVALID for its header. As in a Kafka follower, the records are not
- * decompressed; batch_records_next checks them for whoever reads them. */
+ * decompressed; batch_records_next checks them when they are read. */
 MUST_USE enum err foreign_batch_check(const uint8_t *batch, size_t size,
                                       struct batch_header *out);
 
-/* Appends to `out` a checked batch without its records before `from`, which
- * is one of its offsets. ERR_INVALID, ERR_TOO_LARGE. */
+/* Appends a checked batch to `out`, without the records before offset `from`,
+ * which must be inside the batch. Fails with ERR_INVALID or ERR_TOO_LARGE. */
 MUST_USE enum err foreign_batch_cut(const uint8_t *batch, size_t size,
                                     kafka_offset from, struct buffer *out);
 
-/* Converts about 1 MiB of the leading v0 and v1 messages to v2 batches with
- * the same offsets, timestamps and codec, and appends them to `out`. Messages
- * before `from` are dropped. *used is the number of bytes consumed.
- * ERR_CORRUPT, ERR_INVALID, ERR_TOO_LARGE. */
+/* Converts about 1 MiB of the leading v0 and v1 messages to v2 batches with the
+ * same offsets, timestamps and codec, and appends them to `out`. Messages
+ * before `from` are dropped. *used is the number of bytes consumed. Fails with
+ * ERR_CORRUPT, ERR_INVALID or ERR_TOO_LARGE. */
 MUST_USE enum err legacy_messages_convert(const uint8_t *data, size_t size,
                                           kafka_offset from, struct buffer *out,
                                           size_t *used);

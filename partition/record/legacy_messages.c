@@ -29,7 +29,7 @@ struct message {
 
 struct converter {
     int64_t from, last; /* `last` is the offset of the previous message */
-    size_t bytes;       /* read so far, decompressed */
+    size_t bytes;       /* decompressed bytes read so far */
     struct batch_rewriter batch;
     struct buffer *out;
 };
@@ -121,9 +121,10 @@ static enum err add_message(struct converter *c, struct message *m)
 }
 
 /* ---- compressed messages ------------------------------------------------- */
-/* In v0, the one-byte checksum of an lz4 frame's header covers the wrong
- * bytes. liblz4 neither skips nor exports it, but rejects a wrong value before
- * it decompresses anything. The message's CRC protects the header. */
+/* In v0, the one-byte checksum of an lz4 frame's header covers the wrong bytes.
+ * liblz4 can neither skip nor compute that checksum for us, so try all 256
+ * values; a wrong value fails before any decompression. The message's CRC still
+ * protects the header. */
 static enum err unpack_v0_lz4(const uint8_t *in, size_t size,
                               struct buffer *out)
 {

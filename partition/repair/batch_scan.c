@@ -2,7 +2,8 @@
 
 #include "base/crc32c.h"
 
-/* The batch's CRC does not cover these fields. */
+/* Checks that the magic, size and offsets are plausible. A valid CRC is not
+ * enough, because it does not cover the whole header. */
 static bool header_fits(const struct batch_scan *s,
                         const struct batch_header *h, bool may_jump)
 {

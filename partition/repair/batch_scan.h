@@ -1,4 +1,5 @@
-/* Finds the intact batches of a .log file without its segment index. Blocks. */
+/* Finds the intact batches of a .log file without its segment index. Does
+ * blocking I/O. */
 #ifndef PARTITION_REPAIR_BATCH_SCAN_H
 #define PARTITION_REPAIR_BATCH_SCAN_H
 
@@ -7,15 +8,15 @@
 
 struct batch_scan {
     struct read_window *log;
-    uint64_t position, end_position; /* the bytes that are left */
-    kafka_offset next, end;          /* the offsets that they may hold */
+    uint64_t position, end_position; /* the byte range left to scan */
+    kafka_offset next, end;          /* the offsets that the range may hold */
     bool compacted;                  /* offsets may be missing */
-    bool skips;                      /* continues after corrupt bytes */
+    bool skips;                      /* the scan continues past corrupt bytes */
 };
 
-/* Describes the next batch, with its leader epoch as the term, and without
- * Raft index and chain. ERR_NOT_FOUND at the end. ERR_CORRUPT unless `skips`.
- */
+/* Builds an index entry for the next batch. The term is the batch's leader
+ * epoch; the Raft index and checksum chain are not set. Returns ERR_NOT_FOUND
+ * at the end, and ERR_CORRUPT for corrupt bytes unless `skips` is set. */
 MUST_USE enum err batch_scan_next(struct batch_scan *scan,
                                   struct side_entry *out);
 

@@ -1,9 +1,9 @@
-/* Transfers segments to a replica that is too far behind to catch up from
- * the leader's log buffer. The receiver changes no bytes that its running
- * replica uses, and does not flush while it receives. While a peer holds a
- * lease, the sender delays compaction and the removal of expired segments, both
- * within bounds.
- * The shard's thread decides; workers read, write and verify. */
+/* Transfers segments to a replica that is too far behind to catch up from the
+ * leader's log buffer. The receiver changes no bytes that its running replica
+ * uses, and does not flush while it receives. While a peer is reading segments
+ * (holds a "lease"), the sender delays compaction and the removal of expired
+ * segments, both within bounds. The shard's thread decides; workers read, write
+ * and verify. */
 #ifndef PARTITION_REPAIR_CATCHUP_H
 #define PARTITION_REPAIR_CATCHUP_H
 
@@ -18,9 +18,9 @@ struct partition_transfer;
 struct partition_catchup {
     struct partition_transfer *transfer; /* being received, or NULL */
     bool leased;                         /* a peer is reading our segments */
-    /* Since the lease began, or compaction last replaced segments: */
+    /* Bytes sent since the lease began or compaction last replaced segments. */
     uint64_t sent_bytes;
-    /* The size of the log, and the total bytes ever flushed, at that time. */
+    /* The log's size and the total bytes flushed when sent_bytes was reset. */
     uint64_t size_then, flushed_then;
     bool outrun_logged;
 };
@@ -35,10 +35,12 @@ static inline bool transfer_is_leased(const struct partition_catchup *c)
     return c->leased;
 }
 
-/* A compaction makes receivers start over. So it waits for a transfer that
- * gains on the producers, until the log has grown by LIMIT_TRANSFER_GROWTH. */
+/* Whether compaction should wait, because it would restart a transfer.
+ * Compaction waits while the transfer is faster than the producers, until the
+ * log has grown by LIMIT_TRANSFER_GROWTH. */
 bool transfer_delays_compaction(const struct partition *p);
-/* Compaction has replaced segments that a manifest may name. */
+/* Invalidates the manifests sent to peers, after compaction has replaced
+ * segments. */
 void transfer_outdated(struct partition *p);
 
 extern const struct catchup_ops partition_catchup_ops;

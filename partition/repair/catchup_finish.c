@@ -1,6 +1,6 @@
-/* Finishes a transfer. A worker verifies the remaining batches and the
- * checksum chain, and makes the files and the segment list durable. The
- * host's next checkpoint then makes the switch. */
+/* Finishes a transfer. A worker verifies the remaining batches and the checksum
+ * chain, and makes the files and the segment list durable. The host's next
+ * checkpoint then switches the replica to the received files. */
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -102,8 +102,8 @@ static enum err save_tail(const struct partition_transfer *t,
                             : status;
 }
 
-/* Verifies and fsyncs one received segment. `w` is the end of the previous
- * one. */
+/* Verifies and fsyncs one received segment. `w` holds the end of the previous
+ * segment. */
 static enum err verify_segment(struct partition_transfer *t, size_t i,
                                struct walk *w)
 {
@@ -245,7 +245,8 @@ static enum err finish_run(struct settle_job *job)
         settled_encode(&t->state, t->log_start, &t->epochs, job->blob);
     job->n_files = job->n_dirs = 0;
     if (t->n_segments > 0 || t->state.snapshot_index.v != 0) {
-        job->dirs[job->n_dirs++] = t->partition->dir; /* may be new */
+        /* Fsync the directory too, which may be new. */
+        job->dirs[job->n_dirs++] = t->partition->dir;
     }
     return status;
 }
@@ -259,7 +260,8 @@ void transfer_finish(void *sm, struct settle_job *job)
     mem_free(t->closed);
     t->closed = mem_zalloc((n + t->n_segments + 1) * sizeof *t->closed);
     t->n_closed = 0;
-    /* Keep the local segments before the joint, unless all are replaced. */
+    /* Keep the local segments that precede the first received segment, unless
+     * the whole log is replaced. */
     if (!t->replaces_all) {
         kafka_offset joint = t->segments[t->joint].base;
         for (size_t i = 0; i < n; i++) {
@@ -269,7 +271,8 @@ void transfer_finish(void *sm, struct settle_job *job)
             }
         }
     }
-    /* Use the other tail area: the current one is needed until the switch. */
+    /* Save the last partial block in the other of the two tail areas (tail.h).
+     * The current area is needed until the transfer takes effect. */
     t->state.tail_area = !flush_state(&p->flush)->tail_area;
     job->upto = t->state.index;
     job->run = finish_run;
@@ -324,8 +327,8 @@ bool transfer_damage(const void *sm, uint64_t *file)
     return true;
 }
 
-/* Verification also covers local data at the joint, so a failure there is
- * reported to the repair of the local segment. */
+/* Starts a local repair if verification failed where the received data joins
+ * the local log, because the local data may be the corrupt part. */
 static void verify_local_segment(struct partition *p,
                                  const struct partition_transfer *t)
 {

@@ -19,7 +19,7 @@ enum transfer_file {
     TRANSFER_ENTRY = 3, /* one entry, for repair (repair.c) */
 };
 
-/* One file that is received: [from, size) of it, in order. */
+/* One file of the transfer. Its bytes [from, size) are requested in order. */
 struct transfer_part {
     uint64_t number;
     uint64_t from, size;
@@ -30,17 +30,19 @@ struct transfer_part {
     uint64_t checked, checked_slot;
 };
 
-/* Ranges written out of order. Only a few requests are in flight at a time. */
+/* The most ranges that are tracked as written out of order. Only a few requests
+ * are in flight at a time. */
 #define LATE_MAX 16
 
 struct partition_transfer {
-    struct log_state state; /* the state after the switch */
+    struct log_state state; /* the log's state after the transfer */
     kafka_offset log_start;
     struct epochs epochs;
-    struct segment *segments; /* the leader's, with our generations */
+    /* The leader's segments, with the generations of their local file names. */
+    struct segment *segments;
     size_t n_segments;
     kafka_offset compacted;
-    uint32_t generation; /* of files whose names would collide */
+    uint32_t generation; /* for files whose names would collide */
     size_t joint;        /* index of the first received segment */
     bool replaces_all;   /* no local segment is kept */
     struct here {
@@ -54,9 +56,9 @@ struct partition_transfer {
     /* Base offset of the segment that failed verification, or that does not
      * join the local log; -1 if none. */
     kafka_offset damaged;
-    /* transfer_finish */
+    /* Set by transfer_finish: */
     struct partition *partition;
-    struct segment *closed; /* the closed segments after the switch */
+    struct segment *closed; /* the closed segments after the transfer */
     size_t n_closed;
     bool cut;     /* the last local segment must be truncated */
     bool dropped; /* the leader lacks batches after a forced recovery */
@@ -65,7 +67,8 @@ struct partition_transfer {
 /* catchup.c */
 const char *transfer_suffix(enum transfer_file kind);
 uint64_t transfer_file_number(int64_t number, enum transfer_file kind);
-/* The number of the segment that begins at `base`, or the segment count. */
+/* The position of the segment that begins at `base`; the segment count if there
+ * is none. */
 size_t transfer_segment_named(const struct partition *p, int64_t base);
 
 /* catchup_plan.c */
@@ -75,7 +78,7 @@ void transfer_free(struct partition_transfer *t);
 /* The segment that a part belongs to; NULL for the snapshot. */
 const struct segment *transfer_part_segment(const struct partition_transfer *t,
                                             const struct transfer_part *part);
-/* NULL if nothing of that file is received. */
+/* Finds a part by file number. NULL if the transfer does not need the file. */
 struct transfer_part *transfer_part_numbered(const struct partition_transfer *t,
                                              uint64_t number);
 
@@ -85,11 +88,12 @@ void transfer_progress(const void *sm, uint64_t *left, uint64_t *all);
 uint64_t transfer_entry_bytes(const void *sm);
 enum err transfer_write_begin(void *sm, struct catchup_job *job);
 void transfer_write_end(void *sm, struct catchup_job *job);
-/* A view that opens its own files: the cache belongs to the shard's thread. */
+/* Returns a segment view for a worker. The view opens its own files, because
+ * the file cache belongs to the shard's thread. */
 struct segment_view transfer_view(const struct partition_transfer *t,
                                   const struct segment *s);
-/* Any failure is ERR_IO and must not be retried: the kernel may have dropped
- * the written pages, and reports that only once. */
+/* Fsyncs the file. Any failure is ERR_IO and must not be retried: the kernel
+ * may have dropped the written pages, and reports that only once. */
 enum err transfer_sync(struct env_file *file);
 
 /* catchup_finish.c */

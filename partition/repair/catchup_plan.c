@@ -252,9 +252,9 @@ static void reuse_received(struct partition_transfer *t,
     }
 }
 
-/* Deletes what was received of segments that the leader has replaced since. No
- * segment list can name them: they have this transfer's generation, or follow
- * the active segment. */
+/* Deletes the received files of segments that the leader has since replaced. No
+ * segment list can name these files, because they have this transfer's
+ * generation or follow the active segment. */
 static void delete_outdated(const struct partition_transfer *t,
                             const struct partition_transfer *old)
 {

@@ -152,7 +152,7 @@ static enum err transfer_write_run(struct catchup_job *job)
     }
     if (status == ERR_OK) {
         /* Fsync as the transfer proceeds. One fsync of whole segments at the
-         * end would keep the disk from the WAL. */
+         * end would stall the WAL's writes. */
         status = env_file_pwritev(file, &iov, 1, job->range.offset, false);
         if (status == ERR_OK && w->syncs) {
             status = transfer_sync(file);

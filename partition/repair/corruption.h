@@ -11,14 +11,14 @@
 
 struct corrupt_segment {
     struct segment segment;
-    kafka_offset first, last; /* the corruption lies within these */
-    uint64_t batches;         /* 0: unknown */
+    kafka_offset first, last; /* offsets that bound the corruption */
+    uint64_t batches;         /* corrupt batches; 0: unknown */
 };
 
 struct corrupt_segments {
-    struct corrupt_segment *list; /* the least recently tried is first */
+    struct corrupt_segment *list; /* ordered by last repair attempt */
     size_t n;
-    bool counted; /* in the broker's corrupt_replicas */
+    bool counted; /* included in the broker's corrupt_replicas count */
 };
 
 static inline bool corruption_is_known(const struct corrupt_segments *c)
@@ -26,7 +26,8 @@ static inline bool corruption_is_known(const struct corrupt_segments *c)
     return c->n > 0;
 }
 
-/* With `batches` 0, the whole segment is in doubt. */
+/* Records a corrupt segment. If found.batches is 0, any part of the segment may
+ * be corrupt. */
 void corruption_note(struct partition *p, struct corrupt_segment found);
 void corruption_clear(struct partition *p, const struct segment *segment);
 /* Forgets segments that are gone, and schedules another repair of the

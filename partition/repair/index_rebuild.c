@@ -1,6 +1,7 @@
-/* The old index is copied entry by entry. A run of corrupt slots is bounded by
- * what precedes and follows it, and is walked twice: to count its batches and
- * compare their checksum chain, and to write its new slots. */
+/* The old index is copied entry by entry. For each run of corrupt slots, the
+ * intact entries on both sides show which part of the .log file to scan. That
+ * part is scanned twice: first to count the batches and check their checksum
+ * chain, and then to write the new slots. */
 #include "partition/repair/index_rebuild.h"
 
 #include "base/assert.h"
@@ -20,15 +21,15 @@
 struct boundary {
     uint64_t slot, position;
     kafka_offset next;
-    log_index index; /* of the entry before it; 0: unknown */
+    log_index index; /* the preceding entry's index; 0: unknown */
     uint64_t chain;
-    raft_term_t term; /* of an adjacent entry */
+    raft_term_t term; /* an adjacent entry's term */
 };
 
 /* Replays batches to find where aborted transactions began. */
 struct transactions {
     struct producers *producers; /* NULL until an abort marker needs them */
-    size_t segment;              /* the next to open */
+    size_t segment;              /* the next segment to open */
     struct read_window log;
     struct batch_scan scan;
 };
@@ -43,11 +44,12 @@ struct rebuild {
     struct boundary at, end;
     struct transactions transactions;
     struct env_file *out;
-    struct buffer slots; /* not written yet; they end at at.slot */
+    struct buffer slots; /* unwritten slots, which end at at.slot */
     uint64_t aborted_slot;
     int64_t running_max;
-    kafka_offset dropped_from, dropped_end; /* not logged yet */
-    enum err status;                        /* the first failure */
+    /* Dropped offsets that have not been reported in the broker's log yet. */
+    kafka_offset dropped_from, dropped_end;
+    enum err status; /* the first failure */
 };
 
 static bool succeeds(struct rebuild *b, enum err e)
@@ -127,7 +129,7 @@ static bool read_last_entry(struct rebuild *b, const struct segment *s,
     return ok;
 }
 
-/* NULL if the old index is too short. */
+/* Reads `n` slots of the old index. Returns NULL if the index is too short. */
 static const uint8_t *old_slots(struct rebuild *b, uint64_t slot, uint64_t n)
 {
     const uint8_t *bytes = NULL;
@@ -157,7 +159,8 @@ static bool old_entry(struct rebuild *b, uint64_t slot, struct side_entry *e)
     return true;
 }
 
-/* Returns whether the old header is intact. */
+/* Determines where the segment starts. Returns whether the old index's header
+ * is intact. */
 static bool find_start(struct rebuild *b)
 {
     const struct segment *s = b->segment;
@@ -226,7 +229,7 @@ static uint8_t *new_slot(struct rebuild *b)
     return slot;
 }
 
-/* The caller adds the entry's continuation slots. */
+/* Writes the entry's first slot. The caller adds any continuation slots. */
 static void put_entry(struct rebuild *b, struct side_entry *e)
 {
     if (b->slots.size >= WRITE_BYTES) {
@@ -241,7 +244,8 @@ static void put_entry(struct rebuild *b, struct side_entry *e)
     b->at = boundary_after(e, b->at.slot);
 }
 
-/* A gap for `gone` entries, which ends at the offset and position of `to`. */
+/* Builds a gap entry that stands for `gone` missing entries and ends at
+ * `to`. */
 static struct side_entry gap_to(const struct rebuild *b,
                                 const struct boundary *to, uint64_t gone)
 {
@@ -293,7 +297,8 @@ static void put_gap(struct rebuild *b, const struct boundary *to, uint64_t gone)
     put_entry(b, &e);
 }
 
-/* Uses up the slots and Raft indexes of lost entries that were not batches. */
+/* Writes placeholder entries into the slots and Raft indexes of lost entries
+ * that were not batches. */
 static void put_placeholders(struct rebuild *b, uint64_t slots,
                              uint64_t indexes, uint64_t chain)
 {
@@ -373,10 +378,11 @@ static kafka_offset transaction_start(struct rebuild *b, kafka_offset marker)
 /* ---- runs of corrupt slots ----------------------------------------------- */
 struct run {
     struct boundary end;
-    raft_term_t term;       /* of all batches; 0: their leader epochs */
-    uint64_t entries;       /* batches and gaps */
-    uint64_t spare_indexes; /* the first gap takes them */
-    bool exact;             /* the chain proves that nothing else was there */
+    /* The term of all batches in the run; 0: use each batch's leader epoch. */
+    raft_term_t term;
+    uint64_t entries;       /* the number of batches and gaps */
+    uint64_t spare_indexes; /* unused Raft indexes, given to the first gap */
+    bool exact; /* the checksum chain proves that no entry is lost */
 };
 
 static void run_gap(struct rebuild *b, struct run *run,
@@ -446,8 +452,9 @@ static struct boundary run_find_end(struct rebuild *b)
     return b->end;
 }
 
-/* Accounts for the slots and Raft indexes that no batch or gap takes. They come
- * first, so that a restart replays too many batches rather than too few. */
+/* Fills the run's unused slots and Raft indexes with placeholders. The
+ * placeholders precede the batches, so that a restart replays too many batches
+ * rather than too few. */
 static void run_pad(struct rebuild *b, struct run *run)
 {
     const struct index_rebuild *job = b->job;
@@ -481,7 +488,8 @@ static void rebuild_run(struct rebuild *b)
     struct run run = {.end = run_find_end(b)};
     run_walk(b, &run, false);
     if (!run.exact && b->job->state.mirror.phase != MIRROR_PHASE_NONE) {
-        /* Mirrored batches keep their source's leader epochs. */
+        /* Mirrored batches carry the source's leader epochs, not Raft terms.
+         * Try again with the term of an adjacent entry. */
         run.term = b->at.term.v != 0 ? b->at.term : run.end.term;
         run_walk(b, &run, false);
     }
@@ -538,7 +546,8 @@ static void copy_entry(struct rebuild *b, struct side_entry *e)
     struct boundary after = boundary_after(e, b->at.slot);
     uint64_t slot = b->at.slot + 1, n = after.slot - slot;
     if (batch_is_corrupt(b, e)) {
-        /* With a delete horizon, compaction has resolved the transaction. */
+        /* A marker with a delete horizon need not be recreated: compaction has
+         * already resolved its transaction. */
         if (e->control != CONTROL_NONE &&
             (e->attributes & BATCH_DELETE_HORIZON) == 0) {
             recreate_marker(b, e);
@@ -623,7 +632,7 @@ static void replace_index(struct rebuild *b)
         (void)!env_file_unlink(job->env, from);
         return;
     }
-    /* Later flushes write to the new file, so its name must not be lost. */
+    /* Make the rename durable, because later flushes write to the new file. */
     succeeds(b, env_dir_sync(job->env, job->dir) == ERR_OK ? ERR_OK : ERR_IO);
     if (b->active) {
         job->state.aborted_slot = b->aborted_slot;
@@ -700,7 +709,8 @@ enum err index_rebuild(struct index_rebuild *job, size_t i)
     bool checks_batches = job->checks_batches;
     size_t end = i + 1;
     ASSERT(i < job->n_segments);
-    /* A segment's end is known from the header of the next. */
+    /* A segment's end comes from the next segment's header. So first rebuild
+     * any following segments with corrupt headers, last to first. */
     while (end < job->n_segments &&
            read_head(job, &job->segments[end], &head) == ERR_CORRUPT) {
         end++;

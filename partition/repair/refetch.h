@@ -17,7 +17,7 @@ struct partition_refetch {
 };
 
 struct shard_refetch {
-    struct partition *current; /* or NULL */
+    struct partition *current; /* the partition being refetched, or NULL */
 };
 
 static inline bool refetch_is_running(const struct partition_refetch *r)
@@ -30,14 +30,17 @@ static inline struct partition *refetch_current(const struct shard_refetch *r)
     return r->current;
 }
 
-/* Starts to replace at least this segment, and ends with repair_again or
- * repair_succeeded. False if the segment is active or other work is running. */
+/* Starts to replace `damaged`, and possibly more segments, with a peer's. Calls
+ * repair_again or repair_succeeded at the end. Returns false if the segment is
+ * the active one, or other work is running. */
 bool refetch_begin(struct partition *p, const struct segment *damaged);
 /* Resumes a refetch that was waiting for other work on the files. */
 void refetch_poll(struct partition *p);
-/* Whether the new segments are complete and wait for the switch. */
+/* Whether the fetched segments are complete and wait to replace the old
+ * ones. */
 bool refetch_waits(const struct partition *p);
-/* The Raft group is closed, or another state is being restored. */
+/* Cancels the refetch, when the Raft group closes or the replica's state is
+ * replaced. */
 void refetch_stop(struct partition *p);
 void refetch_check(const struct partition *p);
 

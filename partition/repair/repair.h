@@ -14,21 +14,24 @@ struct repair;
 struct partition_repair {
     struct repair *job;      /* a repair or scrub in progress, or NULL */
     kafka_offset offset;     /* where a repair is wanted */
-    kafka_offset scrub_next; /* its segment is scrubbed next */
+    kafka_offset scrub_next; /* an offset in the next segment to scrub */
     uint64_t not_before_ms;  /* backoff after a failure */
-    uint32_t failures;       /* consecutive */
+    uint32_t failures;       /* consecutive failed repairs */
     bool wanted;
-    bool corrupt;           /* counted as found, and not yet as repaired */
+    /* The metrics count a corruption as found, but not yet as repaired. */
+    bool corrupt;
     bool corruption_logged; /* since the last successful repair */
-    /* A pass over all segments, from the newest, without the rate limit. */
+    /* All segments are being verified, newest first, without the rate limit. */
     bool verifying;
-    kafka_offset verify_next; /* in the next segment; -1: none is left */
+    /* An offset in the next segment to verify; -1: no segment is left. */
+    kafka_offset verify_next;
     enum salvage_mode verify_mode;
 };
 
 struct shard_scrub {
     struct env_timer timer;
-    struct partition_link *next;  /* to be scrubbed; NULL: the first */
+    /* The next partition to scrub; NULL: start with the first. */
+    struct partition_link *next;
     struct partition *current;    /* being scrubbed, or NULL */
     uint64_t debt;                /* bytes read beyond the rate limit */
     uint32_t repairs_wanted;      /* partitions that want a repair */
@@ -59,13 +62,15 @@ void partition_tell_damage(struct partition *p, kafka_offset offset);
 /* The repair at `offset` failed: retries after a backoff. */
 void repair_again(struct partition *p, kafka_offset offset);
 void repair_succeeded(struct partition *p);
-/* The Raft group is closed, or another state is being restored. */
+/* Cancels the repair or scrub, when the Raft group closes or the replica's
+ * state is replaced. */
 void repair_stop(struct partition *p);
-/* The partition is leaving the shard. */
+/* Call when the partition leaves the shard. */
 void repair_forget(struct partition *p);
 void repair_check(const struct partition *p);
 
-/* Serves one entry to a peer, or its index slot at this offset. */
+/* Serves one entry to a peer that is repairing a segment. A request with the
+ * special offset REPAIR_SLOT_AT gets the entry's index slot instead. */
 #define REPAIR_SLOT_AT (UINT64_C(1) << 40)
 MUST_USE enum err repair_serve_begin(struct partition *p,
                                      struct catchup_job *job);

@@ -39,7 +39,7 @@ struct index_rebuild salvage_job(const struct partition *p,
 struct listing {
     struct index_rebuild *job;
     kafka_offset log_start;
-    bool ambiguous; /* two generations of a segment */
+    bool ambiguous; /* a segment has files of two generations */
 };
 
 static void list_log_file(void *arg, const char *name)
@@ -65,8 +65,9 @@ static void list_log_file(void *arg, const char *name)
     add_segment(job, s);
 }
 
-/* Lists the closed segments by the names of their .log files. The first entry
- * stands for missing files, unless a file replaces it. */
+/* Lists the closed segments by the names of their .log files. The list begins
+ * with a placeholder at the log start, which remains if the first file is
+ * missing. */
 static enum err list_log_files(const struct partition *p,
                                struct index_rebuild *job)
 {
@@ -120,8 +121,9 @@ struct replay {
     bool mirrored; /* producers of a former source cluster may be left */
 };
 
-/* Compaction may have removed the entry that ended a mirror. Its source's
- * producer ids must not make local producers' records look like duplicates. */
+/* Forgets a former mirror's producers after an incomplete replay, because
+ * compaction may have removed the entry that did so. The source's producer ids
+ * could otherwise make local records look like duplicates. */
 static void forget_source(struct partition *p, struct replay *r)
 {
     if (r->mirrored && !r->complete) {

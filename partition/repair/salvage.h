@@ -1,19 +1,20 @@
-/* Rebuilds the files that a replica needs to start from its record batches: the
- * segment indexes, the segment list and the state snapshot. Blocks the shard's
- * thread, and runs only after one of them was found corrupt. */
+/* Uses the record batches to rebuild the files that a replica needs at startup:
+ * the segment indexes, the segment list and the state snapshot. Blocks the
+ * shard's thread, and runs only after such a file was found corrupt. */
 #ifndef PARTITION_REPAIR_SALVAGE_H
 #define PARTITION_REPAIR_SALVAGE_H
 
 #include "partition/repair/index_rebuild.h"
 
-/* A job for the listed segments. The caller frees its `segments`. */
+/* Returns a rebuild job for the partition's segments. The caller frees the
+ * job's `segments`. */
 struct index_rebuild salvage_job(const struct partition *p,
                                  enum salvage_mode mode);
 /* Rebuilds the segment indexes and the segment list, as far as possible. */
 MUST_USE enum err salvage_segments(struct partition *p, enum salvage_mode mode);
 /* Replays the log into the empty producer and share group state, and replaces
- * the snapshot with the result. ERR_CORRUPT: `mode` does not allow the possible
- * difference. */
+ * the snapshot with the result. Returns ERR_CORRUPT if the result may differ
+ * from the lost state and `mode` does not allow that. */
 MUST_USE enum err salvage_state(struct partition *p, enum salvage_mode mode);
 
 #endif

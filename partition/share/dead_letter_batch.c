@@ -33,7 +33,8 @@ static void cursor_close(struct cursor *c)
     c->open = false;
 }
 
-/* `offset` is inside the extent. NULL if the record cannot be read. */
+/* Returns the record at `offset`, which must be within the batches that were
+ * read. Returns NULL if the record cannot be read. */
 static const struct batch_record *cursor_seek(struct cursor *c, int64_t offset)
 {
     for (; c->batch->last < offset; c->batch++) {
@@ -87,8 +88,8 @@ static uint32_t checksum_of(const struct batch_record *r)
                                 (struct wire_bytes){r->value, r->value_size});
 }
 
-/* Adds the letter for r->first, unless the batch would exceed `max_bytes`. A
- * note says why it has no copy. */
+/* Adds the dead letter for offset r->first, unless the batch would exceed
+ * `max_bytes`. A non-empty `note` says why the key and value are omitted. */
 static bool add_letter(struct dead_letter_batch *b, const struct share_range *r,
                        const struct batch_record *original, const char *note,
                        int64_t max_bytes)
@@ -131,7 +132,7 @@ static bool add_letter(struct dead_letter_batch *b, const struct share_range *r,
     return true;
 }
 
-/* False if the record is left for the next batch. */
+/* Adds one failed record. Returns false if it must wait for the next batch. */
 static bool add_record(struct dead_letter_batch *b, struct cursor *c,
                        const struct share_range *r)
 {

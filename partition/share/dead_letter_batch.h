@@ -7,13 +7,14 @@
 #include "partition/share/delivery.h"
 
 struct dead_letter_batch {
-    const char *topic; /* of the source */
+    const char *topic; /* the source topic */
     char topic_id[UUID_TEXT_SIZE];
     int32_t partition;
     struct wire_str group;
-    struct share_ranges failed;           /* ascending */
-    const struct share_extent *originals; /* NULL: no checksums or copies */
-    bool copies;                          /* keys and values */
+    struct share_ranges failed; /* the failed offsets, ascending */
+    /* The original records; NULL: omit checksums, keys and values. */
+    const struct share_extent *originals;
+    bool copies; /* copy the original keys and values */
     int64_t wall_ms;
     int32_t max_bytes;
 
@@ -24,10 +25,11 @@ struct dead_letter_batch {
     int64_t last;
 };
 
-/* A record that no longer exists, or cannot fit, gets no key and value. */
+/* Builds the batch. A dead letter has no key and value if the original record
+ * no longer exists or is too large. */
 void dead_letter_batch_build(struct dead_letter_batch *b);
-/* Recognizes a record in a restored or mirrored topic. Letters store it. Null
- * and empty bytes are alike. */
+/* The checksum that a dead letter stores to identify its original record, even
+ * in a restored or mirrored topic. Null and empty bytes hash the same. */
 uint32_t dead_letter_checksum(int64_t timestamp, struct wire_bytes key,
                               struct wire_bytes value);
 

@@ -8,12 +8,14 @@
 #include "partition/share/share_queue.h"
 
 #define READ_BYTES (192 << 10)
-/* Each scattered failure costs a read and a write of its own. With more ranges
- * than this to write, letters without copies omit the checksum to catch up. */
+/* With a backlog of more failed ranges than this, dead letters that copy no key
+ * and value also omit the original's checksum. Otherwise each scattered failure
+ * would cost a read and a write of its own. */
 #define CHECKSUM_RANGES_MAX 500
 #define RETRY_STEP_MS 100
 #define RETRY_MAX_MS 2000
-/* Fewer failures are normal while the dead-letter topic elects a leader. */
+/* Warn only after this many failed writes. A few failures are normal while the
+ * dead-letter topic elects a leader. */
 #define WARN_FAILURES 5
 #define WARN_INTERVAL_MS 60000
 
@@ -22,7 +24,7 @@ enum job_phase { JOB_READING, JOB_WRITING, JOB_DONE };
 struct dead_letter_job {
     struct partition *partition;
     enum job_phase phase;
-    bool abandoned; /* its queue was freed while it was writing */
+    bool abandoned; /* the job's queue was freed during the write */
     struct dead_letter_target target;
     struct share_window *window;
     /* Replaces the window's extent for records below the log start. */

@@ -230,8 +230,9 @@ static void end_waits(struct delivery *d)
     change_in_memory(d, &changes);
 }
 
-/* Acquired records can still be acknowledged, and dead letters are still
- * written, after retention has deleted the originals. */
+/* Expires the available and waiting records below the log start. Acquired
+ * records can still be acknowledged, and pending dead letters are still
+ * written. */
 static void drop_deleted(struct delivery *d, int64_t log_start)
 {
     struct share_ranges changes = {0};
@@ -289,9 +290,9 @@ int64_t delivery_idle_ms(const struct delivery *d)
 }
 
 /* ---- redrive ------------------------------------------------------------- */
-/* Adds the holes of the map within `span`. False if a dead letter there is not
- * recorded as written yet: skipping it would lose the redrive. Also false if
- * there are too many holes. */
+/* Adds the finished offsets within `span` (the map's holes) to `changes`.
+ * Returns false if there are too many, or if a record in `span` still waits for
+ * its dead letter to be confirmed: the redrive would miss that record. */
 static bool plan_reopen(const struct delivery *d, struct share_range span,
                         struct share_ranges *changes)
 {

@@ -1,11 +1,12 @@
 /* The rules of delivery for one share-partition, on its leader. Pure: the
  * caller supplies the time, the settings and the batches.
  *
- * The map starts as a copy of the replicated one, and runs ahead of it. Changes
- * that must survive a failover are also appended to the journal, which the
- * caller proposes in order. Nothing is rolled back: a leader that cannot commit
- * its journal loses its term, and this state with it. Locks, the group's delay
- * and the end of a wait are not journaled.
+ * The leader's map of unfinished offsets starts as a copy of the replicated
+ * map, and also has the uncommitted changes. Changes that must survive a
+ * failover are also appended to the journal, which the caller proposes in
+ * order. Nothing is rolled back: a leader that cannot commit its journal loses
+ * its term, and this state with it. Locks, the group's delay and the end of a
+ * wait are not journaled.
  *
  * The times of scheduled records are journaled so that a new leader need not
  * read the log. They are only an index: every first attempt checks the record's
@@ -24,7 +25,7 @@
 
 /* A group's effective settings. */
 struct share_policy {
-    uint64_t version; /* of their source; 0 before they are first read */
+    uint64_t version; /* the settings' version; 0: not read yet */
     int32_t lock_ms, count_limit, max_locks;
     int64_t backoff_ms, backoff_max_ms, delay_ms;
     int64_t reset; /* SHARE_RESET_*, or an age in milliseconds */
@@ -33,7 +34,7 @@ struct share_policy {
     char time_header[SHARE_NAME_SIZE];       /* empty: none */
 };
 
-/* Kafka's numbers. */
+/* The values are those of Kafka's protocol. */
 enum share_ack_type {
     SHARE_ACK_GAP = 0,
     SHARE_ACK_ACCEPT = 1,
@@ -48,10 +49,12 @@ struct share_ack {
 };
 
 struct delivery {
-    /* The caller keeps these current. */
+    /* The caller keeps the following inputs up to date. */
     struct share_policy policy;
     int64_t now_ms, wall_ms;
-    bool large; /* LEVEL_RECOVERY: large limits, and a journaled schedule */
+    /* The cluster is at LEVEL_RECOVERY: the larger limits apply, and delivery
+     * times are journaled. */
+    bool large;
     /* Whether the partition's share groups together have reached half of their
      * limit on ranges, and the full limit. */
     bool half_crowded, crowded;
@@ -62,26 +65,27 @@ struct delivery {
 
     struct share_map map;
     struct share_ranges journal;
-    uint64_t invalid_times; /* not proposed yet */
+    /* The count of invalid delivery times that has not been proposed yet. */
+    uint64_t invalid_times;
     /* The offset of the latest invalid time; -1 once it is logged. */
     int64_t invalid_offset;
-    /* While the tail begins at held_offset, it waits for the group's delay,
-     * counted from held_timestamp. */
+    /* While the tail (the undelivered backlog) begins at held_offset, the whole
+     * tail waits until held_timestamp plus the group's delay. */
     int64_t held_offset, held_timestamp;
-    int64_t advanced_wall_ms;     /* SHARE_NEVER before the first advance */
-    struct share_summary summary; /* of the map */
+    /* The time of the last delivery_advance; SHARE_NEVER before the first. */
+    int64_t advanced_wall_ms;
+    struct share_summary summary; /* totals of `map` */
 };
 
 void delivery_start(struct delivery *d, const struct share_map *replicated);
 void delivery_free(struct delivery *d);
-/* Ends the locks and waits that are due, and drops deleted records. If there
- * are very many, later calls continue. */
+/* Ends the locks and waits that are due, and drops deleted records. The work
+ * per call is bounded; later calls do the rest. */
 void delivery_advance(struct delivery *d, int64_t log_start);
 /* Milliseconds until something is due; SHARE_NEVER if nothing will be. */
 int64_t delivery_idle_ms(const struct delivery *d);
 bool delivery_tail_is_held(const struct delivery *d);
-/* Whether the share-partition has too many ranges to take records from the
- * tail. */
+/* Whether the share-partition has too many ranges to deliver new records. */
 bool delivery_is_full(const struct delivery *d);
 /* Applies and journals changes, and frees the list. */
 void delivery_change(struct delivery *d, struct share_ranges *changes);
@@ -99,10 +103,10 @@ enum kafka_error delivery_redrive(struct delivery *d, struct share_call *call,
 /* ---- acquiring (delivery_acquire.c) -------------------------------------- */
 struct share_batch {
     int64_t first, last;
-    int64_t timestamp; /* its largest; -1 if it has none */
+    int64_t timestamp; /* the batch's maximum timestamp, or -1 */
     const uint8_t *data;
     uint32_t size;
-    bool skipped; /* a marker, aborted or empty */
+    bool skipped; /* the batch is a marker, aborted or empty */
 };
 
 /* All batches of the log from offset `from` up to `end`. */
@@ -110,9 +114,9 @@ struct share_extent {
     int64_t from, end; /* end is at most the end of the last batch */
     struct share_batch *batches;
     uint32_t n_batches;
-    /* With a time header: the records that have it, with the result of
-     * delivery_time_parse, and as SKIPPED the offsets that batches have lost.
-     */
+    /* Set only if the group has a delivery time header. Lists the records with
+     * that header and their parsed times. Offsets that are missing from their
+     * batch are listed as SKIPPED. */
     struct share_ranges times;
 };
 
@@ -129,25 +133,30 @@ struct share_acquired {
     uint8_t count;
 };
 
-/* All zero is empty. */
+/* The records that one acquisition was given. A zeroed grant is empty. */
 struct share_grant {
-    struct buffer ranges; /* of struct share_acquired, ascending */
-    struct buffer pieces; /* of struct iovec: the batches of those ranges */
+    struct buffer ranges; /* array of struct share_acquired, ascending */
+    struct buffer pieces; /* array of struct iovec: the ranges' batches */
     int32_t n_records, bytes;
-    bool alone; /* a last attempt: the response must hold nothing else */
-    /* Only on the leader. */
-    bool has_suspects; /* records that failed repeatedly: add no others */
-    int64_t n_offsets; /* of the batches */
-    int64_t from; /* lower offsets are not acquired; moves past each batch */
+    /* The record is on its last attempt, so the response must hold no other. */
+    bool alone;
+    /* The remaining fields are used only on the leader. */
+    /* The grant has records that failed repeatedly, so no others are added. */
+    bool has_suspects;
+    int64_t n_offsets; /* offsets that the batches span */
+    /* The lowest offset that may still be added. Advances past each batch. */
+    int64_t from;
 };
 
 /* The lowest offset, at or after `from`, that may be acquired. It may not have
  * been produced yet. SHARE_NEVER if a limit or the delay allows none. */
 int64_t delivery_next(const struct delivery *d, int64_t from);
-/* Schedules the extent's records in the tail that are not due. */
+/* Marks the extent's undelivered records as waiting if their delivery time is
+ * in the future. */
 void delivery_schedule(struct delivery *d, const struct share_extent *extent);
-/* Adds to the grant from an extent that contains delivery_next(grant->from).
- * False if nothing changed, because that record does not suit the demand. */
+/* Acquires records from `extent`, which must contain the offset
+ * delivery_next(grant->from), and adds them to the grant. Returns false if
+ * nothing changed, because the first record does not fit `demand`. */
 bool delivery_acquire(struct delivery *d, uint64_t member,
                       const struct share_demand *demand,
                       const struct share_extent *extent,

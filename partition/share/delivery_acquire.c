@@ -14,9 +14,9 @@ struct acquisition {
     const struct share_demand *demand;
     const struct share_extent *extent;
     struct share_grant *grant;
-    const struct share_batch *batch; /* the current one */
-    const struct share_batch *sent;  /* the last one in the grant */
-    int64_t budget;                  /* records */
+    const struct share_batch *batch; /* the batch being examined */
+    const struct share_batch *sent;  /* the last batch added to the grant */
+    int64_t budget;                  /* records that may still be acquired */
     bool exact;
     struct share_ranges changes;
 };
@@ -70,7 +70,8 @@ static void *last_item(const struct buffer *b, size_t size)
     return b->size == 0 ? NULL : b->data + b->size - size;
 }
 
-/* False if the current batch does not fit into the response. */
+/* Adds the current batch to the grant. Returns false if the batch does not fit
+ * into the response. */
 static bool grant_batch(struct acquisition *a)
 {
     struct share_grant *g = a->grant;
@@ -141,7 +142,8 @@ static int64_t group_due_ms(const struct acquisition *a)
     return share_min(a->batch->timestamp, d->wall_ms) + d->policy.delay_ms;
 }
 
-/* Shortens the piece to one entry of the extent's times, and returns that. */
+/* Shortens `piece` so that all its records have the same delivery time, and
+ * returns the range that holds that time. */
 static struct share_range header_time(const struct acquisition *a,
                                       struct share_range *piece)
 {
@@ -187,8 +189,9 @@ static bool decide_first_attempt(struct acquisition *a,
     return true;
 }
 
-/* Turns the beginning of an available piece into a change. False ends the
- * acquisition without one. */
+/* Decides whether the first records of `piece` are skipped, postponed or
+ * acquired, and overwrites `piece` with that change. Returns false to end the
+ * acquisition without a change. */
 static bool decide(struct acquisition *a, struct share_range *piece,
                    bool in_tail)
 {
@@ -210,8 +213,8 @@ static bool decide(struct acquisition *a, struct share_range *piece,
 
 /* ---- one range ----------------------------------------------------------- */
 /* Records that failed repeatedly are delivered in ever smaller portions, and
- * finally alone, so that a poison record does not exhaust its neighbours. False
- * if the range must wait for a response of its own. */
+ * finally alone, so that a poison record does not use up its neighbors'
+ * attempts. Returns false if the range must wait for a response of its own. */
 static bool isolate_suspects(struct acquisition *a, const struct share_range *r)
 {
     int limit = a->d->policy.count_limit;

@@ -31,8 +31,8 @@ static int64_t get_fraction(struct reader *in)
 }
 
 /* ---- numbers ------------------------------------------------------------- */
-/* The magnitude gives the unit. A time before September 2001 is a mistake, such
- * as a duration. */
+/* Converts a Unix time to milliseconds, and infers its unit from its magnitude.
+ * A time before September 2001 is invalid: it is probably a duration. */
 static int64_t from_number(int64_t n, int64_t thousandths)
 {
     const int64_t ms = 1000 * BILLION, us = 1000 * ms, ns = 1000 * us;
@@ -72,7 +72,7 @@ static int64_t get_field(struct reader *in, int n_digits, int min, int max)
     return n;
 }
 
-/* From 1970 to the first day of a month, which may be 13. */
+/* Days from 1970 to the first day of a month. Month 13 is the next January. */
 static int64_t days_until(int64_t year, int64_t month)
 {
     int64_t y = year - (month < 3), since_march = (month + 9) % 12;
@@ -100,7 +100,7 @@ static int64_t get_minutes(struct reader *in)
     return minutes;
 }
 
-/* Minutes ahead of UTC. A time without a zone is ambiguous. */
+/* Parses the time zone as minutes ahead of UTC. A missing zone is an error. */
 static int64_t get_zone(struct reader *in)
 {
     if (skip(in, '+')) {
@@ -126,7 +126,7 @@ static int64_t parse_iso(struct reader in)
         ms += get_fraction(&in);
     }
     ms += (minutes - get_zone(&in)) * 60000;
-    /* Java's ZonedDateTime adds the zone's name. */
+    /* Ignore the zone name in brackets that Java's ZonedDateTime appends. */
     if (in.left > 0 && in.at[0] == '[' && in.at[in.left - 1] == ']') {
         in.left = 0;
     }
@@ -138,7 +138,8 @@ int64_t delivery_time_parse(const uint8_t *value, int32_t size)
     if (size <= 0) {
         return DELIVERY_TIME_NONE;
     }
-    /* A larger binary number could be text, or little-endian. */
+    /* Read 8 bytes as a big-endian number only if the number is small.
+     * Otherwise the bytes could be text, or little-endian. */
     if (size == 8 && get_u64(value) < 10000 * BILLION) {
         return from_number(get_i64(value), 0);
     }

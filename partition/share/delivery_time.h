@@ -7,8 +7,8 @@
 #define DELIVERY_TIME_NONE 0 /* a null or empty value, or the number 0 */
 #define DELIVERY_TIME_INVALID (-1)
 
-/* Milliseconds since 1970, rounded up, or one of the two values above.
- * docs/queues.md lists the forms. */
+/* Returns milliseconds since 1970, rounded up, or DELIVERY_TIME_NONE or
+ * DELIVERY_TIME_INVALID. docs/queues.md lists the accepted formats. */
 int64_t delivery_time_parse(const uint8_t *value, int32_t size);
 
 #endif

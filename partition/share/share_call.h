@@ -13,13 +13,13 @@
 #include "partition/share/share_limit.h"
 #include "raft/group.h"
 
-/* The numbers are sent to peers. */
+/* These values are sent to peers: do not renumber them. */
 enum share_call_kind {
     SHARE_CALL_INITIALIZE = 1, /* creates the state, unless it exists */
     SHARE_CALL_DELETE = 2,     /* also succeeds if there is no state */
     SHARE_CALL_DESCRIBE = 3,
     SHARE_CALL_REDRIVE = 4, /* makes finished records available again */
-    SHARE_CALL_RESET = 5,   /* INITIALIZE, but replaces existing state */
+    SHARE_CALL_RESET = 5,   /* like INITIALIZE, but replaces any state */
 };
 
 /* As a start offset: the first fetch applies share.auto.offset.reset. */
@@ -30,29 +30,34 @@ struct share_span {
 };
 
 struct share_stats {
-    /* The first three are -1 without state, and while the start is unknown. */
+    /* start_offset, lag and oldest_timestamp are -1 if the group has no state,
+     * or its start offset is unknown. */
     int64_t start_offset;
-    int64_t lag;              /* offsets that are not finished */
-    int64_t oldest_timestamp; /* of the oldest of them; -1 if there is none */
+    int64_t lag; /* offsets that are not finished */
+    /* The timestamp of the oldest unfinished record; -1 if there is none. */
+    int64_t oldest_timestamp;
     int64_t end_offset;
     int32_t leader_epoch;
     /* The current number of records in each state. */
     int64_t in_flight; /* acquired by members */
     int64_t waiting;   /* for a backoff or a delay to end */
     int64_t archiving; /* not yet written to the dead-letter topic */
-    /* Records since the state was initialized. These survive a failover. */
+    /* Record totals since the state was initialized. They survive a
+     * failover. */
     int64_t accepted;
     int64_t redeliveries; /* returned for another attempt */
     int64_t dead_letters; /* written to the dead-letter topic */
-    int64_t discarded;    /* rejected or exhausted without such a topic */
+    int64_t discarded;    /* failed, with no dead-letter topic set */
     int64_t expired;      /* deleted by retention before they were finished */
-    /* The rest is 0 if the leader's release is too old to report it. */
+    /* The remaining fields are 0 if the leader's release is too old to report
+     * them. */
     int64_t invalid_times; /* first attempts that ignored an invalid header */
     int64_t limits;        /* a bit for each enum share_limit that is reached */
     int64_t retention_needed_ms; /* with SHARE_LIMIT_RETENTION_MS */
 };
 
-/* The caller keeps it, and all that it points to, until `cb`. */
+/* The caller keeps the call, and all memory that it points to, valid until `cb`
+ * runs. */
 struct share_call {
     enum share_call_kind kind;
     struct wire_str group;
@@ -62,8 +67,9 @@ struct share_call {
     const struct share_span *spans; /* REDRIVE; ascending and disjoint */
     uint32_t n_spans;
     bool dry_run;        /* REDRIVE */
-    uint32_t timeout_ms; /* for retries while there is no leader */
-    void (*cb)(struct share_call *call); /* once, never inside the call */
+    uint32_t timeout_ms; /* how long to retry while there is no leader */
+    /* Called once, and never synchronously. */
+    void (*cb)(struct share_call *call);
     void *arg;
 
     /* Output. Errors:
@@ -78,7 +84,7 @@ struct share_call {
     enum kafka_error error;
     struct share_stats stats; /* DESCRIBE */
     int64_t n_redriven;       /* REDRIVE: records that were reopened */
-    int64_t log_start;        /* REDRIVE: records below it no longer exist */
+    int64_t log_start;        /* REDRIVE: the partition's log start offset */
     int64_t stored_epoch;     /* after FENCED_STATE_EPOCH */
 };
 

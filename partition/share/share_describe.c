@@ -1,5 +1,5 @@
 /* The statistics of a share-partition. Offsets and totals come from the
- * replicated state, so a failover does not take them back. */
+ * replicated state, so they do not go backwards after a failover. */
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 #include "partition/share/share_queue.h"

@@ -23,7 +23,8 @@ static bool is_acquired(struct extraction *x, int64_t first, int64_t last)
     return x->range->first <= first && last <= x->range->last;
 }
 
-/* False unless the rewriter now has some, but not all, of the records. */
+/* Passes the batch's acquired records to the rewriter. Returns true only if
+ * some, but not all, records were selected. */
 static bool select_records(struct extraction *x, const struct batch_header *h,
                            const uint8_t *data)
 {

@@ -6,9 +6,9 @@
 
 #include "partition/share/delivery.h"
 
-/* Replaces the grant's pieces with one, which `bytes` then holds. If `bytes` is
- * not empty, it is the result of an earlier call, and the grant begins with it.
- * A batch that cannot be made smaller is copied. */
+/* Copies the acquired records into `bytes`, which becomes the grant's only
+ * piece. A non-empty `bytes` must be the result of an earlier call, and the
+ * start of the grant. A batch that cannot be made smaller is copied whole. */
 void share_extract(struct share_grant *grant, struct buffer *bytes);
 
 #endif

@@ -13,9 +13,10 @@ struct share_leader {
     raft_term_t term;
     /* The table's n_removed when the queues were last checked. */
     uint32_t n_removed;
-    uint64_t n_ranges; /* of the table */
+    uint64_t n_ranges; /* total ranges in the table */
     struct share_queue *queues;
-    struct share_op *committing; /* INITIALIZE, RESET and DELETE */
+    /* INITIALIZE, RESET and DELETE operations that wait for their commit. */
+    struct share_op *committing;
     struct env_timer timer;
 };
 
@@ -26,7 +27,7 @@ void share_complete(struct partition *p, struct share_op **list,
     if (list != NULL) {
         DL_DELETE(*list, op);
     }
-    /* An acquisition that fails to add records returns those that it has. */
+    /* An acquisition that already has records returns them despite an error. */
     op->error = op->records != NULL ? KAFKA_NONE : error;
     DL_APPEND(p->shares.completed, op);
 }
@@ -60,7 +61,8 @@ bool share_propose(struct partition *p, const struct share_entry *entry,
 }
 
 /* ---- queues -------------------------------------------------------------- */
-/* NULL if the group has no state. */
+/* Finds or creates the group's queue. Returns NULL if the group has no
+ * state. */
 static struct share_queue *queue_of(struct partition *p, struct wire_str group)
 {
     struct share_leader *l = p->shares.leader;
@@ -85,7 +87,7 @@ static void queue_remove(struct share_leader *l, struct share_queue *q)
     share_queue_free(q);
 }
 
-/* Also removes the queues whose state was reset or deleted. */
+/* Refreshes each queue, or removes it if its state was reset or deleted. */
 static void refresh_queues(struct share_leader *l, const struct share_table *t)
 {
     l->n_ranges = share_table_range_count(t);
@@ -202,8 +204,8 @@ static void timer_fired(struct env_timer *timer)
     partition_turn_later(timer->arg);
 }
 
-/* Every group gets a queue, so that its pending dead letters are written even
- * if it has no members. */
+/* Sets up a new leader. Every share group gets a queue, so that pending dead
+ * letters are written even for a group without members. */
 static void take_over(struct partition *p, raft_term_t term)
 {
     struct share_leader *l = mem_zalloc(sizeof *l);

@@ -1,16 +1,17 @@
 /* Share groups as the rest of the partition sees them. Every replica has the
- * table. The leader also has a queue (share_queue.h) for each group in use,
- * which lasts for one term and one generation of the group's state.
+ * replicated state (share_table.h). The leader also has a queue (share_queue.h)
+ * for each group in use, which lasts for one term and one generation of the
+ * group's state.
  *
  * All decisions are made in share_turn, on the shard's thread. Timers, reads
- * and writes only record their result and request a turn. */
+ * and writes only record their result and schedule a call of share_turn. */
 #ifndef PARTITION_SHARE_SHARE_LEADER_H
 #define PARTITION_SHARE_SHARE_LEADER_H
 
 #include "partition/partition.h"
 #include "partition/share/share_table.h"
 
-/* All zero at first. */
+/* Zero-initialize before use. */
 struct partition_shares {
     struct share_table table;
     struct share_leader *leader; /* NULL unless this replica leads */

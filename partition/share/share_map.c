@@ -12,7 +12,7 @@
 struct share_page {
     int64_t first, last;
     struct share_summary summary;
-    uint8_t *bytes; /* the gap of the first range is 0 */
+    uint8_t *bytes; /* packed ranges, with offsets counted from `first` */
     uint32_t size, n;
 };
 
@@ -231,8 +231,8 @@ void share_map_copy(struct share_map *empty, const struct share_map *from)
     }
 }
 
-/* Applies the first change, and the ascending ones after it that end in the
- * same page. Returns their number. */
+/* Applies the first change, and the following changes as long as they ascend
+ * and end in the same page. Returns how many were applied. */
 static uint32_t apply_run(struct share_map *map, const struct share_range *run,
                           uint32_t n_max)
 {

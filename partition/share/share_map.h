@@ -20,9 +20,9 @@
 
 struct reader;
 
-/* All zero is empty, which means that the start offset is unknown. */
+/* A zeroed map is empty, which means that the start offset is unknown. */
 struct share_map {
-    uint32_t n;          /* ranges */
+    uint32_t n;          /* the number of ranges */
     int64_t start, tail; /* where the first and the last range begin */
     /* private */
     struct share_page *pages;
@@ -30,9 +30,9 @@ struct share_map {
 };
 
 struct share_summary {
-    int64_t available, acquired, waiting, archiving; /* offsets */
+    int64_t available, acquired, waiting, archiving; /* offsets per state */
     int64_t scheduled;                               /* part of `waiting` */
-    /* The lowest of each, or SHARE_NEVER. */
+    /* Minimums over the ranges; SHARE_NEVER if no range applies. */
     int64_t first_available, lock_expiry_ms, wait_end_ms;
     int64_t last_wait_end_ms; /* 0 if nothing waits */
 };
@@ -54,11 +54,12 @@ enum share_filter {
     SHARE_AVAILABLE,
     SHARE_ACQUIRED,
     SHARE_ARCHIVING,
-    SHARE_DUE,           /* waiting until `due_ms` at most */
-    SHARE_RELATIVE_WAIT, /* waiting, but not scheduled */
+    SHARE_DUE,           /* the wait ends at or before `due_ms` */
+    SHARE_RELATIVE_WAIT, /* waiting for a backoff or the group's delay */
 };
 
-/* Visits ranges in ascending order. A change of the map invalidates it. */
+/* Visits ranges in ascending order. A change of the map invalidates the
+ * cursor. */
 struct share_cursor {
     const struct share_map *map;
     enum share_filter filter;
@@ -69,14 +70,14 @@ struct share_cursor {
     struct share_range range; /* output */
     /* private, zero at first */
     const struct share_page *page;
-    uint32_t position; /* in its bytes */
+    uint32_t position; /* byte position in `page` */
 };
 bool share_cursor_next(struct share_cursor *c);
 
 /* Writes all ranges. The bytes do not depend on the boundaries of pages. */
 void share_map_pack(const struct share_map *map, struct buffer *out);
-/* Reads the range after offset `previous`, which is -1 at first. The caller
- * validates it. */
+/* Unpacks one range, which the caller must validate. `previous` is the last
+ * offset of the preceding range, or -1. */
 struct share_range share_range_unpack(struct reader *in, int64_t previous);
 
 #endif

@@ -62,8 +62,9 @@ static void look_up_start(struct share_queue *q)
     partition_list_offset(q->partition, &q->lookup->request);
 }
 
-/* Nothing is delivered until the start offset is committed: the next leader
- * would resolve `latest` to another offset. */
+/* Looks up and proposes the group's start offset. Nothing is delivered until
+ * the offset is committed: the next leader would resolve `latest` to another
+ * offset. */
 static void resolve_start(struct share_queue *q)
 {
     if (q->lookup == NULL) {
@@ -94,7 +95,8 @@ static void resolve_start(struct share_queue *q)
 }
 
 /* ---- committing ---------------------------------------------------------- */
-/* False if some of it must wait for space in the log. */
+/* Proposes the journaled changes. Returns false if some must wait for space in
+ * the log. */
 static bool propose_journal(struct share_queue *q)
 {
     struct share_ranges *journal = &q->delivery.journal;
@@ -112,7 +114,8 @@ static bool propose_journal(struct share_queue *q)
     return true;
 }
 
-/* If the log has no space, a later turn tries again. */
+/* Proposes the count of invalid delivery times. If the log has no space, a
+ * later call tries again. */
 static void propose_invalid_times(struct share_queue *q)
 {
     struct delivery *d = &q->delivery;
@@ -127,8 +130,8 @@ static void propose_invalid_times(struct share_queue *q)
     }
 }
 
-/* An operation waits for all earlier changes too, because its outcome may
- * depend on them. */
+/* Proposes the journal, and completes the committed operations. An operation
+ * waits for all earlier changes too, because its outcome may depend on them. */
 static void commit(struct share_queue *q)
 {
     struct partition *p = q->partition;
@@ -200,7 +203,7 @@ void share_queue_submit(struct share_queue *q, struct share_op *op)
 static void deliver(struct share_queue *q)
 {
     struct delivery *d = &q->delivery;
-    /* Records that were just released may be below the log start. */
+    /* Advance again, to drop just-released records below the log start. */
     delivery_advance(d, q->partition->log_start.v);
     share_serve(q);
     if (d->summary.first_available >= share_queue_end(q)) {

@@ -11,20 +11,24 @@
 /* The retry delay after a proposal was rejected, or a read had no memory. */
 #define SHARE_RETRY_MS 5
 
-/* Redeliveries have their own window, so that they do not evict the backlog. */
+/* A queue caches two reads of the log (share_window.h), so that reads for
+ * redeliveries do not evict the read of the backlog. */
 enum { WINDOW_BACKLOG, WINDOW_REDELIVERY, WINDOW_COUNT };
 
 struct share_queue {
     struct share_queue *prev, *next;
     struct partition *partition;
-    const struct share_state *state; /* the replicated one */
+    const struct share_state *state; /* the replicated state */
     int64_t generation;
-    struct delivery delivery;    /* its map is empty until the start is known */
+    /* delivery.map is empty until the start offset is known. */
+    struct delivery delivery;
     struct start_lookup *lookup; /* in progress, or NULL */
-    log_index proposed;          /* this queue's last entry */
+    log_index proposed;          /* the last entry that this queue proposed */
     struct share_window *windows[WINDOW_COUNT];
     struct share_window **reading; /* the window that is being read */
-    int64_t sweep_offset;          /* see share_serve.c */
+    /* Where the sweep continues. The sweep cycles through all offsets so that
+     * low offsets do not starve the others (share_serve.c). */
+    int64_t sweep_offset;
     bool sweeps;             /* the next acquisition continues the sweep */
     int64_t drained_wall_ms; /* when no record was last available; 0: never */
     struct share_scan {
@@ -37,7 +41,7 @@ struct share_queue {
     struct dead_letters dead_letters;
     /* Waiting operations, oldest first. */
     struct share_op *acquiring, *watching, *journaled, *committing;
-    int64_t wake_ms;       /* when it needs the next turn */
+    int64_t wake_ms;       /* when share_turn must run next */
     struct wire_str group; /* refers to `name`, which is NUL-terminated */
     char name[];
 };
@@ -46,7 +50,7 @@ struct share_queue *share_queue_new(struct partition *p,
                                     const struct share_state *state);
 /* Fails the waiting operations with NOT_LEADER_OR_FOLLOWER. */
 void share_queue_free(struct share_queue *q);
-/* A turn refreshes the queue, submits the new operations, and runs it. */
+/* share_turn calls the next three functions in this order. */
 void share_queue_refresh(struct share_queue *q, uint64_t partition_ranges);
 void share_queue_submit(struct share_queue *q, struct share_op *op);
 void share_queue_run(struct share_queue *q);
@@ -55,8 +59,8 @@ void share_queue_wake_at(struct share_queue *q, int64_t ms);
 int64_t share_queue_end(const struct share_queue *q);
 
 /* ---- share_leader.c ------------------------------------------------------ */
-/* Removes the operation from `list`, unless that is NULL. Its callback follows
- * at the end of the turn. */
+/* Completes the operation, and removes it from `list` if a list is given. The
+ * callback runs at the end of share_turn. */
 void share_complete(struct partition *p, struct share_op **list,
                     struct share_op *op, enum kafka_error error);
 void share_complete_all(struct partition *p, struct share_op **list,
@@ -73,7 +77,7 @@ bool share_has_records(const struct share_queue *q);
 void share_serve(struct share_queue *q);
 
 /* ---- share_warnings.c ---------------------------------------------------- */
-/* Adds the limits, the needed retention and the invalid times. */
+/* Fills in out->limits, out->retention_needed_ms and out->invalid_times. */
 void share_warnings_find(const struct share_queue *q, struct share_stats *out);
 void share_warnings_log(struct share_queue *q);
 

@@ -72,7 +72,7 @@ struct share_ranges share_ranges_merge(const struct share_ranges *old,
     struct share_ranges merged = {0};
     uint32_t i = 0;
     ASSERT(n > 0 && old->n > 0 && old->at[old->n - 1].last > run[n - 1].last);
-    int64_t next = 0; /* offsets below it are done */
+    int64_t next = 0; /* the lowest offset not merged yet */
     for (const struct share_range *c = run; c < run + n; c++) {
         ASSERT(c->first >= 0 && c->last <= SHARE_OFFSET_MAX);
         for (;; i++) {

@@ -8,14 +8,14 @@
 #define SHARE_OFFSET_MAX (INT64_MAX / 2)
 #define SHARE_TAIL_LAST (INT64_MAX - 1)
 
-/* The numbers are stored. */
+/* These values are stored on disk: do not renumber them. */
 enum delivery_state {
     DELIVERY_AVAILABLE = 0,
     DELIVERY_ACQUIRED = 1,  /* only in the leader's memory */
     DELIVERY_WAITING = 2,   /* for a backoff or a delay to end */
     DELIVERY_REJECTED = 3,  /* to be written to the dead-letter topic */
-    DELIVERY_EXHAUSTED = 4, /* the same, after the last attempt */
-    /* Finished. A change to one of these removes the range from a map. */
+    DELIVERY_EXHAUSTED = 4, /* like REJECTED, but out of attempts */
+    /* The finished states. A range that enters one is removed from its map. */
     DELIVERY_ACCEPTED = 5,
     DELIVERY_SKIPPED = 6, /* compacted, aborted, or a transaction marker */
     DELIVERY_DISCARDED = 7,
@@ -27,13 +27,13 @@ struct share_range {
     int64_t first, last; /* inclusive */
     /* When the state ends: monotonic if ACQUIRED, wall clock if WAITING. */
     int64_t until_ms;
-    uint64_t owner; /* ACQUIRED */
+    uint64_t owner; /* ACQUIRED: the member that holds the lock */
     uint8_t state;  /* enum delivery_state */
-    uint8_t count;  /* of deliveries */
+    uint8_t count;  /* the delivery count */
     bool delayed;   /* the group's delay is running, or has passed */
 };
 
-/* All zero is empty. */
+/* A zeroed list is empty. */
 struct share_ranges {
     struct share_range *at;
     uint32_t n, capacity;
@@ -80,7 +80,7 @@ static inline struct share_range share_range_cut(struct share_range r,
     return r;
 }
 
-/* The same offsets in another state, without a count. */
+/* Returns the offsets of `r` in another state, with a delivery count of 0. */
 static inline struct share_range share_range_as(struct share_range r,
                                                 enum delivery_state state)
 {
@@ -95,8 +95,8 @@ void share_ranges_push(struct share_ranges *list, struct share_range r);
 void share_ranges_drop(struct share_ranges *list, uint32_t n);
 /* Index of the first range that ends at or after `offset`; map->n if none. */
 uint32_t share_ranges_find(const struct share_ranges *map, int64_t offset);
-/* A new list: `old` with `n` changes applied. Both ascend, and `old` ends after
- * the last change. */
+/* Returns a new list: `old` with the `n` changes in `run` applied. Both inputs
+ * must ascend, and `old` must end after the last change. */
 struct share_ranges share_ranges_merge(const struct share_ranges *old,
                                        const struct share_range *run,
                                        uint32_t n);

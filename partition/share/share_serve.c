@@ -14,22 +14,25 @@
 #include "partition/share/share_queue.h"
 
 #define LARGE_READ_BYTES (1 << 20)
-/* Small enough to use the page cache, and to leave the read-ahead alone. */
+/* A read of this size uses the page cache, and does not disturb the partition's
+ * read-ahead. */
 #define SMALL_READ_BYTES (192 << 10)
 #define WINDOW_KEEP_MS 1000
-/* Reads and acquisitions of one queue in one turn. */
+/* The most reads and acquisitions of one queue per event loop iteration. */
 #define TURN_STEPS 32
 /* An acquisition that already has records starts no further read after this
  * time or this many bytes. */
 #define GATHER_MS 50
 #define GATHER_BYTES (128 << 10)
-/* Gives the members' own reads the chance to make a scan unnecessary. */
+/* The scan for scheduled records pauses this long, because the members' own
+ * reads may make the scan unnecessary. */
 #define SCAN_PAUSE_MS 200
 /* The scan waits for the members once it has passed this many available
  * records, so that the state of an unused group stops growing. */
 #define SCAN_LEAD_RECORDS 100000
 
-/* Deleted records are dropped in steps, and are not delivered meanwhile. */
+/* The next offset to deliver, never below the log start. The map may still list
+ * deleted records, because they are dropped in steps. */
 static int64_t next_from(const struct share_queue *q, int64_t from)
 {
     return delivery_next(&q->delivery,
@@ -104,7 +107,8 @@ static void start_read(struct share_queue *q, int64_t offset)
         &d->policy);
 }
 
-/* False if acquisitions must wait. */
+/* Handles the result of the pending read, if it is ready. Returns false if
+ * acquisitions must wait. */
 static bool finish_read(struct share_queue *q)
 {
     const struct share_window *w = *q->reading;
@@ -243,8 +247,9 @@ static void trim_windows(struct share_queue *q)
 }
 
 /* ---- scanning ------------------------------------------------------------ */
-/* A group's delay holds the tail back without ranges. A mirror is not scanned
- * until it is writable. A full disk must get no more entries. */
+/* Whether to scan ahead for scheduled records. There is no scan if the group
+ * has a delay (which holds back the whole backlog anyway), if the partition is
+ * a read-only mirror, or if the disk is full. */
 static bool may_scan(const struct share_queue *q)
 {
     const struct delivery *d = &q->delivery;

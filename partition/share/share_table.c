@@ -8,7 +8,7 @@
 
 #define RANGE_BYTES 26
 #define PACKED UINT32_MAX
-#define LOAD_RANGES 1024 /* unpacked at a time */
+#define LOAD_RANGES 1024 /* ranges unpacked at a time */
 
 /* ---- states -------------------------------------------------------------- */
 bool share_id_is_valid(struct wire_str group)

@@ -28,7 +28,7 @@ struct share_totals {
 
 struct share_state {
     struct share_state *prev, *next;
-    int64_t epoch;      /* of the newest INITIALIZE, RESET or DELETE */
+    int64_t epoch;      /* from the newest INITIALIZE, RESET or DELETE */
     int64_t generation; /* the epoch at which this state was created */
     bool deleted;       /* kept only to fence older epochs */
     struct share_totals totals;
@@ -37,12 +37,14 @@ struct share_state {
     char name[];
 };
 
-/* All zero is empty. */
+/* A zeroed table is empty. */
 struct share_table {
     struct share_state *states; /* oldest first */
-    uint32_t n_removed; /* pointers to states are valid until this changes */
-    /* Earlier entries are lost: a group without state starts at offset 0, so
-     * that its records are delivered again rather than never. */
+    /* Counts removed states. Pointers to states stay valid while the count is
+     * unchanged. */
+    uint32_t n_removed;
+    /* Set if earlier entries were lost. A group without state then starts at
+     * offset 0, so that its records are delivered again rather than never. */
     bool recreates_groups;
 };
 
@@ -50,7 +52,8 @@ enum share_entry_kind {
     SHARE_ENTRY_INITIALIZE = 1,
     SHARE_ENTRY_RESET = 2,
     SHARE_ENTRY_DELETE = 3,
-    /* These are ignored unless their epoch is the state's generation. */
+    /* The following kinds are ignored unless the entry's epoch equals the
+     * state's generation. */
     SHARE_ENTRY_START = 4, /* sets a start offset that was unknown */
     SHARE_ENTRY_UPDATE = 5,
     /* Adds the count in `start_offset` to the total of invalid times. */
@@ -66,12 +69,13 @@ struct share_entry {
 };
 
 void share_entry_encode(const struct share_entry *entry, struct buffer *out);
-/* False if the entry is malformed; the table is then unchanged. */
+/* Applies a control entry. Returns false, and changes nothing, if the entry is
+ * malformed. */
 MUST_USE bool share_table_apply(struct share_table *table, const uint8_t *data,
                                 size_t size);
 
 bool share_id_is_valid(struct wire_str group);
-/* Also finds deleted states. NULL if there is none. */
+/* Returns the group's state, even if it is marked deleted, or NULL. */
 struct share_state *share_table_find(const struct share_table *table,
                                      struct wire_str group);
 /* Whether the group already has state, or the table has space for another

@@ -7,7 +7,8 @@
 #define CHECK_MS 5000
 #define REPEAT_MS 600000
 
-/* The longest time from a segment's newest record to the end of a wait. */
+/* The retention time that waiting records need: the longest time from a
+ * segment's newest timestamp until a record in that segment is due. */
 static int64_t longest_wait_ms(const struct share_queue *q)
 {
     const struct delivery *d = &q->delivery;
@@ -91,7 +92,7 @@ static void log_limits(struct share_queue *q)
     struct share_stats stats = {0};
     share_warnings_find(q, &stats);
     for (enum share_limit i = 0; i < SHARE_LIMITS; i++) {
-        /* A busy group often has all of its locks in use. */
+        /* Do not log the lock limit, which a busy group often reaches. */
         if (share_limit_in(stats.limits, i) && i != SHARE_LIMIT_LOCKS &&
             may_log(q, &q->warnings.limit_ms[i])) {
             log_warn("partition", "%s: %s group=%s limit=%s",
@@ -115,7 +116,7 @@ void share_warnings_log(struct share_queue *q)
                  (long long)d->invalid_offset);
         d->invalid_offset = -1;
     }
-    /* While records wait, the queue gets a turn every second. */
+    /* No timer is needed: while records wait, the queue runs every second. */
     if (d->now_ms >= w->check_ms) {
         w->check_ms = d->now_ms + CHECK_MS;
         log_limits(q);

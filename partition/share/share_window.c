@@ -115,8 +115,8 @@ static int64_t record_time(const struct batch_record *record, const char *name)
     return ms;
 }
 
-/* Returns the bytes that were decompressed. The extent ends early if it has too
- * many different times. */
+/* Adds the batch's delivery times to the extent, and returns the bytes
+ * decompressed. Shortens the extent if it has too many different times. */
 static size_t read_batch_times(struct share_window *w,
                                const struct share_batch *b)
 {
@@ -192,7 +192,8 @@ static void times_done(struct env_work *work)
     finish_later_read(work->arg);
 }
 
-/* False if a worker continues. */
+/* Lists the fetched batches. Returns false if a worker must still read their
+ * delivery times. */
 static bool examine(struct share_window *w)
 {
     w->error = w->fetch.error;

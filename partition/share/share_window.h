@@ -15,15 +15,14 @@ struct share_window {
     /* private */
     uint32_t refs;
     struct env *env;
-    struct partition *partition; /* until ready */
+    struct partition *partition; /* NULL once the window is ready */
     struct partition_fetch fetch;
     struct env_work work;
     char time_header[SHARE_NAME_SIZE];
 };
 
-/* Starts a read, with the isolation level and time header of `policy` unless
- * that is NULL. If the window is not ready at once, the partition gets a turn
- * when it is. */
+/* Starts a read, with the isolation level and time header of `policy`, which
+ * may be NULL. If the read completes later, it schedules share_turn. */
 struct share_window *share_window_read(struct partition *p, int64_t offset,
                                        int32_t max_bytes,
                                        const struct share_policy *policy);

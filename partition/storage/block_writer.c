@@ -58,7 +58,8 @@ static struct on_disk on_disk_read(struct block_writer *w, size_t size)
     if (w->from >= w->prewritten.unverified_end) {
         return old;
     }
-    w->dirty = true; /* equal bytes are not necessarily durable */
+    /* Fsync even if nothing is rewritten: the bytes may not be durable yet. */
+    w->dirty = true;
     old.data = mem_alloc_aligned(BLOCK, size);
     if (env_file_pread(w->file, old.data, size, w->from, &old.size) != ERR_OK) {
         old.size = 0; /* writing may repair an unreadable block */
@@ -118,7 +119,7 @@ enum err block_writer_put(struct block_writer *w, const uint8_t *data,
     enum err status = ERR_OK;
     while (size > 0 && status == ERR_OK) {
         size_t in_block = w->fill % BLOCK, n = least(size, BLOCK - in_block);
-        /* A completed block that will be skipped is not even copied. */
+        /* Do not stage bytes that complete a block which is already on disk. */
         if (in_block + n < BLOCK ||
             !is_prewritten(w, w->fill - in_block, BLOCK)) {
             memcpy(w->stage + w->fill, data, n);

@@ -1,8 +1,8 @@
 /* Appends batches to a segment in whole blocks, for direct I/O, and skips the
  * blocks that the WAL bypass has already written. Such a block may hold the
  * only copy of acknowledged records, and an interrupted write can destroy all
- * of a block, so it is rewritten only if its contents must change. Blocks; runs
- * on a worker. */
+ * of a block, so it is rewritten only if its contents must change. Does
+ * blocking I/O on a worker. */
 #ifndef PARTITION_STORAGE_BLOCK_WRITER_H
 #define PARTITION_STORAGE_BLOCK_WRITER_H
 
@@ -12,12 +12,15 @@
 
 /* What a segment already holds beyond its flushed end. */
 struct prewritten {
-    /* Correct and durable bytes, in order. Each range starts a block. */
+    /* Byte ranges known to be correct and durable, ascending. Each range starts
+     * at a block boundary. */
     struct byte_range {
         uint64_t from, to;
     } ranges[PREWRITTEN_RANGES_MAX];
     uint32_t n_ranges;
-    uint64_t unverified_end; /* other blocks below this must be compared */
+    /* Below this position, a block outside the ranges is read and compared
+     * before it is rewritten. */
+    uint64_t unverified_end;
 };
 
 /* How many of the `size` bytes at `position` are in the ranges. */
@@ -27,10 +30,10 @@ uint64_t prewritten_bytes(const struct prewritten *p, uint64_t position,
 struct block_writer {
     struct env_file *file;
     struct prewritten prewritten;
-    uint8_t *stage; /* SETTLE_SCRATCH bytes, aligned to a block */
+    uint8_t *stage; /* block-aligned buffer of SETTLE_SCRATCH bytes */
     uint64_t from;  /* the position of stage[0], a block boundary */
     size_t fill;    /* bytes in the stage */
-    size_t written; /* of these, already in the file */
+    size_t written; /* staged bytes that are already in the file */
     bool dirty;     /* the file needs an fsync */
 };
 

@@ -35,7 +35,8 @@ static void unlink_name(void *arg, const char *name)
     (void)!env_file_unlink(p->env, path);
 }
 
-/* An earlier file of that name may be the better copy, so it stays. */
+/* Renames a file to .aside or .saved. Adds a number if the name is taken,
+ * because the earlier file may be the better copy. */
 static void rename_name(struct sweep *s, const char *name)
 {
     const struct partition *p = s->partition;

@@ -3,7 +3,7 @@
  * If the replica's log is intact, they remain from an interrupted flush,
  * compaction, transfer or removal, and are deleted. Otherwise they may be the
  * last good copy. They are renamed to NAME.aside, and deleted when the replica
- * has recovered its log from a leader. Where data was given up instead, they
+ * has recovered its log from a leader. If the recovery lost data, the files
  * become NAME.saved, which only the operator deletes. Runs on the shard's
  * thread, and blocks. */
 #ifndef PARTITION_STORAGE_LEFTOVERS_H
@@ -15,7 +15,7 @@
 
 struct leftovers {
     bool aside; /* there are .aside files */
-    bool keep;  /* their replacement lacks data */
+    bool keep;  /* the replica lacks data, so keep the .aside files */
 };
 
 static inline bool leftovers_are_aside(const struct leftovers *l)
@@ -25,14 +25,17 @@ static inline bool leftovers_are_aside(const struct leftovers *l)
 
 enum leftover_action { LEFTOVERS_DELETE, LEFTOVERS_SET_ASIDE, LEFTOVERS_SAVE };
 
-/* Call when the files that the checkpoint names have been loaded. */
+/* Deletes or renames the leftover files. Call after loading the files that the
+ * checkpoint names. */
 MUST_USE enum err leftovers_sweep(struct partition *p,
                                   enum leftover_action action);
-/* group_ops.set_aside: also the files that the checkpoint names. */
+/* Implements group_ops.set_aside: renames the replica's files to .aside,
+ * including those that the checkpoint names. */
 MUST_USE enum err leftovers_set_all_aside(void *sm);
 /* Turns .aside files into .saved files. */
 void leftovers_keep(struct partition *p);
-/* Deletes .aside files, on a worker, once they are replaced. */
+/* Deletes the .aside files on a worker, once the replica has recovered its
+ * log. */
 void leftovers_maintain(struct partition *p);
 
 #endif

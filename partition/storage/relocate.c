@@ -10,7 +10,8 @@
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 
-/* Sorts after all other names, so it is deleted last with its directory. */
+/* This name sorts after all others, so the marker is deleted last when its
+ * directory is removed. */
 #define MOVED_AWAY "~moved-away"
 #define INCOMPLETE "~incomplete"
 #define PIECE ((size_t)1 << 20)
@@ -246,7 +247,8 @@ static void unmark(struct env *env, const char *dir, const char *name)
 static void note_file(void *arg, const char *name)
 {
     enum relocation_state *state = arg;
-    if (strcmp(name, MOVED_AWAY) == 0) { /* listed last */
+    /* MOVED_AWAY is listed last, so it overrides the other states. */
+    if (strcmp(name, MOVED_AWAY) == 0) {
         *state = RELOCATION_MOVED_AWAY;
     } else if (strcmp(name, INCOMPLETE) == 0) {
         *state = RELOCATION_INCOMPLETE;
@@ -291,8 +293,8 @@ struct finishing {
     enum err status;
 };
 
-/* Copies the rest of a file, which may have been truncated since its first
- * part. */
+/* Copies the rest of a file. The file may have been truncated since its first
+ * part was copied. */
 static void finish_one(void *arg, const char *name)
 {
     struct finishing *f = arg;
@@ -357,7 +359,8 @@ enum err relocation_clean(struct relocation *r)
 {
     enum err e = ERR_OK;
     if (r->counts && !r->is_told) {
-        /* only the old directory's marker shows that the copy is valid */
+        /* Mark the copy as complete first. So far, only the marker in the old
+         * directory shows that the copy is valid. */
         e = relocation_complete(r->env, r->to);
     }
     return e == ERR_OK ? remove_dir(r->env, r->counts ? r->from : r->to) : e;

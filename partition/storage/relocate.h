@@ -17,7 +17,7 @@
 struct stable_file {
     char name[64];
     uint64_t bytes;
-    kafka_offset end; /* the end offset of the files up to this one */
+    kafka_offset end; /* the log offset reached once this file is copied */
 };
 
 /* The base offsets, from `first` up to but excluding `end`, of the segments
@@ -34,7 +34,7 @@ void relocation_note_rewrite(struct partition *p,
 
 struct relocation {
     struct env *env;
-    char *from, *to;           /* directories of this replica alone */
+    char *from, *to;           /* the replica's old and new directory */
     struct stable_file *files; /* to be copied now, oldest first */
     size_t n_files, at;
     struct stable_file *done; /* copied so far, sorted by name */
@@ -42,33 +42,36 @@ struct relocation {
     /* The shard also reads these while a worker copies: */
     _Atomic uint64_t bytes;  /* copied so far */
     _Atomic int64_t reached; /* the copy is complete below this offset */
-    bool counts;             /* the copy is valid, and `from` no longer is */
-    bool is_told;            /* the copy's own markers show that it is valid */
+    bool counts;  /* the move is committed: `to` is valid, `from` is not */
+    bool is_told; /* the copy's own markers show that it is valid */
 };
 
 /* Schedules the rewritten segments to be copied again. Call on the shard's
  * thread, while no worker copies. */
 void relocation_redo_rewritten(struct relocation *r, struct partition *p);
-/* On the shard: lists what can be copied while the replica is online. Returns
- * the bytes of that still to copy. */
+/* Lists the files that can be copied while the replica is online, and returns
+ * the bytes left to copy. Call on the shard's thread. */
 uint64_t relocation_plan(struct relocation *r, const struct partition *p);
 /* Removes the remains of an earlier move, and creates the destination. */
 MUST_USE enum err relocation_begin(struct relocation *r);
-/* Copies at most `most` bytes of the plan. `at` equals `n_files` when it is
- * done. */
+/* Copies at most `most` bytes of the plan. `at` equals `n_files` when the whole
+ * plan is copied. */
 MUST_USE enum err relocation_copy(struct relocation *r, uint64_t most);
-/* With the replica closed, copies the rest and commits the move. If `counts` is
- * set, an error concerns the new directory. */
+/* With the replica closed, copies the rest and commits the move. If r->counts
+ * is set after an error, the move is committed and the error came from the new
+ * directory. */
 MUST_USE enum err relocation_finish(struct relocation *r);
-/* Removes the invalid directory. */
+/* Removes the old directory if the move is committed, and otherwise the new
+ * directory. */
 MUST_USE enum err relocation_clean(struct relocation *r);
 void relocation_free(struct relocation *r);
 
 enum relocation_state {
-    RELOCATION_UNREADABLE, /* it may be any of these */
+    RELOCATION_UNREADABLE, /* the state is unknown */
     RELOCATION_NONE,       /* the original, or a complete copy */
     RELOCATION_EMPTY,      /* just created, or almost removed */
-    RELOCATION_INCOMPLETE, /* valid only if the other is marked as moved */
+    /* Valid only if the old directory is marked as moved away. */
+    RELOCATION_INCOMPLETE,
     RELOCATION_MOVED_AWAY
 };
 /* Reads the markers in a replica's directory. */
@@ -76,8 +79,8 @@ enum relocation_state relocation_read_state(struct env *env, const char *dir);
 /* Marks the copy as complete, so that it is valid without the old directory. */
 MUST_USE enum err relocation_complete(struct env *env, const char *dir);
 
-/* For a copy that may be the last good one: moves its files to DIR.saved, which
- * only the operator deletes. */
+/* Moves the files of what may be the last good copy to DIR.saved, which only
+ * the operator deletes. */
 MUST_USE enum err relocation_set_aside(struct env *env, const char *dir);
 
 #endif

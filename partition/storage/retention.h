@@ -14,21 +14,22 @@
 struct retention {
     struct partition_link deletes;      /* waiting to be applied, by index */
     struct partition_link deletes_done; /* waiting for their callback */
-    /* Expired segments are kept until this time for a peer that holds a lease.
-     * 0: no segments are being kept. */
+    /* Expired segments are kept until this time for a peer that is copying
+     * them. 0: no segments are being kept. */
     uint64_t spared_until_ms;
 };
 
 struct shard_retention {
     struct env_timer timer;
-    struct partition *next; /* of the current round; NULL between rounds */
+    /* The next partition to check; NULL between retention rounds. */
+    struct partition *next;
 };
 
 void retention_start_shard(struct partition_shard *shard);
 void retention_stop_shard(struct partition_shard *shard);
-/* Starts the next round after a short pause. */
+/* Starts the next retention check of all partitions after a short pause. */
 void retention_soon(struct partition_shard *shard);
-/* The partition is leaving the shard. */
+/* Makes the current retention round skip a partition that leaves the shard. */
 void retention_skip(struct partition *p);
 
 /* Applies a committed control entry. */
@@ -36,7 +37,7 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size);
 /* Proposes an encoded share_entry; fails as group_propose does. */
 MUST_USE enum err control_propose_share(struct partition *p, const void *body,
                                         size_t size, log_index *index);
-/* The next proposals also fail as group_propose does. */
+/* The following control_propose functions return group_propose's errors. */
 MUST_USE enum err control_propose_mirror(struct partition *p,
                                          const struct mirror_entry *entry);
 MUST_USE enum err control_propose_log_start(struct partition *p,
@@ -45,15 +46,15 @@ MUST_USE enum err control_propose_log_start(struct partition *p,
  * ERR_NOT_FOUND if no producer can be expired. */
 MUST_USE enum err control_propose_forget(struct partition *p,
                                          uint64_t before_ms);
-/* False if the control entry is of another kind. */
+/* Parses a mirror entry. Returns false for any other kind of control entry. */
 bool control_read_mirror(const uint8_t *payload, uint32_t size,
                          struct mirror_entry *out);
 /* On a leader, proposes a control entry that changes nothing. */
 void retention_touch(struct partition *p);
 /* The number of closed segments below the flushed log start. */
 size_t retention_expired_segments(const struct partition *p);
-/* Removes the expired segments. A peer's lease delays the removal for a limited
- * time. */
+/* Removes the expired segments. A peer that is copying segments delays the
+ * removal for a limited time. */
 void retention_remove(struct partition *p);
 
 void delete_records_init(struct partition *p);

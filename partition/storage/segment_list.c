@@ -202,7 +202,8 @@ void segments_remove(struct partition *p, const struct segment *segments,
 {
     ASSERT(n > 0);
     if (raft_disk_is_dead(p->disk)) {
-        return; /* the segment list on disk may still reference them */
+        /* Keep the files: the segment list on disk may still name them. */
+        return;
     }
     struct removal *r = mem_zalloc(sizeof *r + n * sizeof r->segments[0]);
     r->partition = p;

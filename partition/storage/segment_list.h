@@ -16,7 +16,8 @@ struct segment_list {
     struct segment *closed; /* oldest first */
     size_t n_closed;
     kafka_offset compacted; /* below this, each key has at most one record */
-    /* Replaced segments that views of the previous era may still read. */
+    /* Replaced segments that views from before the replacement may still
+     * read. */
     struct segment *retired;
     size_t n_retired;
     uint32_t era, views, views_before;
@@ -43,7 +44,7 @@ static inline kafka_offset segments_compacted(const struct segment_list *l)
     return l->compacted;
 }
 
-/* Changes whenever segments are replaced. */
+/* A counter that changes whenever segments are replaced. */
 static inline uint32_t segments_era(const struct segment_list *l)
 {
     return l->era;
@@ -92,18 +93,20 @@ size_t partition_segment_find(const struct partition *p, kafka_offset offset);
 bool segment_same(const struct segment *a, const struct segment *b);
 /* Whether a segment, closed or active, has this base and generation. */
 bool segments_have_file(const struct partition *p, const struct segment *s);
-/* The number of this exact closed segment, or their count if it is gone. */
+/* The position of `s` among the closed segments; the number of closed segments
+ * if `s` is no longer listed. */
 size_t segments_listed_at(const struct partition *p, const struct segment *s);
 
 /* Takes a view of segment `i`, with its files from the shard's cache. */
 void partition_view_take(struct partition *p, size_t i,
                          struct segment_view *view);
-/* The same, for segment_read_direct. */
+/* Like partition_view_take, but for segment_read_direct. */
 void partition_view_take_direct(struct partition *p, size_t i,
                                 struct segment_view *view);
 void partition_view_give(struct partition *p, struct segment_view *view);
 
-/* A flush has closed segments. Takes ownership of the longer list. */
+/* Installs the longer list after a flush has closed segments. Takes ownership
+ * of `list`. */
 void segments_rolled(struct partition *p, struct segment *list, size_t n);
 /* Drops the oldest `n` segments from the list; their files stay. */
 void closed_segments_drop(struct partition *p, size_t n);
@@ -111,26 +114,28 @@ void closed_segments_drop(struct partition *p, size_t n);
 void segments_remove(struct partition *p, const struct segment *segments,
                      size_t n);
 
-/* Replacing the list takes these five calls, in this order. */
+/* To replace the segment list, call the next five functions in order. */
 bool segments_may_switch(const struct partition *p);
 void segments_switch_begin(struct partition *p);
-/* A worker has written the list. A full disk is left to the caller; any other
- * error goes to partition_write_failed. */
+/* Call after a worker has written the list. The caller must handle a full disk;
+ * any other error goes to partition_write_failed. */
 void segments_written(struct partition *p, enum err status);
-/* The new list takes effect. Takes ownership of it. */
+/* Installs the new list, and takes ownership of it. */
 void segments_adopt(struct partition *p, struct segment *list, size_t n,
                     kafka_offset compacted);
 /* Removes the replaced segments once no view reads them. Takes ownership of the
- * array. No other segments may be retired. */
+ * array. No segments from an earlier call may still be waiting for removal. */
 void segments_retire(struct partition *p, struct segment *segments, size_t n);
 
 void segments_init(struct partition *p);
 /* Empties the list before another state is restored. */
 void segments_reset(struct partition *p);
-/* Reads the list from disk, without segments below the log start. Blocks. */
+/* Reads the list from disk, without segments below the log start. Does blocking
+ * I/O. */
 MUST_USE enum err segments_load(struct partition *p);
-/* The file time of a segment whose records have no timestamps. 0 if they have,
- * or if it cannot be read: such a segment does not expire before a restart. */
+/* Returns the file time of a segment whose records have no timestamps, and 0
+ * for other segments. Also returns 0 if the time cannot be read; the segment
+ * then does not expire before a restart. */
 int64_t segments_file_time(const struct partition *p, const struct segment *s);
 void segments_free(struct partition *p);
 void segments_check(const struct partition *p);

@@ -14,15 +14,18 @@
 struct log_entry;
 
 struct segment_flush {
-    struct log_state state; /* of the last flush; has the active segment */
-    kafka_offset log_start; /* as of that flush */
+    /* The state after the last flush, which describes the active segment. */
+    struct log_state state;
+    kafka_offset log_start; /* as of the last flush */
     log_index bad_snapshot; /* a corrupt producer snapshot, to be replaced */
     bool running;
     bool dir_made;
     bool snapshot_wanted; /* the next flush writes a snapshot */
     bool
         unusable; /* the files could not be loaded (raft/recovery/unusable.h) */
-    enum salvage_mode salvage; /* of the first or the last failed load */
+    /* The salvage mode for the first load, or the mode of the last failed
+     * load. */
+    enum salvage_mode salvage;
 };
 
 static inline void flush_init(struct segment_flush *f, enum salvage_mode mode)
@@ -56,21 +59,21 @@ static inline bool flush_is_running(const struct segment_flush *f)
     return f->running;
 }
 
-/* group_ops.restore, settle_begin and settled. */
+/* These implement group_ops.restore, settle_begin and settled. */
 enum err settled_restore(void *sm, log_index settled, raft_term_t term,
                          const uint8_t *blob, uint32_t size);
 bool settle_begin(void *sm, struct settle_job *job);
 void settle_end(void *sm, struct settle_job *job);
 /* Whether this entry would start a new segment if it came at `position` of the
- * active one. */
+ * active segment. */
 bool settle_would_roll(const struct partition *p, const struct log_entry *e,
                        uint64_t position);
 /* The producer snapshot at `bad` is corrupt. Peers have no identical copy, so
  * this triggers a flush that writes a new one from memory. */
 void flush_renew_snapshot(struct partition *p, log_index bad);
 
-/* A segment index was rebuilt, so the files may no longer yield the state in
- * memory. Triggers a snapshot. */
+/* Triggers a snapshot after a segment index was rebuilt, because replaying the
+ * new index may not reproduce the state in memory. */
 void flush_index_rebuilt(struct partition *p, uint64_t aborted_slot);
 /* Tries again to load unusable files. Returns whether they are usable now. */
 bool settled_salvage(struct partition *p, enum salvage_mode mode);

@@ -12,7 +12,8 @@
 /* Slots at the end of an index that are searched for an intact entry. */
 #define SEARCH_SLOTS 4096
 
-/* ERR_NOT_FOUND: the segment index is missing, or has no such entry. */
+/* Reads the last intact entry of a segment index. Returns ERR_NOT_FOUND if the
+ * index is missing, or no such entry is found. */
 static enum err read_last_entry(struct env *env, const char *path,
                                 struct side_entry *out)
 {
@@ -61,7 +62,8 @@ kafka_offset stranded_end(const struct partition *p)
     return s.end.v > p->end.v ? s.end : (kafka_offset){0};
 }
 
-/* Continues after the bytes that an earlier call has copied. */
+/* Copies bytes [start, end) of `from`, resuming after the bytes that `to`
+ * already has. */
 static enum err copy_range(struct env_file *from, uint64_t start, uint64_t end,
                            struct env_file *to)
 {
@@ -86,7 +88,8 @@ static enum err save_up_to(const struct partition *p,
                            const struct side_entry *last)
 {
     const struct log_state *state = flush_state(&p->flush);
-    /* The generation keeps the files of different recoveries apart. */
+    /* Derive the generation from the checksum chain, so that different
+     * recoveries save to different file names. */
     struct segment saved = {.base = state->next,
                             .generation = (uint32_t)last->chain | 1};
     struct env_file *from = NULL, *to = NULL;

@@ -1,6 +1,6 @@
 /* Stranded records: a replica flushed them to its segments, but has lost the
  * checkpoint that named them. Unless the WAL or another replica has them too, a
- * forced recovery gives them up. Blocks the shard's thread. */
+ * forced recovery loses them. Blocks the shard's thread. */
 #ifndef PARTITION_STORAGE_STRANDED_H
 #define PARTITION_STORAGE_STRANDED_H
 

@@ -36,7 +36,8 @@ static uint64_t block_ceiling(uint64_t position)
     return block_floor(position + ENV_BLOCK_SIZE - 1);
 }
 
-/* The position in the active segment after `bytes` bytes of the whole log. */
+/* Converts a byte position in the whole log to a position in the active
+ * segment. */
 static uint64_t position_of(const struct partition *p, uint64_t bytes)
 {
     const struct log_state *flushed = flush_state(&p->flush);
@@ -45,7 +46,7 @@ static uint64_t position_of(const struct partition *p, uint64_t bytes)
 }
 
 /* ---- ranges -------------------------------------------------------------- */
-/* False: the list is full. */
+/* Adds a byte range. Returns false if the list is full. */
 static bool ranges_add(struct prewritten *w, uint64_t from, uint64_t to)
 {
     if (w->n_ranges > 0 && w->ranges[w->n_ranges - 1].to == from) {
@@ -75,7 +76,8 @@ static void ranges_cut(struct prewritten *w, uint64_t end)
 }
 
 /* ---- planning a run ------------------------------------------------------ */
-/* False: the log has changed, or an entry belongs in the next segment. */
+/* Sets each entry's position in the segment. Returns false if the log has
+ * changed, or an entry belongs in the next segment. */
 static bool place_entries(const struct partition *p, struct bypass_run *run)
 {
     for (uint32_t k = 0; k < run->n_entries; k++) {
@@ -110,7 +112,8 @@ static bool choose_start(const struct partition *p, struct bypass_run *run)
     return run->from <= block_ceiling(first) && run->from < run->to;
 }
 
-/* `last` is the place of the run's last entry in the ring. */
+/* Lists the memory that holds the run's bytes. `last` is the ring position of
+ * the run's last entry. */
 static void collect_pieces(const struct partition *p, struct bypass_run *run,
                            uint32_t last)
 {

@@ -12,15 +12,16 @@
 #include "partition/log_ring.h"
 #include "partition/storage/block_writer.h"
 
-/* Positions are in the active segment. */
+/* A partition's WAL bypass state. Byte positions refer to the active
+ * segment. */
 struct bypass {
     struct prewritten prewritten;
     log_index last;      /* the newest batch that may be in a run */
-    uint64_t end;        /* of all runs, including truncated ones */
-    uint64_t flush_end;  /* of the running flush, or 0 */
+    uint64_t end;        /* where the runs end, including truncated runs */
+    uint64_t flush_end;  /* where the running flush ends, or 0 */
     uint64_t allocated;  /* the file was extended to this size */
-    uint64_t file_bytes; /* at startup */
-    bool wanted;         /* requested since the last flush began */
+    uint64_t file_bytes; /* the file's size at startup */
+    bool wanted;         /* a run was requested since the last flush began */
     bool paused;         /* the running flush may close or cut the segment */
 };
 
@@ -54,18 +55,20 @@ static inline void bypass_set_file_bytes(struct bypass *b, uint64_t bytes)
     b->file_bytes = bytes;
 }
 
-/* group_ops.bypass and bypass_failed. */
+/* These implement group_ops.bypass and group_ops.bypass_failed. */
 bool bypass_begin(void *sm, struct bypass_run *run);
 void bypass_fail(void *sm, const struct bypass_run *run);
 /* Called when a flush of all applied entries begins, and when it has ended. */
 void bypass_flush_begins(struct partition *p, bool may_end_segment);
 void bypass_flush_ended(struct partition *p);
-/* Recovery found this entry in the WAL; its bytes may be in the segment. */
+/* Called for an entry that recovery found in the WAL. The entry's bytes may
+ * already be in the segment. */
 void bypass_recovered(struct partition *p, log_index index,
                       const struct log_entry *e);
-/* A transfer may overwrite the batches, so the flush must compare them. */
+/* Makes the next flush verify the batches that bypassed the WAL, because a
+ * transfer may overwrite them. */
 void bypass_invalidate(struct partition *p);
-/* The entries from `first` on have been removed from the log. */
+/* Called after the entries from `first` on were removed from the log. */
 void bypass_truncated(struct partition *p, log_index first);
 /* How many bytes of the active segment are flushed, or hold batches that
  * bypassed the WAL. */

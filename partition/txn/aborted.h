@@ -9,7 +9,7 @@
 #include "partition/partition.h"
 #include "partition/storage/segment.h"
 
-/* In order of their markers. All zero is empty. */
+/* Aborted transactions, ordered by marker offset. A zeroed list is empty. */
 struct aborted_list {
     struct aborted_transaction *items;
     uint32_t from, count, capacity; /* items [from, from + count) */
@@ -20,7 +20,7 @@ static inline bool aborted_is_empty(const struct aborted_list *list)
     return list->count == 0;
 }
 
-/* Every marker is below `high_watermark`, and they are in order. */
+/* Asserts that the markers ascend and are below `high_watermark`. */
 void aborted_check_invariants(const struct aborted_list *list,
                               kafka_offset high_watermark);
 void aborted_add(struct aborted_list *list,
@@ -44,18 +44,19 @@ void aborted_sort(struct aborted_list *list);
 struct aborted_search {
     struct partition *partition;
     kafka_offset from, upto;
-    void (*cb)(struct aborted_search *search); /* not inside the call */
+    void (*cb)(struct aborted_search *search); /* Never called synchronously. */
     void *arg;
     /* out */
     struct aborted_list found;
     enum err status;
     /* private */
-    kafka_offset looked; /* markers before this offset are done */
+    kafka_offset looked; /* markers below this offset were searched */
     bool over;
     struct segment_view view;
     struct env_work work;
 };
-/* Returns true if it finished at once, without reading a file. */
+/* Starts the search. Returns true if it finished at once, without reading a
+ * file. */
 MUST_USE bool aborted_search(struct aborted_search *search);
 
 #endif

@@ -13,8 +13,8 @@ struct hold {
     struct partition_produce *passing;
     bool again;   /* retry at the end of the event loop iteration */
     bool asks;    /* needs the coordinator's verification */
-    bool asking;  /* that request is in flight */
-    bool stale;   /* a marker arrived after the request */
+    bool asking;  /* the verification request is in flight */
+    bool stale;   /* a marker arrived during the verification */
     bool allowed; /* the coordinator has agreed */
     struct partition_begin begin;
     char *transactional_id;
@@ -86,7 +86,7 @@ static void hold_timed_out(struct env_timer *timer)
                           "Timed out: the producer's previous transaction has "
                           "not completed in this partition, or the transaction "
                           "coordinator is not responding");
-        partition_turn_later(p); /* which frees the hold if it is empty */
+        partition_turn_later(p); /* hold_turn frees the hold if it is empty */
     }
     env_timer_start(&d->timer, left_ms);
 }
@@ -226,8 +226,8 @@ bool hold_batch(struct partition *p, struct partition_produce *req,
     bool transactional = (h->attributes & BATCH_TRANSACTIONAL) != 0;
     if (req->own || (!transactional && list_empty(&p->holds.producers) &&
                      error != KAFKA_CONCURRENT_TRANSACTIONS)) {
-        /* A coordinator's write is never held: that would block its other
-         * writes. */
+        /* Never hold a coordinator's own write, which would block the
+         * coordinator's other writes. */
         return false;
     }
     struct hold *d = hold_of(p, h->producer_id);

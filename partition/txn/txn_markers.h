@@ -14,8 +14,8 @@
 #include "partition/partition.h"
 
 struct txn_holds {
-    struct partition_link producers; /* one struct hold each */
-    uint32_t n_requests;             /* held for all of them */
+    struct partition_link producers; /* one struct hold per waiting producer */
+    uint32_t n_requests;             /* held requests of all producers */
 };
 
 static inline uint32_t hold_count(const struct txn_holds *h)
@@ -24,12 +24,14 @@ static inline uint32_t hold_count(const struct txn_holds *h)
 }
 
 void hold_init(struct partition *p);
-/* `error` is the result of producers_check. True if the batch is held or was
- * rejected; produce_checked or an error follows. */
+/* Holds the batch if it must wait. `error` is the result of producers_check.
+ * Returns true if the batch is held or rejected; the request then gets a later
+ * produce_checked or an error. */
 bool hold_batch(struct partition *p, struct partition_produce *req,
                 enum kafka_error error);
-/* A marker for the producer was appended, or had nothing to end. Its batches
- * are retried at the end of the event loop iteration, in hold_turn. */
+/* Called when a marker for the producer was appended, or found no open
+ * transaction. hold_turn retries the producer's held batches at the end of the
+ * event loop iteration. */
 void hold_marker(struct partition *p, int64_t producer_id);
 void hold_turn(struct partition *p);
 /* Fails all held requests. */

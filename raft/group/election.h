@@ -9,20 +9,23 @@
 
 #include "raft/group.h"
 
-/* For this long, a new leader pings replicas that have not responded at every
- * tick. */
+/* For this long after its election, a leader sends a heartbeat at every tick to
+ * the replicas that have not responded. */
 #define GROUP_GREET_MS 3000
 
 struct group_election {
-    uint64_t leader_term, leader_since_ms; /* of this replica's newest win */
-    uint64_t urgent_until_ms;              /* timeouts are short until then */
-    unsigned timeout_ms; /* libraft gets it before each tick */
+    /* The term and time of the last election that this replica won. */
+    uint64_t leader_term, leader_since_ms;
+    uint64_t urgent_until_ms; /* election timeouts are short until this time */
+    unsigned timeout_ms;      /* passed to libraft before each tick */
 };
 
-/* Since the broker started. */
+/* The host's election history since the broker started. */
 struct host_election {
     uint32_t n_opened; /* Raft groups found on disk */
-    bool elects; /* an election was needed, so no leaders are waited for */
+    /* An election was needed, so replicas no longer wait to hear from an
+     * existing leader. */
+    bool elects;
 };
 
 static inline unsigned election_timeout_ms(
@@ -46,9 +49,9 @@ static inline uint64_t election_leader_since_ms(
 
 /* Call when libraft restarts its election timer. */
 void election_draw_timeout(struct group *group);
-/* The replica has become leader. */
+/* Called when this replica has become leader. */
 void election_on_elected(struct group *group);
-/* The leader becomes a follower in the same term, which writes nothing. The
+/* Makes the leader a follower in the same term, which needs no disk write. The
  * caller must call group_run. */
 void election_step_down(struct group *group);
 /* These functions schedule the first election: for a Raft group that was found
@@ -58,15 +61,16 @@ void election_on_release(struct raft_host *host);
 /* Without a leader, campaigns after `ms` (and a little more for replicas that
  * are less preferred), and again soon when that fails. */
 void group_campaign_in(struct group *group, uint64_t ms);
-/* Called after an append. Restores the full election timeout of a follower that
- * had a short one. libraft would keep the short one, and mistake an idle leader
- * for dead. */
+/* Called after an append. Restores a follower's full election timeout. libraft
+ * would keep a shortened timeout, and mistake an idle leader for dead. */
 void group_has_leader(struct group *group);
-/* The leader's broker is down: campaigns soon, in order of preference. */
+/* Called when the leader's broker goes down. The replicas campaign soon, in
+ * order of preference. */
 void group_leader_gone(struct group *group);
-/* A broker is back: campaigns soon if its vote was missing. */
+/* Called when a broker is reachable again. The replica campaigns soon if it
+ * lacked that broker's vote. */
 void group_peer_back(struct group *group, node_id node);
-/* Another broker is campaigning in a Raft group whose leader we do not know. */
+/* Called when another broker campaigns in a Raft group with no known leader. */
 void raft_host_elects(struct raft_host *host);
 void election_check_invariants(const struct group *group);
 

@@ -1,17 +1,17 @@
 /* Linearizable reads. The leader numbers its rounds of empty appends, and
  * completes a read when a majority has confirmed, in this term, a round that
- * began after the read arrived. Quiescing and membership changes use the
- * same rounds to poll the followers.
+ * began after the read arrived. Quiescing and membership changes use the same
+ * rounds to poll the followers.
  *
  * Invariants: reads complete in order, and between events only a leader has
- * any. Runs on the shard's thread. */
+ * pending reads. Runs on the shard's thread. */
 #ifndef RAFT_GROUP_GROUP_READ_H
 #define RAFT_GROUP_GROUP_READ_H
 
 #include "raft/group.h"
 
 struct group_reads {
-    uint64_t round; /* the newest that has begun */
+    uint64_t round; /* the newest round that has begun */
     struct group_read *head, **tail;
 };
 
@@ -20,7 +20,7 @@ void group_answer_reads(struct group *group);
 /* Completes all reads with `status`. */
 void group_fail_reads(struct group *group, enum err status);
 /* On the leader: starts a round to confirm the reads that arrived since the
- * last. */
+ * previous round. */
 void group_begin_round(struct group *group);
 void reads_check_invariants(const struct group *group);
 

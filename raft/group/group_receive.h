@@ -27,7 +27,7 @@ struct group_receiver {
      * vote raises the term, but clients must not see two leaders in one
      * epoch. */
     uint64_t followed_term;
-    /* the message that is being delivered */
+    /* The following fields describe the message being delivered. */
     uint64_t append_end; /* prev_index + n_entries */
     enum delivery delivery;
 };
@@ -38,10 +38,10 @@ void group_receive(struct group *group, node_id from, const uint8_t *body,
 bool group_receive_held(struct group *group);
 void receiver_drop_held(struct group *group);
 void receiver_check_invariants(const struct group *group);
-/* Also walks the queue; too slow for every event. */
+/* Checks the queue of held messages; too slow to run after every event. */
 void receiver_check_queue(const struct group *group);
 
-/* NULL: no message is held. */
+/* Returns NULL if no message is held. */
 static inline const struct queued_message *receiver_first_held(
     const struct group_receiver *r)
 {

@@ -6,8 +6,8 @@
 #include "base/assert.h"
 
 /* A new leader sends a heartbeat at every tick to replicas that have not
- * responded. So one that appears late (a new Raft group, a starting broker)
- * need not wait. */
+ * responded. So a replica that appears late (a new Raft group, a starting
+ * broker) need not wait. */
 static void greet_tick(struct group *g)
 {
     struct raft *r = &g->raft;
@@ -55,8 +55,9 @@ bool group_is_restless(const struct group *g)
     return false;
 }
 
-/* A voter drops a silent leader when it campaigns or gets a vote request. A
- * learner does neither, so it needs this timeout. */
+/* Forgets a leader that has been silent for two election timeouts. Learners
+ * need this timeout: voters forget the leader when they campaign or get a vote
+ * request. */
 static void forget_silent_leader(struct group *g)
 {
     struct raft *r = &g->raft;
@@ -80,7 +81,7 @@ void group_tick(struct group *g)
     if (g->raft.state == RAFT_LEADER &&
         group_should_depose(g, g->host->options.node))
         leader_transfer_resign(g);
-    /* a follower only checks its election timeout */
+    /* Tick a follower less often: it only checks its election timeout. */
     slow = g->raft.state == RAFT_FOLLOWER && proof_log_is_intact(&g->proof);
     if (g->raft.state == RAFT_LEADER)
         slow = pace_heartbeats(g) && g->role.ready;

@@ -6,11 +6,12 @@
 /* A follower this close to the high watermark counts as having reached it.
  * Under load, the watermark advances while the response is in flight. */
 #define NEAR_MS 1000
-/* A former leader keeps reporting its last ISR, until the next leader can
- * report. */
+/* A former leader keeps reporting its last ISR for this long, to give the next
+ * leader time to report. */
 #define PARTING_MS 1000
 
-/* Kafka's default, for tests that do not set it. */
+/* Kafka's default replica.lag.time.max.ms, for tests that do not set a
+ * value. */
 #define LAG_MS 30000
 
 static uint64_t lag_ms(const struct group *g)

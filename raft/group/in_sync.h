@@ -17,16 +17,19 @@ struct group_peer;
 
 struct group_in_sync {
     uint64_t lagging; /* bit i: peers[i] is not in sync */
-    bool offline;     /* reported as a replica that lags itself */
+    bool offline;     /* this replica has no intact log and no leader */
     uint64_t led_ms;  /* when this replica last led */
 };
 
 /* The leader's view of one follower. */
 struct peer_in_sync {
-    uint64_t target;        /* the end of the log when it last caught up */
-    uint64_t caught_up_ms;  /* 0: never in this term */
-    uint64_t goal, goal_ms; /* the high watermark to be reached, as of then */
-    bool joined;            /* it has reached that high watermark */
+    /* The leader's last index when the follower last caught up. */
+    uint64_t target;
+    uint64_t caught_up_ms; /* 0: never in this term */
+    /* The high watermark that the follower must reach to join the ISR, and when
+     * that goal was set. */
+    uint64_t goal, goal_ms;
+    bool joined; /* the follower has reached `goal` */
 };
 
 struct host_in_sync {
@@ -39,7 +42,7 @@ static inline uint64_t in_sync_lagging(const struct group_in_sync *in_sync)
     return in_sync->lagging;
 }
 
-/* A follower of a leader whose log ends at `last`. */
+/* The initial state for a follower, when the leader's log ends at `last`. */
 static inline struct peer_in_sync in_sync_new_peer(uint64_t last,
                                                    uint64_t now_ms)
 {
@@ -59,16 +62,16 @@ static inline uint64_t in_sync_caught_up_ms(const struct peer_in_sync *peer)
     return peer->caught_up_ms;
 }
 
-/* The follower is known to be at the end of the log now. */
+/* Records that the follower is at the end of the log now. */
 static inline void in_sync_on_caught_up(struct peer_in_sync *peer,
                                         uint64_t now_ms)
 {
     peer->caught_up_ms = now_ms;
 }
 
-/* The follower's match index was updated. */
+/* Called after the follower's match index was updated. */
 void in_sync_on_match(struct group *group, struct group_peer *peer);
-/* A follower acknowledged everything up to `index`. */
+/* Called when a follower has acknowledged everything up to `index`. */
 void in_sync_acked(struct group *group, struct group_peer *peer,
                    uint64_t index);
 /* Removes the follower from the ISR until it catches up again. */
@@ -77,11 +80,12 @@ bool in_sync_is(const struct group *group, const struct group_peer *peer);
 /* Recomputes the lagging replicas, after time has passed or a broker went
  * down. */
 void in_sync_recompute(struct group *group);
-/* The broker is gone: its replicas have to catch up again. */
+/* Called when a broker goes down. Its replica must catch up again to rejoin the
+ * ISR. */
 void in_sync_peer_down(struct group *group, node_id node);
-/* The peers were renumbered, and these are their new bits. */
+/* Replaces the bit mask of lagging peers after the peers were renumbered. */
 void in_sync_renumber(struct group *group, uint64_t lagging);
-/* The Raft group leaves its host. */
+/* Called when the Raft group is removed from its host. */
 void in_sync_on_removed(struct group *group);
 void in_sync_check_peer(const struct group *group,
                         const struct group_peer *peer);

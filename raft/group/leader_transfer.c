@@ -8,8 +8,8 @@
 /* The preferred replica must be eligible for this long before it gets
  * leadership. */
 #define PREFERRED_MS 3000
-/* A demoted leader transfers at once, and after a failure accepts records for
- * this long before it tries again. */
+/* A demoted leader starts a transfer at once. If the transfer fails, the leader
+ * accepts records for this long before the next attempt. */
 #define RETRY_MS 1000
 #define TRANSFER_MS 2000
 #define TIMEOUT_NOW_MS 100

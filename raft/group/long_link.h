@@ -6,7 +6,8 @@
 
 #include "raft/group.h"
 
-/* The round trip to a broker, and to the farthest replica; 0 if it is local. */
+/* The round-trip time to a broker, and to the farthest replica. Both are 0 on a
+ * local network. */
 uint32_t long_link_ms(const struct group *group, node_id node);
 uint32_t long_link_farthest_ms(const struct group *group);
 /* The bytes in flight that fill the link to the farthest replica; 0 if local.

@@ -86,8 +86,9 @@ enum demotion group_demotion(const struct group *g, node_id node)
     return DEMOTION_NONE;
 }
 
-/* A drained broker is about to stop or has a full disk. That is worse than a
- * degraded one, and better than one that cannot commit. */
+/* A drained broker is about to stop or has a full disk. Its penalty is higher
+ * than a degraded broker's, and lower than that of a broker that cannot
+ * commit. */
 unsigned group_leader_penalty(const struct group *g, node_id node)
 {
     enum demotion how = group_demotion(g, node);
@@ -157,7 +158,8 @@ static void demotions_changed(struct group *g)
         rest_wake(g);
         group_leader_gone(g);
     } else if (group_can_spare(g, g->role.leader)) {
-        /* A quiesced follower might not notice its demoted leader step down. */
+        /* Wake the follower: while quiesced, it might not notice that its
+         * demoted leader steps down. */
         rest_wake(g);
     }
 }

@@ -11,11 +11,12 @@
 
 enum demotion {
     DEMOTION_NONE,
-    DEMOTION_CONTROLLER, /* it transfers only the metadata group */
-    DEMOTION_SUSPECT,    /* it transfers all its leaderships */
-    DEMOTION_DEGRADED,   /* and leaders do not slow down for it */
-    /* These cannot commit, so their leaders step down without a transfer. */
-    DEMOTION_ISOLATED, /* peers that seem down to it may be up */
+    DEMOTION_CONTROLLER, /* the broker gives up only metadata leadership */
+    DEMOTION_SUSPECT,    /* the broker transfers all its leaderships */
+    DEMOTION_DEGRADED,   /* also, leaders do not slow down for the broker */
+    /* A broker in the following states cannot commit, so its leaders step down
+     * without a transfer. */
+    DEMOTION_ISOLATED, /* the broker sees peers as down that may be up */
     DEMOTION_STALLED,
 };
 
@@ -46,7 +47,8 @@ enum demotion group_demotion(const struct group *g, node_id node);
 /* Of two replicas, the one with the lower penalty should lead. It is 0 unless
  * the broker is drained or demoted. */
 unsigned group_leader_penalty(const struct group *g, node_id node);
-/* Whether the broker is degraded or worse, and better voters are a majority. */
+/* Whether the Raft group can do without the broker: the broker is degraded or
+ * worse, and the healthier voters form a majority. */
 bool group_can_spare(const struct group *g, node_id node);
 /* Whether the broker cannot commit, and the other voters are a majority. */
 bool group_should_depose(const struct group *g, node_id node);

@@ -76,8 +76,8 @@ bool raft_host_may_open(struct raft_host *host, const struct partition_id *id)
 }
 
 /* Logs in full the entries that may have bypassed the WAL, because their
- * segment files may be moved away. Only replicas on the WAL's disk bypass it.
- * Returns false if the WAL has no space now. */
+ * segment files may be moved away. Only replicas on the WAL's disk use the
+ * bypass. Returns false if the WAL has no space now. */
 static bool log_whole(struct group *g)
 {
     struct wal *wal = g->host->wal;
@@ -129,8 +129,8 @@ bool raft_host_shelve(struct raft_host *host, struct group *g)
     /* The Raft group or its host is already being closed. */
     if (g->life != GROUP_OPEN || host->life >= HOST_CLOSING)
         return true;
-    /* A flush round on a dead disk may never end. It keeps the old Raft group,
-     * and its result is ignored. */
+    /* Wait for a running flush, unless it is stuck on a dead disk. A stuck
+     * flush keeps the old Raft group alive, and its result is ignored. */
     if ((flush_in_progress(&g->flush) && !settle_is_held(g)) || !log_whole(g))
         return false;
     group_shelve(g);

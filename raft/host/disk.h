@@ -15,20 +15,22 @@ struct settle_lane;
 /* One host's view of a disk. The owner keeps it alive until the host has
  * stopped. */
 struct raft_disk {
-    const char *dir; /* a directory on it; its whole file system is synced */
+    /* A directory on the disk. Its whole file system is fsynced. */
+    const char *dir;
     struct disk_space *space; /* NULL: unlimited */
-    /* Called once, on the host's thread. It must not shelve Raft groups
-     * itself. */
+    /* Called once, on the host's thread. Must not call raft_host_shelve
+     * directly. */
     void (*failed)(struct raft_disk *disk, enum err status);
     void *arg;
     /* private */
     bool is_dead;
-    uint64_t owed; /* bytes that flushing its Raft groups would write */
+    uint64_t owed; /* bytes still to be flushed to this disk */
     struct settle_lane *lane;
     struct raft_disk *next;
 };
 
-/* NULL is the WAL's disk, whose failure would have ended the process. */
+/* A NULL `disk` means the WAL's disk, whose failure would have ended the
+ * process. */
 static inline bool raft_disk_is_dead(const struct raft_disk *disk)
 {
     return disk != NULL && disk->is_dead;

@@ -16,7 +16,7 @@ struct early_messages {
     uint32_t count;
 };
 
-/* Copies the message, or drops it at a limit. */
+/* Stores a copy of the message, or drops the message if a limit is reached. */
 void early_keep(struct raft_host *host, node_id from,
                 const struct partition_id *id, const uint8_t *body,
                 size_t size);

@@ -13,9 +13,11 @@ enum host_list {
     LIST_ACTIVE,  /* ticked at every tick */
     LIST_UNTOLD,  /* leaders with a commit to announce */
     LIST_LAGGING, /* leaders with replicas that are not in sync */
-    LIST_SERVING, /* leaders with a follower behind, or a reader */
-    LIST_DIRTY,   /* applied entries are not flushed to segments */
-    LIST_DUE,     /* there is enough to flush, or the WAL requires it */
+    /* Leaders with a follower that needs a state transfer, or a peer that reads
+     * their files. */
+    LIST_SERVING,
+    LIST_DIRTY, /* applied entries are not flushed to segments */
+    LIST_DUE,   /* there is enough to flush, or the WAL requires it */
     HOST_LISTS
 };
 
@@ -32,7 +34,8 @@ void group_list_sift(struct raft_host *host, enum host_list list,
                      bool (*stays)(struct group *group));
 void group_list_leave_all(struct group *group);
 void group_list_free_all(struct raft_host *host);
-/* Visits every Raft group; too slow for every event. */
+/* Checks the list against every Raft group; too slow to run after every
+ * event. */
 void group_list_check(const struct raft_host *host, enum host_list list);
 
 #endif

@@ -49,7 +49,7 @@ struct raft_backend {
                  const struct transport_piece *pieces, int n_pieces);
 };
 
-/* The state only advances. */
+/* A host passes through these states in order, and never goes back. */
 enum raft_host_life {
     HOST_RUNNING,
     HOST_STOPPING, /* flushes what it can to segments */
@@ -62,26 +62,28 @@ struct raft_host {
     char *dir;
     struct env *env;
     enum raft_host_life life;
-    bool held; /* raft_host_hold */
+    bool held; /* set by raft_host_hold */
 
     /* storage */
     struct raft_backend backend;
     void *backend_arg;
     struct wal *wal;
-    uint64_t durable;            /* the WAL's position */
-    uint32_t entry_bytes_max;    /* the largest payload that the WAL accepts */
-    struct raft_disk *disks;     /* other than the WAL's */
-    struct levels levels;        /* that this broker supports */
-    unsigned level, level_saved; /* the cluster's; that of the checkpoint */
+    uint64_t durable;         /* the WAL is durable up to this position */
+    uint32_t entry_bytes_max; /* the largest payload that the WAL accepts */
+    struct raft_disk *disks;  /* the disks other than the WAL's */
+    struct levels levels;     /* the feature levels that this broker supports */
+    /* The cluster's feature level, and the level stored in the checkpoint. */
+    unsigned level, level_saved;
 
     /* Raft groups */
     struct group_index by_id;
     struct group **groups;
     uint32_t n_groups, groups_size;
     struct group_list lists[HOST_LISTS];
-    struct group *dead;   /* closed; freed at the end of the loop iteration */
-    uint64_t uncommitted; /* bytes, of all groups */
-    uint64_t n_elections, n_terms; /* stats.h */
+    /* Closed Raft groups, freed at the end of the event loop iteration. */
+    struct group *dead;
+    uint64_t uncommitted;          /* uncommitted bytes of all Raft groups */
+    uint64_t n_elections, n_terms; /* counters for struct raft_stats */
 
     /* modules */
     struct scheduler scheduler;
@@ -108,7 +110,8 @@ struct raft_host {
 struct raft_host *raft_host_new_over(const struct raft_host_options *options,
                                      const struct raft_backend *backend,
                                      void *arg);
-/* No work may be queued for the end of the event loop iteration. */
+/* Call only when the host has no work queued for the end of the event loop
+ * iteration. */
 void raft_host_free(struct raft_host *host);
 void raft_host_receive(struct raft_host *host, node_id from,
                        const struct partition_id *id, const uint8_t *body,

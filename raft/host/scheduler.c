@@ -50,7 +50,7 @@ bool raft_host_may_tell(struct raft_host *host, struct group *g)
 
 static bool schedule_announcement(struct group *g)
 {
-    group_want_turn(g); /* which announces the commit */
+    group_want_turn(g); /* the deferred work announces the commit */
     return false;
 }
 
@@ -149,7 +149,9 @@ void raft_host_tick(struct raft_host *host)
     if (!scheduler_is_stalled(host) && !host->held)
         groups_tick(host);
     catchup_tick(host);
-    wal_waiters_space_freed(host); /* a slow follower may have timed out */
+    /* Retry the waiting proposers: a slow follower that held them up may have
+     * timed out. */
+    wal_waiters_space_freed(host);
     settle_tick(host);
     settle_poll(host);
 }

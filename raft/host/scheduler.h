@@ -10,7 +10,8 @@
 
 #include "raft/group.h"
 
-/* How often a group is ticked: in every lap, in every other, not at all. */
+/* How often a Raft group is ticked: in every lap (one pass over all Raft
+ * groups), in every other lap, or not at all. */
 enum group_pace { PACE_ALL, PACE_HALF, PACE_RESTING };
 
 struct group_schedule {
@@ -21,22 +22,24 @@ struct group_schedule {
 
 struct scheduler {
     struct env_timer ticker;
-    uint32_t phase, lap; /* of ticks: a lap is all phases */
-    uint8_t *pace;       /* enum group_pace of the host's groups[i] */
+    /* Each tick serves one phase, a subset of the Raft groups. A lap is one
+     * pass through all phases. */
+    uint32_t phase, lap;
+    uint8_t *pace; /* enum group_pace of the host's groups[i] */
     struct env_deferred turn;
     struct group *turn_head, **turn_tail;
     struct { /* announcing commits to followers */
         struct env_timer timer;
-        uint64_t next_ms; /* not before then */
-        bool told;        /* in this turn */
+        uint64_t next_ms; /* earliest time of the next announcement */
+        bool told;        /* a commit was announced in this loop iteration */
     } tell;
 };
 
 void scheduler_init(struct raft_host *host);
 void scheduler_start_ticks(struct raft_host *host);
 void scheduler_stop_ticks(struct raft_host *host);
-/* Stops the timers and empties the queue. The host's turn must not be queued.
- */
+/* Stops the timers and empties the queue. The host must have no work queued for
+ * the end of the event loop iteration. */
 void scheduler_shut_down(struct raft_host *host);
 void scheduler_free(struct raft_host *host);
 void scheduler_check_invariants(const struct raft_host *host);
@@ -54,14 +57,15 @@ void group_activate(struct group *group, uint64_t ms);
 bool scheduler_is_active(const struct group *group);
 enum group_pace scheduler_pace(const struct group *group);
 void scheduler_set_pace(struct group *group, enum group_pace pace);
-/* The WAL waits for disk space: no ticks or messages reach the Raft groups. */
+/* Whether the WAL waits for disk space. Meanwhile, no ticks or messages reach
+ * the Raft groups. */
 bool scheduler_is_stalled(const struct raft_host *host);
 
 /* Request work at the end of this event loop iteration. */
 void raft_host_want_turn(struct raft_host *host);
 void group_want_turn(struct group *group);
-/* Whether the leader `g` may announce a commit now. If not, it is scheduled for
- * when it may. */
+/* Whether the leader `g` may announce a commit now. If not, schedules the
+ * announcement for later. */
 bool raft_host_may_tell(struct raft_host *host, struct group *g);
 
 static inline bool scheduler_turn_is_queued(

@@ -23,31 +23,34 @@ struct settle_checkpoint;
 struct settle_lane {
     struct settle_round *round; /* in progress, or NULL */
     uint64_t next_ms;           /* earliest start of the next round */
-    enum err lacks;             /* the resource shortage of the last round */
+    enum err lacks;   /* the resource that the last round ran out of */
     uint8_t *scratch; /* SETTLE_RUNNING_MAX pieces of SETTLE_SCRATCH */
     bool scratch_huge;
     bool scratch_used[SETTLE_RUNNING_MAX];
 };
 
 struct group_flush {
-    uint64_t dirty_ms; /* since when applied data is unflushed; 0: none is */
-    uint32_t item;     /* its index in the round, while in progress */
+    /* Since when the Raft group has had applied but unflushed entries; 0: it
+     * has none. */
+    uint64_t dirty_ms;
+    uint32_t item; /* the Raft group's position in the running round */
     bool in_progress;
-    bool wanted; /* the WAL or the window waits for it */
+    bool wanted; /* a flush is needed to free WAL space or memory */
 };
 
 struct host_flush {
-    struct settle_lane lane; /* of the WAL's disk; other disks have their own */
+    /* The lane of the WAL's disk. Other disks have their own lanes. */
+    struct settle_lane lane;
     struct settle_checkpoint *checkpoint; /* being written, or NULL */
-    uint64_t checkpoint_seq;              /* of the newest checkpoint */
+    uint64_t checkpoint_seq;              /* the newest checkpoint's number */
     uint64_t looked_ms;                   /* the last check for hung disks */
     uint64_t owed; /* bytes that flushing everything would write */
     uint32_t ticks;
-    bool wanted;    /* by some Raft group */
+    bool wanted;    /* some Raft group needs a flush */
     bool postponed; /* settle_now waits for the WAL bypass */
 };
 
-/* Whether the Raft group is in a round. */
+/* Whether the Raft group is part of a running flush round. */
 static inline bool flush_in_progress(const struct group_flush *flush)
 {
     return flush->in_progress;
@@ -58,39 +61,43 @@ static inline uint64_t flush_backlog_bytes(const struct host_flush *flush)
     return flush->owed;
 }
 
-/* The window is full: the Raft group becomes due at the next tick. */
+/* Requests a flush at the next tick, because the Raft group has too many
+ * entries in memory. */
 void flush_for_window(struct group *group);
-/* The WAL needs a file back: the Raft group becomes due now. */
+/* Requests a flush of the Raft group now, so that the WAL can reuse a file. */
 void flush_for_wal(struct group *group);
-/* Recovery found a checkpoint with this number; later ones get higher ones. */
+/* Records the number of a checkpoint that recovery found, so that new
+ * checkpoints get higher numbers. */
 void flush_found_checkpoint(struct raft_host *host, uint64_t seq);
 void flush_check_invariants(const struct group *group);
 
 /* Notes that the Raft group has applied entries. */
 void settle_mark(struct group *group);
-/* Begins a round when one is due. */
+/* Begins a flush round if one is due. */
 void settle_poll(struct raft_host *host);
 /* Called at every tick, to find the Raft groups that are due by age. */
 void settle_tick(struct raft_host *host);
-/* The WAL's durable position advanced: resumes a round that waits for it. */
+/* Called when the WAL's durable position advances. Resumes a flush round that
+ * waits for that position. */
 void settle_durable(struct raft_host *host);
-/* Checks whether the Raft group is due. Called periodically for each. */
+/* Checks whether the Raft group is due for a flush. Called periodically. */
 void settle_check(struct group *group);
 /* Whether a round is in progress on any disk. */
 bool settle_busy(const struct raft_host *host);
 /* Whether a round is in progress on the Raft group's disk. */
 bool settle_is_under_way(const struct group *group);
-/* For a Raft group in a round: whether the round is stuck on a dead disk, and
- * may never end. A round with only its checkpoint left is not. */
+/* Whether the Raft group's running flush round is stuck on a dead disk, and may
+ * never end. False if the round only has its checkpoint left to write. */
 bool settle_is_held(const struct group *group);
-/* Whether its disk is so slow that the Raft group must stop accepting records,
- * which would fill the log buffer. */
+/* Whether the Raft group's disk is so slow that the group must stop accepting
+ * records, which would fill the log buffer. */
 bool settle_is_late(const struct group *group);
 /* Sets up flushing for a new disk. */
 void settle_lane_add(struct raft_disk *disk);
 void settle_free(struct raft_host *host);
-/* Rewrites the recovered checkpoint before serving. Blocks. The one that was
- * read may exist only in the page cache, if the last process's fsync failed. */
+/* Rewrites the recovered checkpoint before serving, with blocking I/O. If the
+ * previous process's fsync failed, that checkpoint may exist only in the page
+ * cache. */
 MUST_USE enum err settle_checkpoint_again(struct raft_host *host);
 /* Begins a round now, even if nothing is due. */
 void settle_now(struct raft_host *host);

@@ -118,7 +118,8 @@ uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
         for (int i = 0; i < g->n_peers; i++) {
             const struct group_peer *peer = &g->peers[i];
             struct raft_peer_stats *p = peer_get(sum, peer->node);
-            /* before its first response, count only the entries of this term */
+            /* Until the peer responds, count only this term's entries as
+             * lag. */
             uint64_t has = peer->heard_ms == 0 ? in_sync_target(&peer->in_sync)
                                                : peer->match;
             if (p != NULL && has < last) {

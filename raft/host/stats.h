@@ -9,11 +9,12 @@
 #include "raft/limits.h"
 
 struct raft_stats {
-    uint64_t groups, leaders;  /* `leaders` counts those with other members */
+    uint64_t groups, leaders;  /* `leaders` omits single-replica groups */
     uint64_t elections, terms; /* elections won, and terms entered, here */
-    uint64_t lagging;          /* led here, with a replica not in sync */
+    /* Raft groups led here that have an out-of-sync replica. */
+    uint64_t lagging;
     /* the write-ahead log */
-    struct histogram flush; /* from the write's beginning until it is durable */
+    struct histogram flush; /* time from a write's start until it is durable */
     uint64_t log_written, log_bypassed, log_files, log_bytes, log_bytes_max;
     uint64_t corrupt_logs; /* as found at startup */
     uint64_t buffer_bytes, buffer_bytes_max;
@@ -23,7 +24,8 @@ struct raft_stats {
         node_id node;
         bool up;
         uint64_t sent, received; /* bytes */
-        uint64_t lag; /* entries that its replicas of groups led here lack */
+        /* Entries that the peer lacks, summed over the Raft groups led here. */
+        uint64_t lag;
         uint32_t rtt_us;
     } peers[LIMIT_PEERS];
 };
@@ -36,7 +38,7 @@ uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
 
 struct wal_sample {
     uint64_t writes, write_ns; /* completed so far, and their total time */
-    bool writing;              /* waiting for free space does not count */
+    bool writing; /* a write is in flight, and not waiting for disk space */
 };
 struct wal_sample raft_host_sample_wal(const struct raft_host *host);
 

@@ -72,7 +72,8 @@ void raft_host_on_room(struct raft_host *host, struct group_room_wait *wait)
 }
 
 /* Moves the first waiter for WAL space to the end of the queue. Waiters queue
- * again in the order they were woken, so it could otherwise starve the rest. */
+ * again in the order they were woken, so the first waiter could otherwise
+ * starve the rest. */
 static void rotate_room_waiters(struct raft_host *host)
 {
     struct group_room_wait *first = host->waiters.room_head;

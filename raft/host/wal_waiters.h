@@ -15,7 +15,7 @@ struct raft_wakeup {
 };
 
 struct group_wal_wait {
-    uint64_t woken; /* the durable position at which it last ran */
+    uint64_t woken; /* the WAL's durable position when the group last ran */
 };
 
 struct wal_waiters {
@@ -30,15 +30,16 @@ void wal_waiters_free(struct raft_host *host);
 /* Calls group_run when the log is durable up to `position`. */
 void raft_host_wake_at(struct raft_host *host, struct group *group,
                        uint64_t position);
-/* The log is durable up to this position. */
+/* Called when the WAL has become durable up to `position`. */
 void raft_host_durable(struct raft_host *host, uint64_t position);
 /* Calls back the proposers that wait for space. */
 void raft_host_room(struct raft_host *host);
-/* The Raft group leaves its host. */
+/* Cancels the wakeups of a Raft group that leaves its host. */
 void wal_waiters_forget(struct raft_host *host, const struct group *group);
-/* Space may have been freed: wal_waiters_turn then calls raft_host_room. */
+/* Notes that WAL space may have been freed, so that wal_waiters_turn calls
+ * raft_host_room. */
 void wal_waiters_space_freed(struct raft_host *host);
-/* At the end of an event loop iteration. */
+/* Call at the end of an event loop iteration. */
 void wal_waiters_turn(struct raft_host *host);
 void wal_waiters_check_invariants(const struct raft_host *host);
 

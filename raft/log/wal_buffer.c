@@ -92,8 +92,8 @@ uint32_t wal_buffer_rest(const struct wal *wal)
     return chunk->size - (uint32_t)wal_align(chunk->fill, WAL_BLOCK);
 }
 
-/* The accounted size of the allocation that `need` more bytes require; 0: they
- * fit. */
+/* The memory to charge to the budget for appending `need` more bytes; 0 if they
+ * fit in the newest chunk. */
 static uint64_t buffer_extra(const struct wal *wal, uint64_t need)
 {
     if (need <= wal_buffer_rest(wal)) {
@@ -103,7 +103,8 @@ static uint64_t buffer_extra(const struct wal *wal, uint64_t need)
                    wal->buffer.chunks->counts_max);
 }
 
-/* A record never spans two flushes, however large it is. */
+/* Adds two blocks of overhead per flush. A record never spans two flushes, so
+ * the number of records bounds the number of flushes. */
 uint64_t wal_record_bytes(const struct wal *wal, uint64_t bytes,
                           uint64_t records)
 {
@@ -145,7 +146,7 @@ bool wal_buffer_is_nearly_full(const struct wal *wal)
 
 /* ---- growth -------------------------------------------------------------- */
 /* The first touch of a huge page takes milliseconds on a virtual machine, so a
- * worker touches the next one before the event loop needs it. */
+ * worker touches the next page before the event loop needs it. */
 static void prefault_run(struct env_work *work)
 {
     const struct wal *wal = work->arg;

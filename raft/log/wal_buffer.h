@@ -19,7 +19,8 @@ struct wal_buffer {
     bool declined; /* the owner kept flushed entries at the last eviction */
     bool full;     /* a reservation failed for lack of memory */
     struct env_timer retry_timer, trim_timer;
-    uint8_t *next_page; /* a worker is touching it; or NULL */
+    /* The huge page that a worker is prefaulting, or NULL. */
+    uint8_t *next_page;
     struct env_work prefault;
 };
 
@@ -33,7 +34,8 @@ static inline struct log_buffer *wal_buffer_chunks(const struct wal_buffer *b)
     return b->chunks;
 }
 
-/* Some entries no longer hold their chunk, so eviction is worth trying. */
+/* Notes that some entries no longer pin their chunk, so that eviction is tried
+ * again. */
 static inline void wal_buffer_unpinned(struct wal_buffer *b)
 {
     b->evict_due = true;
@@ -42,14 +44,14 @@ static inline void wal_buffer_unpinned(struct wal_buffer *b)
 void wal_buffer_init(struct wal *wal);
 /* Free bytes in the newest chunk. */
 uint32_t wal_buffer_rest(const struct wal *wal);
-/* Evicts chunks until `need` more bytes fit. If they do not, wal_buffer_turn
- * tries harder. */
+/* Evicts chunks until `need` more bytes fit. Returns false if that fails;
+ * wal_buffer_turn then tries to free more memory. */
 bool wal_buffer_has_room(struct wal *wal, uint64_t need);
 /* Whether the buffer stays over half full because the owner keeps
  * flushed entries. */
 bool wal_buffer_is_held(struct wal *wal);
-/* The most that `records` records with `bytes` of payload take in a file and in
- * the buffer. If `records` is 0, `bytes` includes their frames. */
+/* The most space that `records` records with `bytes` of payload take in a file
+ * and in the buffer. If `records` is 0, `bytes` includes their frames. */
 uint64_t wal_record_bytes(const struct wal *wal, uint64_t bytes,
                           uint64_t records);
 /* Frees memory at the end of an event loop iteration. */

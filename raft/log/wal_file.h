@@ -1,7 +1,7 @@
-/* The WAL's files and wal.meta. A file is free, then used, then retired,
- * then free again. It retires when none of its entries is needed any more,
- * and is free only once the header of a durable WAL flush says so. Recovery
- * therefore never needs a file that is being overwritten. Runs on the
+/* The WAL's files and wal.meta. A file is free, then used, then retired, then
+ * free again. It retires when none of its entries is needed any more, and is
+ * free only once the header of a durable WAL flush records the retirement.
+ * Recovery therefore never needs a file that is being overwritten. Runs on the
  * shard's thread. */
 #ifndef RAFT_LOG_WAL_FILE_H
 #define RAFT_LOG_WAL_FILE_H
@@ -11,17 +11,17 @@
 
 enum wal_file_state {
     WAL_FILE_FREE,    /* may be written from the beginning */
-    WAL_FILE_USED,    /* recovery needs it */
-    WAL_FILE_RETIRED, /* free once a durable flush says so */
-    WAL_FILE_FILLING, /* free once it has its full size */
+    WAL_FILE_USED,    /* recovery needs the file */
+    WAL_FILE_RETIRED, /* free once a durable flush records the retirement */
+    WAL_FILE_FILLING, /* being zero-filled to its full size */
 };
 
 struct wal_file {
     uint32_t number;
-    uint64_t bytes; /* usable, whole blocks */
-    uint64_t made;  /* its known size on disk; it may have grown since */
+    uint64_t bytes; /* the usable size, in whole blocks */
+    uint64_t made;  /* the last known size on disk; the file may be larger */
     uint64_t generation;
-    /* Bytes that bypassed entries gave back to the file in this generation. */
+    /* Bytes of the file that the WAL bypass has saved in this generation. */
     uint64_t reclaimed;
     enum wal_file_state state;
     struct env_file *file;
@@ -33,23 +33,27 @@ struct wal_files {
     struct wal_file **used; /* by generation; the last is being written */
     uint32_t count, n_used;
     uint64_t bytes_total;
-    uint64_t generation;  /* of the newest file */
-    uint64_t offset;      /* of the next flush in the newest file */
-    uint64_t begin_bytes; /* taken by the state repeated at its start */
+    uint64_t generation; /* the newest file's generation */
+    uint64_t offset;     /* where the next flush goes in the newest file */
+    /* The size of the Raft state that is repeated at the start of the newest
+     * file. */
+    uint64_t begin_bytes;
     uint64_t n_begun;
     bool beginning; /* inside wal_ops.file_begins */
 
     /* The oldest generation and the checkpoint that recovery needs. */
-    uint64_t oldest, checkpoint;               /* as written to flush headers */
-    uint64_t oldest_durable;                   /* in the last durable flush */
-    uint64_t oldest_wanted, checkpoint_wanted; /* the next values, valid ... */
-    uint64_t oldest_after;   /* ... once this position is durable */
+    uint64_t oldest, checkpoint; /* as written to flush headers */
+    uint64_t oldest_durable;     /* in the last durable flush */
+    /* The next values of `oldest` and `checkpoint`. */
+    uint64_t oldest_wanted, checkpoint_wanted;
+    /* The next values take effect once this WAL position is durable. */
+    uint64_t oldest_after;
     uint64_t checkpoint_seq; /* the newest durable checkpoint */
 
     /* Requests to flush the entries of the oldest file to segments. */
-    bool urgent; /* an append is waiting for that file */
+    bool urgent; /* an append is waiting for the oldest file */
     uint64_t requested_generation, requested_ms;
-    uint32_t n_repeats; /* for the same file */
+    uint32_t n_repeats; /* repeated requests for the same file */
 };
 
 static inline uint32_t wal_files_count(const struct wal_files *f)
@@ -68,7 +72,7 @@ static inline uint32_t wal_files_used_count(const struct wal_files *f)
     return f->n_used;
 }
 
-/* The files in use, oldest first. */
+/* The k-th oldest file in use. */
 static inline struct wal_file *wal_files_used_at(const struct wal_files *f,
                                                  uint32_t k)
 {
@@ -116,19 +120,19 @@ static inline uint32_t wal_files_repeats(const struct wal_files *f)
     return f->n_repeats;
 }
 
-/* Files have retired, and no flush header says so yet. */
+/* Whether files have retired that no flush header records yet. */
 static inline bool wal_files_retiring(const struct wal_files *f)
 {
     return f->oldest_wanted > f->oldest;
 }
 
-/* A flush that ends at `offset` of the newest file was queued. */
+/* Records that the queued flushes end at `offset` of the newest file. */
 static inline void wal_files_written_to(struct wal_files *f, uint64_t offset)
 {
     f->offset = offset;
 }
 
-/* An append is waiting for the oldest file. */
+/* Records that an append is waiting for the oldest file to become free. */
 static inline void wal_files_need_oldest(struct wal_files *f)
 {
     f->urgent = true;
@@ -142,15 +146,18 @@ void wal_file_use(struct wal *wal, struct wal_file *file, uint64_t generation);
 void wal_file_drop_last(struct wal *wal);
 void wal_files_close(struct wal *wal);
 struct wal_file *wal_file_current(const struct wal *wal);
-/* Where ordinary flushes must end: two blocks stay for attestations. */
+/* The offset at which ordinary flushes must end. The last two blocks are
+ * reserved for attestations: flushes that show the previous flush was
+ * complete. */
 uint64_t wal_file_limit(const struct wal_file *file);
 uint32_t wal_files_free(const struct wal *wal);
-/* Starts a new file with space for `bytes` after the repeated state. False if
- * no such file is free. */
+/* Starts a new file with space for `bytes` after the Raft state that each file
+ * begins with. Returns false if no such file is free. */
 bool wal_file_switch(struct wal *wal, uint64_t bytes);
 /* Retires the oldest files whose entries are no longer needed. */
 void wal_files_retire(struct wal *wal);
-/* A durable flush said that generations below `oldest` are not needed. */
+/* Frees the files with generations below `oldest`, once a durable flush records
+ * that they are not needed. */
 void wal_files_free_below(struct wal *wal, uint64_t oldest);
 bool wal_file_is_settled(struct wal_file *file);
 void wal_meta_path(const char *dir, char out[512]);
@@ -167,13 +174,13 @@ void wal_files_resume(struct wal *wal, const struct wal_flush_header *last,
                       uint64_t end, uint64_t begin_bytes);
 /* Grows the newest file by `bytes`, for a record that must not fail. */
 void wal_file_grow(struct wal *wal, struct wal_file *file, uint64_t bytes);
-/* Zero-filling has brought the file to `bytes`. */
+/* Called when zero-filling has extended the file to `bytes`. */
 void wal_file_extended(struct wal *wal, struct wal_file *file, uint64_t bytes);
 /* Asks the owner to flush the entries of the oldest file to segments, when half
  * of the files are in use or an append is waiting. */
 void wal_files_request_flush(struct wal *wal);
-/* Before a flush header is built: advances `oldest` and `checkpoint` if what
- * they depend on is durable. */
+/* Call before building a flush header. Advances `oldest` and `checkpoint` to
+ * their next values if position `oldest_after` is durable. */
 void wal_files_advance(struct wal *wal);
 void wal_files_check(const struct wal *wal);
 

@@ -46,17 +46,18 @@ struct wal_receipts {
     struct env_file *file;
     uint8_t *slots;
     unsigned next_slot;
-    /* What recovery found, oldest first. Valid until the first write. */
+    /* The receipts that recovery found, oldest first. Valid until the first
+     * write. */
     struct wal_receipt found[WAL_RECEIPT_SLOTS];
     unsigned n_found;
 };
 
 /* ---- writing ------------------------------------------------------------- */
-/* Creates the file if it is missing. Call once recovery has succeeded. */
+/* Creates wal.receipts if it is missing. Call once recovery has succeeded. */
 MUST_USE enum err wal_receipts_prepare(struct wal *wal);
 /* Whether a receipt can hold a copy of a flush of this length. */
 bool wal_receipt_fits_copy(uint32_t length);
-/* Writes a sealed flush and a copy of it in parallel. */
+/* Writes a sealed flush and, in parallel, a receipt that holds a copy of it. */
 MUST_USE enum err wal_receipt_write_with(struct wal *wal,
                                          const struct wal_file *file,
                                          uint64_t offset, uint8_t *flush);
@@ -68,7 +69,7 @@ MUST_USE enum err wal_receipt_write_after(struct wal *wal,
 void wal_receipts_close(struct wal_receipts *receipts);
 
 /* ---- recovery ------------------------------------------------------------ */
-/* Reads the file, if it exists. The WAL's id must be known. */
+/* Reads wal.receipts, if it exists. The WAL's id must be known. */
 MUST_USE enum err wal_receipts_load(struct wal *wal);
 /* Whether a receipt names this flush, or a later one that follows it. */
 bool wal_receipts_confirm(const struct wal_receipts *receipts,
@@ -82,10 +83,11 @@ const struct wal_receipt *wal_receipts_copy_before(
 /* Writes the receipt's copy to its place in the WAL. */
 MUST_USE enum err wal_receipt_restore(struct wal *wal,
                                       const struct wal_receipt *one);
-/* Restores the flushes after `last`, the last valid one, from their copies. One
- * without a copy gets a valid successor, so that every later recovery treats it
- * as corrupt. Writes nothing unless the receipts directly follow `last`, which
- * is all zeros in an empty WAL. */
+/* Restores the flushes after `last`, the last valid flush, from the copies in
+ * their receipts. If a receipt has no copy, a valid flush is written after the
+ * lost flush, so that every later recovery sees corruption and not a torn
+ * write. Does nothing unless the receipts directly follow `last`, which is all
+ * zeros in an empty WAL. */
 MUST_USE enum err wal_receipts_restore(struct wal *wal,
                                        const struct wal_flush_header *last);
 

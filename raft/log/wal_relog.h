@@ -15,7 +15,7 @@ struct wal_group;
 
 struct wal_relog {
     bool wanted;
-    bool forced;              /* even if the newest file must grow */
+    bool forced;              /* relog even if the newest file must grow */
     bool appending;           /* the frame being appended is a copy */
     uint64_t mark, file_mark; /* the current marks in struct wal_group */
     uint64_t moved_from;      /* the last chunk that wal_move examined */
@@ -32,8 +32,8 @@ static inline void wal_relog_set_wanted(struct wal_relog *r, bool wanted)
     r->wanted = wanted;
 }
 
-/* The newest file grew beyond its size. That forces relogging, unless
- * relogging caused it. */
+/* Called when the newest file has grown beyond its size. Forces relogging,
+ * unless relogging caused the growth. */
 static inline void wal_relog_file_grew(struct wal_relog *r)
 {
     r->wanted = r->forced = !r->appending;
@@ -56,7 +56,8 @@ void wal_relog_frame(struct wal *wal, struct wal_group *group,
 void wal_relog_turn(struct wal *wal);
 /* Examines one chunk, and moves its live entries out if they are few. */
 void wal_move(struct wal *wal);
-/* Takes chunks that only unserved groups hold out of the memory budget. */
+/* Exempts a chunk from the memory budget if it is pinned only by Raft groups
+ * that this broker is not serving. */
 void wal_excuse(struct wal *wal);
 
 #endif

@@ -13,14 +13,14 @@ struct wal;
 struct wal_reservations {
     uint64_t bytes, records; /* reserved and not appended yet */
     bool room_wanted;        /* a reservation failed */
-    bool room_changed;       /* space was freed since then */
+    bool room_changed;       /* space was freed after a reservation failed */
 };
 
-/* An append has used this much of what was reserved. */
+/* Deducts an append's bytes and records from the reservations. */
 void wal_reserve_consume(struct wal *wal, uint64_t bytes, uint64_t records);
-/* Space was freed, so a failed reservation may succeed now. */
+/* Notes that space was freed, so that a failed reservation can be retried. */
 void wal_room_changed(struct wal *wal);
-/* Calls wal_ops.room if it is due. */
+/* Calls wal_ops.room if space was freed after a reservation failed. */
 void wal_room_notify(struct wal *wal);
 
 #endif

@@ -1,12 +1,13 @@
-/* Collects frames into flushes and makes them durable. A frame is copied
- * into the open flush, which is in the newest chunk of the log buffer and
- * already has its place in a file. At the end of the event loop iteration
- * the flush is sealed and written from there.
+/* Collects frames into flushes and makes them durable. A frame is copied into
+ * the open flush, which is in the newest chunk of the log buffer and already
+ * has its place in a file. At the end of the event loop iteration the flush is
+ * sealed and written from there.
  *
  * Flushes are written one at a time and in order, and every position is
- * durable, queued or in the open flush. An idle WAL attests its last flush.
- * Runs on the shard's thread; the WAL's thread writes the first queued flush
- * and sets the results in `work_*`. */
+ * durable, queued or in the open flush. An idle WAL writes an *attestation*, a
+ * one-block flush which shows that the previous flush was complete. Runs on the
+ * shard's thread; the WAL's thread writes the first queued flush and sets the
+ * results in `work_*`. */
 #ifndef RAFT_LOG_WAL_WRITER_H
 #define RAFT_LOG_WAL_WRITER_H
 
@@ -17,23 +18,26 @@
 
 /* A flush from its first frame until it is durable. */
 struct wal_flush {
-    struct log_chunk *chunk; /* a reference; NULL: an attestation */
+    /* A counted reference to the flush's chunk; NULL for an attestation. */
+    struct log_chunk *chunk;
     uint8_t *data;
-    uint32_t length; /* with header; after sealing with padding */
+    uint32_t length; /* includes the header, and the padding once sealed */
     uint32_t n_frames;
-    uint32_t crc;      /* of the frames, computed as they are appended */
-    uint64_t position; /* of the first frame */
+    uint32_t crc;      /* the frames' CRC, updated at each append */
+    uint64_t position; /* the first frame's WAL position */
     struct wal_file *file;
     uint64_t file_offset;
     uint64_t oldest;
-    bool with_copy; /* its receipt is written in parallel (wal_receipt.h) */
+    /* A receipt with a copy of the flush is written in parallel
+     * (wal_receipt.h). */
+    bool with_copy;
     struct wal_flush *next;
 };
 
 struct wal_writer {
     uint64_t next_position, durable;
     uint64_t progress;      /* see wal_progress */
-    uint64_t prev_position; /* of the last durable flush */
+    uint64_t prev_position; /* where the last durable flush starts */
     uint32_t prev_crc;
     struct wal_flush *open;
     struct wal_flush *queue, **queue_end;
@@ -89,11 +93,12 @@ static inline bool wal_writer_no_space(const struct wal_writer *w)
 void wal_writer_init(struct wal *wal);
 /* Starts an empty WAL at position 1. */
 void wal_writer_start(struct wal *wal);
-/* Recovery found a record at `position` that is not an attestation. */
+/* Called when recovery finds a record at `position`, other than an
+ * attestation. */
 void wal_writer_replayed(struct wal *wal, uint64_t position);
 /* Continues a recovered WAL after the flush `last`. */
 void wal_writer_resume(struct wal *wal, const struct wal_flush_header *last);
-/* Writes one attestation before the WAL serves. Blocks. */
+/* Writes one attestation at startup, with blocking I/O. */
 enum err wal_attest_blocking(struct wal *wal);
 
 /* Appends a frame and returns its address in `*chunk`. `payload` may be NULL

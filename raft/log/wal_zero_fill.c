@@ -8,7 +8,7 @@
 #include "raft/limits.h"
 #include "raft/log/wal_internal.h"
 
-/* One piece is written after each pause, which makes 25 MB/s. */
+/* Zero-filling writes one piece and then pauses, which gives 25 MB/s. */
 #define FILL_PIECE ((uint64_t)256 << 10)
 #define FILL_PAUSE_MS 10
 /* The piece size when the WAL is waiting for the file. */
@@ -16,9 +16,9 @@
 /* A new WAL gets its second file after this time, or after this many bytes. */
 #define FILL_AFTER_MS 1000
 #define FILL_AFTER_BYTES ((uint64_t)256 << 10)
-/* The retry delay when the device is full. No file is extended within this time
- * either, so that waiting writers can use it first, including those that learn
- * only indirectly that they may retry. */
+/* The retry delay when the device is full. Also, no file is extended for this
+ * long after a zero-fill job. A file is unusable while it is extended, so
+ * waiting writers get to use it first. */
 #define FILL_COOLDOWN_MS 1000
 
 /* A file that a worker creates or extends, piece by piece. */
@@ -29,13 +29,13 @@ struct wal_fill {
     char meta_path[512];
     char dir[512];
     uint64_t from, at, bytes; /* start, current position and final size */
-    uint64_t logged;          /* bytes written to the WAL when it began */
-    struct wal_file *extends; /* NULL: a new one */
+    uint64_t logged; /* the WAL's total bytes written when the job began */
+    struct wal_file *extends; /* the file to extend; NULL: a new file */
     struct env_file *file;
-    /* what the worker does now */
+    /* The worker's current step: */
     bool running;
     uint64_t step;
-    uint8_t *meta; /* NULL: it is not the last piece */
+    uint8_t *meta; /* the new wal.meta; NULL until the last piece */
     size_t meta_size;
     enum err status;
 };
@@ -43,8 +43,8 @@ struct wal_fill {
 /* ---- on a worker --------------------------------------------------------- */
 static enum err fill_zeros(struct env_file *file, uint64_t from, uint64_t bytes)
 {
-    /* Never written, so it takes no memory. Allocated buffers would stay in
-     * the heap of every worker thread. */
+    /* The array is never written, so it takes no memory. Allocated buffers
+     * would stay in the heap of every worker thread. */
     static _Alignas(WAL_BLOCK) uint8_t zeros[LIMIT_WAL_FIRST_FILE_BYTES];
     _Static_assert(FILL_PIECE_WANTED <= sizeof zeros, "a piece fits");
     struct iovec iov = {zeros, bytes};
@@ -52,8 +52,8 @@ static enum err fill_zeros(struct env_file *file, uint64_t from, uint64_t bytes)
     return env_file_pwritev(file, &iov, 1, from, false);
 }
 
-/* Truncates any existing file. Its old contents would be read as part of the
- * WAL once wal.meta lists it. */
+/* Creates the file, or truncates an existing file, whose old contents would be
+ * read as part of the WAL once wal.meta lists it. */
 static enum err file_make(struct env *env, const char *path,
                           struct env_file **out)
 {
@@ -97,7 +97,8 @@ static enum err fill_step(struct env *env, struct wal_fill *fill)
     }
     e = env_file_sync(fill->file);
     if (e == ERR_OK && fill->extends == NULL) {
-        e = env_dir_sync(env, fill->dir); /* before wal.meta names it */
+        /* The file's name must be durable before wal.meta lists it. */
+        e = env_dir_sync(env, fill->dir);
     }
     if (e == ERR_OK) {
         e = env_file_write_whole(env, fill->meta_path, fill->meta,
@@ -106,8 +107,8 @@ static enum err fill_step(struct env *env, struct wal_fill *fill)
     return e;
 }
 
-/* After a failure other than a resource shortage, wal.meta may already list the
- * file, so it is kept for the next start. */
+/* Writes one piece. A new file is removed only after a resource shortage. After
+ * any other failure, wal.meta may already list the file. */
 static void fill_run(struct env_work *work)
 {
     struct wal_fill *fill = work->arg;
@@ -145,8 +146,8 @@ static void fill_failed(struct wal *wal, struct wal_fill *fill)
         env_fatal(wal->env, "cannot create WAL file %s: %s", fill->path,
                   err_text(fill->status));
     }
-    /* Recycling a file or freeing disk space resolves this. It is retried, but
-     * logged only once. */
+    /* The shortage ends when a file is recycled or disk space is freed. Keep
+     * retrying, but log only once. */
     if (!wal->zero_fill.no_space_logged) {
         log_warn("wal",
                  "cannot create another WAL file: %s; existing files are "
@@ -202,7 +203,7 @@ static bool is_wanted(const struct wal *wal)
                 current->bytes - current->bytes / 4);
 }
 
-/* Whether the file would be late at the WAL's current write rate. */
+/* Whether zero-filling is too slow for the WAL's current write rate. */
 static bool is_behind(const struct wal *wal)
 {
     const struct wal_fill *fill = wal->zero_fill.job;
@@ -436,7 +437,7 @@ bool wal_fill_is_extending(const struct wal *wal, const struct wal_file *file)
 }
 
 /* ---- the first file ------------------------------------------------------ */
-/* This blocks startup, so the file is small. */
+/* Creates the first WAL file, which is small because startup waits for it. */
 enum err wal_file_make_first(struct wal *wal)
 {
     uint64_t half = wal_align(wal->options.file_bytes / 2, WAL_BLOCK);

@@ -7,9 +7,9 @@
 
 #define READ_BYTES ((size_t)256 << 10)
 
-/* Sets *torn if the file has what a crash can leave of the run. A file that is
- * unreadable or has lost durable bytes is corrupt instead: replay reports it.
- */
+/* Sets *torn if the run looks partly written, as after a crash. A file that is
+ * unreadable or has lost durable bytes is corrupt rather than torn, and replay
+ * reports the corruption. */
 static enum err run_compare(struct env_file *file,
                             const struct wal_run_check *run, bool *torn)
 {
@@ -17,7 +17,9 @@ static enum err run_compare(struct env_file *file,
     uint32_t crc = 0;
     uint8_t *data = mem_alloc_aligned(WAL_BLOCK, READ_BYTES);
     enum err e = env_file_size(file, &size);
-    env_file_evict(file, 0, size); /* a failed fsync leaves its pages cached */
+    /* Read from the disk: after a failed fsync, the page cache has bytes that
+     * the disk lacks. */
+    env_file_evict(file, 0, size);
     while (e == ERR_OK && at < run->to && run->to <= size) {
         size_t wanted = (size_t)wal_min(run->to - at, READ_BYTES), got = 0;
         e = env_file_pread(file, data, wanted, at, &got);
@@ -30,7 +32,8 @@ static enum err run_compare(struct env_file *file,
     return err_is_shortage(e) ? e : ERR_OK;
 }
 
-/* The run is fsynced first: if only the process died, it may not be durable. */
+/* Fsyncs the run, and checks whether it is torn. After a process crash, the run
+ * may be only in the page cache. */
 static enum err run_recover(struct wal *wal, const struct wal_reference *r,
                             bool *torn)
 {
@@ -78,7 +81,7 @@ enum err wal_bypass_recover_last(struct wal *wal,
             wal_frame_read(flush + at, header->length - at, header->generation,
                            header->position + k, &frame);
         if (length == 0) {
-            break; /* replay reports it */
+            break; /* replay reports the invalid frame */
         }
         if (frame.type == WAL_FRAME_BYPASS &&
             wal_reference_decode(frame.payload, frame.size, &r) && r.has_run) {

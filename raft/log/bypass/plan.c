@@ -7,12 +7,12 @@
 #include "raft/limits.h"
 #include "raft/log/wal_internal.h"
 
-/* A round waits for its runs' writes before it syncs, so they must take at
- * least this fraction of its bytes. */
+/* A round pays off only if its runs hold at least 1/ROUND_PART_MIN of its
+ * bytes, because the round's fsync must wait for the runs' writes. */
 #define ROUND_PART_MIN 4
 /* Each run also costs an fsync of its file. With more Raft groups than this in
- * a round, the smallest run grows in proportion, up to a size that always pays
- * off. */
+ * a round, the minimum run size grows in proportion, up to a size that always
+ * pays off. */
 #define ROUND_GROUPS_FEW 32
 #define RUN_BYTES_ALWAYS ((uint64_t)128 << 10)
 
@@ -219,8 +219,9 @@ static bool round_extend(struct wal *wal, const struct wal_flush *first,
     return true;
 }
 
-/* In entries sorted by group: counts those of the group at `at`. Sets *bytes to
- * their size, or to 0 if that is too small for a run. */
+/* Counts the entries of the Raft group that begins at `at`; the entries must be
+ * sorted by group. Sets *bytes to their size, or to 0 if they are too small for
+ * a run. */
 static uint32_t group_at(const struct wal *wal, uint32_t at, uint64_t *bytes)
 {
     const struct wal_round *round = &wal->bypass.round;
@@ -307,7 +308,8 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first)
             /* Seal the open flush before the WAL's owner can append to it. */
             wal_open_end(wal);
         }
-        /* Recovery would not overwrite a torn image that starts a file. */
+        /* If the image starts a file, make the runs durable first, because
+         * recovery would not overwrite a torn image there. */
         round->runs_first = first->file_offset == 0;
         round_add_runs(wal);
     }

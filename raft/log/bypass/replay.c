@@ -7,7 +7,8 @@
 #include "raft/log/wal_bypass.h"
 #include "raft/log/wal_replay.h"
 
-/* Reassembles the payload. ERR_CORRUPT: the segment no longer has it. */
+/* Reassembles the payload from the reference and the segment. Returns
+ * ERR_CORRUPT if the segment no longer has the payload. */
 static enum err payload_read(struct env *env, const char *path,
                              const struct wal_reference *r, uint8_t *to)
 {
@@ -68,7 +69,6 @@ enum err wal_bypass_replay(struct replay *replay, struct wal_file *file,
         wal_group_bypassed(wal_group_get(replay->wal, &frame->group),
                            (log_index){frame->index}, position);
     } else if (e == ERR_CORRUPT) {
-        /* Truncated since then, deleted with its Raft group, or corrupt. */
         log_info("wal",
                  "WAL recovery skips entry %llu, which is no longer in %s: it "
                  "was truncated or deleted, or is corrupt",

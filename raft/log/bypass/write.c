@@ -8,8 +8,8 @@
 #define STAGE_BYTES ((uint32_t)MEM_HUGE_PAGE)
 
 /* ---- the runs ------------------------------------------------------------ */
-/* The runs whose files are open. Direct I/O needs aligned
- * memory, so their bytes pass through the stage. */
+/* The runs whose files are open. Direct I/O needs aligned memory, so their
+ * bytes are first copied to the buffer `stage`. */
 struct batch {
     struct env *env;
     uint8_t *stage;
@@ -96,7 +96,7 @@ static enum err runs_write(struct batch *b, const struct wal_round *round)
     return e == ERR_OK ? batch_write(b) : e;
 }
 
-/* Returns the first error of the fsyncs. */
+/* Closes the runs' files, and returns the first error of their fsyncs. */
 static enum err batch_close(struct batch *b)
 {
     enum err e = ERR_OK;
@@ -119,8 +119,8 @@ static void stage_prepare(struct wal_bypass *b)
 }
 
 /* ---- the image ----------------------------------------------------------- */
-/* Sets the entry's reference, except for its bytes and their checksum. False:
- * the entry is logged in full. */
+/* Builds the WAL's reference to a bypassed entry, except for its bytes and
+ * their checksum. Returns false if the entry must be logged in full. */
 static bool reference_of(const struct wal *wal, const struct wal_candidate *e,
                          struct wal_reference *out)
 {
@@ -181,7 +181,7 @@ static void frame_replace(struct wal_frame *frame, struct wal_reference *r,
 }
 
 /* Copies the frames of one flush to `to`, and returns their end. *next is the
- * first entry of the round that has not been passed. */
+ * index of the round's next unprocessed entry. */
 static uint8_t *image_add(const struct wal *wal, const struct wal_flush *flush,
                           uint32_t *next, uint8_t *to)
 {
@@ -214,7 +214,8 @@ static void image_build(struct wal *wal, const struct wal_flush *flush)
     uint32_t next = 0;
     image_reserve(wal);
     uint8_t *end = image_add(wal, flush, &next, b->image + WAL_FLUSH_HEADER);
-    /* The shard's thread may be setting the last flush's `next`. */
+    /* Do not read the last flush's `next`, which the shard's thread may be
+     * setting. */
     for (uint32_t k = 1; k < b->round.n_flushes; k++) {
         flush = flush->next;
         end = image_add(wal, flush, &next, end);
@@ -227,7 +228,8 @@ static void image_build(struct wal *wal, const struct wal_flush *flush)
     memset(end, 0, b->round.image_length - used);
 }
 
-/* Returns the image's write. */
+/* Completes the image's header, and returns the file operation that writes the
+ * image. */
 static struct env_file_op image_seal(struct wal_bypass *b,
                                      const struct wal_flush *first,
                                      struct wal_flush_header header)

@@ -11,8 +11,9 @@
 
 #define MAGIC 0x52574c46u /* "FLWR" */
 #define FILE_BYTES (WAL_RECEIPT_SLOTS * WAL_RECEIPT_SLOT_BYTES)
-/* A receipt after its flush needs no copy, but a small one costs little and
- * saves a repair from other replicas. */
+/* A receipt that is written after its flush needs no copy of the flush. A copy
+ * up to this size is included anyway, since it is cheap and can save a repair
+ * from other replicas. */
 #define OPTIONAL_COPY_MAX ((uint32_t)16 << 10)
 
 enum { AT_CRC = 4, AT_FILE = 8, AT_BYTES = 12, AT_OFFSET = 16, AT_FLUSH = 24 };
@@ -43,7 +44,8 @@ bool wal_receipt_fits_copy(uint32_t length)
     return length <= WAL_RECEIPT_SLOT_BYTES - AT_FLUSH;
 }
 
-/* Returns the write of the next slot. */
+/* Encodes a receipt, and returns the file operation that writes it to the next
+ * slot. */
 static struct env_file_op encode(struct wal_receipts *r,
                                  const struct wal_file *file, uint64_t offset,
                                  const uint8_t *flush, bool copy)
@@ -153,7 +155,9 @@ enum err wal_receipts_prepare(struct wal *wal)
     struct wal_receipts *r = &wal->receipts;
     char path[LIMIT_PATH];
     r->n_found = 0;
-    if (r->file != NULL) { /* a killed process may not have fsynced the name */
+    /* Fsync the directory of an existing file too: a killed process may not
+     * have done so. */
+    if (r->file != NULL) {
         return env_dir_sync(wal->env, wal->dir);
     }
     path_of(wal, path);
@@ -170,7 +174,8 @@ void wal_receipts_close(struct wal_receipts *r)
 }
 
 /* ---- writing ------------------------------------------------------------- */
-/* A write that is repeated uses the same slot. */
+/* Moves to the next slot only after a successful write, so that a retry uses
+ * the same slot. */
 static enum err advance(struct wal_receipts *r, enum err status)
 {
     if (status == ERR_OK) {
@@ -228,7 +233,8 @@ uint64_t wal_receipts_position(const struct wal_receipts *r)
     return r->n_found == 0 ? 0 : r->found[r->n_found - 1].header.position;
 }
 
-/* NULL if the receipt's flush would be outside the WAL's files. */
+/* Returns the WAL file that a receipt names, or NULL if the receipt points
+ * outside the WAL's files. */
 static struct wal_file *file_of(struct wal *wal, const struct wal_receipt *one)
 {
     if (one->file_number > wal_files_count(&wal->files)) {
