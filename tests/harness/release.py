@@ -7,8 +7,16 @@ import tempfile
 from harness import ROOT, Failed, expect, tail
 
 # The commit of each release, and the feature level of a cluster that it creates.
-RELEASES = {"35df6507d777": 0, "5678aecd67c7": 11, "6236231f448b": 16}
-OLD = "35df6507d777"
+RELEASES = {"0.1": ("35df6507d777", 0), "0.2": ("5678aecd67c7", 11), "0.3": ("6236231f448b", 16)}
+LEVELS = dict(RELEASES.values())
+
+
+def commit_of(version):
+    """The commit of a release. Any other name is taken to be a commit already."""
+    return RELEASES[version][0] if version in RELEASES else version
+
+
+OLD = commit_of("0.1")
 
 
 def _git(*args):
@@ -39,8 +47,9 @@ def _make(source, commit, build):
             commit, tail(done.stdout, 2000)))
 
 
-def release(build, commit=OLD):
+def release(build, version=OLD):
     """The folder, relative to the tree, of that release's `flotilla`."""
+    commit = commit_of(version)
     folder = os.path.join(build, "release-" + commit)
     binary = os.path.join(ROOT, folder, "flotilla")
     if os.path.exists(binary):

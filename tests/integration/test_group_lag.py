@@ -14,9 +14,9 @@ from members import Members
 from release import release
 
 
-@pytest.mark.parametrize("commit", [None, pytest.param("6236231f448b", marks=pytest.mark.slow)])
-def test_lag_and_state(build, flotilla, port, commit):
-    folder = release(os.path.relpath(build, ROOT), commit) if commit else build
+@pytest.mark.parametrize("version", [None, pytest.param("0.3", marks=pytest.mark.slow)])
+def test_lag_and_state(build, flotilla, port, version):
+    folder = release(os.path.relpath(build, ROOT), version) if version else build
     cluster = Members(
         folder,
         3,
@@ -68,7 +68,7 @@ def test_lag_and_state(build, flotilla, port, commit):
 
 @pytest.mark.slow
 def test_lag_and_health_during_an_upgrade(build, flotilla, port):
-    old = release(os.path.relpath(build, ROOT), "6236231f448b")
+    old = release(os.path.relpath(build, ROOT), "0.3")
     settings = ["offsets.topic.num.partitions=3", f"http.listener=127.0.0.1:{port + 21}"]
 
     def rest(node, path):

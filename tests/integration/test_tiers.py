@@ -78,4 +78,4 @@ def test_every_conformance_suite_and_release_is_in_a_part():
     named = set(",".join(re.findall(r"--set (\S+)", commands)).split(","))
     within_security = {"logins", "operators", "first-users", "deeds"}
     assert named | within_security == set(conformance.ON_ONE + conformance.FOREIGN)
-    assert re.findall(r"--from (\w+)", commands) == list(RELEASES)
+    assert re.findall(r"--from (\S+)", commands) == list(RELEASES)

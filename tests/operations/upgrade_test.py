@@ -9,7 +9,7 @@ release are killed at once, and today's open what they left: every record that
 was acknowledged, and what the old release wrote of every other kind. Then the
 cluster is finalized: the old release must refuse the data in words that say why.
 
-    tests/operations/upgrade_test.py [--short] [--from COMMIT]
+    tests/operations/upgrade_test.py [--short] [--from VERSION|COMMIT]
 Without --from, the test runs once for each release.
 The last line is "N passed, M failed"."""
 import argparse
@@ -25,7 +25,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from confluent import need_confluent
 from harness import LEARNT_S, ROOT, Report, comes_to, expect, run, until
 from kill_test import CLIENT, KillTest, now
-from release import OLD, RELEASES, release
+from release import LEVELS, OLD, RELEASES, commit_of, release
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 KEPT_LINES = 2000
@@ -90,7 +90,7 @@ class UpgradeTest(KillTest):
         self.cluster.tool = self.new
         self.kept = {}
         self.report = report
-        self.old_level = RELEASES.get(args.commit)
+        self.old_level = LEVELS.get(args.commit)
 
     def tool(self, *args, binary=None, stdin=None):
         return run([binary or self.new] + list(args) +
@@ -325,7 +325,7 @@ def main():
     need_confluent(args.build)
     report = Report()  # each run prints the totals so far
     for commit in [args.commit] if args.commit else RELEASES:
-        args.commit = commit
+        args.commit = commit_of(commit)
         status = UpgradeTest(args, report).all()
     return status
 

@@ -55,9 +55,9 @@ def suite(name: str, tier: Tier, what: str, kind: Kind = CLUSTER, sets: str = ""
     return Part(name, tier, kind, what, command + " --short", command)
 
 
-def upgrade(number: int, commit: str) -> Part:
-    command = f"{UPGRADE} --from {commit}"
-    what = f"rolling upgrade from release {number} under load, rollback, finalization"
+def upgrade(number: int, version: str) -> Part:
+    command = f"{UPGRADE} --from {version}"
+    what = f"rolling upgrade from release {version} under load, rollback, finalization"
     return Part(f"upgrade-{number}", TEST, CLUSTER, what, command + " --short", command)
 
 
@@ -112,9 +112,9 @@ PARTS = [
     Part("chaos", TEST, CLUSTER, "faults on real processes, judged by the history checker",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 90}",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180}", root=True),
-    upgrade(1, "35df6507d777"),
-    upgrade(2, "5678aecd67c7"),
-    upgrade(3, "6236231f448b"),
+    upgrade(1, "0.1"),
+    upgrade(2, "0.2"),
+    upgrade(3, "0.3"),
     Part("integration", TEST, CLUSTER, "the pytest tests of tests/integration",
          INTEGRATION + " -m 'not slow'", INTEGRATION),
     Part("console", TEST, CLUSTER, "the web console in headless Chromium",

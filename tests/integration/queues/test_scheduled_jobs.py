@@ -146,7 +146,7 @@ def test_range_errors_state_the_range(start_cluster):
 
 @pytest.mark.slow
 def test_upgrade_and_rollback_with_a_large_schedule(build, flotilla, port):
-    with Members(release(os.path.relpath(build, ROOT), "6236231f448b"), 3, port) as cluster:
+    with Members(release(os.path.relpath(build, ROOT), "0.3"), 3, port) as cluster:
         old = cluster.binary
 
         def roll(binary):

@@ -360,7 +360,7 @@ def test_a_read_starts_without_an_offline_partition(cluster, v1, name):
 
 @pytest.mark.slow
 def test_cursors_stay_readable_by_the_previous_release_until_finalization(build, flotilla, port):
-    with RestCluster(release(os.path.relpath(build, ROOT), "6236231f448b"), 3, port) as mixed:
+    with RestCluster(release(os.path.relpath(build, ROOT), "0.3"), 3, port) as mixed:
         mixed.binary = str(flotilla)
 
         def upgrade(node):

@@ -11,9 +11,9 @@ from release import release
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("commit", ["35df6507d777", "5678aecd67c7"])
-def test_topic_commands_send_only_what_the_broker_knows(build, flotilla, port, commit):
-    cluster = Members(release(os.path.relpath(build, ROOT), commit), 1, port)
+@pytest.mark.parametrize("version", ["0.1", "0.2"])
+def test_topic_commands_send_only_what_the_broker_knows(build, flotilla, port, version):
+    cluster = Members(release(os.path.relpath(build, ROOT), version), 1, port)
 
     def topic(line, status=0):
         command = [flotilla, "topic", *shlex.split(line), "-b", cluster.bootstrap, "--wait", "120"]
