@@ -157,7 +157,7 @@ void shard_limit_newcomers(struct broker_shard *s);
  * be, or deleted. */
 void shard_members_caught_up(struct broker_shard *s);
 /* It leads, perhaps, and the metadata may not know with whom. */
-void shard_members_tell(struct shard_partition *sp);
+void shard_members_report(struct shard_partition *sp);
 /* Tells the group whom it shall have, if it does not know. */
 void shard_members_wish(struct shard_partition *sp);
 /* Drained brokers lead nothing, where others can. */

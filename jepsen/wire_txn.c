@@ -76,7 +76,7 @@ static void set_identity(struct wire_txn *t, int64_t producer_id, int16_t epoch)
     memset(t->sequences, 0, sizeof t->sequences);
 }
 
-bool wire_txn_begin_anew(struct wire_txn *t)
+bool wire_txn_init_producer(struct wire_txn *t)
 {
     struct init_producer_id_request request;
     struct init_producer_id_response r;

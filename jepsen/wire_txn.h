@@ -33,7 +33,7 @@ struct wire_txn {
 };
 
 /* InitProducerId. */
-bool wire_txn_begin_anew(struct wire_txn *t);
+bool wire_txn_init_producer(struct wire_txn *t);
 /* Adds the key's partition; `out` is for a batch of one record to it. */
 bool wire_txn_add(struct wire_txn *t, int64_t key, struct batch_producer *out);
 /* Commits an offset of `group`, whose coordinator is `b`, as part of the

@@ -690,7 +690,7 @@ static void op_txn(struct wire *x, bool ends)
     struct place places[2 * OP_KEYS_MAX];
     struct txn_plan plan;
 
-    x->txn_ready = x->txn_ready || wire_txn_begin_anew(&x->txn);
+    x->txn_ready = x->txn_ready || wire_txn_init_producer(&x->txn);
     if (!x->txn_ready)
         return;
     memcpy(places, x->r.places, sizeof places);

@@ -724,7 +724,7 @@ enum err metadata_admit(const struct metadata *m, const struct uuid *cluster,
                  "%d` if its disk was lost",
                  node, node);
     } else if (uuid_is_zero(cluster) ||
-               !quorum_refuses(m, node, why, why_size)) {
+               !quorum_rejects(m, node, why, why_size)) {
         return ERR_OK;
     }
     if (!heartbeat_is_ready(&m->heartbeat) || !metadata_is_heard(m)) {

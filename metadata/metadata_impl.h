@@ -84,7 +84,7 @@ void metadata_check(const struct metadata *m);
 void join_serve(void *arg, struct rpc_request *request, node_id from,
                 const uint8_t *body, size_t size);
 /* Asks the member at this seed to be let in. */
-void join_ask(struct metadata *m, const char *seed, struct rpc_call *rpc);
+void join_send(struct metadata *m, const char *seed, struct rpc_call *rpc);
 /* Reads the answer; false: malformed. `replica` 0: refused, because of `why`;
  * JOIN_LATER: `why` is what it waits for; JOIN_TAKEN: its node id's broker
  * runs, or ran a moment ago. */

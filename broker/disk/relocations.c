@@ -354,8 +354,8 @@ static void on_timer(struct env_timer *timer)
 }
 
 /* ---- public interface ---------------------------------------------------- */
-enum kafka_error relocation_ask(struct broker_shard *s,
-                                const struct partition_id *id, int dir)
+enum kafka_error relocation_request(struct broker_shard *s,
+                                    const struct partition_id *id, int dir)
 {
     struct relocating *m = find(s, id);
     struct shard_partition *sp = NULL;

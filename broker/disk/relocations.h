@@ -14,8 +14,8 @@
 
 /* Moves the replica to directory `dir`. Naming its current directory cancels a
  * move. Errors include REPLICA_NOT_AVAILABLE and KAFKA_STORAGE_ERROR. */
-enum kafka_error relocation_ask(struct broker_shard *s,
-                                const struct partition_id *id, int dir);
+enum kafka_error relocation_request(struct broker_shard *s,
+                                    const struct partition_id *id, int dir);
 /* Whether the replica is switching directories, and so must not be opened. */
 bool relocation_holds(const struct broker_shard *s,
                       const struct partition_id *id);

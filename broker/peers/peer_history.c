@@ -520,7 +520,7 @@ bool peer_history_open(struct broker *b)
     return true;
 }
 
-static void stop_asking(struct peer_history *h)
+static void stop_querying(struct peer_history *h)
 {
     h->stopped = true;
     env_timer_stop(&h->timer);
@@ -538,7 +538,7 @@ void peer_history_stop(struct broker *b)
 {
     if (b->history != NULL) {
         save_now(b->history);
-        stop_asking(b->history);
+        stop_querying(b->history);
     }
 }
 
@@ -550,7 +550,7 @@ bool peer_history_is_writing(const struct broker *b)
 void peer_history_free(struct broker *b)
 {
     if (b->history != NULL) {
-        stop_asking(b->history);
+        stop_querying(b->history);
         buffer_free(&b->history->bytes);
         mem_free(b->history);
         b->history = NULL;

@@ -36,7 +36,7 @@ struct call {
     struct transaction_calls *owner;
     /* Exactly one of `marker` and `ask` is set. */
     struct transaction_marker *marker;
-    struct transaction_ask *ask;
+    struct transaction_query *ask;
     struct uuid topic; /* the topic that the request was sent to */
     enum kafka_error error;
     uint64_t deadline_ms;
@@ -54,8 +54,8 @@ struct transaction_calls {
 
 /* ---- sending requests ---------------------------------------------------- */
 /* Maps an error for the client. INVALID_TXN_STATE is fatal to a producer. */
-static enum kafka_error ask_error(const struct transaction_ask *ask,
-                                  enum kafka_error error)
+static enum kafka_error query_error(const struct transaction_query *ask,
+                                    enum kafka_error error)
 {
     return error == KAFKA_PRODUCER_FENCED ? KAFKA_INVALID_PRODUCER_EPOCH
            : error == KAFKA_INVALID_TXN_STATE && ask->aborts
@@ -66,7 +66,7 @@ static enum kafka_error ask_error(const struct transaction_ask *ask,
 static void call_end(struct call *c)
 {
     struct transaction_marker *marker = c->marker;
-    struct transaction_ask *ask = c->ask;
+    struct transaction_query *ask = c->ask;
     enum kafka_error error = c->error;
     ASSERT(env_is_current(c->owner->shard->env));
     ASSERT(!c->sent); /* the transport must no longer refer to `c` */
@@ -80,7 +80,7 @@ static void call_end(struct call *c)
     if (marker != NULL) {
         transactions_marked(marker, error);
     } else {
-        ask->error = ask_error(ask, error);
+        ask->error = query_error(ask, error);
         ask->cb(ask);
     }
 }
@@ -148,7 +148,7 @@ static void put_marker(struct buffer *b, const struct transaction_marker *m)
     codec_put_bool(b, m->bumps);
 }
 
-static void put_ask(struct buffer *b, const struct transaction_ask *ask)
+static void put_query(struct buffer *b, const struct transaction_query *ask)
 {
     codec_put_bool(b, ask->adds);
     codec_put_blob(b, ask->transactional_id.p,
@@ -273,7 +273,7 @@ static void call_send(struct call *c)
     if (c->marker != NULL) {
         put_marker(&b, c->marker);
     } else {
-        put_ask(&b, c->ask);
+        put_query(&b, c->ask);
     }
     c->sent = true;
     c->topic = id.topic;
@@ -305,7 +305,7 @@ static struct call *call_new(struct transaction_calls *owner,
     return c;
 }
 
-void transaction_ask(struct broker_shard *s, struct transaction_ask *ask)
+void transaction_query(struct broker_shard *s, struct transaction_query *ask)
 {
     struct call *c = call_new(s->transaction_calls, ask->timeout_ms);
     c->ask = ask;
@@ -322,7 +322,7 @@ void transaction_mark(void *shard, struct transaction_marker *marker)
 
 /* ---- a batch that waits for its transaction ------------------------------ */
 struct beginning {
-    struct transaction_ask ask;
+    struct transaction_query ask;
     struct partition_begin *begin;
     char topic[];
 };
@@ -332,7 +332,7 @@ struct beginning {
 #define PRODUCE_ADDS 12
 #define PRODUCE_ABORTS 11
 
-static void begin_done(struct transaction_ask *ask)
+static void begin_done(struct transaction_query *ask)
 {
     struct beginning *b = ask->arg;
     struct partition_begin *begin = b->begin;
@@ -351,7 +351,7 @@ void transaction_begins(struct broker_shard *s, const char *topic,
     struct beginning *b = mem_zalloc(sizeof *b + n + 1);
     memcpy(b->topic, topic, n);
     b->begin = begin;
-    b->ask = (struct transaction_ask){
+    b->ask = (struct transaction_query){
         .transactional_id = {.p = begin->transactional_id,
                              .n = (int32_t)begin->transactional_id_size},
         .producer = {begin->producer_id, begin->producer_epoch},
@@ -363,7 +363,7 @@ void transaction_begins(struct broker_shard *s, const char *topic,
         .cb = begin_done,
         .arg = b,
     };
-    transaction_ask(s, &b->ask);
+    transaction_query(s, &b->ask);
 }
 
 /* ---- serving requests ---------------------------------------------------- */
@@ -427,8 +427,8 @@ static void decided(struct transaction_request *req)
     mem_free(a);
 }
 
-static void serve_ask(struct broker_shard *s, struct rpc_request *request,
-                      const struct partition_id *id, struct reader *r)
+static void serve_query(struct broker_shard *s, struct rpc_request *request,
+                        const struct partition_id *id, struct reader *r)
 {
     uint32_t id_size, topic_size;
     bool adds = codec_get_bool(r);
@@ -480,7 +480,7 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     } else if (kind == CALL_MARKER) {
         serve_marker(s, request, &id, &r);
     } else if (kind == CALL_ASK) {
-        serve_ask(s, request, &id, &r);
+        serve_query(s, request, &id, &r);
     } else {
         rpc_respond(request, ERR_INVALID, NULL, 0);
     }

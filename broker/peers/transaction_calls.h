@@ -21,7 +21,7 @@ struct transaction_calls;
 /* Verifies that the partition is in the producer's transaction, or with `adds`,
  * adds it. Retriable errors are retried until the timeout. The caller keeps the
  * struct alive until `cb`, which is called once and never inside the call. */
-struct transaction_ask {
+struct transaction_query {
     struct wire_str transactional_id;
     struct producer_identity producer;
     struct wire_str topic;
@@ -29,14 +29,14 @@ struct transaction_ask {
     bool adds;
     bool aborts; /* the client knows TRANSACTION_ABORTABLE */
     uint32_t timeout_ms;
-    void (*cb)(struct transaction_ask *ask);
+    void (*cb)(struct transaction_query *ask);
     void *arg;
     /* The result of transactions_request, mapped for clients:
      * INVALID_PRODUCER_EPOCH for a fenced producer, and with `aborts`,
      * TRANSACTION_ABORTABLE if the partition is not in the transaction. */
     enum kafka_error error;
 };
-void transaction_ask(struct broker_shard *s, struct transaction_ask *ask);
+void transaction_query(struct broker_shard *s, struct transaction_query *ask);
 
 /* These implement partition_ops.begins and transactions_options.mark. The
  * latter's `arg` is the shard. */

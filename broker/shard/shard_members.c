@@ -209,7 +209,7 @@ void shard_members_caught_up(struct broker_shard *s)
     }
     HASH_ITER(hh, s->partitions, sp, next)
     {
-        shard_members_tell(sp);
+        shard_members_report(sp);
     }
 }
 
@@ -390,7 +390,7 @@ static bool report_all_leaderless(struct broker_shard *s)
 
 /* Metadata that was force-recovered from an old copy lacks the moves that
  * finished between that copy and the loss of its majority. */
-void shard_members_tell(struct shard_partition *sp)
+void shard_members_report(struct shard_partition *sp)
 {
     struct broker_shard *s = sp->shard;
     if (image_stored_topic(s->image, &sp->id.topic) != NULL &&

@@ -33,7 +33,7 @@ static void partition_role_told(void *arg, struct partition *p,
     shard_leader_tell(sp->shard, &sp->id, role->leader, (int32_t)role->term.v);
     if (sp->partition != NULL) {
         shard_members_wish(sp);
-        shard_members_tell(sp);
+        shard_members_report(sp);
     }
 }
 

@@ -10,7 +10,7 @@ bool end_guard_admits(const struct end_guard *g, struct end_guard_origin from)
     return from.opened_ms >= g->since_ms;
 }
 
-void end_guard_answered(struct end_guard *g, struct end_guard_origin to)
+void end_guard_responded(struct end_guard *g, struct end_guard_origin to)
 {
     if (!end_guard_admits(g, to)) {
         g->answered[g->n_answered++ % END_GUARD_CONNECTIONS] = to.connection;

@@ -28,6 +28,6 @@ struct end_guard {
 bool end_guard_admits(const struct end_guard *g, struct end_guard_origin from);
 /* Records a response on this connection. Its later requests cannot predate the
  * transaction. */
-void end_guard_answered(struct end_guard *g, struct end_guard_origin to);
+void end_guard_responded(struct end_guard *g, struct end_guard_origin to);
 
 #endif

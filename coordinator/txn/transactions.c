@@ -727,7 +727,7 @@ static void decided(struct replicated_write *w, void *state)
     }
     bool added = req->kind == TRANSACTION_ADD && error == KAFKA_NONE;
     if (t != NULL && !req->bumps && (added || req->doubted)) {
-        end_guard_answered(&t->guard, req->origin);
+        end_guard_responded(&t->guard, req->origin);
     }
     if (error == KAFKA_CONCURRENT_TRANSACTIONS && t != NULL && !req->doubted &&
         env_now_ms(req->owner->options.env) < req->deadline_ms) {

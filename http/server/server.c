@@ -284,7 +284,7 @@ static void on_tick(struct env_timer *timer)
 }
 
 /* ---- the server ---------------------------------------------------------- */
-static bool make_room(struct http_server *s)
+static bool free_slot(struct http_server *s)
 {
     struct http_exchange *longest = NULL;
     int open = 0;
@@ -311,7 +311,7 @@ static bool make_room(struct http_server *s)
 void http_server_adopt(struct http_server *s, struct env_stream *stream,
                        void *peer)
 {
-    bool surplus = !make_room(s);
+    bool surplus = !free_slot(s);
     /* s->n also counts connections that are being rejected or closed */
     if (s->closed != NULL || s->n >= 2 * s->options.connections_max ||
         (surplus && s->options.dialect == HTTP_PROBES)) {

@@ -216,7 +216,7 @@ void quorum_check_behind(struct metadata *m)
     }
 }
 
-bool quorum_refuses(const struct metadata *m, node_id node, char *why,
+bool quorum_rejects(const struct metadata *m, node_id node, char *why,
                     size_t why_size)
 {
     if (!image_is_removed(m->image, node) || node == m->role.leader) {

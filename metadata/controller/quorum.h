@@ -37,7 +37,7 @@ void quorum_check_behind(struct metadata *m);
  * controller. The rejected broker then keeps retrying. */
 #define REFUSAL_UNCONFIRMED " (not confirmed by a controller)"
 /* Whether `node` was removed from the cluster. If so, `why` has the message. */
-bool quorum_refuses(const struct metadata *m, node_id node, char *why,
+bool quorum_rejects(const struct metadata *m, node_id node, char *why,
                     size_t why_size);
 
 /* No controller has responded for so long that the image may be outdated. */

@@ -438,7 +438,7 @@ static void adopt(struct formation *f, const struct seed *seed)
         f->host = *a;
         f->join.cb = joined;
         f->join.arg = f;
-        join_ask(f->m, seed->address, &f->join);
+        join_send(f->m, seed->address, &f->join);
     }
 }
 

@@ -177,7 +177,7 @@ void join_serve(void *arg, struct rpc_request *request, node_id from,
 }
 
 /* ---- the joining broker -------------------------------------------------- */
-void join_ask(struct metadata *m, const char *seed, struct rpc_call *rpc)
+void join_send(struct metadata *m, const char *seed, struct rpc_call *rpc)
 {
     struct buffer b = {0};
     codec_put_u8(&b, JOIN_FORMAT);

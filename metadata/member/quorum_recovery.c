@@ -138,7 +138,7 @@ static void file_remove(struct metadata *m)
 
 /* The marker is removed at once, so that the broker can rejoin a cluster that
  * is recovered from another survivor. */
-static void refuse_without_metadata(struct metadata *m)
+static void fail_without_metadata(struct metadata *m)
 {
     char *path = path_of(m->options.dir);
     (void)!env_file_unlink(m->env, path);
@@ -191,7 +191,7 @@ void quorum_recovery_step(struct metadata *m)
             LISTEN_MS;
         if ((reached || listened) &&
             group_force_recover(m->group, term) == ERR_LOST && listened) {
-            refuse_without_metadata(m);
+            fail_without_metadata(m);
         }
     } else if (m->quorum_recovery.first_id != 0 &&
                image_next_replica(m->image) >= m->quorum_recovery.first_id) {

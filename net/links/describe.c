@@ -44,8 +44,8 @@ static bool stage_forward(struct round *round)
     if (!d->forwarded && owner >= 0 &&
         owner != broker_node(round->shard->broker) &&
         image_links(round->shard->image, &links) > 0) {
-        round_ask_local(round_call_new(round, on_forwarded, NULL), owner,
-                        API_DESCRIBE_LINKS, 0, d->request);
+        round_send_local(round_call_new(round, on_forwarded, NULL), owner,
+                         API_DESCRIBE_LINKS, 0, d->request);
     }
     return false;
 }

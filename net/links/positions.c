@@ -24,8 +24,8 @@ static int by_source_leader(const void *a, const void *b)
                                 : x->index - y->index;
 }
 
-static void ask_each_leader(struct survey *s, struct sync_partition **list,
-                            int n, ask_fn ask)
+static void query_each_leader(struct survey *s, struct sync_partition **list,
+                              int n, ask_fn ask)
 {
     qsort(list, (size_t)n, sizeof(struct sync_partition *), by_source_leader);
     for (int first = 0, end = 0; first < n; first = end) {
@@ -39,8 +39,8 @@ static void ask_each_leader(struct survey *s, struct sync_partition **list,
     }
 }
 
-static bool ask_next_batch(struct survey *s, enum topic_role role,
-                           bool of_source, ask_fn ask)
+static bool query_next_batch(struct survey *s, enum topic_role role,
+                             bool of_source, ask_fn ask)
 {
     struct sync_partition **list =
         mem_alloc((BATCH_PARTITIONS + LIMIT_TOPIC_PARTITIONS) *
@@ -54,7 +54,7 @@ static bool ask_next_batch(struct survey *s, enum topic_role role,
         }
     }
     if (of_source) {
-        ask_each_leader(s, list, n, ask);
+        query_each_leader(s, list, n, ask);
     } else if (n > 0) {
         ask(s, list, n);
     }
@@ -119,33 +119,35 @@ static void on_mirrors(struct round_call *call)
     }
 }
 
-static void ask_local(struct survey *s, struct sync_partition **list, int n)
+static void query_local(struct survey *s, struct sync_partition **list, int n)
 {
     struct round_call *call = round_call_new(&s->round, on_mirrors, NULL);
-    round_ask_local(call, -1, API_DESCRIBE_MIRRORS, 0,
-                    mirrors_request(&call->arena, list, n));
+    round_send_local(call, -1, API_DESCRIBE_MIRRORS, 0,
+                     mirrors_request(&call->arena, list, n));
 }
 
-static void ask_remote(struct survey *s, struct sync_partition **list, int n)
+static void query_remote(struct survey *s, struct sync_partition **list, int n)
 {
     struct round_call *call = round_call_new(&s->round, on_mirrors, NULL);
-    round_ask_source(call, list[0]->source_leader, API_DESCRIBE_MIRRORS, 0, 0,
-                     mirrors_request(&call->arena, list, n));
+    round_send_source(call, list[0]->source_leader, API_DESCRIBE_MIRRORS, 0, 0,
+                      mirrors_request(&call->arena, list, n));
 }
 
 bool stage_read_mirrors(struct round *round)
 {
-    return ask_next_batch(survey_of(round), TOPIC_MIRROR, false, ask_local);
+    return query_next_batch(survey_of(round), TOPIC_MIRROR, false, query_local);
 }
 
 bool stage_read_failback_local(struct round *round)
 {
-    return ask_next_batch(survey_of(round), TOPIC_FAILBACK, false, ask_local);
+    return query_next_batch(survey_of(round), TOPIC_FAILBACK, false,
+                            query_local);
 }
 
 bool stage_read_failback_source(struct round *round)
 {
-    return ask_next_batch(survey_of(round), TOPIC_FAILBACK, true, ask_remote);
+    return query_next_batch(survey_of(round), TOPIC_FAILBACK, true,
+                            query_remote);
 }
 
 /* ---- ListOffsets --------------------------------------------------------- */
@@ -169,7 +171,7 @@ static void on_source_ends(struct round_call *call)
     }
 }
 
-static void ask_ends(struct survey *s, struct sync_partition **list, int n)
+static void query_ends(struct survey *s, struct sync_partition **list, int n)
 {
     struct round_call *call = round_call_new(&s->round, on_source_ends, NULL);
     struct list_offsets_request *r = arena_zalloc(&call->arena, sizeof *r);
@@ -187,10 +189,10 @@ static void ask_ends(struct survey *s, struct sync_partition **list, int n)
         parts[i].current_leader_epoch = list[i]->source_epoch;
         parts[i].timestamp = LATEST_OFFSET;
     }
-    round_ask_source(call, list[0]->source_leader, API_LIST_OFFSETS, 2, 7, r);
+    round_send_source(call, list[0]->source_leader, API_LIST_OFFSETS, 2, 7, r);
 }
 
 bool stage_read_source_ends(struct round *round)
 {
-    return ask_next_batch(survey_of(round), TOPIC_MIRROR, true, ask_ends);
+    return query_next_batch(survey_of(round), TOPIC_MIRROR, true, query_ends);
 }

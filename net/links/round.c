@@ -85,9 +85,9 @@ static void on_source_response(struct source_call *source)
     complete(call);
 }
 
-void round_ask_source(struct round_call *call, node_id node, int16_t api,
-                      int8_t min_version, int8_t max_version,
-                      const void *request)
+void round_send_source(struct round_call *call, node_id node, int16_t api,
+                       int8_t min_version, int8_t max_version,
+                       const void *request)
 {
     ASSERT(call->state == CALL_QUEUED && call->round->source != NULL);
     call->source = (struct source_call){.api = api,
@@ -140,8 +140,8 @@ static void on_local_response(struct route_call *local,
     complete(call);
 }
 
-void round_ask_local(struct round_call *call, node_id node, int16_t api,
-                     int16_t version, const void *request)
+void round_send_local(struct round_call *call, node_id node, int16_t api,
+                      int16_t version, const void *request)
 {
     static const struct route_identity identity = {.principal = "flotilla-link",
                                                    .host = "127.0.0.1",

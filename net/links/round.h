@@ -78,12 +78,12 @@ struct round_call *round_call_new(struct round *round,
                                   void (*done)(struct round_call *call),
                                   void *item);
 /* The request must live as long as the call. */
-void round_ask_source(struct round_call *call, node_id node, int16_t api,
-                      int8_t min_version, int8_t max_version,
-                      const void *request);
+void round_send_source(struct round_call *call, node_id node, int16_t api,
+                       int8_t min_version, int8_t max_version,
+                       const void *request);
 /* With all permissions. Node -1: the owners of what the request names. */
-void round_ask_local(struct round_call *call, node_id node, int16_t api,
-                     int16_t version, const void *request);
+void round_send_local(struct round_call *call, node_id node, int16_t api,
+                      int16_t version, const void *request);
 /* To be passed to a function of metadata.h, with at most LIMIT_METADATA_PART
  * items. The stage waits for it before its next step. */
 struct metadata_call *round_change(struct round_call *call);

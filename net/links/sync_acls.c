@@ -76,8 +76,8 @@ bool stage_read_acls(struct round *round)
     if (link != NULL && link_setting_bool(link, "sync.acls")) {
         struct round_call *call = round_call_new(round, on_acls, NULL);
         call->keep = true;
-        round_ask_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_ACLS, 1, 3,
-                         &all);
+        round_send_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_ACLS, 1, 3,
+                          &all);
     }
     return false;
 }
@@ -297,8 +297,8 @@ bool stage_read_revocations(struct round *round)
         s->acls->grants_fingerprint != s->task->audited_grants) {
         struct round_call *call = round_call_new(round, on_audit, NULL);
         call->keep = true;
-        round_ask_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_AUDIT, 0, 0,
-                         &all);
+        round_send_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_AUDIT, 0, 0,
+                          &all);
     }
     return false;
 }

@@ -207,7 +207,7 @@ void request_source_configs(struct round_call *call, int8_t resource_type,
         r->resources[i].resource_name = wire_str_of(names[i]);
         r->resources[i].n_configuration_keys = -1;
     }
-    round_ask_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_CONFIGS, 1, 4, r);
+    round_send_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_CONFIGS, 1, 4, r);
 }
 
 bool stage_read_configs(struct round *round)

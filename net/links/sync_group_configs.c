@@ -107,8 +107,8 @@ bool stage_list_group_configs(struct round *round)
     if (survey_of(round)->group_filter.include != NULL) {
         struct round_call *call = round_call_new(round, on_listed, NULL);
         call->keep = true;
-        round_ask_source(call, SOURCE_ANY_BROKER, API_LIST_CONFIG_RESOURCES, 1,
-                         1, &groups);
+        round_send_source(call, SOURCE_ANY_BROKER, API_LIST_CONFIG_RESOURCES, 1,
+                          1, &groups);
     }
     return false;
 }

@@ -119,8 +119,8 @@ bool stage_check_permissions(struct round *round)
     static const struct metadata_request no_topics = {
         .include_cluster_authorized_operations = true};
     if (survey_of(round)->group_filter.include != NULL) {
-        round_ask_source(round_call_new(round, on_permissions, NULL),
-                         SOURCE_ANY_BROKER, API_METADATA, 8, 10, &no_topics);
+        round_send_source(round_call_new(round, on_permissions, NULL),
+                          SOURCE_ANY_BROKER, API_METADATA, 8, 10, &no_topics);
     }
     return false;
 }
@@ -135,8 +135,8 @@ bool stage_list_groups(struct round *round)
     }
     node_id node = s->metadata->brokers[round->cursor++].node_id;
     if (node >= 0) {
-        round_ask_source(round_call_new(round, on_groups, NULL), node,
-                         API_LIST_GROUPS, 0, 4, &all);
+        round_send_source(round_call_new(round, on_groups, NULL), node,
+                          API_LIST_GROUPS, 0, 4, &all);
     }
     return true;
 }
@@ -327,8 +327,8 @@ bool stage_read_offsets(struct round *round)
         call->item = arena_copy(&call->arena, groups, sizeof groups);
         call->n_items = n;
         r->require_stable = s->promotes;
-        round_ask_source(call, groups[0]->coordinator, API_OFFSET_FETCH,
-                         batches ? 8 : 2, batches ? 8 : 7, r);
+        round_send_source(call, groups[0]->coordinator, API_OFFSET_FETCH,
+                          batches ? 8 : 2, batches ? 8 : 7, r);
     }
     return round->cursor < s->n_groups;
 }
@@ -339,8 +339,8 @@ bool stage_find_coordinator(struct round *round)
 {
     const struct find_coordinator_request any = {.key = WIRE_STR("link")};
     if (survey_of(round)->n_groups > 0) {
-        round_ask_local(round_call_new(round, NULL, NULL), -1,
-                        API_FIND_COORDINATOR, 3, &any);
+        round_send_local(round_call_new(round, NULL, NULL), -1,
+                         API_FIND_COORDINATOR, 3, &any);
     }
     return false;
 }
@@ -415,7 +415,7 @@ static void commit(struct survey *s, struct sync_group *g, int n)
             .committed_leader_epoch = o->wanted.epoch,
             .committed_metadata = o->metadata};
     }
-    round_ask_local(call, -1, API_OFFSET_COMMIT, 10, &r);
+    round_send_local(call, -1, API_OFFSET_COMMIT, 10, &r);
 }
 
 static void report_clamped(struct survey *s, const struct sync_group *g,
@@ -557,8 +557,8 @@ bool stage_write_offsets(struct round *round)
     } else if (g->n_offsets > 0) {
         struct round_call *call = round_call_new(round, on_local_offsets, g);
         round->work += g->n_offsets;
-        round_ask_local(call, -1, API_OFFSET_FETCH, 8,
-                        fetch_request(&call->arena, &g, 1));
+        round_send_local(call, -1, API_OFFSET_FETCH, 8,
+                         fetch_request(&call->arena, &g, 1));
     }
     return true;
 }

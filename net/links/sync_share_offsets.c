@@ -147,8 +147,8 @@ static void on_source_offsets(struct round_call *call)
 void share_offsets_read_source(struct survey *s, struct sync_group *g)
 {
     struct round_call *call = round_call_new(&s->round, on_source_offsets, g);
-    round_ask_source(call, g->coordinator, API_DESCRIBE_SHARE_GROUP_OFFSETS, 0,
-                     1, describe_request(call));
+    round_send_source(call, g->coordinator, API_DESCRIBE_SHARE_GROUP_OFFSETS, 0,
+                      1, describe_request(call));
 }
 
 /* False, with a notice, if an offset that the round needs is unknown. */
@@ -192,8 +192,8 @@ void share_offsets_read_local(struct survey *s, struct sync_group *g)
 {
     struct round_call *call = round_call_new(&s->round, on_local_offsets, g);
     s->round.work += g->n_offsets;
-    round_ask_local(call, -1, API_DESCRIBE_SHARE_GROUP_OFFSETS, 0,
-                    describe_request(call));
+    round_send_local(call, -1, API_DESCRIBE_SHARE_GROUP_OFFSETS, 0,
+                     describe_request(call));
 }
 
 /* ---- writing ------------------------------------------------------------- */
@@ -261,5 +261,5 @@ void share_offsets_reset(struct survey *s, struct sync_group *g, int n)
             .partition_index = o->partition->index,
             .start_offset = o->wanted.offset};
     }
-    round_ask_local(call, -1, API_ALTER_SHARE_GROUP_OFFSETS, 0, &r);
+    round_send_local(call, -1, API_ALTER_SHARE_GROUP_OFFSETS, 0, &r);
 }

@@ -36,7 +36,7 @@ bool stage_read_metadata(struct round *round)
     static const struct metadata_request all = {.n_topics = -1};
     struct round_call *call = round_call_new(round, on_metadata, NULL);
     call->keep = true;
-    round_ask_source(call, SOURCE_ANY_BROKER, API_METADATA, 4, 12, &all);
+    round_send_source(call, SOURCE_ANY_BROKER, API_METADATA, 4, 12, &all);
     return false;
 }
 
@@ -263,7 +263,7 @@ static void follow_unlisted(struct survey *s, struct sync_topic *t)
     r->n_topics = 1;
     r->topics = arena_zalloc(&call->arena, sizeof *r->topics);
     r->topics->name = wire_str_of(t->name);
-    round_ask_source(call, SOURCE_ANY_BROKER, API_METADATA, 4, 12, r);
+    round_send_source(call, SOURCE_ANY_BROKER, API_METADATA, 4, 12, r);
 }
 
 bool stage_find_deleted(struct round *round)

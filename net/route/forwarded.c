@@ -138,7 +138,7 @@ static struct remote_client *client_open(struct forwarded *all,
 
 /* A quarter is reserved for small requests, such as heartbeats. The last
  * request may exceed the budget, so that one of any size makes progress. */
-static bool has_room(const struct forwarded *all, size_t size)
+static bool has_space(const struct forwarded *all, size_t size)
 {
     size_t reserve = size > LIMIT_FRAME_SCARCE ? all->budget / 4 : 0;
     return all->used < all->budget - reserve;
@@ -156,7 +156,7 @@ static enum err admit(const struct forwarded *all,
         return ERR_OUT_OF_ORDER;
     }
     bool full = client != NULL && client->n_pending >= LIMIT_REQUESTS_IN_FLIGHT;
-    return full || !has_room(all, size) ? ERR_BUSY : ERR_OK;
+    return full || !has_space(all, size) ? ERR_BUSY : ERR_OK;
 }
 
 /* JoinGroup and SyncGroup can wait for minutes, and would keep all other
@@ -237,7 +237,7 @@ static void sweep(struct env_timer *timer)
     struct remote_client *client, *next;
     uint64_t now = env_now_ms(all->shard->env);
     env_timer_start(timer, SWEEP_MS);
-    if (!has_room(all, SIZE_MAX)) {
+    if (!has_space(all, SIZE_MAX)) {
         inner_evict_waiting(all->shard->clients->connections);
     }
     HASH_ITER(hh, all->clients, client, next)

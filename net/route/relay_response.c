@@ -29,7 +29,7 @@ void relay_release(struct request *rq)
 /* Whether there is memory for a leg's response. A response about as large as
  * its request always fits, because request memory is already limited. The other
  * legs of the same request do not count against the limit. */
-static bool has_room(const struct relay *relay, size_t size)
+static bool has_space(const struct relay *relay, size_t size)
 {
     const struct router *router = relay->router;
     return size <= LIMIT_FRAME_SCARCE + relay->rq->body_size ||
@@ -129,7 +129,7 @@ static void finish(struct relay *relay)
 static enum err decode(struct leg *leg, const uint8_t *frame, size_t size)
 {
     struct relay *relay = leg->relay;
-    if (size == 0 || !has_room(relay, size)) {
+    if (size == 0 || !has_space(relay, size)) {
         return ERR_UNREACHABLE;
     }
     if (relay->api->key == API_FETCH) {

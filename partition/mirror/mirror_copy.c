@@ -71,7 +71,7 @@ static bool fill_to(struct copy_job *job, kafka_offset to)
 
 /* Expires producers if the batch's producer would exceed LIMIT_PRODUCERS. A
  * source's history can bring new producers faster than they expire by age. */
-static bool make_room_for_producer(struct copy_job *job)
+static bool free_producer_slot(struct copy_job *job)
 {
     struct partition *p = job->partition;
     int64_t id = job->header.producer_id;
@@ -95,8 +95,8 @@ static bool append_batch(struct copy_job *job)
 {
     struct partition *p = job->partition;
     const struct batch_header *h = &job->header;
-    if (!mirror_term_covers(p, h->leader_epoch) ||
-        !make_room_for_producer(job) || !fill_to(job, h->base_offset) ||
+    if (!mirror_term_covers(p, h->leader_epoch) || !free_producer_slot(job) ||
+        !fill_to(job, h->base_offset) ||
         !propose(job, job->batch, batch_size(h))) {
         return false;
     }

@@ -35,7 +35,7 @@ static void on_retry(struct env_timer *timer)
     partition_turn_later(timer->arg);
 }
 
-static void on_room(struct group_room_wait *wait)
+static void on_space(struct group_room_wait *wait)
 {
     struct mirror_leader *m = wait->arg;
     if (m->partition == NULL) {
@@ -51,7 +51,7 @@ static struct mirror_leader *leader_of(struct partition *p)
         struct mirror_leader *m = p->mirror_leader = mem_zalloc(sizeof *m);
         m->partition = p;
         m->term = partition_role(p).term;
-        m->room = (struct group_room_wait){.room = on_room, .arg = m};
+        m->room = (struct group_room_wait){.room = on_space, .arg = m};
         link_init(&m->copies);
         env_timer_init(p->env, &m->retry, on_retry, p);
     }

@@ -316,7 +316,7 @@ static void cut_later(struct partition *p, const struct segment *s)
     partition_work(p->env, &c->work, cutting_run, cutting_done, c);
 }
 
-bool transfer_damage(const void *sm, uint64_t *file)
+bool transfer_corruption(const void *sm, uint64_t *file)
 {
     const struct partition_transfer *t =
         ((const struct partition *)sm)->catchup.transfer;

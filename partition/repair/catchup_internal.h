@@ -98,7 +98,7 @@ enum err transfer_sync(struct env_file *file);
 
 /* catchup_finish.c */
 void transfer_finish(void *sm, struct settle_job *job);
-bool transfer_damage(const void *sm, uint64_t *file);
+bool transfer_corruption(const void *sm, uint64_t *file);
 void transfer_end(void *sm, bool switched);
 
 #endif

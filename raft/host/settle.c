@@ -130,7 +130,7 @@ bool settle_busy(const struct raft_host *host)
     return busy;
 }
 
-bool settle_is_under_way(const struct group *g)
+bool settle_in_progress(const struct group *g)
 {
     return lane_of(g->host, g->disk)->round != NULL;
 }
@@ -1145,7 +1145,7 @@ void settle_now(struct raft_host *host)
 
 void flush_check_invariants(const struct group *g)
 {
-    ASSERT(IMPLIES(g->flush.in_progress, settle_is_under_way(g)));
+    ASSERT(IMPLIES(g->flush.in_progress, settle_in_progress(g)));
     ASSERT(!g->flush.in_progress || !group_is_listed(g, LIST_DUE));
     ASSERT(IMPLIES(g->flush.dirty_ms != 0, group_is_listed(g, LIST_DIRTY)));
 }

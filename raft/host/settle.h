@@ -85,7 +85,7 @@ void settle_check(struct group *group);
 /* Whether a round is in progress on any disk. */
 bool settle_busy(const struct raft_host *host);
 /* Whether a round is in progress on the Raft group's disk. */
-bool settle_is_under_way(const struct group *group);
+bool settle_in_progress(const struct group *group);
 /* Whether the Raft group's running flush round is stuck on a dead disk, and may
  * never end. False if the round only has its checkpoint left to write. */
 bool settle_is_held(const struct group *group);

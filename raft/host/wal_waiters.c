@@ -74,7 +74,7 @@ void raft_host_on_room(struct raft_host *host, struct group_room_wait *wait)
 /* Moves the first waiter for WAL space to the end of the queue. Waiters queue
  * again in the order they were woken, so the first waiter could otherwise
  * starve the rest. */
-static void rotate_room_waiters(struct raft_host *host)
+static void rotate_space_waiters(struct raft_host *host)
 {
     struct group_room_wait *first = host->waiters.room_head;
 
@@ -99,7 +99,7 @@ void raft_host_room(struct raft_host *host)
         wait->room(wait);
         wait = next;
     }
-    rotate_room_waiters(host);
+    rotate_space_waiters(host);
 }
 
 void wal_waiters_space_freed(struct raft_host *host)

@@ -195,7 +195,7 @@ static void turn_end(struct env_deferred *d)
     wal_buffer_turn(wal);
     wal_writer_turn(wal);
     check_invariants(wal);
-    wal_room_notify(wal);
+    wal_space_notify(wal);
 }
 
 /* ---- what the owner tells ------------------------------------------------ */

@@ -114,7 +114,7 @@ uint64_t wal_record_bytes(const struct wal *wal, uint64_t bytes,
     return wal_align(frames, WAL_BLOCK) + flushes * 2 * WAL_BLOCK;
 }
 
-bool wal_buffer_has_room(struct wal *wal, uint64_t need)
+bool wal_buffer_has_space(struct wal *wal, uint64_t need)
 {
     uint64_t extra = buffer_extra(wal, need);
     while (extra > 0 && wal->buffer.chunks->bytes_count + extra >

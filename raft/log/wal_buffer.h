@@ -46,7 +46,7 @@ void wal_buffer_init(struct wal *wal);
 uint32_t wal_buffer_rest(const struct wal *wal);
 /* Evicts chunks until `need` more bytes fit. Returns false if that fails;
  * wal_buffer_turn then tries to free more memory. */
-bool wal_buffer_has_room(struct wal *wal, uint64_t need);
+bool wal_buffer_has_space(struct wal *wal, uint64_t need);
 /* Whether the buffer stays over half full because the owner keeps
  * flushed entries. */
 bool wal_buffer_is_held(struct wal *wal);

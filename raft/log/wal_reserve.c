@@ -10,7 +10,7 @@ static uint64_t reserve_of(uint64_t file_bytes)
     return wal_min(file_bytes / 8, LIMIT_LOG_CHUNK_BYTES);
 }
 
-static bool file_has_room(const struct wal *wal, uint64_t need)
+static bool file_has_space(const struct wal *wal, uint64_t need)
 {
     const struct wal_file *file = wal_file_current(wal);
     uint64_t kept = reserve_of(file->bytes);
@@ -36,12 +36,12 @@ bool wal_reserve(struct wal *wal, uint64_t bytes, uint32_t records)
     }
     uint64_t need = wal_record_bytes(wal, wal->reserved.bytes + bytes,
                                      wal->reserved.records + records);
-    if (!wal_buffer_has_room(wal, need)) {
+    if (!wal_buffer_has_space(wal, need)) {
         wal->reserved.room_wanted = true;
         wal_turn_defer(wal);
         return false;
     }
-    if (!file_has_room(wal, need)) {
+    if (!file_has_space(wal, need)) {
         wal->reserved.room_wanted = true;
         wal_files_need_oldest(&wal->files);
         need += wal_files_begin_bytes(&wal->files) +
@@ -84,7 +84,7 @@ void wal_room_changed(struct wal *wal)
     }
 }
 
-void wal_room_notify(struct wal *wal)
+void wal_space_notify(struct wal *wal)
 {
     if (wal->reserved.room_wanted && wal->reserved.room_changed) {
         wal->reserved.room_wanted = false;

@@ -21,6 +21,6 @@ void wal_reserve_consume(struct wal *wal, uint64_t bytes, uint64_t records);
 /* Notes that space was freed, so that a failed reservation can be retried. */
 void wal_room_changed(struct wal *wal);
 /* Calls wal_ops.room if space was freed after a reservation failed. */
-void wal_room_notify(struct wal *wal);
+void wal_space_notify(struct wal *wal);
 
 #endif

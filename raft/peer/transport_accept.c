@@ -249,7 +249,7 @@ static void incoming_claim(struct incoming *in, const struct peer_hello *hello,
             link_contest(&peer_find(t, hello->node)->links[LANE_MAIN]);
             return;
         case CLAIM_DUPLICATE:
-            duplicate_refusal(hello->node, why, sizeof why);
+            duplicate_rejection(hello->node, why, sizeof why);
             log_warn("transport",
                      "rejected a second process with the identity of a "
                      "connected broker node=%d address=%s connected=%s",
@@ -386,7 +386,7 @@ static void incoming_lost(struct peer_conn *conn, void *arg, bool refused,
                   "incoming peer connection closed node=%d reason=\"%s\"",
                   in->peer->node, why);
     if (in->peer != NULL)
-        progress_tell(in->peer);
+        progress_send(in->peer);
     incoming_free(in);
 }
 

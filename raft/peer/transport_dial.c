@@ -113,7 +113,7 @@ void link_close(struct link *link, const char *why)
 }
 
 /* Handles an explicit rejection of the connection by the peer. */
-static void link_refused(struct link *link, const char *why)
+static void link_rejected(struct link *link, const char *why)
 {
     struct peer *peer = link->peer;
     link_close(link, why);
@@ -127,7 +127,7 @@ static void link_misled(struct link *link, const char *why)
 {
     struct peer *peer = link->peer;
     bool has_other = link->lane == LANE_MAIN && peer->spare[0] != 0;
-    link_refused(link, why); /* swaps the two addresses */
+    link_rejected(link, why); /* swaps the two addresses */
     if (has_other)
         peer->spare[0] = 0;
 }
@@ -165,7 +165,7 @@ static void link_opened(struct peer_conn *conn, void *arg)
     char why[PEER_WHY_SIZE];
     (void)conn;
     if (!security_link_opened(link, why, sizeof why))
-        link_refused(link, why);
+        link_rejected(link, why);
     else if (!link->logging_in)
         link_send_hello(link);
 }
@@ -287,7 +287,7 @@ static void link_hello_received(struct link *link,
     bool accepted = hello.accepted && hello_judge(peer->t, &hello, peer->node,
                                                   why, sizeof why) == ERR_OK;
     bool duplicate =
-        !accepted && is_duplicate_refusal(hello.accepted ? why : hello.why);
+        !accepted && is_duplicate_rejection(hello.accepted ? why : hello.why);
     if (duplicate)
         memcpy(peer->t->duplicate_witness, peer->address, LIMIT_ADDRESS);
     if (peer->probe) {
@@ -297,7 +297,7 @@ static void link_hello_received(struct link *link,
     } else if (duplicate || (peer->foreign && peer->spare[0] != 0)) {
         link_misled(link, why);
     } else {
-        link_refused(link, why);
+        link_rejected(link, why);
         peer->refused = !hello.accepted;
     }
 }
@@ -461,9 +461,9 @@ void link_tick(struct link *link, uint64_t now)
     }
 }
 
-void links_refuse(struct peer *peer, const char *why)
+void links_reject(struct peer *peer, const char *why)
 {
     for (int i = 0; i < LANE_COUNT; i++)
         if (peer->links[i].state == LINK_UP)
-            link_refused(&peer->links[i], why);
+            link_rejected(&peer->links[i], why);
 }

@@ -12,7 +12,7 @@
 /* This prefix is part of the peer protocol: a rejected broker matches on it. */
 #define DUPLICATE "duplicate broker: "
 
-void duplicate_refusal(node_id node, char *why, size_t why_size)
+void duplicate_rejection(node_id node, char *why, size_t why_size)
 {
     snprintf(why, why_size,
              DUPLICATE
@@ -21,7 +21,7 @@ void duplicate_refusal(node_id node, char *why, size_t why_size)
              node);
 }
 
-bool is_duplicate_refusal(const char *why)
+bool is_duplicate_rejection(const char *why)
 {
     return strncmp(why, DUPLICATE, strlen(DUPLICATE)) == 0;
 }

@@ -52,8 +52,8 @@ bool clusters_differ(const struct transport *t, const struct peer_hello *hello)
            !uuid_equal(&hello->cluster, &t->cluster);
 }
 
-void level_refusal(const struct transport *t, node_id node,
-                   struct levels theirs, char *why, size_t why_size)
+void level_rejection(const struct transport *t, node_id node,
+                     struct levels theirs, char *why, size_t why_size)
 {
     snprintf(why, why_size,
              "the cluster is at feature level %u, but broker %d supports only "
@@ -82,7 +82,7 @@ enum err hello_judge(const struct transport *t, const struct peer_hello *hello,
         return ERR_REFUSED;
     }
     if (!levels_include(hello->levels, t->level)) {
-        level_refusal(t, hello->node, hello->levels, why, why_size);
+        level_rejection(t, hello->node, hello->levels, why, why_size);
         return ERR_REFUSED;
     }
     if (expected >= 0 && hello->node != expected) {
@@ -94,7 +94,7 @@ enum err hello_judge(const struct transport *t, const struct peer_hello *hello,
     if (hello_is_self(t, hello) && hello->incarnation == t->incarnation)
         return ERR_OK;
     if (hello_is_self(t, hello)) {
-        duplicate_refusal(hello->node, why, why_size);
+        duplicate_rejection(hello->node, why, why_size);
         return ERR_REFUSED;
     }
     if (hello->node == t->options.node) {

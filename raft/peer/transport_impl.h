@@ -202,8 +202,8 @@ void hello_send(struct peer_conn *conn, enum peer_kind kind,
                 const struct peer_hello *hello);
 bool hello_is_self(const struct transport *t, const struct peer_hello *hello);
 bool clusters_differ(const struct transport *t, const struct peer_hello *hello);
-void level_refusal(const struct transport *t, node_id node,
-                   struct levels theirs, char *why, size_t why_size);
+void level_rejection(const struct transport *t, node_id node,
+                     struct levels theirs, char *why, size_t why_size);
 /* Whether we talk to who says this; `expected`: who it should be, or -1. */
 enum err hello_judge(const struct transport *t, const struct peer_hello *hello,
                      node_id expected, char *why, size_t why_size);
@@ -221,7 +221,7 @@ void link_timer(struct env_timer *timer);
 void peer_move(struct peer *peer, const char *address);
 void link_tick(struct link *link, uint64_t now);
 /* The cluster rose while it was connected. */
-void links_refuse(struct peer *peer, const char *why);
+void links_reject(struct peer *peer, const char *why);
 
 /* transport_accept.c */
 void incoming_accept(void *arg, struct env_stream *stream);
@@ -243,14 +243,14 @@ enum claim {
 enum claim claim_judge(const struct transport *t,
                        const struct peer_hello *hello, uint64_t arrived_ns);
 /* The refusal that a duplicate of `node` receives, and the test for it. */
-void duplicate_refusal(node_id node, char *why, size_t why_size);
-bool is_duplicate_refusal(const char *why);
+void duplicate_rejection(node_id node, char *why, size_t why_size);
+bool is_duplicate_rejection(const char *why);
 
 /* transport_progress.c */
 uint64_t progress_own(const struct transport *t);
 /* A Raft message on this connection reported it. */
 void progress_note(struct incoming *in, uint64_t progress);
-void progress_tell(struct peer *peer);
+void progress_send(struct peer *peer);
 /* As transport_check_seen, for a hello or the response to one. */
 void progress_check_hello(const struct transport *t,
                           const struct peer_hello *hello, bool metadata_only);

@@ -238,7 +238,7 @@ static void peer_judge(struct peer *peer)
         t->ops->admit(t->arg, &t->cluster, peer->node, &peer->directory, why,
                       sizeof why) == ERR_OK)
         return;
-    links_refuse(peer, why);
+    links_reject(peer, why);
     HASH_ITER(hh, t->incoming, in, next)
     if (in->peer == peer)
         incoming_close(in, false);
@@ -259,8 +259,8 @@ static void peer_tick(struct peer *peer, uint64_t now)
     uint64_t limit = silence_limit(peer);
     char why[PEER_WHY_SIZE];
     if (!levels_include(peer->levels, t->level)) {
-        level_refusal(t, peer->node, peer->levels, why, sizeof why);
-        links_refuse(peer, why);
+        level_rejection(t, peer->node, peer->levels, why, sizeof why);
+        links_reject(peer, why);
     }
     for (int i = 0; i < LANE_COUNT; i++)
         if (peer->links[i].state == LINK_UP)
@@ -321,7 +321,7 @@ void peers_tick(struct transport *t)
     DL_FOREACH_SAFE(t->peers, peer, next)
     {
         peer_tick(peer, now);
-        progress_tell(peer);
+        progress_send(peer);
         if (is_to_be_forgotten(peer, now))
             peer_free(peer);
     }

@@ -28,13 +28,13 @@ void progress_note(struct incoming *in, uint64_t progress)
         peer->seen.progress >= progress)
         return;
     if (peer->seen.incarnation != in->incarnation)
-        progress_tell(peer);
+        progress_send(peer);
     peer->seen.incarnation = in->incarnation;
     peer->seen.progress = progress;
     peer->seen.untold = true;
 }
 
-void progress_tell(struct peer *peer)
+void progress_send(struct peer *peer)
 {
     const struct transport *t = peer->t;
     if (peer->seen.untold && t->ops != NULL && t->ops->peer_advanced != NULL)

@@ -187,7 +187,7 @@ static void read_keys(const struct fuzz_in *in)
     free(exact);
 }
 
-static void read_answer(const struct fuzz_in *in, uint64_t kind)
+static void read_response(const struct fuzz_in *in, uint64_t kind)
 {
     struct http_response a;
     uint8_t *exact = fuzz_copy(in->p, in->left);
@@ -269,7 +269,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             read_keys(&in);
             break;
         default:
-            read_answer(&in, kind);
+            read_response(&in, kind);
             break;
     }
     return 0;

@@ -25,7 +25,7 @@
 
 #define URL "sasl.oauthbearer.token.endpoint.url"
 
-bool bearer_is_asked_for(const struct cli *cli)
+bool bearer_is_configured(const struct cli *cli)
 {
     return strcasecmp(client_mechanism(cli), "OAUTHBEARER") == 0;
 }

@@ -18,7 +18,7 @@ struct bearer {
     int64_t expires_ms;            /* since 1970 */
 };
 /* Whether the client properties select OAUTHBEARER. */
-bool bearer_is_asked_for(const struct cli *cli);
+bool bearer_is_configured(const struct cli *cli);
 /* A token that is not about to expire, valid until the next call. Ends the
  * process if there is none at first. If a renewal fails, the old token stays.
  */

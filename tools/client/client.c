@@ -211,7 +211,7 @@ static void renew_token(rd_kafka_t *rk, const char *config, void *opaque)
 
 static bool takes_tokens(const struct cli *cli)
 {
-    return bearer_is_asked_for(cli) &&
+    return bearer_is_configured(cli) &&
            client_property(cli, "sasl.oauthbearer.config", NULL) == NULL;
 }
 

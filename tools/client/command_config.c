@@ -377,7 +377,7 @@ static void convert_truststores(struct reading *r)
     if (client_uses_tls(r->cli)) {
         convert_truststore(r, "ssl.ca.location", r->truststore_password);
     }
-    if (bearer_is_asked_for(r->cli)) {
+    if (bearer_is_configured(r->cli)) {
         convert_truststore(r, "https.ca.location", r->provider_password);
     }
     mem_free(r->truststore_password);

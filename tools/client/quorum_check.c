@@ -65,9 +65,9 @@ static int at_most(int timeout_ms, int64_t end_ms)
     return left < 1 ? 1 : left < timeout_ms ? (int)left : timeout_ms;
 }
 
-static enum verdict ask_broker(const struct cli *cli, const char *address,
-                               int timeout_ms, int64_t end_ms,
-                               struct probe *probe)
+static enum verdict query_broker(const struct cli *cli, const char *address,
+                                 int timeout_ms, int64_t end_ms,
+                                 struct probe *probe)
 {
     if (!probe_broker(cli, address, at_most(timeout_ms, end_ms), probe)) {
         return NO_RESPONSE;
@@ -93,8 +93,8 @@ static void prefer(const struct cli *cli, const char *address)
 
 /* Asks every bootstrap broker, since one may be cut off from the majority, and
  * then the controller that they name. */
-static enum verdict ask_each(const struct cli *cli, int timeout_ms,
-                             int64_t end_ms)
+static enum verdict query_each(const struct cli *cli, int timeout_ms,
+                               int64_t end_ms)
 {
     enum verdict best = NO_RESPONSE;
     struct address address;
@@ -102,7 +102,7 @@ static enum verdict ask_each(const struct cli *cli, int timeout_ms,
     const char *at = client_addresses(cli);
     while (cli_now_ms() < end_ms && address_next(&at, &address)) {
         enum verdict verdict =
-            ask_broker(cli, address.text, timeout_ms, end_ms, &probe);
+            query_broker(cli, address.text, timeout_ms, end_ms, &probe);
         if (verdict == QUORUM) {
             prefer(cli, address.text);
             return QUORUM;
@@ -113,7 +113,7 @@ static enum verdict ask_each(const struct cli *cli, int timeout_ms,
     const char *controller = last.controller_address;
     if (cli_now_ms() < end_ms &&
         strstr(client_addresses(cli), controller) == NULL &&
-        ask_broker(cli, controller, timeout_ms, end_ms, &probe) == QUORUM) {
+        query_broker(cli, controller, timeout_ms, end_ms, &probe) == QUORUM) {
         prefer(cli, controller);
         return QUORUM;
     }
@@ -128,11 +128,12 @@ static enum verdict await_quorum(const struct cli *cli)
     int timeout_ms = FIRST_REQUEST_MS;
     /* the first pass reaches every address, however many of them hang */
     enum verdict verdict =
-        confirmed ? QUORUM : ask_each(cli, timeout_ms, deadline);
+        confirmed ? QUORUM : query_each(cli, timeout_ms, deadline);
     while (verdict == NO_QUORUM && cli_now_ms() < end) {
         loop_sleep(PAUSE_MS);
         timeout_ms *= timeout_ms < LONGEST_REQUEST_MS ? 2 : 1;
-        verdict = ask_each(cli, timeout_ms, end) == QUORUM ? QUORUM : NO_QUORUM;
+        verdict =
+            query_each(cli, timeout_ms, end) == QUORUM ? QUORUM : NO_QUORUM;
     }
     confirmed = verdict == QUORUM;
     return verdict;

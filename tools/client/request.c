@@ -129,7 +129,7 @@ static bool to_coordinator(const struct cli *cli, struct coordinator_call *call,
     return call->error == KAFKA_NONE;
 }
 
-bool coordinator_ask(const struct cli *cli, struct coordinator_call *call)
+bool coordinator_send(const struct cli *cli, struct coordinator_call *call)
 {
     return to_coordinator(cli, call, true);
 }

@@ -58,7 +58,7 @@ struct coordinator_call {
     struct arena arena; /* empty after a failure */
 };
 /* Waits for the coordinator until --wait is over. False: see call->error. */
-bool coordinator_ask(const struct cli *cli, struct coordinator_call *call);
+bool coordinator_send(const struct cli *cli, struct coordinator_call *call);
 /* One attempt, for requests at which older brokers close the connection. */
 bool coordinator_try(const struct cli *cli, struct coordinator_call *call);
 

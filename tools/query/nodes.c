@@ -46,8 +46,8 @@ static int64_t bytes_in(const struct describe_log_dirs_response_result *dir)
     return bytes;
 }
 
-int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
-                        int timeout_ms)
+int64_t nodes_query_bytes(const struct cli *cli, const struct node *node,
+                          int timeout_ms)
 {
     struct arena arena = {0};
     struct describe_log_dirs_request in;
@@ -121,8 +121,8 @@ static void read_any(void *arg, struct wire_str key, struct wire_str value)
     *(bool *)arg |= value.n > 0;
 }
 
-bool nodes_ask_throttled(const struct cli *cli, const char *addresses,
-                         int timeout_ms, const char *topic)
+bool nodes_query_throttled(const struct cli *cli, const char *addresses,
+                           int timeout_ms, const char *topic)
 {
     struct wire_str keys[] = {
         WIRE_STR("leader.replication.throttled.replicas"),
@@ -165,8 +165,8 @@ static void read_setting(void *arg, struct wire_str key, struct wire_str value)
     }
 }
 
-bool nodes_ask_settings(const struct cli *cli, const char *address, int32_t id,
-                        int timeout_ms, struct node_settings *out)
+bool nodes_query_settings(const struct cli *cli, const char *address,
+                          int32_t id, int timeout_ms, struct node_settings *out)
 {
     struct wire_str keys[] = {wire_str_of(DRAIN_KEY), wire_str_of(CORDON_KEY),
                               wire_str_of(SENDS_KEY),
@@ -191,9 +191,9 @@ static void read_flag(void *arg, struct wire_str key, struct wire_str value)
     *flag->out = wire_str_is(value, flag->value);
 }
 
-bool nodes_ask_flag(const struct cli *cli, const char *addresses,
-                    int timeout_ms, const char *key, const char *value,
-                    bool *out)
+bool nodes_query_flag(const struct cli *cli, const char *addresses,
+                      int timeout_ms, const char *key, const char *value,
+                      bool *out)
 {
     struct wire_str keys[] = {wire_str_of(key)};
     struct flag flag = {value, out};
@@ -202,8 +202,9 @@ bool nodes_ask_flag(const struct cli *cli, const char *addresses,
                          &flag) == ANSWER_TOLD;
 }
 
-bool nodes_ask_own_flag(const struct cli *cli, const char *address, int32_t id,
-                        const char *key, const char *value, bool *out)
+bool nodes_query_own_flag(const struct cli *cli, const char *address,
+                          int32_t id, const char *key, const char *value,
+                          bool *out)
 {
     struct wire_str keys[] = {wire_str_of(key)};
     struct flag flag = {value, out};
@@ -230,8 +231,8 @@ bool nodes_has_own_setting(const struct cli *cli, const char *address,
     return set;
 }
 
-int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
-                         int timeout_ms, const char *key)
+int64_t nodes_query_number(const struct cli *cli, const char *addresses,
+                           int timeout_ms, const char *key)
 {
     struct wire_str keys[] = {wire_str_of(key)};
     int64_t number = 0;
@@ -240,10 +241,11 @@ int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
     return number;
 }
 
-bool nodes_ask_balancing(const struct cli *cli, const char *addresses,
-                         int timeout_ms, bool *out)
+bool nodes_query_balancing(const struct cli *cli, const char *addresses,
+                           int timeout_ms, bool *out)
 {
-    return nodes_ask_flag(cli, addresses, timeout_ms, BALANCE_KEY, "once", out);
+    return nodes_query_flag(cli, addresses, timeout_ms, BALANCE_KEY, "once",
+                            out);
 }
 
 /* ---- all brokers --------------------------------------------------------- */
@@ -341,7 +343,7 @@ void nodes_warn_of_silent(const struct cli *cli, int n_silent, int of)
     }
 }
 
-void nodes_ask_controller(const struct cli *cli, struct nodes *nodes)
+void nodes_query_controller(const struct cli *cli, struct nodes *nodes)
 {
     if (query_voters(cli, nodes)) {
         return;
@@ -414,8 +416,8 @@ static void make_list(struct nodes *nodes)
     }
 }
 
-bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
-                       int timeout_ms, struct nodes *out)
+bool nodes_query_brokers(const struct cli *cli, const char *addresses,
+                         int timeout_ms, struct nodes *out)
 {
     const struct client_request call = {.cli = cli,
                                         .address = addresses,
@@ -431,7 +433,7 @@ bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
     return true;
 }
 
-void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes)
+void nodes_query_isolated(const struct cli *cli, struct nodes *nodes)
 {
     int64_t end_ms = cli_now_ms() + PROBE_MS; /* one deadline for all brokers */
     for (struct node *n = nodes->list; n < nodes->list + nodes->n; n++) {
@@ -456,8 +458,8 @@ void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes)
     }
 }
 
-bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
-               struct nodes *out)
+bool nodes_query(const struct cli *cli, const char *addresses, int timeout_ms,
+                 struct nodes *out)
 {
     const struct client_request call = {.cli = cli,
                                         .address = addresses,
@@ -472,7 +474,7 @@ bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
     make_list(out);
     for (int i = 0; i < out->n; i++) {
         struct node *node = &out->list[i];
-        (void)nodes_ask_settings(
+        (void)nodes_query_settings(
             cli, node->up ? node->address : addresses, node->id,
             node->up ? broker_timeout_ms(timeout_ms) : timeout_ms,
             &node->settings);
@@ -489,23 +491,23 @@ bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
     return true;
 }
 
-bool nodes_ask_moves(const struct cli *cli, const char *addresses,
-                     int timeout_ms, struct nodes *out)
+bool nodes_query_moves(const struct cli *cli, const char *addresses,
+                       int timeout_ms, struct nodes *out)
 {
     int16_t error;
     int64_t end = cli_now_ms() + timeout_ms;
     json_t *before =
         move_list_query(cli, addresses, broker_timeout_ms(timeout_ms), &error);
     int64_t left = end - cli_now_ms();
-    if (!nodes_ask(cli, addresses, left > 0 ? (int)left : 1, out)) {
+    if (!nodes_query(cli, addresses, left > 0 ? (int)left : 1, out)) {
         json_decref(before);
         return false;
     }
     out->before = before;
     out->moves = move_list_query(cli, addresses, timeout_ms, &error);
-    (void)nodes_ask_flag(cli, addresses, timeout_ms, PAUSED_KEY, "true",
-                         &out->paused);
-    out->limit = nodes_ask_number(cli, addresses, timeout_ms, MOVE_LIMIT_KEY);
+    (void)nodes_query_flag(cli, addresses, timeout_ms, PAUSED_KEY, "true",
+                           &out->paused);
+    out->limit = nodes_query_number(cli, addresses, timeout_ms, MOVE_LIMIT_KEY);
     return true;
 }
 

@@ -25,8 +25,8 @@ struct node_settings {
     bool silent;             /* the queried broker did not respond */
     int64_t sends, receives; /* Kafka's throttles, bytes a second; 0: none */
     enum drain drain;
-    /* The broker gets no new replicas. nodes_ask_settings on its own sets this
-     * flag even if only some of the broker's directories are cordoned. */
+    /* The broker gets no new replicas. nodes_query_settings on its own sets
+     * this flag even if only some of the broker's directories are cordoned. */
     bool cordoned;
 };
 
@@ -57,7 +57,7 @@ struct nodes {
     struct metadata_response metadata; /* of all topics */
     int n;
     struct node *list; /* sorted by id */
-    /* Set only by nodes_ask_moves. */
+    /* Set only by nodes_query_moves. */
     json_t *moves;  /* rows from move_list.h; NULL: unknown */
     json_t *before; /* the moves as read before the metadata */
     bool paused;
@@ -67,13 +67,13 @@ struct nodes {
 /* Tries `addresses` until one responds, for up to `timeout_ms`, with the -X
  * properties of `cli`. On failure, returns false with the reason in client_why
  * and nothing to free. */
-bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
-               struct nodes *out);
-/* As nodes_ask, and also fetches the reassignments. Planning needs them,
+bool nodes_query(const struct cli *cli, const char *addresses, int timeout_ms,
+                 struct nodes *out);
+/* As nodes_query, and also fetches the reassignments. Planning needs them,
  * because the metadata lists a moving partition's old and new replicas
  * together. */
-bool nodes_ask_moves(const struct cli *cli, const char *addresses,
-                     int timeout_ms, struct nodes *out);
+bool nodes_query_moves(const struct cli *cli, const char *addresses,
+                       int timeout_ms, struct nodes *out);
 /* The partition's current or just finished move, or NULL. */
 json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
                       int32_t partition);
@@ -88,11 +88,11 @@ const struct node *nodes_leader(const struct nodes *nodes,
 bool nodes_is_without(const struct nodes *nodes, const char *topic,
                       int32_t partition, int32_t id);
 /* Fetches only the brokers and whether they are up, without partitions. */
-bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
-                       int timeout_ms, struct nodes *out);
+bool nodes_query_brokers(const struct cli *cli, const char *addresses,
+                         int timeout_ms, struct nodes *out);
 /* Requests the node_fitness of each broker that is listed as down from that
  * broker itself. The broker may be running, and only cut off from its peers. */
-void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes);
+void nodes_query_isolated(const struct cli *cli, struct nodes *nodes);
 void nodes_free(struct nodes *nodes);
 /* Returns NULL if the broker is not registered. */
 struct node *nodes_find(const struct nodes *nodes, int32_t id);
@@ -100,40 +100,42 @@ bool nodes_among(const int32_t *ids, int n, int32_t id);
 /* Sets each broker's `votes`, if the controller responds in time. Without a
  * controller no broker is declared down, so the function then probes each
  * broker, marks the unreachable ones as down, and prints a warning. */
-void nodes_ask_controller(const struct cli *cli, struct nodes *nodes);
-/* The three steps of nodes_ask_controller, for callers with their own list of
+void nodes_query_controller(const struct cli *cli, struct nodes *nodes);
+/* The three steps of nodes_query_controller, for callers with their own list of
  * brokers. */
 bool nodes_have_controller(const struct cli *cli);
 bool nodes_is_silent(const struct cli *cli, const char *address);
 void nodes_warn_of_silent(const struct cli *cli, int n_silent, int of);
 /* Queries a running broker for the size of its replicas. -1: unknown. */
-int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
-                        int timeout_ms);
+int64_t nodes_query_bytes(const struct cli *cli, const struct node *node,
+                          int timeout_ms);
 /* Fetches the settings of broker `id`. `address` is that broker's, or any other
  * broker's if broker `id` is down. False if the request fails. */
-bool nodes_ask_settings(const struct cli *cli, const char *address, int32_t id,
-                        int timeout_ms, struct node_settings *out);
+bool nodes_query_settings(const struct cli *cli, const char *address,
+                          int32_t id, int timeout_ms,
+                          struct node_settings *out);
 /* Sets *out to whether a cluster-wide key has this value. False if the request
  * fails. */
-bool nodes_ask_flag(const struct cli *cli, const char *addresses,
-                    int timeout_ms, const char *key, const char *value,
-                    bool *out);
-/* As nodes_ask_flag, for broker `id` at `address`, including its configuration
- * file. */
-bool nodes_ask_own_flag(const struct cli *cli, const char *address, int32_t id,
-                        const char *key, const char *value, bool *out);
+bool nodes_query_flag(const struct cli *cli, const char *addresses,
+                      int timeout_ms, const char *key, const char *value,
+                      bool *out);
+/* As nodes_query_flag, for broker `id` at `address`, including its
+ * configuration file. */
+bool nodes_query_own_flag(const struct cli *cli, const char *address,
+                          int32_t id, const char *key, const char *value,
+                          bool *out);
 /* Whether broker `id` at `address` reports a non-empty value for the key. */
 bool nodes_has_own_setting(const struct cli *cli, const char *address,
                            int32_t id, const char *key);
 /* The value of a numeric cluster-wide key, or 0 if it is unset or
  * unavailable. */
-int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
-                         int timeout_ms, const char *key);
+int64_t nodes_query_number(const struct cli *cli, const char *addresses,
+                           int timeout_ms, const char *key);
 /* Whether the cluster is being balanced (metadata/placement/balance.h). */
-bool nodes_ask_balancing(const struct cli *cli, const char *addresses,
-                         int timeout_ms, bool *out);
+bool nodes_query_balancing(const struct cli *cli, const char *addresses,
+                           int timeout_ms, bool *out);
 /* Whether the topic has throttled replicas. Also false if the request fails. */
-bool nodes_ask_throttled(const struct cli *cli, const char *addresses,
-                         int timeout_ms, const char *topic);
+bool nodes_query_throttled(const struct cli *cli, const char *addresses,
+                           int timeout_ms, const char *topic);
 
 #endif

@@ -649,7 +649,7 @@ static bool report_ignored(struct load *load)
     check_super_users(load);
     check_lone_broker(load);
     check_roles(load);
-    open_listeners_tell(load->config, warn, load);
+    open_listeners_warn(load->config, warn, load);
     config_warn_two_replicas(load->config, warn, load);
     return check_key_files(load) && check_security(load) &&
            check_policies(load);

@@ -30,7 +30,7 @@ static bool fetches_keys_by_http(const struct broker_config *c,
            tokens.keys_url != NULL && https_url_is_plain(tokens.keys_url);
 }
 
-void open_listeners_tell(const struct broker_config *c,
+void open_listeners_warn(const struct broker_config *c,
                          void (*tell)(void *arg, const char *sentence),
                          void *arg)
 {

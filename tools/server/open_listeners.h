@@ -6,7 +6,7 @@
 
 /* Calls `tell` with a warning for each unauthenticated listener, including the
  * peer listener. */
-void open_listeners_tell(const struct broker_config *c,
+void open_listeners_warn(const struct broker_config *c,
                          void (*tell)(void *arg, const char *sentence),
                          void *arg);
 

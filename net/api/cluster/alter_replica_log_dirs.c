@@ -33,7 +33,7 @@ static void shard_begin(struct group_step *step, struct coordinator *c)
     for (size_t i = 0; i < call->n_parts; i++) {
         struct move_part *part = &call->parts[i];
         if (shard_owner(s, &part->id) == s) {
-            *part->error = (int16_t)relocation_ask(s, &part->id, part->dir);
+            *part->error = (int16_t)relocation_request(s, &part->id, part->dir);
         }
     }
     shard_task_end(&step->task);

@@ -118,8 +118,8 @@ static void described(void *arg)
     roster_reader_next(&call->reader);
 }
 
-static void ask_leaders(struct describe_call *call, const group_query *in,
-                        group_result *out, size_t n)
+static void query_leaders(struct describe_call *call, const group_query *in,
+                          group_result *out, size_t n)
 {
     struct request *rq = call->reader.step.rq;
     call->results = api_alloc(rq, n, sizeof *call->results);
@@ -170,8 +170,8 @@ static void back(struct group_step *step)
         roster_reader_next(&call->reader);
         return;
     }
-    ask_leaders(call, in, out,
-                in->n_topics < 0 ? (size_t)call->partitions.n : named);
+    query_leaders(call, in, out,
+                  in->n_topics < 0 ? (size_t)call->partitions.n : named);
 }
 
 void api_describe_share_group_offsets(struct request *rq)

@@ -17,7 +17,7 @@ struct commit_call {
     int n_offsets;
     struct group_pieces pieces;
     struct coordinator_commit commit; /* of one piece */
-    struct transaction_ask ask;
+    struct transaction_query ask;
     bool refused; /* denied for the transactional id or the group */
 };
 
@@ -116,7 +116,7 @@ static void piece_ended(struct group_step *step)
     }
 }
 
-static void verified(struct transaction_ask *ask)
+static void verified(struct transaction_query *ask)
 {
     struct commit_call *call = ask->arg;
     if (ask->error != KAFKA_NONE) {
@@ -171,7 +171,7 @@ void api_txn_offset_commit(struct request *rq)
         respond(&call->step);
         return;
     }
-    call->ask = (struct transaction_ask){
+    call->ask = (struct transaction_query){
         .transactional_id = in->transactional_id,
         .producer = {in->producer_id, in->producer_epoch},
         .topic = WIRE_STR(OFFSETS_TOPIC),
@@ -182,5 +182,5 @@ void api_txn_offset_commit(struct request *rq)
         .cb = verified,
         .arg = call,
     };
-    transaction_ask(rq->shard, &call->ask);
+    transaction_query(rq->shard, &call->ask);
 }

@@ -138,8 +138,8 @@ static inline const char *log_name(const struct model_log *log)
 void await_convergence(struct linked *w);
 
 /* mishaps.c */
-void mishap_expired_tombstone(struct linked *w);
-void mishap_restored_source(struct linked *w);
+void fault_expired_tombstone(struct linked *w);
+void fault_restored_source(struct linked *w);
 
 /* regions.c */
 void regions_start(struct linked *w);

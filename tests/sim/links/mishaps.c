@@ -44,7 +44,7 @@ static bool is_readable(struct region *r, struct model_log *log, int64_t offset)
 }
 
 /* During an outage, the primary deletes a key and removes its tombstone. */
-void mishap_expired_tombstone(struct linked *w)
+void fault_expired_tombstone(struct linked *w)
 {
     struct model_log *log =
         &w->logs[(ptrdiff_t)COMPACTED_TOPIC * TOPIC_PARTITIONS];
@@ -88,7 +88,7 @@ static void write_records(struct linked *w, struct model_log *log, int n)
 }
 
 /* The primary is restored from copies of its disks, and takes new writes. */
-void mishap_restored_source(struct linked *w)
+void fault_restored_source(struct linked *w)
 {
     struct model_log *log = &w->logs[0];
     struct site *sites = w->primary->sites;

@@ -209,7 +209,7 @@ static void run_round(struct linked *w, struct model_log *before)
     check_all(w->primary);
 }
 
-static void run_mishap_round(struct linked *w, struct model_log *before)
+static void run_fault_round(struct linked *w, struct model_log *before)
 {
     /* As if retention had run on the old primary. */
     load_trim(w->standby, &before[0]);
@@ -217,9 +217,9 @@ static void run_mishap_round(struct linked *w, struct model_log *before)
     start_mirroring(w, before);
     check_all(w->standby);
     if (prng_chance(w->rng, 1, 2)) {
-        mishap_expired_tombstone(w);
+        fault_expired_tombstone(w);
     } else {
-        mishap_restored_source(w);
+        fault_restored_source(w);
     }
     promote(w);
     check_all(w->standby);
@@ -244,7 +244,7 @@ static uint64_t run_seed(uint64_t seed, uint64_t *tallies)
     while (w->round < ROUNDS) {
         run_round(w, before);
     }
-    run_mishap_round(w, before);
+    run_fault_round(w, before);
     uint64_t hash = sim_hash(w->sim);
     tallies[TALLY_SECONDS] += (sim_now_ns(w->sim) - SIM_EPOCH_NS) / SIM_S;
     arena_free(&w->arena);

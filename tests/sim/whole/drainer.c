@@ -86,7 +86,7 @@ static void done(void *arg, const struct answer *answer)
 
 /* These three run as separate events, because one simulated node must not stop
  * or start another. */
-static void kill_for_good(void *arg)
+static void kill_permanently(void *arg)
 {
     struct whole_broker *b = arg;
     b->held = true;
@@ -138,13 +138,14 @@ static void choose(struct drainer *d)
     d->empty = false;
     d->stops = d->want == DRAIN_REMOVE && prng_chance(rng, 5, 6);
     if (d->stops && prng_chance(rng, 1, 4)) {
-        sim_at(w->sim, sim_now_ns(w->sim), kill_for_good, &w->brokers[d->at]);
+        sim_at(w->sim, sim_now_ns(w->sim), kill_permanently,
+               &w->brokers[d->at]);
     }
 }
 
 /* Starts the broker before undraining it, because the metadata may need its
  * vote. */
-static void take_back(struct drainer *d)
+static void undrain(struct drainer *d)
 {
     struct world *w = d->client.world;
     const struct image *image = probe_image(w);
@@ -159,7 +160,7 @@ static void take_back(struct drainer *d)
     d->want = DRAIN_NONE;
 }
 
-static void ask(struct drainer *d)
+static void send_request(struct drainer *d)
 {
     char node[16] = ""; /* empty: the setting applies to all brokers */
     bool drains = d->request == DRAINS;
@@ -200,7 +201,7 @@ static void next(struct drainer *d)
                prng_chance(&d->client.prng, 1, 3)) {
         d->request = PAUSES;
     } else {
-        take_back(d);
+        undrain(d);
     }
 }
 
@@ -237,7 +238,7 @@ static void tick(struct env_timer *timer)
         sim_at(w->sim, sim_now_ns(w->sim), release, &w->brokers[d->at]);
     }
     d->sure = false;
-    ask(d);
+    send_request(d);
 }
 
 bool drainer_has(const struct world *w, int at)

@@ -82,7 +82,7 @@ bool member_take_error(struct member *m, enum kafka_error e)
 }
 
 /* The request came to an end; true: with an answer. */
-bool member_answered(struct member *m, const struct answer *a)
+bool member_responded(struct member *m, const struct answer *a)
 {
     m->asking = false;
     step_soon(m, prng_between(&m->coord.prng, 1, 100));
@@ -93,7 +93,7 @@ bool member_answered(struct member *m, const struct answer *a)
     return true;
 }
 
-void member_ask(struct member *m, int16_t api, const void *q, answer_cb cb)
+void member_request(struct member *m, int16_t api, const void *q, answer_cb cb)
 {
     m->asking = true;
     client_ask(&m->coord, m->coordinator, api, q, cb, m);
@@ -102,7 +102,7 @@ void member_ask(struct member *m, int16_t api, const void *q, answer_cb cb)
 void member_left(void *arg, const struct answer *a)
 {
     struct member *m = arg;
-    member_answered(m, a);
+    member_responded(m, a);
     member_rejoin(m, true);
     m->state = MEMBER_AWAY;
 }
@@ -111,7 +111,7 @@ void member_left(void *arg, const struct answer *a)
 static void find_done(void *arg, const struct answer *a)
 {
     struct member *m = arg;
-    if (!member_answered(m, a)) {
+    if (!member_responded(m, a)) {
         return;
     }
     const struct find_coordinator_response *in = a->response;
@@ -145,7 +145,7 @@ static void find(struct member *m)
     q.coordinator_keys = &key;
     q.n_coordinator_keys = 1;
     m->coordinator = client_any_broker(&m->coord);
-    member_ask(m, API_FIND_COORDINATOR, &q, find_done);
+    member_request(m, API_FIND_COORDINATOR, &q, find_done);
     m->coordinator = -1;
 }
 
@@ -203,7 +203,7 @@ static void take_offsets_1(struct member *m, const struct answer *a,
 static void fetch_done(void *arg, const struct answer *a)
 {
     struct member *m = arg;
-    if (!member_answered(m, a)) {
+    if (!member_responded(m, a)) {
         return;
     }
     const struct offset_fetch_response *in = a->response;
@@ -266,7 +266,7 @@ static void ask_offsets(struct member *m)
     q.topics = topics;
     q.groups = &group;
     q.n_groups = 1;
-    member_ask(m, API_OFFSET_FETCH, &q, fetch_done);
+    member_request(m, API_OFFSET_FETCH, &q, fetch_done);
 }
 
 /* ---- OffsetCommit -------------------------------------------------------- */
@@ -310,7 +310,7 @@ static void commit_done(void *arg, const struct answer *a)
     struct commit_request *c = arg;
     struct member *m = c->member;
     enum kafka_error e = KAFKA_NONE;
-    if (member_answered(m, a)) {
+    if (member_responded(m, a)) {
         const struct offset_commit_response *in = a->response;
         for (int t = 0; t < in->n_topics; t++) {
             int topic = a->version >= 10

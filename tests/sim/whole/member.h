@@ -56,8 +56,8 @@ struct wire_str member_instance(const struct member *m);
 int64_t member_key(const struct member *m);
 void member_rejoin(struct member *m, bool forget_id);
 bool member_take_error(struct member *m, enum kafka_error e);
-bool member_answered(struct member *m, const struct answer *a);
-void member_ask(struct member *m, int16_t api, const void *q, answer_cb cb);
+bool member_responded(struct member *m, const struct answer *a);
+void member_request(struct member *m, int16_t api, const void *q, answer_cb cb);
 /* False: there is nothing to commit. */
 bool member_commit(struct member *m);
 /* Called when its leave request completes. */

@@ -98,7 +98,7 @@ static void make_plan(struct member *m, const struct join_group_response *in)
 static void join_done(void *arg, const struct answer *a)
 {
     struct member *m = arg;
-    if (!member_answered(m, a)) {
+    if (!member_responded(m, a)) {
         return;
     }
     const struct join_group_response *in = a->response;
@@ -149,7 +149,7 @@ void classic_member_join(struct member *m)
     protocol.metadata.n = (int32_t)subscription(m, bytes);
     q.protocols = &protocol;
     q.n_protocols = 1;
-    member_ask(m, API_JOIN_GROUP, &q, join_done);
+    member_request(m, API_JOIN_GROUP, &q, join_done);
 }
 
 /* ---- SyncGroup ----------------------------------------------------------- */
@@ -210,7 +210,7 @@ static void take_assignment(struct member *m, struct wire_bytes in)
 static void sync_done(void *arg, const struct answer *a)
 {
     struct member *m = arg;
-    if (!member_answered(m, a)) {
+    if (!member_responded(m, a)) {
         return;
     }
     const struct sync_group_response *in = a->response;
@@ -244,7 +244,7 @@ void classic_member_sync(struct member *m)
         all[i].assignment.n = (int32_t)w[i].size;
         wire_writer_free(&w[i]);
     }
-    member_ask(m, API_SYNC_GROUP, &q, sync_done);
+    member_request(m, API_SYNC_GROUP, &q, sync_done);
     for (int i = 0; i < q.n_assignments; i++) {
         mem_free((void *)(uintptr_t)all[i].assignment.p);
     }
@@ -254,7 +254,7 @@ void classic_member_sync(struct member *m)
 static void beat_done(void *arg, const struct answer *a)
 {
     struct member *m = arg;
-    if (!member_answered(m, a)) {
+    if (!member_responded(m, a)) {
         return;
     }
     const struct heartbeat_response *in = a->response;
@@ -275,7 +275,7 @@ void classic_member_beat(struct member *m)
     q.generation_id = m->generation;
     q.member_id = wire_str_of(m->id);
     q.group_instance_id = member_instance(m);
-    member_ask(m, API_HEARTBEAT, &q, beat_done);
+    member_request(m, API_HEARTBEAT, &q, beat_done);
 }
 
 void classic_member_leave(struct member *m)
@@ -288,5 +288,5 @@ void classic_member_leave(struct member *m)
     q.member_id = wire_str_of(m->id);
     q.members = &who;
     q.n_members = 1;
-    member_ask(m, API_LEAVE_GROUP, &q, member_left);
+    member_request(m, API_LEAVE_GROUP, &q, member_left);
 }

@@ -65,7 +65,7 @@ static void beat_done(void *arg, const struct answer *a)
     m->beat.tells_all = true; /* reset below if this heartbeat succeeded */
     m->beat.told_by = -1;
     m->beat.lost = m->beat.lost || a->fate == FATE_UNKNOWN;
-    if (!member_answered(m, a)) {
+    if (!member_responded(m, a)) {
         return;
     }
     const struct consumer_group_heartbeat_response *in = a->response;
@@ -151,7 +151,7 @@ static void send_beat(struct member *m, int32_t epoch, answer_cb cb)
     if (m->beat.tells_all || m->beat.tells_owned) {
         put_owned(m, &h);
     }
-    member_ask(m, API_CONSUMER_GROUP_HEARTBEAT, &h.q, cb);
+    member_request(m, API_CONSUMER_GROUP_HEARTBEAT, &h.q, cb);
 }
 
 void consumer_member_join(struct member *m)

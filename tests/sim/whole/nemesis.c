@@ -251,7 +251,7 @@ static void do_relocate(struct env *env, void *arg)
     {
         struct partition_id id = sp->id;
         if (prng_chance(&b->world->prng, 1, 2)) {
-            (void)relocation_ask(s, &id, 1 - sp->dir);
+            (void)relocation_request(s, &id, 1 - sp->dir);
         }
     }
 }

@@ -551,7 +551,7 @@ static void tick(struct env_timer *timer)
             txn_offsets_commit(t);
             break;
         case ASK_OFFSET:
-            txn_offsets_ask(t);
+            txn_offsets_send(t);
             break;
         case END:
             end(t, id);
@@ -724,7 +724,7 @@ static bool has_read_all(const struct txn_reader *r)
 }
 
 /* Rereads from the start: records now in segments must give the same result. */
-static void read_anew(struct txn_reader *r)
+static void reread(struct txn_reader *r)
 {
     struct world *w = r->client.world;
     txn_keys_check(w, &r->reading, false);
@@ -738,7 +738,7 @@ static void read_anew(struct txn_reader *r)
     memset(r->end_ns, 0, sizeof r->end_ns);
 }
 
-static void maybe_read_anew(struct txn_reader *r)
+static void maybe_reread(struct txn_reader *r)
 {
     uint32_t one_in = r->client.world->plan.txn_compacted ? 30 : 300;
     bool idle = true;
@@ -747,9 +747,9 @@ static void maybe_read_anew(struct txn_reader *r)
     }
     if (!r->last && has_read_all(r)) {
         r->last = true;
-        read_anew(r);
+        reread(r);
     } else if (!r->last && idle && prng_chance(&r->client.prng, 1, one_in)) {
-        read_anew(r);
+        reread(r);
     }
 }
 
@@ -757,7 +757,7 @@ static void read_tick(struct env_timer *timer)
 {
     struct txn_reader *r = timer->arg;
     struct client *c = &r->client;
-    maybe_read_anew(r);
+    maybe_reread(r);
     for (int p = 0; p < TXN_PARTITIONS; p++) {
         int leader = c->parts[part_of(TXN_TOPIC, p)].leader;
         if (leader < 0 || uuid_is_zero(&c->topic_ids[TXN_TOPIC])) {

@@ -129,6 +129,6 @@ void txn_keys_check(struct world *w, const struct txn_reading *reading,
 /* ---- txn_offsets.c ------------------------------------------------------- */
 void txn_offsets_add(struct transactor *t);
 void txn_offsets_commit(struct transactor *t);
-void txn_offsets_ask(struct transactor *t);
+void txn_offsets_send(struct transactor *t);
 
 #endif

@@ -169,7 +169,7 @@ static void fetched(void *arg, const struct answer *a)
     }
 }
 
-void txn_offsets_ask(struct transactor *t)
+void txn_offsets_send(struct transactor *t)
 {
     char name[16];
     int32_t part = 0;

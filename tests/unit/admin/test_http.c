@@ -173,7 +173,7 @@ static void send_text(struct env *env, void *arg)
     env_stream_write(c->stream, &c->write, &iov, 1);
 }
 
-static struct client *say(int i, const char *text)
+static struct client *send_message(int i, const char *text)
 {
     clients[i].text = text;
     sim_node_call(host, 0, send_text, &clients[i]);
@@ -211,10 +211,11 @@ static const char *body_of(const struct client *c)
 START_TEST(test_http_server__answers_one_after_the_other)
 {
     begin((uint64_t)_i);
-    struct client *c = say(0,
-                           "GET /a HTTP/1.1\r\n\r\nHEAD /b HTTP/1.1\r\n\r\n"
-                           "GET /later HTTP/1.1\r\n\r\nGET /c HTTP/1.1\r\n"
-                           "Connection: close\r\n\r\nGET /no HTTP/1.1\r\n\r\n");
+    struct client *c =
+        send_message(0,
+                     "GET /a HTTP/1.1\r\n\r\nHEAD /b HTTP/1.1\r\n\r\n"
+                     "GET /later HTTP/1.1\r\n\r\nGET /c HTTP/1.1\r\n"
+                     "Connection: close\r\n\r\nGET /no HTTP/1.1\r\n\r\n");
     ck_assert_int_eq(n_asked, 3);
     ck_assert_int_eq(strncmp(c->in, "HTTP/1.1 200 OK\r\n", 17), 0);
     ck_assert_ptr_nonnull(strstr(c->in, "Content-Length: 5\r\n"));
@@ -236,7 +237,7 @@ START_TEST(test_http_server__refuses_a_head_without_end)
     static char text[LIMIT_HTTP_HEAD + 1000];
     memset(text, 'x', sizeof text - 1);
     memcpy(text, "GET /", 5);
-    struct client *c = say(0, text);
+    struct client *c = send_message(0, text);
     ck_assert_int_eq(n_asked, 0);
     ck_assert_int_eq(strncmp(c->in, "HTTP/1.1 431 ", 13), 0);
     ck_assert(!c->closed);
@@ -249,11 +250,11 @@ END_TEST
 START_TEST(test_http_server__closes_who_does_not_go_on)
 {
     begin((uint64_t)_i);
-    struct client *half = say(0, "GET /a HTTP/1.1\r\n");
-    struct client *idle = say(1, "GET /a HTTP/1.1\r\n\r\n");
-    struct client *gone = say(2, "GET /later HTTP/1.1\r\n\r\n");
+    struct client *half = send_message(0, "GET /a HTTP/1.1\r\n");
+    struct client *idle = send_message(1, "GET /a HTTP/1.1\r\n\r\n");
+    struct client *gone = send_message(2, "GET /later HTTP/1.1\r\n\r\n");
     clients[3].deaf = true;
-    struct client *deaf = say(3, "GET /much HTTP/1.1\r\n\r\n");
+    struct client *deaf = send_message(3, "GET /much HTTP/1.1\r\n\r\n");
     sim_run_for(sim, (LIMIT_HTTP_SLOW_MS - 2000) * SIM_MS);
     ck_assert(!half->closed && !idle->closed && !gone->closed);
     ck_assert_int_eq(sim_net_connections(sim, host, server), 4);
@@ -275,10 +276,11 @@ START_TEST(test_http_server__gives_the_place_of_the_idle_to_the_next)
 {
     begin((uint64_t)_i);
     for (int i = 0; i < CLIENTS - 1; i++) {
-        say(i, i == 3 ? "GET /a HTTP/1.1\r\n\r\n" : "GET /later HTTP/1.1\r\n");
+        send_message(
+            i, i == 3 ? "GET /a HTTP/1.1\r\n\r\n" : "GET /later HTTP/1.1\r\n");
     }
     ck_assert(!clients[3].closed);
-    struct client *last = say(CLIENTS - 1, "GET /b HTTP/1.1\r\n\r\n");
+    struct client *last = send_message(CLIENTS - 1, "GET /b HTTP/1.1\r\n\r\n");
     ck_assert_str_eq(body_of(last), "bbbbb");
     ck_assert(clients[3].closed && !clients[0].closed);
     end();

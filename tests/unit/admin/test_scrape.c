@@ -41,7 +41,7 @@ static void create(const char *name, int32_t n)
     struct create_topics_request q = {
         .topics = &topic, .n_topics = 1, .timeout_ms = 15000};
     struct create_topics_response a;
-    unit_client_ask(&client, API_CREATE_TOPICS, 7, &q, &a);
+    unit_client_call(&client, API_CREATE_TOPICS, 7, &q, &a);
     ck_assert_int_eq(a.topics[0].error_code, KAFKA_NONE);
     for (int32_t i = 0; i < n; i++) {
         struct partition_id id = id_of(name, i);
@@ -55,7 +55,7 @@ static void drop(const char *name)
     struct delete_topics_request q = {
         .topic_names = &names, .n_topic_names = 1, .timeout_ms = 15000};
     struct delete_topics_response a;
-    unit_client_ask(&client, API_DELETE_TOPICS, 4, &q, &a);
+    unit_client_call(&client, API_DELETE_TOPICS, 4, &q, &a);
     ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
 }
 

@@ -56,7 +56,7 @@ static struct buffer pem_of(const struct tls_pair *pair,
 /* ---- the world ----------------------------------------------------------- */
 static char refusal[1024];
 
-static void on_refused(struct unit_broker *b, const char *sentence)
+static void on_rejected(struct unit_broker *b, const char *sentence)
 {
     (void)b;
     snprintf(refusal, sizeof refusal, "%s", sentence);
@@ -69,7 +69,7 @@ static void begin(void)
     sim_node_start(host, NULL, NULL);
     unit = (struct unit_broker){.properties = PROPERTIES,
                                 .n_shards = 2,
-                                .failed = on_refused,
+                                .failed = on_rejected,
                                 .node = sim_node_add(sim, "b", 2)};
     sim_node_start(unit.node, NULL, NULL);
     sim_run_for(sim, SIM_MS);
@@ -106,7 +106,7 @@ static void finish(void)
 }
 
 /* ---- a client ------------------------------------------------------------ */
-static void ask(struct tls_client *c)
+static void send_request(struct tls_client *c)
 {
     const struct codec_api *api = codec_api_find(API_API_VERSIONS);
     struct api_versions_request body;
@@ -143,7 +143,7 @@ static void call_close(struct env *env, void *arg)
 static void expect_shown(const struct tls_pair *pair)
 {
     static struct tls_client c;
-    c = (struct tls_client){.trusts = &authority, .news = ask};
+    c = (struct tls_client){.trusts = &authority, .news = send_request};
     sim_node_call(host, 0, call_connect, &c);
     sim_run_for(sim, SIM_S / 2);
     ck_assert(c.shaken);
@@ -224,7 +224,7 @@ START_TEST(test_stop__at_any_time)
     start();
     ck_assert_msg(unit.ready, "%s", refusal);
     for (int i = 0; i < 4; i++) {
-        c[i] = (struct tls_client){.news = ask};
+        c[i] = (struct tls_client){.news = send_request};
         sim_node_call(host, 0, call_connect, &c[i]);
     }
     sim_run_for(sim, (uint64_t)_i * SIM_MS / 4);

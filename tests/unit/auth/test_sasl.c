@@ -146,7 +146,7 @@ static void call_send(struct env *env, void *arg)
     tls_client_send(&client, s->p, s->size);
 }
 
-static bool has_answer(void *arg)
+static bool has_response(void *arg)
 {
     (void)arg;
     struct wire_reader r;
@@ -158,7 +158,7 @@ static bool has_answer(void *arg)
 /* False: the connection was closed instead. */
 static bool await(struct wire_reader *r)
 {
-    ck_assert(sim_run_while_not(sim, has_answer, NULL, 20 * SIM_S));
+    ck_assert(sim_run_while_not(sim, has_response, NULL, 20 * SIM_S));
     if (client.in.size == 0) {
         return false;
     }
@@ -171,7 +171,8 @@ static bool await(struct wire_reader *r)
     return true;
 }
 
-static bool ask(int16_t key, int version, const void *body, void *response)
+static bool send_request(int16_t key, int version, const void *body,
+                         void *response)
 {
     const struct codec_api *api = codec_api_find(key);
     struct request_header header = {key, (int16_t)version, 7, WIRE_STR("c")};
@@ -203,16 +204,17 @@ static int16_t choose(const char *mechanism, int version)
 {
     struct sasl_handshake_request q = {wire_str_of(mechanism)};
     struct sasl_handshake_response a;
-    ck_assert(ask(API_SASL_HANDSHAKE, version, &q, &a));
+    ck_assert(send_request(API_SASL_HANDSHAKE, version, &q, &a));
     ck_assert(a.error_code == KAFKA_ILLEGAL_SASL_STATE || a.n_mechanisms == 4);
     return a.error_code;
 }
 
-static struct sasl_authenticate_response say(const void *p, size_t size)
+static struct sasl_authenticate_response send_message(const void *p,
+                                                      size_t size)
 {
     struct sasl_authenticate_request q = {{p, (int32_t)size}};
     struct sasl_authenticate_response a;
-    ck_assert(ask(API_SASL_AUTHENTICATE, 2, &q, &a));
+    ck_assert(send_request(API_SASL_AUTHENTICATE, 2, &q, &a));
     return a;
 }
 
@@ -222,7 +224,7 @@ static bool is_in(void)
     struct metadata_request q;
     struct metadata_response a;
     metadata_request_init(&q);
-    return ask(API_METADATA, 12, &q, &a) && a.n_brokers == 1;
+    return send_request(API_METADATA, 12, &q, &a) && a.n_brokers == 1;
 }
 
 /* Logs in, and returns the error code. */
@@ -234,12 +236,12 @@ static int16_t scram(enum scram_mechanism m, const char *user,
     struct buffer out = {0};
     ck_assert_int_eq(choose(scram_name(m), 1), KAFKA_NONE);
     scram_client_first(&c, &out);
-    struct sasl_authenticate_response a = say(out.data, out.size);
+    struct sasl_authenticate_response a = send_message(out.data, out.size);
     ck_assert_int_eq(a.error_code, KAFKA_NONE); /* for any user */
     buffer_clear(&out);
     ck_assert(scram_client_final(&c, (const char *)a.auth_bytes.p,
                                  (size_t)a.auth_bytes.n, &out));
-    a = say(out.data, out.size);
+    a = send_message(out.data, out.size);
     ck_assert(a.error_code != KAFKA_NONE ||
               scram_client_end(&c, (const char *)a.auth_bytes.p,
                                (size_t)a.auth_bytes.n));
@@ -256,7 +258,8 @@ static void log_in_admin(void)
     leave();
     connect_client();
     ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    ck_assert_int_eq(say(ADMIN, sizeof ADMIN - 1).error_code, KAFKA_NONE);
+    ck_assert_int_eq(send_message(ADMIN, sizeof ADMIN - 1).error_code,
+                     KAFKA_NONE);
 }
 
 START_TEST(test_login__comes_before_anything_else)
@@ -265,7 +268,7 @@ START_TEST(test_login__comes_before_anything_else)
     struct api_versions_response a;
     begin();
     api_versions_request_init(&q);
-    ck_assert(ask(API_API_VERSIONS, 0, &q, &a));
+    ck_assert(send_request(API_API_VERSIONS, 0, &q, &a));
     ck_assert(!is_in());
     leave();
     connect_client();
@@ -289,7 +292,7 @@ START_TEST(test_login__has_its_time)
     begin();
     api_versions_request_init(&q);
     while (!client.ended && asked < 20) {
-        ck_assert(ask(API_API_VERSIONS, 0, &q, &a));
+        ck_assert(send_request(API_API_VERSIONS, 0, &q, &a));
         sim_run_for(sim, 5 * SIM_S);
         asked++;
     }
@@ -305,19 +308,20 @@ START_TEST(test_login__by_plain)
 {
     begin();
     ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    ck_assert_int_eq(say(ADMIN, sizeof ADMIN - 1).error_code, KAFKA_NONE);
+    ck_assert_int_eq(send_message(ADMIN, sizeof ADMIN - 1).error_code,
+                     KAFKA_NONE);
     ck_assert(is_in());
     ck_assert_int_eq(choose("PLAIN", 1), KAFKA_ILLEGAL_SASL_STATE);
     ck_assert(is_in());
     leave();
     connect_client();
     ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    ck_assert_int_eq(say("\0other\0sesame", 13).error_code,
+    ck_assert_int_eq(send_message("\0other\0sesame", 13).error_code,
                      KAFKA_SASL_AUTHENTICATION_FAILED);
     leave();
     connect_client();
     ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    struct sasl_authenticate_response a = say("\0admin\0other", 12);
+    struct sasl_authenticate_response a = send_message("\0admin\0other", 12);
     ck_assert_int_eq(a.error_code, KAFKA_SASL_AUTHENTICATION_FAILED);
     ck_assert_int_gt(a.error_message.n, 20);
     sim_run_for(sim, SIM_S);
@@ -388,7 +392,7 @@ static int16_t alter(const char *user, const char *password, int iterations)
         q.deletions = &delete;
         q.n_deletions = 1;
     }
-    ck_assert(ask(API_ALTER_USER_SCRAM_CREDENTIALS, 0, &q, &a));
+    ck_assert(send_request(API_ALTER_USER_SCRAM_CREDENTIALS, 0, &q, &a));
     ck_assert_int_eq(a.n_results, 1);
     return a.results[0].error_code;
 }
@@ -399,7 +403,7 @@ static int described(void)
     struct describe_user_scram_credentials_response a;
     describe_user_scram_credentials_request_init(&q);
     q.n_users = -1;
-    ck_assert(ask(API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, &q, &a));
+    ck_assert(send_request(API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, &q, &a));
     ck_assert_int_le(a.n_results, 1);
     return a.n_results == 0 ? 0 : a.results[0].credential_infos[0].iterations;
 }
@@ -457,7 +461,7 @@ static void expect_salt(const char *user, char *out, size_t size)
     connect_client();
     ck_assert_int_eq(choose("SCRAM-SHA-512", 1), KAFKA_NONE);
     int n = snprintf(first, sizeof first, "n,,n=%s,r=x", user);
-    struct sasl_authenticate_response a = say(first, (size_t)n);
+    struct sasl_authenticate_response a = send_message(first, (size_t)n);
     ck_assert_int_eq(a.error_code, KAFKA_NONE);
     const char *salt = memmem(a.auth_bytes.p, (size_t)a.auth_bytes.n, ",s=", 3);
     ck_assert_ptr_nonnull(salt);
@@ -520,7 +524,7 @@ static struct sasl_authenticate_response show(const struct jwt_key *by,
                   16);
     jwt_put_token(&b, by, NULL, claims);
     buffer_append(&b, "\x01\x01", 2);
-    struct sasl_authenticate_response a = say(b.data, b.size);
+    struct sasl_authenticate_response a = send_message(b.data, b.size);
     buffer_free(&b);
     return a;
 }
@@ -545,7 +549,7 @@ START_TEST(test_login__by_token)
     ck_assert(a.auth_bytes.n > 0 &&
               memmem(a.auth_bytes.p, (size_t)a.auth_bytes.n, "invalid_token",
                      13) != NULL);
-    a = say("\x01", 1);
+    a = send_message("\x01", 1);
     ck_assert_int_eq(a.error_code, KAFKA_SASL_AUTHENTICATION_FAILED);
     ck_assert(wire_str_is(a.error_message, "{\"status\":\"invalid_token\"}"));
     /* a newly published key is accepted without a restart */
@@ -599,11 +603,11 @@ START_TEST(test_login__has_to_come_again)
     again_ms = 10000;
     begin();
     ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    struct sasl_authenticate_response a = say(ADMIN, sizeof ADMIN - 1);
+    struct sasl_authenticate_response a = send_message(ADMIN, sizeof ADMIN - 1);
     ck_assert_int_eq(a.session_lifetime_ms, 10000);
     sim_run_for(sim, 8 * SIM_S);
     ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
-    a = say(ADMIN, sizeof ADMIN - 1);
+    a = send_message(ADMIN, sizeof ADMIN - 1);
     ck_assert_int_eq(a.error_code, KAFKA_NONE);
     sim_run_for(sim, 8 * SIM_S);
     ck_assert(is_in());
@@ -629,12 +633,12 @@ static int16_t by_delegation(struct wire_str id, struct wire_bytes secret)
     connect_client();
     ck_assert_int_eq(choose("SCRAM-SHA-512", 1), KAFKA_NONE);
     scram_client_first(&c, &out);
-    struct sasl_authenticate_response a = say(out.data, out.size);
+    struct sasl_authenticate_response a = send_message(out.data, out.size);
     ck_assert_int_eq(a.error_code, KAFKA_NONE);
     buffer_clear(&out);
     ck_assert(scram_client_final(&c, (const char *)a.auth_bytes.p,
                                  (size_t)a.auth_bytes.n, &out));
-    a = say(out.data, out.size);
+    a = send_message(out.data, out.size);
     ck_assert(a.error_code != KAFKA_NONE || a.session_lifetime_ms > 0);
     scram_client_free(&c);
     buffer_free(&out);
@@ -651,7 +655,7 @@ static struct create_delegation_token_response delegate(int64_t ms)
     q.renewers = &bob;
     q.n_renewers = 1;
     q.max_lifetime_ms = ms;
-    ck_assert(ask(API_CREATE_DELEGATION_TOKEN, 3, &q, &a));
+    ck_assert(send_request(API_CREATE_DELEGATION_TOKEN, 3, &q, &a));
     return a;
 }
 
@@ -660,7 +664,7 @@ static struct renew_delegation_token_response renew(struct wire_bytes secret,
 {
     struct renew_delegation_token_request q = {secret, ms};
     struct renew_delegation_token_response a;
-    ck_assert(ask(API_RENEW_DELEGATION_TOKEN, 2, &q, &a));
+    ck_assert(send_request(API_RENEW_DELEGATION_TOKEN, 2, &q, &a));
     return a;
 }
 
@@ -670,7 +674,7 @@ static int delegated(void)
     struct describe_delegation_token_response a;
     describe_delegation_token_request_init(&q);
     q.n_owners = -1;
-    ck_assert(ask(API_DESCRIBE_DELEGATION_TOKEN, 3, &q, &a));
+    ck_assert(send_request(API_DESCRIBE_DELEGATION_TOKEN, 3, &q, &a));
     return a.error_code == KAFKA_NONE ? a.n_tokens : -a.error_code;
 }
 
@@ -713,7 +717,7 @@ START_TEST(test_delegation)
     ck_assert_int_eq(delegated(), 1);
     struct expire_delegation_token_request now = {a.hmac, -1};
     struct expire_delegation_token_response e;
-    ck_assert(ask(API_EXPIRE_DELEGATION_TOKEN, 2, &now, &e));
+    ck_assert(send_request(API_EXPIRE_DELEGATION_TOKEN, 2, &now, &e));
     ck_assert_int_eq(e.error_code, KAFKA_NONE);
     ck_assert_int_eq(delegated(), 0);
     ck_assert_int_eq(delegate(1000).error_code, KAFKA_NONE);
@@ -771,7 +775,7 @@ START_TEST(test_config__tells_no_password)
     q.resources = &broker;
     q.n_resources = 1;
     q.include_synonyms = true;
-    ck_assert(ask(API_DESCRIBE_CONFIGS, 4, &q, &a));
+    ck_assert(send_request(API_DESCRIBE_CONFIGS, 4, &q, &a));
     ck_assert_int_eq(a.results[0].error_code, KAFKA_NONE);
     int n_sensitive = 0;
     for (int i = 0; i < a.results[0].n_configs; i++) {

@@ -382,7 +382,7 @@ static void call_resume(struct env *env, void *arg)
     env_stream_resume(c->stream);
 }
 
-static void call_say(struct env *env, void *arg)
+static void call_send(struct env *env, void *arg)
 {
     (void)env;
     tls_client_send(arg, "hello", 5);
@@ -412,7 +412,7 @@ START_TEST(test_memory__of_a_client_that_renews_its_keys)
     clients[0].deaf = false;
     sim_node_call(host, 0, call_resume, &clients[0]);
     sim_run_for(sim, 30 * SIM_S);
-    sim_node_call(host, 0, call_say, &clients[0]);
+    sim_node_call(host, 0, call_send, &clients[0]);
     sim_run_for(sim, SIM_S);
     ck_assert_uint_eq(clients[0].in.size, 5);
     end_client(&clients[0]);
@@ -460,7 +460,7 @@ static void call_plain(struct env *env, void *arg)
     env_stream_connect(env, "server:9092", &plain_ops, arg);
 }
 
-static void expect_refused(const char *why)
+static void expect_rejected(const char *why)
 {
     ck_assert_int_eq(n_given, 0);
     ck_assert_int_eq(n_refused, 1);
@@ -478,7 +478,7 @@ START_TEST(test_handshake__silence_has_an_end)
     sim_run_for(sim, 200 * SIM_MS);
     ck_assert_uint_eq(env_tls_handshake_count(all), 0);
     ck_assert(plain_ended);
-    expect_refused("timed out");
+    expect_rejected("timed out");
     finish();
 }
 END_TEST
@@ -490,7 +490,7 @@ START_TEST(test_handshake__bytes_that_are_no_tls)
     sim_node_call(host, 0, call_plain, request);
     sim_run_for(sim, SIM_S);
     ck_assert(plain_ended);
-    expect_refused("this listener is SSL");
+    expect_rejected("this listener is SSL");
     finish();
 }
 END_TEST
@@ -525,7 +525,7 @@ START_TEST(test_handshake__certificates_of_clients)
     begin(1, cases[_i].auth);
     try_client(cases[_i].shows, &authority);
     if (cases[_i].refused != NULL) {
-        expect_refused(cases[_i].refused);
+        expect_rejected(cases[_i].refused);
     } else {
         ck_assert_int_eq(n_given, 1);
         ck_assert_str_eq(subject, cases[_i].subject);
@@ -572,7 +572,7 @@ START_TEST(test_handshake__the_client_does_not_believe)
 {
     begin(1, TLS_CLIENT_NONE);
     try_client(NULL, &stranger);
-    expect_refused("rejected this broker's certificate");
+    expect_rejected("rejected this broker's certificate");
     finish();
 }
 END_TEST

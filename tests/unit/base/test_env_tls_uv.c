@@ -174,13 +174,14 @@ START_TEST(test_sockets__much_both_ways)
 END_TEST
 
 /* ---- a client that goes in the middle of an answer ----------------------- */
-static struct iovec no_room(struct env_stream *stream)
+static struct iovec no_space(struct env_stream *stream)
 {
     (void)stream;
     return (struct iovec){NULL, 0};
 }
 
-static void told_of_end(struct env_stream *stream, size_t size, enum err status)
+static void notified_of_end(struct env_stream *stream, size_t size,
+                            enum err status)
 {
     ck_assert_uint_eq(size, 0);
     ck_assert_int_ne(status, ERR_OK);
@@ -194,11 +195,11 @@ static void not_written(struct env_write *write, enum err status)
     n_written++;
 }
 
-static void answer_at_length(void *arg, struct env_stream *stream,
-                             const char *why)
+static void send_long_response(void *arg, struct env_stream *stream,
+                               const char *why)
 {
     static const struct env_stream_ops busy = {
-        .alloc = no_room, .read = told_of_end, .closed = on_closed};
+        .alloc = no_space, .read = notified_of_end, .closed = on_closed};
     struct iovec iov = {sent, BYTES};
     (void)arg;
     ck_assert_msg(stream != NULL, "%s", why);
@@ -210,7 +211,7 @@ static void answer_at_length(void *arg, struct env_stream *stream,
 static void accept_busy(void *arg, struct env_stream *stream)
 {
     (void)arg;
-    env_tls_accept(all, stream, context, answer_at_length, NULL);
+    env_tls_accept(all, stream, context, send_long_response, NULL);
 }
 
 static void go_when_some_came(struct tls_client *c)

@@ -315,7 +315,7 @@ static void on_failed(struct unit_broker *b, const char *text)
     snprintf(sentence, sizeof sentence, "%s", text);
 }
 
-static bool is_told(void *arg)
+static bool is_reported(void *arg)
 {
     (void)arg;
     return sentence[0] != '\0';
@@ -409,7 +409,7 @@ START_TEST(test_data_dirs__the_first_is_another_one)
         configure(0, wrong[i]);
         sentence[0] = '\0';
         start(0);
-        ck_assert(sim_run_while_not(sim, is_told, NULL, 10 * SIM_S));
+        ck_assert(sim_run_while_not(sim, is_reported, NULL, 10 * SIM_S));
         ck_assert_ptr_nonnull(strstr(sentence, "nothing was changed"));
     }
     units[0].failed = NULL;
@@ -595,8 +595,8 @@ static void call_move(struct env *env, void *arg)
     struct partition_id id = sp->id;
     int to = 1 - sp->dir;
     (void)env;
-    ck_assert_int_eq(relocation_ask(shard(0), &id, to), KAFKA_NONE);
-    ck_assert_int_eq(relocation_ask(shard(0), &id, to), KAFKA_NONE);
+    ck_assert_int_eq(relocation_request(shard(0), &id, to), KAFKA_NONE);
+    ck_assert_int_eq(relocation_request(shard(0), &id, to), KAFKA_NONE);
 }
 
 /* Sends all replicas of the first broker to the other directory. */

@@ -30,13 +30,14 @@ static struct unit_broker units[BROKERS_MAX];
 static char properties[BROKERS_MAX][512];
 static struct arena arena;
 
-static void ask(int at, int16_t api, int version, const void *q, void *a)
+static void send_request(int at, int16_t api, int version, const void *q,
+                         void *a)
 {
     static char address[16];
     static struct unit_client client;
     snprintf(address, sizeof address, "b%d:9092", at);
     unit_client_connect(&client, sim, host, address, &arena);
-    unit_client_ask(&client, api, version, q, a);
+    unit_client_call(&client, api, version, q, a);
     unit_client_close(&client);
     sim_run_for(sim, 10 * SIM_MS);
 }
@@ -49,7 +50,7 @@ static int16_t create(int at, const char *name, int16_t replicas)
     struct create_topics_request q = {
         .topics = &t, .n_topics = 1, .timeout_ms = 9000};
     struct create_topics_response a;
-    ask(at, API_CREATE_TOPICS, 4, &q, &a);
+    send_request(at, API_CREATE_TOPICS, 4, &q, &a);
     return a.topics[0].error_code;
 }
 
@@ -63,7 +64,7 @@ static struct shown show(int at, const char *name)
     struct metadata_request_topic topic = {.name = wire_str_of(name)};
     struct metadata_request q = {.topics = &topic, .n_topics = 1};
     struct metadata_response a;
-    ask(at, API_METADATA, 9, &q, &a);
+    send_request(at, API_METADATA, 9, &q, &a);
     struct shown s = {.controller = a.controller_id - 1};
     for (int i = 0; i < a.n_brokers; i++) {
         s.listed[a.brokers[i].node_id - 1] = true;
@@ -236,7 +237,7 @@ static int32_t partition_led_by(int at, const char *name)
     struct metadata_request q = {.topics = &topic, .n_topics = 1};
     struct metadata_response a;
     int32_t i = 0;
-    ask(at, API_METADATA, 9, &q, &a);
+    send_request(at, API_METADATA, 9, &q, &a);
     while (a.topics[0].partitions[i].leader_id != at + 1) {
         i++;
         ck_assert_int_lt(i, a.topics[0].n_partitions);
@@ -261,7 +262,7 @@ static int16_t produce(int at, const char *name)
                                 .topic_data = &t,
                                 .n_topic_data = 1};
     struct produce_response a;
-    ask(at, API_PRODUCE, 9, &q, &a);
+    send_request(at, API_PRODUCE, 9, &q, &a);
     batch_builder_free(&builder);
     return a.responses[0].partition_responses[0].error_code;
 }
@@ -271,7 +272,7 @@ static int coordinator(int at, struct wire_str key, bool transactional)
     struct find_coordinator_request q = {.key = key,
                                          .key_type = transactional ? 1 : 0};
     struct find_coordinator_response a;
-    ask(at, API_FIND_COORDINATOR, 2, &q, &a);
+    send_request(at, API_FIND_COORDINATOR, 2, &q, &a);
     return a.node_id - 1;
 }
 
@@ -363,7 +364,7 @@ START_TEST(test_demotion__markers_reach_an_isolated_sole_replica)
     struct init_producer_id_request init = {.transactional_id = id,
                                             .transaction_timeout_ms = 60000};
     struct init_producer_id_response producer;
-    ask(1, API_INIT_PRODUCER_ID, 1, &init, &producer);
+    send_request(1, API_INIT_PRODUCER_ID, 1, &init, &producer);
     struct add_partitions_to_txn_request_add_partitions_to_txn_topic topic = {
         WIRE_STR("one"), &partition, 1};
     struct add_partitions_to_txn_request add = {
@@ -372,12 +373,12 @@ START_TEST(test_demotion__markers_reach_an_isolated_sole_replica)
         .v3_and_below_topics = &topic,
         .n_v3_and_below_topics = 1};
     struct add_partitions_to_txn_response added;
-    ask(1, API_ADD_PARTITIONS_TO_TXN, 3, &add, &added);
+    send_request(1, API_ADD_PARTITIONS_TO_TXN, 3, &add, &added);
     struct end_txn_request commit = {.transactional_id = id,
                                      .producer_id = producer.producer_id,
                                      .committed = true};
     struct end_txn_response committed;
-    ask(1, API_END_TXN, 3, &commit, &committed);
+    send_request(1, API_END_TXN, 3, &commit, &committed);
     ck_assert_int_eq(committed.error_code, KAFKA_NONE);
     sim_run_for(sim, SIM_S);
 
@@ -386,7 +387,7 @@ START_TEST(test_demotion__markers_reach_an_isolated_sole_replica)
     struct list_offsets_request q = {
         .replica_id = -1, .topics = &t, .n_topics = 1};
     struct list_offsets_response a;
-    ask(0, API_LIST_OFFSETS, 4, &q, &a);
+    send_request(0, API_LIST_OFFSETS, 4, &q, &a);
     ck_assert_int_eq(a.topics[0].partitions[0].offset, 1);
     end();
 }
@@ -417,7 +418,7 @@ START_TEST(test_demotion__gateway_clients_leave_the_end_of_a_broken_link)
         struct metadata_response a;
         unit_client_connect(&clients[at], sim, host, gateways[at], &arena);
         sim_run_for(sim, 2 * SIM_S);
-        unit_client_ask(&clients[at], API_METADATA, 9, &q, &a);
+        unit_client_call(&clients[at], API_METADATA, 9, &q, &a);
         sim_run_for(sim, SIM_S);
         ck_assert_int_eq(clients[at].closed, at == 1);
         if (!clients[at].closed) {

@@ -64,13 +64,13 @@ struct told {
     int leads, in_sync; /* partitions */
 };
 
-static struct told ask(struct unit_client *c, enum asked asked)
+static struct told send_request(struct unit_client *c, enum asked asked)
 {
     struct metadata_request_topic topic = {.name = WIRE_STR("t")};
     struct metadata_request q = {.topics = &topic, .n_topics = asked};
     struct metadata_response a;
     struct told told = {0};
-    unit_client_ask(c, API_METADATA, 9, &q, &a);
+    unit_client_call(c, API_METADATA, 9, &q, &a);
     for (int i = 0; i < a.n_brokers; i++) {
         told.listed = told.listed || a.brokers[i].node_id == DEAD;
     }
@@ -90,22 +90,22 @@ static struct told ask(struct unit_client *c, enum asked asked)
 static void expect_dead(bool listed)
 {
     for (int i = 0; i < SHARDS; i++) {
-        struct told named = ask(&clients[i], NAMED);
+        struct told named = send_request(&clients[i], NAMED);
         ck_assert(named.listed == listed);
         ck_assert(named.leads == 0 && named.in_sync == 0);
-        ck_assert(!ask(&clients[i], ALL).listed);
-        ck_assert(!ask(&clients[i], NONE).listed);
+        ck_assert(!send_request(&clients[i], ALL).listed);
+        ck_assert(!send_request(&clients[i], NONE).listed);
     }
 }
 
 START_TEST(test_failover__listed_to_who_names_topics)
 {
     begin((uint64_t)_i);
-    ck_assert_int_gt(ask(&clients[0], NAMED).leads, 0);
+    ck_assert_int_gt(send_request(&clients[0], NAMED).leads, 0);
     uint64_t killed = sim_now_ns(sim);
     sim_node_crash(units[DEAD - 1].node, SIM_KILL);
     for (int i = 0; i < SHARDS; i++) {
-        while (ask(&clients[i], ALL).listed) {
+        while (send_request(&clients[i], ALL).listed) {
             ck_assert_uint_lt(sim_now_ns(sim), killed + LISTED_FOR / 2);
             sim_run_for(sim, MOMENT / 10);
         }
@@ -132,7 +132,7 @@ static int leaderless(struct unit_client *c)
     struct metadata_request q = {.topics = &topic, .n_topics = 1};
     struct metadata_response a;
     int n = 0;
-    unit_client_ask(c, API_METADATA, 9, &q, &a);
+    unit_client_call(c, API_METADATA, 9, &q, &a);
     ck_assert_int_eq(a.topics[0].n_partitions, PARTITIONS);
     for (int i = 0; i < PARTITIONS; i++) {
         n += a.topics[0].partitions[i].leader_id < 0;
@@ -143,14 +143,14 @@ static int leaderless(struct unit_client *c)
 START_TEST(test_failover__a_short_election_is_never_shown)
 {
     begin((uint64_t)_i);
-    ck_assert_int_gt(ask(&clients[0], NAMED).leads, 0);
+    ck_assert_int_gt(send_request(&clients[0], NAMED).leads, 0);
     uint64_t until = sim_now_ns(sim) + LISTED_FOR;
     sim_node_crash(units[DEAD - 1].node, SIM_KILL);
     while (sim_now_ns(sim) < until) {
         ck_assert_int_eq(leaderless(&clients[_i % SHARDS]), 0);
         sim_run_for(sim, SIM_MS);
     }
-    ck_assert_int_eq(ask(&clients[0], NAMED).leads, 0);
+    ck_assert_int_eq(send_request(&clients[0], NAMED).leads, 0);
     end();
 }
 END_TEST

@@ -79,13 +79,13 @@ static void end(void)
     arena_free(&arena);
 }
 
-static void ask(int broker, int16_t key, int version, const void *request,
-                void *response)
+static void send_request(int broker, int16_t key, int version,
+                         const void *request, void *response)
 {
     struct unit_client c;
     unit_client_connect(&c, sim, host, arena_printf(&arena, "b%d:9092", broker),
                         &arena);
-    unit_client_ask(&c, key, version, request, response);
+    unit_client_call(&c, key, version, request, response);
     unit_client_close(&c);
 }
 
@@ -100,7 +100,7 @@ static void create(int32_t partitions, const char *racks)
                                             .n_configs = 1};
     struct create_topics_request q = {&t, 1, 10000, false};
     struct create_topics_response a;
-    ask(0, API_CREATE_TOPICS, 7, &q, &a);
+    send_request(0, API_CREATE_TOPICS, 7, &q, &a);
     ck_assert_int_eq(a.topics[0].error_code, KAFKA_NONE);
 }
 
@@ -112,7 +112,7 @@ static void pin(const char *racks)
                                                            1};
     struct incremental_alter_configs_request q = {&r, 1, false};
     struct incremental_alter_configs_response a;
-    ask(0, API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
+    send_request(0, API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
     ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
 }
 
@@ -387,7 +387,7 @@ static struct fetch_response_partition fetch_in_r1(int broker, int64_t offset)
                               .n_topics = 1,
                               .rack_id = WIRE_STR("r1")};
     struct fetch_response a;
-    ask(broker, API_FETCH, 11, &q, &a);
+    send_request(broker, API_FETCH, 11, &q, &a);
     return a.responses[0].partitions[0];
 }
 

@@ -92,7 +92,7 @@ static void on_connected(struct env_stream *stream, enum err status)
     (void)status;
 }
 
-static struct iovec no_room(struct env_stream *stream)
+static struct iovec no_space(struct env_stream *stream)
 {
     (void)stream;
     return (struct iovec){NULL, 0};
@@ -112,7 +112,7 @@ static void on_closed(struct env_stream *stream)
 
 static const struct env_stream_ops ops = {
     .connected = on_connected,
-    .alloc = no_room,
+    .alloc = no_space,
     .read = on_read,
     .closed = on_closed,
 };

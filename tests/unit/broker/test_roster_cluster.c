@@ -33,7 +33,7 @@ static void connect_to_coordinator(int via)
     struct find_coordinator_response found;
     sim_run_for(sim, 3 * SIM_S);
     unit_client_connect(&client, sim, host, addresses[via], &arena);
-    unit_client_ask(&client, API_FIND_COORDINATOR, 3, &q, &found);
+    unit_client_call(&client, API_FIND_COORDINATOR, 3, &q, &found);
     ck_assert_int_eq(found.error_code, KAFKA_NONE);
     unit_client_close(&client);
     coordinator = found.node_id;
@@ -78,7 +78,7 @@ static void end(void)
 static void interrupt(int seed, int16_t key, int version, const void *request)
 {
     struct unit_broker *victim = &units[coordinator];
-    unit_client_say(&client, key, version, request);
+    unit_client_send(&client, key, version, request);
     sim_run_for(sim, (uint64_t)(seed * seed + 1) * SIM_MS / 4);
     if (seed % 2 == 1) {
         unit_broker_stop(victim);
@@ -100,7 +100,7 @@ static void expect_start_offsets(int64_t of_first)
     struct describe_share_group_offsets_request q = {.groups = &group,
                                                      .n_groups = 1};
     struct describe_share_group_offsets_response a;
-    unit_client_ask(&client, API_DESCRIBE_SHARE_GROUP_OFFSETS, 1, &q, &a);
+    unit_client_call(&client, API_DESCRIBE_SHARE_GROUP_OFFSETS, 1, &q, &a);
     ck_assert_int_eq(a.groups[0].n_topics, 1);
     const struct describe_share_group_offsets_response_topic *t =
         a.groups[0].topics;
@@ -127,18 +127,18 @@ START_TEST(test_share_group__is_reset_and_initialized_across_failovers)
     struct share_group_heartbeat_response a;
     begin(_i);
     interrupt(_i, API_ALTER_SHARE_GROUP_OFFSETS, 0, &reset);
-    unit_client_ask(&client, API_ALTER_SHARE_GROUP_OFFSETS, 0, &reset, &done);
+    unit_client_call(&client, API_ALTER_SHARE_GROUP_OFFSETS, 0, &reset, &done);
     ck_assert_int_eq(done.error_code, KAFKA_NONE);
     interrupt(_i, API_SHARE_GROUP_HEARTBEAT, 1, &q);
     for (int tries = 0, n = 0; n < PARTITIONS; tries++) {
-        unit_client_ask(&client, API_SHARE_GROUP_HEARTBEAT, 1, &q, &a);
+        unit_client_call(&client, API_SHARE_GROUP_HEARTBEAT, 1, &q, &a);
         ck_assert(a.error_code == KAFKA_NONE && tries < TRIES);
         n = a.assignment->topic_partitions[0].n_partitions;
         q.member_epoch = a.member_epoch;
         sim_run_for(sim, SIM_S / 10);
     }
     interrupt(_i, API_SHARE_GROUP_HEARTBEAT, 1, &q);
-    unit_client_ask(&client, API_SHARE_GROUP_HEARTBEAT, 1, &q, &a);
+    unit_client_call(&client, API_SHARE_GROUP_HEARTBEAT, 1, &q, &a);
     ck_assert_int_eq(a.member_epoch, q.member_epoch);
     expect_start_offsets(0);
     end();
@@ -166,14 +166,14 @@ START_TEST(test_streams_group__gets_its_topics_and_tasks_across_failovers)
     begin(_i);
     interrupt(_i, API_STREAMS_GROUP_HEARTBEAT, 0, &q);
     for (int tries = 0; a.n_active_tasks <= 0; tries++) {
-        unit_client_ask(&client, API_STREAMS_GROUP_HEARTBEAT, 0, &q, &a);
+        unit_client_call(&client, API_STREAMS_GROUP_HEARTBEAT, 0, &q, &a);
         ck_assert(a.error_code == KAFKA_NONE && tries < TRIES);
         q.member_epoch = a.member_epoch;
         q.topology = NULL;
         sim_run_for(sim, SIM_S / 10);
     }
     interrupt(_i, API_STREAMS_GROUP_HEARTBEAT, 0, &q);
-    unit_client_ask(&client, API_STREAMS_GROUP_HEARTBEAT, 0, &q, &a);
+    unit_client_call(&client, API_STREAMS_GROUP_HEARTBEAT, 0, &q, &a);
     ck_assert_int_eq(a.member_epoch, q.member_epoch);
     ck_assert_int_eq(a.active_tasks[0].n_partitions, PARTITIONS);
     end();

@@ -71,8 +71,8 @@ static void call_begin(struct env *env, void *arg)
     }
 }
 
-static void ask_of_three(int n_nodes, node_id first, node_id second,
-                         node_id third)
+static void request_of_three(int n_nodes, node_id first, node_id second,
+                             node_id third)
 {
     struct change change = {.n_nodes = n_nodes,
                             .nodes = {first, second, third}};
@@ -81,9 +81,9 @@ static void ask_of_three(int n_nodes, node_id first, node_id second,
     ck_assert_int_eq(change.error, KAFKA_NONE);
 }
 
-static void ask(int n_nodes, node_id first, node_id second)
+static void send_request(int n_nodes, node_id first, node_id second)
 {
-    ask_of_three(n_nodes, first, second, 0);
+    request_of_three(n_nodes, first, second, 0);
 }
 
 /* ---- results ------------------------------------------------------------- */
@@ -142,9 +142,9 @@ static void begin(void)
 static void move_unheard(void)
 {
     begin();
-    ask(0, from, 0);
+    send_request(0, from, 0);
     ck_assert_int_eq(leader(), from);
-    ask(1, to, 0);
+    send_request(1, to, 0);
     sim_net_cut_both(sim, units[leads - 1].node, units[from - 1].node);
     sim_net_cut_both(sim, units[leads - 1].node, units[to - 1].node);
     ck_assert(sim_run_while_not(sim, is_at, &to, 20 * SIM_S));
@@ -163,7 +163,7 @@ static void hear_and_end_at(node_id node)
 START_TEST(test_shard_members__a_move_is_taken_back_late)
 {
     move_unheard();
-    ask(-1, 0, 0);
+    send_request(-1, 0, 0);
     hear_and_end_at(from);
 }
 END_TEST
@@ -171,8 +171,8 @@ END_TEST
 START_TEST(test_shard_members__a_move_is_wanted_again)
 {
     move_unheard();
-    ask(-1, 0, 0);
-    ask(1, to, 0);
+    send_request(-1, 0, 0);
+    send_request(1, to, 0);
     hear_and_end_at(to);
 }
 END_TEST
@@ -181,13 +181,13 @@ END_TEST
 START_TEST(test_shard_members__a_newcomer_is_cut_off)
 {
     begin();
-    ask(0, from, 0);
+    send_request(0, from, 0);
     for (int i = 0; i < BROKERS; i++) {
         if (i != to - 1) {
             sim_net_cut_both(sim, units[i].node, units[to - 1].node);
         }
     }
-    ask(2, from, to);
+    send_request(2, from, to);
     sim_run_for(sim, 5 * SIM_S);
     ck_assert(!is_over(NULL));
     sim_net_heal_all(sim);
@@ -204,13 +204,13 @@ START_TEST(test_shard_members__a_leaving_replica_is_still_created)
     begin();
     node_id lost = to % BROKERS + 1;
     sim_node_crash(units[from - 1].node, SIM_KILL);
-    ask_of_three(0, leads, lost, from);
+    request_of_three(0, leads, lost, from);
     for (int i = 0; i < BROKERS; i++) {
         if (i != lost - 1) {
             sim_net_cut_both(sim, units[i].node, units[lost - 1].node);
         }
     }
-    ask(1, to, 0);
+    send_request(1, to, 0);
     units[from - 1].ready = false;
     sim_node_restart(units[from - 1].node);
     ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
@@ -252,8 +252,8 @@ START_TEST(test_shard_members__a_move_is_taken_back_as_it_ends)
         uint64_t at = (back_in_time + too_late) / 2;
         given_up = again = false;
         begin();
-        ask(0, from, 0);
-        ask(1, to, 0);
+        send_request(0, from, 0);
+        send_request(1, to, 0);
         sim_on_event(sim, watch, NULL);
         sim_run_for(sim, at);
         struct change back = {.n_nodes = -1};
@@ -337,12 +337,12 @@ START_TEST(test_shard_members__of_a_move_that_nobody_knows)
             away[n++] = node;
         }
     }
-    ask_of_three(0, from, away[0], away[1]);
+    request_of_three(0, from, away[0], away[1]);
     sim_run_for(sim, SIM_S);
     for (int i = 0; i < 2; i++) {
         sim_net_cut_both(sim, units[leads - 1].node, units[away[i] - 1].node);
     }
-    ask_of_three(3, to, away[0], away[1]);
+    request_of_three(3, to, away[0], away[1]);
     ck_assert(sim_run_while_not(sim, has_changed, NULL, 60 * SIM_S));
     ck_assert_uint_eq(partition_at(away[0])->members_index, 0);
     for (int i = 0; i < BROKERS; i++) {
@@ -380,7 +380,7 @@ static bool has_moved_on(void *arg)
     return there == 2 && n == 3;
 }
 
-static bool tells_them(void *arg)
+static bool reports_members(void *arg)
 {
     const struct image_partition *p = partition_at(away[0]);
     int there = 0;
@@ -403,12 +403,12 @@ START_TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
             away[n++] = node;
         }
     }
-    ask_of_three(0, from, away[0], away[1]);
+    request_of_three(0, from, away[0], away[1]);
     sim_run_for(sim, SIM_S);
     for (int i = 0; i < 2; i++) {
         sim_net_cut_both(sim, units[leads - 1].node, units[away[i] - 1].node);
     }
-    ask_of_three(3, to, leads, away[1]);
+    request_of_three(3, to, leads, away[1]);
     ck_assert(sim_run_while_not(sim, has_moved_on, NULL, 60 * SIM_S));
     sim_run_for(sim, 5 * SIM_S); /* it settles */
     ck_assert_uint_eq(partition_at(away[0])->members_index, 0);
@@ -421,7 +421,7 @@ START_TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
     sim_run_for(sim, SIM_MS); /* both have begun */
     ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[away[0] - 1],
                                 60 * SIM_S));
-    ck_assert(sim_run_while_not(sim, tells_them, NULL, 60 * SIM_S));
+    ck_assert(sim_run_while_not(sim, reports_members, NULL, 60 * SIM_S));
     sim_free(sim);
 }
 END_TEST

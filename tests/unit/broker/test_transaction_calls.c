@@ -108,17 +108,17 @@ struct asked {
     bool done;
 };
 
-static void on_asked(struct transaction_request *req)
+static void on_query_done(struct transaction_request *req)
 {
     ((struct asked *)req->arg)->done = true;
 }
 
-static bool is_answered(void *arg)
+static bool has_response(void *arg)
 {
     return ((struct asked *)arg)->done;
 }
 
-static void call_ask(struct env *env, void *arg)
+static void call_request(struct env *env, void *arg)
 {
     struct asked *a = arg;
     (void)env;
@@ -138,10 +138,10 @@ static struct producer_identity ask(enum transaction_request_kind kind,
                               .commits = true,
                               .n_partitions = 1,
                               .partitions = &partition,
-                              .cb = on_asked}};
+                              .cb = on_query_done}};
     a.req.arg = &a;
-    sim_node_call(units[coordinates - 1].node, 0, call_ask, &a);
-    ck_assert(sim_run_while_not(sim, is_answered, &a, 20 * SIM_S));
+    sim_node_call(units[coordinates - 1].node, 0, call_request, &a);
+    ck_assert(sim_run_while_not(sim, has_response, &a, 20 * SIM_S));
     ck_assert_int_eq(a.req.error, KAFKA_NONE);
     return a.req.next;
 }

@@ -29,7 +29,7 @@ static void set_grace(const char *ms)
                                                            1};
     struct incremental_alter_configs_request q = {&r, 1, false};
     struct incremental_alter_configs_response a;
-    world_ask(0, API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
+    world_request(0, API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
     ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
 }
 
@@ -41,7 +41,7 @@ static void begin(void)
         struct find_coordinator_request q = {.key = WIRE_STR("x"),
                                              .key_type = type};
         struct find_coordinator_response a;
-        world_ask(0, API_FIND_COORDINATOR, 3, &q, &a);
+        world_request(0, API_FIND_COORDINATOR, 3, &q, &a);
     }
     world_produce(0, 2, 5);
 }
@@ -52,7 +52,7 @@ static struct uuid delete_topic(const char *name)
     struct delete_topics_request q = {
         .topics = &t, .n_topics = 1, .timeout_ms = 10000};
     struct delete_topics_response a;
-    world_ask(0, API_DELETE_TOPICS, 6, &q, &a);
+    world_request(0, API_DELETE_TOPICS, 6, &q, &a);
     ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
     return a.responses[0].topic_id;
 }
@@ -61,7 +61,7 @@ static int undelete(struct uuid id, const char *name)
 {
     struct undelete_topic_request q = {id, wire_str_of(name), false, 10000};
     struct undelete_topic_response a;
-    world_ask(0, API_UNDELETE_TOPIC, 0, &q, &a);
+    world_request(0, API_UNDELETE_TOPIC, 0, &q, &a);
     return a.error_code;
 }
 
@@ -69,7 +69,7 @@ static int purge(struct uuid id, bool only_if_deleted)
 {
     struct purge_topic_request q = {id, only_if_deleted, false, 10000};
     struct purge_topic_response a;
-    world_ask(0, API_PURGE_TOPIC, 0, &q, &a);
+    world_request(0, API_PURGE_TOPIC, 0, &q, &a);
     return a.error_code;
 }
 
@@ -122,7 +122,7 @@ static void commit(int64_t offset, bool with_retention)
                                       &t,
                                       1};
     struct offset_commit_response a;
-    world_ask(world_leader(OFFSETS_TOPIC, 0), API_OFFSET_COMMIT, 4, &q, &a);
+    world_request(world_leader(OFFSETS_TOPIC, 0), API_OFFSET_COMMIT, 4, &q, &a);
     ck_assert_int_eq(a.topics[0].partitions[0].error_code, KAFKA_NONE);
 }
 
@@ -132,7 +132,7 @@ static const char *offsets(void)
     struct offset_fetch_request q = {.group_id = WIRE_STR("c"), .n_topics = -1};
     struct offset_fetch_response a;
     const char *all = "";
-    world_ask(world_leader(OFFSETS_TOPIC, 0), API_OFFSET_FETCH, 7, &q, &a);
+    world_request(world_leader(OFFSETS_TOPIC, 0), API_OFFSET_FETCH, 7, &q, &a);
     ck_assert_int_eq(a.error_code, KAFKA_NONE);
     for (int i = 0; i < a.n_topics; i++) {
         const struct offset_fetch_response_topic *t = &a.topics[i];
@@ -237,8 +237,8 @@ static void begin_transaction(void)
     struct init_producer_id_request q = {.transactional_id = WIRE_STR("x"),
                                          .transaction_timeout_ms = 60000};
     struct init_producer_id_response a;
-    world_ask(world_leader(TRANSACTIONS_TOPIC, 0), API_INIT_PRODUCER_ID, 2, &q,
-              &a);
+    world_request(world_leader(TRANSACTIONS_TOPIC, 0), API_INIT_PRODUCER_ID, 2,
+                  &q, &a);
     ck_assert_int_eq(a.error_code, KAFKA_NONE);
     world.producer_id = a.producer_id;
     world.producer_epoch = a.producer_epoch;
@@ -260,7 +260,8 @@ static void commit_in_transaction(int64_t offset)
                                           &t,
                                           1};
     struct txn_offset_commit_response a;
-    world_ask(world_leader(OFFSETS_TOPIC, 0), API_TXN_OFFSET_COMMIT, 5, &q, &a);
+    world_request(world_leader(OFFSETS_TOPIC, 0), API_TXN_OFFSET_COMMIT, 5, &q,
+                  &a);
     ck_assert_int_eq(a.topics[0].partitions[0].error_code, KAFKA_NONE);
 }
 
@@ -271,7 +272,7 @@ static int offset_error(const char *topic)
     struct offset_fetch_request q = {
         .group_id = WIRE_STR("c"), .topics = &t, .n_topics = 1};
     struct offset_fetch_response a;
-    world_ask(world_leader(OFFSETS_TOPIC, 0), API_OFFSET_FETCH, 7, &q, &a);
+    world_request(world_leader(OFFSETS_TOPIC, 0), API_OFFSET_FETCH, 7, &q, &a);
     return a.topics[0].partitions[0].error_code;
 }
 
@@ -296,7 +297,7 @@ START_TEST(test_undelete__an_open_transaction_still_commits)
     struct end_txn_request q = {WIRE_STR("x"), world.producer_id,
                                 world.producer_epoch, true};
     struct end_txn_response a;
-    world_ask(world_leader(TRANSACTIONS_TOPIC, 0), API_END_TXN, 5, &q, &a);
+    world_request(world_leader(TRANSACTIONS_TOPIC, 0), API_END_TXN, 5, &q, &a);
     ck_assert_int_eq(a.error_code, KAFKA_NONE);
     world_run_ms(1000);
     ck_assert_int_eq(undelete(old, "u"), KAFKA_NONE);
@@ -322,10 +323,10 @@ START_TEST(test_undelete__waiting_fetches_end_and_share_groups_resume)
                               .topics = &t,
                               .n_topics = 1};
     struct fetch_response a;
-    unit_client_say(&m->client, API_FETCH, 4, &q);
+    unit_client_send(&m->client, API_FETCH, 4, &q);
     world_run_ms(1000);
     struct uuid old = delete_topic("t");
-    unit_client_hear(&m->client, API_FETCH, 4, &a);
+    unit_client_receive(&m->client, API_FETCH, 4, &a);
     ck_assert_int_eq(a.responses[0].partitions[0].error_code,
                      KAFKA_NOT_LEADER_OR_FOLLOWER);
     ck_assert_str_eq(member_fetch(m, 5), "UNKNOWN_TOPIC_ID");
@@ -344,7 +345,7 @@ static void allow(int8_t resource, const char *name, int8_t operation)
         ACL_ALLOW};
     struct create_acls_request q = {&c, 1};
     struct create_acls_response a;
-    world_ask(0, API_CREATE_ACLS, 2, &q, &a);
+    world_request(0, API_CREATE_ACLS, 2, &q, &a);
     ck_assert_int_eq(a.results[0].error_code, KAFKA_NONE);
 }
 

@@ -104,7 +104,7 @@ static void begin(int partitions, const char *settings)
     sim_node_start(node, NULL, NULL);
     ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &broker, 9 * SIM_S));
     unit_client_connect(&client, sim, node, "b:9092", &arena);
-    unit_client_ask(&client, API_CREATE_TOPICS, 7, &request, &response);
+    unit_client_call(&client, API_CREATE_TOPICS, 7, &request, &response);
     unit_client_close(&client);
     ck_assert_int_eq(response.topics[0].error_code, KAFKA_NONE);
     produce(partitions, 100); /* so that the segments exist */

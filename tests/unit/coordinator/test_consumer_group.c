@@ -166,7 +166,7 @@ static bool sees(const void *arg, const struct image *of, struct wire_str user,
            !wire_str_is(topic, "coffee");
 }
 
-static void ask_beat(struct env *env, void *arg)
+static void send_heartbeat(struct env *env, void *arg)
 {
     struct client *c = arg;
     (void)env;
@@ -217,7 +217,7 @@ static void beat(struct client *c, int32_t epoch)
         .cb = heard,
         .arg = c,
     };
-    sim_node_call(w.node, 0, ask_beat, c);
+    sim_node_call(w.node, 0, send_heartbeat, c);
 }
 
 /* ---- commits ------------------------------------------------------------- */
@@ -437,7 +437,7 @@ static void said(struct coordinator_consumer_heartbeat *beat)
     *(bool *)beat->arg = true;
 }
 
-static void call_say(struct env *env, void *arg)
+static void call_send(struct env *env, void *arg)
 {
     (void)env;
     coordinator_consumer_heartbeat(w.c, arg);
@@ -470,12 +470,13 @@ static struct coordinator_consumer_heartbeat saying(const char *member,
     };
 }
 
-static enum kafka_error say(struct coordinator_consumer_heartbeat *beat)
+static enum kafka_error send_message(
+    struct coordinator_consumer_heartbeat *beat)
 {
     static bool done;
     done = false;
     beat->arg = &done;
-    sim_node_call(w.node, 0, call_say, beat);
+    sim_node_call(w.node, 0, call_send, beat);
     run_ms(50);
     ck_assert(done);
     return beat->error;
@@ -490,7 +491,7 @@ START_TEST(test_group__has_a_size_limit_of_its_own)
     static const char *const ids[] = {"a", "b", "c"};
     for (int i = 0; i < 3; i++) {
         struct coordinator_consumer_heartbeat b = saying(ids[i], NULL, 0);
-        ck_assert_int_eq(say(&b),
+        ck_assert_int_eq(send_message(&b),
                          i < 2 ? KAFKA_NONE : KAFKA_GROUP_MAX_SIZE_REACHED);
     }
     end();
@@ -511,7 +512,7 @@ START_TEST(test_group_stats__assigned_partitions_count_as_work)
     int left = 100;
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     ck_assert_int_gt(b.n_assigned, 2);
     ck_assert(coordinator_group_stats(w.c, INDEX, &at, &left, &visitor, NULL));
     ck_assert_int_ge(100 - left, b.n_assigned);
@@ -524,12 +525,12 @@ START_TEST(test_instance__is_kept_when_it_is_not_told)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", "i", 0);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     b = saying("a", NULL, b.out_epoch);
     b.client_id = WIRE_STR("other");
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     b = saying("b", "i", 0);
-    ck_assert_int_eq(say(&b), KAFKA_UNRELEASED_INSTANCE_ID);
+    ck_assert_int_eq(send_message(&b), KAFKA_UNRELEASED_INSTANCE_ID);
     end();
 }
 END_TEST
@@ -541,13 +542,13 @@ START_TEST(test_revocation__has_its_whole_time)
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
     b.rebalance_timeout_ms = 5000;
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     int32_t epoch = b.out_epoch;
     const char *const others[] = {"b", "c", "d"};
     for (int i = 0, n = 0; i < 2; i++) {
         for (; n < 1 + 2 * i; n++) {
             b = saying(others[n], NULL, 0);
-            ck_assert_int_eq(say(&b), KAFKA_NONE);
+            ck_assert_int_eq(send_message(&b), KAFKA_NONE);
         }
         /* It has completed one revocation, and gets another. */
         b = saying("a", NULL, epoch);
@@ -556,15 +557,15 @@ START_TEST(test_revocation__has_its_whole_time)
         for (int k = 0; k < b.n_owned; k++) {
             had[k] = (struct share){.topic = topic_id(0), .partition = k};
         }
-        ck_assert_int_eq(say(&b), KAFKA_NONE);
+        ck_assert_int_eq(send_message(&b), KAFKA_NONE);
         ck_assert_int_eq(b.out_epoch, epoch);
         run_ms(4000);
     }
     b = saying("a", NULL, epoch);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     run_ms(4000);
     b = saying("a", NULL, epoch);
-    ck_assert_int_eq(say(&b), KAFKA_UNKNOWN_MEMBER_ID);
+    ck_assert_int_eq(send_message(&b), KAFKA_UNKNOWN_MEMBER_ID);
     end();
 }
 END_TEST
@@ -593,7 +594,7 @@ START_TEST(test_pattern__is_looked_up_once_for_all_who_say_the_same)
         b.sees = count_sees;
         b.sees_arg = &n;
         n = 0;
-        ck_assert_int_eq(say(&b), KAFKA_NONE);
+        ck_assert_int_eq(send_message(&b), KAFKA_NONE);
         ck_assert_int_eq(n, i == 0 ? 2 : 4);
     }
     end();
@@ -630,7 +631,7 @@ START_TEST(test_pattern__that_costs_too_much_is_refused)
     struct coordinator_consumer_heartbeat b = saying("m", NULL, 0);
     b.n_topics = 0;
     b.regex = wire_str_of(costly);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     int32_t epoch = b.out_epoch;
     for (uint8_t i = 0; i < 5; i++) {
         add_long_name(i);
@@ -638,9 +639,9 @@ START_TEST(test_pattern__that_costs_too_much_is_refused)
     b = saying("other", NULL, 0);
     b.n_topics = 0;
     b.regex = (struct wire_str){costly, sizeof costly - 3};
-    ck_assert_int_eq(say(&b), KAFKA_INVALID_REGULAR_EXPRESSION);
+    ck_assert_int_eq(send_message(&b), KAFKA_INVALID_REGULAR_EXPRESSION);
     b = saying("m", NULL, epoch);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     ck_assert_int_eq(b.n_assigned, 4 + 3 + 5);
     end();
 }
@@ -662,25 +663,25 @@ START_TEST(test_patterns__that_are_costly_are_matched_in_the_background)
         b = saying(id, NULL, 0);
         b.n_topics = 0;
         b.regex = (struct wire_str){costly, SIZE - 2 * i};
-        ck_assert_int_eq(say(&b), KAFKA_NONE);
+        ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     }
     int32_t epoch = b.out_epoch;
     add_long_name(0);
     b = saying(id, NULL, epoch);
     b.n_owned = 0;
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     /* The heartbeat did not wait for the patterns to be matched. */
     ck_assert_int_eq(b.out_epoch, epoch);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     ck_assert_int_eq(b.out_epoch, epoch + 1);
     /* A member that joins meanwhile gets its partitions a heartbeat later. */
     add_long_name(1);
     b = saying("late", NULL, 0);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     ck_assert_int_eq(b.out_epoch, epoch + 1);
     restart(SIM_KILL);
     b = saying("late", NULL, epoch + 1);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     ck_assert_int_gt(b.out_epoch, epoch + 1);
     end();
 }
@@ -699,7 +700,7 @@ START_TEST(test_offset__is_kept_while_a_pattern_means_its_topic)
     struct coordinator_consumer_heartbeat b = saying("m", NULL, 0);
     b.n_topics = 0;
     b.regex = WIRE_STR("cof+ee");
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     ck_assert_int_eq(b.out_epoch, 1);
     ck_assert_int_eq(commit_and_delete("coffee"),
                      KAFKA_GROUP_SUBSCRIBED_TO_TOPIC);
@@ -710,7 +711,7 @@ START_TEST(test_offset__is_kept_while_a_pattern_means_its_topic)
 }
 END_TEST
 
-static void call_room(struct env *env, void *arg)
+static void call_space(struct env *env, void *arg)
 {
     (void)env;
     if (arg == NULL) {
@@ -730,21 +731,21 @@ START_TEST(test_group__is_taken_over_while_it_ends)
     run_ms(20);
     ck_assert_int_eq(joined->error, KAFKA_NONE);
     ck_assert_int_eq(outcome(sync_as(joined)), KAFKA_NONE);
-    sim_node_call(w.node, 0, call_room, NULL);
+    sim_node_call(w.node, 0, call_space, NULL);
     struct ask *first = commit("other", "", -1, "tea", 0, 1);
     struct coordinator_consumer_heartbeat b = saying("m", NULL, 0);
     b.arg = &done;
-    sim_node_call(w.node, 0, call_say, &b);
+    sim_node_call(w.node, 0, call_send, &b);
     ck_assert_int_eq(outcome(leave_as("g", joined->out_member, NULL)),
                      KAFKA_NONE);
     ck_assert(!done);
-    sim_node_call(w.node, 0, call_room, &w);
+    sim_node_call(w.node, 0, call_space, &w);
     ck_assert_int_eq(outcome(first), KAFKA_NONE);
     run_ms(50);
     ck_assert(done);
     ck_assert_int_eq(b.error, KAFKA_NONE);
     b = saying("m", NULL, b.out_epoch);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     free(joined);
     end();
 }
@@ -755,25 +756,25 @@ START_TEST(test_member__is_heard_while_the_log_is_full)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("m", NULL, 0);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     int32_t epoch = b.out_epoch;
     for (int i = 0; i < 2; i++) {
         bool done = false;
         run_ms(CONSUMER_SESSION_MS - 2000);
-        sim_node_call(w.node, 0, call_room, NULL);
+        sim_node_call(w.node, 0, call_space, NULL);
         struct ask *first = commit("other", "", -1, "tea", 0, 1);
         run_ms(i == 0 ? 1000 : 3000);
         b = saying("m", NULL, epoch);
         b.arg = &done;
-        sim_node_call(w.node, 0, call_say, &b);
+        sim_node_call(w.node, 0, call_send, &b);
         run_ms(i == 0 ? 3000 : 1000);
-        sim_node_call(w.node, 0, call_room, &w);
+        sim_node_call(w.node, 0, call_space, &w);
         ck_assert_int_eq(outcome(first), KAFKA_NONE);
         run_ms(50);
         ck_assert(done);
         ck_assert_int_eq(b.error, KAFKA_NONE);
         b = saying("m", NULL, epoch);
-        ck_assert_int_eq(say(&b), KAFKA_NONE);
+        ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     }
     end();
 }
@@ -802,13 +803,13 @@ START_TEST(test_offsets__are_told_to_who_is_behind_platformatic_267)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     int32_t old = b.out_epoch;
     b = saying("b", NULL, 0);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     b = saying("a", NULL, old);
     b.n_owned = 0;
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     ck_assert_int_gt(b.out_epoch, old);
     ck_assert_int_eq(fetch_as("a", old), KAFKA_NONE);
     ck_assert_int_eq(fetch_as("a", b.out_epoch), KAFKA_NONE);
@@ -822,7 +823,7 @@ static int32_t told_to_wait(const char *group, const char *member)
 {
     struct coordinator_consumer_heartbeat b = saying(member, NULL, 0);
     b.group_id = wire_str_of(group);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     return b.heartbeat_ms;
 }
 
@@ -851,7 +852,7 @@ START_TEST(test_heartbeats__come_as_often_as_the_load_lets_them)
     struct coordinator_consumer_heartbeat b =
         saying("waits", NULL, CONSUMER_LEAVES);
     b.group_id = WIRE_STR("many-0");
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     restart(SIM_KILL); /* the next coordinator counts the same */
     ck_assert_int_eq(told_to_wait("many-2", "m"), 2000);
     end();
@@ -863,11 +864,11 @@ START_TEST(test_commit__with_an_older_epoch_kafka_20066)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     int32_t old = b.out_epoch;
     grow(0, 1);
     b = saying("a", NULL, old);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     ck_assert_int_gt(b.out_epoch, old);
     for (int32_t partition = 3; partition <= 4; partition++) {
         struct client *c = &clients[0];
@@ -891,12 +892,12 @@ START_TEST(test_join__without_subscription_librdkafka_5488)
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
     b.n_topics = -1;
-    ck_assert_int_eq(say(&b), KAFKA_INVALID_REQUEST);
+    ck_assert_int_eq(send_message(&b), KAFKA_INVALID_REQUEST);
     b = saying("a", NULL, 0);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     ck_assert_int_eq(b.n_assigned, 4);
     b = saying("unknown", NULL, b.out_epoch);
-    ck_assert_int_eq(say(&b), KAFKA_UNKNOWN_MEMBER_ID);
+    ck_assert_int_eq(send_message(&b), KAFKA_UNKNOWN_MEMBER_ID);
     end();
 }
 END_TEST
@@ -905,14 +906,14 @@ START_TEST(test_heartbeat__says_what_the_commit_did_franz_go_1326)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
-    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(send_message(&b), KAFKA_NONE);
     int32_t epoch = b.out_epoch;
     ck_assert_int_eq(outcome(commit("g", "a", epoch, "tea", 0, 5)), KAFKA_NONE);
     run_ms(CONSUMER_SESSION_MS + 1000);
     ck_assert_int_eq(outcome(commit("g", "a", epoch, "tea", 0, 6)),
                      KAFKA_UNKNOWN_MEMBER_ID);
     b = saying("a", NULL, epoch);
-    ck_assert_int_eq(say(&b), KAFKA_UNKNOWN_MEMBER_ID);
+    ck_assert_int_eq(send_message(&b), KAFKA_UNKNOWN_MEMBER_ID);
     end();
 }
 END_TEST

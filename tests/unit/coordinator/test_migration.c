@@ -256,7 +256,7 @@ static void send_sync(struct client *c, const struct ask *joined)
 }
 
 /* Like the Java client, keeps its member id unless that is unknown. */
-static void refused_by(struct client *c, enum kafka_error e)
+static void rejected_by(struct client *c, enum kafka_error e)
 {
     bool syncs = c->step == SYNCS;
     c->step = OUT;
@@ -320,7 +320,7 @@ static void classic_turn(struct client *c)
         set(c->id, sizeof c->id, a->out_member);
         send_join(c);
     } else if (a != NULL && a->error != KAFKA_NONE) {
-        refused_by(c, a->error);
+        rejected_by(c, a->error);
     } else if (a != NULL && a->kind == JOIN) {
         send_sync(c, a);
     } else if (a != NULL && a->kind == SYNC) {
@@ -334,7 +334,7 @@ static void classic_turn(struct client *c)
         if (e == KAFKA_REBALANCE_IN_PROGRESS) {
             send_join(c);
         } else if (e != KAFKA_NONE && e != KAFKA_NOT_COORDINATOR) {
-            refused_by(c, e);
+            rejected_by(c, e);
         }
     } else {
         send_join(c);

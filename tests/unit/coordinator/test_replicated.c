@@ -202,7 +202,7 @@ static void check_count(const struct count *c)
 }
 
 /* ---- faults -------------------------------------------------------------- */
-static void call_room(struct env *env, void *arg)
+static void call_space(struct env *env, void *arg)
 {
     (void)env;
     if (arg == NULL) {
@@ -238,7 +238,7 @@ static void calm(void)
     int none = 0;
     hold_commit(false);
     sim_node_call(w.node, 0, call_settings, &none);
-    sim_node_call(w.node, 0, call_room, &none);
+    sim_node_call(w.node, 0, call_space, &none);
 }
 
 static void forget_unanswered(void)
@@ -259,9 +259,9 @@ static void trouble(struct prng *prng, bool truncates)
     uint64_t what = prng_below(prng, 1000);
     int which = (int)prng_below(prng, 3);
     if (what < 20) {
-        sim_node_call(w.node, 0, call_room, NULL);
+        sim_node_call(w.node, 0, call_space, NULL);
     } else if (what < 60) {
-        sim_node_call(w.node, 0, call_room, &which);
+        sim_node_call(w.node, 0, call_space, &which);
     } else if (what < 80) {
         sim_node_call(w.node, 0, call_settings, &which);
     } else if (what < 100) {
@@ -320,7 +320,7 @@ START_TEST(test_replicated__no_room)
     int n = LIMIT_REPLICATED_WAITING + 40;
     world_begin(3, 0);
     n_counts = 0;
-    sim_node_call(w.node, 0, call_room, NULL);
+    sim_node_call(w.node, 0, call_space, NULL);
     for (int i = 0; i < n; i++) {
         count(0, 1, false, false);
     }
@@ -331,7 +331,7 @@ START_TEST(test_replicated__no_room)
         ck_assert(!refused ||
                   counts[i]->error == KAFKA_COORDINATOR_NOT_AVAILABLE);
     }
-    sim_node_call(w.node, 0, call_room, &n);
+    sim_node_call(w.node, 0, call_space, &n);
     run_ms(1000);
     for (int i = 0; i <= LIMIT_REPLICATED_WAITING; i++) {
         ck_assert_int_eq(counts[i]->done, 1);

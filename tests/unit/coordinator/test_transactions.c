@@ -166,14 +166,14 @@ struct asked {
     int done;
 };
 
-static void asked_cb(struct transaction_request *req)
+static void request_cb(struct transaction_request *req)
 {
     struct asked *a = req->arg;
     ck_assert(!a->in_call);
     a->done++;
 }
 
-static void call_ask(struct env *env, void *arg)
+static void call_request(struct env *env, void *arg)
 {
     struct asked *a = arg;
     (void)env;
@@ -182,10 +182,10 @@ static void call_ask(struct env *env, void *arg)
     a->in_call = false;
 }
 
-static struct asked *ask_of(struct wire_str id,
-                            enum transaction_request_kind kind,
-                            struct producer_identity producer, bool commits,
-                            bool bumps)
+static struct asked *request_of(struct wire_str id,
+                                enum transaction_request_kind kind,
+                                struct producer_identity producer, bool commits,
+                                bool bumps)
 {
     struct asked *a = calloc(1, sizeof *a);
     a->partitions[0] = (struct transaction_partition){WIRE_STR("aa"), 2};
@@ -201,18 +201,18 @@ static struct asked *ask_of(struct wire_str id,
                                           .origin = w.by,
                                           .n_partitions = 2,
                                           .partitions = a->partitions,
-                                          .cb = asked_cb,
+                                          .cb = request_cb,
                                           .arg = a};
-    sim_node_call(w.node, 0, call_ask, a);
+    sim_node_call(w.node, 0, call_request, a);
     run_ms(20);
     return a;
 }
 
-static struct asked *ask(enum transaction_request_kind kind,
-                         struct producer_identity producer, bool commits,
-                         bool bumps)
+static struct asked *send_request(enum transaction_request_kind kind,
+                                  struct producer_identity producer,
+                                  bool commits, bool bumps)
 {
-    return ask_of(WIRE_STR("pays"), kind, producer, commits, bumps);
+    return request_of(WIRE_STR("pays"), kind, producer, commits, bumps);
 }
 
 static struct producer_identity told(struct asked *a, enum kafka_error error)
@@ -227,12 +227,13 @@ static struct producer_identity told(struct asked *a, enum kafka_error error)
 static struct producer_identity begun(void)
 {
     struct producer_identity none = {-1, -1};
-    return told(ask(TRANSACTION_BEGIN, none, false, false), KAFKA_NONE);
+    return told(send_request(TRANSACTION_BEGIN, none, false, false),
+                KAFKA_NONE);
 }
 
 static void added(struct producer_identity me, bool bumps)
 {
-    told(ask(TRANSACTION_ADD, me, false, bumps), KAFKA_NONE);
+    told(send_request(TRANSACTION_ADD, me, false, bumps), KAFKA_NONE);
 }
 
 static enum transaction_phase phase;
@@ -283,7 +284,8 @@ START_TEST(test_transactions__one_after_the_other)
         added(me, bumps);
         ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
         ck_assert_int_eq(n_partitions, 2);
-        me = told(ask(TRANSACTION_END, me, commits, bumps), KAFKA_NONE);
+        me =
+            told(send_request(TRANSACTION_END, me, commits, bumps), KAFKA_NONE);
         ck_assert_int_eq(me.epoch, i < 2 ? 0 : i - 1);
         ck_assert_int_eq(phase_now(), commits ? TRANSACTION_COMPLETE_COMMIT
                                               : TRANSACTION_COMPLETE_ABORT);
@@ -312,7 +314,8 @@ START_TEST(test_transactions__epochs_after_a_restart_are_unpredictable)
             break;
         }
         n_consecutive += me.epoch == old.epoch + 1;
-        told(ask(TRANSACTION_ADD, old, false, false), KAFKA_PRODUCER_FENCED);
+        told(send_request(TRANSACTION_ADD, old, false, false),
+             KAFKA_PRODUCER_FENCED);
         me.epoch++;
         ck_assert_int_eq(begun().epoch, me.epoch);
     }
@@ -331,7 +334,7 @@ START_TEST(test_transactions__decided_before_marked)
     struct producer_identity me = begun();
     added(me, false);
     w.host->hold_commit = true;
-    struct asked *end = ask(TRANSACTION_END, me, true, false);
+    struct asked *end = send_request(TRANSACTION_END, me, true, false);
     run_ms(1000);
     ck_assert_int_eq(end->done, 0);
     ck_assert_int_eq(w.n_commits, 0);
@@ -352,7 +355,7 @@ START_TEST(test_transactions__markers_survive_their_coordinator)
     added(me, true);
     w.hold_markers = true;
     struct producer_identity next =
-        told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+        told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
     ck_assert_int_eq(w.n_markers, 2);
     restart();
     ck_assert_int_eq(w.n_markers, 2);
@@ -363,8 +366,8 @@ START_TEST(test_transactions__markers_survive_their_coordinator)
     ck_assert_int_eq(w.n_markers, 2);
     /* KAFKA-18575: the next transaction begins as soon as the markers are
      * written. */
-    struct asked *add = ask(TRANSACTION_ADD, next, false, true);
-    struct asked *again = ask(TRANSACTION_END, me, true, true);
+    struct asked *add = send_request(TRANSACTION_ADD, next, false, true);
+    struct asked *again = send_request(TRANSACTION_END, me, true, true);
     ck_assert_int_eq(add->done, 0);
     ck_assert_int_eq(again->done, 0);
     write_markers(KAFKA_NONE);
@@ -384,8 +387,8 @@ START_TEST(test_transactions__next_one_stands_behind_the_end)
     struct producer_identity me = begun();
     added(me, true);
     w.hold_markers = true;
-    me = told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
-    struct asked *add = ask(TRANSACTION_ADD, me, false, true);
+    me = told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    struct asked *add = send_request(TRANSACTION_ADD, me, false, true);
     w.host->hold_commit = true;
     write_markers(KAFKA_NONE);
     ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
@@ -394,13 +397,13 @@ START_TEST(test_transactions__next_one_stands_behind_the_end)
     run_ms(20);
     told(add, KAFKA_NONE);
     /* Ending the second transaction sends its own markers. */
-    me = told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    me = told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
     ck_assert_int_eq(w.n_markers, 2);
     /* A new producer that initializes meanwhile aborts the transaction that the
      * old producer is waiting to start. */
-    add = ask(TRANSACTION_ADD, me, false, true);
-    struct asked *begin =
-        ask(TRANSACTION_BEGIN, (struct producer_identity){-1, -1}, false, true);
+    add = send_request(TRANSACTION_ADD, me, false, true);
+    struct asked *begin = send_request(
+        TRANSACTION_BEGIN, (struct producer_identity){-1, -1}, false, true);
     w.host->hold_commit = true;
     write_markers(KAFKA_NONE);
     ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
@@ -423,18 +426,20 @@ START_TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
     struct producer_identity old = begun(), none = {-1, -1};
     added(old, false);
     w.hold_markers = true;
-    struct asked *begin = ask(TRANSACTION_BEGIN, none, false, false);
+    struct asked *begin = send_request(TRANSACTION_BEGIN, none, false, false);
     ck_assert_int_eq(begin->done, 0);
     ck_assert_int_eq(w.n_aborts, 2);
-    told(ask(TRANSACTION_END, old, true, false), KAFKA_PRODUCER_FENCED);
+    told(send_request(TRANSACTION_END, old, true, false),
+         KAFKA_PRODUCER_FENCED);
     write_markers(KAFKA_NONE);
     struct producer_identity me = told(begin, KAFKA_NONE);
     ck_assert_int_eq(me.id, old.id);
     ck_assert_int_gt(me.epoch, old.epoch);
-    told(ask(TRANSACTION_ADD, old, false, false), KAFKA_PRODUCER_FENCED);
+    told(send_request(TRANSACTION_ADD, old, false, false),
+         KAFKA_PRODUCER_FENCED);
     added(me, false);
     /* The wait has a timeout. */
-    begin = ask(TRANSACTION_BEGIN, none, false, false);
+    begin = send_request(TRANSACTION_BEGIN, none, false, false);
     run_ms(LIMIT_TRANSACTION_WAIT_MS + 200);
     told(begin, KAFKA_CONCURRENT_TRANSACTIONS);
     world_end();
@@ -453,7 +458,7 @@ START_TEST(test_transactions__fence_that_is_not_durable_yet_kafka_9666)
     added(old, true);
     w.host->hold_commit = true;
     for (size_t i = 0; i < n; i++) {
-        tries[i] = ask(TRANSACTION_BEGIN, none, false, true);
+        tries[i] = send_request(TRANSACTION_BEGIN, none, false, true);
         ck_assert_int_eq(tries[i]->done, 0);
     }
     run_ms(LIMIT_TRANSACTION_WAIT_MS);
@@ -476,8 +481,8 @@ START_TEST(test_transactions__begin_is_repeated)
     world_begin(10);
     struct producer_identity old = begun(), me;
     w.host->hold_commit = true;
-    struct asked *first = ask(TRANSACTION_BEGIN, old, false, false);
-    struct asked *again = ask(TRANSACTION_BEGIN, old, false, false);
+    struct asked *first = send_request(TRANSACTION_BEGIN, old, false, false);
+    struct asked *again = send_request(TRANSACTION_BEGIN, old, false, false);
     ck_assert_int_eq(first->done, 0);
     ck_assert_int_eq(again->done, 0);
     sim_node_call(w.node, 0, call_release, NULL);
@@ -488,16 +493,17 @@ START_TEST(test_transactions__begin_is_repeated)
     /* The wait has a timeout. Another producer is fenced, but only once that is
      * certain. */
     w.host->hold_commit = true;
-    first = ask(TRANSACTION_BEGIN, me, false, false);
-    again = ask(TRANSACTION_BEGIN, me, false, false);
-    struct asked *other = ask(TRANSACTION_BEGIN, old, false, false);
+    first = send_request(TRANSACTION_BEGIN, me, false, false);
+    again = send_request(TRANSACTION_BEGIN, me, false, false);
+    struct asked *other = send_request(TRANSACTION_BEGIN, old, false, false);
     run_ms(LIMIT_TRANSACTION_WAIT_MS);
     sim_node_call(w.node, 0, call_release, NULL);
     run_ms(20);
     told(first, KAFKA_NONE);
     told(again, KAFKA_CONCURRENT_TRANSACTIONS);
     told(other, KAFKA_CONCURRENT_TRANSACTIONS);
-    told(ask(TRANSACTION_BEGIN, old, false, false), KAFKA_PRODUCER_FENCED);
+    told(send_request(TRANSACTION_BEGIN, old, false, false),
+         KAFKA_PRODUCER_FENCED);
     world_end();
 }
 END_TEST
@@ -512,7 +518,7 @@ START_TEST(test_transactions__aborted_when_time_is_up)
     run_ms(2000);
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
     ck_assert_int_eq(w.n_aborts, 2);
-    told(ask(TRANSACTION_END, me, true, false), KAFKA_PRODUCER_FENCED);
+    told(send_request(TRANSACTION_END, me, true, false), KAFKA_PRODUCER_FENCED);
     run_ms(3600000 + 700000); /* the id expires */
     ck_assert_int_eq(
         transactions_describe(w.ts, INDEX, WIRE_STR("pays"), view, NULL),
@@ -529,12 +535,12 @@ START_TEST(test_transactions__commit_after_the_time_out_kafka_20785)
     w.hold_markers = true;
     run_ms(TIMEOUT_MS + 1000);
     ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
-    told(ask(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
+    told(send_request(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
     write_markers(KAFKA_NONE);
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
-    told(ask(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
+    told(send_request(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
     restart();
-    told(ask(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
+    told(send_request(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
     world_end();
 }
 END_TEST
@@ -543,11 +549,13 @@ START_TEST(test_transactions__is_it_part_of_it)
 {
     world_begin(6);
     struct producer_identity me = begun();
-    told(ask(TRANSACTION_VERIFY, me, false, false), KAFKA_INVALID_TXN_STATE);
+    told(send_request(TRANSACTION_VERIFY, me, false, false),
+         KAFKA_INVALID_TXN_STATE);
     added(me, false);
-    told(ask(TRANSACTION_VERIFY, me, false, false), KAFKA_NONE);
-    told(ask(TRANSACTION_END, me, false, false), KAFKA_NONE);
-    told(ask(TRANSACTION_VERIFY, me, false, false), KAFKA_INVALID_TXN_STATE);
+    told(send_request(TRANSACTION_VERIFY, me, false, false), KAFKA_NONE);
+    told(send_request(TRANSACTION_END, me, false, false), KAFKA_NONE);
+    told(send_request(TRANSACTION_VERIFY, me, false, false),
+         KAFKA_INVALID_TXN_STATE);
     world_end();
 }
 END_TEST
@@ -565,12 +573,13 @@ START_TEST(test_transactions__leadership_is_lost_kafka_7519)
     struct producer_identity me = begun(), none = {-1, -1};
     added(me, false);
     w.hold_markers = true;
-    told(ask(TRANSACTION_END, me, true, false), KAFKA_NONE);
-    struct asked *begin = ask(TRANSACTION_BEGIN, none, false, false);
+    told(send_request(TRANSACTION_END, me, true, false), KAFKA_NONE);
+    struct asked *begin = send_request(TRANSACTION_BEGIN, none, false, false);
     sim_node_call(w.node, 0, call_depose, NULL);
     run_ms(20);
     told(begin, KAFKA_NOT_COORDINATOR);
-    told(ask(TRANSACTION_ADD, me, false, false), KAFKA_NOT_COORDINATOR);
+    told(send_request(TRANSACTION_ADD, me, false, false),
+         KAFKA_NOT_COORDINATOR);
     write_markers(KAFKA_NONE); /* late */
     world_end();
 }
@@ -628,12 +637,12 @@ START_TEST(test_transactions__somebody_else_writes)
                                       .started_ms = -1};
     added(me, false);
     w.hold_markers = true;
-    told(ask(TRANSACTION_END, me, true, false), KAFKA_NONE);
+    told(send_request(TRANSACTION_END, me, true, false), KAFKA_NONE);
     write_state(&state);
     write_markers(KAFKA_NONE);
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
     added(me, false);
-    told(ask(TRANSACTION_END, me, true, false), KAFKA_NONE);
+    told(send_request(TRANSACTION_END, me, true, false), KAFKA_NONE);
     write_markers(KAFKA_NONE);
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
     /* An epoch that is never issued. */
@@ -662,16 +671,16 @@ START_TEST(test_transactions__end_of_epochs_names_the_next_producer_kafka_18660)
         .started_ms = -1};
     write_state(&state);
     added(me, true);
-    me = told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    me = told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
     ck_assert_int_eq(me.id, 70);
     ck_assert_int_eq(me.epoch, 0);
     added(me, true);
-    told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
     world_end();
 }
 END_TEST
 
-static void call_room(struct env *env, void *arg)
+static void call_space(struct env *env, void *arg)
 {
     (void)env, (void)arg;
     w.host->busy = false;
@@ -687,16 +696,16 @@ START_TEST(test_transactions__end_is_written_when_there_is_room)
     struct producer_identity me = begun();
     added(me, true);
     w.hold_markers = true;
-    told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
     w.host->busy = true;
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        others[i] =
-            ask_of(WIRE_STR("others"), TRANSACTION_BEGIN, none, false, false);
+        others[i] = request_of(WIRE_STR("others"), TRANSACTION_BEGIN, none,
+                               false, false);
         ck_assert_int_eq(others[i]->done, 0);
     }
     write_markers(KAFKA_NONE);
     ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_COMMIT);
-    sim_node_call(w.node, 0, call_room, NULL);
+    sim_node_call(w.node, 0, call_space, NULL);
     run_ms(500);
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
         told(others[i], KAFKA_NONE);
@@ -712,7 +721,7 @@ static void call_lead(struct env *env, void *arg)
     fake_lead(w.host, true);
 }
 
-static void lead_anew(void)
+static void lead_again(void)
 {
     sim_node_call(w.node, 0, call_depose, NULL);
     run_ms(20);
@@ -727,13 +736,13 @@ START_TEST(test_transactions__late_markers_count_for_nobody_kafka_16352)
     struct producer_identity me = begun();
     added(me, true);
     w.hold_markers = true;
-    me = told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    me = told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
     struct transaction_marker *late[2] = {w.markers[0], w.markers[1]};
     w.n_markers = 0;
-    lead_anew();
+    lead_again();
     write_markers(KAFKA_NONE);
     added(me, true);
-    told(ask(TRANSACTION_END, me, false, true), KAFKA_NONE);
+    told(send_request(TRANSACTION_END, me, false, true), KAFKA_NONE);
     struct transaction_marker *own[2] = {w.markers[0], w.markers[1]};
     memcpy(w.markers, late, sizeof late);
     write_markers(KAFKA_NONE);
@@ -774,16 +783,16 @@ START_TEST(test_transactions__many_markers_are_written_in_slices)
         partitions[i] =
             (struct transaction_partition){wire_str_of(names[i]), 5};
     }
-    struct asked *add = ask(TRANSACTION_VERIFY, me, false, true);
+    struct asked *add = send_request(TRANSACTION_VERIFY, me, false, true);
     add->done = 0;
     add->req.kind = TRANSACTION_ADD;
     add->req.n_partitions = N;
     add->req.partitions = partitions;
-    sim_node_call(w.node, 0, call_ask, add);
+    sim_node_call(w.node, 0, call_request, add);
     run_ms(20);
     told(add, KAFKA_NONE);
     w.hold_markers = true;
-    told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
     write_markers(KAFKA_NOT_COORDINATOR);
     run_ms(200);
     sim_node_call(w.node, 0, call_marked_but_first, &n_written);
@@ -801,8 +810,8 @@ START_TEST(test_transactions__verified_while_it_is_added_kafka_14904)
     world_begin(13);
     struct producer_identity me = begun();
     w.host->hold_commit = true;
-    struct asked *add = ask(TRANSACTION_ADD, me, false, false);
-    struct asked *verify = ask(TRANSACTION_VERIFY, me, false, false);
+    struct asked *add = send_request(TRANSACTION_ADD, me, false, false);
+    struct asked *verify = send_request(TRANSACTION_VERIFY, me, false, false);
     ck_assert_int_eq(verify->done, 0);
     sim_node_call(w.node, 0, call_release, NULL);
     run_ms(20);
@@ -867,18 +876,18 @@ START_TEST(test_transactions__delayed_end_jepsen_bufstream)
         struct end_guard_origin given_up = connect_as(3 * i);
         added(me, false);
         struct end_guard_origin retry = connect_as(3 * i + 1);
-        told(ask(TRANSACTION_END, me, commits, false), KAFKA_NONE);
+        told(send_request(TRANSACTION_END, me, commits, false), KAFKA_NONE);
         added(me, false);
         if (i >= 2) {
-            lead_anew();
+            lead_again();
             retry = connect_as(3 * i + 2);
         }
         w.by = given_up;
-        told(ask(TRANSACTION_END, me, commits, false),
+        told(send_request(TRANSACTION_END, me, commits, false),
              KAFKA_CONCURRENT_TRANSACTIONS);
         ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
         w.by = retry;
-        told(ask(TRANSACTION_END, me, !commits, false), KAFKA_NONE);
+        told(send_request(TRANSACTION_END, me, !commits, false), KAFKA_NONE);
         ck_assert_int_eq(phase_now(), commits ? TRANSACTION_COMPLETE_ABORT
                                               : TRANSACTION_COMPLETE_COMMIT);
     }
@@ -897,10 +906,10 @@ START_TEST(test_transactions__doubted_end_is_taken_when_repeated)
         added(me, false);
         w.by = ends;
         if (i > 0) { /* an epoch's first transaction needs no guard */
-            told(ask(TRANSACTION_END, me, true, false),
+            told(send_request(TRANSACTION_END, me, true, false),
                  KAFKA_CONCURRENT_TRANSACTIONS);
         }
-        told(ask(TRANSACTION_END, me, true, false), KAFKA_NONE);
+        told(send_request(TRANSACTION_END, me, true, false), KAFKA_NONE);
     }
     ck_assert_int_eq(w.n_commits, 6);
     world_end();
@@ -937,7 +946,7 @@ static int32_t hold(uint8_t id, uint32_t ms, enum kafka_error expected)
 static void transact(struct producer_identity me, bool commits)
 {
     added(me, false);
-    told(ask(TRANSACTION_END, me, commits, false), KAFKA_NONE);
+    told(send_request(TRANSACTION_END, me, commits, false), KAFKA_NONE);
 }
 
 START_TEST(test_transactions__hold_drains_old_commits_and_delays_new_ones)

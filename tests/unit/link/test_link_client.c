@@ -272,7 +272,7 @@ static const struct damage {
 };
 static const struct damage *damage;
 
-static void apply_damage(int16_t api, struct buffer *frame)
+static void apply_corruption(int16_t api, struct buffer *frame)
 {
     if (api == damage->api) {
         frame->data[damage->at] = damage->value;
@@ -282,7 +282,7 @@ static void apply_damage(int16_t api, struct buffer *frame)
 START_TEST(test_bad_frame_fails_one_call)
 {
     damage = &damages[_i];
-    source.tamper = apply_damage;
+    source.tamper = apply_corruption;
     open_client(PROPERTIES(""));
     expect_call(SOURCE_ANY_BROKER, damage->status, damage->why);
     source.tamper = NULL;

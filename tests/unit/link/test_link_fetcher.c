@@ -782,7 +782,7 @@ START_TEST(test_oversized_batch_faults_only_its_partition)
 }
 END_TEST
 
-static void damage_randomly(int16_t api, struct buffer *frame)
+static void corrupt_randomly(int16_t api, struct buffer *frame)
 {
     struct prng *prng = sim_prng(w.sim);
     (void)api;
@@ -797,7 +797,7 @@ START_TEST(test_survives_random_bytes)
 {
     mirror_ten(_i % 2, "request.timeout.ms=200");
     prng_seed(sim_prng(w.sim), (uint64_t)_i);
-    w.source.tamper = damage_randomly;
+    w.source.tamper = corrupt_randomly;
     for (int i = 0; i < 200; i++) {
         append(i % 2 ? log0 : log1, 1);
         sim_run_for(w.sim, 100 * SIM_MS);

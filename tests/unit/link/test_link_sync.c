@@ -245,7 +245,7 @@ static bool try_reset(struct site *site, int64_t start)
     const struct alter_share_group_offsets_request q = {
         .group_id = WIRE_STR("q"), .topics = &t, .n_topics = 1};
     const struct alter_share_group_offsets_response *r =
-        site_ask(site, API_ALTER_SHARE_GROUP_OFFSETS, 0, &q);
+        site_request(site, API_ALTER_SHARE_GROUP_OFFSETS, 0, &q);
     return r->error_code == KAFKA_NONE &&
            r->responses->partitions->error_code == KAFKA_NONE;
 }
@@ -262,7 +262,7 @@ static int64_t start_offset(struct site *site)
     const struct describe_share_group_offsets_request q = {.groups = &g,
                                                            .n_groups = 1};
     const struct describe_share_group_offsets_response *r =
-        site_ask(site, API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, &q);
+        site_request(site, API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, &q);
     return r->groups->n_topics > 0 ? r->groups->topics->partitions->start_offset
                                    : -1;
 }
@@ -277,7 +277,7 @@ static void join_queue(struct site *site)
         .subscribed_topic_names = &topic,
         .n_subscribed_topic_names = 1};
     const struct share_group_heartbeat_response *r =
-        site_ask(site, API_SHARE_GROUP_HEARTBEAT, 1, &q);
+        site_request(site, API_SHARE_GROUP_HEARTBEAT, 1, &q);
     ck_assert_int_eq(r->error_code, KAFKA_NONE);
 }
 
@@ -369,7 +369,7 @@ static void allow(struct site *site, int8_t type, const char *name,
         .permission_type = ACL_ALLOW};
     const struct create_acls_request q = {.creations = &acl, .n_creations = 1};
     const struct create_acls_response *r =
-        site_ask(site, API_CREATE_ACLS, 3, &q);
+        site_request(site, API_CREATE_ACLS, 3, &q);
     ck_assert_int_eq(r->results->error_code, KAFKA_NONE);
 }
 
@@ -384,7 +384,7 @@ static void revoke_all(struct site *site)
         .operation = ACL_OPERATION_ANY,
         .permission_type = ACL_PERMISSION_ANY};
     const struct delete_acls_request revoke = {.filters = &all, .n_filters = 1};
-    (void)site_ask(site, API_DELETE_ACLS, 3, &revoke);
+    (void)site_request(site, API_DELETE_ACLS, 3, &revoke);
 }
 
 START_TEST(test_acls__follow_on_request_except_those_of_the_cluster)
@@ -601,7 +601,7 @@ static int64_t new_producer_id(void)
     const struct init_producer_id_request q = {.transactional_id =
                                                    WIRE_NULL_STR};
     const struct init_producer_id_response *r =
-        site_ask(&b, API_INIT_PRODUCER_ID, 1, &q);
+        site_request(&b, API_INIT_PRODUCER_ID, 1, &q);
     return r->producer_id;
 }
 

@@ -392,7 +392,7 @@ static void report_trim(const char *user, const char *resource,
         .kind = CHANGE_AUDIT_EVENTS, .n = 1, .u.events = &event});
 }
 
-static int n_told_of(const char *resource)
+static int n_reports_of(const char *resource)
 {
     const struct audit_event *e;
     int n = 0;
@@ -448,15 +448,15 @@ START_TEST(test_reported__a_flood_evicts_only_itself)
         snprintf(topic, sizeof topic, "topic:repartition-%d", i % 100);
         report_trim("streams", topic, detail);
     }
-    ck_assert_int_eq(n_told_of("topic:made"), 1);
-    ck_assert_int_eq(n_told_of("topic:orders"), 2);
-    ck_assert_int_gt(n_told_of("topic:repartition-0"), 2);
+    ck_assert_int_eq(n_reports_of("topic:made"), 1);
+    ck_assert_int_eq(n_reports_of("topic:orders"), 2);
+    ck_assert_int_gt(n_reports_of("topic:repartition-0"), 2);
     for (int i = 0; i < LIMIT_AUDIT_EVENTS; i++) { /* none like another */
         snprintf(topic, sizeof topic, "topic:%d", i);
         report_trim("streams", topic, detail);
     }
-    ck_assert_int_eq(n_told_of("topic:made"), 1);
-    ck_assert_int_eq(n_told_of(topic), 1);
+    ck_assert_int_eq(n_reports_of("topic:made"), 1);
+    ck_assert_int_eq(n_reports_of(topic), 1);
 }
 END_TEST
 

@@ -40,8 +40,8 @@ static void apply(struct buffer *b)
                      ERR_OK);
 }
 
-static enum levels_told told_of(void *arg, const struct image_broker *broker,
-                                struct levels *out)
+static enum levels_told report_of(void *arg, const struct image_broker *broker,
+                                  struct levels *out)
 {
     (void)arg;
     *out = brokers[broker->node].levels;
@@ -82,7 +82,7 @@ static struct metadata_topic_result run(struct change c)
 {
     decide_free(&d);
     decide_init(&d, image, &prng);
-    d.levels = told_of;
+    d.levels = report_of;
     d.features = later;
     d.n_features = 2;
     decide_change(&d, &c);
@@ -169,14 +169,14 @@ START_TEST(test_metadata_version__raises_the_level)
                        .n = 1,
                        .u.features = &item};
     decide_init(&d, image, &prng);
-    d.levels = told_of;
+    d.levels = report_of;
     decide_change(&d, &c);
     ck_assert_int_eq(d.answer.results[0].error, KAFKA_NONE);
     ck_assert_uint_eq(d.records.size, 0); /* validation only */
     decide_free(&d);
     c.validate_only = false;
     decide_init(&d, image, &prng);
-    d.levels = told_of;
+    d.levels = report_of;
     decide_change(&d, &c);
     apply(&d.records);
     ck_assert_uint_eq(image_level(image), LEVEL_NEWEST);

@@ -120,7 +120,7 @@ struct asked {
     char why[400];
 };
 
-static void on_answer(struct metadata_call *call)
+static void on_response(struct metadata_call *call)
 {
     struct asked *a = call->arg;
     a->done = true;
@@ -132,7 +132,7 @@ static void on_answer(struct metadata_call *call)
     }
 }
 
-static void ask(struct env *env, void *arg)
+static void send_request(struct env *env, void *arg)
 {
     static const struct metadata_feature_change item = {
         FEATURE_LEVEL, LEVEL_NEWEST, FEATURE_UPGRADE};
@@ -151,8 +151,8 @@ static struct asked finalize(struct unit_broker *b)
 {
     static struct asked a;
     a = (struct asked){.b = b};
-    a.call = (struct metadata_call){.cb = on_answer, .arg = &a};
-    sim_node_call(b->node, 0, ask, &a);
+    a.call = (struct metadata_call){.cb = on_response, .arg = &a};
+    sim_node_call(b->node, 0, send_request, &a);
     ck_assert(sim_run_while_not(sim, is_done, &a, 20 * SIM_S));
     return a;
 }

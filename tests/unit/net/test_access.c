@@ -41,9 +41,10 @@ static struct arena arena;
 static struct unit_client clients[2];
 static struct unit_client *client; /* who asks */
 
-static void ask(int16_t key, int version, const void *body, void *response)
+static void send_request(int16_t key, int version, const void *body,
+                         void *response)
 {
-    unit_client_ask(client, key, version, body, response);
+    unit_client_call(client, key, version, body, response);
 }
 
 /* ---- the world ----------------------------------------------------------- */
@@ -82,7 +83,7 @@ static struct uuid create_topic(const char *name)
     create_topics_request_init(&q);
     q.topics = &topic;
     q.n_topics = 1;
-    ask(API_CREATE_TOPICS, 7, &q, &a);
+    send_request(API_CREATE_TOPICS, 7, &q, &a);
     ck_assert_int_eq(a.topics[0].error_code, KAFKA_NONE);
     return a.topics[0].topic_id;
 }
@@ -97,7 +98,7 @@ static void await_coordinator(void)
     do {
         ck_assert_int_lt(tries++, 100);
         sim_run_for(sim, SIM_S / 10);
-        ask(API_FIND_COORDINATOR, 4, &q, &a);
+        send_request(API_FIND_COORDINATOR, 4, &q, &a);
     } while (a.coordinators[0].error_code != KAFKA_NONE);
 }
 
@@ -120,7 +121,7 @@ static void join(const char *topic)
     do {
         ck_assert_int_lt(tries++, 100);
         sim_run_for(sim, SIM_S / 10);
-        ask(API_CONSUMER_GROUP_HEARTBEAT, 1, &q, &a);
+        send_request(API_CONSUMER_GROUP_HEARTBEAT, 1, &q, &a);
     } while (a.error_code == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
              a.error_code == KAFKA_NOT_COORDINATOR ||
              a.error_code == KAFKA_COORDINATOR_NOT_AVAILABLE);
@@ -142,7 +143,7 @@ static void add_acl(enum acl_resource type, const char *name,
         .permission_type = permission};
     struct create_acls_request q = {.creations = &acl, .n_creations = 1};
     struct create_acls_response a;
-    ask(API_CREATE_ACLS, 3, &q, &a);
+    send_request(API_CREATE_ACLS, 3, &q, &a);
     ck_assert_int_eq(a.results[0].error_code, KAFKA_NONE);
 }
 
@@ -157,7 +158,7 @@ static struct consumer_group_describe_response_group describe(void)
     struct consumer_group_describe_request q = {.group_ids = &id,
                                                 .n_group_ids = 1};
     struct consumer_group_describe_response a;
-    ask(API_CONSUMER_GROUP_DESCRIBE, 1, &q, &a);
+    send_request(API_CONSUMER_GROUP_DESCRIBE, 1, &q, &a);
     ck_assert_int_eq(a.n_groups, 1);
     ck_assert(wire_str_is(a.groups[0].group_id, "g"));
     return a.groups[0];
@@ -184,7 +185,7 @@ START_TEST(test_group__is_hidden_with_its_topics)
 }
 END_TEST
 
-static void say_fetch(int32_t wait_ms)
+static void send_fetch(int32_t wait_ms)
 {
     struct fetch_request_partition partition = {.current_leader_epoch = -1,
                                                 .last_fetched_epoch = -1,
@@ -198,13 +199,13 @@ static void say_fetch(int32_t wait_ms)
     q.min_bytes = 1;
     q.topics = &topic;
     q.n_topics = 1;
-    unit_client_say(client, API_FETCH, 12, &q);
+    unit_client_send(client, API_FETCH, 12, &q);
 }
 
-static int16_t hear_fetch(void)
+static int16_t receive_fetch(void)
 {
     struct fetch_response a;
-    unit_client_hear(client, API_FETCH, 12, &a);
+    unit_client_receive(client, API_FETCH, 12, &a);
     return a.responses[0].partitions[0].error_code;
 }
 
@@ -215,13 +216,13 @@ START_TEST(test_fetch__waits_with_its_rights)
     create_topic("tea");
     do {
         sim_run_for(sim, SIM_S / 10);
-        say_fetch(0);
-    } while (hear_fetch() != KAFKA_NONE);
-    say_fetch(3000);
+        send_fetch(0);
+    } while (receive_fetch() != KAFKA_NONE);
+    send_fetch(3000);
     client = &clients[1];
     allow_only("User:other", "tea");
     client = &clients[0];
-    ck_assert_int_eq(hear_fetch(), KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    ck_assert_int_eq(receive_fetch(), KAFKA_TOPIC_AUTHORIZATION_FAILED);
     end();
 }
 END_TEST
@@ -238,7 +239,7 @@ static int16_t set_for_group(struct wire_str group, const char *ms)
     struct incremental_alter_configs_request q = {.resources = &resource,
                                                   .n_resources = 1};
     struct incremental_alter_configs_response a;
-    ask(API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
+    send_request(API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
     return a.responses[0].error_code;
 }
 
@@ -253,7 +254,7 @@ static bool group_has(struct wire_str group, const char *ms)
     struct describe_configs_request q = {.resources = &resource,
                                          .n_resources = 1};
     struct describe_configs_response a;
-    ask(API_DESCRIBE_CONFIGS, 4, &q, &a);
+    send_request(API_DESCRIBE_CONFIGS, 4, &q, &a);
     return a.results[0].n_configs == 1 &&
            wire_str_is(a.results[0].configs[0].value, ms);
 }
@@ -274,14 +275,14 @@ START_TEST(test_names__do_not_end_at_a_zero_byte)
     struct create_partitions_request q_more = {
         .topics = &more, .n_topics = 1, .timeout_ms = 5000};
     struct create_partitions_response a_more;
-    ask(API_CREATE_PARTITIONS, 3, &q_more, &a_more);
+    send_request(API_CREATE_PARTITIONS, 3, &q_more, &a_more);
     ck_assert_int_eq(a_more.results[0].error_code,
                      KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
 
     struct delete_topics_request q_delete = {
         .topic_names = &tea, .n_topic_names = 1, .timeout_ms = 5000};
     struct delete_topics_response a_delete;
-    ask(API_DELETE_TOPICS, 5, &q_delete, &a_delete);
+    send_request(API_DELETE_TOPICS, 5, &q_delete, &a_delete);
     ck_assert_int_eq(a_delete.responses[0].error_code,
                      KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
 
@@ -290,7 +291,7 @@ START_TEST(test_names__do_not_end_at_a_zero_byte)
     struct create_topics_request q_create = {
         .topics = &cup, .n_topics = 1, .timeout_ms = 5000};
     struct create_topics_response a_create;
-    ask(API_CREATE_TOPICS, 7, &q_create, &a_create);
+    send_request(API_CREATE_TOPICS, 7, &q_create, &a_create);
     ck_assert_int_eq(a_create.topics[0].error_code,
                      KAFKA_INVALID_TOPIC_EXCEPTION);
 
@@ -349,10 +350,10 @@ START_TEST(test_delete__by_id_takes_the_right_where_a_broker_lags)
     struct delete_topics_request q = {
         .topics = topics, .n_topics = 3, .timeout_ms = 20000};
     struct delete_topics_response a;
-    unit_client_say(&clients[1], API_DELETE_TOPICS, 6, &q);
+    unit_client_send(&clients[1], API_DELETE_TOPICS, 6, &q);
     sim_run_for(sim, SIM_S / 10);
     sim_net_heal_all(sim);
-    unit_client_hear(&clients[1], API_DELETE_TOPICS, 6, &a);
+    unit_client_receive(&clients[1], API_DELETE_TOPICS, 6, &a);
     ck_assert_int_eq(a.responses[0].error_code,
                      KAFKA_TOPIC_AUTHORIZATION_FAILED);
     ck_assert_int_lt(a.responses[0].name.n, 0);

@@ -999,7 +999,7 @@ START_TEST(test_partition__room)
     send(late);
     run();
     ck_assert(!late->done);
-    sim_node_call(w.node, 0, call_give_room, w.host);
+    sim_node_call(w.node, 0, call_free_space, w.host);
     run();
     ck_assert(late->done);
     ck_assert_int_eq(late->req.base_offset.v, LIMIT_PRODUCE_WAITING - 1);

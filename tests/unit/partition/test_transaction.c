@@ -502,7 +502,7 @@ static void on_begins_silent(void *arg, struct partition *p,
     unanswered[n_unanswered++] = begin;
 }
 
-static void call_answer_last(struct env *env, void *arg)
+static void call_respond_last(struct env *env, void *arg)
 {
     (void)env, (void)arg;
     partition_began(unanswered[--n_unanswered], KAFKA_NONE);
@@ -535,11 +535,11 @@ START_TEST(test_transaction__who_waits_for_long_makes_room)
     run();
     ck_assert(!one->done);
     answered(d[0], KAFKA_REQUEST_TIMED_OUT, -1);
-    sim_node_call(w.node, 0, call_answer_last, NULL);
+    sim_node_call(w.node, 0, call_respond_last, NULL);
     run();
     answered(one, KAFKA_NONE, 0);
     while (n_unanswered > 0) {
-        sim_node_call(w.node, 0, call_answer_last, NULL);
+        sim_node_call(w.node, 0, call_respond_last, NULL);
     }
     run();
     for (int i = 1; i < LIMIT_PRODUCE_WAITING; i++) {

@@ -244,7 +244,7 @@ struct asking {
     node_id to;
 };
 
-static void do_ask(struct env *env, void *arg)
+static void do_request(struct env *env, void *arg)
 {
     struct asking *a = arg;
     (void)env;
@@ -256,7 +256,7 @@ static void do_ask(struct env *env, void *arg)
 static bool says(int i, node_id to, const char *why)
 {
     struct asking a = {&brokers[i], to};
-    sim_node_call(brokers[i].node, 0, do_ask, &a);
+    sim_node_call(brokers[i].node, 0, do_request, &a);
     return strstr(brokers[i].why, why) != NULL;
 }
 
@@ -271,8 +271,8 @@ static void expect_why(int i, node_id to, const char *why)
 }
 
 /* ---- traffic ------------------------------------------------------------- */
-static void on_answer(struct rpc_call *call, enum err status,
-                      const uint8_t *body, size_t size)
+static void on_response(struct rpc_call *call, enum err status,
+                        const uint8_t *body, size_t size)
 {
     struct broker *b = call->arg;
     ck_assert_int_eq(status, ERR_OK);
@@ -301,7 +301,7 @@ static void do_talk(struct env *env, void *arg)
         ck_assert(transport_send_raft(s->b->t[s->i], to, &group, &piece, 1));
     }
     struct rpc_call *call = mem_zalloc(sizeof *call);
-    *call = (struct rpc_call){.cb = on_answer, .arg = s->b};
+    *call = (struct rpc_call){.cb = on_response, .arg = s->b};
     transport_call(s->b->t[s->i], to, RPC_PEER_STATUS, body, BODY, 5000, call);
     mem_free(body);
 }

@@ -41,7 +41,7 @@ static void await_letters(int expected)
     struct batch_header h;
     int n = 0;
     WORLD_AWAIT(world_stats().dead_letters == expected);
-    world_ask(world_leader(TOPIC, 0), API_FETCH, 4, &q, &a);
+    world_request(world_leader(TOPIC, 0), API_FETCH, 4, &q, &a);
     struct wire_records all = a.responses[0].partitions[0].records;
     for (size_t at = 0; at < (size_t)all.n; at += batch_size(&h)) {
         struct batch_records records;
@@ -85,7 +85,7 @@ static struct redrive_share_group_response redrive(int64_t first, int64_t last,
     struct redrive_share_group_request q = {
         WIRE_STR("g"), WIRE_STR("t"), 0, dry_run, &range, 1, {{0}}};
     struct redrive_share_group_response a;
-    world_ask(2, API_REDRIVE_SHARE_GROUP, 0, &q, &a);
+    world_request(2, API_REDRIVE_SHARE_GROUP, 0, &q, &a);
     return a;
 }
 
@@ -191,7 +191,7 @@ START_TEST(test_dead_letters__are_interrupted_cleanly)
     member_send(m, 1, 60000);
     ck_assert_int_gt(world_stats().archiving, 1000);
     if (_i == 0) {
-        world_ask(1, API_DELETE_TOPICS, 4, &q, &a);
+        world_request(1, API_DELETE_TOPICS, 4, &q, &a);
         ck_assert_str_eq(member_receive(m), "UNKNOWN_TOPIC_ID");
         return;
     }

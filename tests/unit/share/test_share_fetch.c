@@ -221,7 +221,7 @@ START_TEST(test_state__reset_describe_and_delete)
     ck_assert_int_eq(world_stats().lag, 7);
     ck_assert_str_eq(member_fetch(m, 5), "3-7:1");
     member_ack(m, 5, 6, SHARE_ACK_ACCEPT);
-    world_ask(2, API_DESCRIBE_SHARE_STATE, 0, &q, &a);
+    world_request(2, API_DESCRIBE_SHARE_STATE, 0, &q, &a);
     const struct describe_share_state_response_partition *p =
         a.topics[1].partitions;
     ck_assert_int_eq(a.topics[0].error_code, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
@@ -259,9 +259,9 @@ static bool init_producer(void)
     struct init_producer_id_request q = {WIRE_STR("x"), 60000, -1, -1,
                                          false,         false};
     struct init_producer_id_response a;
-    world_ask(0, API_FIND_COORDINATOR, 3, &find, &found);
-    world_ask(world_leader("__transaction_state", 0), API_INIT_PRODUCER_ID, 5,
-              &q, &a);
+    world_request(0, API_FIND_COORDINATOR, 3, &find, &found);
+    world_request(world_leader("__transaction_state", 0), API_INIT_PRODUCER_ID,
+                  5, &q, &a);
     world.producer_id = a.producer_id;
     world.producer_epoch = a.producer_epoch;
     return a.error_code == KAFKA_NONE;
@@ -272,7 +272,8 @@ static void end_transaction(bool commits)
     struct end_txn_request q = {WIRE_STR("x"), world.producer_id,
                                 world.producer_epoch, commits};
     struct end_txn_response a;
-    world_ask(world_leader("__transaction_state", 0), API_END_TXN, 5, &q, &a);
+    world_request(world_leader("__transaction_state", 0), API_END_TXN, 5, &q,
+                  &a);
     ck_assert_int_eq(a.error_code, KAFKA_NONE);
     world.producer_epoch = a.producer_epoch;
 }
@@ -310,7 +311,7 @@ START_TEST(test_fetch__over_the_quota_is_delivered_and_throttled)
     struct alter_client_quotas_request_entry entry = {&e, 1, &op, 1};
     struct alter_client_quotas_request q = {&entry, 1, false};
     struct alter_client_quotas_response a;
-    world_ask(0, API_ALTER_CLIENT_QUOTAS, 1, &q, &a);
+    world_request(0, API_ALTER_CLIENT_QUOTAS, 1, &q, &a);
     world.value_bytes = 15000;
     world_produce(0, 3, 1);
     struct share_member *m = member_new("a");
@@ -402,7 +403,7 @@ static void set_describe(bool of_group, bool allowed)
         .permission_type = allowed ? 3 : 2};
     struct create_acls_request q = {&acl, 1};
     struct create_acls_response a;
-    world_ask(0, API_CREATE_ACLS, 2, &q, &a);
+    world_request(0, API_CREATE_ACLS, 2, &q, &a);
     ck_assert_int_eq(a.results[0].error_code, KAFKA_NONE);
 }
 
@@ -426,12 +427,12 @@ START_TEST(test_acls__on_the_topic_and_on_the_group)
                      of_group ? "" : kafka_error_name((int16_t)denied));
     ck_assert_str_eq(member_fetch(m, 10), kafka_error_name((int16_t)denied));
     ck_assert_int_eq(member_try_ack(m, 0, 9, SHARE_ACK_ACCEPT), denied);
-    world_ask(0, API_REDRIVE_SHARE_GROUP, 0, &redrive, &redriven);
+    world_request(0, API_REDRIVE_SHARE_GROUP, 0, &redrive, &redriven);
     ck_assert_int_eq(redriven.error_code, denied);
-    world_ask(0, API_DESCRIBE_SHARE_STATE, 0, &q, &a);
+    world_request(0, API_DESCRIBE_SHARE_STATE, 0, &q, &a);
     ck_assert_int_eq(a.topics[0].partitions[0].in_flight, 10);
     set_describe(of_group, false);
-    world_ask(0, API_DESCRIBE_SHARE_STATE, 0, &q, &a);
+    world_request(0, API_DESCRIBE_SHARE_STATE, 0, &q, &a);
     ck_assert_int_eq(of_group ? a.error_code : a.topics[0].error_code, denied);
     ck_assert_int_eq(of_group ? a.n_topics : a.topics[0].n_partitions, 0);
 }

@@ -79,7 +79,7 @@ static int64_t fetch_end(int64_t offset)
         .replica_id = -1, .max_bytes = 1 << 20, .topics = &t, .n_topics = 1};
     struct fetch_response a;
     struct batch_header h;
-    world_ask(world_leader("t", 0), API_FETCH, 4, &q, &a);
+    world_request(world_leader("t", 0), API_FETCH, 4, &q, &a);
     struct wire_records all = a.responses[0].partitions[0].records;
     for (size_t at = 0; at < (size_t)all.n; at += batch_size(&h)) {
         ck_assert_int_eq(batch_header_read(all.p + at, BATCH_HEADER_SIZE, &h),

@@ -222,7 +222,7 @@ static int find_coordinator(void)
 {
     struct find_coordinator_request q = {.key = WIRE_STR("g")};
     struct find_coordinator_response a;
-    world_ask(0, API_FIND_COORDINATOR, 1, &q, &a);
+    world_request(0, API_FIND_COORDINATOR, 1, &q, &a);
     return a.error_code == KAFKA_NONE ? a.node_id - 1 : -1;
 }
 
@@ -234,7 +234,7 @@ static bool resets_to(int64_t offset)
     struct alter_share_group_offsets_response a;
     WORLD_AWAIT(find_coordinator() >= 0);
     world_run_ms(1000);
-    world_ask(find_coordinator(), API_ALTER_SHARE_GROUP_OFFSETS, 0, &q, &a);
+    world_request(find_coordinator(), API_ALTER_SHARE_GROUP_OFFSETS, 0, &q, &a);
     ck_assert_int_eq(a.error_code, KAFKA_NONE);
     return a.responses[0].partitions[0].error_code == KAFKA_NONE;
 }
@@ -252,7 +252,7 @@ START_TEST(test_survival__deletion_of_the_offsets_topic)
     for (int i = 0; i < 5; i++) {
         resets_to(1);
     }
-    world_ask(0, API_DELETE_TOPICS, 4, &q, &a);
+    world_request(0, API_DELETE_TOPICS, 4, &q, &a);
     ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
     ck_assert_int_eq(world_stats().start_offset, 1);
     ck_assert(!resets_to(2));

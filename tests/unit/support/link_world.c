@@ -146,8 +146,8 @@ static bool has_response(void *arg)
     return ((struct exchange *)arg)->size > 0;
 }
 
-void *site_ask(struct site *site, int16_t api, int16_t version,
-               const void *request)
+void *site_request(struct site *site, int16_t api, int16_t version,
+                   const void *request)
 {
     struct exchange e = {.call = {api, version, on_response, &e, NULL},
                          .broker = entry(site)->broker,
@@ -171,7 +171,7 @@ void site_create(struct site *site, const char *topic, int32_t partitions)
     const struct create_topics_request q = {
         .topics = &t, .n_topics = 1, .timeout_ms = TIMEOUT_MS};
     const struct create_topics_response *r =
-        site_ask(site, API_CREATE_TOPICS, 4, &q);
+        site_request(site, API_CREATE_TOPICS, 4, &q);
     ck_assert_int_eq(r->topics->error_code, KAFKA_NONE);
 }
 
@@ -181,7 +181,7 @@ void site_delete(struct site *site, const char *topic)
     const struct delete_topics_request q = {
         .topic_names = &name, .n_topic_names = 1, .timeout_ms = TIMEOUT_MS};
     const struct delete_topics_response *r =
-        site_ask(site, API_DELETE_TOPICS, 5, &q);
+        site_request(site, API_DELETE_TOPICS, 5, &q);
     ck_assert_int_eq(r->responses->error_code, KAFKA_NONE);
 }
 
@@ -192,7 +192,7 @@ int16_t site_grow(struct site *site, const char *topic, int32_t partitions)
     const struct create_partitions_request q = {
         .topics = &t, .n_topics = 1, .timeout_ms = TIMEOUT_MS};
     const struct create_partitions_response *r =
-        site_ask(site, API_CREATE_PARTITIONS, 3, &q);
+        site_request(site, API_CREATE_PARTITIONS, 3, &q);
     return r->results->error_code;
 }
 
@@ -211,7 +211,7 @@ void site_configure(struct site *site, const char *topic, const char *key,
     const struct incremental_alter_configs_request q = {.resources = &t,
                                                         .n_resources = 1};
     const struct incremental_alter_configs_response *r =
-        site_ask(site, API_INCREMENTAL_ALTER_CONFIGS, 1, &q);
+        site_request(site, API_INCREMENTAL_ALTER_CONFIGS, 1, &q);
     ck_assert_int_eq(r->responses->error_code, KAFKA_NONE);
 }
 
@@ -235,7 +235,7 @@ int16_t site_produce(struct site *site, const char *topic, int records)
     }
     ck_assert_int_eq(batch_builder_finish(&b, &p.records.p, &size), ERR_OK);
     p.records.n = (int32_t)size;
-    const struct produce_response *r = site_ask(site, API_PRODUCE, 9, &q);
+    const struct produce_response *r = site_request(site, API_PRODUCE, 9, &q);
     batch_builder_free(&b);
     return r->responses->partition_responses->error_code;
 }
@@ -248,7 +248,7 @@ int64_t site_end(struct site *site, const char *topic)
     const struct list_offsets_request q = {
         .replica_id = -1, .topics = &t, .n_topics = 1};
     const struct list_offsets_response *r =
-        site_ask(site, API_LIST_OFFSETS, 2, &q);
+        site_request(site, API_LIST_OFFSETS, 2, &q);
     return r->topics->partitions->offset;
 }
 
@@ -256,9 +256,9 @@ int64_t site_end(struct site *site, const char *topic)
 static bool try_commit(struct site *site, const struct offset_commit_request *q)
 {
     const struct find_coordinator_request find = {.key = q->group_id};
-    (void)site_ask(site, API_FIND_COORDINATOR, 3, &find);
+    (void)site_request(site, API_FIND_COORDINATOR, 3, &find);
     const struct offset_commit_response *r =
-        site_ask(site, API_OFFSET_COMMIT, 6, q);
+        site_request(site, API_OFFSET_COMMIT, 6, q);
     return r->topics->partitions->error_code == KAFKA_NONE;
 }
 
@@ -289,7 +289,7 @@ struct offset_fetch_response_partition site_committed(struct site *site,
     const struct offset_fetch_request q = {
         .group_id = wire_str_of(group), .topics = &t, .n_topics = 1};
     const struct offset_fetch_response *r =
-        site_ask(site, API_OFFSET_FETCH, 7, &q);
+        site_request(site, API_OFFSET_FETCH, 7, &q);
     return r->error_code == KAFKA_NONE
                ? *r->topics->partitions
                : (struct offset_fetch_response_partition){.committed_offset =
@@ -305,7 +305,8 @@ void site_join(struct site *site, const char *group, int32_t ms)
                                          .protocol_type = WIRE_STR("consumer"),
                                          .protocols = &p,
                                          .n_protocols = 1};
-    const struct join_group_response *r = site_ask(site, API_JOIN_GROUP, 2, &q);
+    const struct join_group_response *r =
+        site_request(site, API_JOIN_GROUP, 2, &q);
     ck_assert_int_eq(r->error_code, KAFKA_NONE);
 }
 
@@ -330,7 +331,8 @@ int16_t site_try_link(struct site *site, enum link_action action,
             configs[q.n_configs++].value = wire_str_of(word);
         }
     }
-    const struct alter_link_response *r = site_ask(site, API_ALTER_LINK, 0, &q);
+    const struct alter_link_response *r =
+        site_request(site, API_ALTER_LINK, 0, &q);
     ck_assert((r->error_code != KAFKA_NONE) == (r->error_message.n > 0));
     return r->error_code;
 }
@@ -340,7 +342,7 @@ const struct describe_links_response_link *site_status(struct site *site)
     const struct describe_links_request q = {
         .name = WIRE_STR("dr"), .n_topics = -1, .include_partitions = true};
     const struct describe_links_response *r =
-        site_ask(site, API_DESCRIBE_LINKS, 0, &q);
+        site_request(site, API_DESCRIBE_LINKS, 0, &q);
     ck_assert_int_eq(r->n_links, 1);
     return r->links;
 }

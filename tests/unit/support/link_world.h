@@ -40,8 +40,8 @@ const struct image *site_image(struct site *site);
 const struct image_topic *site_topic(struct site *site, const char *name);
 
 /* As the user "admin", routed to the owners. The response is never freed. */
-void *site_ask(struct site *site, int16_t api, int16_t version,
-               const void *request);
+void *site_request(struct site *site, int16_t api, int16_t version,
+                   const void *request);
 void site_create(struct site *site, const char *topic, int32_t partitions);
 void site_delete(struct site *site, const char *topic);
 int16_t site_grow(struct site *site, const char *topic, int32_t partitions);

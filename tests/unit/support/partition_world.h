@@ -147,7 +147,7 @@ static inline void crash(enum sim_crash how)
 }
 
 /* Within the node, so that its crash frees what the appends allocate. */
-static inline void call_give_room(struct env *env, void *arg)
+static inline void call_free_space(struct env *env, void *arg)
 {
     (void)env;
     fake_give_room(arg);

@@ -32,7 +32,7 @@ static void flush(struct tls_client *c)
     env_stream_write(c->stream, &s->write, &iov, 1);
 }
 
-static void go_on(struct tls_client *c)
+static void resume(struct tls_client *c)
 {
     uint8_t plain[4096];
     int n;
@@ -52,7 +52,7 @@ static void go_on(struct tls_client *c)
 static void on_connected(struct env_stream *stream, enum err status)
 {
     if (status == ERR_OK) {
-        go_on(env_stream_arg(stream));
+        resume(env_stream_arg(stream));
     }
 }
 
@@ -72,7 +72,7 @@ static void on_read(struct env_stream *stream, size_t size, enum err status)
     }
     ck_assert_int_eq(BIO_write(SSL_get_rbio(c->ssl), c->piece, (int)size),
                      (int)size);
-    go_on(c);
+    resume(c);
 }
 
 static void on_closed(struct env_stream *stream)

@@ -88,7 +88,7 @@ static void call_send(struct env *env, void *arg)
     env_stream_write(s->stream, &s->write, &s->bytes, 1);
 }
 
-static bool has_answer(void *arg)
+static bool has_response(void *arg)
 {
     const struct unit_client *c = arg;
     struct wire_reader r;
@@ -97,8 +97,8 @@ static bool has_answer(void *arg)
     return c->closed || (r.err == ERR_OK && wire_left(&r) >= (size_t)size);
 }
 
-void unit_client_say(struct unit_client *c, int16_t key, int version,
-                     const void *body)
+void unit_client_send(struct unit_client *c, int16_t key, int version,
+                      const void *body)
 {
     const struct codec_api *api = codec_api_find(key);
     struct request_header header = {key, (int16_t)version, 7, WIRE_STR("c")};
@@ -116,13 +116,13 @@ void unit_client_say(struct unit_client *c, int16_t key, int version,
     sim_node_call(c->host, 0, call_send, s);
 }
 
-void unit_client_hear(struct unit_client *c, int16_t key, int version,
-                      void *response)
+void unit_client_receive(struct unit_client *c, int16_t key, int version,
+                         void *response)
 {
     const struct codec_api *api = codec_api_find(key);
     struct response_header answered;
     struct wire_reader r;
-    ck_assert(sim_run_while_not(c->sim, has_answer, c, 20 * SIM_S));
+    ck_assert(sim_run_while_not(c->sim, has_response, c, 20 * SIM_S));
     ck_assert(!c->closed);
     const uint8_t *copy = arena_copy(c->arena, c->in.data, c->in.size);
     wire_reader_init(&r, copy, c->in.size);
@@ -134,9 +134,9 @@ void unit_client_hear(struct unit_client *c, int16_t key, int version,
     ck_assert_int_eq(r.err, ERR_OK);
 }
 
-void unit_client_ask(struct unit_client *c, int16_t key, int version,
-                     const void *body, void *response)
+void unit_client_call(struct unit_client *c, int16_t key, int version,
+                      const void *body, void *response)
 {
-    unit_client_say(c, key, version, body);
-    unit_client_hear(c, key, version, response);
+    unit_client_send(c, key, version, body);
+    unit_client_receive(c, key, version, response);
 }

@@ -22,13 +22,13 @@ void unit_client_connect(struct unit_client *c, struct sim *sim,
                          struct sim_node *host, const char *address,
                          struct arena *arena);
 void unit_client_close(struct unit_client *c);
-/* One request at a time. `say` sends it, `hear` waits for the response, and
- * `ask` does both. */
-void unit_client_say(struct unit_client *c, int16_t key, int version,
-                     const void *body);
-void unit_client_hear(struct unit_client *c, int16_t key, int version,
-                      void *response);
-void unit_client_ask(struct unit_client *c, int16_t key, int version,
-                     const void *body, void *response);
+/* One request at a time. `send` sends it, `receive` waits for the response, and
+ * `call` does both. */
+void unit_client_send(struct unit_client *c, int16_t key, int version,
+                      const void *body);
+void unit_client_receive(struct unit_client *c, int16_t key, int version,
+                         void *response);
+void unit_client_call(struct unit_client *c, int16_t key, int version,
+                      const void *body, void *response);
 
 #endif

@@ -201,8 +201,8 @@ static void note_error(void *arg, int16_t code)
     }
 }
 
-int16_t brokers_ask(struct brokers *b, struct wire_str group,
-                    const struct exchange *x)
+int16_t brokers_request(struct brokers *b, struct wire_str group,
+                        const struct exchange *x)
 {
     const struct codec_api *api = codec_api_find(x->api);
     brokers_advanced(b);
@@ -315,7 +315,7 @@ static bool check_level(struct brokers *b)
         .client_software_version = WIRE_STR("1")};
     struct api_versions_response out;
     const struct exchange x = {API_API_VERSIONS, 3, &in, &out};
-    (void)brokers_ask(b, WIRE_NULL_STR, &x);
+    (void)brokers_request(b, WIRE_NULL_STR, &x);
     for (int i = 0; i < out.n_finalized_features; i++) {
         if (wire_str_is(out.finalized_features[i].name, FEATURE_LEVEL) &&
             out.finalized_features[i].max_version_level >= LEVEL_LINKS) {

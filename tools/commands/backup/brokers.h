@@ -59,8 +59,8 @@ bool brokers_call(struct brokers *b, node_id to, const struct exchange *x);
 /* Sends to the group's coordinator, or to any broker if `group` is null, until
  * the response has no error that can be retried. Returns its first error, or
  * REQUEST_TIMED_OUT if there is no such response. */
-int16_t brokers_ask(struct brokers *b, struct wire_str group,
-                    const struct exchange *x);
+int16_t brokers_request(struct brokers *b, struct wire_str group,
+                        const struct exchange *x);
 
 /* A partition that has work to do on its leader while it is `pending`. */
 struct leader_item {

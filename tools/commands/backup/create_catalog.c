@@ -45,7 +45,7 @@ static bool read_section(struct backup *b, enum config_scope section,
     struct backup_catalog_response out;
     const struct exchange x = {API_BACKUP_CATALOG, 0, &in, &out};
     do {
-        int16_t error = brokers_ask(&b->brokers, WIRE_NULL_STR, &x);
+        int16_t error = brokers_request(&b->brokers, WIRE_NULL_STR, &x);
         if (!brokers_check(&b->brokers, error, WIRE_NULL_STR,
                            "read the cluster's metadata") ||
             !check_cluster(b, &out.cluster_id)) {
@@ -215,7 +215,7 @@ static bool read_acls(struct backup *b)
     struct describe_acls_response out;
     const struct exchange x = {API_DESCRIBE_ACLS, 2, &in, &out};
     struct backup_manifest *m = &b->manifest;
-    int16_t error = brokers_ask(&b->brokers, WIRE_NULL_STR, &x);
+    int16_t error = brokers_request(&b->brokers, WIRE_NULL_STR, &x);
     size_t n = 0;
     for (int32_t i = 0; i < out.n_resources; i++) {
         n += (size_t)out.resources[i].n_acls;
@@ -306,7 +306,7 @@ static bool read_share_group(struct backup *b, struct wire_str name)
                                                             .n_groups = 1};
     struct describe_share_group_offsets_response out;
     const struct exchange x = {API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, &in, &out};
-    int16_t error = brokers_ask(&b->brokers, name, &x);
+    int16_t error = brokers_request(&b->brokers, name, &x);
     struct buffer topics = {0};
     for (int32_t t = 0; out.n_groups == 1 && t < out.groups->n_topics; t++) {
         const struct describe_share_group_offsets_response_topic *topic =

@@ -54,7 +54,7 @@ static int16_t read_consumer(struct restore *r, struct group_offset *offsets,
     struct offset_fetch_response out;
     const struct exchange x = {API_OFFSET_FETCH, 7, &in, &out};
     list_partitions(offsets, n, partitions);
-    int16_t error = brokers_ask(&r->brokers, in.group_id, &x);
+    int16_t error = brokers_request(&r->brokers, in.group_id, &x);
     for (int32_t i = 0; out.n_topics == 1 && i < out.topics->n_partitions;
          i++) {
         const struct offset_fetch_response_partition *p =
@@ -79,7 +79,7 @@ static int16_t read_share(struct restore *r, struct group_offset *offsets,
     struct describe_share_group_offsets_response out;
     const struct exchange x = {API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, &in, &out};
     list_partitions(offsets, n, partitions);
-    int16_t error = brokers_ask(&r->brokers, group.group_id, &x);
+    int16_t error = brokers_request(&r->brokers, group.group_id, &x);
     bool found = out.n_groups == 1 && out.groups->n_topics == 1;
     for (int32_t i = 0; found && i < out.groups->topics->n_partitions; i++) {
         const struct describe_share_group_offsets_response_partition *p =
@@ -110,7 +110,7 @@ static int16_t commit_consumer(struct restore *r,
             .committed_leader_epoch = -1,
             .committed_metadata = offsets[i].metadata};
     }
-    return brokers_ask(&r->brokers, in.group_id, &x);
+    return brokers_request(&r->brokers, in.group_id, &x);
 }
 
 static int16_t commit_share(struct restore *r,
@@ -130,7 +130,7 @@ static int16_t commit_share(struct restore *r,
         partitions[i].partition_index = offsets[i].partition;
         partitions[i].start_offset = offsets[i].offset;
     }
-    return brokers_ask(&r->brokers, in.group_id, &x);
+    return brokers_request(&r->brokers, in.group_id, &x);
 }
 
 static const struct group_requests consumer_requests = {read_consumer,

@@ -73,7 +73,7 @@ bool restore_topics(struct restore *r, enum restore_action action)
                 describe_topic(&r->topics[first + in.n_topics], &arena);
             partitions += topics[in.n_topics].partition_count;
         }
-        int16_t error = brokers_ask(&r->brokers, WIRE_NULL_STR, &x);
+        int16_t error = brokers_request(&r->brokers, WIRE_NULL_STR, &x);
         for (int32_t i = 0; ok && i < out.n_topics && i < in.n_topics; i++) {
             ok = take_topic(r, action, &r->topics[first + i], &out.topics[i]);
         }
@@ -99,7 +99,7 @@ static bool send_settings(struct restore *r,
 {
     struct restore_settings_response out;
     const struct exchange x = {API_RESTORE_SETTINGS, 0, in, &out};
-    (void)brokers_ask(&r->brokers, WIRE_NULL_STR, &x);
+    (void)brokers_request(&r->brokers, WIRE_NULL_STR, &x);
     for (int32_t i = 0; i < out.n_resources && i < in->n_resources; i++) {
         const struct restore_settings_response_resource *result =
             &out.resources[i];
@@ -197,7 +197,7 @@ bool restore_acls(struct restore *r)
         in.creations += in.n_creations;
         in.n_creations = (left - 1) % LIMIT_METADATA_ITEMS +
                          1; /* the last request is full */
-        int16_t error = brokers_ask(&r->brokers, WIRE_NULL_STR, &x);
+        int16_t error = brokers_request(&r->brokers, WIRE_NULL_STR, &x);
         if (error == KAFKA_SECURITY_DISABLED) {
             r->incomplete = true;
             cli_fail(r->brokers.cli, EXIT_PARTLY,

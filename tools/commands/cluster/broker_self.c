@@ -29,8 +29,8 @@ enum outcome {
     SELF_NO_RESPONSE,
 };
 
-static enum outcome ask(const struct cli *cli, const char *address,
-                        int timeout_ms, struct self *self)
+static enum outcome send_request(const struct cli *cli, const char *address,
+                                 int timeout_ms, struct self *self)
 {
     struct arena arena = {0};
     int16_t error;
@@ -92,7 +92,7 @@ bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
     struct self self;
     address_write(json_string_value(json_object_get(broker, "host")),
                   number(broker, "port"), address);
-    if (ask(cli, address, timeout_ms, &self) == SELF_DESCRIBED) {
+    if (send_request(cli, address, timeout_ms, &self) == SELF_DESCRIBED) {
         snprintf(why, why_size,
                  "advertises %s, but broker %d responds at that address",
                  address, (int)self.node);
@@ -117,7 +117,7 @@ void broker_self_check_ready(const struct health_check *check)
         struct self self;
         address_write(b->host, b->port, address);
         enum outcome outcome =
-            ask(check->cli, address, timeout_ms_of(check), &self);
+            send_request(check->cli, address, timeout_ms_of(check), &self);
         if (outcome == SELF_NO_RESPONSE &&
             cli_has(check->cli, "until-healthy")) {
             health_warn(check,
@@ -141,7 +141,8 @@ void broker_self_check_clocks(const struct health_check *check)
         char address[ADDRESS_TEXT_SIZE];
         struct self self;
         address_write(b->host, b->port, address);
-        if (ask(check->cli, address, timeout_ms, &self) != SELF_DESCRIBED) {
+        if (send_request(check->cli, address, timeout_ms, &self) !=
+            SELF_DESCRIBED) {
             continue;
         }
         if (behind.node < 0 || self.most_offset_ms < behind.most_offset_ms) {
@@ -169,6 +170,6 @@ bool broker_self_has_corruption(const struct cli *cli, const char *address,
                                 int timeout_ms)
 {
     struct self self;
-    return ask(cli, address, timeout_ms, &self) == SELF_DESCRIBED &&
+    return send_request(cli, address, timeout_ms, &self) == SELF_DESCRIBED &&
            self.has_corruption;
 }

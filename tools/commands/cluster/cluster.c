@@ -121,7 +121,8 @@ static void add_registered(const struct cli *cli,
                            const struct rd_kafka_metadata *m, json_t *rows)
 {
     struct nodes nodes;
-    if (!nodes_ask_brokers(cli, client_addresses(cli), probe_ms(cli), &nodes)) {
+    if (!nodes_query_brokers(cli, client_addresses(cli), probe_ms(cli),
+                             &nodes)) {
         return;
     }
     for (int i = 0; i < nodes.n; i++) {
@@ -201,7 +202,7 @@ static int32_t find_controller(const struct cli *cli,
 {
     int32_t id = client_metadata_response(m)->controller_id;
     struct nodes nodes;
-    if (id >= 0 && nodes_ask_brokers(cli, NULL, probe_ms(cli), &nodes)) {
+    if (id >= 0 && nodes_query_brokers(cli, NULL, probe_ms(cli), &nodes)) {
         id = nodes.cluster.controller_id;
         nodes_free(&nodes);
     }
@@ -232,7 +233,7 @@ static void add_level(const struct cli *cli, const struct rd_kafka_metadata *m,
                       json_t *all)
 {
     struct cluster_level level;
-    cluster_level_ask(cli, m, &level);
+    cluster_level_query(cli, m, &level);
     json_object_set_new(all, "level", json_integer(level.now));
     json_object_set_new(all, "newest_level", json_integer(level.newest));
     json_object_set_new(
@@ -265,7 +266,7 @@ int cluster_status_run(struct cli *cli)
         json_t *all = status_json(cli, m, &(struct cluster_health){0}, dead);
         mark_dead(all, dead);
         add_level(cli, m, all);
-        node_tell_hidden(cli);
+        node_warn_hidden(cli);
         print_status(cli, all);
         json_decref(all);
         client_metadata_free(m);
@@ -343,7 +344,7 @@ static bool disk_is_full(const struct cli *cli, const char *address, int node,
 {
     struct node_settings set;
     return disk->cordoned &&
-           (!nodes_ask_settings(cli, address, node, timeout_ms, &set) ||
+           (!nodes_query_settings(cli, address, node, timeout_ms, &set) ||
             !set.cordoned || disk->available < disk->bytes / NEARLY_FULL);
 }
 
@@ -423,8 +424,8 @@ static bool is_missed(const struct cli *cli, json_t *broker)
     struct node_settings set;
     int node = (int)json_integer_value(json_object_get(broker, "node"));
     return json_integer_value(json_object_get(broker, "replicas")) > 0 ||
-           !nodes_ask_settings(cli, client_addresses(cli), node, probe_ms(cli),
-                               &set) ||
+           !nodes_query_settings(cli, client_addresses(cli), node,
+                                 probe_ms(cli), &set) ||
            set.drain < DRAIN_REPLICAS;
 }
 
@@ -435,9 +436,9 @@ static void add_brokers(struct findings *f, const json_t *brokers)
     json_t *row;
     struct nodes nodes;
     bool listed =
-        nodes_ask_brokers(cli, client_addresses(cli), probe_ms(cli), &nodes);
+        nodes_query_brokers(cli, client_addresses(cli), probe_ms(cli), &nodes);
     if (listed) {
-        nodes_ask_isolated(cli, &nodes);
+        nodes_query_isolated(cli, &nodes);
     }
     json_array_foreach(brokers, i, row)
     {

@@ -49,11 +49,11 @@ static bool poll_progress(const struct cli *cli, struct status_line *line,
 {
     char text[sizeof line->shown];
     struct nodes nodes;
-    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes)) {
+    if (!nodes_query_moves(cli, client_addresses(cli), CALL_MS, &nodes)) {
         return false;
     }
     bool heard =
-        nodes_ask_balancing(cli, client_addresses(cli), CALL_MS, goes_on);
+        nodes_query_balancing(cli, client_addresses(cli), CALL_MS, goes_on);
     if (heard && *goes_on) {
         json_t *rows = rows_of(&nodes, true);
         int left = (int)json_array_size(rows);
@@ -121,12 +121,12 @@ int cluster_balance_run(struct cli *cli)
     int status = EXIT_DONE;
     cli_output(cli);
     if (!node_sees_all(cli, &status) || !has_controller(cli, &status) ||
-        !node_ask_moves(cli, &nodes, &status)) {
+        !node_query_moves(cli, &nodes, &status)) {
         return status;
     }
     bool begun = false;
-    (void)nodes_ask_balancing(cli, client_addresses(cli),
-                              client_timeout_ms(cli), &begun);
+    (void)nodes_query_balancing(cli, client_addresses(cli),
+                                client_timeout_ms(cli), &begun);
     json_t *rows = rows_of(&nodes, begun);
     nodes_free(&nodes);
     bool dry = cli_has(cli, "dry-run");

@@ -103,9 +103,9 @@ static enum kafka_error raise_level(const struct cli *cli,
     return error;
 }
 
-void cluster_level_ask(const struct cli *cli,
-                       const struct rd_kafka_metadata *metadata,
-                       struct cluster_level *out)
+void cluster_level_query(const struct cli *cli,
+                         const struct rd_kafka_metadata *metadata,
+                         struct cluster_level *out)
 {
     *out = (struct cluster_level){0};
     for (int i = 0; i < metadata->broker_cnt; i++) {
@@ -193,7 +193,7 @@ int cluster_finalize_run(struct cli *cli)
     cli_output(cli);
     const struct rd_kafka_metadata *m = client_metadata(cli, &status);
     if (m != NULL) {
-        cluster_level_ask(cli, m, &level);
+        cluster_level_query(cli, m, &level);
         client_metadata_free(m);
     }
     if (m == NULL) {

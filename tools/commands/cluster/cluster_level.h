@@ -14,9 +14,9 @@ struct cluster_level {
     char note[400]; /* when the level will be raised, or why not; or "" */
 };
 /* Queries the brokers that are up. */
-void cluster_level_ask(const struct cli *cli,
-                       const struct rd_kafka_metadata *metadata,
-                       struct cluster_level *out);
+void cluster_level_query(const struct cli *cli,
+                         const struct rd_kafka_metadata *metadata,
+                         struct cluster_level *out);
 
 extern const struct cli_option cluster_finalize_options[];
 extern const char cluster_finalize_more[];

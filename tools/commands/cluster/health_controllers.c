@@ -13,8 +13,8 @@ static void warn_if_silent(
 {
     struct nodes brokers;
     if (leader_ms - member->last_fetch_timestamp < SILENT_MS ||
-        !nodes_ask_brokers(check->cli, client_addresses(check->cli),
-                           check->timeout_ms, &brokers)) {
+        !nodes_query_brokers(check->cli, client_addresses(check->cli),
+                             check->timeout_ms, &brokers)) {
         return;
     }
     if (nodes_find(&brokers, member->replica_id) == NULL) {

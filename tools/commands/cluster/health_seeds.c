@@ -15,8 +15,8 @@ static bool has_value(const struct target *t, const char *key,
                       const char *value)
 {
     bool equal;
-    return nodes_ask_own_flag(t->cli, t->address, t->node, key, value,
-                              &equal) &&
+    return nodes_query_own_flag(t->cli, t->address, t->node, key, value,
+                                &equal) &&
            equal;
 }
 

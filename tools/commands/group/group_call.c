@@ -53,7 +53,7 @@ int group_call_fail(const struct cli *cli, const char *group, int16_t api,
 
 int group_request(const struct cli *cli, struct coordinator_call *call)
 {
-    return coordinator_ask(cli, call)
+    return coordinator_send(cli, call)
                ? EXIT_DONE
                : group_call_fail(cli, call->name, call->api, call->error);
 }
@@ -68,9 +68,9 @@ int group_delete(const struct cli *cli, const char *group)
                                     .request = &in,
                                     .response = &out};
     bool existed = membership_exists(cli, group);
-    bool gone =
-        coordinator_ask(cli, &call) || (existed && client_lost_response() &&
-                                        call.error == KAFKA_GROUP_ID_NOT_FOUND);
+    bool gone = coordinator_send(cli, &call) ||
+                (existed && client_lost_response() &&
+                 call.error == KAFKA_GROUP_ID_NOT_FOUND);
     arena_free(&call.arena);
     return gone ? EXIT_DONE : group_call_fail(cli, group, call.api, call.error);
 }

@@ -68,7 +68,7 @@ static bool describe_consumer_group(const struct cli *cli, const char *group,
                                     .api = API_CONSUMER_GROUP_DESCRIBE,
                                     .request = &in,
                                     .response = &out};
-    if (!coordinator_ask(cli, &call)) {
+    if (!coordinator_send(cli, &call)) {
         return false;
     }
     s->operations = out.groups->authorized_operations;
@@ -101,7 +101,7 @@ static bool describe_classic_group(const struct cli *cli, const char *group,
                                     .version = CLASSIC_VERSION,
                                     .request = &in,
                                     .response = &out};
-    if (!coordinator_ask(cli, &call)) {
+    if (!coordinator_send(cli, &call)) {
         s->operations =
             call.error == KAFKA_GROUP_AUTHORIZATION_FAILED ? 0 : INT32_MIN;
         return !coordinator_error_passes(call.error);

@@ -86,7 +86,7 @@ static int16_t describe_classic(const struct cli *cli, const char *name,
                                     .version = 4,
                                     .request = &in,
                                     .response = &r};
-    if (!coordinator_ask(cli, &call)) {
+    if (!coordinator_send(cli, &call)) {
         return call.error;
     }
     struct wire_str assignor = r.groups->protocol_data;
@@ -125,7 +125,7 @@ static json_t *describe_consumer(const struct cli *cli, const char *name)
                                     .api = API_CONSUMER_GROUP_DESCRIBE,
                                     .request = &in,
                                     .response = &r};
-    if (!coordinator_ask(cli, &call)) {
+    if (!coordinator_send(cli, &call)) {
         return NULL;
     }
     json_t *group = group_row(&call, "consumer", r.groups->group_state,
@@ -168,7 +168,7 @@ static int16_t describe_share(const struct cli *cli, const char *name,
                                     .version = 1,
                                     .request = &in,
                                     .response = &r};
-    if (!coordinator_ask(cli, &call)) {
+    if (!coordinator_send(cli, &call)) {
         return call.error;
     }
     out->operations = r.groups->authorized_operations;
@@ -266,7 +266,7 @@ static int16_t describe_streams(const struct cli *cli, const char *name,
                                     .api = API_STREAMS_GROUP_DESCRIBE,
                                     .request = &in,
                                     .response = &r};
-    if (!coordinator_ask(cli, &call)) {
+    if (!coordinator_send(cli, &call)) {
         return call.error;
     }
     const struct streams_group_describe_response_group *g = r.groups;

@@ -36,7 +36,7 @@ static int16_t any_error(const void *response)
         }
     }
     /* Reporting a missing leader as an unavailable coordinator makes
-     * coordinator_ask wait for the election. */
+     * coordinator_send wait for the election. */
     return error == KAFKA_NOT_LEADER_OR_FOLLOWER
                ? (int16_t)KAFKA_COORDINATOR_NOT_AVAILABLE
                : error;

@@ -89,8 +89,8 @@ static bool query(const struct cli *cli, bool moves, struct nodes *out,
     if (!client_meet(cli, status)) {
         return false;
     }
-    if ((moves ? nodes_ask_moves : nodes_ask)(cli, client_addresses(cli),
-                                              client_timeout_ms(cli), out)) {
+    if ((moves ? nodes_query_moves : nodes_query)(
+            cli, client_addresses(cli), client_timeout_ms(cli), out)) {
         return true;
     }
     *status = cli_fail(cli, EXIT_TIMED_OUT,
@@ -100,12 +100,12 @@ static bool query(const struct cli *cli, bool moves, struct nodes *out,
     return false;
 }
 
-bool node_ask(const struct cli *cli, struct nodes *out, int *status)
+bool node_query(const struct cli *cli, struct nodes *out, int *status)
 {
     return query(cli, false, out, status);
 }
 
-bool node_ask_moves(const struct cli *cli, struct nodes *out, int *status)
+bool node_query_moves(const struct cli *cli, struct nodes *out, int *status)
 {
     return query(cli, true, out, status);
 }
@@ -126,7 +126,7 @@ bool node_sees_all(const struct cli *cli, int *status)
     return true;
 }
 
-void node_tell_hidden(const struct cli *cli)
+void node_warn_hidden(const struct cli *cli)
 {
     client_tell_hidden(cli, RIGHTS_MS);
 }
@@ -153,10 +153,10 @@ int node_unknown(const struct cli *cli, int32_t id)
                     (int)id);
 }
 
-bool node_ask_about(const struct cli *cli, int32_t id, struct nodes *out,
-                    int *status)
+bool node_query_broker(const struct cli *cli, int32_t id, struct nodes *out,
+                       int *status)
 {
-    if (!node_ask_moves(cli, out, status)) {
+    if (!node_query_moves(cli, out, status)) {
         return false;
     }
     if (nodes_find(out, id) == NULL) {
@@ -233,16 +233,17 @@ int node_list_run(struct cli *cli)
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
-    if (!node_ask(cli, &nodes, &status)) {
+    if (!node_query(cli, &nodes, &status)) {
         return status;
     }
     json_t *rows = json_array();
-    node_tell_hidden(cli);
-    nodes_ask_isolated(cli, &nodes);
-    nodes_ask_controller(cli, &nodes);
+    node_warn_hidden(cli);
+    nodes_query_isolated(cli, &nodes);
+    nodes_query_controller(cli, &nodes);
     for (int i = 0; i < nodes.n; i++) {
         struct node *n = &nodes.list[i];
-        n->bytes = n->up ? nodes_ask_bytes(cli, n, client_timeout_ms(cli)) : -1;
+        n->bytes =
+            n->up ? nodes_query_bytes(cli, n, client_timeout_ms(cli)) : -1;
         json_array_append_new(rows, node_row(&nodes, n));
     }
     print_nodes(cli, rows);
@@ -271,11 +272,11 @@ static void print_node(const struct cli *cli, int32_t id)
 {
     struct nodes nodes;
     json_t *rows = json_array();
-    if (nodes_ask(cli, client_addresses(cli), NODE_CALL_MS, &nodes)) {
+    if (nodes_query(cli, client_addresses(cli), NODE_CALL_MS, &nodes)) {
         struct node *n = nodes_find(&nodes, id);
         if (n != NULL) {
-            nodes_ask_controller(cli, &nodes);
-            n->bytes = n->up ? nodes_ask_bytes(cli, n, NODE_CALL_MS) : -1;
+            nodes_query_controller(cli, &nodes);
+            n->bytes = n->up ? nodes_query_bytes(cli, n, NODE_CALL_MS) : -1;
             json_array_append_new(rows, node_row(&nodes, n));
         }
         nodes_free(&nodes);
@@ -367,7 +368,7 @@ int node_drain_run(struct cli *cli)
     }
     cli_output(cli);
     if (!node_sees_all(cli, &status) ||
-        !node_ask_about(cli, id, &nodes, &status)) {
+        !node_query_broker(cli, id, &nodes, &status)) {
         return status;
     }
     json_t *rows = drain == DRAIN_LEADERS ? node_plan_leaders(&nodes, id)
@@ -398,7 +399,7 @@ int node_undrain_run(struct cli *cli)
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
-    if (!node_ask(cli, &nodes, &status)) {
+    if (!node_query(cli, &nodes, &status)) {
         return status;
     }
     const struct node *n = nodes_find(&nodes, id);
@@ -474,7 +475,7 @@ static int report_diverted(const struct cli *cli, int32_t with,
     const json_t *row;
     struct nodes now;
     int diverted = 0;
-    if (!nodes_ask(cli, client_addresses(cli), NODE_CALL_MS, &now)) {
+    if (!nodes_query(cli, client_addresses(cli), NODE_CALL_MS, &now)) {
         return EXIT_DONE;
     }
     json_array_foreach(given, i, row)
@@ -503,7 +504,7 @@ static int remove_broker(struct cli *cli, int32_t id, int32_t with)
     int status = EXIT_DONE;
     cli_output(cli);
     if (!node_sees_all(cli, &status) ||
-        !node_ask_about(cli, id, &nodes, &status)) {
+        !node_query_broker(cli, id, &nodes, &status)) {
         return status;
     }
     if (with >= 0 &&

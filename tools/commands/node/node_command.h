@@ -24,19 +24,19 @@ int node_succeed_run(struct cli *cli);
 int32_t node_given_id(const struct cli *cli);
 /* Fetches the brokers and their partitions. On failure, prints an error, sets
  * *status and returns false. */
-bool node_ask(const struct cli *cli, struct nodes *out, int *status);
-/* As node_ask, and also fetches the reassignments (see nodes_ask_moves). */
-bool node_ask_moves(const struct cli *cli, struct nodes *out, int *status);
+bool node_query(const struct cli *cli, struct nodes *out, int *status);
+/* As node_query, and also fetches the reassignments (see nodes_query_moves). */
+bool node_query_moves(const struct cli *cli, struct nodes *out, int *status);
 /* Checks that the user may describe all topics. Subcommands that act on all of
  * a broker's replicas need this check, or the broker could look empty. On
  * failure, prints an error, sets *status and returns false. */
 bool node_sees_all(const struct cli *cli, int *status);
 /* For read-only subcommands: warns if some topics are hidden from the user. */
-void node_tell_hidden(const struct cli *cli);
+void node_warn_hidden(const struct cli *cli);
 /* Prints that the broker does not exist, and returns the exit status. */
 int node_unknown(const struct cli *cli, int32_t id);
-/* As node_ask_moves, and also fails if broker `id` is not registered. */
-bool node_ask_about(const struct cli *cli, int32_t id, struct nodes *out,
-                    int *status);
+/* As node_query_moves, and also fails if broker `id` is not registered. */
+bool node_query_broker(const struct cli *cli, int32_t id, struct nodes *out,
+                       int *status);
 
 #endif

@@ -160,7 +160,7 @@ static bool is_done(const struct cli *cli, struct status_line *line,
                     struct move_watch *moves, int32_t id)
 {
     struct nodes nodes;
-    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes)) {
+    if (!nodes_query_moves(cli, client_addresses(cli), CALL_MS, &nodes)) {
         return false;
     }
     const struct node *n = nodes_find(&nodes, id);
@@ -201,13 +201,13 @@ static int watch(const struct cli *cli, int32_t id)
 }
 
 /* ---- the command --------------------------------------------------------- */
-/* As node_ask, but retries within --wait while broker `id` is listed as up and
- * does not respond. A broker counts as up for a few seconds after it stops, or
- * after `cluster force-recover`. */
+/* As node_query, but retries within --wait while broker `id` is listed as up
+ * and does not respond. A broker counts as up for a few seconds after it stops,
+ * or after `cluster force-recover`. */
 static bool query_when_current(const struct cli *cli, int32_t id,
                                struct nodes *out, int *status)
 {
-    while (node_ask(cli, out, status)) {
+    while (node_query(cli, out, status)) {
         const struct node *n = nodes_find(out, id);
         if (n == NULL || !n->up || !n->settings.silent ||
             client_timeout_ms(cli) < 2 * NODE_CALL_MS ||

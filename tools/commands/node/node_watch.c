@@ -122,7 +122,7 @@ static enum look poll_progress(struct watch *w)
 {
     struct nodes nodes;
     enum look found = LOOK_GOES_ON;
-    if (!nodes_ask_moves(w->cli, NULL, CALL_MS, &nodes)) {
+    if (!nodes_query_moves(w->cli, NULL, CALL_MS, &nodes)) {
         return LOOK_SILENCE;
     }
     w->node = nodes_find(&nodes, w->id);
@@ -139,7 +139,8 @@ static enum look poll_progress(struct watch *w)
         }
     }
     if (found == LOOK_GOES_ON) {
-        w->bytes = w->node->up ? nodes_ask_bytes(w->cli, w->node, CALL_MS) : -1;
+        w->bytes =
+            w->node->up ? nodes_query_bytes(w->cli, w->node, CALL_MS) : -1;
         json_t *rows =
             w->until == DRAIN_LEADERS ? json_array() : node_plan(&nodes, w->id);
         move_watch_poll(&w->moves, w->cli, &nodes, rows);

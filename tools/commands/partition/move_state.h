@@ -15,7 +15,7 @@ struct nodes;
  * replicas lack (null: unknown); "copied", the bytes that they have; and
  * "waits", what blocks the move (null if a single poll shows no cause). */
 void move_state_add(const struct cli *cli, json_t *rows);
-/* As move_state_add, for a caller that has already called nodes_ask_moves. */
+/* As move_state_add, for a caller that has already called nodes_query_moves. */
 void move_state_fill(const struct cli *cli, const struct nodes *nodes,
                      json_t *rows);
 /* The sum of "left" over the rows. move_state_print_sum prints the sum as the

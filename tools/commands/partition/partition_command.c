@@ -376,7 +376,7 @@ static json_t *poll_moves(const struct cli *cli, json_t *rows, int *status)
 static json_t *poll_leaders(const struct cli *cli, json_t *rows, int *status)
 {
     struct nodes nodes;
-    if (!node_ask(cli, &nodes, status)) {
+    if (!node_query(cli, &nodes, status)) {
         return NULL;
     }
     json_t *left = json_array();
@@ -401,7 +401,7 @@ static void show(const struct cli *cli, struct status_line *line,
     char text[sizeof line->shown], size[32];
     const char *waits = NULL;
     struct nodes nodes;
-    if (!nodes_ask_moves(cli, client_addresses(cli), NODE_CALL_MS, &nodes)) {
+    if (!nodes_query_moves(cli, client_addresses(cli), NODE_CALL_MS, &nodes)) {
         return;
     }
     move_watch_poll(watch, cli, &nodes, left);

@@ -97,9 +97,9 @@ int partition_describe_run(struct cli *cli)
     cli_output(cli);
     json_t *named = partition_named(cli, &status);
     json_t *moving = named == NULL ? NULL : partition_moving(cli, &status);
-    if (moving != NULL && node_ask(cli, &nodes, &status)) {
+    if (moving != NULL && node_query(cli, &nodes, &status)) {
         json_t *rows = json_array();
-        nodes_ask_controller(cli, &nodes);
+        nodes_query_controller(cli, &nodes);
         for (size_t i = 0; i < json_array_size(named); i++) {
             const json_t *one = json_array_get(named, i);
             add_replicas(rows, &nodes, one, partition_find(moving, one));

@@ -137,7 +137,7 @@ int partition_explain_run(struct cli *cli)
         status = statistics_take(cli, request, true, &after);
     }
     if (status == EXIT_DONE) {
-        nodes_ask_isolated(cli, &after.nodes);
+        nodes_query_isolated(cli, &after.nodes);
         explain(cli, named, &before, &after);
     }
     statistics_free(&before);

@@ -32,8 +32,8 @@ const struct metadata_response_partition *partition_of_row(
 static bool query(const struct cli *cli, int32_t id, struct nodes *out,
                   int *status)
 {
-    return id < 0 ? node_ask_moves(cli, out, status)
-                  : node_ask_about(cli, id, out, status);
+    return id < 0 ? node_query_moves(cli, out, status)
+                  : node_query_broker(cli, id, out, status);
 }
 
 int partition_target_place(const struct cli *cli, json_t *rows, int32_t off,
@@ -148,7 +148,7 @@ int partition_target_check(const struct cli *cli, const json_t *rows)
 {
     struct nodes nodes;
     int status = EXIT_DONE;
-    if (!node_ask(cli, &nodes, &status)) {
+    if (!node_query(cli, &nodes, &status)) {
         return status;
     }
     for (size_t i = 0; i < json_array_size(rows) && status == EXIT_DONE; i++) {

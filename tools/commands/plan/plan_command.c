@@ -69,7 +69,7 @@ int plan_list_run(struct cli *cli)
     if (plans == NULL) {
         return status;
     }
-    node_tell_hidden(cli);
+    node_warn_hidden(cli);
     json_array_foreach(plans, i, plan)
     {
         json_object_del(plan, "rows");

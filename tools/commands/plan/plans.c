@@ -224,7 +224,7 @@ static json_t *poll_plans(const struct cli *cli, struct move_watch *watch,
 {
     struct nodes nodes;
     bool balancing = false;
-    if (!node_ask_moves(cli, &nodes, status)) {
+    if (!node_query_moves(cli, &nodes, status)) {
         return NULL;
     }
     if (nodes.moves == NULL) {
@@ -235,8 +235,8 @@ static json_t *poll_plans(const struct cli *cli, struct move_watch *watch,
         return NULL;
     }
     json_t *plans = json_array(), *plan, *moving = json_copy(nodes.moves);
-    (void)nodes_ask_balancing(cli, client_addresses(cli),
-                              client_timeout_ms(cli), &balancing);
+    (void)nodes_query_balancing(cli, client_addresses(cli),
+                                client_timeout_ms(cli), &balancing);
     add_drains(plans, &nodes, moving);
     if (balancing) {
         /* Balancing waits for all moves, so its plan includes the moves that it

@@ -65,7 +65,7 @@ static void print_bytes(FILE *to, const void *data, size_t size)
     }
 }
 
-static void print_verb(FILE *to, const struct printed_record *m, char verb)
+static void print_specifier(FILE *to, const struct printed_record *m, char verb)
 {
     switch (verb) {
         case 'k':
@@ -112,7 +112,7 @@ void record_print_fields(FILE *to, const char *format,
     }
     for (const char *f = format; *f != '\0'; f++) {
         if (*f == '%' && f[1] != '\0') {
-            print_verb(to, m, *++f);
+            print_specifier(to, m, *++f);
         } else if (*f == '\\' && f[1] != '\0') {
             char meant = f[1];
             size_t n = cli_escape(f, &meant);

@@ -543,8 +543,8 @@ static bool deleting_is_off(const struct cli *cli,
         char address[ADDRESS_TEXT_SIZE];
         bool off;
         address_write(m->brokers[i].host, m->brokers[i].port, address);
-        if (nodes_ask_own_flag(cli, address, m->brokers[i].id,
-                               "delete.topic.enable", "false", &off)) {
+        if (nodes_query_own_flag(cli, address, m->brokers[i].id,
+                                 "delete.topic.enable", "false", &off)) {
             return off;
         }
     }

@@ -65,7 +65,7 @@ bool txn_request_state(const struct cli *cli, const char *id,
                                       .api = API_DESCRIBE_TRANSACTIONS,
                                       .request = &in,
                                       .response = out};
-    return coordinator_ask(cli, call);
+    return coordinator_send(cli, call);
 }
 
 json_t *txn_text(struct wire_str s)

@@ -219,7 +219,7 @@ int txn_describe_run(struct cli *cli)
     struct nodes nodes;
     int status = EXIT_DONE;
     (void)cli_output(cli);
-    if (!node_ask(cli, &nodes, &status)) {
+    if (!node_query(cli, &nodes, &status)) {
         return status;
     }
     if (!txn_request_state(cli, cli_argument(cli, 0), &call, &out)) {
@@ -301,7 +301,7 @@ static int fence(
     in.transaction_timeout_ms = open->transaction_timeout_ms;
     in.producer_epoch = -1;
     do {
-        if (outcome == STILL_OPEN && coordinator_ask(cli, &call)) {
+        if (outcome == STILL_OPEN && coordinator_send(cli, &call)) {
             arena_free(&call.arena);
             return EXIT_DONE;
         }

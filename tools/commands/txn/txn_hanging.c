@@ -324,7 +324,7 @@ static json_t *scan(const struct cli *cli, const struct place *at, int *untold,
 {
     struct nodes before, after;
     json_t *rows = json_array(), *still = json_array();
-    if (!node_ask(cli, &before, status)) {
+    if (!node_query(cli, &before, status)) {
         json_decref(rows);
         json_decref(still);
         return NULL;
@@ -333,7 +333,7 @@ static json_t *scan(const struct cli *cli, const struct place *at, int *untold,
     bool told = query_coordinators(cli, &before, rows);
     int later = query_open(cli, &before, at, still);
     *untold = later > *untold ? later : *untold;
-    told = told && node_ask(cli, &after, status);
+    told = told && node_query(cli, &after, status);
     if (told) {
         told = is_same_state(&before, &after);
         nodes_free(&after);
@@ -367,7 +367,7 @@ static bool target_exists(const struct cli *cli, const struct place *at,
     if (at->topic[0] == '\0') {
         return true;
     }
-    if (!node_ask(cli, &nodes, status)) {
+    if (!node_query(cli, &nodes, status)) {
         return false;
     }
     bool topic = false, partition = at->partition < 0;
@@ -525,7 +525,7 @@ static enum kafka_error write_abort_marker(const struct cli *cli,
     struct arena a;
     int status;
     enum kafka_error error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    if (!node_ask(cli, &nodes, &status)) {
+    if (!node_query(cli, &nodes, &status)) {
         return error;
     }
     const struct node *leader = nodes_leader(&nodes, topic.name, partition);

@@ -139,12 +139,12 @@ void world_end(void)
 }
 
 /* ---- administration ------------------------------------------------------ */
-void world_ask(int broker, int16_t key, int version, const void *request,
-               void *response)
+void world_request(int broker, int16_t key, int version, const void *request,
+                   void *response)
 {
     struct unit_client c;
     unit_client_connect(&c, world.sim, host, address_of(broker), &world.arena);
-    unit_client_ask(&c, key, version, request, response);
+    unit_client_call(&c, key, version, request, response);
     unit_client_close(&c);
 }
 
@@ -162,7 +162,7 @@ void world_create(const char *topic, int32_t n_partitions)
                                             .n_assignments = n_partitions};
     struct create_topics_request q = {&t, 1, 10000, false};
     struct create_topics_response a;
-    world_ask(0, API_CREATE_TOPICS, 7, &q, &a);
+    world_request(0, API_CREATE_TOPICS, 7, &q, &a);
     ck_assert_int_eq(a.topics[0].error_code, KAFKA_NONE);
 }
 
@@ -175,7 +175,8 @@ enum kafka_error world_try_set(bool of_group, const char *name, const char *key,
         of_group ? 32 : 2, wire_str_of(name), &c, 1};
     struct incremental_alter_configs_request q = {&r, 1, false};
     struct incremental_alter_configs_response a;
-    world_ask(world_leader("t", 0), API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
+    world_request(world_leader("t", 0), API_INCREMENTAL_ALTER_CONFIGS, 1, &q,
+                  &a);
     return (enum kafka_error)a.responses[0].error_code;
 }
 
@@ -226,7 +227,7 @@ void world_append(int32_t partition, struct wire_records batch)
         world.producer_id >= 0 ? WIRE_STR("x") : WIRE_NULL_STR, -1, 10000, &t,
         1};
     struct produce_response a;
-    world_ask(world_leader("t", partition), API_PRODUCE, 12, &q, &a);
+    world_request(world_leader("t", partition), API_PRODUCE, 12, &q, &a);
     ck_assert_int_eq(a.responses[0].partition_responses[0].error_code,
                      KAFKA_NONE);
 }
@@ -247,7 +248,7 @@ void world_move_to(int broker)
     struct alter_partition_reassignments_request q = {10000, true, &t, 1};
     struct alter_partition_reassignments_response a;
     WORLD_AWAIT(world.brokers[broker].ready);
-    world_ask(broker, API_ALTER_PARTITION_REASSIGNMENTS, 1, &q, &a);
+    world_request(broker, API_ALTER_PARTITION_REASSIGNMENTS, 1, &q, &a);
     ck_assert_int_eq(a.responses[0].partitions[0].error_code, KAFKA_NONE);
     WORLD_AWAIT(world_replica((broker + 1) % 3, "t", 0) == NULL &&
                 world_replica((broker + 2) % 3, "t", 0) == NULL);
@@ -259,7 +260,7 @@ void world_delete_records(int64_t before)
     struct delete_records_request_topic t = {WIRE_STR("t"), &p, 1};
     struct delete_records_request q = {&t, 1, 10000};
     struct delete_records_response a;
-    world_ask(world_leader("t", 0), API_DELETE_RECORDS, 2, &q, &a);
+    world_request(world_leader("t", 0), API_DELETE_RECORDS, 2, &q, &a);
     ck_assert_int_eq(a.topics[0].partitions[0].error_code, KAFKA_NONE);
 }
 
@@ -347,7 +348,7 @@ void member_send(struct share_member *m, int32_t max_records, int32_t wait_ms)
 {
     m->request.max_records = m->request.batch_size = max_records;
     m->request.max_wait_ms = wait_ms;
-    unit_client_say(&m->client, API_SHARE_FETCH, 2, &m->request);
+    unit_client_send(&m->client, API_SHARE_FETCH, 2, &m->request);
     m->partitions[0].n_acknowledgement_batches = 0;
 }
 
@@ -369,7 +370,7 @@ const char *member_receive(struct share_member *m)
 {
     const struct share_fetch_response *a = &m->response;
     const char *text = "";
-    unit_client_hear(&m->client, API_SHARE_FETCH, 2, &m->response);
+    unit_client_receive(&m->client, API_SHARE_FETCH, 2, &m->response);
     if (a->error_code != KAFKA_NONE) {
         return kafka_error_name(a->error_code);
     }
@@ -416,7 +417,7 @@ enum kafka_error member_try_ack(struct share_member *m, int64_t first,
                                           &t,
                                           1};
     struct share_acknowledge_response a;
-    unit_client_ask(&m->client, API_SHARE_ACKNOWLEDGE, 2, &q, &a);
+    unit_client_call(&m->client, API_SHARE_ACKNOWLEDGE, 2, &q, &a);
     if (a.error_code != KAFKA_NONE) {
         return (enum kafka_error)a.error_code;
     }

@@ -46,8 +46,8 @@ struct partition *world_replica(int broker, const char *topic,
 int world_leader(const char *topic, int32_t partition);
 void world_kill(int broker);
 void world_restart(int broker);
-void world_ask(int broker, int16_t key, int version, const void *request,
-               void *response);
+void world_request(int broker, int16_t key, int version, const void *request,
+                   void *response);
 void world_create(const char *topic, int32_t n_partitions);
 enum kafka_error world_try_set(bool of_group, const char *name, const char *key,
                                const char *value);
