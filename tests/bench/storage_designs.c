@@ -23,9 +23,9 @@
 #define ROUND_RUNS_MAX 100
 #define READ_PART 4
 #define MIB ((size_t)1 << 20)
-#define BROKER_BYTES (192 * MIB) /* per turn */
+#define BROKER_BYTES (192 * MIB) /* per broker, in each turn */
 #define BUFFER_BYTES (32 * MIB)  /* also the size of a recycled log */
-#define REFERENCE_BYTES 4096     /* of the log, per run */
+#define REFERENCE_BYTES 4096     /* bytes in the log for each run */
 
 enum design { OVERWRITE, SHARED, RECYCLED, ONE_SYNC, RUNS, TWICE, DESIGNS };
 
@@ -195,7 +195,7 @@ static void *broker_run(void *arg)
 }
 
 /* ---- reading ------------------------------------------------------------- */
-/* Reads like a consumer, up to 1 MiB at a time. In the shared log that is
+/* Reads like a consumer, up to 1 MiB at a time. In the shared log, 1 MiB spans
  * several runs, which are read in parallel. */
 static void read_partition(struct broker *b, size_t partition, size_t n_runs)
 {

@@ -154,7 +154,7 @@ static struct way {
     {"our TLS", by_sessions, {0}},
     {"loopback, plain text", by_sockets, {0}},
     {"loopback, our TLS", by_sessions_and_sockets, {0}},
-    {"loopback, the kernel's TLS", by_kernel, {0}}, /* the last */
+    {"loopback, the kernel's TLS", by_kernel, {0}}, /* must be last */
 };
 
 static double turn(const struct way *way)

@@ -12,7 +12,8 @@
 #include "http/server/body.h"
 #include "tests/fuzz/fuzz.h"
 
-/* Reading it in small pieces must give the same as reading it at once. */
+/* Checks that reading the body in small pieces gives the same result as reading
+ * it at once. */
 static void check_body(const struct http_request *request, const char *text,
                        size_t size)
 {

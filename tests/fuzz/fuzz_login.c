@@ -126,7 +126,7 @@ static void read_sasl(struct fuzz_in *in, uint64_t kind)
     struct sasl s;
     let_in = false;
     sasl_init(&s, rules, done, NULL);
-    FUZZ_CHECK(n_names == SASL_MECHANISMS - 1); /* not GSSAPI */
+    FUZZ_CHECK(n_names == SASL_MECHANISMS - 1); /* all except GSSAPI */
     const char *name = names[kind % (SASL_MECHANISMS - 1)];
     FUZZ_CHECK(sasl_choose(&s, name, strlen(name)));
     while (in->left > 0 && s.state != SASL_REFUSED) {
@@ -290,7 +290,7 @@ static void piece(struct buffer *b, const void *p, size_t size)
     buffer_append(b, p, size);
 }
 
-/* A ClientHello. */
+/* Writes a seed with a TLS ClientHello. */
 static void seed_hello(struct buffer *b, const char *name, int version)
 {
     char *data;

@@ -56,7 +56,8 @@ static void call_flush(struct env *env, void *arg)
     (void)fake_settle(((struct world *)arg)->host);
 }
 
-/* False if the offsets need so many fillers that the run would be slow. */
+/* False if the offsets need so many filler batches, which cover gaps in a
+ * mirror, that the run would be slow. */
 static bool prepare(uint8_t *data, size_t size, bool repairs)
 {
     struct foreign_frame f;

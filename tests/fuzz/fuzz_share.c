@@ -23,7 +23,7 @@ static void check_equal(const struct buffer *b, const uint8_t *data,
     FUZZ_CHECK(b->size == size && memcmp(b->data, data, size) == 0);
 }
 
-/* Whatever a table holds, its snapshot restores it. */
+/* Checks that the table can be restored from its snapshot. */
 static void check_table(struct share_table *table)
 {
     struct buffer first = {0}, second = {0};

@@ -10,14 +10,14 @@
 #include "base/types.h"
 
 struct seen_log {
-    struct seen_entry_in_log **at; /* by index, one for each term */
+    struct seen_entry_in_log **at; /* for each index, one entry per term */
     uint64_t size;
 };
 
 enum seen { SEEN_NEW, SEEN_BEFORE, SEEN_OTHERWISE };
 
-/* `before`: the term of the entry before it; 0: not known. OTHERWISE: log
- * matching does not hold. */
+/* `before` is the term of the previous entry, or 0 if unknown. Returns
+ * SEEN_OTHERWISE if the entry violates log matching. */
 enum seen seen_log_add(struct seen_log *log, uint64_t index, uint64_t term,
                        uint64_t before, uint64_t print);
 

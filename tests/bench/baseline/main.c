@@ -20,8 +20,8 @@
 #define SILENCE_S 30.0
 
 struct connection {
-    size_t started, acked; /* messages */
-    size_t unsent;         /* bytes of the last message */
+    size_t started, acked; /* numbers of messages */
+    size_t unsent;         /* the unsent bytes of the last message */
     double due[IN_FLIGHT_MAX];
 };
 
@@ -76,7 +76,8 @@ static void connect_pair(int *near, int *far)
     setsockopt(*far, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 }
 
-/* The parent returns when the node is ready. */
+/* Forks. Returns true in the child, and false in the parent once the child is
+ * ready. */
 static bool is_new_child(pid_t *pid)
 {
     *pid = fork();
@@ -153,7 +154,8 @@ static bool has_more(const struct client *c, double now)
     return now < c->seconds && c->started < SAMPLES_MAX;
 }
 
-/* Sets `wake` if the connection only waits for the next message to be due. */
+/* Sends the messages that are due. If the next message is not due yet, stores
+ * its due time in *wake. */
 static void send_messages(struct client *c, size_t i, double *wake)
 {
     struct connection *k = &c->connections[i];

@@ -41,7 +41,7 @@ struct log {
 
 struct replica {
     int fd;
-    uint64_t group; /* the next to send, of which `sent` bytes are sent */
+    uint64_t group; /* the next group to send; `sent` bytes are done */
     size_t sent;
     uint64_t durable_bytes;
 };
@@ -65,11 +65,12 @@ static char *allocate(size_t size)
 {
     char *data = aligned_alloc(BLOCK, roundup(size, BLOCK));
     require(data != NULL, "allocate a buffer");
-    return memset(data, '-', size); /* no page faults during the run */
+    /* Touch every page now, to avoid page faults during the run. */
+    return memset(data, '-', size);
 }
 
-/* On a virtual disk, a file that was filled with direct writes was slower to
- * overwrite than one filled through the page cache. */
+/* Fills the file through the page cache. On a virtual disk, a file that was
+ * filled with direct writes was slower to overwrite. */
 int open_log(const char *path)
 {
     int file = open(path, O_WRONLY | O_CREAT, 0600);
@@ -277,7 +278,8 @@ static void advance(struct leader *l)
     for (size_t i = 0; i < FOLLOWERS; i++) {
         replicate(&l->log, &l->replicas[i]);
     }
-    /* The first client changes, so that none starves when groups are full. */
+    /* Start with a different client each time, so that no client starves when
+     * groups are full. */
     for (size_t i = 0; i < l->n_inputs; i++) {
         append(l, (open + i) % l->n_inputs);
     }

@@ -8,7 +8,8 @@
 #include "tests/sim/links/impl.h"
 
 #define CONNECT_NS (100 * SIM_MS)
-/* Longer than any fault, so that requests do not overtake each other. */
+/* The response timeout. It outlasts any fault, so that requests do not overtake
+ * each other. */
 #define RESPONSE_NS (10 * SIM_S)
 
 static void on_connected(struct env_stream *stream, enum err status)
@@ -127,7 +128,7 @@ static const void *decode(struct site *s, const struct call *c)
     return response;
 }
 
-/* NULL if there is no response. */
+/* Sends the request to one broker. Returns the response, or NULL. */
 static const void *attempt(struct site *s, const struct call *c)
 {
     struct linked *w = s->region->world;

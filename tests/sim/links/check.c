@@ -64,10 +64,10 @@ struct reading {
     struct region *region;
     struct model_log *log;
     int64_t next;
-    int32_t epoch; /* of the last batch */
-    /* Of the current response: */
+    int32_t epoch; /* the leader epoch of the last batch */
+    /* The state of the current Fetch response. */
     const struct fetch_response_partition *response;
-    int32_t n_begun; /* aborted transactions */
+    int32_t n_begun; /* how many of its aborted transactions have begun */
     int64_t aborting[ABORTING_MAX];
     int n_aborting;
 };
@@ -168,7 +168,7 @@ static void check_batch(struct reading *r, const uint8_t *batch,
     r->epoch = h->leader_epoch;
 }
 
-/* Followers serve some of these fetches. */
+/* Fetches from the reading's position. A follower may serve the request. */
 static const struct fetch_response_partition *fetch(const struct reading *r)
 {
     struct fetch_request_partition p = {

@@ -19,7 +19,7 @@
 #define LOG_OFFSETS 4096
 #define GROUP "readers"
 #define WRITERS 3 /* the first is idempotent, the others transactional */
-/* No step may take longer, although the faults continue. */
+/* The time limit for any step of the scenario, even during faults. */
 #define PATIENCE_NS (600 * SIM_S)
 
 /* ---- the model ----------------------------------------------------------- */
@@ -27,24 +27,26 @@ enum outcome { OUTCOME_OPEN, OUTCOME_COMMITTED, OUTCOME_ABORTED };
 
 /* What was acknowledged at one offset. */
 struct cell {
-    int64_t value; /* unique; 0: a marker */
+    int64_t value; /* unique; 0 for a transaction marker */
     int64_t timestamp;
     int key;
     bool tombstone;
     int writer;
     enum outcome outcome;
     int64_t marker; /* offset of its transaction's marker; else 0 */
-    bool optional;  /* compaction may have removed it */
-    bool read;      /* set whenever a consumer gets it */
-    uint32_t crc;   /* of the batch that begins here; else 0 */
-    int32_t epoch;  /* as first read from either cluster; -1 before */
+    bool optional;  /* compaction may have removed the record */
+    bool read;      /* set whenever a consumer reads the record */
+    uint32_t crc;   /* the CRC of the batch that begins here, or 0 */
+    /* The leader epoch as first read from either cluster; -1 until then. */
+    int32_t epoch;
 };
 
 struct model_log {
     int topic, partition;
     char renamed[64]; /* the topic's name after a failback; else empty */
     bool exists;
-    int64_t start, end; /* `start` is the furthest that was ever requested */
+    /* `start` is the highest log start offset that was ever requested. */
+    int64_t start, end;
     int64_t group_offset;
     struct cell cells[LOG_OFFSETS];
 };
@@ -62,7 +64,7 @@ struct site {
     struct sim_node *node;
     struct broker *broker;
     bool ready;
-    /* The scenario's connection to it. */
+    /* The scenario's connection to this broker. */
     struct env_stream *stream;
     bool connected;
     struct buffer in;
@@ -111,9 +113,11 @@ struct linked {
     uint64_t fault_gap_ms;
     int round;
     char link[24];
-    int64_t forks[LOGS]; /* of the last cutover */
+    /* The offset at which each mirror left its source in the last promotion or
+     * failover. */
+    int64_t forks[LOGS];
     /* How far the group had read on the old primary, in a log that failed back
-     * in place; else 0. The link does not rewind it. */
+     * in place; else 0. The link does not rewind the group's offset. */
     int64_t already_read[LOGS];
     int64_t last_value;
     struct writer writers[WRITERS];
@@ -144,13 +148,14 @@ void fault_restored_source(struct linked *w);
 /* regions.c */
 void regions_start(struct linked *w);
 void regions_separate(struct linked *w, bool separated);
-/* The newest metadata of a running broker; waits for one. */
+/* Returns the newest metadata of a running broker. Waits until a broker
+ * runs. */
 const struct image *region_image(struct region *r);
 /* Waits until every broker has had the newest metadata. */
 void region_await_metadata(struct region *r);
 /* Waits until a fault of the log's mirror is committed. */
 void region_await_stored_fault(struct region *r, const struct model_log *log);
-/* All its brokers lose power, and start again later. */
+/* Cuts the power of all the region's brokers. They restart later. */
 void region_crash(struct region *r);
 
 /* calls.c */
@@ -159,7 +164,7 @@ struct call {
     int version;
     const void *request;
     int16_t (*error_of)(const void *response);
-    int16_t allowed; /* an error that is no violation */
+    int16_t allowed; /* an error that does not fail the test */
 };
 /* Defines API_error, a function for `error_of`. */
 #define ERROR_AT(api, field)                                     \
@@ -175,9 +180,10 @@ void keep_waiting(struct linked *w, uint64_t since_ns, const char *what);
 
 /* operator.c */
 void link_alter(struct linked *w, enum link_action action);
-/* Waits until all topics have this state. Sets `forks` if they have ended. */
+/* Waits until all mirror topics have this state. Sets `forks` if mirroring has
+ * ended. */
 void link_await(struct linked *w, const char *state);
-/* Waits for a leader of the log's mirror. */
+/* Whether the log's mirror is faulted. Waits until the mirror has a leader. */
 bool link_is_faulted(struct linked *w, const struct model_log *log);
 void link_rebuild(struct linked *w, int topic);
 
@@ -207,9 +213,9 @@ int64_t group_offset(struct region *r, const struct model_log *log);
 void model_append(struct linked *w, struct model_log *log, struct cell cell);
 void model_end_transaction(struct linked *w, struct model_log *log, int writer,
                            bool commits);
-/* Compaction may remove the tombstones that exist now. */
+/* Records that compaction may remove the tombstones that exist now. */
 void model_expire_tombstones(struct linked *w);
-/* The log is cut at `fork`, and abort markers follow up to `end`. */
+/* Truncates the model log at `fork`, and appends abort markers up to `end`. */
 void model_fail_over(struct linked *w, struct model_log *log, int64_t fork,
                      int64_t end);
 

@@ -187,7 +187,8 @@ static void add_record(struct linked *w, struct model_log *log, int writer,
     model_append(w, log, cell);
 }
 
-/* One record with the key of `given`, or random ones if that is NULL. */
+/* Produces one record with the key of `given`, or random records if `given` is
+ * NULL. */
 static void produce(struct linked *w, struct model_log *log, int writer,
                     const struct cell *given)
 {
@@ -276,7 +277,8 @@ void load_end_transactions(struct linked *w)
 }
 
 /* ---- others -------------------------------------------------------------- */
-/* From `low` to the end of the log, and often the end itself. */
+/* Returns a random offset between `low` and the log end, often the end
+ * itself. */
 static int64_t draw_offset(struct linked *w, const struct model_log *log,
                            int64_t low)
 {

@@ -1,8 +1,8 @@
-/* Events after which a mirror cannot simply continue. It must stay faulted
- * until it is rebuilt. */
+/* Events after which a mirror cannot simply continue. The mirror must stay
+ * faulted until it is rebuilt. */
 #include "tests/sim/links/impl.h"
 
-#define DELETED_KEY 200 /* the load does not use it */
+#define DELETED_KEY 200 /* a key that the regular load never uses */
 #define UNDONE_RECORDS 3
 
 /* Checks that the fault survives a restart. The source is unreachable

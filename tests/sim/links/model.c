@@ -59,7 +59,9 @@ void model_fail_over(struct linked *w, struct model_log *log, int64_t fork,
         if (c->outcome != OUTCOME_OPEN && c->marker < fork) {
             continue;
         }
-        /* Compaction turns committed records into plain ones. */
+        /* The transaction is open at the fork, so the failover aborts it. But
+         * compaction may already have made its committed records
+         * non-transactional, and then they stay visible. */
         if (log->topic == COMPACTED_TOPIC && c->outcome == OUTCOME_COMMITTED) {
             c->optional = true;
         } else {

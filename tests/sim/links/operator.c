@@ -43,7 +43,8 @@ static void note(struct linked *w, struct wire_str text)
     }
 }
 
-/* No mirror may fault, except during a mishap. */
+/* Whether the topic has this state. A mirror may be faulted only by the events
+ * in mishaps.c. */
 static bool topic_has_reached(struct linked *w,
                               const struct describe_links_response_topic *t,
                               const char *state, uint64_t *skipped)

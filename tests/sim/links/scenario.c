@@ -1,6 +1,6 @@
 /* One seed. In each round the standby mirrors the primary under load, and is
- * then promoted or failed over. The next round fails back. The last one has a
- * mishap. */
+ * then promoted or failed over. The next round fails back. The last round has
+ * an event from mishaps.c. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 #include "tests/sim/links/links.h"
 
 #define ROUNDS 3
-/* This many seeds must together do everything that is tallied. */
+/* In a run of this many seeds, every counted event must occur at least once. */
 #define COMPLETE_SEEDS 20
 
 static void run_load(struct linked *w, uint64_t steps_max)
@@ -166,7 +166,7 @@ static void adopt_fork(struct linked *w, struct model_log *log, int64_t fork,
     w->tallies[TALLY_ABORTED] += (uint64_t)(b.end - fork);
 }
 
-/* The old primary's clients continue for a while. */
+/* Fails over to the standby. The old primary's clients continue for a while. */
 static void fail_over(struct linked *w, struct model_log *before)
 {
     int64_t seen[LOGS] = {0};

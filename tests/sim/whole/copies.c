@@ -1,9 +1,9 @@
 /* Copies of a broker's disk: restored in its place, or started beside it.
  *
- * The product promises nothing for a copy that no reachable broker can expose.
- * So a copy that passes its start check undetected is ended before its Raft
- * groups run, and the real disk is put back. That is a violation if a broker
- * that could have exposed it was there all the time. */
+ * Flotilla guarantees nothing if no reachable broker can detect the copy. So a
+ * copy that passes its startup check undetected is stopped before its Raft
+ * groups run, and the real disk is put back. The test fails if a broker that
+ * could have detected the copy was up the whole time. */
 #include <string.h>
 
 #include "broker/broker_impl.h"
@@ -67,8 +67,9 @@ static void restore(void *arg)
     c->backup = NULL;
 }
 
-/* Often another broker misses what is written after the backup: with the
- * restored one it is a majority that lacks those records. */
+/* Backs up a broker's disk and schedules the restore. Often crashes a second
+ * broker too, so that the two form a majority that lacks the records written
+ * after the backup. */
 bool copies_roll_back(struct world *w)
 {
     struct copies *c = &w->copies;
@@ -76,7 +77,8 @@ bool copies_roll_back(struct world *w)
     if (c->backup != NULL || c->actual != NULL || !may_be_copied(b)) {
         return false;
     }
-    /* judge_restored would take the earlier rollback for the new one */
+    /* Wait until an earlier rollback is over, or judge_restored would mistake
+     * it for the new rollback. */
     if (peer_history_current(b->broker)->rolled_back ||
         peer_history_is_writing(b->broker)) {
         return false;
@@ -93,7 +95,8 @@ bool copies_roll_back(struct world *w)
     return true;
 }
 
-/* Founders are the seeds, so the restored broker knows where they are. */
+/* Fails if one of the initial brokers could have detected the rollback. They
+ * are the seeds, so the restored broker knows their addresses. */
 static void check_no_witness(struct world *w, const struct whole_broker *b)
 {
     const struct broker *restored = b->broker;
@@ -205,7 +208,9 @@ bool copies_clone(struct world *w, struct whole_broker *b)
     c->original = b;
     c->original_starts = sim_node_starts(b->node);
     memset(c->heard_ms, 0, sizeof c->heard_ms);
-    if (prng_chance(&w->prng, 1, 2)) { /* only the peers can expose it */
+    /* Sometimes cut the clone off from the original, so that only the peers can
+     * detect the clone. */
+    if (prng_chance(&w->prng, 1, 2)) {
         sim_net_cut_both(w->sim, c->clone_node, b->node);
     }
     sim_node_start(c->clone_node, clone_boot, w);

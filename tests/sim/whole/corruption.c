@@ -13,7 +13,8 @@
 #include "tests/sim/whole/impl.h"
 
 #define SECTOR 512
-/* The receipt of a flush of this size has a copy. */
+/* Up to this size, a WAL flush is always copied into its receipt
+ * (raft/log/wal_receipt.h). */
 #define ALWAYS_COPIED (16 << 10)
 
 struct range {
@@ -75,7 +76,8 @@ static bool is_derived_file(const char *path)
     return is_partition_file(path) && strstr(path, ".log") == NULL;
 }
 
-/* Offers the flush's frames, and the segment bytes that they refer to. */
+/* Adds the flush's frames, and the segment bytes that they refer to, to the
+ * candidates for corruption. */
 static void offer_flush(struct choice *c, const char *path, uint64_t offset,
                         const uint8_t *flush, uint32_t n_frames)
 {
@@ -217,7 +219,8 @@ static void await_write(void *world)
     w->corruption.armed = true;
 }
 
-/* The crash comes before, during or after the elections that this causes. */
+/* Isolates a broker so that it lags. The crash comes before, during or after
+ * the resulting elections. */
 static void begin_lag(void *world)
 {
     struct world *w = world;

@@ -1,8 +1,8 @@
 /* A client that drains a broker's leadership or replicas, or removes the
- * broker, and later undoes that, regardless of faults. It drains one broker at
- * a time, so that the others can take its replicas, and sometimes pauses all
- * moves. A broker being removed is stopped once it is empty, is dead from the
- * start, or keeps running. */
+ * broker, and later undoes the change, regardless of faults. It drains one
+ * broker at a time, so that the others can take its replicas, and sometimes
+ * pauses all moves. A broker being removed is stopped once it is empty, is dead
+ * from the start, or keeps running. */
 #include <stdio.h>
 
 #include "jepsen/support/random.h"
@@ -12,16 +12,16 @@
 #include "tests/sim/whole/impl.h"
 
 enum { OP_SET = 0, OP_DELETE = 1 };
-enum { RESOURCE_BROKER = 4 }; /* Kafka's */
+enum { RESOURCE_BROKER = 4 }; /* Kafka's resource type */
 
 enum request { DRAINS, PAUSES, RESUMES };
 
 struct drainer {
     struct client client;
     struct env_timer timer;
-    int at;               /* broker; -1: none */
-    enum drain want;      /* NONE: undrained */
-    enum request request; /* the newest one */
+    int at;               /* the index of the drained broker; -1: none */
+    enum drain want;      /* DRAIN_NONE undoes the drain */
+    enum request request; /* the latest request */
     /* For each removed broker, the time by which all brokers know that it may
      * rejoin. */
     uint64_t back_ns[BROKERS_MAX];
@@ -41,7 +41,7 @@ static void again(struct drainer *d)
                   : d->request != DRAINS  ? prng_between(rng, 1000, most / 2)
                   : d->want == DRAIN_NONE ? prng_between(rng, 1000, most)
                   : prng_chance(rng, 1, 4)
-                      ? prng_between(rng, 1, 1500) /* at any of its steps */
+                      ? prng_between(rng, 1, 1500) /* mid-drain */
                       : prng_between(rng, 3000, 4 * most);
     env_timer_start(&d->timer, ms);
 }
@@ -63,7 +63,8 @@ static void done(void *arg, const struct answer *answer)
          * broker is not registered yet, and has no settings left */
         bool twice = e == KAFKA_INVALID_REQUEST && d->want == DRAIN_NONE &&
                      d->request == DRAINS;
-        /* removed by such a request, or not yet back from its last removal */
+        /* The broker was removed by an earlier request whose response was lost,
+         * or has not rejoined since its last removal. */
         bool gone = e == KAFKA_INVALID_REQUEST && d->request == DRAINS &&
                     (d->was_unknown || is_unknown(d));
         d->sure = e == KAFKA_NONE || twice || gone;
@@ -84,8 +85,8 @@ static void done(void *arg, const struct answer *answer)
 /* ---- changes ------------------------------------------------------------- */
 #define LOOK_NS (250 * SIM_MS)
 
-/* These three run as separate events, because one simulated node must not stop
- * or start another. */
+/* The next three functions run as separate events, because one simulated node
+ * must not stop or start another. */
 static void kill_permanently(void *arg)
 {
     struct whole_broker *b = arg;
@@ -130,7 +131,8 @@ static void choose(struct drainer *d)
     d->at = joined[prng_below(rng, (uint64_t)n)];
     const struct image *image = probe_image(w);
     const struct image_broker *const *known;
-    /* the one that was removed before may not be back yet */
+    /* Count the registered brokers too, because a removed broker may not have
+     * rejoined yet. */
     bool is_spare = n > 3 && image != NULL && image_brokers(image, &known) > 3;
     d->want = is_spare ? wants[prng_between(rng, d->n_drains == 0, 3)]
                        : DRAIN_LEADERS;
@@ -205,8 +207,8 @@ static void next(struct drainer *d)
     }
 }
 
-/* An abandoned request may arrive after the one that undid it. Returns true if
- * that happened, so that it must be undone again. */
+/* Whether a drain or pause is unexpectedly set, and must be undone again. An
+ * abandoned request may arrive after the request that undid it. */
 static bool find_leftover(struct drainer *d)
 {
     const struct world *w = d->client.world;
@@ -233,8 +235,8 @@ static void tick(struct env_timer *timer)
     if (d->sure) {
         next(d);
     } else if (w->brokers[d->at].held && prng_chance(&d->client.prng, 1, 4)) {
-        /* The metadata group may have no majority without the stopped
-         * broker. */
+        /* Restart the stopped broker, because the metadata group may have no
+         * majority without it. */
         sim_at(w->sim, sim_now_ns(w->sim), release, &w->brokers[d->at]);
     }
     d->sure = false;

@@ -1,5 +1,5 @@
-/* Starts new brokers during a storm, at one of its faults. Each has an empty
- * disk and the cluster's seeds, as the manual describes. */
+/* Starts new brokers during a burst of faults. Each broker has an empty disk
+ * and the cluster's seeds, as the manual describes. */
 #include "jepsen/support/random.h"
 #include "tests/sim/whole/impl.h"
 

@@ -16,7 +16,7 @@ enum member_state {
 
 struct member {
     struct consumer *consumer;
-    struct client *client; /* the consumer's */
+    struct client *client; /* the consumer's client */
     struct client coord;   /* connections to coordinators */
     int at, group;
     bool is_static;
@@ -24,10 +24,10 @@ struct member {
     char group_id[16], instance[16], id[ID_MAX];
     int64_t incarnations; /* member ids requested so far */
     enum member_state state;
-    bool asking;        /* one request at a time */
+    bool asking;        /* a request is in flight */
     bool late;          /* send a commit with the previous generation */
     int coordinator;    /* broker; -1: not known */
-    int32_t generation; /* or member epoch */
+    int32_t generation; /* the generation, or the member epoch */
     uint32_t session_ms, rebalance_ms;
     uint64_t back_ns, beat_ns, commit_ns, mood_ns;
     /* as leader: the number of the assignment to send; 0: none */
@@ -39,14 +39,14 @@ struct member {
     bool mine[PARTS_MAX];
     int64_t committed[PARTS_MAX];
     struct env_timer timer;
-    struct {                         /* of PROTOCOL_CONSUMER */
-        bool assigned[PARTS_MAX];    /* what `mine` is to become */
-        bool tells_all, tells_owned; /* what its next heartbeat includes */
+    struct {                         /* state for PROTOCOL_CONSUMER */
+        bool assigned[PARTS_MAX];    /* the target for `mine` */
+        bool tells_all, tells_owned; /* what the next heartbeat includes */
         /* a heartbeat of this id got no response, and may arrive late */
         bool lost;
         int told_by; /* the broker of the last successful response; -1: none */
-        /* The epoch since which each partition is certainly assigned; 0: it is
-         * not. */
+        /* The epoch since which each partition is certainly assigned; 0: not
+         * assigned. */
         int32_t since[PARTS_MAX];
     } beat;
 };
@@ -60,7 +60,7 @@ bool member_responded(struct member *m, const struct answer *a);
 void member_request(struct member *m, int16_t api, const void *q, answer_cb cb);
 /* False: there is nothing to commit. */
 bool member_commit(struct member *m);
-/* Called when its leave request completes. */
+/* Called when the member's leave request completes. */
 void member_left(void *arg, const struct answer *a);
 
 /* ---- member_classic.c ---------------------------------------------------- */

@@ -15,7 +15,8 @@
 #define TYPE "consumer"
 
 /* ---- JoinGroup ----------------------------------------------------------- */
-/* Kafka's form of a subscription; its user data is the member's key. */
+/* Encodes a subscription in Kafka's format, with the member's key as user
+ * data. */
 static size_t subscription(const struct member *m, uint8_t *out)
 {
     struct wire_writer w;

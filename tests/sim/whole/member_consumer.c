@@ -40,7 +40,8 @@ static void take_assignment(
     group_assigned(w, m->group, m->generation, member_key(m), m->beat.assigned);
 }
 
-/* `unbroken`: it has missed no change since the previous heartbeat. */
+/* `unbroken` means that the member has missed no change since its previous
+ * heartbeat. */
 static void note_since(struct member *m, bool unbroken)
 {
     for (int i = 0; i < PARTS_MAX; i++) {
@@ -71,7 +72,7 @@ static void beat_done(void *arg, const struct answer *a)
     const struct consumer_group_heartbeat_response *in = a->response;
     enum kafka_error e = (enum kafka_error)in->error_code;
     if (e == KAFKA_UNRELEASED_INSTANCE_ID && m->is_static) {
-        return; /* until its predecessor's session expires */
+        return; /* retry until the previous member's session expires */
     }
     if (!member_take_error(m, e)) {
         return;
@@ -82,8 +83,8 @@ static void beat_done(void *arg, const struct answer *a)
                  m->coord.name, in->member_epoch, m->generation,
                  in->assignment == NULL ? "without" : "with");
     }
-    /* An abandoned heartbeat may arrive late, and consume the new
-     * assignment. */
+    /* Sometimes send all fields, to get the assignment again. The new
+     * assignment may have gone to an abandoned heartbeat that arrived late. */
     m->beat.tells_all = prng_chance(&m->coord.prng, 1, 16);
     m->beat.tells_owned = false;
     if (m->state == MEMBER_READS && in->member_epoch > m->generation) {

@@ -13,13 +13,13 @@ struct mover {
     struct client client;
     struct env_timer timer;
     bool asked;
-    int topic; /* of the last one */
+    int topic; /* the topic of the last move */
     int32_t partition;
-    bool same; /* the next one is of that partition, at once */
+    bool same; /* move the same partition again soon */
 };
 
-/* Usually leaves a move time to finish, in storms too. Sometimes changes it
- * before it finishes, or just as it does. */
+/* Schedules the next request. A move usually gets time to finish, but is
+ * sometimes changed before or just as it finishes. */
 static void again(struct mover *m)
 {
     struct prng *rng = &m->client.prng;
@@ -46,7 +46,7 @@ static void done(void *arg, const struct answer *answer)
             w->result.moves++;
         } else if (e == KAFKA_INVALID_REPLICA_ASSIGNMENT &&
                    w->drainer != NULL) {
-            /* it named a broker that is drained */
+            /* The move named a drained broker. */
         } else if (e != KAFKA_REQUEST_TIMED_OUT && e != KAFKA_NOT_CONTROLLER &&
                    e != KAFKA_NO_REASSIGNMENT_IN_PROGRESS) {
             sim_fail(w->sim, "%s: a move: %s, %d", m->client.name,

@@ -25,7 +25,8 @@
 
 #define TIMEOUT_MS 30000
 #define SLEEPER_TIMEOUT_MS 4000
-#define RECORDS_MAX 8 /* of a batch: a transaction's fit into 64 bits */
+/* Records per batch. A transaction's records must fit into a 64-bit mask. */
+#define RECORDS_MAX 8
 /* The most producers whose aborted records a reader skips at one time. */
 #define GONE_MAX 256
 
@@ -35,7 +36,7 @@ struct txn_reader {
     struct txn_reading reading;
     struct txn_log logs[TXN_PARTITIONS];
     bool in_flight[TXN_PARTITIONS];
-    /* when it last sent a fetch that found the log end */
+    /* When the reader last sent a fetch that reached the log end. */
     uint64_t end_ns[TXN_PARTITIONS];
     bool last; /* the final pass, which also reads from files */
 };
@@ -137,8 +138,9 @@ bool transactor_error_passes(enum kafka_error e)
            e == KAFKA_CONCURRENT_TRANSACTIONS || e == KAFKA_REQUEST_TIMED_OUT;
 }
 
-/* The transaction timed out, or a newer producer took over. INVALID_TXN_STATE
- * is never acceptable, because it is fatal to applications. */
+/* Whether the error means that the transaction timed out or a newer producer
+ * took over. INVALID_TXN_STATE is never acceptable, because it is fatal to
+ * applications. */
 static bool is_fenced(enum kafka_error e)
 {
     return e == KAFKA_PRODUCER_FENCED || e == KAFKA_INVALID_PRODUCER_EPOCH ||
@@ -282,7 +284,7 @@ static void added(void *arg, const struct answer *a)
                             .results_by_partition[k]
                             .partition_error_code;
             if (e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
-                transactor_find_again(t); /* a broker that has just started */
+                transactor_find_again(t); /* the broker has just started */
                 return;
             }
             if (e != KAFKA_NONE) {
@@ -345,7 +347,8 @@ static enum kafka_error produce_error(const struct answer *a)
     return (enum kafka_error)in->responses[0].partition_responses[0].error_code;
 }
 
-/* The broker has seen the newer epoch, so any response must report that. */
+/* Checks the response to a batch with the previous epoch. The broker has seen
+ * the newer epoch, so it must reject the batch as fenced. */
 static void zombie_produced(void *arg, const struct answer *a)
 {
     struct transactor *t = arg;
@@ -496,7 +499,8 @@ static void ended(void *arg, const struct answer *a)
     t->step = t->doubt && !t->bumps ? INIT : NEXT;
     struct prng *rng = &t->client.prng;
     bool busy = nemesis_load(t->client.world);
-    /* Sometimes at once, while the last transaction's markers are in flight. */
+    /* Sometimes begin the next transaction at once, while the last
+     * transaction's markers are in flight. */
     again(t, prng_chance(rng, 1, 2) ? 0 : prng_below(rng, busy ? 200 : 20000));
 }
 
@@ -504,7 +508,7 @@ static void end(struct transactor *t, struct wire_str id)
 {
     struct end_txn_request q;
     if (!t->end_sent && prng_chance(&t->client.prng, 1, 12)) {
-        resolve(t, ABORTED); /* its client dies, and comes back */
+        resolve(t, ABORTED); /* simulates a restart of the client */
         to_step(t, INIT);
         return;
     }
@@ -568,7 +572,8 @@ static void boot(struct env *env, void *arg)
     env_timer_init(env, &t->timer, tick, t);
     client_share(&t->epochs.admin, c);
     snprintf(t->epochs.admin.name, sizeof c->name, "__admin_client");
-    t->epochs.admin.version[API_PRODUCE] = 12; /* topics have names */
+    /* Version 12 still identifies topics by name. */
+    t->epochs.admin.version[API_PRODUCE] = 12;
     t->step = FIND;
     t->after_find = INIT;
     again(t, 1);
@@ -703,7 +708,8 @@ static void fetch(struct txn_reader *r, int part, int leader)
     client_ask(c, leader, API_FETCH, &q, fetched, f);
 }
 
-/* All transactions have ended, and it has read to the end since. */
+/* Whether all transactions have ended, and the reader has since read to the log
+ * end. */
 static bool has_read_all(const struct txn_reader *r)
 {
     const struct world *w = r->client.world;

@@ -11,7 +11,7 @@
 
 enum step {
     FIND,
-    AGE, /* its id is given an epoch near the last */
+    AGE, /* give the transactional id an epoch near the maximum */
     INIT,
     NEXT,
     ADD,
@@ -31,7 +31,9 @@ struct deal {
     enum outcome outcome;
     int n;
     uint64_t seen;
-    bool has_offset; /* it commits its own number for the transactor's group */
+    /* The transaction commits its own number as the offset of the transactor's
+     * group. */
+    bool has_offset;
     int n_written;
     struct deal_batch {
         int part, n, first;
@@ -53,7 +55,7 @@ struct transactor {
     uint32_t timeout_ms;
     enum step step, after_find;
     struct env_timer timer;
-    char id[24]; /* transactional */
+    char id[24]; /* the transactional id */
     int coordinator;
     struct producer_identity producer;
     int32_t sequence[TXN_PARTITIONS];
@@ -68,8 +70,8 @@ struct transactor {
     int written_at; /* the broker that acknowledged the newest batch */
     bool commits, end_sent;
     /* A request got no response. With the older protocol it could arrive late
-     * and affect the next transaction of the same epoch, so that one gets a new
-     * epoch. */
+     * and affect the next transaction of the same epoch, so the next
+     * transaction gets a new epoch. */
     bool doubt;
     /* InitProducerId requests without a response. Connections are not ordered,
      * so each may arrive after a successful one and fence its producer. */
@@ -85,7 +87,9 @@ struct transactor {
     struct {
         char group[16];
         int coordinator; /* -1: not known */
-        bool asked;      /* since the newest transaction began */
+        /* The group's offset was requested since the newest transaction
+         * began. */
+        bool asked;
         uint64_t pause_ms;
     } offsets;
 };
@@ -98,7 +102,7 @@ void transactor_find_again(struct transactor *t);
 bool transactor_error_passes(enum kafka_error e);
 /* Handles an error in a transaction: retriable, fencing, or a violation. */
 void transactor_failed(struct transactor *t, enum kafka_error e);
-/* How a transaction ended has become known. */
+/* Records a transaction's outcome, once it becomes known. */
 void transactor_learn(struct transactor *t, int number, enum outcome outcome);
 /* The broker in a FindCoordinator response, or -1. */
 int transactor_found(const struct answer *a);
@@ -106,8 +110,8 @@ void transactor_find(struct transactor *t, int8_t key_type, const char *key,
                      answer_cb cb);
 
 /* ---- txn_epochs.c -------------------------------------------------------- */
-/* Returns true if it switches to another id, whose epochs are nearly used
- * up. */
+/* Returns true if the transactor switches to another transactional id, whose
+ * epochs are nearly used up. */
 bool txn_epochs_maybe_age(struct transactor *t);
 void txn_epochs_age(struct transactor *t);
 /* Record the next identity from an InitProducerId or an EndTxn response. */

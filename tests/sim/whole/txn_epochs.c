@@ -1,6 +1,7 @@
 /* Checks the sequence of a transactor's epochs, and reaches epoch exhaustion
- * within one seed. For that it writes, as an administrator may, the record of
- * an id with few epochs left, and continues with that id. */
+ * within one seed. To get there, an admin client writes the state record of a
+ * transactional id with few epochs left, and the transactor continues with that
+ * id. */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +11,8 @@
 #include "schema/produce.h"
 #include "tests/sim/whole/transactor.h"
 
-#define AGED_MAX 6 /* each has two producer ids, of TXN_PRODUCERS_MAX */
+/* Each aged transactional id uses two of the TXN_PRODUCERS_MAX producer ids. */
+#define AGED_MAX 6
 #define OWN_IDS (INT64_C(1) << 40) /* producer ids that no broker issues */
 
 /* ---- invariants ---------------------------------------------------------- */
@@ -23,7 +25,8 @@ static void adopt_identity(struct transactor *t, struct producer_identity next,
     int taken = next.id == was.id
                     ? next.epoch - was.epoch
                     : TRANSACTION_EPOCH_LAST + 1 - was.epoch + next.epoch;
-    int least = next.id == was.id ? 1 : 0; /* fencing may have used that step */
+    /* Fencing may already have taken the step to the new producer id. */
+    int least = next.id == was.id ? 1 : 0;
     if (next.id < 0 || next.epoch < 0 || next.epoch > TRANSACTION_EPOCH_LAST ||
         (was.id >= 0 && (taken < least || taken > most))) {
         sim_fail(t->client.world->sim,

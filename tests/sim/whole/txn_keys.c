@@ -3,7 +3,7 @@
  * In some seeds that topic is compacted. Every other record of a transaction
  * then has one of a few shared keys, and the rest have unique keys. A committed
  * record may be missing only if its key is shared and the reader has seen a
- * newer record of that key, which it does only if that was committed too. */
+ * newer record of that key, which must itself be committed. */
 #include <string.h>
 
 #include "tests/sim/whole/transactor.h"

@@ -1,8 +1,8 @@
 /* Offsets in transactions. Each transactor has its own empty group, and a
  * transaction commits its own number as that group's offset. A request for
  * stable offsets must be retried, or return the number of the last committed
- * transaction. That also reveals outcomes that were unknown, and their records
- * must agree. */
+ * transaction. The response also reveals unknown outcomes, which must agree
+ * with the records that consumers see. */
 #include "jepsen/support/random.h"
 #include "schema/add_offsets_to_txn.h"
 #include "schema/offset_fetch.h"
@@ -65,7 +65,8 @@ static bool has_coordinator(struct transactor *t)
     return t->offsets.coordinator >= 0;
 }
 
-/* A broker that has just started knows no topic yet. */
+/* An unknown topic is retriable, because a broker that has just started knows
+ * no topics yet. */
 static bool is_retriable(enum kafka_error e)
 {
     return transactor_error_passes(e) || e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;

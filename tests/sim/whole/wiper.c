@@ -15,7 +15,7 @@
 #include "tests/sim/whole/impl.h"
 
 enum { OP_SET = 0 };
-enum { RESOURCE_BROKER = 4, ELECT_UNCLEAN = 1 }; /* Kafka's */
+enum { RESOURCE_BROKER = 4, ELECT_UNCLEAN = 1 }; /* Kafka's values */
 
 struct wiper {
     struct client client;
@@ -74,7 +74,7 @@ static void replace(struct wiper *w)
 
 static void recovered(void *arg, const struct answer *answer)
 {
-    (void)answer; /* the state of the groups shows the result */
+    (void)answer; /* the Raft groups' state shows the result */
     again(arg);
 }
 
@@ -91,7 +91,8 @@ static void recover(struct wiper *w)
                recovered, w);
 }
 
-/* Spares one seed broker: if all were empty, they would form a new cluster. */
+/* Picks the brokers that lose their disks. Spares one seed broker: if all seeds
+ * were empty, they would form a new cluster. */
 static unsigned draw_lost(struct wiper *w)
 {
     const struct plan *p = &w->client.world->plan;

@@ -217,7 +217,8 @@ static void check_line(const struct metric *m, const char *line)
     ck_assert_msg(value > 0 || bucket, "%s tells 0", m->name);
 }
 
-/* Help, type, and a line for each value, none of them twice. */
+/* Checks that the metric has a help line, a type line, and exactly one line for
+ * each value. */
 static void check_page(const struct metric *m, const struct broker_stats *n)
 {
     struct page page = {0};
@@ -272,8 +273,8 @@ START_TEST(test_page_label__is_utf8_whatever_clients_call_themselves)
                 "a\"b\n\xc3\xa9\xf0\x9f\x98\x80");
     check_label("", 0, "");
     check_label("a\0b", 3, "a\\x00b");
-    check_label("\xff\xc3", 2, "\\xff\\xc3");          /* cut */
-    check_label("\xc0\x80", 2, "\\xc0\\x80");          /* too long */
+    check_label("\xff\xc3", 2, "\\xff\\xc3");          /* truncated */
+    check_label("\xc0\x80", 2, "\\xc0\\x80");          /* overlong encoding */
     check_label("\xed\xa0\x80", 3, "\\xed\\xa0\\x80"); /* surrogate */
     check_label("\xf4\x90\x80\x80", 4, "\\xf4\\x90\\x80\\x80");
 }
@@ -421,7 +422,7 @@ START_TEST(test_codec_errors__finds_them_at_any_depth)
     ck_assert_int_eq(last_error, -1);
     struct metadata_response m;
     metadata_response_init(&m);
-    m.error_code = 5; /* from version 13 on */
+    m.error_code = 5; /* this field exists from version 13 */
     n_errors = 0;
     codec_errors(&metadata_response_message, &m, 12, on_error, NULL);
     ck_assert_int_eq(n_errors, 0);

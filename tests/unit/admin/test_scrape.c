@@ -32,7 +32,7 @@ static struct partition_id id_of(const char *name, int32_t partition)
         image_topic(shard()->image, name, strlen(name))->id, partition};
 }
 
-/* Each of its partitions has had one record. */
+/* Creates a topic, and produces one record to each partition. */
 static void create(const char *name, int32_t n)
 {
     struct create_topics_request_topic topic = {.name = wire_str_of(name),
@@ -77,7 +77,8 @@ static void on_shard(void (*call)(struct env *env, void *arg), void *arg)
     sim_run_for(sim, SIM_S / 100);
 }
 
-/* A scrape's first iteration ends in the middle of "large". */
+/* Starts a broker on which the first iteration of a scrape ends in the middle
+ * of the topic "large". */
 static void begin(void)
 {
     sim = sim_new(1);
@@ -122,7 +123,7 @@ static void end(uint64_t records, size_t led)
     expect_topic("large", records, led);
     expect_topic("last", 3, 3);
     unit_client_close(&client);
-    sim_free(sim); /* and what its nodes allocated */
+    sim_free(sim); /* also frees the nodes' allocations */
     arena_free(&arena);
 }
 

@@ -244,14 +244,14 @@ START_TEST(test_fetched)
                             "Host: provider:8443\r\n"),
                      request);
     ck_assert(accepts(&key));
-    /* a new key is accepted after the refresh interval, ... */
+    /* A new key is accepted after the refresh interval. */
     struct jwt_key next = jwt_key_new("ES256", "two");
     publish(&next);
     sim_run_for(sim, 30 * SIM_S);
     ck_assert(accepts(&key));
     sim_run_for(sim, 40 * SIM_S);
     ck_assert(!accepts(&key) && accepts(&next));
-    /* ... or when a token names it */
+    /* A new key is also fetched when a token names it. */
     publish(&key);
     jws_slot_miss(jwks_of(jwks, "SASL_PLAINTEXT"));
     sim_run_for(sim, 15 * SIM_S);

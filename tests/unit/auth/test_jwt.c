@@ -17,7 +17,7 @@ static const char *const algorithms[] = {"RS256", "RS384", "RS512", "PS256",
 
 static char user_claim[] = "sub", scope_claim[] = "scope";
 static struct jwt_rules rules;
-static struct jwt_key key; /* ES256, "one" */
+static struct jwt_key key; /* an ES256 key with the id "one" */
 static struct jws_keys *published;
 
 static struct jws_keys *publish(const struct jwt_key *keys, int n)
@@ -206,7 +206,7 @@ START_TEST(test_expected)
 }
 END_TEST
 
-/* Where there are no keys yet, and bytes that are no token. */
+/* Rejects tokens while there are no keys, and rejects malformed tokens. */
 START_TEST(test_no_tokens)
 {
     static const char *const texts[] = {"",    ".",    "..",     "...",

@@ -9,7 +9,7 @@
 START_TEST(test_rules__names)
 {
     static const struct {
-        const char *rules, *principal, *user; /* NULL: nobody */
+        const char *rules, *principal, *user; /* NULL user: no mapping */
     } cases[] = {
         {"DEFAULT", "alice@EXAMPLE.COM", "alice"},
         {"DEFAULT", "kafka/host1@EXAMPLE.COM", "kafka"},

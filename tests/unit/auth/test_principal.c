@@ -11,7 +11,7 @@
 START_TEST(test_rules__names)
 {
     static const struct {
-        const char *rules, *names, *user; /* NULL: nobody */
+        const char *rules, *names, *user; /* NULL user: no mapping */
     } cases[] = {
         {"DEFAULT", NAMES, NAMES},
         {" DEFAULT , ", "", ""},

@@ -155,7 +155,7 @@ static bool has_response(void *arg)
     return client.ended || (r.err == ERR_OK && wire_left(&r) >= (size_t)size);
 }
 
-/* False: the connection was closed instead. */
+/* Waits for a response. Returns false if the connection was closed instead. */
 static bool await(struct wire_reader *r)
 {
     ck_assert(sim_run_while_not(sim, has_response, NULL, 20 * SIM_S));
@@ -237,7 +237,7 @@ static int16_t scram(enum scram_mechanism m, const char *user,
     ck_assert_int_eq(choose(scram_name(m), 1), KAFKA_NONE);
     scram_client_first(&c, &out);
     struct sasl_authenticate_response a = send_message(out.data, out.size);
-    ck_assert_int_eq(a.error_code, KAFKA_NONE); /* for any user */
+    ck_assert_int_eq(a.error_code, KAFKA_NONE); /* even for an unknown user */
     buffer_clear(&out);
     ck_assert(scram_client_final(&c, (const char *)a.auth_bytes.p,
                                  (size_t)a.auth_bytes.n, &out));
@@ -330,7 +330,8 @@ START_TEST(test_login__by_plain)
 }
 END_TEST
 
-/* As clients did before Kafka 1.0, and kafka-python 2.0 does. */
+/* SASL messages without request headers, as sent by clients before Kafka 1.0
+ * and by kafka-python 2.0. */
 START_TEST(test_login__without_headers)
 {
     static const uint8_t right[] = "\0\0\0\x0d" ADMIN;
@@ -498,7 +499,7 @@ START_TEST(test_login__unknown_users_look_like_others)
     ck_assert_str_eq(salt, again);
     log_in_admin();
     ck_assert_int_eq(alter("bob", NULL, 0), KAFKA_NONE);
-    ck_assert_int_eq(described(), 8192); /* only carol */
+    ck_assert_int_eq(described(), 8192); /* only carol remains */
     ck_assert_int_eq(alter("", NULL, 0), KAFKA_UNACCEPTABLE_CREDENTIAL);
     expect_salt("eve", again, sizeof again);
     ck_assert_str_eq(salt, again);
@@ -700,8 +701,8 @@ START_TEST(test_delegation)
                      KAFKA_SASL_AUTHENTICATION_FAILED);
     ck_assert_int_eq(by_delegation(WIRE_STR("admin"), a.hmac),
                      KAFKA_SASL_AUTHENTICATION_FAILED);
-    /* shorten its lifetime: it then fails to authenticate, and is finally
-     * deleted */
+    /* Shorten the token's lifetime. The token then fails to authenticate, and
+     * is finally deleted. */
     log_in_admin();
     ck_assert_int_eq(renew(wrong, 5000).error_code,
                      KAFKA_DELEGATION_TOKEN_NOT_FOUND);
@@ -741,7 +742,8 @@ static void restart_with(const char *properties)
     connect_client();
 }
 
-/* A leaked key reveals the password of every token. */
+/* Changing the secret key invalidates all tokens, because a leaked key reveals
+ * every token's password. */
 START_TEST(test_delegation__ends_with_its_key)
 {
     leaks_ignore_in_this_test();

@@ -105,7 +105,7 @@ END_TEST
 START_TEST(test_scram__first_messages)
 {
     static const struct {
-        const char *text, *user; /* NULL: refused */
+        const char *text, *user; /* NULL user: rejected */
     } cases[] = {
         {"n,,n=a=2Cb=3Dc,r=x", "a,b=c"},
         {"y,,n=a,r=x", "a"},
@@ -287,7 +287,7 @@ START_TEST(test_plain__passwords)
     ck_assert_int_eq(PLAIN("\0bob"), SASL_REFUSED);
     ck_assert_int_eq(PLAIN(""), SASL_REFUSED);
     ck_assert_str_eq(told, "");
-    /* checked against her SCRAM credential */
+    /* Carol's password is checked against her SCRAM credential. */
     ck_assert_int_eq(PLAIN("\0carol\0later"), SASL_DONE);
     ck_assert_int_eq(PLAIN("\0carol\0late"), SASL_REFUSED);
     ck_assert_int_eq(PLAIN("\0dave\0later"), SASL_REFUSED);

@@ -65,17 +65,17 @@ START_TEST(test_disk_space__what_is_taken_needs_room)
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
     disk_space_take(space, 1, 4 * MIB);
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
-    disk_space_take(space, 1, 1 * MIB); /* at once, without a check */
+    disk_space_take(space, 1, 1 * MIB); /* takes effect immediately */
     ck_assert_int_eq(disk_space_level(space), DISK_LOW);
     disk_space_take(space, 0, PART / 2);
     ck_assert_int_eq(disk_space_level(space), DISK_FULL);
-    sim_run_for(sim, SIM_S); /* still unflushed */
+    sim_run_for(sim, SIM_S); /* the taken bytes are still unflushed */
     ck_assert_int_eq(disk_space_level(space), DISK_FULL);
     disk_space_owed(space, 0, 0);
     sim_run_for(sim, SIM_S);
     ck_assert_int_eq(disk_space_level(space), DISK_LOW);
     disk_space_owed(space, 1, 0);
-    sim_run_for(sim, SIM_S); /* a small change does not clear it */
+    sim_run_for(sim, SIM_S); /* too little was freed to clear DISK_LOW */
     ck_assert_int_eq(disk_space_level(space), DISK_LOW);
     fill(DISK - 4 * PART - MIB);
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
@@ -111,14 +111,14 @@ END_TEST
 
 START_TEST(test_disk_space__others_do_not_get_what_is_held)
 {
-    fill(DISK - PART); /* all that was left */
+    fill(DISK - PART); /* uses up all free space */
     ck_assert_int_eq(disk_space_level(space), DISK_FULL);
     ck_assert_uint_eq(disk_space_spare(space, true), 0);
     disk_space_ran_out(space);
     sim_run_for(sim, 200 * SIM_MS);
     ck_assert_int_eq(disk_space_level(space), DISK_LOW);
     uint64_t spare = disk_space_spare(space, true);
-    ck_assert_uint_gt(spare, PART / 2); /* given back */
+    ck_assert_uint_gt(spare, PART / 2); /* the reserve was released */
     ck_assert_uint_lt(spare, PART);
     ck_assert_uint_eq(disk_space_spare(space, false), 0);
     ck_assert(disk_space_fits(space, MIB));

@@ -534,8 +534,8 @@ START_TEST(test_handshake__certificates_of_clients)
 }
 END_TEST
 
-/* A subject may have any number of names. Without any, Java requires a critical
- * subjectAltName. */
+/* A subject may have any number of names. If the subject is empty, Java
+ * requires a critical subjectAltName. */
 START_TEST(test_handshake__unusual_names)
 {
     static const struct {

@@ -63,7 +63,8 @@ static void on_closed(struct env_stream *stream)
 static const struct env_stream_ops ops = {
     .alloc = on_alloc, .read = on_read, .closed = on_closed};
 
-/* Everything in three writes: one piece, many small ones, the rest. */
+/* Sends all data in three writes: one large piece, many small pieces, and the
+ * rest. */
 static void on_shaken(void *arg, struct env_stream *stream, const char *why)
 {
     struct iovec small[ENV_IOV_MAX];
@@ -104,7 +105,8 @@ static void on_news(struct tls_client *c)
     }
 }
 
-/* The last bytes may come on the other side. */
+/* Polls for completion, because the last bytes may arrive at the server and not
+ * at the client. */
 static void on_look(struct env_timer *timer)
 {
     on_news(&client);

@@ -130,7 +130,7 @@ START_TEST(test_log_json__any_line_is_an_object)
         json_decref(read_line(line));
     }
     char line[LIMIT_LOG_LINE];
-    memset(line, 1, sizeof line); /* the longest escape */
+    memset(line, 1, sizeof line); /* this byte has the longest JSON escape */
     line[sizeof line - 1] = '\0';
     json_decref(read_line(line));
 }

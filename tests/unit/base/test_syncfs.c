@@ -91,7 +91,8 @@ START_TEST(test_syncfs__is_used_only_where_it_is_reliable)
 }
 END_TEST
 
-/* A newer descriptor would not report earlier write-back errors. */
+/* A descriptor opened later would not report write-back errors from before it
+ * was opened. */
 START_TEST(test_syncfs__uses_a_descriptor_opened_with_the_lock)
 {
     int next = dup(0);

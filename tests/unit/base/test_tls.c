@@ -78,8 +78,8 @@ START_TEST(test_pem__in_any_order)
 }
 END_TEST
 
-/* The chain has an expired CA certificate, of which clients have a renewed
- * one. */
+/* The chain has an expired CA certificate, and clients have its renewed
+ * version. */
 START_TEST(test_pem__behind_an_old_authority)
 {
     struct tls_pair old =
@@ -96,7 +96,7 @@ START_TEST(test_pem__behind_an_old_authority)
 }
 END_TEST
 
-/* As in a setting, with spaces instead of line breaks. */
+/* PEM text as it appears in a setting, with spaces instead of line breaks. */
 START_TEST(test_pem__in_one_line)
 {
     tls_put_certificate(&chain, &own);
@@ -145,7 +145,7 @@ START_TEST(test_pem__that_is_no_good)
 }
 END_TEST
 
-/* Copied out of a file of YAML, or saved on Windows. */
+/* PEM text that was copied from a YAML file, or saved on Windows. */
 START_TEST(test_pem__behind_blanks)
 {
     struct buffer plain = {0};
@@ -340,7 +340,8 @@ static void add_name(X509_NAME *name, const char *kind, const char *value,
                                (const unsigned char *)value, -1, -1, set);
 }
 
-/* What X500Principal.getName of Java 17 gives for the same certificate. */
+/* The expected text is what Java 17's X500Principal.getName returns for the
+ * same certificate. */
 START_TEST(test_name__escaped_as_java_does)
 {
     X509_NAME *name = X509_NAME_new();

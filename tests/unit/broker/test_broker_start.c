@@ -9,8 +9,8 @@
 
 #define BROKERS 3
 #define PARTITIONS 150
-/* Measured from the start of all brokers. In the simulator only waiting takes
- * time. */
+/* The time limit, from the start of all brokers. In the simulator only waiting
+ * takes time. */
 #define SOON (500 * SIM_MS)
 
 static struct sim *sim;
@@ -27,7 +27,7 @@ static bool all_ready(void *arg)
     return ready;
 }
 
-/* Partitions whose leader serves. */
+/* Counts the partitions that have a ready leader. */
 static int n_led(void)
 {
     int n = 0;
@@ -93,7 +93,8 @@ START_TEST(test_broker_start__all_come_back)
 }
 END_TEST
 
-/* Leaderships won and terms entered by the brokers that stayed. */
+/* Counts the elections won and the terms entered by the brokers that stayed
+ * up. */
 static uint64_t n_changes(void)
 {
     struct raft_stats sum = {0};

@@ -223,7 +223,7 @@ static bool reaches_partitions(const struct config_key *key)
 {
     char value[64];
     if (key->values != NULL && strcmp(key->values, "false") == 0) {
-        ck_assert(!is_usable(key, "true")); /* it cannot be changed */
+        ck_assert(!is_usable(key, "true")); /* the key is fixed */
         return false;
     }
     set_codec_of(key);
@@ -366,7 +366,8 @@ static bool limits_an_address(const struct config_key *key)
     return limits_connections_to(key, "10.0.0.8:0," CLIENT_HOST ":2");
 }
 
-/* At one connection per second, those that would wait too long are closed. */
+/* At one connection per second, connections that would wait too long are
+ * closed. */
 static bool paces_connections(const struct config_key *key)
 {
     int rounds = 0;

@@ -47,11 +47,11 @@ START_TEST(test_copy_rate__gives_way_to_producers)
     for (int i = 0; i < 20; i++) {
         sample(100, 150, true, false);
     }
-    ck_assert_uint_eq(copy_rate.rate, 4 * MIB); /* never less */
+    ck_assert_uint_eq(copy_rate.rate, 4 * MIB); /* the minimum rate */
     sample(100, 15, true, false);
     ck_assert(!copy_rate.slow);
     ck_assert_uint_gt(copy_rate.rate, 4 * MIB);
-    ck_assert_uint_lt(copy_rate.rate, 5 * MIB); /* bit by bit */
+    ck_assert_uint_lt(copy_rate.rate, 5 * MIB); /* the rate rises gradually */
 }
 END_TEST
 
@@ -73,7 +73,7 @@ START_TEST(test_copy_rate__others_count_and_silence_does_not)
     sample(0, 0, false, false);
     uint64_t first = copy_rate.rate;
     sample(0, 0, true, true);
-    ck_assert(!copy_rate.slow); /* its own producers are not delayed */
+    ck_assert(!copy_rate.slow); /* this broker's producers are not delayed */
     ck_assert_uint_lt(copy_rate.rate, first);
     for (int i = 0; i < 10; i++) {
         sample(0, 0, true, false);
@@ -94,7 +94,8 @@ START_TEST(test_copy_rate__producers_elsewhere_count)
 }
 END_TEST
 
-/* A rate that was never reached is not known to be harmless. */
+/* The limit rises only once copying reaches it. Until then, the limit is not
+ * known to be harmless. */
 START_TEST(test_copy_rate__rises_only_when_it_is_reached)
 {
     uncommitted = false;

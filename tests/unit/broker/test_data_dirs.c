@@ -153,7 +153,7 @@ static void produce_to(int32_t p)
     batch_builder_free(&one.builder);
 }
 
-/* One record for each partition. */
+/* Produces one record to each partition. */
 static void produce_all(void)
 {
     for (int32_t p = 0; p < PARTITIONS; p++) {
@@ -161,7 +161,7 @@ static void produce_all(void)
     }
 }
 
-/* All replicas are open again and have all records. */
+/* Whether all replicas are open again and have all records. */
 static bool all_have_all(void *arg)
 {
     (void)arg;
@@ -231,7 +231,7 @@ START_TEST(test_data_dirs__replicas_are_spread_and_found_again)
             places[i][p] = replica(i, p)->dir;
             n[places[i][p]]++;
         }
-        ck_assert_int_eq(n[0], n[1]); /* both directories have as many */
+        ck_assert_int_eq(n[0], n[1]); /* the replicas are split evenly */
     }
     for (int i = 0; i < BROKERS; i++) {
         stop_at_once(i, SIM_DROP_ALL);
@@ -264,7 +264,7 @@ START_TEST(test_data_dirs__a_corrupt_identity_is_rewritten)
 }
 END_TEST
 
-/* Replicas of the first broker that are open in this directory. */
+/* Counts the replicas of the first broker that are open in this directory. */
 static int n_open(int dir)
 {
     int n = 0;
@@ -288,7 +288,7 @@ START_TEST(test_data_dirs__a_disk_that_fails_costs_its_replicas)
     ck_assert(sim_run_while_not(sim, is_out, NULL, 20 * SIM_S));
     ck_assert(sim_node_up(units[0].node));
     ck_assert_int_eq(n_open(0), PARTITIONS / 2);
-    produce_all(); /* others lead */
+    produce_all(); /* other brokers now lead the offline replicas */
     n_records = 3;
     /* The broker can start while the disk is still broken. */
     stop_at_once(0, SIM_KILL);
@@ -341,7 +341,8 @@ START_TEST(test_data_dirs__one_is_not_named_any_more)
 }
 END_TEST
 
-/* No leader exists to correct the metadata, which still names the last one. */
+/* A partition without a majority must be reported as leaderless, although the
+ * metadata still names its last leader. */
 START_TEST(test_data_dirs__what_is_mostly_offline_has_no_leader)
 {
     int n_unled = 0;
@@ -676,8 +677,8 @@ static void call_repair(struct env *env, void *arg)
     repair_found(arg, (kafka_offset){0});
 }
 
-/* A byte of the first segment of partition 0, which is then flipped if asked.
- */
+/* Returns a byte of the first segment of partition 0. With `flip`, then
+ * corrupts that byte on disk. */
 static uint8_t stored_byte(bool flip)
 {
     enum { AT = 50000 };
@@ -818,9 +819,10 @@ START_TEST(test_data_dirs__one_that_moves_is_given_away)
 }
 END_TEST
 
-/* One directory hangs. Replicas in the other keep flushing, and its own go
- * offline after a while. Writes that complete there later (new segments,
- * producer snapshots) destroy nothing that the next start needs. */
+/* One directory hangs. Replicas in the other directory keep flushing, and those
+ * in the hung directory go offline after a while. Writes that complete there
+ * later (new segments, producer snapshots) destroy nothing that the next start
+ * needs. */
 START_TEST(test_data_dirs__one_that_hangs_holds_nobody_else)
 {
     more = "log.roll.ms=1000\n";

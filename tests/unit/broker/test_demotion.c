@@ -430,7 +430,7 @@ START_TEST(test_demotion__gateway_clients_leave_the_end_of_a_broken_link)
 }
 END_TEST
 
-/* With _i, the other brokers stall too, as on an overloaded host. */
+/* If _i is 1, the other brokers stall too, as on an overloaded host. */
 START_TEST(test_demotion__pauses_count_only_if_the_peers_have_none)
 {
     bool demoted = false;

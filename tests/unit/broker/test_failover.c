@@ -1,5 +1,5 @@
 /* Metadata responses after a broker is killed. Only requests that name topics
- * still list it, for two seconds, and never as a leader. */
+ * still list the broker, for two seconds, and never as a leader. */
 #include <check.h>
 #include <stdio.h>
 
@@ -18,7 +18,7 @@
 static struct sim *sim;
 static struct unit_broker units[BROKERS];
 static char properties[BROKERS][256];
-static struct unit_client clients[SHARDS]; /* of broker 1 */
+static struct unit_client clients[SHARDS]; /* connected to broker 1 */
 static struct arena arena;
 
 static void begin(uint64_t seed)
@@ -61,7 +61,7 @@ static void end(void)
 enum asked { ALL = -1, NONE = 0, NAMED = 1 }; /* how many topics */
 struct told {
     bool listed;
-    int leads, in_sync; /* partitions */
+    int leads, in_sync; /* numbers of partitions */
 };
 
 static struct told send_request(struct unit_client *c, enum asked asked)

@@ -44,7 +44,8 @@ static void cut(int a, int b, enum link_quality how)
 }
 
 /* The verdict of broker `self`, one letter for each broker: the cause, in upper
- * case if the broker is demoted. It has no reports from behind a cut. */
+ * case if the broker is demoted. Broker `self` gets no reports over broken
+ * links. */
 static const char *judge(int self)
 {
     static char letters[BROKERS_MAX + 1];
@@ -119,7 +120,9 @@ START_TEST(test_fitness__all_blame_the_same_end_of_a_link)
     healthy(3);
     cut(0, 1, QUALITY_SILENT);
     reports[0].entries[2].lossy_seconds = 5;
-    reports[0].entries[1].unstable = true; /* because of its own packet loss */
+    /* Broker 0 sees broker 1 as unstable because of broker 0's own packet
+     * loss. */
+    reports[0].entries[1].unstable = true;
     ck_assert_str_eq(judge(2), "P..");
     healthy(3);
     cut(0, 1, QUALITY_SILENT);
@@ -156,7 +159,7 @@ START_TEST(test_fitness__a_dead_broker_is_no_broken_link)
     cut(0, 2, QUALITY_UNKNOWN);
     ck_assert_str_eq(judge(0), "...");
     ck_assert_str_eq(judge(2), "...");
-    cut(0, 1, QUALITY_REFUSED); /* the only survivor */
+    cut(0, 1, QUALITY_REFUSED); /* broker 0 is the only survivor */
     cut(0, 2, QUALITY_REFUSED);
     ck_assert_str_eq(judge(0), "...");
 }
@@ -222,7 +225,8 @@ START_TEST(test_fitness__no_reports_demote_half_of_the_brokers)
 }
 END_TEST
 
-/* The seconds for which one finding is kept. */
+/* Reports a slow disk once, and returns for how many seconds the backoff keeps
+ * that finding. */
 static int hold(struct fitness_backoff *b, uint64_t *now_ms)
 {
     int seconds = 0;
@@ -320,10 +324,11 @@ START_TEST(test_fitness__only_repeated_unclean_failures_count)
     struct link_meter m = {0};
     ck_assert(!fails_after(&m, 5, true, true));
     ck_assert(!fails_after(&m, 5, false, true)); /* a clean restart */
-    ck_assert(!fails_after(&m, 5, true, false)); /* our own network */
+    /* Without a majority, our own network may be at fault. */
+    ck_assert(!fails_after(&m, 5, true, false));
     ck_assert(!fails_after(&m, 60, true, true));
     ck_assert(fails_after(&m, 20, true, true));
-    ck_assert(fails_after(&m, 20, false, true)); /* while it is demoted */
+    ck_assert(fails_after(&m, 20, false, true)); /* the peer is demoted */
     ck_assert(!run_link(&m, 40, 0, 0).unstable);
 }
 END_TEST

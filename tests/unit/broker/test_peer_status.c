@@ -12,7 +12,7 @@ enum { A = 1, B = 2, C = 3 };
 static const struct partition_id orders = {{{7}}, 4};
 static const struct partition_id others = {{{7}}, 5};
 
-static struct peer_report words[3]; /* of A, B, C */
+static struct peer_report words[3]; /* the reports of A, B and C */
 static struct peer_status_broker brokers[3];
 
 static void setup(void)
@@ -122,7 +122,8 @@ static void put_through(struct peer_report *word)
     struct peer_report out;
     word->busy = word->corrupt = true;
     peer_report_encode(word, &b);
-    size_t older = b.size - 3; /* a release that says nothing of producers */
+    /* An older release omits the fields about producers. */
+    size_t older = b.size - 3;
     for (size_t size = 0; size < older; size++) {
         ck_assert_int_eq(peer_report_decode(b.data, size, &out), ERR_INVALID);
         ck_assert(out.n_lags == 0 && out.lags == NULL);
@@ -130,7 +131,7 @@ static void put_through(struct peer_report *word)
     ck_assert_int_eq(peer_report_decode(b.data, older, &out), ERR_OK);
     ck_assert(!out.slow && !out.busy && !out.corrupt);
     peer_report_free(&out);
-    buffer_append(&b, "later", 5); /* a newer release says more */
+    buffer_append(&b, "later", 5); /* a newer release adds fields */
     ck_assert_int_eq(peer_report_decode(b.data, b.size, &out), ERR_OK);
     ck_assert_uint_eq(out.version, word->version);
     ck_assert(out.busy && out.corrupt);

@@ -53,7 +53,8 @@ static void begin(int n, uint64_t round_trip_ms, const char *settings)
                 "replica.selector.class=org.apache.kafka.common.replica."
                 "RackAwareReplicaSelector\n%s",
                 i + 1, i, i, i, settings)};
-        if (i >= 3) { /* it joins once the seeds have formed the cluster */
+        /* Further brokers join once the seeds have formed the cluster. */
+        if (i >= 3) {
             AWAIT(brokers[0].ready, 60000);
         }
         unit_broker_start(sim, arena_printf(&arena, "b%d", i), &brokers[i]);
@@ -180,7 +181,7 @@ struct load {
     uint8_t *batch;
     uint32_t size;
     int in_flight;
-    int64_t acknowledged; /* the offset after the last such record */
+    int64_t acknowledged; /* the offset after the last acknowledged record */
     uint64_t most_uncommitted;
 };
 
@@ -287,7 +288,8 @@ START_TEST(test_regions__a_small_wal_starves_no_partition)
 }
 END_TEST
 
-/* Each broker keeps entries for its followers, while it follows the others. */
+/* Each broker retains entries for its followers, and is itself a follower of
+ * the other brokers. */
 START_TEST(test_regions__leaders_do_not_wait_for_each_other)
 {
     struct load *loads[3];
@@ -343,7 +345,8 @@ START_TEST(test_regions__leaders_follow_the_order_of_racks)
     ck_assert(leads_all(2, 3));
     pin("elsewhere,r0,r2,r1");
     AWAIT(leads_all(0, 3), 15000);
-    /* The second choice misses records, so the third wins the election. */
+    /* The second preferred rack misses records, so the third wins the
+     * election. */
     start_load(0, 100, 1);
     sim_net_cut_both(sim, brokers[0].node, brokers[2].node);
     run_ms(300);

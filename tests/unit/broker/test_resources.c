@@ -170,7 +170,7 @@ START_TEST(test_names__are_asked_for_again)
     connect_to("moves", first);
     env_uv_run(env);
     ck_assert_str_eq(accepted_at, there);
-    silent = true; /* the last address may still be right */
+    silent = true; /* the cached address is used */
     connect_to("moves", first);
     env_uv_run(env);
     ck_assert_str_eq(accepted_at, there);
@@ -239,7 +239,7 @@ static void run_for(uint64_t ms)
     env_timer_stop(&timer);
 }
 
-/* Runs until the other side has closed it. */
+/* Runs until the peer has closed the socket. */
 static void run_until_closed(int fd)
 {
     char byte;
@@ -380,7 +380,7 @@ START_TEST(test_disk__with_large_blocks_is_written_through_the_cache)
             env_file_pwritev(file, &iov, 1, (uint64_t)i * ENV_BLOCK_SIZE, true),
             ERR_OK);
     }
-    ck_assert_int_le(n_refused, 1); /* none where all I/O is buffered */
+    ck_assert_int_le(n_refused, 1); /* 0 if all I/O is buffered */
     ck_assert_int_eq(
         env_file_pread(file, block, ENV_BLOCK_SIZE, ENV_BLOCK_SIZE, &got),
         ERR_OK);
@@ -491,7 +491,7 @@ START_TEST(test_machine__threads_that_it_may_have)
     bool is_root = geteuid() == 0;
     ck_assert(env_uv_threads_possible(8));
     ck_assert(env_uv_threads_possible(0));
-    if (is_root) { /* the limit is not for root */
+    if (is_root) { /* RLIMIT_NPROC does not apply to root */
         ck_assert_int_eq(setresuid(65534, 65534, 0), 0);
     }
     ck_assert_int_eq(setrlimit(RLIMIT_NPROC, &none), 0);

@@ -33,7 +33,7 @@ static void begin(uint64_t seed, int n)
                  i + 1, i, i, SHARDS);
         units[i] = (struct unit_broker){.properties = properties[i],
                                         .n_shards = SHARDS};
-        if (i == 3) { /* it joins a cluster that has formed */
+        if (i == 3) { /* the fourth broker joins once the cluster has formed */
             await(unit_broker_is_ready, &units[0]);
         }
         unit_broker_start(sim, name, &units[i]);
@@ -134,7 +134,8 @@ static void mark_metadata(struct env *env, void *unit)
                        &GROUP_METADATA));
 }
 
-/* The leader cannot know whether the other two have elected a successor. */
+/* The leader cannot know whether the other two brokers have elected a
+ * successor. */
 START_TEST(test_poll__is_not_decided_by_a_leader_alone)
 {
     int leader = 0;
@@ -182,7 +183,9 @@ START_TEST(test_restart__marks_only_replicas_that_have_not_caught_up)
     unit_broker_create(sim, &units[0], "t", 8);
     sim_run_for(sim, 3 * SIM_S);
     roll_back();
-    kill_broker(&units[3]); /* its partitions cannot finish their polls */
+    /* The partitions with a replica on this broker cannot finish their
+     * polls. */
+    kill_broker(&units[3]);
     sim_node_restart(restored->node);
     await(unit_broker_is_ready, restored);
     sim_run_for(sim, 10 * SIM_S);
@@ -192,7 +195,8 @@ START_TEST(test_restart__marks_only_replicas_that_have_not_caught_up)
     kill_broker(&units[1]);
     kill_broker(restored);
     sim_node_restart(restored->node);
-    await(unit_broker_is_ready, restored); /* needs its metadata vote */
+    /* The metadata group needs the restored broker's vote. */
+    await(unit_broker_is_ready, restored);
     sim_run_for(sim, 10 * SIM_S);
     ck_assert_int_eq(marked_replicas(restored), behind);
 

@@ -74,7 +74,8 @@ static void end(void)
     arena_free(&arena);
 }
 
-/* Odd seeds stop the broker in an orderly way. It is back afterwards. */
+/* Sends the request and interrupts the coordinator, which is running again on
+ * return. Odd seeds use a clean shutdown. */
 static void interrupt(int seed, int16_t key, int version, const void *request)
 {
     struct unit_broker *victim = &units[coordinator];

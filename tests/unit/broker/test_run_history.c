@@ -1,4 +1,5 @@
-/* A directory's runs, and the marks that it keeps of its peers. */
+/* A data directory's history of broker runs, and its record of each peer's
+ * progress. */
 #include <check.h>
 #include <stdlib.h>
 #include <string.h>

@@ -125,14 +125,14 @@ static void begin(void)
                  "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
                  "peer.listener=b%d:9093\nlog.dirs=/data\n"
                  "seeds=b0:9093,b1:9093,b2:9093,b3:9093,b4:9093\n"
-                 /* the controller must stay behind the links that tests cut */
+                 /* Tests cut the controller's links, and it must not move. */
                  "leader.demotion.enable=false\n",
                  i + 1, i, i);
         units[i] = (struct unit_broker){.properties = properties[i]};
         unit_broker_start(sim, name, &units[i]);
     }
     ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
-    sim_run_for(sim, 5 * SIM_S); /* the level rises */
+    sim_run_for(sim, 5 * SIM_S); /* waits for the feature level to rise */
     leads = metadata_leader(broker_metadata(units[0].broker));
     from = leads % BROKERS + 1;
     to = from % BROKERS + 1;
@@ -351,7 +351,7 @@ START_TEST(test_shard_members__of_a_move_that_nobody_knows)
     sim_net_heal_all(sim);
     sim_node_start(units[away[0] - 1].node, go_alone, &units[away[0] - 1]);
     sim_node_restart(units[away[1] - 1].node);
-    sim_run_for(sim, SIM_MS); /* both have begun */
+    sim_run_for(sim, SIM_MS); /* lets both brokers boot */
     ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[away[0] - 1],
                                 60 * SIM_S));
     /* is_over queries units[0]. */
@@ -391,7 +391,7 @@ static bool reports_members(void *arg)
     return there == 2;
 }
 
-/* As above, but the Raft group's current majority is lost too. It has no
+/* As above, but the Raft group's current majority is lost too. The group has no
  * leader, while the recovered metadata shows a majority. The survivor reports
  * the actual members. */
 START_TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
@@ -410,7 +410,7 @@ START_TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
     }
     request_of_three(3, to, leads, away[1]);
     ck_assert(sim_run_while_not(sim, has_moved_on, NULL, 60 * SIM_S));
-    sim_run_for(sim, 5 * SIM_S); /* it settles */
+    sim_run_for(sim, 5 * SIM_S); /* lets the move settle */
     ck_assert_uint_eq(partition_at(away[0])->members_index, 0);
     for (int i = 0; i < BROKERS; i++) {
         sim_node_crash(units[i].node, SIM_DROP_ALL);
@@ -418,7 +418,7 @@ START_TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
     sim_net_heal_all(sim);
     sim_node_start(units[away[0] - 1].node, go_alone, &units[away[0] - 1]);
     sim_node_restart(units[away[1] - 1].node);
-    sim_run_for(sim, SIM_MS); /* both have begun */
+    sim_run_for(sim, SIM_MS); /* lets both brokers boot */
     ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[away[0] - 1],
                                 60 * SIM_S));
     ck_assert(sim_run_while_not(sim, reports_members, NULL, 60 * SIM_S));

@@ -42,7 +42,7 @@ static void begin(void)
         unit_broker_start(sim, name, &units[i]);
     }
     ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
-    sim_run_for(sim, 5 * SIM_S); /* the level rises */
+    sim_run_for(sim, 5 * SIM_S); /* waits for the feature level to rise */
     leads = metadata_leader(broker_metadata(units[0].broker));
     coordinates = leads % BROKERS + 1;
 }
@@ -146,7 +146,8 @@ static struct producer_identity ask(enum transaction_request_kind kind,
     return a.req.next;
 }
 
-/* Without the marker, the transaction would block consumers there forever. */
+/* The coordinator must write the marker to a topic that it does not know yet,
+ * or the transaction would block consumers forever. */
 START_TEST(test_transaction_calls__topic_is_not_known_yet)
 {
     begin();
@@ -167,7 +168,7 @@ START_TEST(test_transaction_calls__topic_is_not_known_yet)
     ck_assert_int_eq(partition_end(led(&late)).v, 0);
     sim_net_heal_all(sim);
     sim_run_for(sim, 30 * SIM_S);
-    ck_assert_int_eq(partition_end(led(&late)).v, 1); /* its marker */
+    ck_assert_int_eq(partition_end(led(&late)).v, 1); /* the marker */
     sim_free(sim);
 }
 END_TEST
@@ -240,7 +241,7 @@ static bool is_whole(void *arg)
            client.answer_size == 4 + (size_t)wire_read_i32(&r);
 }
 
-/* The request as a client of that version writes it. */
+/* Encodes a TxnOffsetCommit request of this version. */
 static void put_commit(struct producer_identity me, int version)
 {
     struct txn_offset_commit_request_partition partition = {
@@ -298,7 +299,7 @@ static int16_t commit(struct sim_node *host, struct producer_identity me,
     return error;
 }
 
-/* The group was not added to the transaction. That must not be fatal to a
+/* The group was not added to the transaction. The error must not be fatal to a
  * client that can abort. */
 START_TEST(test_transaction_calls__offsets_of_no_part)
 {
@@ -314,7 +315,7 @@ START_TEST(test_transaction_calls__offsets_of_no_part)
     sim_node_start(host, NULL, NULL);
     struct producer_identity me =
         ask(TRANSACTION_BEGIN, (struct producer_identity){-1, -1});
-    ask(TRANSACTION_ADD, me); /* another partition */
+    ask(TRANSACTION_ADD, me); /* adds a partition, but not the group */
     ck_assert_int_eq(commit(host, me, 3), KAFKA_INVALID_TXN_STATE);
     ck_assert_int_eq(commit(host, me, 4), KAFKA_TRANSACTION_ABORTABLE);
     /* Version 5 adds the group to the transaction implicitly. */

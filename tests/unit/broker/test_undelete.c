@@ -335,7 +335,8 @@ START_TEST(test_undelete__waiting_fetches_end_and_share_groups_resume)
 }
 END_TEST
 
-/* Everything else is denied on a resource that has an ACL. */
+/* Adds an allow ACL, which implicitly denies everything else on the
+ * resource. */
 static void allow(int8_t resource, const char *name, int8_t operation)
 {
     struct create_acls_request_creation c = {

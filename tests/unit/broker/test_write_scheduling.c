@@ -1,4 +1,5 @@
-/* How one simulated broker spends its disk on several busy partitions. */
+/* How one simulated broker schedules disk writes for several busy
+ * partitions. */
 #include <check.h>
 
 #include "broker/shard/shard.h"
@@ -49,7 +50,7 @@ static bool is_acknowledged(void *arg)
     return unacknowledged == 0;
 }
 
-/* One batch for each partition, all at once. */
+/* Sends one batch to each partition, all at once. */
 static void send_batches(int partitions, int32_t bytes)
 {
     struct batch_builder b;
@@ -121,7 +122,7 @@ START_TEST(test_scheduling__many_partitions_need_larger_runs)
 {
     begin(64, "wal.apart.bytes=8192");
     ck_assert_uint_gt(produce(32, 12000), 32 * 12000 / 4);
-    /* A few partitions may get a round of their own, and still bypass the
+    /* A few partitions may get a separate WAL write, and still bypass the
      * WAL. */
     ck_assert_uint_lt(produce(64, 12000), 64 * 12000 / 4);
     ck_assert_uint_gt(produce(64, 17000), 64 * 17000 / 2);
@@ -159,7 +160,9 @@ START_TEST(test_scheduling__a_flush_pauses_only_if_it_is_large_and_has_time)
     sim_disk_latency(broker.node, SIM_US, SIM_US, SIM_US);
     ck_assert_uint_lt(flush_ms(1000), 20);
     ck_assert_uint_ge(flush_ms(300000), 7 * 20);
-    ck_assert_uint_lt(flush_ms(500000), 40); /* due right after the last one */
+    /* This flush is due right after the previous flush, so it does not
+     * pause. */
+    ck_assert_uint_lt(flush_ms(500000), 40);
 }
 END_TEST
 
@@ -219,7 +222,8 @@ START_TEST(test_scheduling__the_gap_is_short_after_a_long_flush)
 }
 END_TEST
 
-/* Each run holds a file open, and the others' batches are logged in full. */
+/* Each direct write to a segment (a run) holds a file open, so runs are
+ * limited. The remaining partitions' batches go through the WAL. */
 START_TEST(test_scheduling__a_round_has_a_limited_number_of_runs)
 {
     uint64_t runs = _i == 0 ? 95 : 32;
@@ -244,7 +248,8 @@ START_TEST(test_scheduling__the_bypass_frees_its_buffers_after_a_load)
 }
 END_TEST
 
-/* Only the first case has a backlog, many due partitions and no urgent one. */
+/* The flush is delayed only if _i is 0: the WAL has a backlog, many partitions
+ * are due, and none is urgent. */
 START_TEST(test_scheduling__a_flush_of_many_partitions_yields_to_the_wal)
 {
     int partitions = _i == 1 ? 300 : 420;
@@ -277,7 +282,8 @@ static void check_is_durable(void *count, const char *path, uint64_t size)
     }
 }
 
-/* syncfs works, is not reliable, or covers another file system. */
+/* syncfs works (_i = 0), is unreliable (1), or covers another file system
+ * (2). */
 START_TEST(test_flush__of_many_partitions_is_durable)
 {
     int n_files = 0;

@@ -16,7 +16,7 @@
 #define ROSTER_SIZE_MAX 6
 
 static struct image *image;
-static struct arena outputs; /* of requests; lasts until a restart */
+static struct arena outputs; /* holds responses until a restart */
 
 static inline void image_change(struct buffer *b)
 {

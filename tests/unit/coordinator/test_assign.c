@@ -91,7 +91,8 @@ START_TEST(test_uniform__keeps_to_subscriptions)
     ck_assert_int_eq(members[0].n_shares, 12);
     ck_assert_int_eq(members[1].n_shares, 4);
     ck_assert_int_eq(members[2].n_shares, 0);
-    assign_uniform(&arena, topics, N_TOPICS, &members[2], 1); /* nobody */
+    /* No member subscribes to any topic. */
+    assign_uniform(&arena, topics, N_TOPICS, &members[2], 1);
     ck_assert_int_eq(members[2].n_shares, 0);
 }
 END_TEST

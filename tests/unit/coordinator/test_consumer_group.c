@@ -154,7 +154,7 @@ static void heard(struct coordinator_consumer_heartbeat *beat)
     }
 }
 
-/* Client 0 may not see everything. */
+/* Whether client 0 is denied access to the topic "coffee". */
 static bool coffee_is_hidden;
 
 static bool sees(const void *arg, const struct image *of, struct wire_str user,
@@ -422,8 +422,8 @@ START_TEST(test_pattern__without_what_is_hidden)
     settle(2);
     ck_assert_int_eq(n_of(&clients[0], 1), 0);
     ck_assert_int_eq(n_of(&clients[1], 1), 3);
-    coffee_is_hidden = false; /* which is a change of the metadata */
-    grow(1, 5);               /* more than one of them takes */
+    coffee_is_hidden = false; /* takes effect with the next metadata change */
+    grow(1, 5);               /* too many partitions for one member alone */
     settle(2);
     ck_assert_int_gt(n_of(&clients[0], 1), 0);
     ck_assert_int_eq(n_of(&clients[0], 1) + n_of(&clients[1], 1), 8);
@@ -503,8 +503,8 @@ static void ignore_group(void *arg, struct wire_str id, uint32_t n_members)
     (void)arg, (void)id, (void)n_members;
 }
 
-/* Otherwise one step of a scrape reads the assignments of hundreds of groups.
- */
+/* Assigned partitions count against the work limit. Otherwise one step of a
+ * scrape would read the assignments of hundreds of groups. */
 START_TEST(test_group_stats__assigned_partitions_count_as_work)
 {
     static const struct group_stats_visitor visitor = {.group = ignore_group};
@@ -550,7 +550,7 @@ START_TEST(test_revocation__has_its_whole_time)
             b = saying(others[n], NULL, 0);
             ck_assert_int_eq(send_message(&b), KAFKA_NONE);
         }
-        /* It has completed one revocation, and gets another. */
+        /* The member has completed one revocation, and gets another. */
         b = saying("a", NULL, epoch);
         b.n_owned = 4 - 2 * i;
         b.owned = had;
@@ -579,7 +579,8 @@ static bool count_sees(const void *arg, const struct image *of,
     return sees(&coffee_is_hidden, of, user, host, topic);
 }
 
-/* Regardless of the order of the members. */
+/* A pattern is matched once per user, regardless of the order of the
+ * members. */
 START_TEST(test_pattern__is_looked_up_once_for_all_who_say_the_same)
 {
     int n = 0;
@@ -601,7 +602,7 @@ START_TEST(test_pattern__is_looked_up_once_for_all_who_say_the_same)
 }
 END_TEST
 
-/* A topic whose name is as long as names may be. */
+/* Adds a topic whose name has the maximum length. */
 static void add_long_name(uint8_t number)
 {
     struct buffer b = {0};
@@ -853,13 +854,14 @@ START_TEST(test_heartbeats__come_as_often_as_the_load_lets_them)
         saying("waits", NULL, CONSUMER_LEAVES);
     b.group_id = WIRE_STR("many-0");
     ck_assert_int_eq(send_message(&b), KAFKA_NONE);
-    restart(SIM_KILL); /* the next coordinator counts the same */
+    restart(SIM_KILL); /* the next coordinator computes the same interval */
     ck_assert_int_eq(told_to_wait("many-2", "m"), 2000);
     end();
 }
 END_TEST
 
-/* An older epoch is good for the partitions that the member had by then. */
+/* A commit with an older epoch is accepted for the partitions that the member
+ * already owned in that epoch. */
 START_TEST(test_commit__with_an_older_epoch_kafka_20066)
 {
     begin(1);

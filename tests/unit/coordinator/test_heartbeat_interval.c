@@ -11,7 +11,7 @@
 static const struct {
     uint32_t members, least_ms, most_ms, told_ms;
 } table[] = {
-    {0, 1000, 5000, 1000}, /* the first one joins */
+    {0, 1000, 5000, 1000}, /* the first member joins */
     {1, 1000, 5000, 1000},
     {PER_S, 1000, 5000, 1000},
     {PER_S + 1, 1000, 5000, 2000},

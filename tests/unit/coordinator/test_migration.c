@@ -1,8 +1,8 @@
 /* Rolling migrations between the classic and the consumer protocol, with
  * coordinator failovers. Each member restarts in turn with the other protocol.
  * A client uses either protocol, is static or dynamic, and is eager or
- * cooperative. No two may ever own the same partition, and each must be able to
- * commit its partitions when it stops or rejoins. */
+ * cooperative. No two clients may ever own the same partition, and each must be
+ * able to commit its partitions when it stops or rejoins. */
 #include <stdio.h>
 
 #include "coordinator/consumer/consumer.h"
@@ -31,7 +31,7 @@ struct client {
     bool newer, cooperative, is_static;
     enum at step;
     unsigned starts;
-    unsigned lost; /* times it was fenced while it owned partitions */
+    unsigned lost; /* times the client was fenced while owning partitions */
     char id[NAME_MAX_BYTES], instance[16];
     int32_t generation;
     bool has[N_PARTITIONS];
@@ -172,7 +172,7 @@ static void send_join(struct client *c)
 {
     if (!c->cooperative) {
         commit_all(c);
-        give_up(c); /* before it joins */
+        give_up(c); /* revokes its partitions before joining */
     }
     struct ask *a =
         join_new("g", c->id, c->is_static ? c->instance : NULL, 5, "range", "");
@@ -223,7 +223,7 @@ static void owned_of(const struct ask_member *m, bool *has)
 }
 
 /* As leader, assigns each member its share, except partitions that another
- * still owns. */
+ * member still owns. */
 static void plan(struct ask *a, const struct ask *joined)
 {
     bool owned[MEMBERS_MAX][N_PARTITIONS] = {{false}};
@@ -255,7 +255,8 @@ static void send_sync(struct client *c, const struct ask *joined)
     ask_send(a);
 }
 
-/* Like the Java client, keeps its member id unless that is unknown. */
+/* Handles a rejection. Like the Java client, keeps the member id unless the
+ * error is UNKNOWN_MEMBER_ID. */
 static void rejected_by(struct client *c, enum kafka_error e)
 {
     bool syncs = c->step == SYNCS;
@@ -432,11 +433,12 @@ static void turns(int n)
     }
 }
 
-/* All clients are members, and every partition has an owner. */
+/* Checks that all clients are members, and every partition has an owner. */
 static void check_settled(void)
 {
     int total = 0;
-    turns(60); /* a member whose leave was lost stays for another session */
+    /* Wait out the session of any member whose leave request was lost. */
+    turns(60);
     for (int i = 0; i < N_CLIENTS; i++) {
         ck_assert_int_eq(clients[i].step, IN);
         ck_assert_int_eq(count(&clients[i]), N_PARTITIONS / N_CLIENTS);
@@ -445,8 +447,8 @@ static void check_settled(void)
     ck_assert_int_eq(total, N_PARTITIONS);
 }
 
-/* Finishes its request, commits and leaves, before it restarts with the other
- * protocol. */
+/* Makes the client finish its request, commit and leave, so that it can restart
+ * with the other protocol. */
 static void stop(struct client *c)
 {
     for (int i = 0; i < 100 && (c->asking || c->ask != NULL || c->step != IN);
@@ -580,33 +582,34 @@ START_TEST(test_policy__is_kept)
     begin(1, true, false);
     all_begin(false, false);
     ck_assert_int_eq(come("m"), KAFKA_NONE);
-    turns(60); /* it falls silent, and is removed */
+    turns(60); /* member "m" falls silent, and is removed */
     check_settled();
     ck_assert(has_newer_protocol());
     end();
 }
 END_TEST
 
-/* A coordinator's downgrade write may be lost with it. The next one then finds
- * a consumer group with only classic members. */
+/* The write that downgrades a group may be lost in a failover. The next
+ * coordinator then finds a consumer group with only classic members. */
 START_TEST(test_way_back__is_gone_by_the_next_coordinator)
 {
     begin(1, true, false);
     all_begin(false, false);
     ck_assert_int_eq(come("m"), KAFKA_NONE);
-    turns(60); /* it falls silent, and is removed */
+    turns(60); /* member "m" falls silent, and is removed */
     check_settled();
     ck_assert(has_newer_protocol());
     w.options.groups_downgrade = true;
     restart(SIM_KILL);
-    run_ms(100); /* without any request */
+    run_ms(100); /* the downgrade needs no request */
     ck_assert(!has_newer_protocol());
     check_settled();
     end();
 }
 END_TEST
 
-/* Kafka Connect's workers, say: they do not share partitions. */
+/* A group of another protocol type, such as Kafka Connect's workers, assigns no
+ * partitions and is never migrated. */
 START_TEST(test_other_type__stays_classic)
 {
     begin(1, true, true);

@@ -244,14 +244,15 @@ static void calm(void)
 static void forget_unanswered(void)
 {
     for (int i = 0; i < n_counts; i++) {
-        if (!counts[i]->done) { /* went with the broker */
+        if (!counts[i]->done) { /* the write was lost in the crash */
             counts[i]->done = 1;
             counts[i]->error = KAFKA_NOT_COORDINATOR;
         }
     }
 }
 
-/* The fake Raft group forgets its truncations at a restart. */
+/* Injects a random fault. A run has either truncations or restarts, because the
+ * fake Raft group forgets its truncations at a restart. */
 static void trouble(struct prng *prng, bool truncates)
 {
     static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_KEEP_ALL,
@@ -313,8 +314,8 @@ START_TEST(test_replicated__decisions_are_a_chain)
 }
 END_TEST
 
-/* A bounded number of writes wait undecided for space. Each then sees the
- * previous one. */
+/* A bounded number of writes wait undecided for space. Each write then sees the
+ * result of the previous write. */
 START_TEST(test_replicated__no_room)
 {
     int n = LIMIT_REPLICATED_WAITING + 40;
@@ -346,7 +347,7 @@ END_TEST
 #define RECORDS 60
 
 struct record {
-    int key; /* of the record, to tell the newest */
+    int key; /* used to find the newest record of each key */
     struct batch_builder batch;
     const uint8_t *bytes;
     size_t size;

@@ -39,7 +39,7 @@ static unsigned bits_of(const struct simple_member *m)
     return bits;
 }
 
-/* The first `n` members divide the partitions from `from` to before `to`. */
+/* Checks that the first `n` members share the partitions in [from, to). */
 static void check_pool(const struct simple_member *members, int n, int from,
                        int to)
 {
@@ -90,7 +90,8 @@ START_TEST(test_simple__is_balanced_and_sticky)
 }
 END_TEST
 
-/* Each letter is a member of that process. Later members are gone. */
+/* Each letter of `members` is one member, and names the member's process.
+ * Members beyond the end of the string have left. */
 static void assign(const char *members, struct sticky_task *tasks, int n_tasks,
                    int standbys)
 {

@@ -9,7 +9,7 @@
 static struct leader {
     int64_t epoch, start;
     bool down, slow;
-    struct share_call lost; /* the last call while it was down */
+    struct share_call lost; /* the last call while the leader was down */
 } leaders[PARTITIONS_MAX];
 
 static enum kafka_error deliver(const struct share_call *call)
@@ -67,7 +67,7 @@ struct client {
     const char *id;
     const char *topic; /* NULL: "t" */
     int32_t epoch, interval;
-    unsigned partitions; /* of "t", as bits */
+    unsigned partitions; /* a bit for each assigned partition of "t" */
 };
 
 static void call_heartbeat(struct env *env, void *arg)

@@ -1,5 +1,5 @@
 /* Streams groups at their coordinator. Subtopology 0 reads "input" and writes
- * "moved"; subtopology 1 reads that, and has the changelog "store". */
+ * "moved"; subtopology 1 reads "moved", and has the changelog "store". */
 #include "coordinator/streams/streams_group.h"
 #include "coordinator/streams/tasks.h"
 #include "tests/unit/coordinator/roster_world.h"
@@ -11,12 +11,12 @@
 #define REVOCATION_MS 60000
 
 struct client {
-    const char
-        *id; /* its first letter is the process, and the endpoint's port */
+    /* The id's first letter selects the process and the endpoint's port. */
+    const char *id;
     int32_t epoch, endpoints_epoch;
     unsigned assigned[TASK_ROLES], owned[TASK_ROLES];
-    bool clings; /* it does not revoke */
-    bool quiet;  /* it does not report its tasks */
+    bool clings; /* the member revokes no tasks */
+    bool quiet;  /* the member does not report its tasks */
     bool shuts_down;
     unsigned statuses;
     int n_endpoints;
@@ -296,8 +296,8 @@ START_TEST(test_fenced_member__can_rejoin_kafka_19233)
 }
 END_TEST
 
-/* The offset precedes the group's records, and no heartbeat follows the load.
- */
+/* The committed offset precedes the group's records in the log, and no
+ * heartbeat arrives after the coordinator has loaded the group. */
 START_TEST(test_compacted_group__loads_as_stable_kafka_20254_19661)
 {
     struct client c[] = {{.id = "a"}, {.id = "b"}};
@@ -316,7 +316,9 @@ START_TEST(test_compacted_group__loads_as_stable_kafka_20254_19661)
 }
 END_TEST
 
-/* A load that compaction overtakes can miss the first owner's revocation. */
+/* Writes records in which two members briefly own the same tasks. A coordinator
+ * sees such records if compaction removes the first owner's revocation during
+ * the load. */
 static enum kafka_error write_two_owners(struct replicated_write *write,
                                          const void *state)
 {
@@ -441,7 +443,8 @@ static void random_step(struct prng *random, struct client *c)
                         choice == 2 ? "1" : "2");
     } else if (choice < 10 && c->epoch > 0) {
         leave(c);
-    } else if (choice < 20) { /* the response is lost, so it reports next */
+    } else if (choice < 20) {
+        /* The response is lost, so the next heartbeat reports the tasks. */
         ck_assert_int_eq(beat(&deaf), KAFKA_NONE);
         c->quiet = false;
     } else {

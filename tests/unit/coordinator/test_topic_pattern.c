@@ -215,7 +215,7 @@ START_TEST(test_patterns__are_bounded)
     ck_assert_int_eq(match("((a{0,1000}){0,1000}){0,1000}", "a"), -1);
     memset(text, '(', sizeof text - 1);
     ck_assert_int_eq(match(text, "a"), -1);
-    /* 8000 characters, 1000 times */
+    /* A class of 8000 characters, repeated 1000 times. */
     memset(text, 'a', 8000);
     text[0] = '[';
     strcpy(text + 8000, "]{1000}");

@@ -94,7 +94,7 @@ START_TEST(test_transaction_state__table)
 }
 END_TEST
 
-/* With KIP-890, each EndTxn returns the next epoch. A repeated one gets the
+/* With KIP-890, each EndTxn returns the next epoch. A repeated EndTxn gets the
  * same response, and does not end the next transaction. */
 START_TEST(test_transaction_state__end_comes_again)
 {
@@ -133,10 +133,8 @@ START_TEST(test_transaction_state__end_of_nothing_franz_go_967)
 }
 END_TEST
 
-/* KAFKA-19367, KAFKA-18660: epochs are bumped once and never become negative,
- * and the response has the next producer id. */
-/* librdkafka's test 0098 has Kafka's producer abort before anything was sent.
- */
+/* In librdkafka's test 0098, Kafka's producer aborts before it has sent
+ * anything. */
 START_TEST(test_transaction_state__end_of_nothing_waits_for_the_last_end)
 {
     struct transaction_state s = in_phase(
@@ -154,6 +152,8 @@ START_TEST(test_transaction_state__end_of_nothing_waits_for_the_last_end)
 }
 END_TEST
 
+/* KAFKA-19367, KAFKA-18660: epochs are bumped once and never become negative,
+ * and the response has the next producer id. */
 START_TEST(test_transaction_state__epochs_end_kafka_19367)
 {
     for (int16_t epoch = 32764; epoch <= TRANSACTION_EPOCH_LAST; epoch++) {
@@ -171,7 +171,8 @@ START_TEST(test_transaction_state__epochs_end_kafka_19367)
         ck_assert_int_eq(
             transaction_end(&s, s.producer, true, true, 55, 1, &next),
             KAFKA_NONE);
-        ck_assert_int_eq(next.producer.epoch, INT16_MAX); /* of the markers */
+        /* The markers' epoch. */
+        ck_assert_int_eq(next.producer.epoch, INT16_MAX);
         ck_assert_int_eq(transaction_next(&next).id, 55);
         ck_assert_int_eq(transaction_next(&next).epoch, 0);
         struct transaction_state done = transaction_complete(&next, 2);
@@ -193,14 +194,14 @@ START_TEST(test_transaction_state__epochs_end_kafka_19367)
 END_TEST
 
 /* The transaction times out in the last epoch. No producer gets the markers'
- * epoch, so the one that aborts continues with a new id. */
+ * epoch, so the producer that aborts continues with a new id. */
 START_TEST(test_transaction_state__fenced_in_the_last_epoch)
 {
     struct transaction_state s = in_phase(TRANSACTION_ONGOING, true), next;
     s.producer.epoch = TRANSACTION_EPOCH_LAST;
     struct producer_identity me = s.producer, beyond = {me.id, INT16_MAX};
     s = transaction_fence(&s, 1);
-    s.before = me; /* as it is read from the log */
+    s.before = me; /* as when the state is loaded from the log */
     s = transaction_complete(&s, 2);
     ck_assert_int_eq(transaction_add(&s, beyond, true, 3, &next),
                      KAFKA_PRODUCER_FENCED);
@@ -235,7 +236,7 @@ START_TEST(test_transaction_state__same_producer_begins_again)
     ck_assert_int_eq(transaction_begin(&s, me, 60000, -1, 40, &next),
                      KAFKA_NONE);
     ck_assert_int_eq(next.producer.epoch, me.epoch + 1);
-    s = begun(&s, -1); /* somebody else */
+    s = begun(&s, -1); /* another producer takes over */
     ck_assert_int_eq(transaction_begin(&s, me, 60000, -1, 40, &next),
                      KAFKA_PRODUCER_FENCED);
     s = in_phase(TRANSACTION_ONGOING, false);
@@ -246,7 +247,8 @@ START_TEST(test_transaction_state__same_producer_begins_again)
 }
 END_TEST
 
-/* Two producers claim the same identity, which this id never had. */
+/* Two producers claim the same identity, which this transactional id never
+ * had. */
 START_TEST(test_transaction_state__foreign_identity_is_no_retry)
 {
     const struct producer_identity foreign = {3, 4};

@@ -27,7 +27,7 @@ static struct {
     struct transactions *ts;
     bool hold_markers;
     struct end_guard_origin by; /* the requests' connection */
-    /* in flight */
+    /* The markers in flight. */
     struct transaction_marker *markers[MARKERS_MAX];
     int n_markers;
     int n_commits, n_aborts; /* markers so far */
@@ -298,7 +298,8 @@ START_TEST(test_transactions__one_after_the_other)
 }
 END_TEST
 
-/* The restart may be a restore, after which a producer holds the next epoch. */
+/* A restart may follow a restore from backup, so a producer may already hold
+ * the next epoch. */
 START_TEST(test_transactions__epochs_after_a_restart_are_unpredictable)
 {
     world_begin(1);
@@ -326,8 +327,8 @@ START_TEST(test_transactions__epochs_after_a_restart_are_unpredictable)
 }
 END_TEST
 
-/* No marker is sent before the decision is committed, because it could still
- * change. */
+/* No marker is sent before the decision is committed, because the decision
+ * could still change. */
 START_TEST(test_transactions__decided_before_marked)
 {
     world_begin(2);
@@ -346,8 +347,8 @@ START_TEST(test_transactions__decided_before_marked)
 }
 END_TEST
 
-/* KAFKA-19999: the next coordinator writes the markers again, and what could
- * not be written is tried again. */
+/* KAFKA-19999: the next coordinator writes the markers again, and retries those
+ * that fail. */
 START_TEST(test_transactions__markers_survive_their_coordinator)
 {
     world_begin(3);
@@ -380,7 +381,8 @@ START_TEST(test_transactions__markers_survive_their_coordinator)
 }
 END_TEST
 
-/* Waiting costs the next transaction no extra fsync. */
+/* Waiting for the previous transaction's markers costs the next transaction no
+ * extra fsync. */
 START_TEST(test_transactions__next_one_stands_behind_the_end)
 {
     world_begin(5);
@@ -469,7 +471,8 @@ START_TEST(test_transactions__fence_that_is_not_durable_yet_kafka_9666)
     }
     me = begun();
     ck_assert_int_eq(me.id, old.id);
-    ck_assert_int_eq(me.epoch, old.epoch + 2); /* the fence, and this one */
+    /* One epoch fenced the old producer, and one went to the new producer. */
+    ck_assert_int_eq(me.epoch, old.epoch + 2);
     world_end();
 }
 END_TEST
@@ -490,8 +493,8 @@ START_TEST(test_transactions__begin_is_repeated)
     me = told(first, KAFKA_NONE);
     ck_assert_int_eq(me.epoch, old.epoch + 1);
     ck_assert_int_eq(told(again, KAFKA_NONE).epoch, me.epoch);
-    /* The wait has a timeout. Another producer is fenced, but only once that is
-     * certain. */
+    /* The wait has a timeout. Another producer is fenced, but only once the new
+     * epoch is committed. */
     w.host->hold_commit = true;
     first = send_request(TRANSACTION_BEGIN, me, false, false);
     again = send_request(TRANSACTION_BEGIN, me, false, false);
@@ -580,12 +583,13 @@ START_TEST(test_transactions__leadership_is_lost_kafka_7519)
     told(begin, KAFKA_NOT_COORDINATOR);
     told(send_request(TRANSACTION_ADD, me, false, false),
          KAFKA_NOT_COORDINATOR);
-    write_markers(KAFKA_NONE); /* late */
+    write_markers(KAFKA_NONE); /* the markers complete too late */
     world_end();
 }
 END_TEST
 
-/* An administrator may write to the topic. */
+/* A direct write to the transaction state topic, as an administrator may
+ * make. */
 struct written {
     struct partition_produce req;
     struct batch_builder builder;

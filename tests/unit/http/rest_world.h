@@ -33,7 +33,7 @@ static struct client {
     struct env_write write;
     int broker;
     char *request;
-    size_t n_in, allowance; /* it stops reading at the allowance */
+    size_t n_in, allowance; /* reading stops at `allowance` bytes */
     bool ended;
     char in[KEPT + 1];
 } * clients;
@@ -109,7 +109,7 @@ __attribute__((format(printf, 2, 3))) static struct client *send_to(
     return c;
 }
 
-/* One record, whose value is the number padded to `size` bytes. */
+/* Produces one record, whose value is the number padded to `size` bytes. */
 static struct client *produce(int broker, int number, int size)
 {
     return send_to(
@@ -167,7 +167,7 @@ static const struct rest_shard *first_shard(void)
     return broker_shard(brokers[0].broker, 0)->clients->rest;
 }
 
-/* Without clients, nothing may be left of their calls. */
+/* Disconnects the clients, and checks that their calls left nothing behind. */
 static void end(void)
 {
     sim_net_reset(sim, host, brokers[0].node);

@@ -20,7 +20,8 @@ static struct instance assigned(void)
     return instance;
 }
 
-/* Its owner can write any bytes as the state of an instance. */
+/* Any bytes must decode safely, because the owner of an instance can write
+ * anything as its state. */
 START_TEST(test_corrupt_states_are_rejected_or_consistent)
 {
     struct instance instance = assigned(), read;
@@ -65,7 +66,8 @@ START_TEST(test_commits_skip_only_what_a_doubtful_poll_had)
     *p = (struct instance_partition){
         .offset = 10, .delivered = 20, .committed = 50};
     instance_confirm(&instance, false);
-    instance_see_committed(&instance, p, 50); /* from before a seek */
+    /* This commit dates from before a seek. */
+    instance_see_committed(&instance, p, 50);
     ck_assert_int_eq(p->offset, 10);
     instance_see_committed(&instance, p, 60);
     ck_assert_int_eq(p->offset, 20);

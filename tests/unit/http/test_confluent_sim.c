@@ -153,7 +153,8 @@ START_TEST(test_idle_instance_rejoins_then_yields_then_expires)
     }
     ck_assert_int_eq(poll_once('b'), 0);
     sim_run_for(sim, 60 * SIM_S);
-    ck_assert_int_eq(poll_once('b'), PER_POLL); /* they were not committed */
+    /* Instance b gets the records that instance a did not commit. */
+    ck_assert_int_eq(poll_once('b'), PER_POLL);
     sim_run_for(sim, LIMIT_INSTANCE_IDLE_MS * SIM_MS - 30 * SIM_S);
     ck_assert_int_eq(status_of(start_poll(0, 'a')), 404);
     ck_assert_int_eq(poll_once('b'), 0);

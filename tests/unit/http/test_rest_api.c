@@ -19,7 +19,7 @@ static void inject_fault(void)
         case 1:
             sim_net_reset(sim, host, victim);
             break;
-        case 2: /* for longer than requests are retried */
+        case 2: /* cut a link for longer than requests are retried */
             sim_net_cut(sim, other, victim);
             sim_net_cut(sim, brokers[(i + 2) % N_BROKERS].node, victim);
             sim_run_for(sim, 22 * SIM_S);
@@ -47,7 +47,7 @@ static struct client *request_page(const struct pager *r)
                    r->cursor);
 }
 
-/* Returns whether it was the last page. */
+/* Reads a page of records, and returns whether it was the last page. */
 static bool take_page(struct pager *r, struct client *c)
 {
     const char *body = status_of(c) == 200 ? strchr(c->in, '{') : NULL;
@@ -101,7 +101,8 @@ START_TEST(test_rest__acknowledged_records_are_read_once_despite_faults)
 }
 END_TEST
 
-/* Were the producer reused, the second record would look like a retry. */
+/* The broker must not reuse its producer after an unknown outcome, or the next
+ * record would look like a retry. */
 START_TEST(test_rest__record_after_an_unknown_outcome_is_written)
 {
     static const char body[] = "{\"records\":[{\"partition\":0,\"value\":\"";
@@ -302,7 +303,8 @@ START_TEST(test_rest__memory_of_bodies_and_pages_is_bounded)
 }
 END_TEST
 
-/* All fetches arrive, small, before the first page is decompressed. */
+/* All fetches complete, still compressed and small, before the first page is
+ * decompressed. */
 START_TEST(test_rest__memory_of_decompressed_pages_is_bounded)
 {
     const int size = 4000000;

@@ -11,7 +11,7 @@
 #define ACCEPTED DELIVERED "accept 3 0 1\nconfirmed 3 0 1 20\n"
 #define REJECTED DELIVERED "accept 3 0 0\nreject 3 1 1\nconfirmed 3 0 1 20\n"
 
-/* An anomaly is at offset 1. */
+/* In each invalid history, the anomaly is at offset 1. */
 static const struct {
     enum queue_anomaly anomaly;
     const char *history;

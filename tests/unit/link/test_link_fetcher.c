@@ -106,7 +106,7 @@ static bool has_status(void *arg)
            strstr(s.reason, expected->reason) != NULL;
 }
 
-/* Of partition 0. */
+/* Waits until partition 0 has this state and reason. */
 static struct fetcher_status expect_status(enum fetcher_state state,
                                            const char *reason)
 {
@@ -118,7 +118,7 @@ static struct fetcher_status expect_status(enum fetcher_state state,
     return s;
 }
 
-/* Both partitions have offsets 0 to 9. */
+/* Mirrors offsets 0 to 9 of both partitions. */
 static void mirror_ten(bool old, const char *link_settings)
 {
     w.source.old = old;
@@ -144,7 +144,8 @@ static void pause_and_resume_topic(void)
     sim_run_for(w.sim, 5 * SIM_S);
 }
 
-/* From the WAL and then from a checkpoint, while the source is down. */
+/* Checks that the fault survives restarts while the source is down: first from
+ * the WAL, then from a checkpoint. */
 static void expect_durable_fault(const char *reason)
 {
     expect_status(FETCHER_FAULTED, reason);
@@ -227,7 +228,8 @@ START_TEST(test_sessions_are_used_lost_and_denied)
     for (int i = 0; i < 4; i++) {
         append(log0, 1);
         expect_mirrored(log0);
-        w.source.session_id++; /* while the next request is on its way */
+        /* Drops the session while a request is in flight. */
+        w.source.session_id++;
         w.source.no_sessions = i > 1;
     }
     ck_assert_uint_ge(w.source.n_full_fetches, 3);
@@ -424,7 +426,7 @@ START_TEST(test_first_copy_stops_at_a_late_gap_in_a_transaction)
 }
 END_TEST
 
-/* The source compacts never (0), at first (1), or later (2). */
+/* The source compacts never (_i = 0), at first (1), or later (2). */
 START_TEST(test_slow_copy_passes_old_gaps_unless_the_source_compacts)
 {
     for (int i = 0; i < 200; i++) {
@@ -557,7 +559,8 @@ START_TEST(test_recreation_without_topic_ids_is_found_by_content)
 }
 END_TEST
 
-/* The same topic id, epoch and timestamps, but other values from offset 5. */
+/* Simulates a restored source: the same topic id, epoch and timestamps, but
+ * different values from offset 5. */
 static void restore_source(int64_t end)
 {
     script_truncate(log0, 5);
@@ -573,7 +576,7 @@ START_TEST(test_restored_source_is_found_by_content)
     restore_source(10 + _i);
     linked_change(&w, LINK_RESUME, "");
     expect_status(FETCHER_FAULTED, "other records at offset 9");
-    log0->start = log0->end; /* which removes the evidence */
+    log0->start = log0->end; /* deletes the records that differ */
     pause_and_resume_topic();
     expect_durable_fault("other records at offset 9");
 }
@@ -601,8 +604,8 @@ START_TEST(test_compacted_source_is_compared_at_its_newest_batch)
 }
 END_TEST
 
-/* 0: the source still has that record, and a gap before it. 1: it was restored.
- */
+/* The mirror's last batch is empty. The source still has that batch's record,
+ * after a gap (_i = 0), or was restored (1). */
 START_TEST(test_mirror_without_its_last_record_is_compared_earlier)
 {
     append(log0, 8);

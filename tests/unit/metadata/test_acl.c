@@ -60,7 +60,7 @@ static void add(const char *line)
     ck_assert(acls_have(&acls, &acl));
 }
 
-/* Lines up to the first NULL. */
+/* Replaces all ACLs with the NULL-terminated `lines`. */
 static void set(const char *const *lines)
 {
     acls_clear(&acls);
@@ -69,7 +69,7 @@ static void set(const char *const *lines)
     }
 }
 
-/* "write topic orders alice 10.1.2.3" */
+/* Parses a line such as "write topic orders alice 10.1.2.3". */
 static struct acl_question question(const char *line, char name[64],
                                     char user[64], char host[64])
 {
@@ -394,7 +394,7 @@ START_TEST(test_decision__finds_its_user_among_others)
 }
 END_TEST
 
-/* CPU time of 2,000 decisions with so many users' ACLs on one topic. The
+/* CPU time of 2,000 decisions with ACLs for `n_users` users on one topic. The
  * cheapest of several runs counts, because a virtual machine can be paused. */
 static clock_t decision_cost(int n_users)
 {

@@ -189,7 +189,7 @@ START_TEST(test_secrets__are_not_told)
                                               .scope = CONFIG_USER},
               "SCRAM-SHA-256", "salt=hush,stored=hush");
     ck_assert_str_eq(told(), "set user:bob SCRAM-SHA-256\n");
-    /* such a key cannot be set today */
+    /* No request can set a secret broker key, so write its record directly. */
     decide_free(&d);
     decide_init(&d, image, &prng);
     record_put_broker_config(decide_records(&d), -1, "ssl.key.password",
@@ -220,7 +220,7 @@ START_TEST(test_acls)
     run(c);
     ck_assert_str_eq(told(),
                      "add-acl topic:shop-* allow User:bob write from *\n");
-    run(c); /* once more: nothing changes */
+    run(c); /* repeating the change has no effect */
     ck_assert_uint_eq(d.records.size, 0);
     acl.there = false;
     run(c);
@@ -243,7 +243,7 @@ START_TEST(test_brokers)
     const struct audit_event *e = image_audit(image)->list->prev;
     ck_assert_ptr_null(e->texts.user);
     ck_assert_str_eq(e->texts.address, peer);
-    run(c); /* it starts once more */
+    run(c); /* the broker restarts */
     ck_assert_str_eq(told(), "");
     c = by_alice(CHANGE_UNREGISTER, 0);
     c.u.unregister = 3;
@@ -270,7 +270,8 @@ START_TEST(test_no_change)
 }
 END_TEST
 
-/* Brokers of older releases would not know the records. */
+/* No audit records are written below LEVEL_AUDIT, because older releases would
+ * not understand them. */
 START_TEST(test_older_level)
 {
     image_free(image);
@@ -421,7 +422,7 @@ START_TEST(test_reported__reach_the_controller)
     const struct audit_event *e = image_audit(image)->list->prev;
     ck_assert_str_eq(e->texts.user, "alice");
     ck_assert_str_eq(e->texts.address, "10.0.0.7");
-    ck_assert_int_eq(e->at_ms, WHEN - 5); /* when it was done */
+    ck_assert_int_eq(e->at_ms, WHEN - 5); /* the time of the action */
 }
 END_TEST
 
@@ -451,7 +452,7 @@ START_TEST(test_reported__a_flood_evicts_only_itself)
     ck_assert_int_eq(n_reports_of("topic:made"), 1);
     ck_assert_int_eq(n_reports_of("topic:orders"), 2);
     ck_assert_int_gt(n_reports_of("topic:repartition-0"), 2);
-    for (int i = 0; i < LIMIT_AUDIT_EVENTS; i++) { /* none like another */
+    for (int i = 0; i < LIMIT_AUDIT_EVENTS; i++) { /* all events differ */
         snprintf(topic, sizeof topic, "topic:%d", i);
         report_trim("streams", topic, detail);
     }

@@ -18,9 +18,9 @@
 static struct image *image;
 static struct prng prng;
 static uint64_t version;
-static unsigned down;  /* by node */
-static int moves_most; /* at a time */
-/* replica_policy.h; `dead` by node */
+static unsigned down;  /* a bit for each node that is down */
+static int moves_most; /* the limit on concurrent moves */
+/* The inputs of replica_policy.h. `dead` has a bit for each node. */
 static unsigned dead;
 static bool evens, paused;
 
@@ -229,7 +229,8 @@ static int racks_of(const struct image_partition *p, int n_racks)
     return __builtin_popcount(seen);
 }
 
-/* Distinct brokers, and as many racks as there are. */
+/* Checks that each partition's replicas are on distinct brokers, in as many
+ * racks as possible. */
 static void check_spread(int n_racks, unsigned left)
 {
     const struct image_topic *const *topics;
@@ -296,7 +297,7 @@ START_TEST(test_drain__is_even_within_a_topic)
     ck_assert_int_eq(create("b", 5, 1), KAFKA_NONE);
     int held = replicas_on(6, NULL);
     ck_assert_int_eq(set(6, DRAIN_KEY, "replicas"), KAFKA_NONE);
-    ck_assert_int_eq(drain_all(), held); /* and no other replica moves */
+    ck_assert_int_eq(drain_all(), held); /* no other replica moves */
     const struct image_topic *a = image_topic(image, "a", 1);
     int leads[7] = {0};
     for (int32_t i = 0; i < a->n_partitions; i++) {
@@ -321,7 +322,7 @@ START_TEST(test_drain__waits_for_a_broker)
     ck_assert_int_eq(replicas_on(2, NULL), 4);
     make_brokers(4, 0);
     down = 1u << 4;
-    ck_assert(!drain()); /* not while it is down */
+    ck_assert(!drain()); /* no move starts while broker 4 is down */
     down = 0;
     drain_all();
     ck_assert_int_eq(replicas_on(2, NULL), 0);
@@ -393,7 +394,8 @@ START_TEST(test_drain__finds_another_heir)
     ck_assert(!drain());
     ck_assert_int_eq(on_their_way_to(2), 0);
     set_live(2, true);
-    /* some were stalled while others started */
+    /* Allow more concurrent moves, because new moves started while others were
+     * stalled. */
     moves_most = 2 * LIMIT_DRAIN_MOVES;
     ck_assert_int_eq(set(3, DRAIN_KEY, "replicas"), KAFKA_NONE);
     drain_all();
@@ -425,8 +427,8 @@ START_TEST(test_drain__forgets_a_broker_that_is_down_and_empty)
 }
 END_TEST
 
-/* Kafka's tool unregisters a broker that still has replicas. These are replaced
- * too when their partitions move for another reason. */
+/* Kafka's tool unregisters a broker that still has replicas. Those replicas are
+ * replaced too when their partitions move for another reason. */
 START_TEST(test_drain__replaces_who_is_unknown)
 {
     struct buffer b = {0};
@@ -458,7 +460,7 @@ START_TEST(test_cordon__keeps_replicas_away)
     ck_assert_int_eq(create("four", 1, 4), KAFKA_INVALID_REPLICATION_FACTOR);
     ck_assert_int_eq(create("new", 12, 3), KAFKA_NONE);
     ck_assert(!drain());
-    ck_assert_int_eq(replicas_on(4, NULL), held); /* and it keeps what it has */
+    ck_assert_int_eq(replicas_on(4, NULL), held); /* existing replicas stay */
     const struct metadata_assignment a = {.n_nodes = 2, .nodes = to_4};
     const struct metadata_new_topic t = {.name = "there",
                                          .n_partitions = -1,
@@ -481,7 +483,8 @@ START_TEST(test_cordon__keeps_replicas_away)
 }
 END_TEST
 
-/* In the middle of a move the first partition has one replica more. */
+/* During a move, the first partition has an extra replica, which must not
+ * change the replication factor of new partitions. */
 START_TEST(test_drain__new_partitions_have_the_factor_of_the_topic)
 {
     struct buffer b = {0};
@@ -537,8 +540,8 @@ START_TEST(test_balance__ends_by_itself)
 }
 END_TEST
 
-/* A dead broker's replicas are recreated, unless they have no majority. It
- * stays registered, and gets nothing back automatically. */
+/* A dead broker's replicas are recreated, unless they have no majority. The
+ * broker stays registered, and gets nothing back automatically. */
 START_TEST(test_upkeep__repairs)
 {
     make_brokers(5, 0);

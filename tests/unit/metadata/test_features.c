@@ -31,7 +31,7 @@ static uint64_t version;
 static struct {
     enum levels_told told;
     struct levels levels;
-} brokers[4]; /* 1 to 3 */
+} brokers[4]; /* indexed by node id, 1 to 3 */
 
 static void apply(struct buffer *b)
 {
@@ -158,8 +158,8 @@ START_TEST(test_the_newest_level__has_every_feature_at_its_newest)
 }
 END_TEST
 
-/* The version that Kafka's tools send for a release also raises the level. It
- * is Kafka's own number, and is the same at every cluster level. */
+/* The version that Kafka's tools send for a release also raises the level. That
+ * version is Kafka's own number, and is the same at every cluster level. */
 START_TEST(test_metadata_version__raises_the_level)
 {
     const struct metadata_feature_change item = {FEATURE_METADATA, 30,
@@ -222,7 +222,7 @@ START_TEST(test_feature__comes_with_a_level)
     const struct feature *tea = feature_find(later, 2, "tea.version");
     ck_assert_uint_eq(feature_version(image, tea, &epoch), 0);
     ck_assert_int_eq(update("tea.version", 1, FEATURE_UPGRADE).error,
-                     KAFKA_INVALID_UPDATE_VERSION); /* no record for it yet */
+                     KAFKA_INVALID_UPDATE_VERSION); /* the level is too low */
     ck_assert_int_eq(finalize().error, KAFKA_NONE);
     ck_assert_uint_eq(feature_version(image, tea, &epoch), 2);
     ck_assert_int_eq(update("tea.version", 3, FEATURE_UPGRADE).error,

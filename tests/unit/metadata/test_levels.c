@@ -1,5 +1,5 @@
-/* Three brokers of two releases. The simulated older one supports no feature
- * levels, and rejects what it would not understand. */
+/* Three brokers of two releases. The simulated older release supports no
+ * feature levels, and rejects what it would not understand. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -75,7 +75,7 @@ static bool all_live(void *arg)
 static void wait_live(void)
 {
     ck_assert(sim_run_while_not(sim, all_live, NULL, 60 * SIM_S));
-    sim_run_for(sim, SIM_S); /* all have reported their levels */
+    sim_run_for(sim, SIM_S); /* all brokers have reported their levels */
 }
 
 static unsigned level(void)
@@ -179,7 +179,7 @@ START_TEST(test_upgrade__and_back_until_finalized)
     ck_assert_uint_eq(level(), LEVEL_NONE);
     roll(NULL);
     roll(&older);
-    for (int i = 0; i < N; i++) { /* the leader of the metadata is the last */
+    for (int i = 0; i < N; i++) { /* upgrade the metadata leader last */
         if (i != leader()) {
             replace(&brokers[i], NULL);
             wait_live();

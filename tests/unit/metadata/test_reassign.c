@@ -110,8 +110,8 @@ static void note(void *arg, const struct replica_report *report)
     record_put_members(b, &report->id, &p);
 }
 
-/* Passes a leader's report all the way into the image. Returns whether it was
- * new. */
+/* Passes a leader's report all the way into the image. Returns whether the
+ * report was new. */
 static bool send_report(int32_t term, uint64_t index, int n,
                         const struct group_replica *replicas)
 {
@@ -130,7 +130,7 @@ static bool send_report(int32_t term, uint64_t index, int n,
         apply(&records);
         buffer_clear(&wire);
         replica_reports_write(m, image, 5000,
-                              &wire); /* recorded: nothing is due */
+                              &wire); /* nothing is left to send */
         in = codec_reader(wire.data, wire.size);
         buffer_clear(&records);
         record_batch_begin(&records);
@@ -168,7 +168,7 @@ START_TEST(test_move__ends_when_its_group_has_what_is_wanted)
     ck_assert_int_eq(move(3, other, true), KAFKA_NONE);
     const struct image_move *m = image_move(image, &P0);
     ck_assert_ptr_nonnull(m);
-    ck_assert_uint_eq(m->target[0].id, 4); /* never used before */
+    ck_assert_uint_eq(m->target[0].id, 4); /* a new replica id */
     ck_assert_uint_eq(m->target[1].id, 2);
     ck_assert_uint_eq(m->target[2].id, 1);
     ck_assert_uint_eq(image_next_replica(image), 5);
@@ -185,8 +185,8 @@ START_TEST(test_move__ends_when_its_group_has_what_is_wanted)
     ck_assert_int_eq(partition()->replicas[0].node, 4);
     ck_assert_ptr_null(image_move(image, &P0));
 
-    ck_assert(!send_report(2, 14, 3, done));       /* known */
-    ck_assert(!send_report(2, 10, 4, on_the_way)); /* late */
+    ck_assert(!send_report(2, 14, 3, done));       /* a duplicate report */
+    ck_assert(!send_report(2, 10, 4, on_the_way)); /* an outdated report */
     ck_assert(!send_report(1, 99, 4, on_the_way)); /* from an earlier leader */
     ck_assert_int_eq(partition()->n_replicas, 3);
     /* A new leader does not know yet that the move has finished. */
@@ -207,7 +207,7 @@ START_TEST(test_move__goes_back)
     ck_assert_int_eq(m->n_target, 3);
     ck_assert_uint_eq(m->target[0].id, 1);
     ck_assert_int_eq(m->target[1].node, 2);
-    ck_assert_uint_gt(m->target[1].id, 5); /* its old replica is void */
+    ck_assert_uint_gt(m->target[1].id, 5); /* a new id replaces the old one */
     ck_assert_uint_eq(m->target[2].id, 3);
     ck_assert_int_eq(move(-1, NULL, true), KAFKA_NONE); /* already cancelled */
     struct group_replica back[3];
@@ -217,8 +217,8 @@ START_TEST(test_move__goes_back)
 }
 END_TEST
 
-/* The Raft group may add a replica before it learns that it is no longer
- * wanted. */
+/* The Raft group may add a replica before it learns that the replica is no
+ * longer wanted. */
 START_TEST(test_move__a_replica_keeps_its_id)
 {
     const node_id four[] = {1, 2, 4}, five[] = {1, 2, 5};
@@ -240,7 +240,7 @@ START_TEST(test_move__a_replica_keeps_its_id)
 }
 END_TEST
 
-/* A broker that was away gets a dump. */
+/* An image that is loaded from a snapshot, as on a broker that was down. */
 struct loading {
     struct image *image;
     int n_told;

@@ -116,7 +116,8 @@ static enum kafka_error set(node_id node, const char *value)
     return e;
 }
 
-/* Returns its metadata replica's id, or 0 if it is rejected. */
+/* Returns the id of the joining broker's metadata replica, or 0 if the broker
+ * is rejected. */
 static int64_t join(node_id node, uint8_t directory)
 {
     char host[] = "", peer[] = "new:1";
@@ -148,7 +149,7 @@ START_TEST(test_replace__is_asked_for)
     ck_assert_int_eq(join(2, 9), 0);
     ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_BROKER_REGISTRATION);
     ck_assert_ptr_nonnull(strstr(answer.sentence, "is running"));
-    all_silent = true; /* it was killed, and its session is not over yet */
+    all_silent = true; /* broker 2 was killed, but its session is still open */
     ck_assert_int_eq(join(2, 9), 0);
     all_silent = false;
     ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_RESOURCE);
@@ -163,12 +164,12 @@ START_TEST(test_replace__is_asked_for)
     ck_assert_int_eq(set(2, "once"), KAFKA_NONE);
 
     int64_t replica = join(2, 9);
-    ck_assert_int_gt(replica, 9); /* of topic a */
+    ck_assert_int_gt(replica, 9); /* topic "a" has used the ids up to 9 */
     ck_assert_ptr_null(image_broker_config(image, 2, REPLACE_KEY));
     ck_assert_uint_eq(image_broker(image, 2)->directory.b[0], 9);
     ck_assert_str_eq(image_broker(image, 2)->peer_address, "new:1");
     ck_assert(!image_broker(image, 2)->live);
-    ck_assert_int_eq(join(2, 9), replica); /* asked again */
+    ck_assert_int_eq(join(2, 9), replica); /* a repeated request */
     ck_assert_int_eq(join(2, 2), 0);       /* the old disk */
 }
 END_TEST
@@ -235,8 +236,8 @@ static bool has_lost(const char *topic, node_id node)
 }
 
 /* An empty disk never inherits replicas, even if the broker was unregistered.
- * With its old ids it could vote twice, and would lack what it had
- * acknowledged. */
+ * With the old replica ids, the broker could vote twice, and would lack what it
+ * had acknowledged. */
 START_TEST(test_replace__of_who_was_unregistered)
 {
     create("a", 1, 3);
@@ -250,7 +251,7 @@ START_TEST(test_replace__of_who_was_unregistered)
     const struct image_move *const *moves;
     ck_assert_int_eq(image_moves(image, &moves), 1);
 
-    unregister(3); /* and once more */
+    unregister(3); /* the broker loses a second disk */
     ck_assert_int_gt(join(3, 10), 0);
     ck_assert_int_eq(enlist(3, 10), KAFKA_NONE);
     for (int k = 0; k < moves[0]->n_target; k++) {
@@ -264,7 +265,8 @@ START_TEST(test_replace__of_who_was_unregistered_and_is_needed)
 {
     create("one", 3, 1);
     unregister(3);
-    ck_assert_int_eq(set(4, "once"), KAFKA_INVALID_REQUEST); /* never there */
+    /* Broker 4 never existed. */
+    ck_assert_int_eq(set(4, "once"), KAFKA_INVALID_REQUEST);
     ck_assert_int_eq(join(3, 9), 0);
     ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_RESOURCE);
     ck_assert_ptr_nonnull(strstr(answer.sentence, "1 partitions depend on"));
@@ -302,7 +304,8 @@ START_TEST(test_restore__gives_new_ids)
     ck_assert_int_gt(join(2, 9), 0);
     restore();
     const struct image_move *const *moves;
-    ck_assert_int_eq(image_moves(image, &moves), 0); /* it is not there yet */
+    /* The broker has not registered yet. */
+    ck_assert_int_eq(image_moves(image, &moves), 0);
     put_broker(2, 9, true);
     restore();
     ck_assert_int_eq(image_moves(image, &moves), 6);
@@ -322,13 +325,13 @@ START_TEST(test_restore__gives_new_ids)
             ck_assert(!image_is_lost(image, to));
         }
     }
-    restore(); /* nothing new */
+    restore(); /* starts no further moves */
     ck_assert_int_eq(image_moves(image, &moves), 6);
 }
 END_TEST
 
 /* ---- lost majorities ----------------------------------------------------- */
-static enum majority majority; /* as the replicas say */
+static enum majority majority; /* what the replicas report */
 
 static enum kafka_error recover_from(const char *topic, const node_id *nodes,
                                      int n_told)
@@ -343,7 +346,7 @@ static enum kafka_error recover_from(const char *topic, const node_id *nodes,
     struct buffer bytes = {0};
     struct change told;
     struct decide d;
-    change_encode(&bytes, &change); /* as it comes from another broker */
+    change_encode(&bytes, &change); /* as if sent by another broker */
     ck_assert_int_eq(change_decode(bytes.data, bytes.size, &told), ERR_OK);
     decide_init(&d, image, &prng);
     decide_change(&d, &told);
@@ -377,12 +380,12 @@ START_TEST(test_recover__is_refused_while_others_may_come_back)
     ck_assert_int_eq(recover("a"), KAFKA_ELECTION_NOT_NEEDED);
     lose_disk(1);
     ck_assert_int_eq(recover("a"), KAFKA_ELECTION_NOT_NEEDED);
-    put_broker(2, 2, false); /* its disk may be fine */
+    put_broker(2, 2, false); /* broker 2 is down; its disk may be fine */
     ck_assert_int_eq(recover("a"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
     const struct image_move *const *moves;
     ck_assert_int_eq(image_moves(image, &moves), 0);
     lose_disk(2);
-    put_broker(3, 3, false); /* the one that is left is away */
+    put_broker(3, 3, false); /* the only survivor is down */
     ck_assert_int_eq(recover("a"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
     ck_assert_int_eq(image_moves(image, &moves), 0);
     put_broker(3, 3, true);
@@ -403,7 +406,8 @@ START_TEST(test_recover__is_refused_while_others_may_come_back)
 }
 END_TEST
 
-/* The metadata lists learners like voters, and learns of changes late. */
+/* The replicas decide whether a majority is lost, because the metadata lists
+ * learners like voters and learns of changes late. */
 START_TEST(test_recover__replicas_know_who_votes)
 {
     const node_id left[] = {3, 2};
@@ -420,8 +424,8 @@ START_TEST(test_recover__replicas_know_who_votes)
 }
 END_TEST
 
-/* Two of five survive. Once both have reported, the longer log wins. The other
- * replica keeps its id and catches up. */
+/* Two of five replicas survive. Once both have reported, the longer log wins.
+ * The other replica keeps its id and catches up. */
 START_TEST(test_recover__of_several)
 {
     put_broker(4, 4, true);
@@ -436,7 +440,7 @@ START_TEST(test_recover__of_several)
     ck_assert_int_eq(recover("a"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
     ck_assert_int_eq(recover_from("a", one, 1),
                      KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
-    ck_assert_int_eq(recover_from("a", others, 3), /* 1 has nothing */
+    ck_assert_int_eq(recover_from("a", others, 3), /* broker 1 is empty */
                      KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
     put_broker(2, 2, false);
     ck_assert_int_eq(recover_from("a", both, 2),
@@ -485,7 +489,7 @@ START_TEST(test_recover__once_more)
     ck_assert_uint_eq(moves[0]->alone, p->replicas[1].id);
     int32_t term = moves[0]->alone_term;
     replica_id newcomer = moves[0]->target[0].id;
-    put_broker(second, (uint8_t)second, false); /* it may come back */
+    put_broker(second, (uint8_t)second, false); /* down, but not lost */
     ck_assert_int_eq(recover("a"), KAFKA_NONE);
     ck_assert_uint_eq(moves[0]->alone, p->replicas[1].id);
 
@@ -513,8 +517,8 @@ static void load_one(void *arg, const uint8_t *record, size_t size)
         ERR_OK);
 }
 
-/* A snapshot knows what is lost, and a second disk takes the first one's place.
- */
+/* A snapshot records the lost replicas, even after the disk was replaced
+ * twice. */
 START_TEST(test_replace__is_in_the_dump)
 {
     struct buffer one = {0}, two = {0};

@@ -72,7 +72,7 @@ static enum kafka_error run(const char *user, enum token_wish wish,
     change_encode(&bytes, &c);
     for (size_t n = 0; n < bytes.size; n++) {
         if (change_decode(bytes.data, n, &back) == ERR_OK) {
-            /* only the requesting user is missing */
+            /* A truncated change decodes only if it lacks just the user. */
             ck_assert_ptr_null(back.by.user);
             change_free(&back);
         }
@@ -105,7 +105,7 @@ START_TEST(test_tokens)
     ck_assert_int_eq(run("alice", TOKEN_CREATE, "b", 500), KAFKA_NONE);
     ck_assert_int_eq(run("alice", TOKEN_CREATE, "a", 5000), KAFKA_NONE);
     ck_assert_int_eq(ends("b"), 500);
-    ck_assert_int_eq(ends("a"), 1000); /* no longer than it may live */
+    ck_assert_int_eq(ends("a"), 1000); /* capped at the maximum lifetime */
     now_ms += 400;
     ck_assert_int_eq(run("eve", TOKEN_RENEW, "b", 500),
                      KAFKA_DELEGATION_TOKEN_OWNER_MISMATCH);
@@ -144,7 +144,7 @@ START_TEST(test_tokens__are_kept)
     ck_assert_int_eq(t->max_ms, now_ms + 1000);
     ck_assert_uint_eq(image_tokens(other)->bytes, image_tokens(image)->bytes);
     image_free(other);
-    /* it is deleted automatically, long after its expiry */
+    /* the token is deleted automatically, long after its expiry */
     for (int i = 0; i < 2; i++) {
         decide_free(&d);
         decide_init(&d, image, &prng);
@@ -158,7 +158,8 @@ START_TEST(test_tokens__are_kept)
 }
 END_TEST
 
-/* Every shard and snapshot holds all tokens, and some never expire. */
+/* Tokens are limited, because every shard and snapshot holds all of them and
+ * some never expire. */
 START_TEST(test_tokens__have_a_bound)
 {
     static char name[60001], id[16], x[] = "x", *renewers[LIMIT_TOKEN_RENEWERS];

@@ -18,7 +18,7 @@ static const struct {
     {"aaaaabbcc", ".........", "vv...vvv."},
     {"aaaa", "x...", ".vvv"},
     {"abbb", "x...", ".vvv"},
-    {"aaaaa", "xx...", "vvvvv"}, /* never fewer because some are dead */
+    {"aaaaa", "xx...", "vvvvv"}, /* dead brokers do not reduce the voters */
     {"aaaaa", "dd...", "..vvv"},
     {"aaa", "d..", "vvv"},
     {"aaaa", "xd..", ".vvv"},

@@ -9,7 +9,8 @@ static inline unsigned connections_count(const struct connections *all)
     return all->n;
 }
 
-/* Bytes of requests and answers held, against memory_max. */
+/* The bytes of buffered requests and responses, which count against
+ * memory_max. */
 static inline size_t connections_memory(const struct connections *all)
 {
     return all->memory;

@@ -39,7 +39,7 @@ static struct arena arena;
 
 /* ---- a client ------------------------------------------------------------ */
 static struct unit_client clients[2];
-static struct unit_client *client; /* who asks */
+static struct unit_client *client; /* sends the requests */
 
 static void send_request(int16_t key, int version, const void *body,
                          void *response)
@@ -102,7 +102,7 @@ static void await_coordinator(void)
     } while (a.coordinators[0].error_code != KAFKA_NONE);
 }
 
-/* Joins the group, once it can be. */
+/* Joins the group, retrying until the coordinator is ready. */
 static void join(const char *topic)
 {
     struct wire_str name = wire_str_of(topic);
@@ -116,7 +116,7 @@ static void join(const char *topic)
     q.subscribed_topic_names = &name;
     q.n_subscribed_topic_names = 1;
     q.topic_partitions =
-        arena_zalloc(&arena, sizeof *q.topic_partitions); /* none, not null */
+        arena_zalloc(&arena, sizeof *q.topic_partitions); /* empty, not null */
     q.n_topic_partitions = 0;
     do {
         ck_assert_int_lt(tries++, 100);
@@ -259,8 +259,8 @@ static bool group_has(struct wire_str group, const char *ms)
            wire_str_is(a.results[0].configs[0].value, ms);
 }
 
-/* No ACL covers such a name, so it must not be read as the part before the
- * NUL. */
+/* A name with a NUL byte matches no ACL, so it must not be treated as the part
+ * before the NUL. */
 START_TEST(test_names__do_not_end_at_a_zero_byte)
 {
     struct wire_str tea = {"tea\0x", 5}, plain = WIRE_STR("tea");
@@ -303,7 +303,8 @@ START_TEST(test_names__do_not_end_at_a_zero_byte)
 }
 END_TEST
 
-/* Three brokers; the first client is at the first, the second at the last. */
+/* Starts three brokers. The first client connects to the first broker, and the
+ * second client to the last. */
 static void begin_three(struct unit_broker units[3])
 {
     static char properties[3][512];

@@ -44,7 +44,7 @@ static const char *text_of(const struct codec_api *api, const void *response)
     return text;
 }
 
-/* What relay.c reads to find an owner. */
+/* Checks that the request has the fields by which relay.c routes it. */
 static void check_keys(const struct route_rule *rule, const void *request)
 {
     if (rule->owner == OWNER_LEADER) {

@@ -59,7 +59,7 @@ static uint64_t request_memory(int unit)
 struct reader {
     struct route_session *session;
     struct route_call call;
-    node_id broker; /* 0: the leaders */
+    node_id broker; /* 0: route to the partition leaders */
     int32_t wait_ms;
     bool done;
     enum err status;

@@ -69,7 +69,7 @@ static void setup(void)
     const struct node *before = leader();
     set_goal(MIRROR_GOAL_COPY);
     ck_assert(sim_run_while_not(sim, has_leader, NULL, 40 * SIM_MS));
-    ck_assert(leader() == before); /* it has raised its term */
+    ck_assert(leader() == before); /* the same leader, in a higher term */
 }
 
 static void teardown(void)
@@ -359,7 +359,8 @@ END_TEST
 START_TEST(test_mirror__producers_without_sequences_survive_a_restart)
 {
     ADD(.n = 1, .producer = 9, .sequence = -1);
-    ADD(.offset = 1, .n = 1, .value_size = 400000); /* rolls: a snapshot */
+    /* This batch rolls the segment, which writes a producer snapshot. */
+    ADD(.offset = 1, .n = 1, .value_size = 400000);
     ck_assert_int_eq(copy_next(), COPY_OK);
     sim_run_for(sim, SIM_S);
     restart_all();
@@ -442,7 +443,8 @@ START_TEST(test_mirror__rejects_clients_also_before_it_begins)
     ck_assert_int_eq(position().phase, MIRROR_PHASE_NONE);
     ck_assert_int_eq(produce_first(), -KAFKA_POLICY_VIOLATION);
     sim_run_for(sim, SIM_S);
-    set_goal(MIRROR_GOAL_NONE); /* the log alone decides */
+    /* Now only the log shows that this is a mirror. */
+    set_goal(MIRROR_GOAL_NONE);
     sim_node_call(leader()->sim_node, 0, call_delete_and_mark, &rejected);
     ck_assert_int_eq(produce_first(), -KAFKA_POLICY_VIOLATION);
     ck_assert_int_eq(rejected, 2);
@@ -477,7 +479,8 @@ START_TEST(test_mirror__end_aborts_open_transactions)
 }
 END_TEST
 
-/* Unless the id is kept, the same sequence is another producer's. */
+/* After mirroring ends, a batch with a mirrored producer id and sequence is a
+ * duplicate only if that id was kept (_i = 2). */
 START_TEST(test_mirror__colliding_producer_id_loses_nothing_redpanda_31659)
 {
     const struct producer_ids forget[] = {

@@ -110,7 +110,9 @@ static void find_side_file(void *found, const char *path, uint64_t size)
     }
 }
 
-static bool keeps_files; /* else it starts over, as if a leader had called */
+/* If false, the corrupt replica starts over empty, as if a leader had contacted
+ * it. */
+static bool keeps_files;
 
 static void keep_files(void)
 {
@@ -224,8 +226,8 @@ START_TEST(test_removed_voter__counts_while_the_removal_is_uncommitted)
 }
 END_TEST
 
-/* The corrupt replica had the longer log, so its own end is no usable target.
- */
+/* The corrupt replica had the longer log, so it cannot require a candidate's
+ * log to be as long. */
 START_TEST(test_two_voters__elect_the_intact_one)
 {
     begin(_i);

@@ -88,7 +88,7 @@ static void call_lookup(struct env *env, void *req)
     }
 }
 
-/* In memory, in one segment and across segments. */
+/* The records are in memory, in one segment, or spread across segments. */
 START_TEST(test_transaction__lag_skips_markers)
 {
     static const int64_t unread[] = {0, 1, 4, 4, 4, 5, 8, 8, 8};
@@ -173,7 +173,7 @@ static void read_committed(int64_t from, int32_t max, struct seen *seen)
     seen->n = 0;
     seen->next = from;
     for (;;) {
-        /* retried if it is compacted meanwhile */
+        /* The read is retried if compaction runs meanwhile. */
         uint32_t era = w.p->segments.era;
         struct fetched f = fetch_committed(seen->next, max);
         ck_assert_int_eq(f.error, KAFKA_NONE);
@@ -307,7 +307,7 @@ START_TEST(test_transaction__older_release_gets_none_kafka_16692)
     ck_assert_int_eq(partition_end(w.p).v, 0);
     fake_level = LEVEL_TRANSACTIONS;
     write(7, 0, 0, 1);
-    produce_as(7, 0, 1, 1, KAFKA_INVALID_TXN_STATE); /* of no transaction */
+    produce_as(7, 0, 1, 1, KAFKA_INVALID_TXN_STATE); /* non-transactional */
     world_end();
 }
 END_TEST
@@ -454,7 +454,7 @@ START_TEST(test_transaction__answer_from_before_a_marker_is_stale_kafka_14884)
 }
 END_TEST
 
-/* The same if the aborted transaction wrote nothing: there is nothing to end,
+/* As above, but the aborted transaction wrote nothing: there is nothing to end,
  * but its verification is still stale. */
 START_TEST(test_transaction__answer_from_before_an_end_of_nothing_is_stale)
 {
@@ -551,7 +551,8 @@ START_TEST(test_transaction__who_waits_for_long_makes_room)
 }
 END_TEST
 
-/* A coordinator of groups writes one batch after the other, of all groups. */
+/* A group coordinator's batch is rejected and not delayed. The coordinator
+ * writes one batch at a time, so a wait would block all its groups. */
 START_TEST(test_transaction__coordinators_do_not_wait)
 {
     asking_world_begin(11);
@@ -566,8 +567,8 @@ START_TEST(test_transaction__coordinators_do_not_wait)
 }
 END_TEST
 
-/* Offsets that arrive after their transaction has ended would block their
- * readers forever. */
+/* Offsets that arrive after their transaction has ended are rejected, or they
+ * would block readers forever. */
 START_TEST(test_transaction__coordinators_come_late)
 {
     txn_world_begin(13);
@@ -625,8 +626,8 @@ START_TEST(test_transaction__nobody_waits_any_more)
 }
 END_TEST
 
-/* A client with acks=0 has no timeout, so its requests would fill the queue
- * until the marker arrives. */
+/* The wait for a marker times out. A client with acks=0 has no timeout of its
+ * own, so its requests would otherwise fill the queue. */
 START_TEST(test_transaction__nobody_waits_for_ever)
 {
     static struct produced *held[LIMIT_PRODUCE_WAITING];
@@ -842,7 +843,7 @@ START_TEST(test_transaction__compaction_forgets_it)
         write(7, 0, i, 1);
         end(7, 0, i % 2 == 0);
     }
-    write(8, 0, 0, 1); /* open, so nothing after it is compacted */
+    write(8, 0, 0, 1); /* compaction stops at this open transaction */
     for (int i = 0; i < 20; i++) {
         produce_plain(1, 1000, 100);
     }
@@ -874,7 +875,7 @@ START_TEST(test_transaction__reader_gets_to_the_open_one)
 {
     static struct seen seen;
     txn_world_begin(11);
-    w.config.segment_bytes = 150; /* one for each batch */
+    w.config.segment_bytes = 150; /* one segment per batch */
     w.config.cleanup_compact = true;
     w.config.min_cleanable_dirty_ratio = 0.01;
     partition_configure(w.p, &w.config);
@@ -1003,7 +1004,7 @@ static void call_role(struct env *env, void *arg)
     fake_lead(w.host, *(bool *)arg);
 }
 
-/* Elected again, with its first entry not committed yet. */
+/* Re-elects the leader, and leaves its first entry uncommitted. */
 static void lead_unready(void)
 {
     sim_node_call(w.node, 0, call_role, &(bool){false});

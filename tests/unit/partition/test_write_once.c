@@ -1,7 +1,7 @@
 /* Batches that bypass the WAL, on three simulated brokers: they are written
  * once, and no crash, truncation or failed write costs a replica any of them.
  * Repair would hide such a loss from clients, so the tests check the replica.
- */
+ * raft/log/wal_bypass.h defines runs, rounds and receipts. */
 #include "jepsen/support/random.h"
 #include "raft/group/group_impl.h"
 #include "raft/host/disk.h"
@@ -141,8 +141,8 @@ START_TEST(test_write_once__power_loss)
 }
 END_TEST
 
-/* The leader is isolated with a run of which only the first batch is
- * replicated. Returns it. */
+/* Isolates the leader when only the first batch of a run has been replicated.
+ * Returns that leader. */
 static struct node *isolate_within_a_run(void)
 {
     sim_run_for(sim, 5 * SIM_S); /* the preferred replica leads by then */
@@ -152,7 +152,7 @@ static struct node *isolate_within_a_run(void)
     uint64_t bypassed = stats_of(old).bytes_bypassed;
     sim_net_cut(sim, NULL, old->sim_node);
     stall(old, 50);
-    send_to(old, 2); /* the first one occupies the disk */
+    send_to(old, 2); /* the first batch keeps the disk busy */
     sim_run_for(sim, 20 * SIM_MS);
     sim_net_cut(sim, old->sim_node, NULL);
     send_to(old, 2);
@@ -183,7 +183,8 @@ START_TEST(test_write_once__truncation_within_a_block)
         ck_assert(restart(old));
     }
     ck_assert(produce_until(producer.n, 60));
-    old->host->options.settle_bytes = 1 << 20; /* one flush for all */
+    /* Write all batches in one flush. */
+    old->host->options.settle_bytes = 1 << 20;
     crash_at =
         sim_disk_ops(old->sim_node, SIM_DISK_WRITE) + 1 + (uint64_t)_i / 3 % 10;
     sim_net_heal_all(sim);
@@ -221,8 +222,8 @@ static void call_shelve(struct env *env, void *node)
     ck_assert(raft_host_shelve(n->host, n->p->group));
 }
 
-/* A move to another disk shelves the replica, and then deletes the old files.
- */
+/* A move to another disk closes (shelves) the replica, and then deletes the old
+ * files. */
 START_TEST(test_write_once__a_shelved_log_needs_no_run)
 {
     char path[LIMIT_PATH];
@@ -252,7 +253,7 @@ START_TEST(test_write_once__flush_during_a_run_that_fails)
     sim_disk_fail_nth(n->sim_node, SIM_DISK_WRITE, 1);
     stall(n, 450);
     send_to(n, 1);
-    sim_net_cut(sim, NULL, n->sim_node); /* so it is not applied */
+    sim_net_cut(sim, NULL, n->sim_node); /* keeps the batch uncommitted */
     sim_run_for(sim, 550 * SIM_MS);
     struct dump_summary sum;
     static const struct dump_ops ops = {.batch = whole_batch};
@@ -352,7 +353,7 @@ END_TEST
 struct last_round {
     struct node *node;
     char path[LIMIT_PATH];
-    uint64_t position, index; /* of the batch */
+    uint64_t position, index; /* where the batch is */
 };
 
 static bool round_has_ended(void *node)
@@ -461,7 +462,7 @@ START_TEST(test_last_round__of_large_batches_is_durable)
     struct last_round r = write_last_round(140000);
     uint64_t before = r.node->p->end_bytes;
     stall(r.node, 50);
-    send_to(r.node, 3); /* the last two share a run */
+    send_to(r.node, 3); /* the last two batches share a run */
     sim_run_for(sim, 100 * SIM_MS);
     uint64_t batch_bytes = (r.node->p->end_bytes - before) / 3;
     crash(r.node, SIM_DROP_ALL);

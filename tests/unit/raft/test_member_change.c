@@ -15,7 +15,8 @@ static struct group *group(int at)
     return lab->nodes[at].group;
 }
 
-/* "ABD": the most preferred leader first. */
+/* `who` lists the desired members, such as "ABD", with the most preferred
+ * leader first. */
 static void set_desired(int at, const char *who)
 {
     struct group_replica list[LAB_MAX];
@@ -66,8 +67,8 @@ static void end(void)
     lab_free(lab);
 }
 
-/* Gives the desired members again to a leader that has none, as a broker
- * does. */
+/* Whether the change has finished. As a broker does, passes the desired members
+ * again to a leader that lacks them. */
 static bool is_done(void)
 {
     int leader = lab_leader(lab);
@@ -103,7 +104,7 @@ START_TEST(one_is_replaced)
     run_until_done(5000);
     ck_assert_str_eq(members(A), "ABD");
     ck_assert_str_eq(members(D), "ABD");
-    ck_assert_str_eq(members(C), "ABDc"); /* it heard that it has no vote */
+    ck_assert_str_eq(members(C), "ABDc"); /* C learned of its demotion */
     ck_assert_uint_eq(lab->nodes[D].applied, lab->nodes[A].applied);
     propose(3);
     lab_crash(lab, B, 0); /* A and D are a majority */
@@ -159,7 +160,7 @@ START_TEST(a_dead_one_is_replaced)
     run_until_done(5000);
     ck_assert_str_eq(members(A), "ABD");
     ck_assert_str_eq(members(D), "ABD");
-    lab_up(lab, C); /* it still acts as a voter, but disrupts nothing */
+    lab_up(lab, C); /* C still acts as a voter, but disrupts nothing */
     lab_run(lab, 20000);
     ck_assert_int_eq(lab_leader(lab), A);
     ck_assert_uint_eq(group_role(group(C)).term.v, group_role(group(A)).term.v);
@@ -175,7 +176,7 @@ START_TEST(the_leader_leaves)
     run_until_done(8000);
     ck_assert_str_eq(members(D), "DBC");
     ck_assert_int_ne(lab_leader(lab), A);
-    lab_run(lab, 6000); /* the first one leads when it can */
+    lab_run(lab, 6000); /* the preferred replica takes over */
     ck_assert_int_eq(lab_leader(lab), D);
     end();
 }
@@ -312,7 +313,7 @@ START_TEST(called_off)
     lab_run(lab, 2000);
     ck_assert_str_eq(members(A), "ABdC");
     want("ABC");
-    run_until_done(1500); /* whether D is there or not */
+    run_until_done(1500); /* whether or not D is running */
     ck_assert_str_eq(members(B), "ABC");
     end();
 }
@@ -366,8 +367,8 @@ START_TEST(lists_are_checked)
 }
 END_TEST
 
-/* A replica that was removed is deleted: its files may go when no restart finds
- * it in the log any more. */
+/* A removed replica's files may be deleted only once a restart would no longer
+ * find the replica in the WAL. */
 START_TEST(void_before_its_files_go)
 {
     begin(3, 3);
@@ -428,7 +429,8 @@ START_TEST(one_goes_on_alone)
     ck_assert_str_eq(members(C), "C");
     ck_assert_uint_ge(group_role(group(C)).term.v, later.v);
     ck_assert_uint_ge(lab->nodes[C].applied, had);
-    ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK); /* once */
+    /* Repeating the recovery has no effect. */
+    ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK);
     propose(3);
     want("CDE");
     run_until_done(10000);
@@ -442,7 +444,7 @@ START_TEST(one_goes_on_alone)
 }
 END_TEST
 
-/* A cluster that never rose to the level at which members change. */
+/* Forced recovery in a cluster that never reached LEVEL_MEMBERS. */
 START_TEST(one_goes_on_alone_below_that_level)
 {
     begin(3, 3);
@@ -457,7 +459,7 @@ START_TEST(one_goes_on_alone_below_that_level)
     lab_run(lab, 1000);
     ck_assert_uint_lt(group_role(group(C)).term.v, later.v);
     ck_assert_uint_eq(lab->nodes[C].host->level, LEVEL_MEMBERS);
-    set_levels(C, LEVEL_MEMBERS, LEVEL_MEMBERS); /* its checkpoint names it */
+    set_levels(C, LEVEL_MEMBERS, LEVEL_MEMBERS); /* the level is now saved */
     ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK);
     lab_run(lab, 5000);
     ck_assert_str_eq(members(C), "C");
@@ -499,7 +501,8 @@ START_TEST(a_learner_goes_on_alone)
     propose(3);
     want("BC");
     run_until_done(10000);
-    ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK); /* once */
+    /* Repeating the recovery has no effect. */
+    ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK);
     propose(3);
     end();
 }

@@ -1,6 +1,6 @@
 /* A Raft group's member list follows its log. A joining replica has no vote
- * until the leader promotes it, and a returning one accepts members that joined
- * meanwhile. */
+ * until the leader promotes it, and a returning replica accepts members that
+ * joined meanwhile. */
 #include <check.h>
 #include <string.h>
 

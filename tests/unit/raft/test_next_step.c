@@ -22,7 +22,7 @@ struct play {
     int n_wanted, n_voters;
     replica_id leader;
     struct step last;
-    const char *wrong; /* NULL: nothing */
+    const char *wrong; /* the violation, or NULL */
 };
 
 static enum state state_of(const struct play *p, replica_id id)
@@ -194,7 +194,8 @@ static void describe(const struct play *p, char *out, size_t size)
         at += (size_t)snprintf(out + at, size - at, " %d", (int)p->state[i]);
 }
 
-/* Those who were behind have caught up, those who were dead are back. */
+/* Takes steps until the change finishes or waits. Then lets all replicas catch
+ * up, after which the change must finish. */
 static void play_all(const struct play *begin)
 {
     struct play p = *begin;
@@ -233,7 +234,7 @@ static void play_leaders(struct play *p)
 static void play_wanted(struct play *p)
 {
     for (int wanted = 1; wanted < 1 << N; wanted++) {
-        int turn = wanted % N; /* another order now and then */
+        int turn = wanted % N; /* varies the order */
 
         p->n_wanted = 0;
         for (int i = 0; i < N; i++) {
@@ -245,13 +246,14 @@ static void play_wanted(struct play *p)
         }
         p->n_voters = p->n_wanted;
         play_leaders(p);
-        p->n_voters = 1 + (wanted + p->n) % p->n_wanted; /* some only learn */
+        /* Some of the desired replicas stay learners. */
+        p->n_voters = 1 + (wanted + p->n) % p->n_wanted;
         if (p->n_voters < p->n_wanted)
             play_leaders(p);
     }
 }
 
-/* `roles` and `states`: a digit to the base of 3 for each replica. */
+/* `roles` has a base-3 digit for each replica: 0 absent, 1 learner, 2 voter. */
 static void set_members(struct play *p, int roles)
 {
     p->n = 0;
@@ -334,12 +336,12 @@ static const struct {
     {"1v 2v 3v 4v", 1, "124", {STEP_DEMOTE, 3, GROUP_WAIT_NONE}},
     {"1v 2v 4v 3lu", 1, "124", {STEP_WAIT, 3, GROUP_WAIT_LOG}},
     {"1v 2v 4v 3l", 1, "124", {STEP_REMOVE, 3, GROUP_WAIT_NONE}},
-    /* a dead one is kept until its replacement is ready */
+    /* a dead replica is kept until its replacement is ready */
     {"1v 2v 3vx", 1, "124", {STEP_ADD, 4, GROUP_WAIT_NONE}},
     {"1v 2v 3vx 4lb", 1, "124", {STEP_WAIT, 4, GROUP_WAIT_LOG}},
     {"1v 2v 3vx 4l", 1, "124", {STEP_REMOVE, 3, GROUP_WAIT_NONE}},
     {"1v 2v 4l", 1, "124", {STEP_PROMOTE, 4, GROUP_WAIT_NONE}},
-    /* the leader: it hands over first */
+    /* a departing leader transfers leadership first */
     {"4v 1v 2v 3v", 1, "423", {STEP_HAND_OVER, 4, GROUP_WAIT_NONE}},
     {"4vx 1v 2v 3v", 1, "423", {STEP_HAND_OVER, 2, GROUP_WAIT_NONE}},
     {"1v 2v", 1, "2", {STEP_HAND_OVER, 2, GROUP_WAIT_NONE}},
@@ -347,13 +349,13 @@ static const struct {
     /* a dead replica that is not involved causes no wait */
     {"1v 2vx 3v 4l", 1, "124", {STEP_PROMOTE, 4, GROUP_WAIT_NONE}},
     {"1v 2vx 3v 4v", 1, "124", {STEP_DEMOTE, 3, GROUP_WAIT_NONE}},
-    /* unless the majority needs it */
+    /* a dead replica causes a wait if the majority needs it */
     {"1v 2vx 3v", 1, "12", {STEP_WAIT, 2, GROUP_WAIT_MAJORITY}},
     {"1v 2vx", 1, "13", {STEP_WAIT, 2, GROUP_WAIT_MAJORITY}},
     /* cancelled: a learner is removed at once, even with an empty log */
     {"1v 2v 3v 4lb", 1, "123", {STEP_REMOVE, 4, GROUP_WAIT_NONE}},
     {"1v 2v 3v 4lx", 1, "123", {STEP_REMOVE, 4, GROUP_WAIT_NONE}},
-    /* a newcomer that is dead does not keep the next one from learning */
+    /* a dead learner does not prevent adding the next learner */
     {"1v 4lx", 1, "145", {STEP_ADD, 5, GROUP_WAIT_NONE}},
     {"1v 4lx 5lb", 1, "145", {STEP_WAIT, 4, GROUP_WAIT_MEMBER}},
     {"1v 4s", 1, "14", {STEP_ADD, 4, GROUP_WAIT_NONE}},

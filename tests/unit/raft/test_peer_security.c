@@ -9,7 +9,7 @@
 #include "raft/peer/transport_impl.h"
 #include "tests/sim/sim_env.h"
 
-#define SHARDS 2 /* so that half of the accepted connections move */
+#define SHARDS 2 /* so that half of the accepted connections change shards */
 
 static const struct peer_secret right = {true, {1}}, wrong = {true, {2}};
 
@@ -83,12 +83,13 @@ struct node {
     struct peer_security security;
     struct transport *t[SHARDS];
     int up, metadata_messages, partition_messages, requests;
-    const char *address;    /* where it listens */
-    const char *advertised; /* NULL: the same */
-    const char *alias;      /* a second address that leads to it */
-    const char *seed;       /* NULL: it is told the other node's address */
-    bool passive;           /* it dials only nodes that have dialled it */
-    uint64_t claims_seen;   /* an incarnation, with an impossible progress */
+    const char *address;    /* the listen address */
+    const char *advertised; /* NULL: the same as `address` */
+    const char *alias;      /* a second address of the node */
+    const char *seed;       /* NULL: the node is given its peer's address */
+    bool passive;           /* dials only nodes that have dialled this node */
+    /* The incarnation for which the node reports impossible WAL progress. */
+    uint64_t claims_seen;
     _Atomic uint64_t progress;
 };
 static struct sim *sim;
@@ -200,11 +201,12 @@ static void send_everything(struct env *env, void *arg)
         transport_call(n->t[0], 1 - n->id, kinds[i], body, sizeof body, 500,
                        call);
     }
-    /* last: a rejected message must not close the connection */
+    /* Sent last, to show that the rejected messages did not close the
+     * connection. */
     (void)transport_send_raft(n->t[0], 1 - n->id, &GROUP_METADATA, &piece, 1);
 }
 
-/* In both directions. */
+/* Checks which kinds of message are delivered, in both directions. */
 static void expect_delivery(bool metadata, bool records)
 {
     for (int i = 0; i < 2; i++) {
@@ -223,7 +225,9 @@ static void expect_delivery(bool metadata, bool records)
 START_TEST(test_brokers__need_the_same_password)
 {
     const struct peer_secret others[] = {right, wrong, {0}};
-    bool isolated = _i >= 3; /* no broker falls back to a controller's class */
+    /* A broker must not get in by falling back to the controllers'
+     * protection. */
+    bool isolated = _i >= 3;
     start(
         (struct peer_security){.secrets = {right}, .has_controllers = isolated},
         (struct peer_security){.secrets = {others[_i % 3]},

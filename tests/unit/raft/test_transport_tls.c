@@ -1,6 +1,6 @@
 /* TLS between simulated brokers: which peers are accepted, the errors that the
  * rest get, and enabling TLS or rotating certificates in a running cluster.
- * Each broker has two shards, so that half of the connections move. */
+ * Each broker has two shards, so that half of the connections change shards. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,8 +24,8 @@ struct broker {
     node_id id;
     enum transport_tls tls;
     struct tls_slot *shows;
-    struct transport *t[SHARDS]; /* they die with the node */
-    int up[SHARDS];              /* of the others */
+    struct transport *t[SHARDS]; /* freed when the node is killed */
+    int up[SHARDS];              /* how many peers each shard sees as up */
     int messages, answers;
     size_t answer_size;
     char why[600];
@@ -55,7 +55,7 @@ static void show(int i, const struct tls_pair *own, const struct tls_pair *one,
         .trust = {.name = "b", .data = trust.data, .size = trust.size},
         .client_auth = TLS_CLIENT_MUST,
         .v1_2 = true,
-        .v1_3 = i != 2, /* one of them is older */
+        .v1_3 = i != 2, /* broker 2 has only TLS 1.2 */
         .ciphers = ""};
     ck_assert_msg(tls_context_new(&o, &context, why, sizeof why) == ERR_OK,
                   "%s", why);
@@ -70,7 +70,7 @@ static void show_new(int i, const char *hosts, const char *usage,
                      const struct tls_pair *other, int days)
 {
     char name[16];
-    snprintf(name, sizeof name, "b%d", i); /* says nothing of the host */
+    snprintf(name, sizeof name, "b%d", i); /* not used as a host name */
     struct tls_pair own =
         tls_pair_used(name, hosts, usage, signer, now_ms, days);
     show(i, &own, one, other);
@@ -222,7 +222,7 @@ static void start(enum transport_tls a, enum transport_tls b,
     sim_run_for(sim, 3 * SIM_S);
 }
 
-/* How many of the others are up for every shard of broker i. */
+/* Checks that every shard of broker i sees `n` peers as up. */
 static void expect_up(int i, int n)
 {
     for (unsigned s = 0; s < SHARDS; s++) {
@@ -260,8 +260,8 @@ static bool says(int i, node_id to, const char *why)
     return strstr(brokers[i].why, why) != NULL;
 }
 
-/* The peer's alert may be lost with the connection. The next attempt then
- * reports it. */
+/* Checks broker i's error about `to`. Waits for further attempts if the peer's
+ * TLS alert was lost with the connection. */
 static void expect_why(int i, node_id to, const char *why)
 {
     for (int n = 0; n < 3 && says(i, to, "aborted"); n++) {
@@ -285,7 +285,7 @@ static void on_response(struct rpc_call *call, enum err status,
 #define MESSAGE ((size_t)70000)
 #define BODY ((size_t)3 << 20)
 
-/* Messages and a large call to the next broker, from one shard. */
+/* Sends messages and a large call to the next broker, from one shard. */
 static void do_talk(struct env *env, void *arg)
 {
     struct shard *s = arg;
@@ -411,7 +411,8 @@ START_TEST(test_refused__whose_certificate_is_no_good)
         const char *hosts, *usage;
         bool stranger;
         int days;
-        const char *here, *there; /* the other brokers' error, and its own */
+        /* The errors on the other brokers and on the rejected broker. */
+        const char *here, *there;
     } cases[] = {
         {"DNS:b2", NULL, true, DAYS, "add its CA to this broker's truststore",
          "rejected the certificate of this broker"},

@@ -1,5 +1,6 @@
 /* Corruption of the last WAL write, which was reported as durable: recovery
- * restores it, reports what is missing, or fails. It never discards it. */
+ * restores it, reports what is missing, or fails. Recovery never silently
+ * discards the write. */
 #include <check.h>
 
 #include "raft/log/wal_internal.h"
@@ -33,7 +34,7 @@ static void teardown(void)
     model_end(&m);
 }
 
-/* A vote and an entry in each of two Raft groups. */
+/* Appends a vote and an entry in each of two Raft groups. */
 static void append(struct env *env, void *size)
 {
     (void)env;
@@ -46,7 +47,8 @@ static void append(struct env *env, void *size)
     }
 }
 
-/* Returns as soon as the flush is durable, before any attestation. */
+/* Returns as soon as the flush is durable, before any later WAL write confirms
+ * it. */
 static struct written write_flush(uint32_t size)
 {
     uint64_t files = model_files_begun(&m);
@@ -95,7 +97,8 @@ static int corrupt_and_recover(void *arg)
     return (int)recover();
 }
 
-/* Leaves the disk unchanged. */
+/* Corrupts the file and recovers in a child process, so the parent's disk is
+ * unchanged. */
 static int verdict_after(const char *path, uint64_t at, size_t zeros)
 {
     int verdict =
@@ -220,7 +223,7 @@ END_TEST
 START_TEST(test_recovery__a_corrupt_vote_is_never_taken_for_an_entry)
 {
     uint32_t vote_at = 20 * WAL_BLOCK - 64 + WAL_FRAME_ALIGN * (uint32_t)_i;
-    write_flush(LARGE); /* leaves the small first file */
+    write_flush(LARGE); /* moves past the small first file */
     struct written w = write_and_crash(
         vote_at - WAL_FLUSH_HEADER - 2 * WAL_FRAME_HEADER, false);
     ck_assert_int_eq(verdict_after(w.path, w.from + vote_at + 9, 0),

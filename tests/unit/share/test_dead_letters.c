@@ -10,7 +10,8 @@
 #define TOPIC "dlq.g"
 #define REJECTED "The consumer rejected the record."
 
-/* Each as "key/value bytes", and the values of KIP-1191's headers. */
+/* Each dead letter as "key/value bytes", and the values of KIP-1191's
+ * headers. */
 static const char *letters[100];
 
 static const char *format(const struct batch_record *r)
@@ -60,7 +61,7 @@ static void await_letters(int expected)
     ck_assert_int_eq(n, expected);
 }
 
-/* A member that holds offsets 0-9. */
+/* Returns a member that holds offsets 0-9. */
 static struct share_member *begin(const char *copies)
 {
     struct share_member *m = member_new("a");
@@ -97,7 +98,7 @@ START_TEST(test_dead_letters__rejected_and_exhausted_into_a_new_topic)
     member_ack(m, 4, 4, SHARE_ACK_GAP);
     member_ack(m, 7, 7, SHARE_ACK_RELEASE);
     ck_assert_str_eq(member_fetch(m, 10), "7-7:2");
-    await_letters(2); /* its lock expires */
+    await_letters(2); /* the lock on offset 7 expires */
     ck_assert_str_eq(letters[0], "/-1 t 0 3 g 1 " REJECTED);
     ck_assert_str_eq(
         letters[1],
@@ -119,7 +120,7 @@ START_TEST(test_dead_letters__a_new_leader_resumes_failed_writes)
     world_delete_records(5);
     world_kill(0);
     world_set_topic(TOPIC, "max.message.bytes", "10000");
-    /* No request names the group. */
+    /* The writes resume although no request names the group. */
     WORLD_AWAIT(partition_high_watermark(world_replica(1, TOPIC, 0)).v == 2);
     await_letters(2);
     ck_assert_str_eq(letters[0], "/-1 t 0 4 g 1 " REJECTED

@@ -216,7 +216,7 @@ START_TEST(test_delay__of_a_record_survives_a_failover)
 }
 END_TEST
 
-/* On the same leader, and on a new one. */
+/* The leader stays (_i = 0), or changes (1). */
 START_TEST(test_waits__do_not_grow_when_the_clock_goes_back)
 {
     d.policy.backoff_ms = 100;
@@ -255,7 +255,7 @@ START_TEST(test_table__epochs_fence_late_entries)
     ck_assert_int_eq(start_after(SHARE_ENTRY_INITIALIZE, 3, 7), 0);
     ck_assert_int_eq(start_after(SHARE_ENTRY_RESET, 2, 7), 0);
     ck_assert_int_eq(start_after(SHARE_ENTRY_RESET, 4, 5), 5);
-    commit(); /* of the old generation */
+    commit(); /* commits the acknowledgement from before the reset */
     ck_assert_int_eq(start_after(SHARE_ENTRY_RESET, 4, 6), 5);
     ck_assert_int_eq(start_after(SHARE_ENTRY_DELETE, 6, 0), -1);
     fail_over();

@@ -17,7 +17,7 @@ struct record {
     int64_t until_ms;
 };
 
-/* The leader's view; what it has journaled; what is committed. */
+/* The state as the leader sees it, as journaled, and as committed. */
 static struct record live[RECORDS], journaled[RECORDS], committed[RECORDS];
 static int64_t log_start;
 static struct prng rng;
@@ -106,7 +106,8 @@ static void model_acknowledge(int64_t i, uint8_t type)
     }
 }
 
-/* Starts at an acquired record, and often runs past what its owner holds. */
+/* Acknowledges ranges that start at an acquired record, and often extend past
+ * the records that its owner holds. */
 static void step_acknowledge(void)
 {
     struct share_ack acks[3];
@@ -208,11 +209,13 @@ static bool same(const struct record *a, const struct record *b)
            a->owner == b->owner && a->until_ms == b->until_ms;
 }
 
-/* The map equals the model, with as few ranges as possible. */
+/* Checks that the map equals the model, with as few ranges as possible. */
 static void compare(const struct share_map *map, const struct record *model)
 {
     struct share_cursor c = {.map = map};
-    uint32_t n = !same(&model[RECORDS - 1], &(struct record){0}); /* the tail */
+    /* The open-ended last range counts unless it merges with the last
+     * record. */
+    uint32_t n = !same(&model[RECORDS - 1], &(struct record){0});
     for (int i = 0; i < RECORDS; i++) {
         const struct share_range *r = &c.range;
         if (i == c.from) {

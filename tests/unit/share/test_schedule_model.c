@@ -12,7 +12,7 @@
 #define SPAN_MS 1000000
 
 static struct job {
-    int64_t due_ms; /* of its header, or of its backoff */
+    int64_t due_ms; /* from the job's header, or from its backoff */
     bool finished, compacted;
 } jobs[JOBS], committed[JOBS];
 static int64_t log_start;
@@ -108,7 +108,7 @@ static void step_compact(void)
 
 static void step_fail_over(void)
 {
-    if (!d.large) { /* an earlier release must be able to load it */
+    if (!d.large) { /* an earlier release must be able to load the state */
         struct buffer b = {0};
         share_table_save(&table, &b);
         ck_assert_uint_eq(b.size, 70 + 26 * table.states->map.n);
@@ -193,7 +193,8 @@ START_TEST(test_schedule__at_the_limit_delivers_only_known_jobs)
     ck_assert_int_eq(share_map_find(&d.map, 0).last,
                      2 * LIMIT_SHARE_CHANGES - 1);
     ck_assert_int_eq(delivery_idle_ms(&d), 0);
-    /* The due jobs merge with the tail, but the replicas still store each. */
+    /* The due jobs merge into the open-ended last range, but the replicas still
+     * store a range for each job. */
     d.stored_ranges = table.states->map.n;
     d.stored_tail = table.states->map.tail;
     while (d.map.n > 1) {
@@ -204,8 +205,8 @@ START_TEST(test_schedule__at_the_limit_delivers_only_known_jobs)
 }
 END_TEST
 
-/* Changes of any length, against the same changes to a plain list. Replicas
- * whose pages differ must write the same bytes. */
+/* Applies changes of any length to the map and to a plain list, and compares
+ * the two. Replicas whose pages differ must write the same bytes. */
 START_TEST(test_map__does_not_depend_on_its_pages)
 {
     struct share_ranges list = {0};

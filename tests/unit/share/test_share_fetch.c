@@ -11,7 +11,7 @@
 
 #define LONG_WAIT_MS 60000
 
-/* The waiting fetch has a response after at most `ms`. */
+/* Checks that the waiting fetch has a response after at most `ms`. */
 static const char *receive_within(struct share_member *m, uint64_t ms)
 {
     world_run_ms(ms);
@@ -54,7 +54,8 @@ START_TEST(test_session__ends_with_the_connection_that_opened_it)
     world_produce(0, 1, 10);
     ck_assert_str_eq(member_fetch(old, 5), "0-4:1");
     ck_assert_str_eq(member_fetch(m, 5), "5-9:1");
-    member_ack(old, 0, 0, SHARE_ACK_ACCEPT); /* any connection may use it */
+    /* Any connection may use the session. */
+    member_ack(old, 0, 0, SHARE_ACK_ACCEPT);
     member_send(other, 20, LONG_WAIT_MS);
     unit_client_close(&old->client);
     expect_waiting(other, 100);
@@ -115,7 +116,8 @@ START_TEST(test_fetch__max_records_spans_partitions_which_take_turns)
 }
 END_TEST
 
-/* KAFKA-19227; and KAFKA-19389, because world_end finds no buffer left. */
+/* KAFKA-19227. Also covers KAFKA-19389, because world_end checks for leaked
+ * buffers. */
 START_TEST(test_fetch__wakes_for_records_and_for_free_locks)
 {
     struct share_member *a = member_new("a"), *b = member_new("b");
@@ -139,7 +141,7 @@ START_TEST(test_fetch__min_bytes)
     struct share_member *m = member_new("a");
     m->request.min_bytes = 1000;
     world_produce(0, 1, 2);
-    ck_assert_str_eq(member_fetch(m, 1), "0-0:1"); /* at its deadline */
+    ck_assert_str_eq(member_fetch(m, 1), "0-0:1"); /* returns at the deadline */
     member_send(m, 500, LONG_WAIT_MS);
     expect_waiting(m, 3000);
     world_produce(0, 1, 100);
@@ -278,7 +280,7 @@ static void end_transaction(bool commits)
     world.producer_epoch = a.producer_epoch;
 }
 
-/* From memory, and from segments after a restart. */
+/* Reads from memory (_i = 0), or from segments after a restart (1). */
 START_TEST(test_fetch__read_committed)
 {
     world_set_group("share.isolation.level", "read_committed");
@@ -287,7 +289,7 @@ START_TEST(test_fetch__read_committed)
         world_produce(0, 1, 4);
         end_transaction(i % 2 == 1);
     }
-    world_produce(0, 1, 4); /* stays open */
+    world_produce(0, 1, 4); /* this transaction stays open */
     for (int i = 0; _i == 1 && i < WORLD_BROKERS; i++) {
         world_run_ms(i == 0 ? 10000 : 0);
         world_kill(i);

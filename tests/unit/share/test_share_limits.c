@@ -127,7 +127,8 @@ START_TEST(test_fetch__does_not_scan_a_long_run_of_acknowledgements)
 }
 END_TEST
 
-/* The coordinator retries for as long as the group has members. */
+/* A rejected initialization must write nothing, because the coordinator retries
+ * for as long as the group has members. */
 START_TEST(test_initialize__of_one_group_too_many_writes_nothing)
 {
     for (int i = 1; i < LIMIT_SHARE_GROUPS; i++) {

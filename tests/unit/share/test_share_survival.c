@@ -7,7 +7,8 @@
 #include "schema/find_coordinator.h"
 #include "tests/unit/support/share/share_world.h"
 
-/* Of offsets 0-9: five accepted, one rejected, two released, two acquired. */
+/* Leaves offsets 0-9 in these states: five accepted, one rejected, two
+ * released, two acquired. */
 static struct share_member *make_state(void)
 {
     struct share_member *m = member_new("a");
@@ -68,7 +69,8 @@ START_TEST(test_survival__failover)
 }
 END_TEST
 
-/* KAFKA-20330. From the WAL; from a snapshot and the segment index after it. */
+/* KAFKA-20330. Recovers from the WAL (_i = 0), or from a snapshot and the
+ * segment index after it (1). */
 START_TEST(test_survival__power_loss)
 {
     if (_i == 1) {
@@ -98,7 +100,8 @@ START_TEST(test_survival__an_isolated_leader_confirms_nothing)
     ck_assert_int_ne(world_leader("t", 0), 0);
     sim_net_heal_all(world.sim);
     world_run_ms(5000);
-    world_move_to(0); /* it must have forgotten the failed acknowledgement */
+    /* Broker 0 must have dropped the failed acknowledgement. */
+    world_move_to(0);
     expect_state();
 }
 END_TEST
@@ -123,7 +126,7 @@ static bool is_compacted(int broker)
     return segments_compacted(&world_replica(broker, "t", 0)->segments).v >= 20;
 }
 
-/* KAFKA-17351, if newer records replace the unfinished ones. */
+/* If _i is 1, newer records replace the unfinished records (KAFKA-17351). */
 START_TEST(test_survival__compaction)
 {
     world_set_topic("t", "cleanup.policy", "compact");
@@ -189,7 +192,8 @@ END_TEST
 
 static int n_corrupted;
 
-/* In the snapshot; or in the last control entry of the segment index. */
+/* Flips a bit in the snapshot, or in the last control entry of the segment
+ * index. */
 static void corrupt(void *suffix, const char *path, uint64_t size)
 {
     if (strstr(path, "/t-0.") != NULL && strstr(path, suffix) != NULL) {

@@ -8,7 +8,7 @@
 enum { PRINT = 77 };
 
 /* Entries 1 to 4 are of term 1. A leader of term 2 wrote 5 and 6, which one
- * replica has; the one of term 3 did not know them, and wrote 5 to 7. */
+ * replica has; the leader of term 3 did not know them, and wrote 5 to 7. */
 static struct seen_log two_logs(void)
 {
     struct seen_log log = {.size = 0};

@@ -1,5 +1,5 @@
-/* OpenSSL's own random bytes decide how long keys and signatures are, and so
- * where the simulated network cuts them. */
+/* Makes OpenSSL's random bytes reproducible. They determine the lengths of keys
+ * and signatures, and so where the simulated network splits the data. */
 #ifndef TESTS_UNIT_SUPPORT_FIXED_RANDOM_H
 #define TESTS_UNIT_SUPPORT_FIXED_RANDOM_H
 

@@ -112,7 +112,7 @@ static void flipped_write(struct env_stream *stream, struct env_write *req,
 static void flipped_close(struct env_stream *stream)
 {
     struct flipped *f = flipped_of(stream);
-    if (f->inner->ops == NULL) { /* never started, so no callback frees this */
+    if (f->inner->ops == NULL) { /* never started, so no callback frees `f` */
         env_stream_close(f->inner);
         mem_free(f);
         return;

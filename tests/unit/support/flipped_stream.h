@@ -1,5 +1,5 @@
 /* A stream that wraps another, as a TLS stream does, and inverts every bit on
- * the wire. It is used through env.h like the inner one. */
+ * the wire. It is used through env.h like the inner stream. */
 #ifndef TESTS_UNIT_SUPPORT_FLIPPED_STREAM_H
 #define TESTS_UNIT_SUPPORT_FLIPPED_STREAM_H
 

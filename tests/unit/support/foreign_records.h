@@ -6,7 +6,7 @@
 
 struct foreign {
     int64_t offset;
-    int32_t n, span; /* records, and offsets if they are more */
+    int32_t n, span; /* `n` records over `span` offsets; 0: no gaps */
     int32_t epoch;
     int64_t producer; /* 0: none */
     int32_t sequence, value_size;

@@ -10,12 +10,13 @@
 struct jwt_key {
     EVP_PKEY *key;
     const char *algorithm; /* "RS256", "PS384", "ES512", "EdDSA", ... */
-    const char *id;        /* NULL: it has none */
+    const char *id;        /* NULL: the key has no id */
 };
 struct jwt_key jwt_key_new(const char *algorithm, const char *id);
 void jwt_key_free(struct jwt_key *key);
-/* These append text with an uncounted NUL: a public JWK, a key set, and a token
- * with the given JSON claims. A NULL `header` is derived from the key. */
+/* These functions append text, and a NUL that is not counted in the size: a
+ * public JWK, a key set, and a token with the given JSON claims. A NULL
+ * `header` is derived from the key. */
 void jwt_put_key(struct buffer *out, const struct jwt_key *key);
 void jwt_put_keys(struct buffer *out, const struct jwt_key *keys, int n);
 void jwt_put_token(struct buffer *out, const struct jwt_key *key,

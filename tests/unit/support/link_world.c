@@ -112,7 +112,8 @@ struct exchange {
     size_t size; /* of the response */
 };
 
-/* The broker's own memory ends with it. */
+/* The response is copied here, because a broker's memory is freed when the
+ * broker stops. */
 static uint8_t response_bytes[1 << 20];
 
 static void on_response(struct route_call *call,

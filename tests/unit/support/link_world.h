@@ -17,7 +17,8 @@
 struct site {
     struct unit_broker units[SITE_BROKERS];
     int n;
-    const struct levels *levels; /* for site_start; NULL: of this release */
+    /* The feature levels for site_start; NULL: those of this release. */
+    const struct levels *levels;
 };
 
 extern struct sim *link_sim;
@@ -30,7 +31,7 @@ extern struct sim *link_sim;
 
 void link_world_begin(void);
 void link_world_end(void);
-/* Its brokers are NAME0:9092 and so on. */
+/* Starts a cluster whose brokers are NAME0:9092 and so on. */
 void site_start(struct site *site, const char *name, int n,
                 const char *properties);
 void site_kill(struct site *site);
@@ -39,7 +40,8 @@ struct unit_broker *site_controller(struct site *site);
 const struct image *site_image(struct site *site);
 const struct image_topic *site_topic(struct site *site, const char *name);
 
-/* As the user "admin", routed to the owners. The response is never freed. */
+/* Sends a request as the user "admin", routed to the leaders or coordinators.
+ * The response is never freed. */
 void *site_request(struct site *site, int16_t api, int16_t version,
                    const void *request);
 void site_create(struct site *site, const char *topic, int32_t partitions);
@@ -47,7 +49,7 @@ void site_delete(struct site *site, const char *topic);
 int16_t site_grow(struct site *site, const char *topic, int32_t partitions);
 void site_configure(struct site *site, const char *topic, const char *key,
                     const char *value);
-/* These four are about partition 0. */
+/* The next four functions act on partition 0. */
 int16_t site_produce(struct site *site, const char *topic, int records);
 int64_t site_end(struct site *site, const char *topic); /* -1: unknown */
 void site_commit(struct site *site, const char *group, const char *topic,
@@ -58,7 +60,8 @@ struct offset_fetch_response_partition site_committed(struct site *site,
 /* Adds a member, whose session ends after `ms`. */
 void site_join(struct site *site, const char *group, int32_t ms);
 
-/* Of the link "dr". `words` are topics and KEY=VALUE, separated by spaces. */
+/* Alters the link "dr". `words` are topics and KEY=VALUE, separated by
+ * spaces. */
 int16_t site_try_link(struct site *site, enum link_action action,
                       const char *words);
 #define site_link(...) ck_assert_int_eq(site_try_link(__VA_ARGS__), KAFKA_NONE)

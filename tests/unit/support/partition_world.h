@@ -20,12 +20,12 @@ struct world {
     struct sim_node *node;
     struct partition_config config;
     bool count_applied;
-    int16_t attributes; /* of batches that are made, beside their codec */
+    int16_t attributes; /* for new batches, in addition to the codec */
     int n_keys;         /* records so far, each with a key of its own */
     /* Verifies each new transaction. NULL allows all. */
     void (*begins)(void *arg, struct partition *partition,
                    struct partition_begin *begin);
-    /* of the running incarnation */
+    /* The state of the running process, rebuilt at each restart. */
     struct raft_host *host;
     struct partition_shard *shard;
     struct partition *p;
@@ -146,7 +146,8 @@ static inline void crash(enum sim_crash how)
     ck_assert_int_eq(w.open_status, ERR_OK);
 }
 
-/* Within the node, so that its crash frees what the appends allocate. */
+/* Runs on the simulated node, so that a crash of the node frees what the
+ * appends allocate. */
 static inline void call_free_space(struct env *env, void *arg)
 {
     (void)env;
@@ -371,7 +372,7 @@ static inline struct fetched fetch_req(int64_t offset, int32_t max)
                                     .last_fetched_epoch = -1}};
 }
 
-/* Committed transactions alone; batches are kept. */
+/* Fetches with read_committed, and keeps a copy of the batches. */
 static inline struct fetched fetch_committed(int64_t offset, int32_t max)
 {
     struct fetched f = fetch_req(offset, max);

@@ -9,17 +9,17 @@
 #include "tests/unit/support/tls_keys.h"
 
 struct tls_client {
-    /* Set before it connects. */
-    const struct tls_pair *trusts; /* NULL: anybody */
-    const struct tls_pair *shows;  /* its own certificate; NULL: none */
+    /* Set these fields before connecting. */
+    const struct tls_pair *trusts; /* NULL: trusts any server */
+    const struct tls_pair *shows;  /* the client's certificate, or NULL */
     int version;                   /* 0: any */
-    /* Called when more bytes came, and at the end. May be NULL. */
+    /* Called when bytes arrive, and when the connection ends. May be NULL. */
     void (*news)(struct tls_client *c);
     void *arg;
     bool deaf; /* reads nothing */
     /* Current state. */
     bool shaken, ended;
-    struct buffer in; /* plain */
+    struct buffer in; /* the decrypted input */
     /* private */
     SSL_CTX *ctx;
     SSL *ssl;
@@ -29,12 +29,12 @@ struct tls_client {
 
 void tls_client_connect(struct tls_client *c, struct env *env,
                         const char *address);
-/* After `shaken`. */
+/* Call only after the handshake, when `shaken` is set. */
 void tls_client_send(struct tls_client *c, const void *p, size_t size);
 /* Sends `times` key updates, each requesting one from the other side (TLS
  * 1.3). */
 void tls_client_renew_keys(struct tls_client *c, int times);
 void tls_client_close(struct tls_client *c);
-void tls_client_free(struct tls_client *c); /* after `ended` */
+void tls_client_free(struct tls_client *c); /* call once `ended` is set */
 
 #endif

@@ -26,7 +26,8 @@ struct entry {
 static struct {
     struct prng prng;
     bool compacted;
-    bool policy_reverted; /* to `delete`, whenever the backup reads it */
+    /* cleanup.policy is `delete` whenever the backup reads it. */
+    bool policy_reverted;
     bool cannot_append;
     struct entry log[OFFSETS];
     int64_t start, end, generation, open[PRODUCERS];
@@ -79,7 +80,7 @@ static bool is_committed(const struct entry *e, int64_t cut)
     return e->marker == CONTROL_NONE && !e->aborted && e->decided < cut;
 }
 
-/* With delete.retention.ms=0. */
+/* Compacts the model log as if delete.retention.ms were 0. */
 static void compact(int64_t end)
 {
     bool seen[KEYS] = {false};
@@ -314,7 +315,7 @@ START_TEST(test_backup__each_snapshot_has_what_was_committed_at_its_cut)
     w.compacted = _i % 2 == 0;
     w.policy_reverted = _i % 4 == 0;
     w.cannot_append = _i % 5 == 0;
-    w.sink.arg = &w; /* some writes fail */
+    w.sink.arg = &w; /* makes some writes fail */
     while (w.end < OFFSETS) {
         if (copy_under_load(false) && copy_under_load(true)) {
             check_snapshot();

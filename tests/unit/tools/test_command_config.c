@@ -1,4 +1,4 @@
-/* --command-config: properties of clients as people have them. */
+/* --command-config: client properties files as users write them. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -119,7 +119,8 @@ START_TEST(test_providers__else_it_is_refused)
         ck_assert_msg(strstr(why, cases[i].told) != NULL, "%s: %s",
                       cases[i].value, why);
     }
-    /* kept as in Kafka, but with a warning */
+    /* A reference to an unlisted provider is kept, as in Kafka, but with a
+     * warning. */
     char *same = fill("${secrets:a}");
     ck_assert_str_eq(same, "${secrets:a}");
     ck_assert_ptr_nonnull(strstr(why, "does not list secrets"));
@@ -157,7 +158,7 @@ START_TEST(test_providers__give_a_broker_its_values)
         ERR_INVALID);
     ck_assert_ptr_nonnull(strstr(why, jaas));
     ck_assert_ptr_nonnull(strstr(why, "-D"));
-    /* this key's value is never used */
+    /* This key's value is never used, so its reference need not resolve. */
     const char *other = "create.topic.policy.class.name", *of = "${vault:a:b}";
     enum err e = broker_config_set(c, other, of, "-D", NULL, why, sizeof why);
     ck_assert_int_eq(e, ERR_OK);

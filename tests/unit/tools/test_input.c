@@ -11,7 +11,7 @@
 
 static char path[] = "/tmp/flotilla-input-XXXXXX";
 static struct input in;
-static char lines[4096]; /* all that were read, "[a][b]" */
+static char lines[4096]; /* the lines read, as "[a][b]" */
 static char doubts[1024];
 
 static void setup(void)
@@ -78,7 +78,7 @@ START_TEST(test_lines__as_they_are_saved)
         {FILE_OF("\xff\xfe\0\0\xfc\0\0\0\n\0\0\0"), "[\xc3\xbc]"},
         {FILE_OF(""), ""},
         {FILE_OF("\n"), "[]"},
-        /* two that were put together, as by `cat a.csv b.csv` */
+        /* two files concatenated with `cat a.csv b.csv` */
         {FILE_OF("\xef\xbb\xbf"
                  "a\n\xef\xbb\xbf"
                  "b\n"),
@@ -87,7 +87,7 @@ START_TEST(test_lines__as_they_are_saved)
                  "a\0\n\0\xff\xfe"
                  "b\0"),
          "[a][b]"},
-        /* and as by `copy a.csv+b.csv c.csv` */
+        /* two files concatenated with `copy a.csv+b.csv c.csv` */
         {FILE_OF("a\r\nb\r\n\x1a"), "[a][b]"},
         {FILE_OF("a\r\nb\x1a"), "[a][b]"},
         {FILE_OF("a\n\x1a"), "[a][\x1a]"},
@@ -159,7 +159,8 @@ START_TEST(test_doubt__is_said_once)
 }
 END_TEST
 
-/* `--key-separator '\0' --null`: a tombstone. */
+/* With `--key-separator '\0' --null`, this line is a tombstone and not
+ * UTF-16. */
 START_TEST(test_zeros__that_are_meant_tell_of_no_encoding)
 {
     static const char text[] = "abcd\0\n";
@@ -260,7 +261,7 @@ START_TEST(test_lines__of_a_pipe)
 }
 END_TEST
 
-/* Longer than what is read at a time, in every encoding and line end. */
+/* Lines that are longer than one read, with each line ending. */
 START_TEST(test_lines__longer_than_a_buffer)
 {
     static const char *const ends[] = {"\n", "\r\n", "\r"};

@@ -32,7 +32,7 @@ START_TEST(test_key_files__readable_by_others)
     set(c, "ssl.keystore.location", closed);
     ck_assert_int_eq(key_files_open(c, NULL, names, sizeof names), 0);
     ck_assert_str_eq(names, "");
-    /* shared by both listeners, but reported once; and a keytab */
+    /* Both listeners use the keystore, but it is reported once. */
     set(c, "ssl.keystore.location", open_one);
     ck_assert_int_eq(key_files_open(c, NULL, names, sizeof names), 1);
     ck_assert_str_eq(names, open_one);
@@ -51,7 +51,7 @@ START_TEST(test_key_files__readable_by_others)
              open_one);
     set(c, "gssapi.sasl.jaas.config", jaas);
     ck_assert_int_eq(key_files_open(c, NULL, names, sizeof names), 1);
-    set(c, "sasl.enabled.mechanisms", "PLAIN"); /* now unused */
+    set(c, "sasl.enabled.mechanisms", "PLAIN"); /* the keytab is now unused */
     ck_assert_int_eq(key_files_open(c, NULL, names, sizeof names), 0);
     broker_config_free(c);
     unlink(closed);

@@ -30,7 +30,8 @@ static void done(struct line_record *r)
         ck_assert_mem_eq(data, expected, sizeof(expected) - 1); \
     } while (0)
 
-/* What a value in the line becomes; strlen: none of these has a zero byte. */
+/* Maps JSON values to record values. No value has a zero byte, so strlen gives
+ * its size. */
 START_TEST(test_value__goes_through_untouched)
 {
     static const struct {

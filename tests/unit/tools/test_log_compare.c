@@ -56,10 +56,11 @@ static const struct {
     {"a1 b2hc3 d4", "a1 b2 c3 d4", false, 4, 1, 1, "headers"},
     {"a1 b2 c3 d4", "a1 b2 c3 ..", false, 3, 1, 3, "mirror lacks"},
     {".. a2 c3 d4", "a1 a2 c3 d4", false, 3, 1, 0, "source lacks"},
-    /* Each side has compacted something else. */
+    /* Compaction has removed different records on each side. */
     {".. b1 a2 b2", "a1 .. a2 b2", true, 2, 0, 0, NULL},
     {".. b1 .. c1", "a1 b1 a- c1", true, 2, 0, 0, NULL},
-    /* The reason for the gap is beyond the compared offsets. */
+    /* The record that superseded the missing one is beyond the compared
+     * offsets. */
     {".. b1 c1 d1 a2", "a1 b1 c1 d1", true, 3, 0, 0, NULL},
     {"a1 b1 c1 d1", ".. b1 c1 d1 a2", true, 3, 0, 0, NULL},
     /* The mirror missed a value, or a tombstone that may be gone since. */

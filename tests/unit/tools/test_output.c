@@ -24,7 +24,7 @@ static int print_table(struct cli *cli)
     return EXIT_DONE;
 }
 
-/* Runs `f` with the name as its argument; gives what it printed. */
+/* Runs `f` with the name as its argument; returns what it printed. */
 static const char *printed(int (*f)(struct cli *cli), const char *name)
 {
     static const struct cli_option options[] = {CLI_OUTPUT_OPTION, {0}};
@@ -91,7 +91,7 @@ START_TEST(test_text__is_always_a_string)
         {"gr\xc3\xbcppe", "gr\xc3\xbcppe"},
         {"gr\xffppe", "base64:Z3L/cHBl"},
         {"base64:eA==", "base64:YmFzZTY0OmVBPT0="},
-        {"\xed\xa0\xbd", "base64:7aC9"}, /* half of a character */
+        {"\xed\xa0\xbd", "base64:7aC9"}, /* a lone surrogate */
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         void *back;

@@ -24,7 +24,7 @@ START_TEST(test_time__is_read_as_it_is_written)
         {"2026-12-23T04:55", 1798001700000},
         {"2026-12-23 04:55", 1798001700000},
         {"2026-12-23T04:55:13", 1798001713000},
-        /* as our own log has it, `date -Is`, Java, Python */
+        /* the formats of our own log, `date -Is`, Java and Python */
         {"2026-12-23T04:55:13.343Z", NOW},
         {"2026-12-23T04:55:13+00:00", 1798001713000},
         {"2026-12-23T05:55:13,343+01:00", NOW},

@@ -179,7 +179,8 @@ static void add_dropped(json_t *row, const char *what)
 /* ---- stranded records (partition/storage/stranded.h) ----------------------
  */
 /* Describes the stranded records that the new leader would lack. Returns NULL
- * if there are none. */
+ * if there are none. Stranded records are in a replica's segments, but the
+ * replica has lost the checkpoint that listed them. */
 static json_t *describe_stranded(const json_t *row)
 {
     json_int_t from = json_integer_value(json_object_get(row, "lost_from"));

@@ -297,8 +297,7 @@ int quota_set_run(struct cli *cli)
     struct arena answer;
     int status;
     check_names(cli);
-    /* The User: prefix is ACL syntax, and would match no user. Reject it when
-     * setting a quota, but not when removing one. */
+    /* The User: prefix matches no user, so allow it only in a removal. */
     if (cli_n_arguments(cli) > 0 &&
         strncmp(cli_value(cli, "user", ""), "User:", 5) == 0) {
         cli_usage(cli,

@@ -1,6 +1,7 @@
-/* Pacing, routing and retries of a canary. Like Kafka's clients, it uses only
- * the brokers that Metadata lists, and keeps requesting Metadata from the same
- * broker while that one is listed and keeps the connection open. */
+/* Pacing, routing and retries of a canary: a client that repeats and times one
+ * operation. Like Kafka's clients, it uses only the brokers that Metadata
+ * lists, and keeps requesting Metadata from the same broker while that broker
+ * is listed and keeps the connection open. */
 #include <stdio.h>
 
 #include "schema/metadata.h"
@@ -22,7 +23,8 @@ static bool is_listed(const struct canary *c, int broker)
     return broker >= 0 && (c->listed >> broker & 1);
 }
 
-/* Falls back on the bootstrap list, which has all brokers. */
+/* Picks another broker for Metadata requests. If no other broker is listed,
+ * uses the bootstrap list, which has all brokers. */
 static void change_source(struct canary *c)
 {
     int old = c->source;
@@ -133,7 +135,7 @@ static void on_metadata(void *arg, const struct answer *a)
     env_timer_start(&c->timer, 0);
 }
 
-/* An admin client names no topic. */
+/* The canary that creates topics names no topic, like an admin client. */
 static void request_metadata(struct canary *c)
 {
     struct metadata_request_topic topic = {.name = WIRE_STR(TOPIC)};
@@ -142,7 +144,8 @@ static void request_metadata(struct canary *c)
     canary_send(c, c->source, API_METADATA, &q, on_metadata);
 }
 
-/* A periodic refresh is not timed: real clients do it in the background. */
+/* A periodic metadata refresh is not timed, because real clients refresh in the
+ * background. */
 static void on_timer(struct env_timer *timer)
 {
     struct canary *c = timer->arg;

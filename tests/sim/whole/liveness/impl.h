@@ -5,7 +5,7 @@
 #include "jepsen/support/random.h"
 #include "tests/sim/whole/impl.h"
 
-#define PARTITIONS 6   /* of the topic */
+#define PARTITIONS 6   /* in the test topic */
 #define COORDINATORS 3 /* partitions of each internal topic */
 #define TOPIC "t0"
 #define CANARIES_MAX (2 * PARTITIONS + 2 * COORDINATORS + 1 + BROKERS_MAX)
@@ -22,10 +22,10 @@ struct victim {
 struct fault {
     const char *name;
     void (*inject)(struct victim *v);
-    /* Operations may be slow for so long after the fault begins. */
+    /* For how long operations may be slow after the fault begins. */
     uint64_t recovery_s;
-    bool silent;  /* only a timeout frees a client from this broker */
-    bool uniform; /* it hits all brokers alike, so no leader may move */
+    bool silent;  /* clients notice the fault only by a timeout */
+    bool uniform; /* The fault hits all brokers alike, so no leader may move. */
 };
 #define FAULTS 15
 extern const struct fault faults[FAULTS];
@@ -47,26 +47,28 @@ struct canary {
     struct client client;
     struct trial *trial;
     enum role role;
-    int index; /* its partition, group, transactional id or bootstrap broker */
+    /* Selects the canary's partition, group, transactional id or bootstrap
+     * broker. */
+    int index;
     struct env_timer timer;
 
     /* Routing. Brokers are indexes, and -1 is unknown. */
-    int source; /* receives the requests that any broker can serve */
+    int source; /* the broker for requests that any broker can serve */
     bool source_responded;
     unsigned listed; /* a bit for each broker in the last Metadata response */
     int coordinator;
     bool stale;     /* Metadata is the next request */
-    bool refreshes; /* also without an error */
+    bool refreshes; /* refreshes its metadata even without an error */
 
     /* The operation in progress. */
     uint64_t began_ns; /* 0: none */
     int partition;
     bool produced;
-    int64_t fetch_offset; /* a consumer must read past it */
+    int64_t fetch_offset; /* a consumer must read past this offset */
     char state[96];       /* the last request and its result */
 
     int64_t n_done;
-    int64_t position;    /* of a consumer */
+    int64_t position;    /* a consumer's offset */
     int64_t producer_id; /* -1: none */
     int16_t producer_epoch;
     int32_t sequence;
@@ -93,7 +95,7 @@ struct trial {
     bool healed;
     uint64_t recovered_ns; /* operations must be fast from then on */
     uint64_t pause_ns;     /* the longest operation */
-    uint64_t slow_ns;      /* the sum of the slow ones since recovered_ns */
+    uint64_t slow_ns; /* total time of slow operations since recovered_ns */
     char description[192];
 };
 /* Accounts for the canary's operation up to now. */

@@ -12,7 +12,8 @@
 #define STEP_NS (50 * SIM_MS)
 #define SETUP_NS (60 * SIM_S)
 #define OPERATION_NS (5 * SIM_S)
-#define STEADY_NS (12 * SIM_S) /* observed after the recovery time */
+/* How long the canaries are observed after the recovery time. */
+#define STEADY_NS (12 * SIM_S)
 #define REQUEST_MS 30000
 #define SILENT_REQUEST_MS 1000
 
@@ -112,8 +113,8 @@ static void inject(struct trial *t, struct victim *v, const struct fault *f)
     f->inject(v);
 }
 
-/* The first victim gets `first`. A second fault hits the other victim, or
- * sometimes the same one. */
+/* Picks a second fault, or NULL. The first victim gets `first`. The second
+ * fault hits the other victim, or sometimes the same victim. */
 static const struct fault *draw_second(struct trial *t,
                                        const struct fault *first)
 {
@@ -207,7 +208,9 @@ static void observe(struct trial *t, bool uniform, char *why, size_t size)
 /* ---- seeds --------------------------------------------------------------- */
 struct totals {
     uint64_t failed, operations, hash;
-    uint64_t pause_ns[FAULTS]; /* of seeds with only this fault */
+    /* The longest pause for each fault, over the seeds that have only that
+     * fault. */
+    uint64_t pause_ns[FAULTS];
 };
 
 static struct trial *trial_new(uint64_t seed)

@@ -32,7 +32,8 @@ static void on_coordinator(void *arg, const struct answer *a)
     const struct find_coordinator_response *r = a->response;
     if (canary_accept(c, a, r ? r->error_code : 0)) {
         c->coordinator = client_broker_of(r->node_id);
-        c->listed |= 1u << c->coordinator; /* the response has its address */
+        /* FindCoordinator gave the address. */
+        c->listed |= 1u << c->coordinator;
         canary_continue(c);
     }
 }

@@ -1,4 +1,4 @@
-/* What a seed decides about its share group, and the checks at the end. */
+/* Chooses the share group's settings for a seed, and runs the final checks. */
 #include "tests/sim/whole/queue/queue.h"
 
 #include <stdio.h>
@@ -142,7 +142,7 @@ void queue_each_record(struct world *w, const struct wire_records *batches,
 }
 
 /* ---- what the brokers hold ----------------------------------------------- */
-/* NULL if the broker is down or has none. */
+/* Returns NULL if the broker is down or has no replica of the partition. */
 static const struct partition *replica_on(const struct client *c, int part,
                                           int broker)
 {
@@ -180,8 +180,9 @@ int64_t queue_term(const struct client *c, int part, int broker)
     return (int64_t)newest;
 }
 
-/* The group's state in each replica of a partition that has records; NULL where
- * it has not started. Returns their number. */
+/* Collects the group's state from each replica of a partition that has records,
+ * and returns the number of replicas. A state is NULL where the group has not
+ * started. */
 static int states_of(const struct world *w, int part,
                      const struct share_state *states[BROKERS_MAX])
 {

@@ -1,7 +1,8 @@
 /* One share group that consumes the ordinary topics of a seed, with a
- * dead-letter topic. It exists only with the option `queues`, so that other
- * seeds keep their events. Without it, the functions for the world do nothing.
- * All of it is memory of the test, outside of every node. */
+ * dead-letter topic. The group exists only with the option `queues`, so that
+ * other seeds keep their events. Without the option, the functions that the
+ * world calls do nothing. The state is in the test's memory, not in any
+ * simulated node. */
 #ifndef TESTS_SIM_WHOLE_QUEUE_QUEUE_H
 #define TESTS_SIM_WHOLE_QUEUE_QUEUE_H
 
@@ -10,9 +11,10 @@
 #include "tests/sim/whole/impl.h"
 
 /* ---- for the world ------------------------------------------------------- */
-/* Before the brokers start: adds to their properties. */
+/* Adds to the brokers' properties. Call before the brokers start. */
 void queue_plan(struct world *w);
-/* Creates the dead-letter topic and configures the group, until queue_ready. */
+/* Starts creating the dead-letter topic and configuring the group. queue_ready
+ * reports completion. */
 void queue_prepare(struct world *w);
 bool queue_ready(void *world);
 /* Gives some records a delivery time. Returns the number of headers, 0 or 1. */
@@ -22,7 +24,8 @@ void queue_note_clock(struct world *w, int64_t offset_ms);
 void queue_add_workers(struct world *w);
 int queue_actors(const struct world *w);
 struct sim_node *queue_node(const struct world *w, int n);
-/* Every replica has finished every record, and the dead letters are read. */
+/* Whether every replica has finished every record, and all dead letters were
+ * read. */
 bool queue_done(const struct world *w);
 void queue_print(const struct world *w);
 /* Fails the run if the history or a replica's totals are wrong. */
@@ -61,10 +64,10 @@ typedef void (*queue_record_fn)(void *arg, int64_t offset,
 void queue_each_record(struct world *w, const struct wire_records *batches,
                        queue_record_fn visit, void *arg);
 /* The newest term of a partition, or QUEUE_TERM_DEPOSED if `broker` leads it in
- * an older one. -1 stands for any broker. */
+ * an older term. A `broker` of -1 stands for any broker. */
 int64_t queue_term(const struct client *c, int part, int broker);
 
-/* Free its `actor` after client_drop. */
+/* Free the returned client's `actor` after client_drop. */
 struct client *queue_worker_new(struct world *w, int at);
 
 #endif

@@ -22,17 +22,18 @@
 
 struct held {
     int64_t offset;
-    int8_t type; /* of its acknowledgement */
+    int8_t type; /* the acknowledgement type */
 };
 
 struct session_part {
     struct held held[HELD_MAX];
     int n_held;
     bool in_session;
-    int64_t term; /* when the request was sent */
+    int64_t term; /* the partition's term when the request was sent */
 };
 
-/* Has one request in flight, or its timer is running. */
+/* A share session with one broker. Either a request is in flight or the timer
+ * is running. */
 struct session {
     struct worker *worker;
     int broker;
@@ -168,7 +169,8 @@ static void note_acks(const struct session *s, int part,
     }
 }
 
-/* The Java client throws from poll() on other fetch errors. */
+/* The fetch errors that the Java client retries. Any other error makes poll()
+ * throw. */
 static bool is_retriable(int e)
 {
     return e == KAFKA_NOT_LEADER_OR_FOLLOWER || e == KAFKA_UNKNOWN_TOPIC_ID ||
@@ -176,7 +178,8 @@ static bool is_retriable(int e)
            e == KAFKA_KAFKA_STORAGE_ERROR || e == KAFKA_OFFSET_NOT_AVAILABLE;
 }
 
-/* Only renewed records stay held. */
+/* Records the result of the acknowledgements. The worker keeps only the records
+ * that it renewed. */
 static void acks_done(struct session *s, int part, int e)
 {
     struct session_part *p = &s->parts[part];

@@ -103,7 +103,9 @@ void linked_finish(struct linked_broker *w)
 struct edit {
     struct linked_broker *w;
     struct link_change link;
-    struct metadata_new_topic topic; /* created instead, if it has a name */
+    /* If this topic has a name, the edit creates it and does not change the
+     * link. */
+    struct metadata_new_topic topic;
     struct metadata_call call;
     bool done;
 };

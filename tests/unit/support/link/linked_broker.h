@@ -30,7 +30,7 @@ void linked_finish(struct linked_broker *w);
 
 struct partition *linked_partition(const struct linked_broker *w,
                                    int32_t partition);
-/* FETCHER_STARTING while the partition has no leader. */
+/* The state is FETCHER_STARTING while the partition has no leader. */
 struct fetcher_status linked_status(const struct linked_broker *w,
                                     int32_t partition);
 

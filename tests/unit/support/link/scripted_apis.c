@@ -160,7 +160,7 @@ static bool update_session(struct script_peer *p, const struct fetch_request *q)
     return true;
 }
 
-/* As Kafka does, it returns the first batch whole and cuts the last one. */
+/* Like Kafka, returns the first batch whole and truncates the last batch. */
 static struct wire_records read_log(struct script_peer *p,
                                     const struct script_log *log,
                                     const struct fetch_request_partition *in)

@@ -19,7 +19,7 @@ struct script_log {
     int16_t fetch_error;
     int n_batches;
     struct script_batch {
-        int64_t base, end; /* it has one record, at `base` */
+        int64_t base, end; /* the batch has one record, at `base` */
         int32_t epoch, value_size;
         int64_t timestamp;
         bool transactional;
@@ -34,8 +34,8 @@ struct scripted_source {
     const char *delete_retention_ms; /* NULL: not reported */
     const char *cleanup_policy; /* reported only with delete_retention_ms */
     bool old;                   /* the API versions of Kafka 2.1 */
-    /* Otherwise a request for all topics closes its connection, which keeps
-     * the link's controller out of a test. */
+    /* If false, a request for all topics closes its connection, which keeps the
+     * link's controller out of a test. */
     bool lists_topics;
     bool no_sessions, holds_fetches;
     int32_t session_id, throttle_ms;
@@ -58,7 +58,7 @@ struct scripted_source {
 };
 
 void scripted_source_start(struct scripted_source *s, struct sim *sim);
-/* Appends a batch that spans so many offsets. */
+/* Appends a batch that spans `n_offsets` offsets. */
 struct script_batch *script_append(struct script_log *log, int64_t n_offsets);
 void script_truncate(struct script_log *log, int64_t end);
 void script_batch_write(const struct script_batch *batch, struct buffer *out);
@@ -68,7 +68,7 @@ struct script_peer {
     struct scripted_source *source;
     node_id broker;
     struct env *env;
-    struct arena arena; /* of the current request */
+    struct arena arena; /* for the current request */
     int version;
     struct script_slot {
         bool used;

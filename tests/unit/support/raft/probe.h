@@ -6,7 +6,7 @@
 #include "raft/peer/transport.h"
 
 log_index group_settled_index(const struct group *group);
-/* "host:port" really listened on; "" when not listening. */
+/* The actual listen address as "host:port", or "" when not listening. */
 const char *transport_listen_address(const struct transport *transport);
 /* Closes all connections to the peer, without calling peer_down. */
 void transport_remove_peer(struct transport *transport, node_id node);

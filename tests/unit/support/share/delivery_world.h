@@ -39,7 +39,7 @@ static inline void commit(void)
     }
 }
 
-/* The new leader has loaded a snapshot. The journal is lost. */
+/* Simulates a new leader that loads a snapshot. The journal is lost. */
 static inline void fail_over(void)
 {
     struct buffer b = {0};

@@ -21,7 +21,8 @@ extern struct share_world {
     struct sim *sim;
     struct unit_broker brokers[WORLD_BROKERS];
     struct arena arena;
-    /* For the records that are produced next. The key is their number. */
+    /* Settings for the records that are produced next. A record's key is its
+     * number. */
     int32_t value_bytes, next_key;
     int64_t deliver_at;  /* header "at" of a batch's first record; 0: none */
     int64_t producer_id; /* of transaction "x"; -1: none */
@@ -55,17 +56,17 @@ void world_set_group(const char *key, const char *value);
 void world_set_topic(const char *topic, const char *key, const char *value);
 void world_produce(int32_t partition, int n_batches, int n_records);
 void world_append(int32_t partition, struct wire_records batch);
-/* Leaves one replica, on this broker. */
+/* Reassigns t-0 so that its only replica is on this broker. */
 void world_move_to(int broker);
 void world_delete_records(int64_t before);
-/* Sent by a broker that does not lead the partition. */
+/* Sends a share_call from a broker that does not lead the partition. */
 enum kafka_error world_call(enum share_call_kind kind, const char *group,
                             int32_t partition, int64_t epoch, int64_t start);
 struct share_stats world_stats(void);
 
 struct share_member {
     struct unit_client client;
-    struct share_fetch_request request; /* the next one; names t-0 */
+    struct share_fetch_request request; /* the next request; names t-0 */
     struct share_fetch_response response;
     struct share_fetch_request_topic topic;
     struct share_fetch_request_partition partitions[WORLD_PARTITIONS];
@@ -80,11 +81,11 @@ struct share_member *member_at(const char *id, const char *address);
 void member_piggyback(struct share_member *m, int64_t first, int64_t last,
                       int8_t type);
 void member_send(struct share_member *m, int32_t max_records, int32_t wait_ms);
-/* The acquired ranges as "first-last:count ...", or the name of an error. It
- * checks that the batches in the response cover them. */
+/* Returns the acquired ranges as "first-last:count ...", or the name of an
+ * error. Checks that the batches in the response cover the ranges. */
 const char *member_receive(struct share_member *m);
 const char *member_fetch(struct share_member *m, int32_t max_records);
-/* ShareAcknowledge. */
+/* Sends a ShareAcknowledge request. */
 enum kafka_error member_try_ack(struct share_member *m, int64_t first,
                                 int64_t last, int8_t type);
 void member_ack(struct share_member *m, int64_t first, int64_t last,
