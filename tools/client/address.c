@@ -11,8 +11,8 @@
 #define DEFAULT_PORT 9092
 #define BETWEEN ",; \t\r\n"
 
-/* Skips a prefix such as "SSL://". NULL if it is not a Kafka security
- * protocol. */
+/* Skips a prefix such as "SSL://". Returns NULL if the prefix is not a Kafka
+ * security protocol. */
 static const char *after_protocol(const char *text)
 {
     static const char *const known[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT",
@@ -40,7 +40,8 @@ static bool lacks_port(const char *text)
            (text[0] != '[' && strchr(colon + 1, ':') != NULL);
 }
 
-/* A port alone, as in "host 9092". */
+/* Whether the host is only digits, and so is a stray port, as in "host
+ * 9092". */
 static bool is_number(const char *host)
 {
     return host[strspn(host, "0123456789")] == '\0';

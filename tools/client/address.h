@@ -18,7 +18,8 @@ struct address {
  * librdkafka, a protocol prefix ("PLAINTEXT://") and the port are optional.
  * Separators are commas, semicolons and whitespace. False at the end. */
 bool address_next(const char **list, struct address *out);
-/* Rewrites the list with only commas, for librdkafka. Free it with mem_free. */
+/* Rewrites the list with only commas, for librdkafka. Free the result with
+ * mem_free. */
 char *address_list(const char *list);
 /* "host:port", with brackets around an IPv6 address. */
 void address_write(const char *host, int port, char out[ADDRESS_TEXT_SIZE]);

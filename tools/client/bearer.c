@@ -20,7 +20,7 @@
 #include "tools/client/command_config.h"
 #include "tools/client/loop.h"
 
-#define LASTS_MS 3600000 /* the lifetime of a token that states none */
+#define LASTS_MS 3600000 /* the lifetime of a token without an expiry */
 #define EARLY_MS 10000   /* renew this long before expiry */
 
 #define URL "sasl.oauthbearer.token.endpoint.url"
@@ -101,7 +101,9 @@ static void request_token(const struct cli *cli, const char *url,
                 " uses http://, so the client secret is sent unencrypted.\n");
     }
     tls = tls != NULL ? tls : env_tls_new(loop_env());
-    env_lookup_set_family(AF_UNSPEC); /* the provider is not a broker */
+    /* The address family that is set for brokers does not apply to the token
+     * provider. */
+    env_lookup_set_family(AF_UNSPEC);
     token_request_begin(&request, &endpoint, loop_env(), tls, context);
     env_timer_start(&request.http.deadline, (uint64_t)client_patience_ms(cli));
     loop_run_until(&f->done);
@@ -115,7 +117,7 @@ static const char *option(const json_t *options, const char *key,
     return value != NULL ? value : otherwise;
 }
 
-/* The unsigned token for development that librdkafka makes from
+/* Builds an unsigned token for development, as librdkafka does, from
  * sasl.oauthbearer.config ("principal=alice scope=a,b"). */
 static void make_unsecured(const char *config, struct fetch *f,
                            struct bearer *b)

@@ -19,9 +19,9 @@ struct bearer {
 };
 /* Whether the client properties select OAUTHBEARER. */
 bool bearer_is_configured(const struct cli *cli);
-/* A token that is not about to expire, valid until the next call. Ends the
- * process if there is none at first. If a renewal fails, the old token stays.
- */
+/* Returns a token that is not about to expire, valid until the next call. Ends
+ * the process if the first token cannot be obtained. If a renewal fails,
+ * returns the old token. */
 const struct bearer *bearer_take(const struct cli *cli);
 
 #endif

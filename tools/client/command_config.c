@@ -140,7 +140,7 @@ static void take_pem(struct reading *r, const char *key, const char *value)
     struct buffer pem = {0};
     int n_marks = 0, column = 0;
     for (const char *at = value; *at != '\0';) {
-        bool inside = n_marks % 2 == 1; /* "BEGIN X" */
+        bool inside = n_marks % 2 == 1; /* within a label such as "BEGIN X" */
         if (strncmp(at, mark, strlen(mark)) == 0) {
             buffer_append(&pem, "\n", n_marks % 2 == 0 && column > 0);
             buffer_append(&pem, mark, strlen(mark));
@@ -236,13 +236,13 @@ static bool has_effect(const struct reading *r, const char *key)
            rd_kafka_conf_get(r->known, key, NULL, &n) != RD_KAFKA_CONF_UNKNOWN;
 }
 
-/* The file is often an application's. A command must not commit for that
- * application's group or fence its producer. Command-line options also override
- * the file. */
+/* Whether this key of the file is ignored. The file is often an application's,
+ * and a command must not commit for that application's group or fence its
+ * producer. Command-line options also override the file. */
 static bool is_overridden(const struct cli *cli, const char *key)
 {
     static const struct {
-        const char *key, *option; /* NULL: always */
+        const char *key, *option; /* NULL option: always ignored */
     } overridden[] = {
         {"group.id", NULL},
         {"group.instance.id", NULL},

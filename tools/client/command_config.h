@@ -16,8 +16,8 @@ bool command_config_is_source(const struct cli *cli);
 /* How many of the leading -X values came from the files. */
 int command_config_properties(void);
 /* Returns an inheritable descriptor of a copy of the `i`th file, which may have
- * been a pipe. It keeps secrets off a child's command line. Negative after the
- * last file, or on an error. */
+ * been a pipe. Passing the descriptor keeps secrets off a child's command line.
+ * Negative after the last file, or on an error. */
 int command_config_copy(int i);
 
 #endif

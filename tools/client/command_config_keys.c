@@ -10,11 +10,12 @@
 #include "tools/client/command_config.h"
 
 #define TYPOS_MAX 2
-/* Shorter keys, such as acks, are within two edits of unrelated words. */
+/* Keys shorter than this, such as acks, are within two edits of unrelated
+ * words. */
 #define LONG_KEY 8
 
 /* Java's keys for connecting, and those of librdkafka that have no default and
- * are therefore missing from its dump. */
+ * are therefore missing from librdkafka's configuration dump. */
 static const char *const connection_keys[] = {
     "bootstrap.servers",
     "sasl.jaas.config",

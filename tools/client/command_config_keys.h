@@ -6,7 +6,7 @@
 #include "config/properties.h"
 #include "tools/cli/cli.h"
 
-/* For a line whose key the tool ignores: warns if it resembles a known key. */
+/* Warns if the line's key, which the tool ignores, resembles a known key. */
 void command_config_warn_ignored(const struct cli *cli,
                                  const struct properties_line *line);
 

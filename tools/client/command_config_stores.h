@@ -6,11 +6,10 @@
 #include "base/tls/tls.h"
 #include "tools/cli/cli.h"
 
-/* The path of an in-memory PEM file with the contents of the store at
- * `store.name`; the file lasts until the process ends, the returned
- * text until the next call. NULL: the library reads the
- * file itself, or reports that it cannot be read. A store that cannot be
- * decoded is a usage error. */
+/* Converts the store at `store.name` to an in-memory PEM file, which lasts
+ * until the process ends. Returns the file's path, valid until the next call.
+ * Returns NULL if the store is left to librdkafka, to read or to report as
+ * unreadable. A store that cannot be decoded is a usage error. */
 const char *command_config_store_as_pem(const struct cli *cli,
                                         struct tls_store store);
 

@@ -18,7 +18,7 @@ void client_normalize(const char *address, char out[LIMIT_ADDRESS])
     char text[ADDRESS_TEXT_SIZE] = "";
     const char *name = NULL;
     if (address_next(&address, &parts) && parts.port >= 0) {
-        name = strchr(parts.host, '@'); /* behind a gateway */
+        name = strchr(parts.host, '@'); /* ID@HOST behind a gateway */
         name = name != NULL ? name + 1 : parts.host;
         address_write(name, parts.port, text);
     }
@@ -41,8 +41,9 @@ static void set_bootstrap(const struct cli *cli, struct source_settings *s)
     }
 }
 
-/* Runs the user's own command for a ticket, with each %{property} replaced, as
- * librdkafka does. If it fails, the login reports the missing ticket. */
+/* Runs the user's own command to get a Kerberos ticket, with each %{property}
+ * replaced, as librdkafka does. If the command fails, the login reports the
+ * missing ticket. */
 static void run_kinit(const struct cli *cli, const char *at)
 {
     struct buffer line = {0};
@@ -90,7 +91,8 @@ static void set_login(const struct cli *cli, struct source_settings *s)
 
 struct source_client *client_connect(const struct cli *cli)
 {
-    /* Each request has its own deadline and pauses. */
+    /* Disable the client's timeouts, because each request has its own deadline
+     * and backoff. */
     static struct source_settings s = {.for_command = true,
                                        .request_timeout_ms = INT32_MAX,
                                        .connect_timeout_ms = INT32_MAX};

@@ -5,8 +5,8 @@
 #include "link/client/client.h"
 #include "tools/cli/cli.h"
 
-/* The process's one client, with a valid OAuth token if it needs one. Ends the
- * process if the properties are unusable. */
+/* Returns the process's only client, with a valid token if it uses OAuth. Ends
+ * the process if the properties are unusable. */
 struct source_client *client_connect(const struct cli *cli);
 /* Writes an address as the client wants it: with a port and no protocol. */
 void client_normalize(const char *address, char out[LIMIT_ADDRESS]);

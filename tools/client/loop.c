@@ -2,7 +2,8 @@
 
 #include <signal.h>
 
-/* SIGPIPE is ignored only for sockets: `| head` must still end a command. */
+/* Restores the SIGPIPE handler after creating the loop, because `| head` must
+ * still end a command. */
 struct env *loop_env(void)
 {
     static struct env *env;

@@ -7,23 +7,27 @@
 #include "schema/metadata.h"
 #include "tools/client/request.h"
 
-/* NULL: an error was printed, and *status is set. */
+/* On failure, prints an error, sets *status and returns NULL. */
 const struct rd_kafka_metadata *client_metadata(const struct cli *cli,
                                                 int *status);
-/* The same without a message. A `timeout_ms` of 0 is the rest of --wait. */
+/* As client_metadata, but prints no error. A `timeout_ms` of 0 means the rest
+ * of --wait. */
 const struct rd_kafka_metadata *client_try_metadata(const struct cli *cli,
                                                     int timeout_ms);
-void client_metadata_free(const struct rd_kafka_metadata *m); /* or NULL */
+/* Accepts NULL. */
+void client_metadata_free(const struct rd_kafka_metadata *m);
 /* The Metadata response from which this result was built. */
 const struct metadata_response *client_metadata_response(
     const struct rd_kafka_metadata *m);
 
-/* The functions below choose the API for `to`, and return NULL on failure. */
-/* Metadata of one topic, which it does not create. */
+/* The functions below set the API and version in `to`, and return NULL on
+ * failure. */
+/* Fetches the metadata of one topic, without creating the topic. */
 const struct metadata_response_topic *client_topic(
     struct client_request to, const char *name, struct arena *arena,
     struct metadata_response *out);
-/* DescribeQuorum. *error is the response's, or NETWORK_EXCEPTION. */
+/* Sends DescribeQuorum. *error gets the response's error code, or
+ * NETWORK_EXCEPTION if there is no response. */
 const struct describe_quorum_response_partition *client_quorum(
     struct client_request to, const char *topic, struct arena *arena,
     int16_t *error);

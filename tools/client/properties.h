@@ -5,15 +5,16 @@
 #include "base/tls/tls.h"
 #include "tools/cli/cli.h"
 
-/* The last value of a property. A command without -X has none. */
+/* Returns the last value of a property, or `otherwise` if the property is not
+ * set or the command has no -X option. */
 const char *client_property(const struct cli *cli, const char *key,
                             const char *otherwise);
 bool client_uses_tls(const struct cli *cli);
 bool client_uses_sasl(const struct cli *cli);
-/* "" if it is not set, or SASL is not used. */
+/* The SASL mechanism, or "" if none is set or SASL is not used. */
 const char *client_mechanism(const struct cli *cli);
-/* TLS for brokers, and for the OAuth token endpoint. If a property is unusable,
- * they end the process with EXIT_FAILED. */
+/* The TLS contexts for brokers, and for the OAuth token endpoint. If a property
+ * is unusable, these functions end the process with EXIT_FAILED. */
 struct tls_context *client_broker_tls(const struct cli *cli);
 struct tls_context *client_https_tls(const struct cli *cli);
 

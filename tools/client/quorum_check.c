@@ -11,7 +11,8 @@
 #include "tools/client/probe.h"
 #include "tools/client/request.h"
 
-/* Longer than an election takes with the default raft.election.timeout.ms. */
+/* How long to wait for a quorum: longer than an election takes with the default
+ * raft.election.timeout.ms. */
 #define PATIENCE_MS 6000
 /* Time for one request. It doubles with each pass over the addresses, so that
  * one hung broker costs little and a slow network still gets through. */
@@ -39,9 +40,10 @@ static enum kafka_error describe_quorum(const struct cli *cli,
                                             : (enum kafka_error)error;
 }
 
-/* The same for a user who may not describe the cluster. The controller also
- * confirms its majority for an empty CreateTopics, which needs no permission,
- * but only after the changes that are queued. False: no response in time. */
+/* Checks the quorum for a user who may not describe the cluster, with an empty
+ * CreateTopics, which needs no permission. The controller responds once it has
+ * handled the queued changes and confirmed its majority. Returns false if no
+ * response arrives in time. */
 static bool validate_nothing(const struct cli *cli, const char *address,
                              int timeout_ms)
 {
@@ -80,7 +82,8 @@ static enum verdict query_broker(const struct cli *cli, const char *address,
             : error != KAFKA_REQUEST_TIMED_OUT) {
         return QUORUM;
     }
-    /* a connection that was closed says nothing about the quorum */
+    /* An early failure is a closed connection, which says nothing about the
+     * quorum. */
     return cli_now_ms() - begun < timeout_ms / 2 ? NO_RESPONSE : NO_QUORUM;
 }
 
@@ -122,11 +125,12 @@ static enum verdict query_each(const struct cli *cli, int timeout_ms,
 
 static enum verdict await_quorum(const struct cli *cli)
 {
-    static bool confirmed; /* once per command */
+    static bool confirmed; /* the quorum is checked once per command */
     int64_t deadline = cli_now_ms() + client_timeout_ms(cli);
     int64_t end = cli_has(cli, "wait") ? deadline : cli_now_ms() + PATIENCE_MS;
     int timeout_ms = FIRST_REQUEST_MS;
-    /* the first pass reaches every address, however many of them hang */
+    /* The first pass may use the whole timeout, so that it reaches every
+     * address even if many hang. */
     enum verdict verdict =
         confirmed ? QUORUM : query_each(cli, timeout_ms, deadline);
     while (verdict == NO_QUORUM && cli_now_ms() < end) {
@@ -141,7 +145,8 @@ static enum verdict await_quorum(const struct cli *cli)
 
 bool quorum_require(const struct cli *cli, int *status)
 {
-    /* If no broker responds, the request itself finds out why. */
+    /* Continue even if no broker responds, because the command's own request
+     * then reports why. */
     if (await_quorum(cli) != NO_QUORUM) {
         return true;
     }

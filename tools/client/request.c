@@ -10,8 +10,8 @@
 #include "tools/client/quorum_check.h"
 
 #define PAUSE_MS 100
-#define SILENCE_MS \
-    2000 /* after it, the user is told what the command waits for */
+/* After this time, the command prints what it is waiting for. */
+#define SILENCE_MS 2000
 
 static struct source_request latest;
 
@@ -21,7 +21,7 @@ static void on_done(struct source_request *request)
     env_uv_stop(loop_env());
 }
 
-/* `latest` has the route. */
+/* Sends the request and waits. The caller has set the route in `latest`. */
 static bool run(const struct client_request *call, const void *request,
                 struct arena *arena, void *response)
 {
@@ -93,7 +93,8 @@ bool client_pause(const struct cli *cli)
     return true;
 }
 
-/* Brokers keep the order of changes only within one connection. */
+/* Warns if a change was resent. The first attempt may still be applied later,
+ * because brokers order changes only within one connection. */
 static void warn_if_resent(const struct cli *cli)
 {
     if (client_lost_response() && !source_api_is_read(latest.call.api) &&
@@ -223,7 +224,8 @@ bool admin_call(const struct cli *cli, int16_t api, int version,
         .cli = cli, .api = api, .version = version, .patient = true};
     bool read = source_api_is_read(api);
     *arena = (struct arena){0};
-    if (!read && api != API_REDRIVE_SHARE_GROUP) { /* that needs no quorum */
+    /* A redrive is the only change that needs no metadata quorum. */
+    if (!read && api != API_REDRIVE_SHARE_GROUP) {
         return client_change(&call, request, arena, response, status);
     }
     if (client_meet(cli, status) &&

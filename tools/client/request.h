@@ -15,30 +15,33 @@ struct client_request {
     int timeout_ms;      /* 0: what is left of --wait */
     int16_t api;
     int version;
-    bool or_older; /* if the broker lacks that version */
+    bool or_older; /* allows an older version if the broker lacks `version` */
     bool patient;  /* retries until the timeout */
     bool session;  /* keeps a connection of its own to the broker */
 };
 /* The response's memory is added to `arena`. False: there is no response. */
 bool client_request(const struct client_request *call, const void *request,
                     struct arena *arena, void *response);
-/* Of the latest request: a phrase that says why it failed, and whether an
- * attempt without a response may have taken effect. */
+/* For the latest request: client_why says why it failed, and
+ * client_lost_response whether an attempt without a response may have taken
+ * effect. */
 const char *client_why(void);
 bool client_lost_response(void);
 /* A string of a response as a C string; null becomes "". */
 char *client_text(struct arena *arena, struct wire_str text);
-/* Pauses before a command looks again. False: --wait is over. */
+/* Pauses before a retry or the next poll. Returns false once --wait has
+ * expired. */
 bool client_pause(const struct cli *cli);
 
-/* These print an error and set *status if they return false. */
+/* The functions below print an error and set *status if they return false. */
 /* Whether any broker responds. It checks once per command. */
 bool client_meet(const struct cli *cli, int *status);
-/* A metadata change: requires a quorum, and reports an unknown outcome. */
+/* Sends a metadata change. Checks for a quorum first, and reports an error if
+ * the outcome is unknown. */
 bool client_change(const struct client_request *call, const void *request,
                    struct arena *arena, void *response, int *status);
-/* A read or a change at any broker. `failed` begins the error ("The ACLs could
- * not be listed"). Initializes `arena`, which the caller always frees. */
+/* Sends a read or a change to any broker. `failed` begins the error ("The ACLs
+ * could not be listed"). Initializes `arena`, which the caller always frees. */
 bool admin_call(const struct cli *cli, int16_t api, int version,
                 const char *failed, const void *request, struct arena *arena,
                 void *response, int *status);
@@ -52,18 +55,20 @@ struct coordinator_call {
     const void *request;
     void *response;                            /* its memory is in `arena` */
     int16_t (*error_of)(const void *response); /* optional */
-    /* out */
+    /* The results of the call. */
     int16_t error;
     int32_t node;       /* the coordinator */
     struct arena arena; /* empty after a failure */
 };
-/* Waits for the coordinator until --wait is over. False: see call->error. */
+/* Sends the request to the coordinator, retrying until --wait expires. On
+ * failure, returns false with call->error set. */
 bool coordinator_send(const struct cli *cli, struct coordinator_call *call);
-/* One attempt, for requests at which older brokers close the connection. */
+/* As coordinator_send, but without retries. Use it for requests that make older
+ * brokers close the connection. */
 bool coordinator_try(const struct cli *cli, struct coordinator_call *call);
 
-/* Whether a broker responds that does not know this feature level, and so would
- * close the connection at that level's requests. Prints nothing. */
+/* Whether the responding broker predates this feature level, and so would close
+ * the connection on that level's requests. Prints nothing. */
 bool admin_broker_predates(const struct cli *cli, enum level level);
 /* The broker's error message without its final period, or a default for the
  * code. */
@@ -71,10 +76,11 @@ struct wire_str admin_reason(int16_t code, struct wire_str message);
 /* Prints the broker's error, and returns EXIT_FAILED. */
 int admin_rejected(const struct cli *cli, const char *failed, int16_t code,
                    struct wire_str message);
-/* Reports that a change timed out after it was sent. `subject` names what it
- * was for ("topic orders"), or is NULL. Returns EXIT_TIMED_OUT. */
+/* Reports that a change timed out after it was sent. `subject` names the object
+ * of the change ("topic orders"), or is NULL. Returns EXIT_TIMED_OUT. */
 int change_timed_out(const struct cli *cli, const char *subject);
-/* client_fail for the result of a change, or change_timed_out for a timeout. */
+/* Reports a failed change with client_fail, or with change_timed_out after a
+ * timeout. */
 int change_fail(const struct cli *cli, int16_t error, const char *subject,
                 const char *what, struct wire_str message);
 

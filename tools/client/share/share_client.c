@@ -117,7 +117,8 @@ static const struct metadata_response_broker *find_leader(
     return NULL;
 }
 
-/* Brokers behind a gateway share its address, and so one link. */
+/* Finds or adds the link to a broker. Brokers behind a gateway have the same
+ * address, and so share one link. */
 static struct share_link *link_to(struct share_client *c,
                                   const struct metadata_response_broker *b)
 {
@@ -138,7 +139,8 @@ static struct share_link *link_to(struct share_client *c,
     return &c->links[c->n_links++];
 }
 
-/* False unless every assigned partition has a link. */
+/* Rebuilds the links from fresh metadata. Returns whether every assigned
+ * partition has a link. */
 static bool route(struct share_client *c)
 {
     close_links(c);
@@ -190,7 +192,7 @@ void share_client_close(struct share_client *c)
     mem_free(c->links);
     if (c->assignment != NULL) {
         c->epoch = EPOCH_LEAVE;
-        (void)heartbeat(c); /* otherwise the session times out */
+        (void)heartbeat(c); /* if this fails, the session times out */
     }
     arena_free(&c->assigned_by.arena);
 }

@@ -1,6 +1,7 @@
-/* A member of a share group, over our own codec: the librdkafka of current
- * distributions has none. It sends heartbeats, and keeps a link to each leader
- * of its partitions, or one to a gateway.
+/* A member of a share group, built on our own codec because the librdkafka of
+ * current distributions has no share consumer. The member sends heartbeats, and
+ * keeps a link (share_link.h) to each leader of its partitions, or one to a
+ * gateway.
  *
  * Blocking, and without a thread. A member that is not refreshed within the
  * session timeout is removed from the group, and then joins again. */
@@ -20,18 +21,21 @@ struct share_client {
     /* The caller zeroes the remaining fields. */
     struct share_link *links;
     int n_links;
-    bool routed; /* the caller clears it after an error of a link */
+    /* The links are up to date. The caller clears this flag after a link
+     * fails. */
+    bool routed;
     /* Private. */
     char id[UUID_TEXT_SIZE];
     int32_t epoch;
-    int64_t heartbeat_ms; /* when the next is due */
+    int64_t heartbeat_ms; /* when the next heartbeat is due */
     const struct share_group_heartbeat_response_assignment *assignment;
     struct coordinator_call assigned_by; /* owns the assignment */
     struct metadata_response metadata;
     struct arena metadata_arena;
 };
-/* Sends a heartbeat if one is due, and may replace the links, so no record may
- * be unacknowledged. Returns a Kafka error; the links are usable even then. */
+/* Sends a heartbeat if one is due. May replace the links, so acknowledge all
+ * records first. Returns a Kafka error code; the links stay usable after an
+ * error. */
 int16_t share_client_refresh(struct share_client *c);
 /* The name of a topic that the links fetch from; empty for any other topic. */
 struct wire_str share_client_topic(const struct share_client *c,

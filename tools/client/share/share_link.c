@@ -5,7 +5,7 @@
 #include "tools/client/connect.h"
 #include "tools/client/request.h"
 
-#define VERSION 2 /* the first with an exact record limit */
+#define VERSION 2 /* the first version with an exact record limit */
 #define MODE_RECORD_LIMIT 1
 #define FETCH_BYTES (8 << 20)
 #define RESPONSE_MS 10000

@@ -1,6 +1,7 @@
 /* The client side of one share session: a connection to a broker, and the
- * partitions that are fetched from it. Closing it releases the records that are
- * not acknowledged. Blocking. Each int16_t is a Kafka error. */
+ * partitions that are fetched from it. Closing the session releases the records
+ * that are not acknowledged. Blocking. Functions that return an int16_t return
+ * a Kafka error code. */
 #ifndef TOOLS_CLIENT_SHARE_SHARE_LINK_H
 #define TOOLS_CLIENT_SHARE_SHARE_LINK_H
 

@@ -86,7 +86,7 @@ void brokers_advanced(struct brokers *b)
 {
     b->advanced = true;
     client_restart_timeout();
-    (void)client_timeout_ms(b->cli); /* starts the new period now */
+    (void)client_timeout_ms(b->cli); /* starts the new --wait period now */
 }
 
 /* ---- requests ------------------------------------------------------------ */
@@ -105,7 +105,8 @@ bool brokers_call(struct brokers *b, node_id to, const struct exchange *x)
                                         .api = x->api,
                                         .version = x->version,
                                         .session = address != NULL};
-    /* While commits are held, an interrupt waits until they are released. */
+    /* While the backup has paused transaction commits, Ctrl-C is deferred until
+     * they are resumed. */
     if (b->status != EXIT_DONE || (interrupt_came() && b->deadline_ms == 0)) {
         return brokers_fail(b, EXIT_FAILED, "Interrupted.");
     }
@@ -148,7 +149,8 @@ bool brokers_refresh(struct brokers *b)
     return true;
 }
 
-/* A broker that is cut off from the cluster keeps reporting old leaders. */
+/* Switches to another broker, because a broker that is cut off from the cluster
+ * keeps reporting old leaders. */
 static void prefer_next_broker(struct brokers *b)
 {
     struct source_client *client = client_connect(b->cli);
@@ -237,8 +239,8 @@ static node_id leader_of(struct brokers *b, const struct partition_id *id)
                  : SOURCE_ANY_BROKER;
 }
 
-/* Copies the pending items to `out`, which may be `items`, with their leaders.
- */
+/* Copies the pending items to `out`, which may be `items`, and looks up their
+ * leaders. */
 static size_t keep_pending(struct brokers *b, struct leader_item *const *items,
                            size_t n, struct leader_item **out)
 {
@@ -307,7 +309,8 @@ void *leader_batch_find(struct leader_batch *batch, const struct uuid *topic,
 }
 
 /* ---- the whole ----------------------------------------------------------- */
-/* An older broker would close the connection without an explanation. */
+/* Checks the cluster's feature level, because an older broker would close the
+ * connection without an explanation. */
 static bool check_level(struct brokers *b)
 {
     const struct api_versions_request in = {

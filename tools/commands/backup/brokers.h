@@ -28,7 +28,7 @@ struct brokers {
     bool advanced, troubled;
 };
 
-/* Always call brokers_close. */
+/* Call brokers_close even after a failure. */
 bool brokers_open(struct brokers *b, const struct cli *cli,
                   const char *permissions);
 void brokers_close(struct brokers *b);
@@ -38,12 +38,12 @@ bool brokers_fail(struct brokers *b, int status, const char *format, ...)
 /* Sets `status` if a step that prints its own errors has failed. Returns `ok`.
  */
 bool brokers_require(struct brokers *b, bool ok);
-/* True if `error` is 0. Otherwise it is noted for a retry, or fails the
+/* True if `error` is 0. Otherwise the error is noted for a retry, or fails the
  * command. The format says what was tried: "read orders/3". */
 bool brokers_check(struct brokers *b, int16_t error, struct wire_str message,
                    const char *format, ...)
     __attribute__((format(printf, 4, 5)));
-/* Restarts --wait. */
+/* Records progress, which restarts the --wait timeout. */
 void brokers_advanced(struct brokers *b);
 
 /* The response is valid until the next request. */
@@ -76,7 +76,7 @@ struct leader_batch {
     struct arena arena; /* for the request */
     int cursor;         /* private */
 };
-/* Calls `send` with at most `batch_max` items of one leader, until none is
+/* Calls `send` with at most `batch_max` items of one leader, until no item is
  * pending. `send` calls brokers_advanced if it made progress. */
 bool brokers_each_leader(struct brokers *b, struct leader_item *const *items,
                          size_t n, int batch_max,
@@ -85,7 +85,7 @@ bool brokers_each_leader(struct brokers *b, struct leader_item *const *items,
 /* The pending item that a response names; NULL if there is none. */
 void *leader_batch_find(struct leader_batch *batch, const struct uuid *topic,
                         int32_t partition);
-/* Reads the leaders again, with one try. */
+/* Fetches the partition leaders again, without retries. */
 bool brokers_refresh(struct brokers *b);
 
 #endif

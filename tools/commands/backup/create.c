@@ -34,7 +34,8 @@ static const char permissions[] =
     "topics, and Describe on all groups.";
 
 /* ---- what the directory has ---------------------------------------------- */
-/* Also truncates data that was written after the checkpoint. */
+/* Whether the partition's data files exist and are complete. Truncates any data
+ * that was written after the checkpoint. */
 static bool has_files(const struct backup *b,
                       const struct backup_manifest_partition *p)
 {
@@ -106,8 +107,8 @@ static bool load_earlier(struct backup *b)
         b->manifest.snapshot_id = backup_random_id();
         b->first_file = latest.next_file;
         inherit(b, earlier);
-        /* This checks the cluster's id and the permissions before any deletion.
-         */
+        /* Reading the settings verifies the cluster id and the permissions
+         * before any file is deleted. */
         ok = backup_read_settings(b) && sweep_new_files(b, earlier);
     }
     arena_free(&arena);
@@ -137,7 +138,8 @@ static bool take_snapshot(struct backup *b)
         loop_sleep((int64_t)b->attempt * CUT_BACKOFF_MS);
         if (catch_up(b) && backup_cut(b) && backup_copy(b) &&
             backup_confirm_cut(b)) {
-            /* The settings may have changed during a long copy. */
+            /* Reread the settings, which may have changed during a long
+             * copy. */
             return backup_read_settings(b) &&
                    backup_save(b, b->manifest.number);
         }

@@ -11,9 +11,10 @@
 
 struct source_partition {
     struct leader_item item;
-    const struct backup_manifest_topic *topic; /* while it is listed */
+    /* Set while the partition is in backup.listed. */
+    const struct backup_manifest_topic *topic;
     struct log_copy copy;
-    bool gone;      /* its topic was deleted */
+    bool gone;      /* the partition's topic was deleted */
     bool overtaken; /* retention deleted records before they were copied */
     UT_hash_handle hh;
 };
@@ -21,10 +22,12 @@ struct source_partition {
 struct backup {
     struct brokers brokers;
     struct directory directory;
-    struct backup_manifest manifest; /* partitions are filled in to save it */
+    /* The manifest's partitions are filled in only when it is saved. */
+    struct backup_manifest manifest;
     struct arena arena, topics_arena;
     struct buffer resources, share_offsets; /* the manifest's arrays */
-    /* Finished offsets after the start offsets of share groups. */
+    /* The number of finished records beyond the share groups' start offsets. A
+     * restore delivers them again. */
     int64_t repeated_share_records;
 
     struct source_partition *known; /* uthash, by id */
@@ -34,14 +37,14 @@ struct backup {
     size_t n_listed, n_group_partitions;
     struct buffer restoring; /* wire_str: the topics that are left out */
     struct uuid transactions_topic;
-    int32_t n_coordinators; /* its partitions */
+    int32_t n_coordinators; /* the partitions of transactions_topic */
 
     struct copy_sink sink;
-    int64_t first_file; /* no snapshot lists this or a later one */
+    int64_t first_file; /* no snapshot lists a file from this number on */
     struct file_set unsynced;
     bool write_failed, save_failed;
     int64_t checkpoint_due_ms;
-    int attempt;     /* of the cut, from 0 */
+    int attempt;     /* counts the attempts at a cut, from 0 */
     int64_t held_ms; /* how long the last cut delayed commits */
 };
 
@@ -60,7 +63,7 @@ struct source_partition *backup_partition(struct backup *b,
 bool backup_read_topics(struct backup *b);
 /* Updates only `transactions_topic` and `n_coordinators`. */
 bool backup_find_coordinators(struct backup *b);
-/* Users, quotas, group settings and ACLs. */
+/* Reads users, quotas, group settings and ACLs. */
 bool backup_read_settings(struct backup *b);
 bool backup_read_share_offsets(struct backup *b);
 
@@ -76,7 +79,8 @@ bool backup_confirm_cut(struct backup *b);
 struct uuid backup_random_id(void);
 
 /* create_copy.c */
-/* Copies every partition up to its target, unless it is gone or overtaken. */
+/* Copies every partition up to its target, except those marked `gone` or
+ * `overtaken`. */
 bool backup_copy(struct backup *b);
 /* Fsyncs the data files, then saves the manifest under this number. */
 bool backup_save(struct backup *b, int64_t number);

@@ -34,8 +34,9 @@ static bool check_cluster(struct backup *b, const struct uuid *id)
                         b->directory.path, ours, theirs);
 }
 
-/* Appends the entries to `list` as topics; other sections have only names and
- * settings. Of a topic that is being restored, the name goes to `restoring`. */
+/* Reads a section of the catalog, and appends each entry to `list` as a topic
+ * struct. Entries that are not topics have only a name and settings. The name
+ * of a topic that is being restored goes to `restoring`. */
 static bool read_section(struct backup *b, enum config_scope section,
                          struct arena *arena, struct buffer *list,
                          struct buffer *restoring)
@@ -277,7 +278,8 @@ static void list_share_groups(void *arg, struct leader_batch *batch)
     brokers_advanced(&b->brokers);
 }
 
-/* Only for the report, so a partition that does not respond is left out. */
+/* Counts the finished records that a restore would deliver again. The count is
+ * only informational, so unresponsive partitions are skipped. */
 static void count_repeats(struct backup *b,
                           const struct describe_share_state_request *in)
 {

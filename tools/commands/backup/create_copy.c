@@ -37,7 +37,8 @@ static enum write_result write_batches(void *arg, int64_t file,
     if (unsupported) {
         return WRITE_CANNOT_APPEND;
     }
-    /* On a full disk, this may leave the space for a checkpoint. */
+    /* Remove the partial write. On a full disk, that may free enough space for
+     * a checkpoint. */
     (void)directory_truncate(d, name, position);
     b->write_failed = true;
     return WRITE_FAILED;
@@ -80,7 +81,8 @@ bool backup_save(struct backup *b, int64_t number)
     m->share_offsets = (void *)b->share_offsets.data;
     m->n_share_offsets =
         (int32_t)(b->share_offsets.size / sizeof *m->share_offsets);
-    /* A second fsync can succeed although the first has lost the data. */
+    /* Never retry a failed save: a second fsync can succeed although the first
+     * has lost the data. */
     b->save_failed = b->save_failed || !sync_files(b) ||
                      !directory_save(&b->directory, number, m);
     return brokers_require(&b->brokers, !b->save_failed);

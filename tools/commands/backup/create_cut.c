@@ -11,7 +11,7 @@
 
 #define PARTITIONS_PER_REQUEST 2000
 /* If the command dies, coordinators resume commits after this time, plus an
- * allowance for the size of the cluster. It grows with each attempt. */
+ * allowance for the size of the cluster. The time grows with each attempt. */
 #define HOLD_MS 2000
 #define HOLD_POLL_MS 2
 /* Once a cut has failed, compaction is delayed by this much per attempt. */
@@ -56,7 +56,8 @@ static void take_offsets(struct sampling *s, struct source_partition *p,
                               (int)now->partition_index)) {
         return;
     } else if (s->purpose != FOR_CONFIRMATION) {
-        /* The list of share groups may have missed a coordinator that moved. */
+        /* Reject the cut if a group coordinator has moved, because the list of
+         * share groups may lack its groups. */
         if (s->purpose == FOR_CUT && p->topic->internal &&
             now->generation >> 32 != p->copy.generation >> 32) {
             s->valid = reject(b, p, "changed its leader");
@@ -103,8 +104,9 @@ static void send_offsets(void *arg, struct leader_batch *batch)
     }
 }
 
-/* Group offsets come first. Whatever a consumer had read or written before its
- * commit is then in the snapshot too, with or without transactions. */
+/* Reads the partitions' end offsets, starting with __consumer_offsets. Whatever
+ * a consumer had read or written before its commit is then in the snapshot too,
+ * with or without transactions. */
 static bool sample(struct backup *b, enum purpose purpose)
 {
     struct sampling s = {b, purpose, true};
@@ -150,7 +152,9 @@ struct held_coordinator {
 };
 
 enum hold_step {
-    HOLD_PROBE, /* a release without a hold: is each coordinator ready? */
+    /* Releases a hold that was never begun, to check that each coordinator is
+     * ready. */
+    HOLD_PROBE,
     HOLD_BEGIN,
     HOLD_RELEASE
 };
@@ -164,7 +168,8 @@ struct hold {
     int32_t n;
 };
 
-/* True while earlier commits of this coordinator still lack markers. */
+/* Handles a coordinator's HoldCommits result. Returns true while its earlier
+ * commits still lack markers. */
 static bool take_hold(struct hold *h, struct held_coordinator *c,
                       const struct hold_commits_response_partition *r)
 {
@@ -248,8 +253,9 @@ static struct hold hold_new(struct backup *b, int64_t sample_ms)
     return h;
 }
 
-/* The topics are listed during the hold, since a transaction that committed
- * just before it may have written to a new one. */
+/* Pauses transaction commits, reads the cut's offsets, and resumes commits. The
+ * topics are listed during the pause, because a transaction that committed just
+ * before may have written to a new topic. */
 static bool sample_during_hold(struct backup *b, struct hold *h)
 {
     struct brokers *brokers = &b->brokers;
@@ -284,7 +290,8 @@ bool backup_cut(struct backup *b)
         !sample_during_hold(b, &hold)) {
         return false;
     }
-    /* The cluster's first transaction may have begun meanwhile. */
+    /* If there were no transaction coordinators, look again: the cluster's
+     * first transaction may have begun meanwhile. */
     if (hold.n == 0 && !backup_find_coordinators(b)) {
         return false;
     }

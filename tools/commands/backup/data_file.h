@@ -17,12 +17,13 @@ bool data_file_verify(const struct directory *d,
 struct data_reader {
     const struct backup_manifest_topic *topic;
     int32_t partition;
-    int64_t next; /* offset */
+    int64_t next; /* the next offset to read */
     int32_t file;
-    int64_t position; /* in that file */
+    int64_t position; /* the byte position in `file` */
 };
 /* Appends the whole batches from `next` on, until `out` has at least `size`
- * bytes. After the last one, `next` is the partition's end offset. */
+ * bytes. After the partition's last batch, `next` is the partition's end
+ * offset. */
 bool data_reader_read(struct data_reader *reader, const struct directory *d,
                       size_t size, struct buffer *out);
 

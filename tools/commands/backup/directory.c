@@ -165,7 +165,7 @@ bool directory_append(const struct directory *d, const char *name, int64_t size,
     if (write_at(d, name, size, data)) {
         return true;
     }
-    /* Mounted object stores differ in the error that they return. */
+    /* Mounted object stores that cannot append return a variety of errors. */
     int error = errno;
     *unsupported = (is_unsupported(error) || error == EPERM ||
                     error == EACCES || error == EINVAL) &&
@@ -385,7 +385,8 @@ bool directory_save(const struct directory *d, int64_t number,
            number > d->snapshots[d->n_snapshots - 1]);
     manifest_name(number, name);
     manifest_encode(manifest, &data);
-    /* A backup that cannot be read must fail now, not at its restore. */
+    /* Decode the manifest, so that an unreadable backup fails now and not
+     * during a restore. */
     const char *problem =
         data.size > MANIFEST_BYTES_MAX
             ? "it lists too many files"
@@ -466,7 +467,7 @@ static bool sweep_folder(const struct directory *d, int64_t number,
         ok = files[i] < first || file_set_has(used, files[i]) ||
              remove_file(d, name);
     }
-    (void)unlinkat(d->fd, folder, AT_REMOVEDIR); /* only if it is empty */
+    (void)unlinkat(d->fd, folder, AT_REMOVEDIR); /* fails unless empty */
     mem_free(files);
     return ok;
 }

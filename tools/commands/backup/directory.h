@@ -14,7 +14,8 @@
 
 #define DIRECTORY_NAME_SIZE 64
 #define DATA_FILES_PER_FOLDER 1000
-/* In place of a snapshot's number: the progress of an unfinished backup. */
+/* A pseudo snapshot number for the manifest that records the progress of an
+ * unfinished backup. */
 #define DIRECTORY_CHECKPOINT 0
 
 enum directory_use { DIRECTORY_READ, DIRECTORY_CHANGE, DIRECTORY_CREATE };
@@ -24,16 +25,19 @@ struct directory {
     enum directory_use use;
     const char *path;
     int fd, lock;
-    int64_t *snapshots; /* their numbers when it was opened, ascending */
+    /* The snapshot numbers found by directory_open, ascending. */
+    int64_t *snapshots;
     size_t n_snapshots;
 };
 
-/* Opens and locks the command's argument, and returns an exit status. Unless it
- * may be created, it must have a snapshot. Always call directory_close. */
+/* Opens and locks the directory in the command's argument, and returns an exit
+ * status. Except for DIRECTORY_CREATE, the directory must have a snapshot. Call
+ * directory_close even after a failure. */
 int directory_open(struct directory *d, const struct cli *cli,
                    enum directory_use use);
 void directory_close(struct directory *d);
-/* The number that --snapshot names, or the newest; 0 if that is missing. */
+/* The number that --snapshot names, or the newest; 0 if that snapshot is
+ * missing. */
 int64_t directory_choose(const struct directory *d);
 bool directory_has(const struct directory *d, int64_t number);
 /* `out` lives in `arena`. */

@@ -84,7 +84,7 @@ static void print_rows(const struct cli *cli, json_t *rows)
 }
 
 /* ---- list and verify ----------------------------------------------------- */
-/* Snapshots share files, and each is read once. */
+/* Snapshots share files, so the results are kept and each file is read once. */
 struct verification {
     struct file_set checked;
     json_t *corrupt; /* an object with the files' names as keys */
@@ -225,8 +225,8 @@ static int check_kept_snapshot(const struct directory *d,
     return EXIT_DONE;
 }
 
-/* Whether the snapshots after the oldest `n` can replace those. Returns an exit
- * status. */
+/* Checks that the snapshots after the oldest `n` are good enough for those `n`
+ * to be deleted. Returns an exit status. */
 static int check_kept(const struct directory *d, size_t n)
 {
     struct verification v = {.corrupt = json_object()};

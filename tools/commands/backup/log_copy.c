@@ -44,7 +44,8 @@ static void check_invariants(const struct log_copy *c)
     /* Only a copy up to a cut goes beyond the last stable offset. */
     ASSERT(IMPLIES(s->end_offset > s->stable_offset,
                    c->is_cut && c->phase != PHASE_STABLE));
-    /* An earlier copy is neither extended nor used before it is compared. */
+    /* A copy from an earlier backup is neither extended nor used until it has
+     * been compared with the cluster's log. */
     ASSERT(IMPLIES(c->inherited, !c->appendable && c->phase == PHASE_STABLE));
     ASSERT(IMPLIES(c->appendable, s->n_files > 0));
 }
@@ -63,7 +64,8 @@ static void start_over(struct log_copy *c, int64_t now_ms)
     c->phase = PHASE_STABLE;
 }
 
-/* Drops the tail and the expired files. Returns the size of the rest. */
+/* Drops the files above the last stable offset and below the log start. Returns
+ * the size of the remaining files. */
 static int64_t trim_files(struct log_copy *c)
 {
     struct backup_manifest_partition *s = &c->saved;
@@ -98,7 +100,8 @@ static void advance_phase(struct log_copy *c)
     }
 }
 
-/* Whether no tombstone for a copied record can have expired by this time. */
+/* Whether `at_ms` is so soon after the copy began that no tombstone for a
+ * copied record can have expired. */
 static bool is_early(const struct log_copy *c, int64_t at_ms)
 {
     return c->began_ms != 0 && at_ms - c->began_ms < c->tombstone_ms / 2;
@@ -160,8 +163,8 @@ bool log_copy_confirm(struct log_copy *c, int64_t generation)
 }
 
 /* ---- fetched batches ----------------------------------------------------- */
-/* The size of the whole batches, which a partial one may follow; -1 if one is
- * corrupt. */
+/* Returns the size of the complete batches, ignoring a partial batch at the
+ * end. Returns -1 if a batch is corrupt. */
 static int64_t whole_size(const struct wire_records *records)
 {
     int64_t at = 0;
@@ -191,8 +194,9 @@ static bool is_kept(struct log_copy *c, struct txn_filter *aborted,
         txn_filter_scan(&c->tail, h, batch);
         return false;
     }
-    /* A transaction that was open at the cut may have committed since, and
-     * compaction then clears the flag of its batches. */
+    /* In the tail, filter every batch. A transaction that was open at the cut
+     * may have committed since, and compaction then clears the transactional
+     * flag of its batches. */
     if (c->phase == PHASE_COPY_TAIL) {
         return txn_filter_keeps(&c->tail, h);
     }
@@ -234,7 +238,8 @@ static struct chunk select_batches(
          at += batch_size(&h)) {
         const uint8_t *batch = fetched->records.p + at;
         int64_t end = batch_last_offset(&h).v + 1;
-        /* The filter must also see a marker before the position. */
+        /* Filter before skipping a batch that was already copied, because the
+         * filter must see every marker. */
         bool kept = end <= limit && is_kept(c, &aborted, &h, batch);
         if (end <= chunk.next) {
             continue;

@@ -4,7 +4,8 @@
  * Invariants:
  * - The files below `saved.stable_offset` hold the committed batches of that
  *   range, and serve every later snapshot.
- * - The files from there on, the tail, belong to one cut.
+ * - The files from there on, the tail, belong to one snapshot. They end at that
+ *   snapshot's end offset, the cut.
  *
  * Pure: the caller fetches, writes and reads the clock. */
 #ifndef TOOLS_COMMANDS_BACKUP_LOG_COPY_H
@@ -18,13 +19,15 @@
 enum copy_phase {
     PHASE_DONE,
     PHASE_STABLE,    /* below the last stable offset; fetch read_committed */
-    PHASE_SCAN_TAIL, /* from there to the cut, to find the abort markers */
-    PHASE_COPY_TAIL  /* the same range again */
+    PHASE_SCAN_TAIL, /* from the last stable offset to the cut; finds aborts */
+    PHASE_COPY_TAIL  /* the scanned range again, to store it */
 };
 
 struct log_copy {
     struct backup_manifest_partition saved; /* owns its list of files */
-    bool compacted;       /* now; any topic may have been in the past */
+    /* The current cleanup policy. Any topic may have been compacted in the
+     * past. */
+    bool compacted;
     int64_t tombstone_ms; /* the topic's delete.retention.ms */
     enum copy_phase phase;
     /* What the leader last reported. */
@@ -35,7 +38,7 @@ struct log_copy {
     bool inherited;       /* not yet compared with the cluster's log */
     bool appendable;      /* the last file may be extended */
     int64_t began_ms;     /* when this run began a full copy, or 0 */
-    int64_t early_gap_ms; /* when is_early last excused a gap, or 0 */
+    int64_t early_gap_ms; /* when is_early last allowed an offset gap, or 0 */
     int64_t scan_offset;
     struct txn_filter tail;
 };
@@ -44,7 +47,8 @@ struct log_copy {
 void log_copy_inherit(struct log_copy *c,
                       const struct backup_manifest_partition *earlier);
 void log_copy_free(struct log_copy *c);
-/* Sets the next target: a cut, or else just the last stable offset. */
+/* Sets the offset up to which to copy: the snapshot's end if `is_cut`, or else
+ * the last stable offset. */
 void log_copy_aim(struct log_copy *c,
                   const struct backup_offsets_response_partition *now,
                   bool is_cut, int64_t now_ms);
@@ -66,7 +70,7 @@ struct copy_sink {
     /* Writes `batches` at this position of this file. */
     enum write_result (*write)(void *arg, int64_t file, int64_t position);
     void *arg;
-    bool cannot_append; /* so each fetch gets a new file */
+    bool cannot_append; /* if set, each fetch gets a new file */
 };
 enum take_result {
     TAKE_ADVANCED,

@@ -12,7 +12,7 @@
 #define MAGIC_SIZE 8
 #define HEADER_SIZE (MAGIC_SIZE + 2)
 #define CRC_SIZE 4
-/* Keeps sums of counters, and their successors, far from overflow. */
+/* A limit on decoded counters, so that adding them up cannot overflow. */
 #define COUNTER_MAX ((int64_t)1 << 38)
 
 void manifest_encode(const struct backup_manifest *manifest, struct buffer *out)

@@ -9,7 +9,7 @@
 #define MANIFEST_VERSION 1
 /* Enough for twenty million data files. */
 #define MANIFEST_BYTES_MAX ((size_t)1 << 30)
-/* A data file is closed at this size. It can exceed it by one fetch. */
+/* A data file is closed at this size, which the last fetch may exceed. */
 #define DATA_FILE_BYTES ((int64_t)64 << 20)
 #define DATA_FILE_BYTES_MAX (3 * DATA_FILE_BYTES)
 
@@ -18,15 +18,15 @@
 
 void manifest_encode(const struct backup_manifest *manifest,
                      struct buffer *out);
-/* NULL, or a phrase that says what is wrong. `out` points into `data` and
- * `arena`. */
+/* Returns NULL on success, or a phrase that says what is wrong. `out` points
+ * into `data` and `arena`. */
 const char *manifest_decode(const uint8_t *data, size_t size,
                             struct arena *arena, struct backup_manifest *out);
 
 /* An empty string if the topic has no such setting. */
 struct wire_str manifest_config(const struct backup_manifest_topic *topic,
                                 const char *name);
-/* -1 if the text is no number. */
+/* Returns -1 if the text is not a number. */
 int64_t config_text_number(struct wire_str text);
 bool config_text_contains(struct wire_str text, const char *word);
 

@@ -90,7 +90,9 @@ static const struct backup_manifest_topic *find_topic(
     return NULL;
 }
 
-/* A topic that was deleted by mistake is usually in an earlier snapshot. */
+/* Reports that the snapshot lacks the topic, and names the newest snapshot that
+ * has it. A topic that was deleted by mistake is usually in an earlier
+ * snapshot. */
 static int report_missing(const struct restore *r, const char *name)
 {
     const struct directory *d = &r->directory;
@@ -222,8 +224,8 @@ static void print_result(const struct restore *r, bool dry_run)
 
 /* ---- the command --------------------------------------------------------- */
 /* Group offsets are restored before a topic is marked finished, since a later
- * run only adds missing ones. Quotas and ACLs come last, so that they cannot
- * throttle or deny the other steps. */
+ * run only adds missing offsets to a finished topic. Quotas and ACLs come last,
+ * so that they cannot throttle or deny the other steps. */
 static bool run_steps(struct restore *r)
 {
     bool ok = restore_topics(r, RESTORE_CREATE) && restore_records(r) &&

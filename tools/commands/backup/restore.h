@@ -17,8 +17,9 @@ struct target_topic {
     struct wire_str name;
     struct uuid id;
     int16_t replicas;
-    bool was_finished; /* by an earlier run, so clients may be using it */
-    UT_hash_handle by_name, by_id; /* of the source */
+    /* An earlier run finished the topic, so clients may be using it. */
+    bool was_finished;
+    UT_hash_handle by_name, by_id; /* keyed by the name and id in `source` */
 };
 
 struct restore {
@@ -29,20 +30,20 @@ struct restore {
     struct target_topic *topics;
     int32_t n_topics;
     struct target_topic *by_name, *by_id; /* uthash */
-    int64_t groups, settings, acls;       /* restored */
+    int64_t groups, settings, acls;       /* how many were restored */
     json_t *skipped_offsets;
     bool incomplete; /* something was skipped, and reported */
 };
 
 /* restore_metadata.c */
 bool restore_topics(struct restore *r, enum restore_action action);
-/* Users, quotas and group settings. */
+/* Restores users, quotas and group settings. */
 bool restore_settings(struct restore *r);
 bool restore_acls(struct restore *r);
 
 /* restore_records.c */
 bool restore_records(struct restore *r);
-/* After RESTORE_FINISH. */
+/* Waits until the partitions accept writes. Call after RESTORE_FINISH. */
 bool restore_await_writable(struct restore *r);
 
 /* restore_groups.c */
@@ -55,10 +56,13 @@ struct group_offset {
     int32_t partition;
     int64_t offset;
     int64_t
-        current; /* in the cluster; -1 if there is none, or it is not read */
+        /* The group's offset in the cluster; -1 if it has none, or it was not
+         * read. */
+        current;
 };
 enum offsets_kind { OFFSETS_CONSUMER, OFFSETS_SHARE };
-/* Frees the list of struct group_offset. */
+/* Commits the offsets in `list`, an array of struct group_offset, and frees the
+ * list. */
 bool restore_commit_offsets(struct restore *r, struct buffer *list,
                             enum offsets_kind kind);
 

@@ -1,5 +1,5 @@
-/* Commits restored group offsets through the coordinators, and reports those
- * that a group does not get. */
+/* Commits restored group offsets through the coordinators, and reports the
+ * offsets that could not be restored. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -12,11 +12,13 @@
 #include "tools/commands/backup/restore.h"
 
 #define OFFSETS_PER_REQUEST 1000
-/* Offsets listed in a skipped group's message. The JSON output has all. */
+/* Offsets listed in a skipped group's message. The JSON output has all
+ * offsets. */
 #define OFFSETS_SHOWN 8
 
 /* ---- requests ------------------------------------------------------------ */
-/* Each takes offsets of one group and topic, and returns the first error. */
+/* Each function takes offsets of one group and topic, and returns the first
+ * error. */
 struct group_requests {
     int16_t (*read_current)(struct restore *r, struct group_offset *offsets,
                             int32_t n);
@@ -217,8 +219,9 @@ static int32_t select_missing(struct restore *r, struct group_offset *offsets,
     return missing;
 }
 
-/* Offsets of one group and topic. True if any was written. A group may have
- * advanced in a finished topic, and is never rewound there. */
+/* Commits offsets of one group and topic, and returns whether any was written.
+ * If an earlier run finished the topic, the group may have advanced, so only
+ * missing offsets are committed. */
 static bool commit_some(struct restore *r, struct group_offset *offsets,
                         int32_t n, const struct group_requests *requests)
 {

@@ -7,8 +7,8 @@
 
 #define READ_BYTES ((size_t)1 << 20)
 
-/* Sets the topic, and limits the offset to its end. False: it is not restored.
- */
+/* Sets o->topic, and clamps the offset to the partition's end. Returns false if
+ * the partition is not being restored. */
 static bool resolve(const struct restore *r, const struct uuid *id,
                     struct wire_str name, struct group_offset *o)
 {

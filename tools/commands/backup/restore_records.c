@@ -1,4 +1,5 @@
-/* Sends each partition's batches to its leader, from where its log ends. */
+/* Sends each partition's batches to its leader, starting at the leader's log
+ * end offset. */
 #include "schema/restore_records.h"
 
 #include "base/assert.h"
@@ -14,8 +15,8 @@ struct target_partition {
     struct leader_item item;
     const struct target_topic *topic;
     struct data_reader reader;
-    /* The log is known to end at `reader.next`. Otherwise the next request has
-     * no records, and only returns the end. */
+    /* Whether the log is known to end at `reader.next`. If not, the next
+     * request has no records, and only returns the end. */
     bool located;
     bool sent; /* the request in flight continues the log */
     int64_t sent_records;
@@ -35,8 +36,8 @@ static const struct backup_manifest_partition *source_of(
     return &p->topic->source.partitions[p->item.id.partition];
 }
 
-/* Producer ids, transactions and leader epochs mean nothing in another cluster.
- * Returns the number of records. */
+/* Clears the batches' producer ids, transactional flags and leader epochs,
+ * which mean nothing in another cluster. Returns the number of records. */
 static int64_t make_plain(struct buffer *batches, size_t at)
 {
     struct batch_header h;
@@ -69,7 +70,8 @@ static bool add_records(struct upload *u, struct target_partition *p,
     if (!p->sent) {
         return true;
     }
-    /* Clients may be writing to a finished topic. */
+    /* Never send records to a finished topic, because clients may be writing to
+     * it. */
     ASSERT(!p->topic->was_finished && !u->until_writable);
     out->log_start_offset = source_of(p)->start_offset;
     out->from_offset = p->reader.next;
@@ -107,7 +109,7 @@ static bool build_request(struct upload *u, struct leader_batch *batch,
                                                    .n_partitions = 1};
     }
     batch->n = in->n_topics;
-    const uint8_t *records = u->batches.data; /* no more reallocations */
+    const uint8_t *records = u->batches.data; /* the buffer no longer moves */
     for (int i = 0; i < batch->n; i++) {
         parts[i].records.p = records;
         records += parts[i].records.n;

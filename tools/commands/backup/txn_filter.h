@@ -8,7 +8,7 @@
 
 struct txn_filter {
     struct buffer excluded; /* producer ids and first offsets */
-    size_t next;            /* the first of them that has not begun */
+    size_t next;            /* the first entry of `excluded` not yet reached */
     bool sorted;
     struct open_producer *skipping, *scanning; /* uthash */
 };
@@ -19,8 +19,8 @@ void txn_filter_exclude(struct txn_filter *f, int64_t producer_id,
 /* A first pass over a range, which excludes the transactions aborted in it. */
 void txn_filter_scan(struct txn_filter *f, const struct batch_header *h,
                      const uint8_t *batch);
-/* Whether the batch has committed records. Nothing can be excluded afterwards.
- */
+/* Whether the batch has committed records. After the first call, no more
+ * exclusions may be added. */
 bool txn_filter_keeps(struct txn_filter *f, const struct batch_header *h);
 void txn_filter_clear(struct txn_filter *f);
 
