@@ -30,7 +30,8 @@ struct log_copy {
     bool compacted;
     int64_t tombstone_ms; /* the topic's delete.retention.ms */
     enum copy_phase phase;
-    /* What the leader last reported. */
+    /* What the leader last reported. The generation changes with each election
+     * and each compaction. */
     int64_t stable_target, end_target, generation;
     bool is_cut;
     bool gap_after_cut;

@@ -55,10 +55,8 @@ struct group_offset {
     const struct target_topic *topic;
     int32_t partition;
     int64_t offset;
-    int64_t
-        /* The group's offset in the cluster; -1 if it has none, or it was not
-         * read. */
-        current;
+    /* The group's offset in the cluster; -1 if missing or not read. */
+    int64_t current;
 };
 enum offsets_kind { OFFSETS_CONSUMER, OFFSETS_SHARE };
 /* Commits the offsets in `list`, an array of struct group_offset, and frees the
