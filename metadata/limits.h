@@ -7,13 +7,14 @@
  * adds a few milliseconds to startup. */
 #define LIMIT_BOOTSTRAP_USERS 16
 #define LIMIT_BOOTSTRAP_USERS_FILE ((size_t)64 << 10)
-/* Partitions of one topic: its record stays far below what the log takes in
- * one entry (Kafka's own advice ends at about 4000 a broker). */
+/* Partitions of one topic. The topic's record then fits easily in one log
+ * entry. Kafka advises at most about 4000 partitions per broker. */
 #define LIMIT_TOPIC_PARTITIONS 10000
 /* Partitions of deleted topics that are kept. Each costs as much as an idle
  * partition, and the largest topic must fit. */
 #define LIMIT_DELETED_PARTITIONS LIMIT_TOPIC_PARTITIONS
-/* Configuration overrides of one topic: there are fewer keys than that. */
+/* Configuration overrides of one topic. The limit exceeds the number of
+ * keys. */
 #define LIMIT_TOPIC_CONFIGS 256
 /* Groups and clients with their own settings. Each takes a few hundred bytes on
  * every broker. Similar clients can share the default entry. */
@@ -24,8 +25,9 @@
  * manual changes; the broker's log has them all. */
 #define LIMIT_AUDIT_EVENTS 5000
 #define LIMIT_AUDIT_BYTES ((size_t)1 << 20)
-/* The share of reported events (metadata/security/audit.h), which applications
- * can cause all day. */
+/* The part of the audit log that broker-reported events
+ * (metadata/security/audit.h) may fill. Applications can cause such events
+ * continuously. */
 #define LIMIT_AUDIT_REPORTED 2000
 #define LIMIT_AUDIT_REPORTED_BYTES (LIMIT_AUDIT_BYTES / 2)
 /* Bytes of one text in an audit event. Longer texts are truncated. */
@@ -38,7 +40,7 @@
 #define LIMIT_TOKEN_KEPT_MS 3600000
 /* Topics, partitions or resources named by one admin request. */
 #define LIMIT_METADATA_ITEMS 10000
-/* Features that the metadata hold (metadata/image/features.h). */
+/* Versioned features stored in the metadata (metadata/image/features.h). */
 #define LIMIT_FEATURES 64
 /* A larger change is decided and applied in parts of this many items, each a
  * few milliseconds of work. */
@@ -49,16 +51,16 @@
 #define LIMIT_METADATA_REQUESTS 512
 #define LIMIT_METADATA_ANSWER (256u << 10)
 #define LIMIT_METADATA_ANSWERS (4u << 20)
-/* Bytes of one entry of the metadata log: what a request may decide at once. */
+/* Bytes of one entry of the metadata log, which bounds one atomic change. */
 #define LIMIT_METADATA_ENTRY (4u << 20)
-/* Bytes of a snapshot of the metadata: some million partitions. */
+/* Bytes of a metadata snapshot: enough for a few million partitions. */
 #define LIMIT_METADATA_SNAPSHOT (1u << 30)
 /* Changes waiting at the metadata leader, and calls waiting at a broker. */
 #define LIMIT_METADATA_CALLS 1024
 /* Leadership reports in one heartbeat, and in one entry. */
 #define LIMIT_LEADER_REPORTS 4096
-/* Brokers that ever joined after the cluster formed, including removed ones;
- * and current members of the metadata group, including the founders. */
+/* LIMIT_JOINED: brokers that ever joined after the cluster formed, including
+ * removed brokers. LIMIT_BROKERS: current members of the metadata group. */
 #define LIMIT_JOINED 1000
 #define LIMIT_BROKERS 60
 /* Partitions that leave drained brokers at a time. */

@@ -1,5 +1,5 @@
 /* Invariants of this broker's metadata module, checked at the end of an event
- * loop iteration. Those of the image are in image_invariants.c. */
+ * loop iteration. The image's invariants are in image_invariants.c. */
 #include "base/assert.h"
 #include "metadata/metadata_impl.h"
 

@@ -1,5 +1,5 @@
 /* Raises the cluster's feature level once every registered broker supports a
- * newer one and has run for `cluster.finalize.after.ms`. At most one such
+ * newer level and has run for `cluster.finalize.after.ms`. At most one such
  * change is in flight. Runs on shard 0 of the controller. */
 #ifndef METADATA_CONTROLLER_AUTO_FINALIZE_H
 #define METADATA_CONTROLLER_AUTO_FINALIZE_H
@@ -9,13 +9,14 @@
 struct metadata;
 
 struct auto_finalize {
-    struct call *call;    /* in flight, or NULL */
-    uint64_t finished_ms; /* when the last one completed; 0: never */
+    struct call *call;    /* the level change in flight, or NULL */
+    uint64_t finished_ms; /* when the last change completed; 0: never */
 };
 
-/* Starts the change if it is due. */
+/* Starts to raise the feature level if the time has come. */
 void auto_finalize_tick(struct metadata *m);
-/* The time left until it is due; -1 if automatic finalization is off. */
+/* The time until the feature level is raised; -1 if automatic finalization is
+ * off. */
 int64_t auto_finalize_due_in_ms(struct metadata *m);
 void auto_finalize_check(const struct metadata *m);
 

@@ -18,7 +18,7 @@ struct change_queue {
     /* The end of the last producer id block that this controller decided; 0:
      * none. */
     int64_t producer_ids_end;
-    struct work *works;    /* in order of arrival */
+    struct work *works;    /* the queued changes, oldest first */
     struct work *proposed; /* in the log and not applied yet; or NULL */
     int n_works;
 };
@@ -31,11 +31,11 @@ void change_queue_decide(struct metadata *m);
 /* Responds to the changes that have nothing left to wait for. */
 void change_queue_respond(struct metadata *m);
 void change_queue_applied(struct metadata *m, const struct group_entry *entry);
-/* The change to be decided now is a reassignment. */
+/* Whether the next change to be decided is a reassignment. */
 bool change_queue_next_is_move(const struct change_queue *q);
-/* Leadership is lost: responds ERR_NOT_LEADER to every change. */
+/* Fails every change with ERR_NOT_LEADER, after leadership is lost. */
 void change_queue_reject_all(struct change_queue *q);
-/* After change_queue_reject_all, with the Raft group closed. */
+/* Call after change_queue_reject_all, with the Raft group closed. */
 void change_queue_free(struct change_queue *q);
 void change_queue_check(const struct metadata *m);
 

@@ -20,7 +20,7 @@ struct controller {
     raft_term_t term;
     struct env_timer tick;
 
-    /* Each is reached through its own header. */
+    /* Access each of these modules only through its own header. */
     struct change_queue changes;
     struct sessions sessions;
     struct reports reports;
@@ -34,7 +34,8 @@ void controller_applied(struct metadata *m, const struct group_entry *entry);
 /* Requests a controller_run at the end of the event loop iteration. */
 void controller_wake(struct metadata *m);
 void controller_run(struct metadata *m);
-/* Appends a batch of records to the log. ERR_TOO_LARGE, or as group_propose. */
+/* Appends a batch of records to the log. Fails with ERR_TOO_LARGE or an error
+ * of group_propose. */
 enum err controller_propose(struct metadata *m, const struct buffer *b,
                             log_index *index);
 void controller_check(const struct metadata *m);

@@ -8,7 +8,8 @@
 #include "metadata/image/record.h"
 
 /* ---- the feature level --------------------------------------------------- */
-/* Whether this broker prevents the level. If so, `why` has the reason. */
+/* Whether `broker` prevents raising the cluster to `level`. If so, `why` gets
+ * the reason. */
 static bool blocks_level(const struct image_broker *broker, unsigned level,
                          levels_told_fn told, void *arg, char *why, size_t size)
 {
@@ -174,7 +175,7 @@ void decide_features(struct decide *d, const struct change *change)
         const struct metadata_feature_change *c = &change->u.features[i];
         const struct feature *f =
             feature_find(d->features, d->n_features, c->name);
-        ASSERT(f != NULL); /* it was checked */
+        ASSERT(f != NULL); /* check_one rejects unknown features */
         if (strcmp(c->name, FEATURE_LEVEL) != 0 &&
             c->version != feature_version(d->image, f, NULL)) {
             record_put_feature(decide_records(d), c->name, c->version, 0);

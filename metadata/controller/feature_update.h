@@ -9,14 +9,14 @@
 /* Whether a registered broker has reported its supported feature levels. */
 enum levels_told {
     LEVELS_TOLD,
-    LEVELS_NOT_TOLD, /* not yet, or its release predates feature levels */
-    LEVELS_DOWN      /* it is down, and may return with any release */
+    LEVELS_NOT_TOLD, /* no report yet, or a release without feature levels */
+    LEVELS_DOWN      /* the broker is down, and may return with any release */
 };
 typedef enum levels_told (*levels_told_fn)(void *arg,
                                            const struct image_broker *broker,
                                            struct levels *out);
-/* Whether every registered broker supports this level. If not, `why` lists
- * those that do not, as a clause. */
+/* Whether every registered broker supports this level. If not, `why` gets a
+ * phrase that names the brokers without support. */
 bool features_level_is_supported(const struct image *image, unsigned level,
                                  levels_told_fn told, void *arg, char *why,
                                  size_t why_size);

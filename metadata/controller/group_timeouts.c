@@ -30,7 +30,8 @@ static const struct {
       "group.streams.max.heartbeat.interval.ms"}},
 };
 
-/* Other group keys that broker keys bound. Without `min`, it is 0. */
+/* More group settings whose range is limited by broker settings. The minimum is
+ * 0 if no key is given for it. */
 static const struct timeout_keys bounded[] = {
     {"share.assignment.interval.ms", "group.share.assignment.interval.ms",
      "group.share.min.assignment.interval.ms",
@@ -60,7 +61,8 @@ static long long broker_ms(const struct decide *d, const char *key)
                    NULL, 10);
 }
 
-/* The group's value after the change. Sets *is_set if the change sets it. */
+/* Returns the value that a group setting has after the change. Sets *is_set if
+ * the change supplies the value. */
 static long long group_ms(const struct decide *d,
                           const struct metadata_config_change *c,
                           const struct timeout_keys *keys, bool *is_set)

@@ -13,10 +13,12 @@
 #define ROUND_MS 250
 /* The time until the balance is checked again after it was found even. */
 #define BALANCE_MS 30000
-/* The same for pinned leaders, if the metadata has changed since. */
+/* The time until leader.racks is checked again after no move was needed. The
+ * check runs only if the metadata has changed. */
 #define PIN_MS 1000
 
-/* A new controller restarts the wait: it does not know when the broker went
+/* Whether the broker is fenced and has been silent for dead_after_ms. The wait
+ * restarts on a new controller, which does not know when the broker went
  * down. */
 static bool broker_dead(void *arg, const struct image_broker *broker)
 {
@@ -50,8 +52,8 @@ static void apply_replica_policy(struct metadata *m, struct decide *d)
     uint64_t now = env_now_ms(m->env);
     t->dead_after_ms = policy.dead_after_ms;
     d->dead = policy.upkeep != UPKEEP_NONE ? broker_dead : NULL;
-    /* Replicas moved because a broker is away would move back when it returns.
-     */
+    /* Balance only while all brokers are up. Otherwise the replicas would move
+     * back when the missing broker returns. */
     d->evens = policy.upkeep == UPKEEP_AUTO && now >= t->balance_ms &&
                sessions_all_usable(m);
     d->paused = policy.paused;
@@ -117,7 +119,8 @@ static void relocate(struct metadata *m)
     decide_free(&d);
 }
 
-/* False: it is not known yet which ids are free. */
+/* Returns false after a forced recovery, until the id counters have skipped the
+ * ids that may be in use. Proposes the records that advance the counters. */
 static bool may_decide(struct metadata *m)
 {
     struct buffer records = {0};

@@ -13,21 +13,24 @@ struct metadata;
 
 struct maintenance {
     bool due;
-    uint64_t round_ms;        /* when a round last became due */
-    log_index proposed;       /* the entry of the last round */
-    uint64_t dead_after_ms;   /* from replica_policy.h */
-    uint64_t balance_ms;      /* the balance is not checked before this time */
-    uint64_t pinned_ms;       /* when pinned leaders last needed no move, */
-    log_index pinned_version; /* and in which image */
+    uint64_t round_ms;      /* when a round last became due */
+    log_index proposed;     /* the log entry of the last round */
+    uint64_t dead_after_ms; /* silence after which a broker counts as dead */
+    uint64_t balance_ms;    /* the balance is not checked before this time */
+    /* The time and image version at which leader.racks last needed no
+     * reassignment. */
+    uint64_t pinned_ms;
+    log_index pinned_version;
 };
 
 /* True if this tick makes a round due. */
 bool maintenance_tick(struct maintenance *t, uint64_t now_ms);
-/* Decides a round if one is due. False: no other change may be decided yet. */
+/* Decides a round if one is due. Returns false if the change queue must still
+ * wait. */
 bool maintenance_run(struct metadata *m);
 void maintenance_stop(struct maintenance *t);
-/* This broker is the controller, and `node` has been silent for `ms`, or for
- * long enough to count as dead. */
+/* Whether this broker is the controller, and `node` has been silent for `ms`,
+ * or for long enough to count as dead. */
 bool maintenance_misses(struct metadata *m, node_id node, uint64_t ms);
 
 #endif

@@ -20,12 +20,14 @@
 struct candidates {
     struct voter_candidate list[LIMIT_BROKERS];
     int n;
-    struct group_seat seats[GROUP_MEMBERS_MAX]; /* as committed */
+    /* The committed membership of the metadata group. */
+    struct group_seat seats[GROUP_MEMBERS_MAX];
     int n_seats;
 };
 
-/* A broker that is down is not made a voter, but keeps its vote through a
- * restart. Only the leader knows how long it has been down. */
+/* Whether a broker should not vote because it is down. A current voter gets
+ * time to restart first. Only the leader knows how long a broker has been
+ * down. */
 static bool is_absent(struct metadata *m, const struct candidates *all,
                       struct group_replica replica)
 {
@@ -69,8 +71,8 @@ static void find_candidates(struct metadata *m, struct candidates *all)
     for (int i = 0; i < m->identity.n_members; i++) {
         node_id node = m->identity.members[i].node;
         if (image_joined(m->image, node) == NULL) {
-            /* A founder that is also listed as joined has rejoined with a new
-             * disk. */
+            /* Skip a founder that is also listed as joined: it has rejoined
+             * with a new disk. */
             add(all, m, (struct group_replica){(replica_id)(i + 1), node},
                 false);
         }
@@ -93,8 +95,8 @@ static bool is_as_formed(const struct metadata *m, const struct candidates *all)
     return same;
 }
 
-/* Orders undrained voters, drained voters, then observers. The first one
- * leads. */
+/* Orders undrained voters, drained voters, then observers. The first in the
+ * list is the preferred leader. */
 static void put_in_order(const struct candidates *all, struct quorum_wish *w)
 {
     for (int turn = 0; turn < 3; turn++) {
@@ -245,7 +247,7 @@ static void fill_voter(struct metadata *m,
     out->end = self ? group_last_index(m->group) : state->match;
     out->heard_ms = self ? wall : wall - (int64_t)silent_ms;
     if (!self && broker != NULL && !broker->live) {
-        out->heard_ms = -1; /* the session of a fenced node keeps no time */
+        out->heard_ms = -1; /* a fenced broker's last contact is unknown */
     }
     out->caught_up_ms = self || state->caught_up ? out->heard_ms : -1;
 }

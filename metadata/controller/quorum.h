@@ -16,13 +16,13 @@ struct quorum_wish {
 };
 
 struct quorum {
-    struct quorum_wish told; /* last passed to the Raft group */
+    struct quorum_wish told; /* the members last passed to the Raft group */
     bool wanted;             /* quorum_run has work to do */
     bool behind;
 };
 
-/* The desired members may have changed: quorum_run passes them on at the end of
- * the event loop iteration. */
+/* Call when the desired members may have changed. quorum_run then passes them
+ * to the Raft group at the end of the event loop iteration. */
 void quorum_follow_soon(struct metadata *m);
 void quorum_run(struct metadata *m);
 void quorum_check(const struct metadata *m);
@@ -33,14 +33,15 @@ void quorum_describe(struct metadata *m, bool observers,
 void quorum_review(struct metadata *m);
 /* Called periodically, to update quorum_is_behind. */
 void quorum_check_behind(struct metadata *m);
-/* Appended to a rejection by a broker that has just started or has no
- * controller. The rejected broker then keeps retrying. */
+/* A broker that has just started or has no controller appends this text when it
+ * rejects a peer. The peer then keeps retrying. */
 #define REFUSAL_UNCONFIRMED " (not confirmed by a controller)"
 /* Whether `node` was removed from the cluster. If so, `why` has the message. */
 bool quorum_rejects(const struct metadata *m, node_id node, char *why,
                     size_t why_size);
 
-/* No controller has responded for so long that the image may be outdated. */
+/* Whether no controller has responded for so long that the image may be
+ * outdated. */
 static inline bool quorum_is_behind(const struct quorum *q)
 {
     return q->behind;

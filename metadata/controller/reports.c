@@ -26,7 +26,7 @@ void reports_propose(struct metadata *m)
         r->proposed = index;
     }
     if (e != ERR_BUSY && e != ERR_NOT_READY) {
-        buffer_clear(&r->batch); /* dropped reports are sent again */
+        buffer_clear(&r->batch); /* brokers repeat the dropped reports */
     }
 }
 

@@ -13,18 +13,18 @@
 struct metadata;
 
 struct reports {
-    struct buffer batch; /* not proposed yet */
-    log_index proposed;  /* the entry of the last batch */
+    struct buffer batch; /* records that are not proposed yet */
+    log_index proposed;  /* the log entry of the last batch */
 };
 
 /* The batch to append a record to. */
 struct buffer *reports_batch(struct reports *r);
-/* For leadership_read and replica_reports_read; `arg` is the struct metadata.
- */
+/* Callbacks for leadership_read and replica_reports_read; `arg` is the struct
+ * metadata. */
 void reports_add_leader(void *arg, const struct leadership_report *report);
 void reports_add_replicas(void *arg, const struct replica_report *report);
 void reports_propose(struct metadata *m);
-/* A batch has been proposed, and is not applied yet. */
+/* Whether a batch has been proposed but not applied yet. */
 bool reports_in_flight(const struct metadata *m);
 void reports_clear(struct reports *r);
 void reports_free(struct reports *r);

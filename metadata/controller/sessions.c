@@ -19,10 +19,13 @@ struct session {
     uint64_t heard_ms;
     uint64_t epoch; /* the newest registration that counted as a heartbeat */
     log_index applied;
-    uint64_t proposed_ms; /* of a liveness record; 0: none recently */
-    bool proposed_live;   /* the value in that record */
-    uint64_t told_epoch;  /* registration of the level report; 0: none yet */
-    struct levels levels; /* that the broker supports */
+    /* When a record to fence or unfence the broker was proposed; 0: not
+     * recently. */
+    uint64_t proposed_ms;
+    bool proposed_live; /* the proposed record unfences the broker */
+    /* The broker epoch for which `levels` was reported; 0: no report yet. */
+    uint64_t told_epoch;
+    struct levels levels; /* the feature levels that the broker supports */
     uint64_t started_ms;  /* when the broker started, by the local clock */
 };
 
@@ -245,7 +248,8 @@ void sessions_tick(struct metadata *m)
             session->heard_ms = heard_ms < now ? heard_ms : now;
         }
         if (brokers[i]->live && session->epoch != brokers[i]->epoch) {
-            /* it has registered: its first heartbeat may be on the way */
+            /* Count a new registration as a heartbeat: the first real heartbeat
+             * may still be in flight. */
             session->epoch = brokers[i]->epoch;
             session->heard_ms = now;
         }

@@ -42,7 +42,7 @@ log_index sessions_applied_by_all(struct metadata *m);
 
 void sessions_note_levels(struct metadata *m, const struct image_broker *broker,
                           struct levels levels, uint64_t running_ms);
-/* A levels_told_fn. */
+/* Returns the feature levels that the broker has reported; a levels_told_fn. */
 enum levels_told sessions_levels(void *arg, const struct image_broker *broker,
                                  struct levels *out);
 uint64_t sessions_uptime_ms(struct metadata *m,

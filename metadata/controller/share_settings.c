@@ -46,7 +46,8 @@ static const char *problem(const struct decide *d, const char *key,
         strlen(value) > NAME_BYTES_MAX) {
         return "it must have at most 249 bytes";
     }
-    /* Earlier releases read 32 bits, and would deliver too early. */
+    /* Reject delays above 32 bits until LEVEL_RECOVERY. Earlier releases read
+     * only 32 bits, and would deliver too early. */
     if ((strcmp(key, "share.delivery.delay.ms") == 0 ||
          strcmp(key, "share.retry.backoff.ms") == 0 ||
          strcmp(key, "share.retry.backoff.max.ms") == 0) &&

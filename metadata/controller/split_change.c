@@ -17,16 +17,16 @@ struct named {
 struct split_change {
     struct metadata *m;
     struct metadata_call *user;
-    struct metadata_call call; /* of the part in flight */
+    struct metadata_call call; /* the call for the part in flight */
     struct change change;      /* the whole change; the caller owns its items */
     uint64_t deadline_ms;
-    uint64_t order; /* as in struct call */
+    uint64_t order; /* sequence number among this broker's changes */
     const void *connection;
     /* The check for duplicate names, done in slices before the first part. */
     int looked;
     struct named *names; /* uthash */
     struct arena names_arena;
-    struct env_timer timer; /* the next names, or the next part */
+    struct env_timer timer; /* schedules the next name check or part */
     int sent;
     struct metadata_topic_result *results;
     struct arena arena; /* holds `results` */
@@ -222,8 +222,9 @@ static void part_send(struct split_change *p)
     }
 }
 
-/* Checks more names, or then sends the next part. A change with a duplicate is
- * sent unsplit, because both occurrences must be rejected. */
+/* Checks more names for duplicates or, once all are checked, sends the next
+ * part. A change with a duplicate is sent unsplit, because both occurrences
+ * must be rejected. */
 static void advance(struct env_timer *timer)
 {
     struct split_change *p = timer->arg;
@@ -234,7 +235,8 @@ static void advance(struct env_timer *timer)
         env_timer_start(&p->timer, 0);
     } else if (p->sent > 0 && p->user->by.gone != NULL &&
                atomic_load(p->user->by.gone)) {
-        /* The client may have made a newer change on another connection. */
+        /* Stop, because the client has disconnected and may have made a newer
+         * change on another connection. */
         parts_finish(p, KAFKA_REQUEST_TIMED_OUT);
     } else {
         names_free(p);

@@ -14,15 +14,17 @@ struct metadata;
 struct call;
 
 struct split_changes {
-    struct split_change *list; /* those in progress */
+    struct split_change *list; /* the split changes in progress */
 };
 
-/* False if the change needs no splitting; nothing has been started then. */
+/* Starts to send the change in parts. Returns false, and starts nothing, if the
+ * change needs no splitting. */
 bool split_change_begin(struct metadata *m, const struct change *change,
                         uint32_t timeout_ms, struct metadata_call *user);
 void split_change_free(struct metadata *m);
 bool split_changes_are_empty(const struct split_changes *changes);
-/* The order of the split change that `user` belongs to, or else a new one. */
+/* Returns the sequence number that orders `user` among this broker's changes.
+ * All parts of a split change share one number. */
 uint64_t split_change_order(struct metadata *m,
                             const struct metadata_call *user);
 /* Whether a client's call must wait for an earlier split change. */

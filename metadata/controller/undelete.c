@@ -50,7 +50,8 @@ bool decide_rename_topic(struct decide *d, const struct image_topic *topic,
     return true;
 }
 
-/* A mirror that can no longer follow its link comes back writable. */
+/* Makes an undeleted mirror topic writable if its link is gone or closed, or if
+ * the topic has a new name. */
 static void release_if_unlinked(struct decide *d,
                                 const struct image_topic *topic,
                                 const char *name)

@@ -9,25 +9,27 @@
 
 #include "metadata/image/image.h"
 
-/* What an operator has set for one broker. */
+/* The broker setting with which an operator forces or forbids voting. */
 extern const char VOTER_KEY[];
 enum voter_setting { VOTER_AUTO, VOTER_ALWAYS, VOTER_NEVER };
 enum voter_setting image_voter_setting(const struct image *image, node_id node);
 
 struct voter_candidate {
     struct group_replica replica;
-    const char *rack; /* NULL: none; all such brokers are one rack */
+    /* NULL if unset; brokers without a rack count as one rack. */
+    const char *rack;
     enum voter_setting setting;
     bool dedicated; /* a dedicated controller */
-    bool is_new;    /* it joined, and has not registered */
+    bool is_new;    /* the broker has joined but not registered */
     bool drained;   /* chosen only if there are too few others */
-    bool absent;    /* the same, and after the drained ones */
-    bool chosen;    /* out */
+    bool absent;    /* the broker is down; chosen after drained brokers */
+    bool chosen;    /* output of voters_choose */
 };
 
-/* How many of them are to vote. */
+/* Returns how many of the candidates should vote. */
 int voters_count(const struct voter_candidate *list, int n);
-/* Marks `n_voters` of them as chosen. The oldest member is first in `list`. */
+/* Marks `n_voters` candidates as chosen. `list` must be ordered oldest
+ * first. */
 void voters_choose(struct voter_candidate *list, int n, int n_voters);
 
 #endif

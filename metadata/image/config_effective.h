@@ -5,16 +5,17 @@
 #include "config/keys.h"
 #include "metadata/image/image.h"
 
-/* Effective value of a topic key: topic override, dynamic broker, static
- * broker, default; `source` is DescribeConfigs' number (1, 2, 3, 4, 5). */
+/* The effective value of a topic key. In order of precedence: topic override,
+ * dynamic broker setting, static broker setting, default. *source gets the
+ * config_source of DescribeConfigs (1 to 5). */
 const char *config_topic_effective(const struct image *image,
                                    const struct image_topic *topic,
                                    const struct broker_config *broker,
                                    node_id node, const struct config_key *key,
                                    int *source);
 /* The effective value of a dynamic broker key: per-broker dynamic, cluster-wide
- * dynamic, static, default. `image` may be NULL. Read it at each use, or after
- * each change to a broker's configuration. */
+ * dynamic, static, default. `image` may be NULL. Read the value again at each
+ * use, or after each change to a broker's configuration. */
 const char *config_broker_effective(const struct image *image,
                                     const struct broker_config *broker,
                                     node_id node, const char *name);

@@ -15,7 +15,7 @@ static const struct feature features[] = {
             LEVEL_HISTORY, LEVEL_ROLES, LEVEL_ROUTING, LEVEL_QUEUES,
             LEVEL_LINKS, LEVEL_RECOVERY},
      .rises_only = true},
-    /* 1: consumer groups (KIP-848). */
+    /* Version 1 enables consumer groups (KIP-848). */
     {.name = FEATURE_GROUPS,
      .max = 1,
      .at = {[LEVEL_GROUPS] = 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}},
@@ -26,11 +26,12 @@ static const struct feature features[] = {
      .at = {30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30,
             30},
      .rises_only = true},
-    /* 1: share groups (KIP-932). */
+    /* Version 1 enables share groups (KIP-932). */
     {.name = FEATURE_SHARE, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1, 1}},
-    /* 1: streams groups (KIP-1071). */
+    /* Version 1 enables streams groups (KIP-1071). */
     {.name = FEATURE_STREAMS, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1, 1}},
-    /* 2: producers get a new epoch after each transaction (KIP-890). */
+    /* With version 2, producers get a new epoch after each transaction
+     * (KIP-890). */
     {.name = "transaction.version",
      .max = 2,
      .at = {0, 0, 0, 0, 0, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2}},
@@ -60,7 +61,7 @@ uint16_t feature_version(const struct image *image,
     const struct image_feature *set;
     int n = image_features(image, &set);
     unsigned level = image_level(image);
-    ASSERT(level <= LEVEL_NEWEST); /* else it would not have been applied */
+    ASSERT(level <= LEVEL_NEWEST); /* a newer level is never applied */
     for (int i = 0; i < n; i++) {
         if (strcmp(set[i].name, feature->name) == 0) {
             if (epoch != NULL) {

@@ -21,7 +21,7 @@
 
 struct feature {
     const char *name;
-    uint16_t min, max;      /* that this release supports */
+    uint16_t min, max;      /* the versions that this release supports */
     uint16_t at[LEVEL_END]; /* the default at each feature level */
     bool rises_only;
 };
@@ -36,8 +36,8 @@ uint16_t feature_version(const struct image *image,
                          const struct feature *feature, uint64_t *epoch);
 
 bool features_have_groups(const struct image *image);
-/* For FEATURE_SHARE and FEATURE_STREAMS: the version is above 0, and the
- * cluster's level allows their records. */
+/* Whether FEATURE_SHARE or FEATURE_STREAMS is usable: its version is above 0,
+ * and the cluster's feature level allows its records. */
 bool feature_is_enabled(const struct image *image, const char *name);
 bool features_have_share_groups(const struct image *image);
 

@@ -95,7 +95,8 @@ static void dump_links(const struct image *image, struct dumping *d)
     }
 }
 
-/* Topics with a history come first: they may free the names of the others. */
+/* Dumps renamed and deleted topics first, because other topics may have taken
+ * their former names. */
 static void dump_topics(const struct image *image, struct dumping *d)
 {
     for (int pass = 0; pass < 2; pass++) {

@@ -23,7 +23,8 @@ struct broker_node {
     UT_hash_handle hh;
 };
 
-struct node_configs { /* of one broker, or of all (-1) */
+/* The dynamic settings of one broker, or of all brokers (node -1). */
+struct node_configs {
     node_id node;
     int n_configs;
     struct image_config *configs;
@@ -42,7 +43,8 @@ struct image {
     struct uuid cluster;
     struct topic_node *by_name;
     struct topic_node *by_id;
-    const struct image_topic **topics; /* as image_stored_topics */
+    /* The live topics, followed by the deleted topics. */
+    const struct image_topic **topics;
     int n_topics, n_deleted, topics_capacity;
     struct former_holder *holders; /* sorted by former name and topic id */
     int n_holders;
@@ -59,12 +61,12 @@ struct image {
     struct link_set links;
     struct reassignments moves;
     bool loading;                /* a dump is being loaded */
-    struct image_joined *joined; /* by replica */
+    struct image_joined *joined; /* sorted by replica id */
     int n_joined;
     struct image_feature *features; /* sorted by name */
     int n_features;
     unsigned level;       /* the version of FEATURE_LEVEL */
-    struct levels levels; /* that this broker supports */
+    struct levels levels; /* the feature levels that this broker supports */
     uint64_t next_replica;
     uint64_t next_producer;
     struct image_answer *requests;
@@ -79,8 +81,8 @@ struct topic_node *image_find_topic_by_id(const struct image *image,
                                           const struct uuid *id);
 struct node_configs *image_find_configs(const struct image *image,
                                         node_id node);
-/* Return the index in a sorted array, or the insertion point if *found is
- * false. */
+/* These functions return the index in a sorted array, or the insertion point if
+ * *found is false. */
 int image_config_place(const struct image_config *configs, int n,
                        struct text name, bool *found);
 int image_resource_place(const struct image *image, enum config_scope scope,

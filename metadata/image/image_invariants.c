@@ -4,7 +4,7 @@
 #include "metadata/image/image_impl.h"
 #include "metadata/limits.h"
 
-/* The id was issued, or is the impossible value that corrupt input can
+/* Whether the id was issued, or is the impossible value that corrupt input can
  * produce. */
 static bool is_issued(const struct image *image, replica_id id)
 {
@@ -73,7 +73,7 @@ static void check_brokers(const struct image *image)
     }
 }
 
-/* A move ends with its topic. */
+/* Checks the reassignments, each of which must belong to a stored topic. */
 static void check_moves(const struct image *image)
 {
     for (int i = 0; i < image->moves.n; i++) {
@@ -153,7 +153,8 @@ static void check_audit(const struct audit *audit)
     }
     ASSERT((size_t)audit->n == n);
     ASSERT(audit->bytes == bytes);
-    ASSERT(bytes <= LIMIT_AUDIT_BYTES || n == 1); /* the newest always stays */
+    /* The newest event is kept even if it exceeds the limit. */
+    ASSERT(bytes <= LIMIT_AUDIT_BYTES || n == 1);
 }
 
 void image_check(const struct image *image)

@@ -10,7 +10,7 @@
 struct reassignment_node {
     struct image_move move; /* first, so the pointers are convertible */
     bool stale;             /* not named yet by the dump being loaded */
-    int at;                 /* in the list */
+    int at;                 /* position in reassignments.list */
     UT_hash_handle hh;
 };
 
@@ -28,7 +28,7 @@ void reassignments_put(struct reassignments *moves,
 void reassignments_drop(struct reassignments *moves,
                         struct reassignment_node *node);
 void reassignments_free(struct reassignments *moves);
-/* The same replicas in the same order? */
+/* Whether both lists have the same replicas in the same order. */
 bool replica_lists_equal(const struct group_replica *a, int n,
                          const struct group_replica *b, int m);
 

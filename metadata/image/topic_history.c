@@ -43,7 +43,7 @@ void topic_history_put(struct buffer *b, const struct topic_history *history)
     }
 }
 
-/* `out` is zeroed. */
+/* The caller must have zeroed `out`. */
 static void get_name(struct reader *r, char out[TOPIC_NAME_MAX + 1])
 {
     struct text name = codec_get_text(r);

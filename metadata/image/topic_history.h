@@ -18,8 +18,8 @@
 /* Times are the controller's wall clock. */
 struct topic_history {
     char first_name[TOPIC_NAME_MAX + 1];
-    int64_t changed_ms; /* of the latest deletion, undeletion or rename */
-    int64_t purge_ms;   /* the end of its grace period; 0: it is not deleted */
+    int64_t changed_ms; /* time of the latest deletion, undeletion or rename */
+    int64_t purge_ms; /* end of the grace period; 0: the topic is not deleted */
     int n_former;
     struct former_name {
         char name[TOPIC_NAME_MAX + 1];
@@ -32,7 +32,8 @@ static inline bool topic_is_deleted(const struct image_topic *topic)
     return topic->history != NULL && topic->history->purge_ms != 0;
 }
 
-/* The name in its partitions' directories, which are never renamed. */
+/* The topic's original name, which its partition directories keep after a
+ * rename. */
 static inline const char *topic_directory_name(const struct image_topic *topic)
 {
     return topic->history != NULL ? topic->history->first_name : topic->name;
@@ -47,10 +48,11 @@ struct topic_history *topic_history_get(struct reader *r);
 
 const struct image_topic *image_stored_topic(const struct image *image,
                                              const struct uuid *id);
-/* Oldest deletion first. Returns their number. */
+/* Lists the deleted topics, oldest deletion first, and returns their number. */
 int image_deleted_topics(const struct image *image,
                          const struct image_topic *const **out);
-/* image_topics, followed by image_deleted_topics. */
+/* Lists the live topics followed by the deleted topics, and returns their
+ * number. */
 int image_stored_topics(const struct image *image,
                         const struct image_topic *const **out);
 
@@ -58,11 +60,11 @@ struct former_holder {
     const struct image_topic *topic;
     const struct former_name *held;
 };
-/* The stored topics that once lost this name, sorted by id. One of them may
- * have it again. Returns their number. */
+/* Lists the stored topics that formerly had this name, sorted by id, and
+ * returns their number. A listed topic may since have regained the name. */
 int image_former_holders(const struct image *image, const char *name,
                          const struct former_holder **out);
-/* False in most clusters: no stored topic has a history. */
+/* Whether any stored topic has a former name. False in most clusters. */
 bool image_has_former_names(const struct image *image);
 
 #endif

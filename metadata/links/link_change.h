@@ -7,7 +7,7 @@
 
 #include "metadata/metadata.h"
 
-/* Sent to peers: only append. */
+/* These values are sent to peers: add new ones only at the end. */
 enum link_action {
     /* Users' actions, with the numbers of alter_link.schema. */
     LINK_CREATE,
@@ -19,13 +19,14 @@ enum link_action {
     LINK_FAILOVER,
     LINK_REBUILD,
     /* Brokers' actions. */
-    LINK_PIN,     /* records `source_cluster`, unless the link has one */
-    LINK_ADVANCE, /* takes `steps`; needs no link */
+    LINK_PIN,     /* records `source_cluster`, unless it is already set */
+    LINK_ADVANCE, /* applies `steps`, and needs no link */
     LINK_CLOSE,   /* ends LINK_PHASE_DRAINING if no mirror is left */
     LINK_ACTION_COUNT
 };
 
-/* Skipped if the topic is gone or no longer in the state `from`. */
+/* A change of one topic's mirror state. It is skipped if the topic is gone or
+ * no longer in the state `from`. */
 struct mirror_step {
     struct uuid topic;
     enum mirror_state from;
@@ -34,8 +35,8 @@ struct mirror_step {
 
 struct link_change {
     enum link_action action;
-    char *name;     /* of the link, in a user's action */
-    struct uuid id; /* of the link, in a broker's action */
+    char *name;     /* names the link in a user's action */
+    struct uuid id; /* names the link in a broker's action */
     char *source_cluster;
     int n_configs;
     struct image_config *configs; /* a NULL value removes the setting */
@@ -45,13 +46,14 @@ struct link_change {
     struct mirror_step *steps;
 };
 
-/* Copies the change. The outcome is in call->error and call->sentence, and the
- * number of topics that changed in call->first_id. */
+/* Sends a copy of the change to the controller. The outcome is in call->error
+ * and call->sentence, and the number of topics that changed in
+ * call->first_id. */
 void metadata_change_link(struct metadata *m, const struct link_change *change,
                           bool validate_only, uint32_t timeout_ms,
                           struct metadata_call *call);
 
-/* Whether it can be encoded. */
+/* Whether the change is within the limits of its encoding. */
 bool link_change_fits(const struct link_change *change);
 void link_change_put(struct buffer *b, const struct link_change *change);
 /* The caller must clear `out`, also after an error. */

@@ -68,7 +68,8 @@ struct image_mirror decide_new_mirror(const struct decide *d,
 }
 
 /* ---- the link and its settings ------------------------------------------- */
-/* The last setting of that name, which is the one that takes effect, or `n`. */
+/* The index of the last setting called `name`, which overrides earlier
+ * duplicates; `n` if there is none. */
 static int find_config(const struct image_config *configs, int n,
                        const char *name)
 {
@@ -80,7 +81,8 @@ static int find_config(const struct image_config *configs, int n,
     return n;
 }
 
-/* Brokers before LEVEL_RECOVERY know no such settings. */
+/* Whether the link has OAuth or Kerberos settings, which need
+ * LEVEL_RECOVERY. */
 static bool uses_oauth_or_kerberos(const struct image_link *link)
 {
     for (int i = 0; i < link->n_configs; i++) {
@@ -156,7 +158,8 @@ static void create_link(struct decide *d, const struct link_change *c)
     }
 }
 
-/* A setting of the change that decides who gets to see a password, or NULL. */
+/* Returns a changed setting that affects where or how the link's passwords are
+ * sent, or NULL. */
 static const char *changed_recipient(const struct image_link *link,
                                      const struct link_change *c)
 {
@@ -179,7 +182,8 @@ static const char *changed_recipient(const struct image_link *link,
     return NULL;
 }
 
-/* A user must not learn a stored password by having it sent elsewhere. */
+/* A change of where passwords are sent must also supply the passwords again.
+ * Otherwise a user could steal a stored password by redirecting the link. */
 static void update_link(struct decide *d, const struct image_link *link,
                         const struct link_change *c)
 {
@@ -207,7 +211,8 @@ static bool belongs_to(const struct image_topic *topic,
     return uuid_equal(&topic->mirror.link, &link->id);
 }
 
-/* A topic of the link that is read-only or, if asked for, ending. */
+/* Finds a read-only topic of the link. With `or_ending`, also finds a topic
+ * whose mirroring is ending. */
 static const struct image_topic *find_mirror(const struct image *image,
                                              const struct image_link *link,
                                              bool or_ending)
@@ -355,7 +360,8 @@ bool decide_set_aside(struct decide *d, const struct image_topic *topic,
     _Static_assert(
         DIVERGED_STEM_MAX + sizeof DIVERGED_INFIX "4294967295" == sizeof name,
         "the longest name fits");
-    /* Names that are cut short must still differ within one entry. */
+    /* Take a truncated name's number from the topic id, so that two topics that
+     * are renamed in one log entry do not collide. */
     uint32_t number =
         strlen(topic->name) > (size_t)room ? get_u32(topic->id.b) : 1;
     do {

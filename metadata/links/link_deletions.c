@@ -5,7 +5,8 @@
 #include "metadata/image/record.h"
 #include "metadata/links/link_settings.h"
 
-/* The link's version stays, since its connections are not affected. */
+/* Stores LINK_DELETED_TOPICS. The link's version is not raised, because the
+ * link need not reconnect. */
 static void put_names(struct decide *d, struct image_link link, char *names)
 {
     char key[] = LINK_DELETED_TOPICS;

@@ -26,12 +26,12 @@ struct link_key {
     const char *name;
     const char *default_value;
     enum link_key_kind kind;
-    const char *choices; /* separated by ", " */
+    const char *choices; /* the allowed values, separated by ", " */
     int64_t min, max;
 };
 
 const struct link_key *link_key_find(const char *name);
-/* Also true of keys that this release does not know. */
+/* A key that this release does not know counts as secret. */
 bool link_key_is_secret(const char *name);
 
 /* The value that is set for the link `arg`, or NULL. */
@@ -43,7 +43,8 @@ bool link_setting_bool(const struct image_link *link, const char *name);
 int64_t link_setting_int(const struct image_link *link, const char *name);
 bool link_topic_was_deleted(const struct image_link *link, const char *topic);
 
-/* False, with a sentence, if the settings are invalid or incomplete. */
+/* Returns false, with the reason in `why`, if the settings are invalid or
+ * incomplete. */
 bool link_settings_check(const struct image_link *link, char *why,
                          size_t why_size);
 

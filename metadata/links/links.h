@@ -25,47 +25,50 @@ struct image;
 struct image_config;
 struct reader;
 
-#define LIMIT_LINKS 32 /* each has connections from every shard */
+#define LIMIT_LINKS 32 /* each link has connections from every shard */
 #define LIMIT_LINK_NAME 64
 #define LIMIT_LINK_SETTINGS 64
 #define LIMIT_LINK_VALUE 32767 /* bytes of a setting, such as a PEM bundle */
 
-/* Stored: only append. */
+/* These values are stored on disk: add new ones only at the end. */
 enum link_phase {
     LINK_PHASE_OPEN,
-    LINK_PHASE_DRAINING, /* it is being promoted, with any new topics */
-    LINK_PHASE_CLOSED,   /* promoted or failed over: it ignores its source */
+    /* The whole link is being promoted, including any new topics. */
+    LINK_PHASE_DRAINING,
+    LINK_PHASE_CLOSED, /* promoted or failed over; the source is ignored */
     LINK_PHASE_COUNT
 };
 
 struct image_link {
     struct uuid id;
     char *name;
-    char *source_cluster; /* its cluster id; "" until the first contact */
+    char *source_cluster; /* the source's cluster id; "" until first contact */
     bool paused;
     enum link_phase phase;
-    uint32_t version; /* grows when the settings change: connect again */
+    /* Increases when the settings change, which makes the link reconnect. */
+    uint32_t version;
     int n_configs;
-    struct image_config *configs; /* with secrets; see link_settings.h */
+    struct image_config *configs; /* includes secrets; see link_settings.h */
 };
 
-/* Stored: only append. */
+/* These values are stored on disk: add new ones only at the end. */
 enum mirror_state {
     MIRROR_NONE,
     MIRROR_ACTIVE,
     MIRROR_PAUSED,
     MIRROR_FAULTED,
-    MIRROR_DRAINING,  /* to be promoted once nothing is missing */
-    MIRROR_PROMOTING, /* nothing is missing: the leaders end the mirror */
+    MIRROR_DRAINING,  /* to be promoted once the mirror has caught up */
+    MIRROR_PROMOTING, /* caught up; the leaders are ending the mirror */
     MIRROR_PROMOTED,
     MIRROR_FAILING_OVER,
     MIRROR_FAILED_OVER,
-    MIRROR_RESTORING, /* from a backup; it has no link */
+    MIRROR_RESTORING, /* being filled from a backup, without a link */
     MIRROR_RESTORED,
     MIRROR_STATE_COUNT
 };
 
-/* Why a whole topic is faulted. Stored: only append. */
+/* Why a whole topic is faulted. These values are stored on disk: add new ones
+ * only at the end. */
 enum source_fault {
     SOURCE_FAULT_NONE,
     SOURCE_FAULT_DELETED,
@@ -73,11 +76,11 @@ enum source_fault {
     SOURCE_FAULT_COUNT
 };
 
-/* The source's topic has the same name. */
+/* A topic's mirror state. The source's topic has the same name. */
 struct image_mirror {
     enum mirror_state state;
     enum source_fault fault;
-    struct uuid link;         /* of a restore: the id of the backup */
+    struct uuid link; /* the link's id or, in a restore, the backup's id */
     struct uuid source_topic; /* zero if the source has no topic ids */
 };
 
@@ -116,18 +119,19 @@ bool mirror_is_read_only(enum mirror_state state);
 /* Whether the topic's partitions are to stop mirroring, if they have not
  * yet. */
 bool mirror_is_released(enum mirror_state state);
-/* Whether the topic is released, but not all partitions are known to be
- * writable. */
+/* Whether mirroring is to stop, but not all partitions are known to be writable
+ * yet. */
 bool mirror_is_ending(enum mirror_state state);
 /* Whether the topic is read-only, and belongs to a link. */
 bool mirror_follows_link(enum mirror_state state);
-/* As the API reports it, such as "mirroring". */
+/* The state's name as the API reports it, such as "mirroring". */
 const char *mirror_state_name(enum mirror_state state);
-/* Its state, except that a fault takes precedence over a pending promotion. */
+/* The mirror's state, except that a fault takes precedence over a pending
+ * promotion. */
 enum mirror_state mirror_effective_state(const struct image_mirror *mirror);
 
 /* ---- for records and the image ------------------------------------------- */
-/* One byte, which must be below `count`. */
+/* Reads a one-byte enum value, which must be below `count`. */
 uint8_t link_get_enum(struct reader *r, unsigned count);
 void image_link_put(struct buffer *b, const struct image_link *link);
 /* The caller must clear `out`, also after an error. */
@@ -136,7 +140,8 @@ void image_link_clear(struct image_link *link);
 void image_mirror_put(struct buffer *b, const struct image_mirror *mirror);
 struct image_mirror image_mirror_get(struct reader *r);
 
-/* Replaces the link of that name, and takes over what `link` owns. */
+/* Inserts `link`, or replaces the link with the same name. Takes ownership of
+ * the link's contents. */
 void link_set_put(struct link_set *set, struct image_link *link);
 void link_set_remove(struct link_set *set, const struct uuid *id);
 void link_set_clear(struct link_set *set);

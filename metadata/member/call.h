@@ -21,13 +21,15 @@ struct call {
     void (*done)(struct call *call);
     struct rpc_request *joiner; /* join.c: the joining broker's request */
     struct buffer body;
-    uint64_t order; /* of its request; all parts of a change share it */
+    /* The sequence number among this broker's changes. All parts of a split
+     * change share one number. */
+    uint64_t order;
     uint64_t begun_ms, deadline_ms;
     enum call_state state;
-    node_id asked; /* the broker it was sent to; -1: none */
-    /* It was sent at least once, so it may be in some leader's log. */
+    node_id asked; /* the broker that got the change; -1: none */
+    /* The change was sent at least once, so it may be in some leader's log. */
     bool sent;
-    bool writes; /* it changes something for a client */
+    bool writes; /* the call changes something for a client */
     struct rpc_call rpc;
     struct env_timer timer;
     struct change_answer answer;
@@ -40,7 +42,8 @@ struct calls {
     uint64_t next_request, next_order;
 };
 
-/* Encodes `change` at once. Its own request id and timeout are ignored. */
+/* Creates a call, and encodes `change` at once. `request` and `timeout_ms`
+ * override the values in `change`. */
 struct call *call_new(struct metadata *m, const struct change *change,
                       const struct uuid *request, uint32_t timeout_ms);
 struct uuid call_request_id(struct metadata *m);
@@ -55,7 +58,8 @@ void calls_kick(struct metadata *m);
 /* Fails the changes of clients if this broker is out of service. */
 void calls_tick(struct metadata *m);
 void calls_applied(struct metadata *m);
-/* at the end of the event loop iteration */
+/* Runs the callbacks of completed calls, at the end of the event loop
+ * iteration. */
 void calls_finish(struct metadata *m);
 void call_drop(struct call *call);
 /* A new position in the order of this broker's changes. */

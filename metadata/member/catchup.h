@@ -10,15 +10,17 @@ struct catchup_ops;
 
 struct snapshot_transfer {
     struct snapshot_ref receiving;
-    uint64_t received;           /* bytes written */
-    uint64_t receive_next;       /* offset of the next range to request */
-    struct finishing *finishing; /* verification and rename, or NULL */
+    uint64_t received;     /* bytes written */
+    uint64_t receive_next; /* offset of the next range to request */
+    /* The job that verifies and renames the received file, or NULL. */
+    struct finishing *finishing;
     bool leased;
 };
 
 extern const struct catchup_ops metadata_catchup_ops;
 
-/* A peer is reading this broker's snapshots, so none may be deleted. */
+/* Whether a peer is reading this broker's snapshots, which must then be
+ * kept. */
 static inline bool snapshot_transfer_is_leased(
     const struct snapshot_transfer *t)
 {

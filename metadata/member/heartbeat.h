@@ -25,12 +25,12 @@ struct heartbeat {
     uint64_t outcast_ms;  /* since when most seeds reject this broker; or 0 */
     bool ready_told;      /* the owner's `ready` has been called */
     bool heard;           /* the controller accepted the last heartbeat */
-    uint64_t heard_ms;    /* time of its last response */
+    uint64_t heard_ms;    /* time of the controller's last response */
     struct env_timer timer;
-    bool wanted; /* at the end of this event loop iteration */
+    bool wanted; /* a heartbeat is due in this event loop iteration */
     struct rpc_call rpc;
     bool in_flight;
-    bool again; /* another one is due when the response arrives */
+    bool again; /* another heartbeat is due after the response */
     node_id sent_to;
     struct leadership *leadership;
     struct replica_reports *replica_reports;
@@ -53,7 +53,8 @@ static inline log_index heartbeat_registration(const struct heartbeat *h)
 {
     return h->registered;
 }
-/* The broker has registered and applied its registration at least once. */
+/* Whether the broker has registered and applied its registration at least
+ * once. */
 static inline bool heartbeat_is_ready(const struct heartbeat *h)
 {
     return h->ready_told;
@@ -62,7 +63,7 @@ static inline uint64_t heartbeat_started_ms(const struct heartbeat *h)
 {
     return h->begun_ms;
 }
-/* The time of the controller's last response, or of the start. */
+/* The time of the controller's last response, or else of heartbeat_start. */
 static inline uint64_t heartbeat_last_contact_ms(const struct heartbeat *h)
 {
     return h->heard_ms > h->begun_ms ? h->heard_ms : h->begun_ms;

@@ -52,8 +52,8 @@ static bool is_full(const struct image *image)
     return has_too_many_joined(image) || members >= LIMIT_BROKERS;
 }
 
-/* Whether the broker has a new directory while the cluster still relies on its
- * old one, even if it was unregistered meanwhile. */
+/* Whether the broker has a new directory while the cluster still relies on the
+ * old directory, even if the broker was unregistered meanwhile. */
 static bool had_another_disk(const struct image *image,
                              const struct image_broker *new)
 {

@@ -83,7 +83,8 @@ void level_report_serve(void *arg, struct rpc_request *request, node_id from,
         e = ERR_INVALID;
     } else if (broker == NULL || broker->epoch != epoch ||
                !uuid_equal(&broker->directory, &directory)) {
-        e = ERR_NOT_READY; /* its newest registration is not applied here */
+        /* The broker's newest registration is not applied here yet. */
+        e = ERR_NOT_READY;
     } else {
         sessions_note_levels(m, broker, levels, running_ms);
     }

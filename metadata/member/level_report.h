@@ -1,9 +1,9 @@
-/* Reports the feature levels that this broker supports, once per
- * registration and controller. It is a call of its own because older
- * controllers would reject a longer registration. Runs on shard 0.
+/* Reports the feature levels that this broker supports, once per registration
+ * and controller. The report is a separate RPC because older controllers would
+ * reject a longer registration. Runs on shard 0.
  *
- * Body: u8 format (1), i32 node, uuid directory, u64 epoch of the
- * registration, u16 oldest and u16 newest level, u64 uptime in milliseconds. */
+ * Body: u8 format (1), i32 node, uuid directory, u64 epoch of the registration,
+ * u16 oldest and u16 newest level, u64 uptime in milliseconds. */
 #ifndef METADATA_MEMBER_LEVEL_REPORT_H
 #define METADATA_MEMBER_LEVEL_REPORT_H
 

@@ -89,7 +89,8 @@ static void remove_done(struct env_work *work)
     mem_free(r);
 }
 
-/* An era has more replica ids than are ever issued in it. */
+/* Each forced recovery starts a new era of 2^ERA_BITS replica ids, which is
+ * more than a cluster ever issues. */
 #define ERA_BITS 40
 
 bool replica_was_given(replica_id next, replica_id id)
@@ -136,8 +137,9 @@ static void file_remove(struct metadata *m)
     env_work_submit(m->env, ENV_POOL_IO, &r->work);
 }
 
-/* The marker is removed at once, so that the broker can rejoin a cluster that
- * is recovered from another survivor. */
+/* Cancels a recovery that has no usable metadata. The marker file is removed at
+ * once, so that the broker can rejoin a cluster that is recovered from another
+ * survivor. */
 static void fail_without_metadata(struct metadata *m)
 {
     char *path = path_of(m->options.dir);

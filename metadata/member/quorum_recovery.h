@@ -17,22 +17,25 @@ struct metadata;
 #define QUORUM_RECOVERY_FILE "force-recover"
 
 struct quorum_recovery {
-    uint64_t term;       /* in which to continue; 0: no recovery is pending */
-    replica_id first_id; /* of replicas created afterwards; 0: not chosen yet */
+    uint64_t term; /* the term in which to continue; 0: no recovery */
+    /* The first replica id to issue after the recovery; 0: not chosen yet. */
+    replica_id first_id;
 };
 
 struct buffer;
-/* Reads the file at start-up, with the group open. Blocking. */
+/* Reads QUORUM_RECOVERY_FILE at startup, with blocking I/O. The metadata group
+ * must be open. */
 void quorum_recovery_load(struct metadata *m);
 /* Advances the recovery; called on every heartbeat interval. */
 void quorum_recovery_step(struct metadata *m);
-/* The controller asks this before any decision, because the lost majority may
- * have issued ids that this copy does not know. If false, the batch in
- * `records` must be applied first. */
+/* Whether the controller may issue ids; checked before every decision. The lost
+ * majority may have issued ids that this copy does not know. After false, the
+ * batch in `records` must be applied first. */
 bool quorum_recovery_ids_are_safe(struct metadata *m, struct buffer *records);
 
 /* Whether this copy of the metadata issued `id`, given its next replica id.
- * After a forced recovery, ids start again in the next era. */
+ * After a forced recovery, ids jump to the next *era*, a range that was never
+ * used. */
 bool replica_was_given(replica_id next, replica_id id);
 replica_id replica_next_era(replica_id next);
 

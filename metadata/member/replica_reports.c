@@ -7,8 +7,8 @@
 #include "metadata/limits.h"
 #include "metadata/image/topic_history.h"
 
-/* A report sent is repeated after this long; it may have been lost with the
- * metadata leader it went to. */
+/* A report is sent again after this long, in case the controller failed before
+ * recording it. */
 #define REPEAT_MS 1000
 
 struct pending {
@@ -43,7 +43,7 @@ void replica_reports_free(struct replica_reports *m)
     mem_free(m);
 }
 
-/* In any order. */
+/* Whether the report and the partition list the same replicas, in any order. */
 static bool same_members(const struct replica_report *report,
                          const struct image_partition *p)
 {
@@ -64,7 +64,7 @@ static bool is_news(const struct image *image,
     const struct image_topic *topic =
         image_stored_topic(image, &report->id.topic);
     if (topic == NULL || report->id.partition >= topic->n_partitions) {
-        return false; /* deleted */
+        return false; /* the topic was deleted */
     }
     const struct image_partition *p = &topic->partitions[report->id.partition];
     const struct image_move *move = image_move(image, &report->id);

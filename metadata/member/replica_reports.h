@@ -23,8 +23,8 @@ void replica_reports_free(struct replica_reports *m);
 /* Returns true if the report has to be sent to the controller. */
 bool replica_reports_add(struct replica_reports *m, const struct image *image,
                          const struct replica_report *report);
-/* Appends the reports that are due (never sent, or sent before `now_ms` - 1000
- * and still not recorded) as one blob; forgets what is recorded. */
+/* Appends, as one blob, the reports that were never sent or were last sent over
+ * a second ago. Drops the reports that the image has recorded. */
 void replica_reports_write(struct replica_reports *m, const struct image *image,
                            uint64_t now_ms, struct buffer *out);
 /* After a controller change, all reports are due again. */

@@ -28,7 +28,7 @@ static int count_active_moves(const struct decide *d)
     for (int i = 0; i < n; i++) {
         const struct image_topic *topic =
             image_stored_topic(d->image, &moves[i]->id.topic);
-        ASSERT(topic != NULL); /* a move ends with its topic */
+        ASSERT(topic != NULL); /* no move outlives its topic */
         count += decide_can_move(d, &topic->partitions[moves[i]->id.partition]);
     }
     return count;

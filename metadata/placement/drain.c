@@ -106,7 +106,7 @@ static const struct image_partition *partition_of(const struct decide *d,
     return &topic->partitions[move->id.partition];
 }
 
-/* Stalled moves do not count against the limit. */
+/* Counts the moves away from drained or dead brokers, except stalled moves. */
 static int count_active_moves(const struct decide *d)
 {
     const struct image_move *const *moves;
@@ -168,8 +168,8 @@ static unsigned lost_of(const struct decide *d, const struct image_move *move,
     return lost;
 }
 
-/* `room`: moves that may start. `changes`: moves that may be decided in this
- * round. */
+/* What one round may still do: start `room` new moves, and start or change
+ * `changes` moves in total. */
 struct drain_bounds {
     int room, changes;
 };
@@ -223,7 +223,7 @@ static bool has_replicas(const struct decide *d, node_id node)
     int n = image_moves(d->image, &moves);
     for (int i = 0; i < d->n_brokers; i++) {
         if (d->brokers[i].node == node && d->brokers[i].replicas > 0) {
-            return true; /* includes planned replicas */
+            return true; /* the count includes planned replicas */
         }
     }
     for (int i = 0; i < n; i++) {

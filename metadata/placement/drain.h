@@ -10,20 +10,20 @@ extern const char DRAIN_KEY[], DRAIN_UNTIL_KEY[], CORDON_KEY[];
 
 enum drain {
     DRAIN_NONE,
-    DRAIN_LEADERS,  /* it leads only where no other replica can */
-    DRAIN_REPLICAS, /* and its replicas go to other brokers */
-    DRAIN_REMOVE    /* and it is unregistered once it has none, and is down */
+    DRAIN_LEADERS,  /* the broker leads only where no other replica can */
+    DRAIN_REPLICAS, /* also, its replicas move to other brokers */
+    DRAIN_REMOVE    /* also, the broker is unregistered once empty and down */
 };
 /* Parses a value of DRAIN_KEY. NULL means not set. */
 enum drain drain_read(const char *value);
 /* The inverse of drain_read. */
 const char *drain_name(enum drain drain);
 enum drain image_drain(const struct image *image, node_id node);
-/* This data directory of the broker gets no new replicas. */
+/* Whether the broker's data directory `path` is closed to new replicas. */
 bool image_dir_is_cordoned(const struct image *image, node_id node,
                            const char *path);
-/* No replicas are placed there any more: all its directories are cordoned, or
- * it is a dedicated controller. */
+/* Whether the broker gets no new replicas, because all its directories are
+ * cordoned or it is a dedicated controller. */
 bool image_is_cordoned(const struct image *image, node_id node);
 /* Whether the broker was removed, and may not rejoin without the operator. */
 bool image_is_removed(const struct image *image, node_id node);

@@ -31,9 +31,9 @@ enum majority majority_read(int number);
  * - the only observer: replica_id is an enum replica_condition, log_end_offset
  *   the stored bytes, and last_fetch_timestamp is shard_stranded_end() */
 #define RECOVER_ASKS '/'
-/* The prefix alone describes the broker. The only voter's last_fetch_timestamp
- * is the broker's wall clock, and the high watermark is the number of its
- * replicas with unrepaired corruption. */
+/* A DescribeQuorum request for this topic name describes the broker itself. The
+ * only voter's last_fetch_timestamp is the broker's wall clock, and the high
+ * watermark is the number of its replicas with unrepaired corruption. */
 #define DESCRIBE_SELF_TOPIC "/"
 /* ElectLeaders with this type plus an enum salvage_mode elects no leader: the
  * broker verifies and salvages its own replicas (broker/shard/shard_salvage.h).

@@ -6,7 +6,8 @@
 
 const char LEADER_RACKS_KEY[] = "leader.racks";
 
-/* Reordering copies no data, so more partitions do it at a time. */
+/* Partitions whose replica lists are reordered at a time. The limit is high
+ * because reordering copies no data. */
 #define REORDERS_MAX 256
 
 const char *leader_racks_among(const struct image_config *configs, int n)
@@ -50,7 +51,8 @@ void decide_rank_brokers(struct decide *d, const char *racks)
     }
 }
 
-/* Unknown racks are accepted: a restored topic has those of another cluster. */
+/* Unknown racks are accepted, because a restored topic may name another
+ * cluster's racks. */
 enum err leader_racks_check(const struct image *image,
                             const struct image_config *configs, int n,
                             struct metadata_topic_result *result)

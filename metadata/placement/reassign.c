@@ -149,7 +149,7 @@ static bool same_nodes(const struct group_replica *a, int n,
 }
 
 /* Cancels a move. An original broker whose replica was already removed gets a
- * new one, because its old data is invalid. */
+ * new replica, because its old data is invalid. */
 static void cancel_move(struct decide *d, const struct image_partition *p,
                         const struct image_move *now,
                         struct metadata_topic_result *result)

@@ -102,10 +102,12 @@ static void reject_retriably(struct decide *d, const char *format, ...)
     va_start(args, format);
     vsnprintf(d->answer.sentence, sizeof d->answer.sentence, format, args);
     va_end(args);
-    d->answer.error = KAFKA_DUPLICATE_RESOURCE; /* the broker may retry */
+    /* The broker retries after this error code. */
+    d->answer.error = KAFKA_DUPLICATE_RESOURCE;
 }
 
-/* Partitions that have no majority without the broker, which is down. */
+/* Counts the partitions that have no majority without the broker, which is
+ * down. */
 static int count_dependent_partitions(const struct decide *d, node_id node)
 {
     const struct image_topic *const *topics;
@@ -127,7 +129,7 @@ static const char *replacing(const struct decide *d, node_id node)
 }
 
 /* Whether the broker has recently contacted this controller. A live session is
- * not enough, because each new controller grants dead brokers a new one. */
+ * not enough, because each new controller grants dead brokers a new session. */
 static bool has_recent_contact(const struct decide *d,
                                const struct image_broker *b)
 {
@@ -182,8 +184,8 @@ static bool may_replace(struct decide *d, const struct image_broker *known)
     return false;
 }
 
-/* Unregistering a broker abandons its disk, unless partitions still depend on
- * it. */
+/* Whether an unregistered broker may rejoin with an empty disk. If partitions
+ * still depend on the old disk, the operator must allow the replacement. */
 static bool may_return(struct decide *d, node_id node)
 {
     int needing = strcmp(replacing(d, node), "once") == 0
@@ -265,7 +267,7 @@ static int count_active_moves(const struct decide *d)
     for (int i = 0; i < n; i++) {
         const struct image_topic *topic =
             image_stored_topic(d->image, &moves[i]->id.topic);
-        ASSERT(topic != NULL); /* a move ends with its topic */
+        ASSERT(topic != NULL); /* no move outlives its topic */
         count += decide_can_move(d, &topic->partitions[moves[i]->id.partition]);
     }
     return count;

@@ -10,8 +10,9 @@
 
 extern const char REPLACE_KEY[];
 
-/* Whether the replica was on a replaced disk. That is permanent: ids only grow,
- * and the id assigned with the broker's newest disk is higher. */
+/* Whether the replica was on a disk that has been replaced: its id is lower
+ * than the id assigned with the broker's newest disk. A lost replica stays
+ * lost. */
 bool image_is_lost(const struct image *image,
                    const struct group_replica *replica);
 
@@ -30,8 +31,8 @@ struct decide;
  * directory. */
 void decide_replace(struct decide *d, const struct image_broker *new);
 struct buffer;
-/* The broker is back with a disk, so a one-time permission to replace it
- * ends. */
+/* Writes the record that ends a one-time permission to replace the broker's
+ * disk. Called when the broker is back. */
 void replace_is_over(const struct image *image, node_id node,
                      struct buffer *records);
 /* Called on the controller after any change. Replaces lost replicas in

@@ -12,13 +12,13 @@ struct replica_policy {
     enum {
         UPKEEP_NONE,
         UPKEEP_REPAIR, /* a dead broker's replicas are recreated elsewhere */
-        UPKEEP_AUTO    /* and brokers that joined get their share */
+        UPKEEP_AUTO    /* also, new brokers get their share of replicas */
     } upkeep;
     uint64_t dead_after_ms; /* silence after which a broker is dead */
     bool paused;            /* no move begins, and nothing is copied */
 };
-/* `config` is this broker's. If it is NULL, keys that the image lacks get their
- * defaults. */
+/* `config` is this broker's static configuration. If it is NULL, keys that the
+ * image lacks get their defaults. */
 struct replica_policy replica_policy_read(const struct image *image,
                                           const struct broker_config *config,
                                           node_id node);

@@ -242,7 +242,8 @@ static bool is_of_operation(const struct acl *acl, enum acl_operation operation)
                : operation == ACL_DESCRIBE_CONFIGS && of == ACL_ALTER_CONFIGS;
 }
 
-/* `acl` is for the user, or for all users. */
+/* Applies one ACL to the decision. The ACL must be for the user or for all
+ * users. */
 static void weigh(struct asking *a, const struct acl *acl)
 {
     ASSERT(acl->resource == a->q->resource);
@@ -306,8 +307,8 @@ static void weigh_user(struct asking *a, const struct section *s,
     }
 }
 
-/* Weighs the section that ends at `end`, from its last ACL to its first. Those
- * of other users are not visited, so their number costs next to nothing. */
+/* Applies the ACLs of the section that ends at `end`, last to first. A binary
+ * search skips the ACLs of other users. */
 static void weigh_section(struct asking *a, const struct section *s, int end)
 {
     const struct wire_str all = WIRE_STR("*");
@@ -336,8 +337,9 @@ static int32_t common(const char *a, struct wire_str b)
     return n;
 }
 
-/* The last ACL that sorts at or before the name either is a prefix of it, or
- * bounds the length of any other matching prefix. */
+/* Applies the prefixed ACLs that match the name. The last ACL that sorts at or
+ * before the name either is a prefix of the name, or bounds the length of any
+ * other matching prefix. */
 static void weigh_prefixed(struct asking *a)
 {
     struct section s = {(uint8_t)a->q->resource, ACL_PREFIXED, a->q->name};
@@ -356,7 +358,7 @@ static void weigh_prefixed(struct asking *a)
     }
 }
 
-/* Turns NAME.diverged-N into NAME. False: it has another form. */
+/* Turns NAME.diverged-N into NAME. Returns false for any other name. */
 static bool strip_diverged(struct wire_str *name)
 {
     const int32_t infix = sizeof DIVERGED_INFIX - 1;
@@ -372,7 +374,8 @@ static bool strip_diverged(struct wire_str *name)
     return true;
 }
 
-/* A name that was cut could be any name that begins with `stem`. */
+/* Applies the ACLs of every name that begins with `stem`, because the topic's
+ * original name may have been truncated to `stem`. */
 static void weigh_longer_names(struct asking *a, enum acl_pattern pattern,
                                struct wire_str stem)
 {
@@ -429,7 +432,8 @@ struct acl_decision acls_decide(const struct acls *acls,
 }
 
 /* ---- any resource of a type ---------------------------------------------- */
-/* As in Kafka, implied operations do not count here. */
+/* Whether the ACL has `permission` and applies to the client and the operation.
+ * As in Kafka, implied operations do not count here. */
 static bool counts(const struct asking *a, const struct acl *acl,
                    enum acl_permission permission)
 {

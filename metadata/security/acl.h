@@ -7,7 +7,7 @@
 
 #include "base/codec/wire.h"
 
-/* Kafka's numbers, on the wire and in records. */
+/* These enums have Kafka's values, on the wire and in records. */
 enum acl_resource {
     ACL_RESOURCE_ANY = 1, /* only in filters, like the other ANY values */
     ACL_TOPIC = 2,
@@ -53,13 +53,13 @@ struct acl_network {
     struct in6_addr address; /* IPv4 is mapped to IPv6 */
     unsigned bits;
 };
-/* "10.0.0.1", "10.0.0.0/8", "::1", "fd00::/8". False: neither an address nor a
- * network. */
+/* Parses an address or a network, such as "10.0.0.1", "10.0.0.0/8", "::1" or
+ * "fd00::/8". Returns false for any other text. */
 bool acl_network_read(const char *host, struct acl_network *out);
 
 struct acl {
     uint8_t resource, pattern, operation, permission;
-    char *name;      /* "*" with LITERAL: all of the kind */
+    char *name;      /* a literal "*" matches every resource of the type */
     char *principal; /* "User:alice"; "User:*": everybody */
     char *host;      /* an address or a network; "*": any */
     /* Parsed from `host` when the ACL is added to a set. */
@@ -67,7 +67,8 @@ struct acl {
     struct acl_network network;
 };
 
-/* Names for users, such as "describe-configs". A NULL text ends a table. */
+/* The human-readable name of an enum value, such as "describe-configs". A NULL
+ * text ends a table. */
 struct acl_word {
     const char *text;
     int8_t number;
@@ -76,7 +77,8 @@ extern const struct acl_word acl_operations[], acl_resources[];
 /* The name of a number, or "unknown". */
 const char *acl_word(const struct acl_word *words, int number);
 
-/* Whether all its enum values are valid in an ACL, not only in a filter. */
+/* Whether the ACL's enum values are all valid, and none is a filter-only value
+ * such as ANY. */
 bool acl_is_whole(const struct acl *acl);
 
 /* A set of unique ACLs, sorted by resource type, pattern type, name, then the
@@ -90,14 +92,14 @@ void acls_clear(struct acls *acls);
 void acls_check(const struct acls *acls);
 /* Copies the ACL's strings. False: the set already has the ACL, or is full. */
 bool acls_add(struct acls *acls, const struct acl *acl);
-/* False: it was not there. */
+/* Returns false if the set does not have the ACL. */
 bool acls_remove(struct acls *acls, const struct acl *acl);
 bool acls_have(const struct acls *acls, const struct acl *acl);
 
 /* An authorization request. */
 struct acl_question {
     struct wire_str user; /* without "User:" */
-    const char *host;     /* its address */
+    const char *host;     /* the client's address */
     enum acl_operation operation;
     enum acl_resource resource;
     struct wire_str name;
@@ -105,11 +107,12 @@ struct acl_question {
 };
 struct acl_decision {
     bool allowed;
-    const struct acl *by; /* the one that decided; NULL: none did */
+    const struct acl *by; /* the deciding ACL, or NULL */
     bool about;           /* the resource has at least one ACL */
 };
-/* A link sets a topic aside as NAME.diverged-N, with NAME cut to this length.
- * The ACLs that deny access to NAME also deny access to that topic. */
+/* A link renames a diverged topic to NAME.diverged-N, with NAME cut to
+ * DIVERGED_STEM_MAX bytes. ACLs that deny access to NAME also apply to the
+ * renamed topic. */
 #define DIVERGED_INFIX ".diverged-"
 #define DIVERGED_STEM_MAX 229
 struct acl_decision acls_decide(const struct acls *acls,

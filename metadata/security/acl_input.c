@@ -70,8 +70,9 @@ static const char *why_unmatchable(const struct acl *acl, struct arena *a)
     return NULL;
 }
 
-/* For a valid name that looks like a list, a pattern or a typing error. A name
- * with = is a certificate's subject. */
+/* Returns a warning for a valid name that looks like a list, a pattern or a
+ * typo, or else NULL. Commas are normal in a name with "=", a certificate
+ * subject. */
 static const char *why_misleading(const char *name, bool user, struct arena *a)
 {
     bool typed = strncasecmp(name, TYPE, TYPE_SIZE) == 0 ||

@@ -16,8 +16,8 @@ char *acl_input_principal(const char *user, struct arena *a);
  * name that ends with * is a prefix. Returns NULL, or a sentence that says why
  * this ACL must not be created. */
 const char *acl_input_read(struct acl *acl, struct arena *a);
-/* NULL, or a sentence that says why the ACL matches nothing, or probably not
- * what its author meant. */
+/* Returns a warning if the ACL matches nothing, or probably not what its author
+ * meant. Otherwise returns NULL. */
 const char *acl_warning(const struct acl *acl, struct arena *a);
 
 #endif

@@ -29,19 +29,19 @@ extern const char *const audit_action_names[AUDIT_ACTION_COUNT];
 
 /* The strings of an event, which share one lifetime. */
 struct audit_texts {
-    const char *user;     /* without "User:"; NULL: no user, a broker did it */
-    const char *address;  /* the client's; NULL: internal */
+    const char *user;     /* without "User:"; NULL for a broker's own action */
+    const char *address;  /* the client's address; NULL if internal */
     const char *action;   /* "create", "delete", "set", ... */
     const char *resource; /* "topic:orders", "broker:3", "acl", ... */
     const char *detail;   /* "retention.ms=1000", or "" */
 };
 struct audit_event {
     struct audit_event *prev, *next;
-    uint64_t index; /* of the entry that made the change */
+    uint64_t index; /* the log entry that made the change */
     int64_t at_ms;  /* the controller's wall clock */
     struct audit_texts texts;
     size_t bytes;
-    /* NULL unless it is a reported event */
+    /* Links in audit.reported; NULL unless the event is a reported event. */
     struct audit_event *prev_reported, *next_reported;
     int n_repeated; /* later events with the same user, action and resource */
 };
@@ -51,13 +51,13 @@ struct audit {
     struct audit_event *list;
     int n;
     size_t bytes;
-    struct audit_event *reported; /* among them */
+    struct audit_event *reported; /* the reported events within `list` */
     int n_reported;
     size_t reported_bytes;
 };
-/* Copies the texts. Evicts the oldest events beyond LIMIT_AUDIT_EVENTS or
- * LIMIT_AUDIT_BYTES. When reported events exceed their share, evicts the oldest
- * of the most repeated. */
+/* Adds an event with a copy of the texts. Evicts the oldest events beyond
+ * LIMIT_AUDIT_EVENTS or LIMIT_AUDIT_BYTES. When reported events exceed their
+ * share, evicts the oldest of the most repeated. */
 void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
                const struct audit_texts *texts);
 void audit_drop_oldest(struct audit *audit);
@@ -66,9 +66,9 @@ void audit_clear(struct audit *audit);
  * it. */
 void audit_trim_partial_character(char *text);
 
-/* One line of the log; `what` comes before the action. */
+/* Writes one event to the broker's log, with `what` before the action. */
 void audit_log_one(const char *what, const struct audit_texts *texts);
-/* The same for each event of this entry. */
+/* Writes the events of metadata entry `index` to the broker's log. */
 void audit_log(const struct audit *audit, uint64_t index);
 /* Quotes untrusted text for a log line. Escapes anything that would end the
  * quotes or the line. */

@@ -5,7 +5,8 @@
 
 #define AUDIT_ACL_ADDED "add-acl"
 #define AUDIT_ACL_REMOVED "remove-acl"
-/* The type, ":" unless it is the cluster, the name, and "*" for a prefix. */
+/* The resource type, ":", the name, and "*" for a prefix. The cluster has only
+ * the type. */
 #define AUDIT_ACL_RESOURCE "%s%s%.*s%s"
 /* The permission, the principal, the operation and the host. */
 #define AUDIT_ACL_DETAIL "%s %.*s %s from %.*s"

@@ -77,7 +77,8 @@ static const char *value_before(const struct image *image,
     return image_resource_config(image, r->u.config.scope, resource, key);
 }
 
-/* A client that lost the response sends its request again. */
+/* Whether the record leaves the setting unchanged, as when a client retries
+ * after a lost response. */
 static bool repeats_setting(const struct image *image, const struct record *r)
 {
     bool comparable = r->type == RECORD_TOPIC_CONFIG ||
@@ -173,7 +174,7 @@ static void describe_replicas(struct telling *t, const struct record *r)
 {
     const struct image_move *move = &r->u.move;
     if (t->change == NULL || !name_topic(t, &move->id.topic)) {
-        return; /* a step of an earlier request */
+        return; /* automatic moves are not audited */
     }
     size_t n = strlen(t->resource);
     snprintf(t->resource + n, sizeof t->resource - n, "/%d",
@@ -288,7 +289,7 @@ static void describe_record(struct telling *t, const struct record *r)
             describe_token(t, &r->u.token);
             break;
         case RECORD_TOKEN_GONE:
-            if (t->change != NULL) { /* otherwise it expired on its own */
+            if (t->change != NULL) { /* automatic expiry is not audited */
                 t->action = "expire";
                 RESOURCE(t, "token:%s", r->u.token.id);
                 put(t);
@@ -327,7 +328,7 @@ void decide_audit(struct decide *d, const struct change *change)
     size_t begin = t.out.size;
     while (e == ERR_OK && r.left > 0) {
         e = record_next(&r, &record);
-        ASSERT(e == ERR_OK); /* they were just written */
+        ASSERT(e == ERR_OK); /* the controller has just encoded the records */
         if (!repeats_setting(d->image, &record)) {
             describe_record(&t, &record);
         }

@@ -1,7 +1,8 @@
 /* Queues this broker's reported audit events (audit.h) and sends them to the
- * controller. No request waits for that. Events stay queued, within the audit
- * log's bounds, while there is no controller, its disk is full, or it is too
- * old for CHANGE_AUDIT_EVENTS. They add at most one log entry per second. */
+ * controller. No request waits for the controller. Events stay queued, within
+ * the audit log's bounds, while there is no controller, its disk is full, or it
+ * is too old for CHANGE_AUDIT_EVENTS. They add at most one log entry per
+ * second. */
 #include "base/mem.h"
 #include "metadata/metadata_impl.h"
 
@@ -12,7 +13,8 @@
 struct audit_queue {
     struct metadata *m;
     struct audit waiting;
-    /* Sent again with the same request id until they are recorded. */
+    /* The events in flight. They are resent with the same request id until the
+     * controller records them. */
     struct audit sent;
     struct uuid request;
     bool calling;

@@ -18,7 +18,7 @@ struct reading {
     struct buffer *records;
     int n_users;
     char names[LIMIT_BOOTSTRAP_USERS][SCRAM_USER_MAX + 1];
-    char problem[512]; /* "": none so far */
+    char problem[512]; /* empty while there is no error */
 };
 
 static void put_credential(struct buffer *records, enum scram_mechanism m,
@@ -44,7 +44,8 @@ static const char *problem_of(const struct properties_line *line)
     if (line->key[0] == '\0' || line->value[0] == '\0') {
         return "expected NAME=PASSWORD.";
     }
-    /* a colon ends a key: User:admin=x would be the user User */
+    /* A colon also ends a key, so "User:admin=x" would create a user named
+     * "User". */
     if (strcmp(line->key, "User") == 0 && strchr(line->value, '=') != NULL) {
         return "write the user name without the prefix User:.";
     }
@@ -53,8 +54,9 @@ static const char *problem_of(const struct properties_line *line)
                : NULL;
 }
 
-/* A backslash that protects nothing: it is dropped, or makes a control
- * character of the next letter. */
+/* Whether the line has a backslash that escapes no special character. The
+ * parser drops such a backslash, or turns the next letter into a control
+ * character. */
 static bool has_stray_backslash(const struct properties_line *line)
 {
     for (size_t i = 0; i + 1 < line->raw_size; i++) {
@@ -66,7 +68,8 @@ static bool has_stray_backslash(const struct properties_line *line)
     return false;
 }
 
-/* "Anna Smith=pw" is the user Anna with the password "Smith=pw". */
+/* Whether the user name ends before the "=". For example, "Anna Smith=pw" is
+ * the user "Anna" with the password "Smith=pw". */
 static bool name_ends_early(const struct properties_line *line)
 {
     size_t at = line->raw_key_size;
@@ -87,8 +90,9 @@ static bool is_repeated(const struct reading *r, const char *name)
     return false;
 }
 
-/* Lines that are valid, but probably lock their user out. The warnings quote
- * nothing, since any part of a misread line may be a password. */
+/* Warns about lines that are valid, but probably lock their user out. The
+ * warnings quote nothing, since any part of a misread line may be a
+ * password. */
 static void warn_if_misread(const struct reading *r,
                             const struct properties_line *line)
 {

@@ -8,15 +8,17 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* All users without "User:"; all times are wall clock. */
+/* User names have no "User:" prefix, and times are wall-clock times. */
 struct token {
     char *id;
-    char *owner;     /* the user that it authenticates as */
-    char *requester; /* the user that created it */
-    int n_renewers;  /* users besides the owner that may renew it */
+    char *owner;     /* the user that the token authenticates as */
+    char *requester; /* the user that created the token */
+    int n_renewers;  /* other users that may renew the token */
     char **renewers;
     int64_t issued_ms, expires_ms, max_ms;
-    char *scram[2]; /* credentials of its secret (auth/scram.h), by mechanism */
+    /* The SCRAM credentials of the token's secret (auth/scram.h), by
+     * mechanism. */
+    char *scram[2];
 };
 struct buffer;
 struct reader; /* base/codec/fields.h */
@@ -24,17 +26,17 @@ void token_put(struct buffer *b, const struct token *token);
 /* The caller calls token_clear, even if r->bad is set. */
 void token_get(struct reader *r, struct token *out);
 void token_clear(struct token *token);
-/* Its memory use. */
+/* The token's memory use. */
 size_t token_bytes(const struct token *token);
-/* Whether the user is its owner, requester or a renewer, and so may see and
- * renew it. */
+/* Whether the user is the token's owner, requester or a renewer, and so may see
+ * and renew it. */
 bool token_is_for(const struct token *token, const char *user);
 
 /* A cluster's tokens, sorted by id. */
 struct tokens {
     struct token *list;
     int n, capacity;
-    size_t bytes; /* of all of them */
+    size_t bytes; /* memory used by all tokens */
 };
 void tokens_clear(struct tokens *tokens);
 /* Inserts or replaces a token, and takes ownership of its contents. If the
@@ -48,7 +50,7 @@ enum token_wish {
     /* uses all fields; max_ms and expires_ms are durations from now */
     TOKEN_CREATE,
     TOKEN_RENEW, /* uses id, and expires_ms as a duration from now */
-    TOKEN_EXPIRE /* the same; a negative duration expires it at once */
+    TOKEN_EXPIRE /* like TOKEN_RENEW; a negative duration expires at once */
 };
 
 #endif

@@ -1,5 +1,5 @@
 /* The controller's decisions on creating, renewing and expiring delegation
- * tokens. They use its clock, and Kafka's error codes. */
+ * tokens. They use the controller's clock, and Kafka's error codes. */
 #include "base/assert.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
@@ -20,7 +20,7 @@ static int64_t later(const struct decide *d, int64_t ms)
 static int64_t put_end(struct decide *d, const struct token *token,
                        int64_t expires_ms)
 {
-    /* every broker can read the record */
+    /* From LEVEL_AUDIT on, every broker can read a token record. */
     ASSERT(image_level(d->image) >= LEVEL_AUDIT);
     struct token changed = *token; /* a shallow copy */
     changed.expires_ms = sooner(expires_ms, token->max_ms);

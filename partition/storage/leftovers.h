@@ -15,7 +15,7 @@
 
 struct leftovers {
     bool aside; /* there are .aside files */
-    bool keep;  /* the replica lacks data, so keep the .aside files */
+    bool keep;  /* the .aside files must still be renamed to .saved */
 };
 
 static inline bool leftovers_are_aside(const struct leftovers *l)
