@@ -1,7 +1,7 @@
 /* Checks that transactions are atomic and isolated. read_committed consumers
  * see all of a transaction's records or none, and all if its commit was
  * acknowledged. No transaction reads data that depends on itself. Aborted reads
- * (G1a) are checked with the values. */
+ * (G1a) are checked together with the other checks on record values. */
 #include "base/mem.h"
 #include "jepsen/checker_impl.h"
 

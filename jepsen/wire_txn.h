@@ -9,7 +9,7 @@
 #include "jepsen/wire_client.h"
 #include "schema/end_txn.h"
 
-/* More than the keys that are in use at a time. */
+/* Keys whose sequence numbers are tracked: more than a test uses at a time. */
 #define WIRE_TXN_KEYS 64
 
 struct wire_txn {
@@ -18,7 +18,7 @@ struct wire_txn {
     struct arena *arena;
     struct prng *prng;
     char id[40];
-    bool bumps; /* has a new epoch after each transaction (KIP-890) */
+    bool bumps; /* the epoch rises after each transaction (KIP-890) */
     /* private, and zero at first */
     struct wire_broker *coordinator;
     int64_t producer_id;
@@ -27,14 +27,15 @@ struct wire_txn {
         int64_t key;
         int32_t next;
     } sequences[WIRE_TXN_KEYS];
-    bool has_delayed; /* an EndTxn, on an abandoned connection */
+    bool has_delayed; /* a delayed EndTxn waits on an abandoned connection */
     struct end_txn_request delayed;
     struct wire_broker delayed_by;
 };
 
-/* InitProducerId. */
+/* Initializes the producer with InitProducerId. */
 bool wire_txn_init_producer(struct wire_txn *t);
-/* Adds the key's partition; `out` is for a batch of one record to it. */
+/* Adds the key's partition to the transaction. `out` gets the producer fields
+ * for a batch of one record. */
 bool wire_txn_add(struct wire_txn *t, int64_t key, struct batch_producer *out);
 /* Commits an offset of `group`, whose coordinator is `b`, as part of the
  * transaction. */

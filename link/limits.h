@@ -9,17 +9,20 @@
 /* Brokers of one source, and its bootstrap servers. */
 #define LIMIT_SOURCE_BROKERS 1024
 #define LIMIT_SOURCE_BOOTSTRAP 64
-/* Bytes of a response: the largest batch that we store, and its envelope. */
+/* Bytes of a source's response: the largest batch that we store, plus the other
+ * fields. */
 #define LIMIT_SOURCE_RESPONSE ((size_t)LIMIT_ENTRY_BYTES + ((size_t)2 << 20))
-/* Bytes of its decoded structs: Metadata of about 300,000 partitions. */
+/* Bytes of a decoded response: Metadata for about 300,000 partitions. */
 #define LIMIT_SOURCE_DECODED ((size_t)32 << 20)
-/* The same for a command, which has its process to itself. */
+/* The same two limits for the command-line tool, which shares its memory with
+ * no broker. */
 #define LIMIT_COMMAND_RESPONSE ((size_t)64 << 20)
 #define LIMIT_COMMAND_DECODED ((size_t)256 << 20)
 /* Bytes of a response during version negotiation and login. */
 #define LIMIT_SOURCE_LOGIN_RESPONSE ((size_t)64 << 10)
-/* Bytes of responses that one shard holds, for all links. Beyond it, Fetch
- * responses, and others larger than those of a login, wait in their sockets. */
+/* Bytes of responses that one shard holds, for all links. Beyond this limit,
+ * Fetch responses and responses above LIMIT_SOURCE_LOGIN_RESPONSE wait in their
+ * sockets. */
 #define LIMIT_SOURCE_MEMORY ((size_t)64 << 20)
 /* Unfinished writes of a connection. More than one occur only if the source
  * responds to requests that it has not read. */
@@ -32,7 +35,8 @@
 #define LIMIT_LOOKUP_PARTITIONS 2048
 /* Responses that one partition holds: one is appended while the next waits. */
 #define LIMIT_PARTITION_COPIES 2
-/* Warnings about partitions, per minute, link and shard. The status has all. */
+/* Warnings about partitions, per minute, link and shard. The link's status
+ * still shows every problem. */
 #define LIMIT_LINK_LOG_LINES 20
 
 #endif

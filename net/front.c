@@ -79,7 +79,8 @@ struct shared {
     void *loaded_arg;
     struct config_listeners listeners;
     struct sasl_rules *sasl[CONFIG_LISTENERS_MAX]; /* per listener, or NULL */
-    struct principal_rules *principals[CONFIG_LISTENERS_MAX]; /* the same */
+    /* Per listener, or NULL. */
+    struct principal_rules *principals[CONFIG_LISTENERS_MAX];
 };
 
 struct throttle *front_throttle(const struct broker *b)
@@ -174,7 +175,7 @@ static void *front_new_shared(const struct broker_config *config)
     shared->authorizer = authorizer_new(config);
     shared->jwks = jwks_new(config);
     shared->kerberos = kerberos_new(config);
-    char why[512]; /* the broker reports this error */
+    char why[512]; /* ignored here; the broker reports the error */
     if (config_listeners_read(config, &shared->listeners, why, sizeof why) !=
         ERR_OK) {
         shared->listeners.n = 0;

@@ -6,7 +6,7 @@
 #include "broker/front.h"
 #include "broker/shard/shard.h"
 
-/* To be given to broker_start. */
+/* The Kafka protocol layer's callbacks, to be passed to broker_start. */
 extern const struct broker_front net_front;
 
 /* Per-shard state: s->clients. */
@@ -17,12 +17,13 @@ struct shard_clients {
     struct env_tls *tls;         /* NULL: no listener uses TLS */
     struct fetch_sessions *fetch_sessions;
     struct share_sessions *share_sessions;
-    struct usage *usage;     /* net/usage/usage.h */
-    struct login *logins;    /* the queue of slow logins */
-    struct rest_shard *rest; /* of http/front.h; NULL: no HTTP listener */
-    /* of REST Proxy consumers; empty except on shard 0 */
+    struct usage *usage;  /* net/usage/usage.h */
+    struct login *logins; /* the queue of slow logins */
+    /* HTTP state (http/front.h); NULL without an HTTP listener. */
+    struct rest_shard *rest;
+    /* Copies of REST Proxy consumer instances; empty except on shard 0. */
     struct instance_copies *instances;
-    /* producer ids of InitProducerId */
+    /* The block of producer ids that InitProducerId hands out. */
     int64_t producer_id_next, producer_id_end;
     struct producer_id_wait *producer_id_waits;
 };
@@ -30,7 +31,7 @@ struct shard_clients {
 /* The statistics of the shard's connections. */
 const struct net_stats *front_stats(const struct broker_shard *s);
 
-/* Shared by all shards. */
+/* The quota state that all shards share. */
 struct throttle *front_throttle(const struct broker *b);
 /* NULL if no authorizer is configured. */
 const struct authorizer *front_authorizer(const struct broker *b);
@@ -44,7 +45,7 @@ struct certificates *front_certificates(const struct broker *b);
  * users. */
 const struct principal_rules *front_principals(const struct broker *b,
                                                const char *listener);
-/* NULL: clients of this listener need not log in. */
+/* Returns NULL if the listener's clients need not log in. */
 const struct sasl_rules *front_sasl(const struct broker *b,
                                     const char *listener);
 

@@ -11,8 +11,8 @@
 
 /* Connections over connection_creation_rate whose close is delayed, so that
  * their clients do not reconnect at once. Any more are closed immediately.
- * Those that wait for max.connection.creation.rate count too, and wait at most
- * LIMIT_LATE_MS, by when their clients have timed out. */
+ * Connections that wait for max.connection.creation.rate count too, and wait at
+ * most LIMIT_LATE_MS, by when their clients have timed out. */
 #define LIMIT_LATE_CLOSES 1000
 #define LIMIT_LATE_MS 10000
 /* The delay of a SASL failure response, which slows password guessing. It is
@@ -31,17 +31,18 @@
  * arrive, so clients that announce much and send little hold little memory: 160
  * MiB for 10,000 of them. */
 #define LIMIT_FRAME_FIRST ((size_t)16 << 10)
-/* The same, and what is read at once, when memory is scarce: a heartbeat, a
- * fetch and a small produce request fit. */
+/* The initial buffer and the read size when memory is scarce. A heartbeat, a
+ * fetch or a small produce request fits. */
 #define LIMIT_FRAME_SCARCE ((size_t)4 << 10)
-/* While other requests wait for response.memory.bytes, the client that holds it
- * must read its response in this time: half of the clients' request timeout. */
+/* While other requests wait for response.memory.bytes, the client that holds
+ * that memory must read its response in this time: half of the clients' request
+ * timeout. */
 #define LIMIT_LARGE_RESPONSE_READ_MS 15000
-/* A request that has waited so long for memory for its response loses its
- * connection. Clients have timed out by then. */
+/* A connection is closed when a request has waited this long for response
+ * memory. The client has timed out by then. */
 #define LIMIT_RESPONSE_PAUSE_MS 60000
-/* What JoinGroup and SyncGroup may hold while they wait, however little memory
- * there is for requests. */
+/* Bytes that waiting JoinGroup and SyncGroup requests may always hold, however
+ * low the limit on request memory is. */
 #define LIMIT_PARKED_LEAST ((size_t)2 << 20)
 /* Requests of one connection that are worked on at a time; clients keep 5 to
  * 100 in flight. */
@@ -50,8 +51,8 @@
  * A single response may be larger. */
 #define LIMIT_CONNECTION_OUTPUT ((size_t)1 << 20)
 /* While other requests wait for memory, a connection is closed if its request
- * or response advances by fewer bytes in this time. Any client can do 256
- * kbit/s. */
+ * or response advances by less than LIMIT_FRAME_PROGRESS bytes in
+ * LIMIT_FRAME_STALL_MS. Any client can do 256 kbit/s. */
 #define LIMIT_FRAME_PROGRESS ((size_t)64 << 10)
 #define LIMIT_FRAME_STALL_MS 2000
 /* A connection that has accepted this many response bytes is really reading,
@@ -63,12 +64,12 @@
 /* Response bytes per event loop iteration, about 10 ms of work. Beyond it,
  * requests that may have large responses wait for the next iteration. */
 #define LIMIT_TURN_ANSWERS ((size_t)1 << 20)
-/* Connections of one shard; beyond it new ones are closed at once. Each costs
- * about 1 KiB here and as much in the loop. */
+/* Connections per shard. Further connections are closed at once. Each costs
+ * about 1 KiB in this layer, and 1 KiB in the event loop. */
 #define LIMIT_CONNECTIONS 100000
-/* While a broker lacks descriptors or memory for new connections, it closes
- * those that were idle for this long. Their clients reconnect when they need
- * to. */
+/* While a broker lacks descriptors or memory for new connections, it closes the
+ * connections that were idle for this long. Their clients reconnect when they
+ * need to. */
 #define LIMIT_CONNECTION_IDLE_MS 10000
 /* Log lines about client errors, per second and shard. The rest are only
  * counted. */
@@ -94,8 +95,9 @@
 /* Partitions of one connection whose failed batch has not been retried yet;
  * beyond it the connection is closed. */
 #define LIMIT_ROUTE_BLOCKED 50000
-/* The sync of a cluster link (net/links): calls in flight; notices and clamped
- * offsets in its status; bytes of groups and offsets, about 400,000 offsets. */
+/* Limits of a cluster link's sync (net/links), in order: calls in flight,
+ * notices in the status, clamped offsets in the status, and bytes of group
+ * offsets (about 400,000 offsets). */
 #define LIMIT_LINK_CALLS 32
 #define LIMIT_LINK_NOTICES 200
 #define LIMIT_LINK_CLAMPED 10000

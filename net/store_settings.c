@@ -71,7 +71,7 @@ bool store_settings_are_among(const struct image_config *changes, int n_changes)
 struct check {
     struct env_work work;
     struct broker_config *config;
-    char problem[1024]; /* "": none */
+    char problem[1024]; /* empty if the stores are usable */
     void (*done)(void *arg, const char *problem);
     void *arg;
 };

@@ -1,13 +1,14 @@
-/* Stores that are set for a broker while it runs (auth/settings/store_keys.h).
- */
+/* TLS key stores and trust stores that are configured while the broker runs
+ * (auth/settings/store_keys.h). */
 #ifndef NET_STORE_SETTINGS_H
 #define NET_STORE_SETTINGS_H
 
 #include "broker/broker.h"
 #include "metadata/image/image.h"
 
-/* The broker's static configuration with its dynamic store keys applied, and
- * then those among `changes`. The caller frees it. NULL: there are none. */
+/* Returns a copy of the static configuration, overridden by the dynamic store
+ * settings and then by the store settings in `changes`. The caller frees the
+ * copy. Returns NULL if there are no such settings. */
 struct broker_config *store_settings_apply(const struct broker_shard *s,
                                            const struct image_config *changes,
                                            int n_changes);

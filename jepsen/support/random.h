@@ -25,7 +25,7 @@ static inline uint64_t prng_between(struct prng *p, uint64_t low, uint64_t high)
     return low + prng_below(p, high - low + 1);
 }
 
-/* True `parts` times in `whole`. */
+/* Returns true with probability parts / whole. */
 static inline bool prng_chance(struct prng *p, uint64_t parts, uint64_t whole)
 {
     return prng_below(p, whole) < parts;

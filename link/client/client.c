@@ -69,7 +69,7 @@ static void schedule(struct source_broker *broker)
     }
 }
 
-/* Exponential, with up to 20% of jitter. */
+/* Delays the next attempt with exponential backoff and up to 20% of jitter. */
 static void back_off(struct source_broker *broker)
 {
     const struct source_settings *s = broker->client->settings;

@@ -46,7 +46,8 @@ void source_client_set_broker(struct source_client *client, node_id node,
 /* As a call's node: a connection of its own to any broker. It tries the
  * bootstrap servers and the known brokers in turn before the call fails. */
 #define SOURCE_ANY_BROKER (-1)
-/* Moves that connection to the next broker, unless it is in use. */
+/* Moves the SOURCE_ANY_BROKER connection to the next broker, unless it is in
+ * use. */
 void source_client_rotate(struct source_client *client);
 
 /* Starts zeroed. Owned by the caller, and lives until its callback. */
@@ -77,7 +78,7 @@ struct source_call {
      * node); ERR_INVALID or ERR_TOO_LARGE (the response). */
     enum err status;
     char why[LIMIT_LINK_REASON]; /* after a failure: a printable sentence */
-    bool sent;                   /* the broker may have received it */
+    bool sent;                   /* the broker may have received the request */
     int version;
     const void *response; /* the API's response struct, or NULL */
     size_t response_size; /* on the wire */
@@ -97,7 +98,8 @@ void source_call_release(struct source_call *call);
 
 /* Closes the idle session connection to an address, if there is one. */
 void source_session_close(struct source_client *client, const char *address);
-/* Gives that connection's stream to the caller instead. NULL: there is none. */
+/* Like source_session_close, but hands the open stream to the caller. Returns
+ * NULL if there is no such connection. */
 struct env_stream *source_session_detach(struct source_client *client,
                                          const char *address,
                                          const struct env_stream_ops *ops,

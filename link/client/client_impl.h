@@ -19,22 +19,23 @@ struct source_pool {
     struct env_tls *tls; /* NULL until a client needs it */
     unsigned n_clients;
     bool kerberos_busy; /* a worker may be waiting for a KDC */
-    uint64_t n_opened;  /* connections, ever */
+    uint64_t n_opened;  /* connections opened so far */
     size_t frame_bytes; /* at most LIMIT_SOURCE_MEMORY, plus small frames */
-    struct source_connection *starved; /* waiting for that memory, in order */
+    /* Connections that wait for frame_bytes to drop, oldest first. */
+    struct source_connection *starved;
     void (*closed)(void *arg);
     void *closed_arg;
 };
 
 struct source_broker {
-    node_id node; /* key */
+    node_id node; /* the hash key */
     struct source_client *client;
     char address[LIMIT_ADDRESS];
     struct source_connection *connection;
     struct source_call *calls; /* the first may be in flight */
     struct env_timer timer;    /* the next attempt */
     uint64_t retry_ms;
-    unsigned n_failures; /* since the last response */
+    unsigned n_failures; /* failures since the last response */
     bool listed;         /* in the latest Metadata response */
     bool session;
     struct source_broker *next; /* in client->addressed */
@@ -45,13 +46,14 @@ struct source_client {
     struct source_pool *pool;
     struct source_settings *settings;
     unsigned references;
-    bool freed;                    /* by its owner */
+    bool freed;                    /* the owner has called source_client_free */
     struct source_broker *brokers; /* uthash */
     struct source_broker any;      /* SOURCE_ANY_BROKER */
     struct source_broker unknown;  /* fails calls to nodes without an address */
     struct source_broker *addressed; /* for calls that name an address */
     unsigned any_position, any_attempts;
-    char preferred[LIMIT_ADDRESS]; /* requests to any broker try it first */
+    /* The address that requests to any broker try first. */
+    char preferred[LIMIT_ADDRESS];
     /* The ApiVersions timeout that was long enough for the latest request. */
     uint64_t greeting_ms;
     char *token; /* the latest OAuth token, or NULL */
@@ -68,7 +70,7 @@ struct source_client {
 struct source_login {
     struct source_call call;
     struct scram_client scram;
-    struct buffer message; /* the next one to send */
+    struct buffer message; /* the next SASL message to send */
     struct env_work work;
     bool challenge_valid;
     struct token_request token;
@@ -95,25 +97,28 @@ struct source_connection {
     uint64_t used_ms;
     struct env_stream *stream;
     struct env_timer deadline;
-    bool ready;                   /* versions are known, and it is logged in */
-    struct codec_range *versions; /* the source's, parallel to codec_apis */
+    bool ready; /* version negotiation and login are complete */
+    /* The source's API versions, indexed like codec_apis. */
+    struct codec_range *versions;
     struct source_login login;
 
-    struct source_call *call; /* in flight */
+    struct source_call *call; /* the call in flight */
     int32_t correlation;
     unsigned n_writes;
     uint8_t prefix[4];
     uint8_t *frame;
-    size_t frame_size;                     /* 0: the prefix is being read */
-    size_t received;                       /* of the prefix or the frame */
+    size_t frame_size; /* 0: the prefix is being read */
+    size_t received;   /* bytes read of the size prefix or the frame */
     struct source_connection *prev, *next; /* in pool->starved */
 };
 
 /* client.c */
-/* The bootstrap servers and then the known brokers; NULL after the last. */
+/* Returns the address at `position`, counting the bootstrap servers and then
+ * the known brokers. Returns NULL past the end. */
 const char *source_client_address(const struct source_client *client,
                                   unsigned position);
-/* NULL: there are too many addresses. */
+/* Finds or adds the broker with this address. Returns NULL if there are too
+ * many addresses. */
 struct source_broker *source_broker_at(struct source_client *client,
                                        const char *address, bool session);
 struct source_broker *source_broker_find(const struct source_client *client,
@@ -122,7 +127,7 @@ void source_broker_disconnect(struct source_broker *broker);
 /* Withdraws a queued or sent call, without its callback. */
 void source_broker_cancel(struct source_broker *broker,
                           struct source_call *call);
-/* False: the host or the port is invalid. */
+/* Formats an address. Returns false if the host or the port is invalid. */
 bool source_address_write(const struct source_client *client,
                           struct wire_str host, int32_t port,
                           char address[LIMIT_ADDRESS]);
@@ -130,7 +135,7 @@ bool source_address_write(const struct source_client *client,
 const char *source_address_dialled(const char *address);
 void source_client_unref(struct source_client *client);
 void source_broker_ready(struct source_broker *broker);
-/* The first call has its response. */
+/* Called when the response to the broker's first queued call has arrived. */
 void source_broker_responded(struct source_broker *broker);
 void source_broker_failed(struct source_broker *broker, enum err status,
                           const char *why);
@@ -140,11 +145,11 @@ struct source_connection *source_connection_open(struct source_broker *broker);
 void source_connection_close(struct source_connection *c);
 void source_connection_unref(struct source_connection *c);
 /* Reports a failure to the source_broker, which closes the connection. The text
- * continues "Source broker HOST:PORT ". */
+ * is appended to "Source broker HOST:PORT ". */
 void source_connection_fail(struct source_connection *c, enum err status,
                             const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* False: there is no common version. */
+/* Returns false if the two sides have no version of the API in common. */
 MUST_USE bool source_connection_send(struct source_connection *c,
                                      struct source_call *call);
 
@@ -152,8 +157,8 @@ MUST_USE bool source_connection_send(struct source_connection *c,
 void source_login_begin(struct source_connection *c);
 void source_login_renew(struct source_connection *c);
 bool source_login_is_due(const struct source_connection *c);
-/* Makes a gateway report real brokers, and forward to the one in the address.
- */
+/* Sends SelectBroker, which makes a gateway report the real brokers, and
+ * forward to the broker id in the address. */
 void source_login_select(struct source_connection *c);
 void source_login_stop(struct source_login *login);
 void source_login_free(struct source_login *login);

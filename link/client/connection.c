@@ -123,7 +123,7 @@ static void on_deadline(struct env_timer *timer)
     }
 }
 
-/* True if TLS explains why the stream has ended. */
+/* Fails the connection and returns true if a TLS error ended the stream. */
 static bool fail_by_tls(struct source_connection *c)
 {
     char why[200] = "";
@@ -131,7 +131,8 @@ static bool fail_by_tls(struct source_connection *c)
         env_tls_why(c->stream, why, sizeof why);
     }
     if (why[0] != '\0' && c->client->settings->for_command) {
-        /* The advice after the last colon is for brokers. */
+        /* Remove the advice at the end of the message, which applies only to
+         * brokers. */
         char *advice = strstr(why, "): add its CA");
         bool ours = strstr(why, "certificate of this broker") != NULL;
         if (advice != NULL) {
@@ -159,7 +160,8 @@ static enum err decode(const struct source_connection *c,
     struct arena arena;
     struct wire_reader reader;
     struct response_header header;
-    /* A command keeps the arena after it has released the call. */
+    /* For a command, copy the frame into the arena, which the command keeps
+     * after releasing the call. */
     bool command = c->client->settings->for_command;
     arena_init(&arena, command ? LIMIT_COMMAND_DECODED : LIMIT_SOURCE_DECODED);
     wire_reader_init(
@@ -299,7 +301,7 @@ static void on_written(struct env_write *write, enum err status)
     mem_free(out);
 }
 
-/* -1: none in common. */
+/* Returns -1 if the two sides have no version in common. */
 static int choose_version(const struct source_connection *c,
                           const struct codec_api *api,
                           const struct source_call *call)

@@ -158,7 +158,8 @@ static void on_outcome(struct source_call *call)
     finish(c, r->session_lifetime_ms);
 }
 
-/* Hashing the password takes milliseconds. */
+/* Computes the SCRAM proof on a worker, because hashing the password takes
+ * milliseconds. */
 static void proof_run(struct env_work *work)
 {
     struct source_login *login =
@@ -313,7 +314,8 @@ static void kerberos_done(struct env_work *work)
     source_connection_unref(c);
 }
 
-/* Connections take turns, so that a dead KDC blocks one thread per shard. */
+/* Runs one Kerberos step at a time, so that a dead KDC blocks only one thread
+ * per shard. */
 static void kerberos_turn(struct env_timer *timer)
 {
     struct source_connection *c = timer->arg;

@@ -17,7 +17,8 @@
 /* A connection that was idle this long no longer proves its broker alive. */
 #define IDLE_MS 200
 #define CHANGE_ATTEMPTS 3
-/* New credentials take a moment to reach every broker. */
+/* A failed login is retried, because new credentials take a moment to reach
+ * every broker. */
 #define LOGIN_ATTEMPTS 3
 #define LOGIN_PAUSE_MS 400
 #define CONFIG_APPEND 2
@@ -46,7 +47,8 @@ static bool only_sets(const struct incremental_alter_configs_request *in)
     return true;
 }
 
-/* A name may belong to a new topic by the second attempt. */
+/* Whether a DeleteTopics request uses only topic ids, and so is safe to retry.
+ * A name may belong to a new topic by the second attempt. */
 static bool deletes_by_id(const struct source_call *call)
 {
     const struct delete_topics_request *in = call->request;
@@ -96,8 +98,8 @@ bool coordinator_error_passes(int16_t e)
            e == KAFKA_CONCURRENT_TRANSACTIONS;
 }
 
-/* The error of a response about one key: its own, or that of its only result.
- */
+/* The error code of a response about one key: the top-level code, or the code
+ * of the only result. */
 static int16_t key_error(const struct codec_struct *type, const char *value)
 {
     while (type != NULL) {
@@ -124,7 +126,8 @@ static void note_not_controller(void *found, int16_t code)
     *(bool *)found |= code == KAFKA_NOT_CONTROLLER;
 }
 
-/* With ZooKeeper, only the controller changes topics. */
+/* Whether a topic change failed with NOT_CONTROLLER. In a ZooKeeper cluster,
+ * only the controller changes topics. */
 static bool needs_controller(const struct source_call *call)
 {
     bool found = false;
@@ -153,8 +156,8 @@ static bool goes_to_any(const struct source_request *r)
     return r->address == NULL && r->found[0] == '\0';
 }
 
-/* The preferred broker, the bootstrap servers and, if those are down, the other
- * known brokers. NULL at the end of a pass. */
+/* The next address to try: the preferred broker, the bootstrap servers and, if
+ * those are down, the other known brokers. NULL at the end of a pass. */
 static const char *candidate(struct source_request *r)
 {
     const struct source_client *client = r->client;

@@ -2,7 +2,7 @@
  *
  * After a lost response, a read is always sent again, an idempotent change at
  * most twice more, and any other change never. A broker gets a request only if
- * it has just responded, so a hung one does not swallow a change. */
+ * it has just responded, so a change is not lost in a hung broker. */
 #ifndef LINK_CLIENT_REQUEST_H
 #define LINK_CLIENT_REQUEST_H
 
@@ -11,43 +11,49 @@
 
 enum source_key_type { SOURCE_GROUP, SOURCE_TRANSACTION };
 
-/* Starts zeroed. It must end before its client is freed. */
+/* Zero-initialize before use. The request must end before its client is
+ * freed. */
 struct source_request {
     /* The caller sets the API, the versions, the request and `session`, reads
-     * the result, and releases it. The request must not be in its arena. */
+     * the result, and releases the call. The request must not be in the call's
+     * arena. */
     struct source_call call;
-    /* One broker, or the coordinator of a key. With neither, any broker, and
-     * the controller if that broker does not forward to it. */
+    /* The destination: a broker's address, or the key whose coordinator is
+     * wanted. If both are NULL, the request goes to any broker, and then to the
+     * controller after NOT_CONTROLLER. */
     const char *address, *coordinator;
     enum source_key_type key_type;
     uint32_t timeout_ms;
-    bool patient; /* otherwise it tries each possible broker once */
-    /* The response's error, to wait while a coordinator moves. By default, that
-     * is a coordinator's error_code, or the one in its only result. */
+    bool patient; /* retry until the timeout, not just once per broker */
+    /* Extracts the response's error code, so that the request can be retried
+     * while a coordinator moves. By default, a coordinator's response gives its
+     * error_code, or the code of its only result. */
     int16_t (*error_of)(const void *response);
     void (*cb)(struct source_request *request);
     void *arg;
 
-    /* From error_of or the coordinator's lookup. Without a response, it is
-     * never 0, and `status` and `why` have the reason. */
+    /* The error from error_of or from FindCoordinator. If no response arrived,
+     * the error is non-zero, and `status` and `why` have the reason. */
     int16_t error;
     enum err status;
     char why[LIMIT_LINK_REASON];
     node_id node;    /* the coordinator */
     unsigned n_lost; /* attempts that were sent, with an unknown outcome */
-    bool connected;  /* something has accepted a connection */
+    bool connected;  /* at least one address has accepted a connection */
 
     /* private */
     struct source_client *client;
     struct source_call lookup, *active;
-    struct source_broker *broker; /* of the active call */
+    struct source_broker *broker; /* the active call's broker */
     struct env_timer timer;
     struct find_coordinator_request find;
     char target[LIMIT_ADDRESS], found[LIMIT_ADDRESS];
     uint64_t end_ms, attempt_end_ms, greeting_ms;
     unsigned position, n_refusals;
     bool to_controller;
-    bool slow, refused, reached; /* true of some broker in this pass */
+    /* Each flag is set if it applied to any broker in this pass over the
+     * brokers. */
+    bool slow, refused, reached;
 };
 
 void source_request_send(struct source_client *client,

@@ -203,8 +203,9 @@ static struct tls_store pem_store(const struct source_settings *s, enum key key)
         .password = password[0] == '\0' ? NULL : password};
 }
 
-/* Only HTTPS: a file, or a plain HTTP service that trusts the broker's machine,
- * would give the link's author a token that is not theirs. */
+/* The token endpoint must use HTTPS. A file, or a plain HTTP service that
+ * trusts the broker's machine, would give the link's author a token that is not
+ * theirs. */
 static const char *parse_oauth(struct source_settings *s)
 {
     char address[LIMIT_ADDRESS];

@@ -31,15 +31,17 @@ struct source_settings {
     struct tls_options tls; /* without trust.data: the system's CAs */
     enum source_mechanism mechanism;
     const char *user, *password;
-    bool by_token; /* a delegation token's id and HMAC */
+    /* `user` and `password` are a delegation token's id and HMAC. */
+    bool by_token;
     struct token_endpoint oauth;
     struct tls_options token_tls;
-    const char *extensions;          /* of OAUTHBEARER: each is "KEY=VALUE," */
+    const char *extensions; /* OAUTHBEARER extensions, each "KEY=VALUE," */
     const char *principal, *service; /* Kerberos */
     void *keytab;
     size_t keytab_size;
-    /* A command fills in its settings itself, and may use its user's files and
-     * tickets. It sees the brokers behind a gateway. No property sets these. */
+    /* Set by the command-line tool, never by a property. The tool may use its
+     * user's files and Kerberos tickets, and sees the brokers behind a
+     * gateway. */
     bool for_command;
     struct {
         struct tls_context *tls; /* the client takes this reference */
@@ -54,19 +56,20 @@ struct source_settings {
 /* The value of a property, or NULL if it is not set. */
 typedef const char *(*source_property_fn)(const void *arg, const char *key);
 
-/* NULL: a property is invalid, and `why` says which. */
+/* Returns NULL if a property is invalid; `why` then names the property. */
 struct source_settings *source_settings_new(source_property_fn get,
                                             const void *arg, char *why,
                                             size_t why_size);
-void source_settings_free(struct source_settings *settings); /* or NULL */
+void source_settings_free(struct source_settings *settings); /* accepts NULL */
 /* Whether these properties would give the same settings. */
 bool source_settings_match(const struct source_settings *settings,
                            source_property_fn get, const void *arg);
 
-/* SOURCE_NO_SASL: the name is unknown. */
+/* Returns SOURCE_NO_SASL for an unknown name. */
 enum source_mechanism source_mechanism_find(const char *name);
 const char *source_mechanism_name(enum source_mechanism mechanism);
-/* HOST:PORT or [IPv6]:PORT, in characters that are safe to log. */
+/* Whether the address is HOST:PORT or [IPv6]:PORT, in characters that are safe
+ * to log. */
 bool source_address_is_valid(const char *address);
 
 /* Parses the certificates and the key. Blocks: call it on a worker. */

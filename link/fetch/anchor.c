@@ -1,11 +1,11 @@
-/* Checks by content that the source's log still contains the mirror's. Topic
- * ids and leader epochs cannot show this: a source that was restored from a
- * copy of its disks uses the same ones again, for other records.
+/* Checks by content that the source's log still contains the mirror's log.
+ * Topic ids and leader epochs are not enough: a source that was restored from a
+ * copy of its disks reuses them for other records.
  *
- * Before it copies anything, an attachment fetches the batch at the mirror's
- * last offset, the anchor, and compares it with the local one. If compaction
- * has removed it on either side, a binary search finds the source's newest
- * batch before it, and compares those on the way. */
+ * Before copying, a newly attached cursor fetches the source's batch at the
+ * mirror's last offset (the *anchor*), and compares it with the local batch. If
+ * compaction has removed the anchor on either side, a binary search finds the
+ * source's newest earlier batch, and compares each batch that it visits. */
 #include <inttypes.h>
 
 #include "base/assert.h"
@@ -16,7 +16,7 @@
 /* ---- two batches --------------------------------------------------------- */
 struct sample {
     struct batch_header header;
-    bool original; /* no compaction can have changed its bytes */
+    bool original; /* compaction cannot have changed the batch's bytes */
 };
 
 static bool is_dense(const struct batch_header *h)
@@ -24,8 +24,8 @@ static bool is_dense(const struct batch_header *h)
     return h->record_count > h->last_offset_delta;
 }
 
-/* Compaction compresses a batch again to remove its transactional flag, or to
- * replace linked lz4 blocks. */
+/* Whether compaction may have recompressed the batch, to remove its
+ * transactional flag or to replace linked lz4 blocks. */
 static bool may_be_recompressed(const struct batch_header *h,
                                 const uint8_t *data, size_t size)
 {
@@ -53,9 +53,9 @@ static bool has_newer_record(const struct batch_header *part,
            part->max_timestamp > whole->max_timestamp;
 }
 
-/* Both batches have records, and span a common offset. Compaction on either
- * side removes records, but keeps the last offset, the epoch and the producer.
- */
+/* Whether two non-empty batches that share an offset must come from different
+ * logs. Compaction on either side removes records, but keeps the last offset,
+ * the epoch and the producer. */
 static bool contradicts(const struct sample *ours, const struct sample *theirs)
 {
     const struct batch_header *a = &ours->header, *b = &theirs->header;
@@ -167,7 +167,8 @@ static void read_ours(struct cursor *c, struct sample theirs)
     }
 }
 
-/* The source has no record from the middle to the end of the range. */
+/* Continues the search in the lower half, because the source has no record in
+ * the upper half. */
 static void search_earlier(struct cursor *c)
 {
     if (is_first_probe(c)) {
@@ -177,7 +178,7 @@ static void search_earlier(struct cursor *c)
     bisect(&c->at.anchor);
 }
 
-/* Takes the first batch of a response, which is complete. */
+/* Examines the first batch of a response. The batch must be complete. */
 static void take_batch(struct cursor *c, const uint8_t *data, size_t size)
 {
     struct anchor *anchor = &c->at.anchor;
@@ -214,7 +215,7 @@ void anchor_compare(struct cursor *c, const struct fetch_response_partition *r)
                      ". If this lasts, rebuild the mirror or fail over.",
                      r->high_watermark, c->at.offset);
     } else if (status == ERR_NOT_FOUND) {
-        return; /* the response was full */
+        return; /* the response had no space for this partition */
     } else if (status == ERR_OK && frame.magic < BATCH_MAGIC) {
         c->notice =
             "The source uses message format v0 or v1, so a truncation of its "

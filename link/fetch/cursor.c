@@ -1,4 +1,5 @@
-/* A cursor's transitions: attached, and waiting to retry. */
+/* Attaches a cursor (one partition's fetch state) to a source broker, detaches
+ * it, and schedules its retries. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <utlist.h>

@@ -27,7 +27,9 @@ struct cursor *feed_claim(const struct feed *feed, struct cursor *c)
     return c;
 }
 
-/* One huge batch must not block the other partitions of its broker. */
+/* After an oversized response, fetches each partition alone, and faults the
+ * partition that is still too large. So one huge batch does not block the other
+ * partitions. */
 static void response_too_large(struct cursor *c, const struct exchange *x)
 {
     c->isolated = x->n_cursors > 1;
@@ -36,7 +38,8 @@ static void response_too_large(struct cursor *c, const struct exchange *x)
     }
 }
 
-/* The source may have restarted with another log between two connections. */
+/* Detaches all cursors, so that their logs are compared again: the source may
+ * restart with another log before the next connection. */
 static void connection_ended(struct feed *feed)
 {
     while (feed->cursors != NULL) {

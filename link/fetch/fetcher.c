@@ -224,7 +224,8 @@ void fetcher_wake(struct fetcher *f)
     }
     f->reconcile_ms = 0;
     fetcher_hurry(f);
-    /* Even the shortest pause must be seen, because it clears some faults. */
+    /* Handle a link change at once. Even a very short pause must be noticed,
+     * because pausing clears some faults. */
     if (f->links_version != image_links_version(f->shard->image)) {
         f->links_version = image_links_version(f->shard->image);
         env_timer_start(&f->timer, 0);

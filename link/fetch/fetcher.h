@@ -12,8 +12,8 @@
 struct fetcher;
 struct fetcher *fetcher_new(struct broker_shard *shard,
                             struct source_pool *pool);
-/* The image or a partition's role has changed. Cheap: the work is done later.
- */
+/* Call when the image or a partition's role has changed. Only schedules the
+ * work. */
 void fetcher_wake(struct fetcher *fetcher);
 /* Records already handed to a partition are released when it is done with
  * them, so the pool must outlive the shard's partitions. */

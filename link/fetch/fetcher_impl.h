@@ -22,18 +22,20 @@
 
 /* The request that an attached cursor needs next, most urgent first. */
 enum cursor_step {
-    STEP_RETENTION,  /* how does the source compact the topic now? */
-    STEP_VALIDATE,   /* does the source's log still contain ours? */
-    STEP_FIND_START, /* after OFFSET_OUT_OF_RANGE: was it trimmed? */
-    STEP_FIND_END,   /* if not: was it truncated? */
+    STEP_RETENTION,  /* read the source's compaction settings */
+    STEP_VALIDATE,   /* check that the source's log still contains ours */
+    STEP_FIND_START, /* after OFFSET_OUT_OF_RANGE: read the log start */
+    STEP_FIND_END,   /* then read the log end, to detect a truncation */
     STEP_FETCH
 };
 
 /* The search for the source's newest batch that the mirror should have too. */
 struct anchor {
-    int64_t low, high; /* the offsets that are left, without `high` */
+    int64_t low, high; /* the offsets [low, high) are left to search */
     int64_t middle;
-    int64_t probe; /* to fetch: `middle`, or after the empty batches there */
+    /* The offset to fetch: `middle`, or the end of the empty batches at
+     * `middle`. */
+    int64_t probe;
 };
 
 static inline bool anchor_is_pending(const struct anchor *anchor)
@@ -41,17 +43,19 @@ static inline bool anchor_is_pending(const struct anchor *anchor)
     return anchor->low < anchor->high;
 }
 
-/* Zero while the cursor is detached. */
+/* A cursor's state while it fetches from one source broker. All zero while the
+ * cursor is detached. */
 struct attachment {
     struct feed *feed;
     enum cursor_step step;
-    raft_term_t term;     /* of the local partition */
-    int32_t leader_epoch; /* the source's */
-    int64_t offset;       /* to fetch next; ahead of the log during copies */
-    int32_t last_epoch;   /* of the batch before it, or -1 */
-    int64_t log_start;    /* the highest that the source has reported */
-    bool requested;       /* in the feed's request in flight */
-    bool responded;       /* some Fetch response has described it */
+    raft_term_t term;     /* the local partition's Raft term */
+    int32_t leader_epoch; /* the source's leader epoch */
+    /* The next offset to fetch; ahead of the log while copies are pending. */
+    int64_t offset;
+    int32_t last_epoch; /* epoch of the batch before `offset`, or -1 */
+    int64_t log_start;  /* the highest log start that the source reported */
+    bool requested;     /* the request in flight includes this cursor */
+    bool responded;     /* a Fetch response has listed this partition */
     /* The offset to fetch is unknown until the cursor's operations are done. */
     bool offset_unknown;
     struct anchor anchor; /* to be compared before anything is copied */
@@ -83,9 +87,9 @@ struct cursor {
     struct partition_id id;        /* key in the fetcher */
     struct partition_id source_id; /* key in the feed */
     char *topic;
-    struct upstream
-        *upstream; /* NULL: removed, and freed after its operations */
-    bool wanted;   /* the metadata says to fetch */
+    /* NULL once the cursor is removed; it is freed when its operations end. */
+    struct upstream *upstream;
+    bool wanted; /* the metadata says to fetch */
     bool leading;
     struct attachment at;
     struct sighting source;
@@ -93,21 +97,21 @@ struct cursor {
         n_operations; /* copies and reads that the partition has not finished */
     uint64_t bytes;
 
-    uint64_t lookup_ms; /* when to request its Metadata next */
+    uint64_t lookup_ms; /* when to send the next Metadata request */
     bool in_lookup;
     uint64_t regressed_ms; /* since when the source's epoch is too low, or 0 */
     bool isolated; /* fetched alone, to find the cause of an oversized response
                     */
     uint64_t
         empty_ms; /* when the mirror last had none of the source's records */
-    unsigned n_failures; /* in a row */
-    char *problem;       /* of the last failure, or NULL */
+    unsigned n_failures; /* consecutive failures */
+    char *problem;       /* why the last attempt failed, or NULL */
     const char *notice;  /* static, or NULL */
 
     struct mirror_health health;
     raft_term_t health_term; /* the term in which `health` was loaded */
     char *fault_reason;
-    /* Replaces health.window when the mirror reaches the offset. */
+    /* Replaces health.window when the mirror reaches next_window_offset. */
     struct mirror_window next_window;
     int64_t next_window_offset;
     /* When the copy into an empty mirror began; 0 once that copy has ended or
@@ -115,13 +119,15 @@ struct cursor {
     uint64_t first_copy_ms;
     int64_t source_retention_ms; /* as last read, if has_source_retention */
     bool has_source_retention;
-    bool saw_compaction; /* in any cleanup.policy that was read */
+    /* Some cleanup.policy read from the source had compaction. */
+    bool saw_compaction;
 
     struct cursor *prev, *next; /* in upstream->cursors */
     UT_hash_handle hh, feed_hh;
 };
 
-/* A request of a feed. Copies refer to the records in its response. */
+/* One request to a source broker, and its response. Pending copies hold
+ * references, because they point into the response. */
 struct exchange {
     struct source_call call;
     unsigned references;
@@ -135,7 +141,7 @@ struct feed {
     struct upstream *upstream;
     node_id node;
     struct cursor *cursors;            /* least recently served first */
-    struct cursor *by_source_id;       /* uthash, of the same cursors */
+    struct cursor *by_source_id;       /* the same cursors, as a uthash table */
     struct exchange *exchange;         /* in flight, or NULL */
     struct env_timer timer;            /* the next request */
     int32_t session_id, session_epoch; /* KIP-227; epoch 0: a full request */
@@ -143,7 +149,9 @@ struct feed {
     uint32_t quota_bytes; /* a smaller fetch size, under a quota; 0: none */
     uint64_t
         withheld_ms; /* since when a quota has emptied every response, or 0 */
-    uint64_t connection; /* of the last response; 0 after a failure */
+    /* The id of the connection that carried the last response; 0 after a
+     * failure. */
+    uint64_t connection;
     struct feed *next;
 };
 
@@ -157,7 +165,7 @@ struct upstream {
     bool looking_up;
     uint64_t rotated_ms; /* when lookups last changed to another broker */
     uint64_t log_window_ms;
-    unsigned n_logged; /* in that window */
+    unsigned n_logged; /* warnings logged in the current window */
     bool logged_outage;
     struct fetcher *fetcher;
     struct upstream *next;
@@ -169,7 +177,7 @@ struct fetcher {
     struct cursor *cursors; /* uthash */
     struct upstream *upstreams;
     struct env_timer timer;
-    bool hurried; /* the timer has its short delay */
+    bool hurried; /* the timer is set to TICK_HURRIED_MS */
     uint64_t reconcile_ms;
     uint64_t links_version;
 };
@@ -188,7 +196,8 @@ static inline bool cursor_is_faulted(const struct cursor *c)
 void fetcher_hurry(struct fetcher *f);
 struct cursor *fetcher_find(const struct fetcher *f,
                             const struct partition_id *id);
-/* By the names in a response; NULL if the link has no such cursor. */
+/* Finds a cursor by topic name and partition. Returns NULL if the link has
+ * none. */
 struct cursor *upstream_find(const struct upstream *u, struct wire_str topic,
                              int32_t partition);
 
@@ -213,12 +222,13 @@ void cursor_fault(struct cursor *c, enum mirror_fault fault, int64_t offset,
                   const char *cause);
 /* On the leader: loads the health, applies the metadata, and stores changes. */
 void health_update(struct cursor *c);
-/* The response to `x` has confirmed c->source. */
+/* Updates the health after the response to `x` has confirmed the offsets in
+ * c->source. */
 void health_observe(struct cursor *c, const struct exchange *x);
 void health_note_uncompared(struct cursor *c);
 /* A warning about the mirror that does not stop the copying, or NULL. */
 const char *health_notice(const struct mirror_health *h);
-/* The response to `x` has given the source's settings. */
+/* Applies the source's cleanup settings from the response to `x`. */
 void health_apply_cleanup(struct cursor *c, const struct exchange *x,
                           struct source_cleanup source);
 /* Whether an attached cursor must keep reading the source's cleanup
@@ -227,12 +237,13 @@ bool health_watches_cleanup(const struct cursor *c);
 /* Which gaps are safe in the records that have just arrived. */
 enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps);
 
-/* lookup.c: true if a cursor waits to be attached. */
+/* lookup.c: looks up the source's leaders. Returns true if a cursor waits to be
+ * attached. */
 bool lookup_run(struct upstream *u);
 
 /* feed.c */
 struct feed *feed_of(struct upstream *u, node_id node);
-/* It must have no cursors, and no request pending in the client. */
+/* The feed must have no cursors, and no request pending in the client. */
 void feed_free(struct feed *feed);
 void feed_wake(struct feed *feed);
 /* Returns `c` if the feed's response applies to that cursor, and otherwise
@@ -244,28 +255,32 @@ void exchange_unref(struct exchange *x);
 void position_build(struct feed *feed, struct exchange *x);
 void position_apply(struct feed *feed, const struct exchange *x);
 
-/* session.c: Fetch requests. session_apply returns the delay before the next.
- */
+/* session.c: Fetch requests. session_apply returns the delay before the next
+ * Fetch. */
 void session_build(struct feed *feed, struct exchange *x);
 uint64_t session_apply(struct feed *feed, struct exchange *x);
 
-/* records.c: one partition of a Fetch response; true if it advanced. */
+/* records.c: handles one partition of a Fetch response. Returns true if the
+ * cursor advanced. */
 struct fetch_response_partition;
 bool records_apply(struct cursor *c, struct exchange *x,
                    const struct fetch_response_partition *r);
 
 /* anchor.c */
 struct anchor anchor_begin(const struct partition *p);
-/* Nothing before `offset`, which is beyond the probe, is left to compare. */
+/* Excludes the offsets below `offset` from the search. `offset` must be beyond
+ * anchor->probe. */
 void anchor_skip_to(struct anchor *anchor, int64_t offset);
-/* Takes a response without an error. */
+/* Compares the fetched batch with the mirror's batch. `r` must have no
+ * error. */
 void anchor_compare(struct cursor *c, const struct fetch_response_partition *r);
 
-/* status.c: the source's offsets are current, and the mirror has reached `end`.
- */
+/* status.c: records that the source's offsets are current, and the mirror has
+ * reached `end`. */
 void sighting_confirm(struct sighting *s, int64_t end, uint64_t now_ms);
-/* A new leader does not know for how long its predecessor was behind. Until it
- * has measured the lag, this is the age of the newest record; afterwards 0. */
+/* The lag to assume on a new leader, which does not know how far its
+ * predecessor was behind: the age of the newest record. 0 once the lag has been
+ * measured. */
 int64_t cursor_inherited_lag_ms(const struct cursor *c);
 
 #endif

@@ -9,8 +9,8 @@
 #include "link/fetch/fetcher_impl.h"
 #include "metadata/links/link_settings.h"
 
-/* The stored time may lag by this share of delete.retention.ms. That makes a
- * new leader overestimate the lag, which is safe. */
+/* health.window is stored this many times per delete.retention.ms. An outdated
+ * value makes a new leader overestimate the lag, which is safe. */
 #define STORES_PER_RETENTION 16
 #define STORE_INTERVAL_MIN_MS 5000
 /* The first copy may take this long regardless of delete.retention.ms, or a
@@ -118,9 +118,10 @@ const char *health_notice(const struct mirror_health *h)
     return h->uncompared ? uncompared_text : NULL;
 }
 
-/* A pause retries a batch that could not be copied. Only a pause of the topic
- * itself accepts missed tombstones or uncompared records. A broker that starts
- * may see an old pause, hence the version. */
+/* Clears faults when the operator pauses the link or the topic. Any pause
+ * retries a batch that could not be copied, but only a pause of the topic
+ * accepts missed tombstones or uncompared records. The version check ignores an
+ * old pause that a starting broker replays. */
 static void apply_pause(struct cursor *c, const struct image_mirror *mirror)
 {
     const struct image *image = c->upstream->shard->image;
@@ -155,8 +156,8 @@ static bool has_local_settings(const struct cursor *c)
     return link != NULL && link_setting(link, "configs.exclude")[0] != '\0';
 }
 
-/* The source's delete.retention.ms, which the link normally copies. An
- * attachment reads it before any record. */
+/* The source's delete.retention.ms, which the link normally copies. A cursor
+ * reads the setting before it fetches any record. */
 static int64_t current_retention(const struct cursor *c,
                                  const struct partition *p)
 {
@@ -189,7 +190,7 @@ static void limit_retention(struct cursor *c, int64_t retention_ms)
 }
 
 /* No tombstone expires while the source does not compact, so a slow copy may
- * pass the gaps of an earlier cleanup.policy. */
+ * skip the gaps left by an earlier cleanup.policy. */
 void health_apply_cleanup(struct cursor *c, const struct exchange *x,
                           struct source_cleanup source)
 {
@@ -241,7 +242,7 @@ void health_observe(struct cursor *c, const struct exchange *x)
     struct mirror_window now = {x->sent_wall_ms, current_retention(c, p)};
     advance_window(c, p);
     bool empty = c->at.offset <= c->at.log_start;
-    if (empty) { /* no earlier tombstone concerns a record of the mirror */
+    if (empty) { /* The mirror is empty, so earlier tombstones do not matter. */
         c->health.window = now;
         c->first_copy_ms = x->sent_ms;
     }
@@ -277,8 +278,9 @@ enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps)
     return h->accepts_gaps ? COPY_GAPS_STABLE : COPY_GAPS_NONE;
 }
 
-/* After a failback or an upgrade, no time is stored. All that the mirror lacks
- * was written after its newest record. */
+/* Estimates the window when none is stored, as after a failback or an upgrade.
+ * Everything that the mirror lacks was written after the mirror's newest
+ * record. */
 static struct mirror_window estimate_window(const struct cursor *c,
                                             const struct partition *p)
 {
@@ -289,7 +291,8 @@ static struct mirror_window estimate_window(const struct cursor *c,
 }
 
 /* ---- the stored state ---------------------------------------------------- */
-/* The cursor may know more than the log, if it could not write to it. */
+/* Merges the stored health into the cursor's. The cursor's may be newer, if it
+ * could not be written to the log. */
 static void load(struct cursor *c, const struct partition *p)
 {
     struct mirror_health own = c->health, stored = partition_mirror_health(p);

@@ -9,15 +9,18 @@
 #include "schema/metadata.h"
 
 #define REFRESH_MS 10000
-/* Lookups move on to another broker, in case this one's metadata is stale. */
+/* Lookups switch to another source broker at these intervals, in case the
+ * current broker's metadata is stale. */
 #define ROTATE_WAITING_MS 3000
 #define ROTATE_MS 60000
-/* A leader epoch that stays too low for this long is not just stale. */
+/* If the source's leader epoch stays too low for this long, stale metadata is
+ * ruled out as the cause. */
 #define REGRESSION_MS 30000
 #define METADATA_WITH_EPOCHS 7
 
 /* ---- the response -------------------------------------------------------- */
-/* An attached cursor continues: its own requests show whether it can. */
+/* Schedules a retry for the detached cursors that the lookup did not resolve.
+ * Attached cursors keep fetching. */
 static void fail_remaining(struct upstream *u, const char *why)
 {
     for (struct cursor *c = u->cursors; c != NULL; c = c->next) {
@@ -95,8 +98,8 @@ static void apply_topic(struct upstream *u,
             uuid_equal(linked, &r->topic_id)) {
             apply_partition(c, &r->partitions[i]);
         } else {
-            /* The response may be stale. If it is not, the controller faults
-             * the whole topic. */
+            /* Only retry, because the response may be stale. If the topic
+             * really was recreated, the controller faults the whole topic. */
             cursor_retry(c,
                          "The topic was recreated on the source: it has "
                          "another topic id. Rebuild the mirror, or fail over.");
@@ -119,7 +122,8 @@ static void on_response(struct source_call *call)
     if (r == NULL) {
         fail_remaining(u, call->why);
     } else if (!is_linked_cluster(u, r->cluster_id)) {
-        /* The client has adopted the other cluster's addresses. */
+        /* Detach the attached cursors too, because the client has adopted the
+         * other cluster's addresses. */
         for (struct cursor *c = u->cursors; c != NULL; c = c->next) {
             if (c->in_lookup || c->at.feed != NULL) {
                 cursor_retry(
@@ -212,7 +216,8 @@ bool lookup_run(struct upstream *u)
         failing |= c->n_failures > 1;
         if (n < LIMIT_LOOKUP_PARTITIONS && is_due(c, now)) {
             c->in_lookup = true;
-            /* Rounded, so that the refreshes share requests. */
+            /* Round the time, so that many cursors are refreshed by one
+             * request. */
             c->lookup_ms = (now / REFRESH_MS + 1) * REFRESH_MS;
             names[n++] = c->topic;
         }

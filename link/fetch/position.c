@@ -2,8 +2,9 @@
  * under each new leader (KIP-320), and with ListOffsets when it is out of
  * range. Both carry the leader epoch, so they see the same log.
  *
- * An attachment also reads delete.retention.ms and cleanup.policy, because
- * after an outage the records arrive before the topic's settings are synced. */
+ * A newly attached cursor also reads delete.retention.ms and cleanup.policy,
+ * because after an outage the records arrive before the topic's settings are
+ * synced. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -108,7 +109,7 @@ static void build_offsets(struct source_call *call,
             c->at.step == STEP_FIND_START ? EARLIEST : LATEST;
     }
     call->api = API_LIST_OFFSETS;
-    call->max_version = 7; /* later ones only concern tiered storage */
+    call->max_version = 7; /* later versions only add tiered storage */
     call->request = r;
 }
 
@@ -135,7 +136,7 @@ void position_build(struct feed *feed, struct exchange *x)
 }
 
 /* ---- responses ----------------------------------------------------------- */
-/* -1 if the result does not have it. */
+/* Returns delete.retention.ms, or -1 if the result lacks a valid value. */
 static int64_t retention_of(const struct describe_configs_response_result *r)
 {
     for (int32_t i = 0; i < r->n_configs; i++) {

@@ -9,8 +9,8 @@
 #define FETCH_WITH_EPOCHS 9
 #define FETCH_LAST_BY_NAME 12
 #define FETCH_LAST_FOR_CONSUMERS 16
-/* The longest wait while a cursor is left out, and the shortest time between
- * requests that bring nothing. */
+/* The maximum wait of a Fetch that omits a cursor, and the minimum interval
+ * between Fetch requests that return nothing. */
 #define SHORT_WAIT_MS 10
 #define THROTTLE_MAX_MS 30000
 #define QUOTA_WINDOW_MS 10000 /* Kafka's default */
@@ -18,7 +18,7 @@
 
 /* ---- the request --------------------------------------------------------- */
 struct plan {
-    const struct cursor *isolated; /* the only one to fetch, or NULL */
+    const struct cursor *isolated; /* the only cursor to fetch, or NULL */
     size_t n_ready, n_left_out, n_changed;
     bool by_name;
 };
@@ -114,7 +114,7 @@ static void add_cursors(struct fetch_request *r, struct arena *a,
             forget_partition(r, a, c);
         }
         if (included && !c->at.responded) {
-            r->max_wait_ms = 0; /* for a prompt first status */
+            r->max_wait_ms = 0; /* get the cursor's first status promptly */
         }
         c->at.requested = c->at.in_session = included;
         c->at.session_offset = c->at.offset;
@@ -172,8 +172,9 @@ static bool apply_topic(struct feed *feed, struct exchange *x,
     return advanced;
 }
 
-/* An incremental response omits what is unchanged, and a throttled one omits
- * everything. The feed treats other omissions as errors. */
+/* Handles the partitions that the response omits. An incremental response omits
+ * what is unchanged, and a throttled one omits everything. The feed treats
+ * other omissions as errors. */
 static void apply_omissions(struct feed *feed, bool throttled)
 {
     uint64_t now = upstream_now(feed->upstream);
@@ -190,8 +191,9 @@ static void apply_omissions(struct feed *feed, bool throttled)
     }
 }
 
-/* A full request follows. If this one was full, the session is not the cause.
- */
+/* Handles a top-level Fetch error by resetting the session. If the failed
+ * request was already a full fetch, the session is not the cause, so the
+ * cursors back off. */
 static void apply_error(struct feed *feed, int16_t error)
 {
     struct cursor *c, *next;

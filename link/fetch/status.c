@@ -60,7 +60,8 @@ static void describe_cursor(const struct cursor *c, struct fetcher_status *out)
                       : (int64_t)(now - s->complete_ms);
     out->bytes = c->bytes;
     out->verified = c->at.responded;
-    /* One failure is normal when the source changes its leader. */
+    /* Do not report a single recent failure, which is normal when the source
+     * changes its leader. */
     if (c->n_failures > 1 ||
         (c->n_failures == 1 && out->source_age_ms > SILENCE_MS)) {
         out->state = FETCHER_UNAVAILABLE;

@@ -5,7 +5,7 @@
 
 #include "broker/shard/shard.h"
 
-/* The numbers appear in responses. */
+/* These values appear in responses: do not renumber them. */
 enum fetcher_state {
     FETCHER_STARTING = 0, /* no response from the source yet */
     FETCHER_MIRRORING = 1,
@@ -18,29 +18,32 @@ enum fetcher_state {
 
 struct fetcher_status {
     enum fetcher_state state;
-    /* Why it is unavailable or faulted. Otherwise a notice, such as records
-     * that the source deleted before they were copied, or "". Valid until the
-     * caller returns to the event loop. */
+    /* Why the mirror is unavailable or faulted. Otherwise a notice, such as
+     * records that the source deleted before they were copied, or "". Valid
+     * until the caller returns to the event loop. */
     const char *reason;
     bool verified;    /* the source's log is known to continue the mirror's */
     bool lacks_start; /* the source has records before the mirror's start */
     /* The mirror may differ from the source, and no operator has accepted
      * that. */
     bool uncompared;
-    /* As last seen; -1: never. source_end is the high watermark. */
+    /* The source's offsets as last seen, or -1. source_end is the high
+     * watermark. */
     int64_t source_start, source_end, source_last_stable;
     int64_t source_age_ms;
     int64_t mirror_end;  /* the local high watermark */
     int64_t lag_records; /* source_end - mirror_end; -1: unknown */
     /* 0 if the mirror is caught up with a source that responds. Otherwise the
-     * time since it last had everything that the source had. A new leader
-     * that cannot fetch gives the age of the newest record. -1: unknown. */
+     * time since the mirror last had everything that the source had. A new
+     * leader that cannot fetch gives the age of the newest record. -1:
+     * unknown. */
     int64_t lag_ms;
     int64_t skipped_offsets; /* deleted on the source before they were copied */
     uint64_t bytes;          /* copied by this leader */
 };
 
-/* False: this shard does not lead the partition, or it is not a mirror. */
+/* Returns false if this shard does not lead the partition, or the partition is
+ * not a mirror. */
 bool fetcher_status(const struct broker_shard *shard,
                     const struct partition_id *id, struct fetcher_status *out);
 /* Visits every mirror partition that this shard leads. */

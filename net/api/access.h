@@ -9,9 +9,9 @@
 #include "broker/shard/shard.h"
 #include "net/wire/request.h"
 
-/* Kafka's numbers. */
+/* The values are Kafka's ACL operation codes. */
 enum access {
-    ACCESS_GRANTED = 0, /* an earlier check covers it */
+    ACCESS_GRANTED = 0, /* no check: the request is already authorized */
     ACCESS_READ = 3,
     ACCESS_WRITE = 4,
     ACCESS_CREATE = 5,
@@ -27,23 +27,24 @@ enum access {
 };
 
 /* ---- topics -------------------------------------------------------------- */
-/* The topic by name, or by id where the id is not zero. Gives NONE and the
- * topic; else NULL and UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID or
+/* Authorizes `op` and finds the topic, by id if the id is not zero, and
+ * otherwise by name. On failure, *topic is NULL and the error is
+ * UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID or
  * TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_topic(const struct request *rq, enum access op,
                               struct wire_str name, const struct uuid *id,
                               const struct image_topic **topic);
-/* The same for a partition. Also UNKNOWN_TOPIC_OR_PARTITION if it does not
- * exist. */
+/* Like access_topic, but also returns UNKNOWN_TOPIC_OR_PARTITION if the
+ * partition does not exist. */
 enum kafka_error access_partition(const struct request *rq, enum access op,
                                   struct wire_str name, const struct uuid *id,
                                   int32_t partition,
                                   const struct image_topic **topic);
 /* Checks only the name, for requests in which the controller looks up the
- * topic. NONE or TOPIC_AUTHORIZATION_FAILED. */
+ * topic. Returns NONE or TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_topic_name(const struct request *rq, enum access op,
                                    struct wire_str name);
-/* Creating a topic needs CREATE on the cluster or on the topic. NONE or
+/* Creating a topic needs CREATE on the cluster or on the topic. Returns NONE or
  * TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_create_topic(const struct request *rq,
                                      struct wire_str name);
@@ -54,11 +55,13 @@ bool access_deletes_any_topic(const struct request *rq);
  * event loop iteration. */
 int access_topics(struct request *rq, enum access op,
                   const struct image_topic *const **topics);
-/* As access_topic by id, but also finds a deleted topic that is kept. */
+/* Like access_topic by id, but also finds a deleted topic in its grace
+ * period. */
 enum kafka_error access_stored_topic(const struct request *rq, enum access op,
                                      const struct uuid *id,
                                      const struct image_topic **topic);
-/* The topic is deleted, though its partitions are open. On any shard. */
+/* Whether the topic is deleted but still has open partitions. May be called on
+ * any shard. */
 bool access_is_deleted(const struct broker_shard *s, const struct uuid *topic);
 /* The deleted topics that the client may describe, oldest deletion first. */
 int access_deleted_topics(struct request *rq,
@@ -72,26 +75,26 @@ bool access_sees_topic(const void *authorizer, const struct image *image,
                        struct wire_str topic);
 
 /* ---- groups -------------------------------------------------------------- */
-/* NONE or GROUP_AUTHORIZATION_FAILED. */
+/* Returns NONE or GROUP_AUTHORIZATION_FAILED. */
 enum kafka_error access_group(const struct request *rq, enum access op,
                               struct wire_str group);
 /* __consumer_offsets, or NULL if it does not exist yet. */
 const struct image_topic *access_offsets_topic(const struct request *rq);
 
 /* ---- transactions -------------------------------------------------------- */
-/* NONE or TRANSACTIONAL_ID_AUTHORIZATION_FAILED. */
+/* Returns NONE or TRANSACTIONAL_ID_AUTHORIZATION_FAILED. */
 enum kafka_error access_transactional_id(const struct request *rq,
                                          enum access op, struct wire_str id);
 /* __transaction_state, or NULL if it does not exist yet. */
 const struct image_topic *access_transactions_topic(const struct request *rq);
 
 /* ---- the cluster --------------------------------------------------------- */
-/* NONE or CLUSTER_AUTHORIZATION_FAILED. After this check, a handler looks up
- * topics with ACCESS_GRANTED. */
+/* Returns NONE or CLUSTER_AUTHORIZATION_FAILED. After this check, a handler
+ * looks up topics with ACCESS_GRANTED. */
 enum kafka_error access_cluster(const struct request *rq, enum access op);
 
-/* A producer id: IDEMPOTENT_WRITE on the cluster, or WRITE on any topic. The
- * same errors. */
+/* Getting a producer id needs IDEMPOTENT_WRITE on the cluster, or WRITE on any
+ * topic. Returns NONE or CLUSTER_AUTHORIZATION_FAILED. */
 enum kafka_error access_producer(const struct request *rq);
 
 /* ---- ACLs ---------------------------------------------------------------- */
@@ -101,7 +104,8 @@ const struct acls *access_acls(const struct request *rq);
 
 /* ---- delegation tokens --------------------------------------------------- */
 const struct tokens *access_tokens(const struct request *rq);
-/* May the client do this to tokens of that user, or see this one? NONE or
+/* access_tokens_of authorizes `op` on the tokens of `user`, and access_token
+ * authorizes describing one token. Both return NONE or
  * DELEGATION_TOKEN_AUTHORIZATION_FAILED. */
 enum kafka_error access_tokens_of(struct request *rq, enum access op,
                                   struct wire_str user);
@@ -131,8 +135,9 @@ int access_resources(const struct request *rq, enum config_scope scope,
  * authentication, so it checks no permission. */
 const char *access_credential(const struct request *rq, const char *user,
                               const char *mechanism);
-/* Some real user's credential, or NULL if there is none. A `seed` selects the
- * same user until that one is deleted or a new one scores higher. */
+/* Returns some real user's credential, as a model for a fake credential, or
+ * NULL if there is none. `seed` selects the user by rendezvous hashing, so the
+ * choice rarely changes when users are added or deleted. */
 const char *access_credential_like(const struct request *rq,
                                    const char *mechanism, uint64_t seed);
 /* A secret that all brokers share and never reveal. It does not change once any
@@ -140,8 +145,8 @@ const char *access_credential_like(const struct request *rq,
 struct wire_str access_secret(const struct request *rq);
 
 /* ---- authorized operations ----------------------------------------------- */
-/* The client's allowed operations as a bit field. The cluster's are reported
- * only if the client may describe it. */
+/* The client's allowed operations as a bit field. Cluster operations are
+ * reported only if the client may describe the cluster. */
 int32_t access_topic_operations(const struct request *rq,
                                 struct wire_str topic);
 int32_t access_group_operations(const struct request *rq,

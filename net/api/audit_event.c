@@ -8,8 +8,8 @@
 #include "net/wire/connection.h"
 #include "net/front.h"
 
-/* Recent events searched for a match, because shards return partitions in any
- * order. */
+/* How many recent events are searched for the same action and resource. Shards
+ * return partitions in any order, so the match may not be the last event. */
 #define LOOK_BACK 32
 /* Marks a truncated detail. */
 #define MORE " ..."

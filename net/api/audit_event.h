@@ -5,8 +5,8 @@
 
 #include "net/api/api.h"
 
-/* The events of one request, which live as long as it does. All zero is empty.
- */
+/* The audit events of one request, valid as long as the request. A zeroed
+ * struct is empty. */
 struct request_audit {
     struct api_metadata_step step;
     struct request_audit_event *list;

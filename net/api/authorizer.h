@@ -16,7 +16,7 @@ void authorizer_free(struct authorizer *authorizer);
 bool authorizer_is_super(const char *super_users, struct wire_str user);
 bool authorizer_allows(const struct authorizer *authorizer,
                        const struct acls *acls, struct acl_question *question);
-/* The same for at least one resource of the type. */
+/* Whether the operation is allowed on at least one resource of the type. */
 bool authorizer_allows_any(const struct authorizer *authorizer,
                            const struct acls *acls,
                            struct acl_question *question);

@@ -14,8 +14,8 @@ node_id api_shown_controller(const struct request *rq)
     bool avoided =
         shard_broker_is_out_of_service(s, shown < 0 ? self : shown) ||
         fitness_is_isolated(s, self);
-    /* An isolated broker cannot tell which of the others work, so a client that
-     * retries must get a different one. */
+    /* Start at a random broker. An isolated broker cannot tell which brokers
+     * work, so a client that retries must get a different choice. */
     int first = avoided ? (int)(env_random(s->env) & 0xffff) : 0;
     for (int i = 0; i < n && avoided; i++) {
         const struct image_broker *b = brokers[(first + i) % n];
@@ -40,8 +40,8 @@ void api_send_client_elsewhere(struct request *rq)
     }
 }
 
-/* Operators use the flotilla command to inspect and recover a surviving
- * broker. */
+/* Whether the client is the flotilla command, with which operators must be able
+ * to inspect and recover a surviving broker. */
 static bool is_command_line(const struct request *rq)
 {
     return wire_str_is(rq->client_id, "flotilla");
@@ -62,7 +62,8 @@ bool api_avoids_broker(const struct request *rq, node_id node)
         api_shown_controller(rq) == node) {
         return false;
     }
-    /* librdkafka drops an omitted broker, even if it leads other topics. */
+    /* Keep listing a broker that cannot be replaced: librdkafka drops an
+     * omitted broker, even if that broker leads other topics. */
     return f.cause == FITNESS_DISK_STALLED ||
            !fitness_is_irreplaceable(s, node);
 }
@@ -86,8 +87,8 @@ node_id api_likely_leader(const struct broker_shard *s,
             !shard_broker_is_up(s, node)) {
             continue;
         }
-        /* With three replicas, a leader needs both of the others, so assume
-         * that they run. */
+        /* With three replicas, a majority without this broker needs both other
+         * replicas, so assume that both are up. */
         bool runs =
             p->n_replicas == 3 || peer_status_is_reached(s->peer_status, node);
         if (runs && (likely < 0 || node == p->leader)) {

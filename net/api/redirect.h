@@ -6,21 +6,24 @@
 
 #include "net/api/api.h"
 
-/* api_controller_id for Metadata, where it tells clients where to send changes.
- * Any broker accepts them, so another replaces one that is out of service. */
+/* The controller id to report in Metadata, where clients send admin requests.
+ * Any broker accepts those, so an out-of-service controller is replaced by
+ * another broker. */
 node_id api_shown_controller(const struct request *rq);
-/* Call it before failing a request that any broker can serve. Clients repeat
- * these on the same connection, so a broker that is out of service or stale
- * closes it after the response. */
+/* Call before failing a request that any broker can serve. If this broker is
+ * out of service or stale, the connection is closed after the response, because
+ * the client would otherwise retry here. */
 void api_send_client_elsewhere(struct request *rq);
-/* Whether Metadata for named topics should omit this running broker, so that
- * clients get their next metadata from another. It may scan all partitions. */
+/* Whether Metadata for named topics should omit the running broker `node`, so
+ * that clients get their next metadata from another broker. May scan all
+ * partitions. */
 bool api_avoids_broker(const struct request *rq, node_id node);
-/* Whether this broker is out of service, and the client can go to another. */
+/* Whether this broker is out of service, and the client can go to another
+ * broker. */
 bool api_redirects(const struct request *rq);
-/* A broker that is out of service misses elections. This is the broker that
- * should lead without it, or -1. If that is wrong, the client gets a retriable
- * error there. */
+/* Guesses the partition's leader while this broker is out of service and misses
+ * elections; -1 if there is no candidate. A wrong guess only gives the client a
+ * retriable error. */
 node_id api_likely_leader(const struct broker_shard *s,
                           const struct image_partition *p);
 

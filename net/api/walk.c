@@ -31,7 +31,8 @@ static void run_piece(struct api_walk *walk)
 static void next_piece(struct env_timer *timer)
 {
     struct api_walk *walk = timer->arg;
-    /* valid until the end of this event loop iteration */
+    /* The request stays valid until the end of this event loop iteration, even
+     * if the walk completes. */
     struct request *rq = walk->rq;
     ASSERT(rq->in_pieces); /* later requests have waited */
     throttle_begin(rq);

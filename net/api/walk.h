@@ -7,7 +7,8 @@
 #include "broker/shard/shard.h"
 #include "net/wire/request.h"
 
-/* The step has arranged for the walk to be resumed, and is repeated then. */
+/* A step returns this value after arranging for the walk to be resumed. The
+ * same step then runs again. */
 #define API_WALK_PAUSED (-1)
 
 struct api_walk {
@@ -15,7 +16,7 @@ struct api_walk {
     /* Does the next step, and returns its cost in units of a few microseconds,
      * 0 if no work was left, or API_WALK_PAUSED. */
     int (*step)(struct api_walk *walk);
-    /* After the last step. */
+    /* Called after the last step. */
     void (*done)(struct api_walk *walk);
     /* Set for the first step, and whenever the event loop has run since the
      * last one. The step must then read the metadata again. */
@@ -23,14 +24,15 @@ struct api_walk {
     struct env_timer timer; /* private */
 };
 
-/* Sets the rest; `walk` lives as long as the request. May call `done` at once.
- */
+/* Initializes and starts `walk`, which must live as long as the request. May
+ * call `done` at once. */
 void api_walk_begin(struct api_walk *walk, struct request *rq,
                     int (*step)(struct api_walk *walk),
                     void (*done)(struct api_walk *walk));
-/* For a step to return: pauses the walk for `ms`. */
+/* Pauses the walk for `ms`. The step must return this function's result. */
 int api_walk_pause(struct api_walk *walk, uint64_t ms);
-/* request_may_gather for a step. False: it must return API_WALK_PAUSED. */
+/* Whether the response may grow by `more` bytes now (request_may_gather). If
+ * not, the step must return API_WALK_PAUSED. */
 bool api_walk_may_gather(struct api_walk *walk, size_t more);
 
 #endif

@@ -1,6 +1,6 @@
 /* Builds a DescribeLinks response from the image, the partitions' leaders and
- * the last sync. The broker that syncs the links builds it; if that one does
- * not respond, this broker does, without the outcome of the sync. */
+ * the last sync. The broker that syncs the links builds it; if that broker does
+ * not respond, this broker builds a response without the sync's results. */
 #include <utlist.h>
 
 #include "net/api/api.h"
@@ -40,7 +40,8 @@ static bool stage_forward(struct round *round)
     const struct link_description *d = survey_of(round)->description;
     const struct image_link *links;
     node_id owner = api_controller_id(round->shard);
-    /* Without links, the other broker may be too old for the request. */
+    /* Forward only if links exist. Otherwise the controller may be too old to
+     * know DescribeLinks. */
     if (!d->forwarded && owner >= 0 &&
         owner != broker_node(round->shard->broker) &&
         image_links(round->shard->image, &links) > 0) {
@@ -199,8 +200,9 @@ static bool stage_select_mirrors(struct round *round)
     return true;
 }
 
-/* A new leader has not seen a source that is gone, but the last sync may have.
- */
+/* Takes the source's end offset from the partition's leader or from the last
+ * sync, whichever saw it later. A new leader may never have reached the
+ * source. */
 static struct describe_links_response_partition describe_partition(
     const struct survey *s, const struct sync_partition *p,
     const struct sync_topic *synced)
@@ -262,7 +264,8 @@ static const char *topic_detail(struct survey *s, const struct sync_topic *t,
                                       : task->report->obstacle;
 }
 
-/* The topic's own state does not show a paused link or a faulted partition. */
+/* Adjusts the reported state for a paused link or a faulted partition, which
+ * the topic's stored state does not show. */
 static void refine_state(struct survey *s, const struct sync_topic *t,
                          struct describe_links_response_link *link,
                          struct describe_links_response_topic *out)

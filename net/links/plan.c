@@ -88,8 +88,9 @@ const char *plan_config(const char *name, const char *source_value,
                : NULL;
 }
 
-/* A consumer asks where its committed epoch ends, and takes an end below its
- * offset for a truncation. It also ignores leaders with a lower epoch. */
+/* Also adjusts the leader epoch. A consumer assumes a truncation if its
+ * committed epoch ends below its offset, and ignores leaders whose epoch is
+ * below the committed epoch. */
 struct group_position plan_clamp(struct group_position source,
                                  const partition_report *mirror)
 {
@@ -105,8 +106,9 @@ struct group_position plan_clamp(struct group_position source,
     return source;
 }
 
-/* A group that has moved to the mirror must not be rewound while its consumers
- * restart. A reset on the source is followed if the local offset is ours. */
+/* Moves an offset backwards only if the link itself set the local offset. So a
+ * reset on the source is followed, but a group that now consumes from the
+ * mirror is not rewound. */
 enum offset_plan plan_offset(int64_t wanted, int64_t local, int64_t synced)
 {
     if (local == wanted) {
@@ -147,9 +149,10 @@ const char *plan_promotion(const partition_report *mirror, int64_t source_end)
     return NULL;
 }
 
-/* A mirror only appends, so it would never get records that the local log has
- * deleted. It also adopts its source's start, which must not delete records
- * that the source never had. */
+/* Whether the logs may differ before the failover point, which rules out a
+ * failback in place. A mirror only appends, so it would never regain records
+ * that the local log has deleted. It also adopts the source's log start, which
+ * must not delete records that the source never had. */
 static bool differs_before_fork(const partition_report *local,
                                 const partition_report *source)
 {
@@ -174,8 +177,8 @@ enum failback_plan plan_failback(const partition_report *local,
         return FAILBACK_REPLACE;
     }
     int64_t fork = source->fork_offset < 0 ? 0 : source->fork_offset;
-    /* The local coordinator could still commit an open transaction, which the
-     * source has aborted. */
+    /* The local log must have no open transaction: the local coordinator could
+     * still commit a transaction that the source has aborted. */
     return local->end_offset == fork && local->last_stable_offset == fork
                ? FAILBACK_IN_PLACE
                : FAILBACK_REPLACE;

@@ -17,9 +17,11 @@ extern const partition_report unknown_partition;
 struct image_mirror plan_mirror(struct image_mirror mirror,
                                 const struct uuid *source_id);
 
-/* Replication, placement and tiering belong to each cluster. */
+/* Whether a topic setting is never copied. Each cluster has its own
+ * replication, placement and tiering settings. */
 bool plan_config_is_local(const char *name);
-/* The mirror's override of a key, or NULL for none. */
+/* Returns the value to set on the mirror topic, or NULL to leave the key
+ * unset. */
 const char *plan_config(const char *name, const char *source_value,
                         bool source_overrides, const char *local_default);
 
@@ -27,23 +29,26 @@ struct group_position {
     int64_t offset;
     int32_t epoch;
 };
-/* A source's committed offset, moved into the mirror's log. */
+/* Clamps an offset committed on the source to the range of the mirror's log. */
 struct group_position plan_clamp(struct group_position source,
                                  const partition_report *mirror);
 
 enum offset_plan { OFFSET_IN_SYNC, OFFSET_COMMIT, OFFSET_KEEP_LOCAL };
-/* `synced` is the offset that the link last found or left here. It and `local`
- * are -1 if there is none. */
+/* Decides whether to commit the offset `wanted` for a group. `local` is the
+ * group's offset in this cluster, and `synced` is the offset that the link last
+ * wrote or confirmed. Each is -1 if there is none. */
 enum offset_plan plan_offset(int64_t wanted, int64_t local, int64_t synced);
 
-/* Why a partition cannot be promoted yet, or NULL. `mirror` is NULL and
- * `source_end` is -1 if that leader did not respond. */
+/* Why a partition cannot be promoted yet, or NULL. `mirror` is NULL if the
+ * local leader did not respond, and `source_end` is -1 if the source's leader
+ * did not. */
 const char *plan_promotion(const partition_report *mirror, int64_t source_end);
 
-/* Ordered: the plan of a topic is the greatest of its partitions' plans. */
+/* The order matters: the plan of a topic is the greatest of its partitions'
+ * plans. */
 enum failback_plan {
-    FAILBACK_IN_PLACE, /* the local log is the source's, up to the fork */
-    FAILBACK_REPLACE,  /* it is not: keep it under another name */
+    FAILBACK_IN_PLACE, /* the local log equals the source's up to the fork */
+    FAILBACK_REPLACE,  /* the logs differ: rename the local topic */
     FAILBACK_WAIT,     /* a leader did not respond, or the source is a mirror */
     FAILBACK_UNRELATED /* the source's topic is no copy of the local one */
 };

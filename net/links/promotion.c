@@ -56,7 +56,8 @@ static bool has_stood_still(const struct survey *s)
     return survey_now(s) - task->standstill.since_ms >= STANDSTILL_MS;
 }
 
-/* A promotion cannot be undone. */
+/* Asserts that the mirror has all of the source's records, because a promotion
+ * cannot be undone. */
 static void assert_complete(const struct sync_topic *t)
 {
     ASSERT(t->obstacle == NULL && !mirror_is_faulted(&t->next));

@@ -72,7 +72,8 @@ static void on_source_response(struct source_call *source)
     } else {
         call->why = source->why;
     }
-    /* A healthy Kafka broker disconnects after one of Flotilla's own APIs. */
+    /* Mark the broker as failed, except after one of Flotilla's own APIs, which
+     * make even a healthy Kafka broker disconnect. */
     if (call->why != NULL && source->status != ERR_UNSUPPORTED &&
         source->api != API_DESCRIBE_MIRRORS &&
         source->api != API_DESCRIBE_AUDIT) {
@@ -109,7 +110,8 @@ static bool is_busy(const struct round *round, node_id node)
     return false;
 }
 
-/* One at a time per broker, so that a dead one costs a single timeout. */
+/* Sends one call at a time per broker, so that a dead broker costs only one
+ * timeout. */
 static void send_queued(struct round *round)
 {
     struct round_call *call, *next;

@@ -19,7 +19,7 @@
 #define ROUND_CHANGE_TIMEOUT_MS 30000
 
 struct round;
-/* Does the next step of a stage. False: there was none left. */
+/* Does the next step of a stage. Returns false when the stage is finished. */
 typedef bool (*round_stage)(struct round *round);
 
 struct round_call {
@@ -28,11 +28,11 @@ struct round_call {
     void (*done)(struct round_call *call);
     void *item; /* `item` and `n_items` are for the caller's use */
     int n_items;
-    struct arena arena; /* for the request; a local response is added */
+    struct arena arena; /* holds the request, and a local response */
     bool keep;          /* the response stays valid until the round ends */
 
     const void *response; /* NULL after a failure, and for a change */
-    const char *why;      /* NULL, or why it failed */
+    const char *why;      /* why the call failed, or NULL */
     struct source_call source;
     struct metadata_call change;
 
@@ -47,14 +47,15 @@ struct round {
     struct broker_shard *shard;
     const round_stage *stages; /* ends with NULL */
     void (*done)(struct round *round);
-    /* Freed and set to NULL if the round ends with a call in flight. NULL if
-     * no stage uses the source. */
+    /* The client for the source; NULL if no stage needs one. *source is freed
+     * and set to NULL if the round ends with a call in flight. */
     struct source_client **source;
-    /* Takes the changes in flight at the end, which cannot be cancelled. */
+    /* Receives the metadata changes that are still in flight when the round
+     * ends, since they cannot be cancelled. */
     struct round_call **orphans;
 
-    struct arena arena; /* the owner frees it */
-    int cursor;         /* the stage's own; 0 at its beginning */
+    struct arena arena; /* freed by the round's owner */
+    int cursor;         /* for the stage's use; 0 when a stage begins */
     int work;           /* a long step adds 1 for every few microseconds */
     bool finished;      /* set to skip the remaining stages */
 
@@ -69,11 +70,13 @@ struct round {
 
 /* `done` is called later, and may free the round. */
 void round_begin(struct round *round);
-/* Ends it without `done`. Not from one of its own steps or callbacks. */
+/* Ends the round without calling `done`. Must not be called from the round's
+ * own steps or callbacks. */
 void round_cancel(struct round *round);
 void round_free_orphans(struct round_call **orphans);
 
-/* Must be followed by one of the three functions below. */
+/* Creates a call, which must then be passed to round_ask_source,
+ * round_ask_local or round_change. */
 struct round_call *round_call_new(struct round *round,
                                   void (*done)(struct round_call *call),
                                   void *item);
@@ -81,13 +84,14 @@ struct round_call *round_call_new(struct round *round,
 void round_send_source(struct round_call *call, node_id node, int16_t api,
                        int8_t min_version, int8_t max_version,
                        const void *request);
-/* With all permissions. Node -1: the owners of what the request names. */
+/* Sends a request within this cluster, with all permissions. With node -1, the
+ * request is routed to its leaders or coordinators. */
 void round_send_local(struct round_call *call, node_id node, int16_t api,
                       int16_t version, const void *request);
-/* To be passed to a function of metadata.h, with at most LIMIT_METADATA_PART
- * items. The stage waits for it before its next step. */
+/* Returns a metadata_call to pass to a function of metadata.h, with at most
+ * LIMIT_METADATA_PART items. The stage's next step waits for the change. */
 struct metadata_call *round_change(struct round_call *call);
-/* In `done`: why an item of the change failed, or NULL. */
+/* Call from `done`. Returns why an item of the change failed, or NULL. */
 const char *round_change_error(const struct round_call *call, int item);
 
 #endif

@@ -248,7 +248,8 @@ struct sync_topic *survey_next(struct survey *s)
     return s->round.cursor < s->n_topics ? s->topics[s->round.cursor++] : NULL;
 }
 
-/* By name, since topics may be created and deleted between steps. */
+/* The position is kept as a name, because topics may be created or deleted
+ * between steps. */
 const struct image_topic *survey_next_local(struct survey *s)
 {
     const struct image_topic *const *topics;

@@ -11,7 +11,7 @@
 #include "net/front.h"
 
 #define TICK_MS 50
-#define IDLE_TICK_MS 500 /* without links */
+#define IDLE_TICK_MS 500 /* the interval while there are no links */
 #define RETRY_MS 1000
 #define PROMOTION_POLL_MS 500
 #define FINISH_POLL_MS 200
@@ -62,7 +62,8 @@ static const round_stage sync_stages[] = {
     NULL,
 };
 
-/* A round of its own, so that a failover never waits for the source. */
+/* The stages that complete a promotion or failover. They form a separate round,
+ * so that a failover never waits for the source. */
 static const round_stage finish_stages[] = {
     stage_select_ending,
     stage_read_mirrors,
@@ -135,7 +136,8 @@ static void on_synced(struct round *round)
         set_error(task, link->name, s->error);
     }
     if (link == NULL || s->error != NULL) {
-        /* An outage of the source does not show that producers have stopped. */
+        /* Restart a promotion's wait for the source to be idle. An outage does
+         * not show that producers have stopped. */
         task->standstill.holds = false;
         survey_free(s);
         return;
@@ -175,8 +177,8 @@ static void begin_sync(struct link_sync *sync, struct link_task *task,
         }
         task->client = source_client_new(sync->shard->links->pool, settings);
     }
-    /* A source broker that is cut off from its controller has stale metadata.
-     */
+    /* Switch to another source broker, in case the current broker is cut off
+     * from its controller and has stale metadata. */
     if (task->n_rounds > 0 &&
         (task->report->promotes || task->error[0] != '\0' ||
          task->n_rounds % ROUNDS_PER_BROKER == 0)) {
@@ -204,7 +206,8 @@ static void disconnect(struct link_task *task)
     }
 }
 
-/* Any change of a link or mirror makes a round due. */
+/* Whether to start a round now: its time has come, or a link or mirror has
+ * changed. */
 static bool take_turn(const struct link_sync *sync, struct schedule *schedule)
 {
     uint64_t version = image_links_version(sync->shard->image);

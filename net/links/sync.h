@@ -2,8 +2,8 @@
  * cluster links, and completes promotions and failovers.
  *
  * One broker does this: the controller, or the broker that stands in for a
- * dedicated one. Every round starts from the image and the source, so another
- * broker can take over at any time.
+ * dedicated controller. Every round starts from the image and the source, so
+ * another broker can take over at any time.
  *
  * Thread: shard 0's. */
 #ifndef NET_LINKS_SYNC_H
@@ -18,18 +18,19 @@ void link_sync_close(struct link_sync *sync);
 void link_sync_free(struct link_sync *sync);
 
 /* The time since the last complete sync, or since this broker began to try.
- * False: it does not sync this link, which may also be paused or stopped. */
+ * Returns false if this broker does not sync the link, or the link is paused or
+ * stopped. */
 bool link_sync_age(const struct broker_shard *first, const struct uuid *link,
                    int64_t *ms);
 
 /* Owned by the caller until `done`, which may be called at once. */
 struct link_description {
     const struct describe_links_request *request;
-    bool forwarded; /* by a broker that expects this one to sync the links */
+    bool forwarded; /* another broker has forwarded the request */
     void (*done)(struct link_description *description);
     void *arg;
     struct describe_links_response response;
-    struct arena arena; /* of the response; the caller frees it */
+    struct arena arena; /* holds the response; freed by the caller */
 };
 void link_sync_describe(struct link_sync *sync,
                         struct link_description *description);

@@ -2,9 +2,10 @@
  * Permissions on the cluster itself are never copied.
  *
  * An ACL is removed only if this broker has seen it on the source before, so
- * local ACLs stay. So does one that was revoked while another broker took over
- * the sync: a notice counts the ACLs that the source does not have. A failback
- * also removes the grants whose revocation is in the source's audit log. */
+ * local ACLs stay. So does an ACL that was revoked while another broker took
+ * over the sync: a notice counts the ACLs that the source does not have. A
+ * failback also removes the grants whose revocation is in the source's audit
+ * log. */
 #include <stdio.h>
 
 #include "metadata/security/audit_acl.h"
@@ -15,13 +16,13 @@
 
 struct acl_sync {
     const struct describe_acls_response *response;
-    int next;           /* within the resource at the stage's cursor */
-    struct acls source; /* all of the response */
+    int next;           /* the next ACL of the resource at the stage's cursor */
+    struct acls source; /* all ACLs in the response */
     int n_local_only;
     const char *first_local_only;
     struct acls grants; /* the local-only ACLs that allow access */
     uint64_t grants_fingerprint;
-    const struct describe_audit_response *audit; /* the source's */
+    const struct describe_audit_response *audit; /* The source's audit log. */
 };
 
 void acl_sync_free(struct acl_sync *acls)
@@ -140,7 +141,8 @@ static void change_acls(struct survey *s,
     }
 }
 
-/* Advances in the response. False: there is no usable ACL at this place. */
+/* Reads the next ACL of the response. Returns false if this step yields no
+ * usable ACL. */
 static bool read_next(struct survey *s, struct arena *arena, struct acl *out)
 {
     const struct describe_acls_response_resource *resource =
@@ -192,7 +194,8 @@ bool stage_add_acls(struct round *round)
     return round->cursor < end;
 }
 
-/* An ACL is forgotten only once it is gone here, so a failure is retried. */
+/* Removes the copied ACLs that the source no longer has. An ACL stays in
+ * copied_acls until it is gone here, so that a failed removal is retried. */
 bool stage_remove_acls(struct round *round)
 {
     struct survey *s = survey_of(round);
@@ -219,7 +222,8 @@ bool stage_remove_acls(struct round *round)
 }
 
 /* ---- ACLs that the source does not have ---------------------------------- */
-/* Longer than an event's texts, so that a truncated event matches no grant. */
+/* An ACL as an audit event would name it. The buffers are longer than an
+ * event's texts, so that a truncated event matches no ACL. */
 struct grant_texts {
     char resource[LIMIT_AUDIT_TEXT + 2], detail[LIMIT_AUDIT_TEXT + 2];
 };
@@ -276,7 +280,8 @@ bool stage_count_local_acls(struct round *round)
     return false;
 }
 
-/* Without the audit log, the notice about local ACLs remains. */
+/* Keeps the source's audit log. If the log cannot be read, the local-only ACLs
+ * stay, and so does the notice about them. */
 static void on_audit(struct round_call *call)
 {
     const struct describe_audit_response *r = call->response;
@@ -286,7 +291,8 @@ static void on_audit(struct round_call *call)
     }
 }
 
-/* No link saw what was revoked between the failover and the failback. */
+/* In a failback, reads the source's audit log to find the ACLs that were
+ * revoked since the failover, while no link was syncing. */
 bool stage_read_revocations(struct round *round)
 {
     static const struct describe_audit_request all;
@@ -303,7 +309,8 @@ bool stage_read_revocations(struct round *round)
     return false;
 }
 
-/* -1 if the source's audit log has no revocation. */
+/* When the source last revoked the grant; -1 if its audit log has no such
+ * event. */
 static int64_t revoked_at(const struct describe_audit_response *audit,
                           const struct grant_texts *grant)
 {

@@ -7,7 +7,8 @@
 #include "schema/describe_configs.h"
 
 #define BATCH_TOPICS 50
-/* Settings rarely change, so the mirrors of a large link take turns. */
+/* Topics whose settings are compared per round. Settings rarely change, so a
+ * large link spreads its topics over several rounds. */
 #define TOPICS_PER_ROUND 500
 #define SOURCE_TOPIC_OVERRIDE 1 /* config_source in DescribeConfigs */
 #define VALUE_MAX 256           /* synced settings are numbers and keywords */
@@ -19,7 +20,8 @@
 struct comparison {
     struct survey *s;
     struct sync_topic *topic;
-    const struct image_topic *local; /* without overrides, for a new mirror */
+    /* For a new mirror, a stand-in topic without overrides. */
+    const struct image_topic *local;
     struct arena *scratch;
     struct image_config changes[LIMIT_TOPIC_CONFIGS];
     int n;
@@ -170,7 +172,8 @@ static void on_configs(struct round_call *call)
             continue;
         }
         t->configs_unsettled = true;
-        /* With the wrong cleanup policy, a mirror would lose records. */
+        /* Do not guess the settings: with the wrong cleanup policy, a mirror
+         * would lose records. */
         topic_notice(s, t,
                      "%s read its settings on the source (%s). The link's user "
                      "needs DescribeConfigs on it.",

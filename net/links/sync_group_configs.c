@@ -11,7 +11,8 @@
 #include "schema/describe_configs.h"
 #include "schema/list_config_resources.h"
 
-/* Each group of each call in flight may cause one change. */
+/* Groups per call. Each group of each call in flight may cause one metadata
+ * change, and those must stay within LIMIT_METADATA_REQUESTS. */
 #define BATCH_GROUPS (LIMIT_METADATA_REQUESTS / 2 / LIMIT_LINK_CALLS)
 #define SOURCE_GROUP_OVERRIDE 8 /* config_source in DescribeConfigs */
 #define GROUP_ID_MAX 1024
@@ -44,7 +45,7 @@ void group_configs_free(struct survey *s)
     HASH_CLEAR(hh, s->group_configs.groups);
 }
 
-/* NULL, with a notice, if the group exceeds a limit. */
+/* Returns NULL, and adds a notice, if the group exceeds a limit. */
 static struct configured_group *find_or_add(struct survey *s,
                                             struct wire_str id)
 {
@@ -90,7 +91,8 @@ static void on_listed(struct round_call *call)
                       "Group settings may be missing. To copy them all, allow "
                       "the link's user DescribeConfigs on the source's cluster "
                       "and groups.");
-    } else if (call->source.status != ERR_UNSUPPORTED) { /* before Kafka 4.1 */
+    } else if (call->source.status != ERR_UNSUPPORTED) {
+        /* A real failure, not just a source older than Kafka 4.1. */
         s->incomplete = true;
         survey_notice(s, true, "groups", WIRE_NULL_STR,
                       "Cannot list the source's group settings: %s",
@@ -98,7 +100,8 @@ static void on_listed(struct round_call *call)
     }
 }
 
-/* A group can have settings before its first member joins. */
+/* Lists the source's groups that have settings, including groups that no member
+ * has joined yet. */
 bool stage_list_group_configs(struct round *round)
 {
     static int8_t type = API_RESOURCE_GROUP;
@@ -138,7 +141,8 @@ static struct configured_group *next_group(struct survey *s,
     return g;
 }
 
-/* The source no longer lists a group whose last setting was removed. */
+/* Adds the groups whose settings were copied earlier, because the source no
+ * longer lists a group whose last setting was removed. */
 bool stage_recall_group_configs(struct round *round)
 {
     struct survey *s = survey_of(round);
@@ -165,7 +169,8 @@ static uint64_t key_bit(const struct config_key *key)
     return (uint64_t)1 << (key - keys);
 }
 
-/* A share group also keeps the defaults of the source's brokers. */
+/* Whether to copy a value that is only a default on the source. A share group
+ * needs the value if this cluster's default differs. */
 static bool needs_source_default(const struct comparison *c,
                                  const struct config_key *key,
                                  const char *value)
@@ -245,8 +250,8 @@ static void on_written(struct round_call *call)
     }
 }
 
-/* One item for each key, so that a value beyond this cluster's limits does not
- * hold back the others. */
+/* Sends one item for each key, so that a value beyond this cluster's limits
+ * does not hold back the others. */
 static void write_changes(const struct comparison *c)
 {
     struct metadata_config_change items[KEYS_MAX];
@@ -270,8 +275,9 @@ static void sync_group(struct round_call *call, struct configured_group *g)
     const struct describe_configs_response_result *source =
         find_config_result(call, g->id);
     if (source == NULL || source->error_code != KAFKA_NONE) {
-        /* Earlier releases needed DescribeConfigs neither on the cluster nor on
-         * groups, and a link with those permissions must still promote. */
+        /* A link whose user never had DescribeConfigs on the cluster or on
+         * groups must still be promotable, because earlier releases did not
+         * need that permission. */
         bool never_allowed =
             c.s->group_configs.listed == NULL && source != NULL &&
             source->error_code == KAFKA_GROUP_AUTHORIZATION_FAILED;
@@ -305,7 +311,8 @@ static void on_described(struct round_call *call)
     }
 }
 
-/* Once the last mirror is promoted, the settings belong to this cluster. */
+/* Copies the settings of a batch of groups. Copying stops once the link's last
+ * mirror is promoted. */
 bool stage_sync_group_configs(struct round *round)
 {
     struct survey *s = survey_of(round);

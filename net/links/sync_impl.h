@@ -19,29 +19,30 @@ struct sync_partition {
     int32_t source_epoch;
     int64_t source_end; /* -1: never seen */
     uint64_t source_seen_ms;
-    bool source_end_is_new;         /* seen in this round */
-    const partition_report *local;  /* NULL: no response */
-    const partition_report *remote; /* the source's; only for a failback */
+    bool source_end_is_new;        /* source_end was read in this round */
+    const partition_report *local; /* the local leader's report, or NULL */
+    /* The source leader's report; only for a failback. */
+    const partition_report *remote;
 };
 
 enum topic_role {
     TOPIC_IGNORED,
-    TOPIC_NEW,      /* to be created; it replaces the topic `id`, if any */
-    TOPIC_FAILBACK, /* a local topic that the source's may be a copy of */
+    TOPIC_NEW,      /* to be created, replacing the local topic `id`, if any */
+    TOPIC_FAILBACK, /* the source's topic may be a copy of the local topic */
     TOPIC_MIRROR
 };
 
 struct sync_topic {
     char *name;
-    int index; /* in the survey */
+    int index; /* position in survey.topics */
     enum topic_role role;
     struct uuid id;                   /* zero: there is no local topic */
-    struct image_mirror mirror, next; /* as found, and as it is to be */
+    struct image_mirror mirror, next; /* the current and the planned state */
     struct uuid source_id;
-    int32_t n_local, n_source; /* partitions; 0: none are known */
+    int32_t n_local, n_source; /* partition counts; 0: unknown */
     /* The length is the greater of n_local and n_source. */
     struct sync_partition *partitions;
-    struct image_config *configs; /* to change */
+    struct image_config *configs; /* the settings to change */
     int n_configs;
     bool configs_unsettled; /* a notice concerns the topic's settings */
     const char *obstacle;   /* what blocks the topic's promotion, or NULL */
@@ -60,7 +61,7 @@ struct name_filter {
 struct survey {
     struct round round; /* first, so that stages can cast */
     struct link_sync *sync;
-    struct link_task *task; /* NULL for a description */
+    struct link_task *task; /* NULL when serving DescribeLinks */
     const char *error;      /* why the round failed, or NULL */
     bool incomplete;        /* a part failed that may soon succeed */
 
@@ -86,30 +87,32 @@ struct survey {
 
     bool promotes, promotes_link;
     const char *obstacle; /* the first obstacle to the promotion, or NULL */
-    uint64_t fingerprint; /* of the ends and offsets that must stand still */
+    /* A hash of the source's end offsets and group offsets, which must stop
+     * changing before a promotion. */
+    uint64_t fingerprint;
 
     struct sync_notice notices[LIMIT_LINK_NOTICES];
     int n_notices, n_dropped_notices;
 
     struct link_description *description;
-    struct survey *prev, *next; /* among the descriptions */
+    struct survey *prev, *next; /* in the list of DescribeLinks surveys */
 };
 
 /* A sequence of rounds, one at a time. */
 struct schedule {
     struct survey *running;
     uint64_t due_ms;
-    uint64_t links_version; /* when the last one began */
+    uint64_t links_version; /* image_links_version when the last round began */
 };
 
 /* What this broker remembers of a link between rounds. */
 struct link_task {
     struct uuid id;
-    uint32_t version; /* of the client's settings */
+    uint32_t version; /* the version of the settings that `client` uses */
     struct source_client *client;
     struct schedule syncing, finishing;
     struct survey *report;         /* the last round that did not fail */
-    char error[LIMIT_LINK_REASON]; /* of the last round, or "" */
+    char error[LIMIT_LINK_REASON]; /* the last round's error, or "" */
     uint64_t synced_ms;
     uint64_t n_rounds; /* successful rounds with the current settings */
     bool has_synced;
@@ -147,7 +150,7 @@ static inline struct survey *survey_of(struct round *round)
 struct survey *survey_begin(struct link_sync *sync, struct link_task *task,
                             const round_stage *stages,
                             void (*done)(struct round *round));
-/* Cancels it if it still runs. NULL is fine. */
+/* Cancels the survey's round if it is still running. Accepts NULL. */
 void survey_free(struct survey *s);
 const struct image *survey_image(const struct survey *s);
 struct metadata *survey_metadata(const struct survey *s);
@@ -155,18 +158,19 @@ uint64_t survey_now(const struct survey *s);
 /* The survey's link, or NULL if the link has been deleted, which ends the
  * round. */
 const struct image_link *survey_link(struct survey *s);
-/* A copy in the round's arena. */
+/* Copies the text into the round's arena. */
 struct wire_str survey_copy(struct survey *s, struct wire_str text);
-/* NULL if the text is null, too long, or contains a NUL. */
+/* Copies the text as a C string. Returns NULL if the text is null, too long, or
+ * contains a NUL. */
 char *checked_cstr(struct arena *arena, struct wire_str text, int32_t max);
 
 #define SURVEY_FORMAT(n) __attribute__((format(printf, n, (n) + 1)))
-/* A printable, bounded text in the round's arena. */
+/* Formats a printable, bounded text in the round's arena. */
 SURVEY_FORMAT(2)
 const char *survey_text(struct survey *s, const char *format, ...);
 SURVEY_FORMAT(2) void survey_fail(struct survey *s, const char *format, ...);
-/* Reports what is not synced. `name` may be null. If it `blocks`, a promotion
- * waits. */
+/* Adds a notice about something that is not synced. `name` may be null. With
+ * `blocks`, the notice holds up a promotion. */
 SURVEY_FORMAT(5)
 void survey_notice(struct survey *s, bool blocks, const char *kind,
                    struct wire_str name, const char *format, ...);
@@ -188,23 +192,25 @@ struct sync_topic *survey_add(struct survey *s, const char *name,
 struct sync_topic *survey_find(const struct survey *s, struct wire_str name);
 /* The topic at the stage's cursor, which advances; NULL at the end. */
 struct sync_topic *survey_next(struct survey *s);
-/* The same for the topics of the image. */
+/* Like survey_next, but for the topics of the metadata image. */
 const struct image_topic *survey_next_local(struct survey *s);
-/* A call whose items are the next topics that have a size, until their sizes
- * reach `total`. NULL: there are none left. */
+/* Creates a call for the next batch of topics. Skips topics whose size() is 0,
+ * and stops when the sizes add up to `total`. Returns NULL if no topic is
+ * left. */
 struct round_call *survey_batch(struct survey *s,
                                 int (*size)(const struct survey *s,
                                             const struct sync_topic *t),
                                 int total,
                                 void (*done)(struct round_call *call));
-/* Consults the current image, not the survey. Check it before changing a
- * mirror. */
+/* Whether the topic is still being copied in the current image, which may be
+ * newer than the survey. Call before changing a mirror. */
 bool survey_still_mirrors(const struct survey *s, const struct sync_topic *t);
 uint64_t fingerprint_add(uint64_t hash, const void *data, size_t size);
 uint64_t partition_fingerprint(const struct sync_partition *p);
-/* The round fails if the change does. */
+/* Sends a change to the controller. If the change fails, the round fails. */
 void survey_change_link(struct survey *s, struct link_change change);
-/* Stages: waits for an up-to-date image; records each topic's `next` state. */
+/* stage_catch_up waits for an up-to-date image. stage_record_states stores each
+ * topic's `next` state. */
 bool stage_catch_up(struct round *round);
 bool stage_record_states(struct round *round);
 
@@ -227,7 +233,8 @@ bool stage_add_partitions(struct round *round);
 /* ---- sync_configs.c ---- */
 bool stage_read_configs(struct round *round);
 bool stage_write_configs(struct round *round);
-/* DescribeConfigs for the call's items, and one item's result or NULL. */
+/* request_source_configs sends DescribeConfigs for the call's items.
+ * find_config_result returns one item's result, or NULL. */
 void request_source_configs(struct round_call *call, int8_t resource_type,
                             const char *const *names);
 const struct describe_configs_response_result *find_config_result(

@@ -42,7 +42,8 @@ static struct synced_offset *synced_offset(struct link_task *task, uint64_t key)
         return found;
     }
     if (task->offsets_arena.used > 2 * LIMIT_LINK_GROUP_BYTES) {
-        /* At this size, many entries belong to deleted groups. */
+        /* Start over: a table of this size has many entries of deleted
+         * groups. */
         synced_offsets_clear(task);
     }
     found = arena_alloc(&task->offsets_arena, sizeof *found);
@@ -113,7 +114,8 @@ static void on_permissions(struct round_call *call)
     }
 }
 
-/* ListGroups silently leaves out what its user may not see. */
+/* Checks the link user's permissions on the source, because ListGroups silently
+ * omits the groups that the user may not see. */
 bool stage_check_permissions(struct round *round)
 {
     static const struct metadata_request no_topics = {
@@ -176,7 +178,8 @@ static void take_topic(struct survey *s, struct sync_group *g,
                        struct sync_offset *out)
 {
     const struct sync_topic *t = survey_find(s, source->name);
-    /* The group's id is hashed, and may be reported, once for each offset. */
+    /* Charge at least the size of the group's id, which is hashed, and may be
+     * reported, once for each offset. */
     size_t cost = (size_t)g->id.n > sizeof *out ? (size_t)g->id.n : sizeof *out;
     for (int i = 0;
          t != NULL && t->role == TOPIC_MIRROR && i < source->n_partitions;
@@ -218,7 +221,8 @@ static void take_group(struct survey *s, struct sync_group *g,
     mem_free(all);
 }
 
-/* A response from before version 8, in today's form. */
+/* Converts an OffsetFetch response from before version 8 to the current
+ * form. */
 static const struct offset_fetch_response_group *convert_old(
     struct arena *arena, const struct offset_fetch_response *r)
 {
@@ -334,7 +338,7 @@ bool stage_read_offsets(struct round *round)
 }
 
 /* ---- writing ------------------------------------------------------------- */
-/* The first FindCoordinator creates the topic of the offsets. */
+/* Sends a FindCoordinator, which creates __consumer_offsets if necessary. */
 bool stage_find_coordinator(struct round *round)
 {
     const struct find_coordinator_request any = {.key = WIRE_STR("link")};
@@ -480,7 +484,8 @@ static enum offset_plan decide_offset(struct survey *s, struct sync_group *g,
     if (plan != OFFSET_KEEP_LOCAL && o->wanted.offset != o->source.offset) {
         report_clamped(s, g, o);
     }
-    /* A scheduled job can hold a start offset back for years. */
+    /* Share groups do not hold up a promotion: a scheduled record can hold
+     * their start offset back for years. */
     if (promoted && !g->is_share) {
         check_promotion(s, g, o);
     }

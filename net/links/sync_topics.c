@@ -7,10 +7,11 @@
 #include "net/links/sync_impl.h"
 
 #define CLUSTER_ID_MAX 200
-/* A change ends with the topic that takes it beyond so many new partitions. */
+/* No further topic is added to a change that has this many new partitions. */
 #define BATCH_PARTITIONS 1000
 #define SAFE_REPLICAS 3
-#define NAME_BYTES_PER_WORK 1024 /* of a list, per unit of round.work */
+/* Bytes of a list of names that count as one unit of round.work. */
+#define NAME_BYTES_PER_WORK 1024
 
 #define REBUILD_OR_EXCLUDE                                                   \
     "Exclude the topic from the link, or rebuild it, which keeps the local " \
@@ -40,7 +41,8 @@ bool stage_read_metadata(struct round *round)
     return false;
 }
 
-/* Repeats until the image has an id: another broker may pin one first. */
+/* Records the source's cluster id in the link. Repeats until the image has an
+ * id, because another broker may record a different id first. */
 bool stage_pin_source(struct round *round)
 {
     struct survey *s = survey_of(round);
@@ -191,7 +193,8 @@ static void select_topic(struct survey *s, const struct image_link *link,
     assign_role(s, link, t, local);
 }
 
-/* No broker lists the groups of an offline partition. */
+/* Adds a notice if a partition of the source's __consumer_offsets is offline,
+ * because no broker lists that partition's groups. */
 static void check_coordinators(struct survey *s,
                                const struct metadata_response_topic *offsets)
 {
@@ -248,9 +251,10 @@ static void on_unlisted(struct round_call *call)
     }
 }
 
-/* The source also omits the topics that the link's user may not describe.
- * Without a topic id, one that returned would look recreated, so it is
- * requested by name, which tells the two cases apart. */
+/* Handles a mirror whose topic the source did not list: the topic is deleted,
+ * or the link's user may not describe it. Without topic ids, a hidden topic
+ * would later look recreated, so a request by name tells the two cases
+ * apart. */
 static void follow_unlisted(struct survey *s, struct sync_topic *t)
 {
     if (!uuid_is_zero(&t->mirror.source_topic) ||
@@ -323,7 +327,8 @@ bool stage_plan_failback(struct round *round)
 }
 
 /* ---- new topics and partitions ------------------------------------------- */
-/* A source must not be able to exhaust the brokers' memory. */
+/* Limits the link's partitions, so that a source cannot exhaust the brokers'
+ * memory. */
 bool stage_limit_partitions(struct round *round)
 {
     struct survey *s = survey_of(round);
@@ -350,7 +355,8 @@ bool stage_limit_partitions(struct round *round)
     return true;
 }
 
-/* Kafka's default of one replica would be a trap for a copy of a cluster. */
+/* Uses SAFE_REPLICAS if no factor is configured and there are enough brokers.
+ * Kafka's default of one replica is unsafe for a mirror. */
 static int16_t replication_factor(const struct survey *s,
                                   const struct image_link *link)
 {
@@ -385,7 +391,8 @@ static void on_grown(struct round_call *call)
         }
         t->n_local = t->n_source;
         for (int k = 0; k < t->n_local; k++) {
-            /* Any report describes the topic that the new mirror replaced. */
+            /* Discard the leader's report, which describes the replaced
+             * topic. */
             t->partitions[k].local = NULL;
         }
     }
@@ -414,7 +421,8 @@ bool stage_create_topics(struct round *round)
     int16_t factor = replication_factor(s, link);
     for (int i = 0; i < call->n_items; i++) {
         const struct sync_topic *t = topics[i];
-        /* It replaces a topic only in a failback, and never a mirror. */
+        /* A new mirror replaces a topic only in a failback, and never replaces
+         * another mirror. */
         ASSERT(t->role == TOPIC_NEW && !mirror_is_read_only(t->mirror.state));
         items[i] = (struct metadata_new_topic){.name = t->name,
                                                .n_partitions = t->n_source,

@@ -18,7 +18,8 @@ struct page_quota {
     struct shard_task task;
 };
 
-/* Starts a page: finds the quota, and lowers `most` bytes to its burst. */
+/* Finds the client's quota, and returns the page's maximum size: `most` bytes,
+ * or the quota's burst if that is smaller. */
 size_t throttle_page_max(struct page_quota *q, size_t most);
 /* Counts the page. Calls `done` now or later; `q` must live until then. */
 void throttle_page(struct page_quota *q, size_t bytes);

@@ -8,8 +8,8 @@
 
 #define WATCH_MS 100 /* how often pending calls check that the broker is up */
 #define BACKOFF_MS 10
-/* A JoinGroup can wait for minutes. The transport fails the calls of a dead
- * connection. */
+/* Calls have no timeout, because a JoinGroup can wait for minutes. The
+ * transport fails the calls of a dead connection. */
 #define NO_TIMEOUT_MS INT32_MAX
 
 bool channel_reaches(const struct broker_shard *shard, node_id node)
@@ -48,8 +48,9 @@ static void transmit(struct route_channel *channel, enum envelope_kind kind,
 static void on_response(struct rpc_call *rpc, enum err status,
                         const uint8_t *body, size_t size);
 
-/* Sends a notification, which may be lost. A fetch then waits its full time,
- * and the other broker closes its end of the channel once that is idle. */
+/* Sends ENVELOPE_HURRY or ENVELOPE_CLOSE without retries. If the message is
+ * lost, a fetch waits its full time, or the channel is closed only once it is
+ * idle. */
 static void notify(struct route_channel *channel, enum envelope_kind kind)
 {
     struct transport *transport = channel->shard->transport;
@@ -108,8 +109,9 @@ static void fail_all(struct route_channel *channel)
     }
 }
 
-/* The broker has forgotten the channel. It did not execute the first call, so
- * it cannot execute those behind it. */
+/* Resends all calls after the other broker has forgotten the channel. No call
+ * runs twice: the broker did not execute the first call, and so none of the
+ * later calls. */
 static void start_again(struct route_channel *channel)
 {
     next_generation(channel);

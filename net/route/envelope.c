@@ -2,7 +2,8 @@
 
 #include "schema/header.h"
 
-/* In place of the view: an internal client, whose view is direct. */
+/* Sent in the `view` field to mark an internal client, which always has the
+ * direct view. */
 #define VIEW_INTERNAL 127
 
 void envelope_write(struct wire_writer *w, const struct envelope *e)
@@ -25,7 +26,7 @@ void envelope_write(struct wire_writer *w, const struct envelope *e)
     wire_write_string(w, wire_str_of(e->client.listener), false, false);
 }
 
-/* `out` is zeroed. */
+/* The caller must have zeroed `out`. */
 static void read_text(struct wire_reader *r, char *out, size_t size)
 {
     struct wire_str s = wire_read_string(r, false, false);

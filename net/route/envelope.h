@@ -28,9 +28,11 @@ enum envelope_kind {
 
 struct envelope {
     enum envelope_kind kind;
-    uint64_t incarnation, connection; /* of the entry broker */
-    uint64_t generation;              /* rises when a channel starts again */
-    uint64_t sequence;                /* from 0 in each generation */
+    /* These identify the forwarding broker's process and its client
+     * connection. */
+    uint64_t incarnation, connection;
+    uint64_t generation; /* rises when a channel starts again */
+    uint64_t sequence;   /* from 0 in each generation */
     bool hurried;
     struct request_client client; /* principal, host, listener and view */
     /* Storage for the client's listener name after envelope_read. */
@@ -38,14 +40,16 @@ struct envelope {
 };
 
 void envelope_write(struct wire_writer *w, const struct envelope *e);
-/* Leaves the reader at the Kafka request. False: it is malformed. */
+/* Parses the envelope, and leaves the reader at the Kafka request. Returns
+ * false if the envelope is malformed. */
 bool envelope_read(struct wire_reader *r, struct envelope *e);
 
 /* Writes the header of a Kafka request. */
 void envelope_begin_request(struct wire_writer *w, const struct codec_api *api,
                             int16_t version, struct wire_str client_id);
 /* Decodes a Kafka response that begins with its size. The result points into
- * the frame and the arena. NULL: it is malformed or too large. */
+ * the frame and the arena. Returns NULL if the response is malformed or too
+ * large. */
 void *envelope_read_response(const struct codec_api *api, int16_t version,
                              const uint8_t *frame, size_t size,
                              struct arena *arena);

@@ -12,7 +12,8 @@
 #include "schema/apis.h"
 
 #define SWEEP_MS 1000
-#define REQUEST_OVERHEAD 2048 /* its slot and its handler's state, roughly */
+/* Estimated bytes of a request's slot and handler state. */
+#define REQUEST_OVERHEAD 2048
 
 struct pending {
     struct pending *prev, *next;
@@ -25,7 +26,7 @@ struct client_key {
     uint64_t incarnation, connection;
 };
 
-/* A client that is connected to an entry broker. */
+/* A client whose requests another broker forwards here. */
 struct remote_client {
     UT_hash_handle hh;
     struct client_key key;
@@ -136,8 +137,9 @@ static struct remote_client *client_open(struct forwarded *all,
     return client;
 }
 
-/* A quarter is reserved for small requests, such as heartbeats. The last
- * request may exceed the budget, so that one of any size makes progress. */
+/* A quarter of the budget is reserved for small requests, such as heartbeats.
+ * The last request may exceed the budget, so that a request of any size makes
+ * progress. */
 static bool has_space(const struct forwarded *all, size_t size)
 {
     size_t reserve = size > LIMIT_FRAME_SCARCE ? all->budget / 4 : 0;
@@ -159,8 +161,9 @@ static enum err admit(const struct forwarded *all,
     return full || !has_space(all, size) ? ERR_BUSY : ERR_OK;
 }
 
-/* JoinGroup and SyncGroup can wait for minutes, and would keep all other
- * requests out. Once they have begun, they have a limit of their own. */
+/* The bytes to charge to the budget. The body of a JoinGroup or SyncGroup that
+ * starts at once is not charged: such requests can wait for minutes, and have
+ * their own limit. */
 static size_t cost_of(const struct remote_client *client,
                       struct wire_reader request)
 {

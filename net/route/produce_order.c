@@ -5,11 +5,11 @@
 #include "partition/limits.h"
 #include "partition/record/batch.h"
 
-/* Exists while batches are in flight or it is blocked. */
+/* A partition that has batches in flight, or waits for a retried batch. */
 struct order_partition {
     UT_hash_handle hh;
     struct partition_id id;
-    node_id node; /* of the batches in flight */
+    node_id node; /* where the batches in flight were sent */
     unsigned n_in_flight;
     bool blocked;
     struct order_batch failed; /* the batch that has to come next */

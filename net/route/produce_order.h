@@ -17,10 +17,10 @@
 #include "base/kafka_error.h"
 #include "raft/group.h"
 
-/* Starts zeroed. */
+/* Zero-initialize before use. */
 struct produce_order {
     struct order_partition *partitions; /* uthash */
-    unsigned n_blocked;                 /* those that wait for a retry */
+    unsigned n_blocked; /* partitions that wait for a retried batch */
     uint64_t swept_ms;
 };
 
@@ -31,8 +31,8 @@ struct order_batch {
     struct order_partition *partition; /* private */
 };
 
-/* False: the batch must be rejected with a retriable error. True: it is in
- * flight to `node` until produce_order_release. */
+/* Returns false if the batch must be rejected with a retriable error. Otherwise
+ * the batch counts as in flight to `node` until produce_order_release. */
 bool produce_order_admit(struct produce_order *order,
                          const struct partition_id *id, node_id node,
                          struct order_batch *batch, uint64_t now_ms);
@@ -40,7 +40,7 @@ bool produce_order_admit(struct produce_order *order,
 void produce_order_result(struct produce_order *order,
                           const struct order_batch *batch,
                           enum kafka_error error, uint64_t now_ms);
-/* The response with that result is complete. */
+/* Call when the response that carries the batch's result is complete. */
 void produce_order_release(struct produce_order *order,
                            const struct order_batch *batch);
 void produce_order_free(struct produce_order *order);

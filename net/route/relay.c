@@ -1,7 +1,8 @@
 /* The first half of a routed request: finds the owner of each item, and sends
- * one leg to each owner. relay_response.c is the second half.
+ * each owner its part of the request (a *leg*). relay_response.c is the second
+ * half.
  *
- * An item without a reachable owner goes to this broker. Its handler knows
+ * An item without a reachable owner goes to this broker, whose handler knows
  * which error the client may see: denied, unknown, or not the leader. */
 #include <utlist.h>
 
@@ -119,7 +120,8 @@ static int split_step(struct api_walk *walk)
     if (key == API_FETCH && router_is_short(relay->router)) {
         return api_walk_pause(walk, MEMORY_POLL_MS);
     }
-    /* As in transaction_api.h: notice a close that arrived with the request. */
+    /* Pause briefly, to notice whether the client closed the connection right
+     * after the request (transaction_api.h). */
     if ((key == API_END_TXN || key == API_INIT_PRODUCER_ID) &&
         !relay->delayed) {
         relay->delayed = true;
@@ -140,8 +142,9 @@ static int split_step(struct api_walk *walk)
 }
 
 /* ---- sending ------------------------------------------------------------- */
-/* Whether the handler can take the request itself: the router need not see the
- * response, and the request would overtake none in this broker's channel. */
+/* Whether the local handler can serve the request directly: the router need not
+ * see the response, and no earlier request is pending in the channel to this
+ * broker. */
 static bool is_local(const struct relay *relay)
 {
     node_id self = broker_node(relay->rq->shard->broker);
@@ -187,7 +190,8 @@ static void send_legs(struct api_walk *walk)
         return;
     }
     if (is_local(relay)) {
-        rq->arena.limit += rq->arena.used; /* the handler decodes it again */
+        /* Leave space for the handler to decode the request again. */
+        rq->arena.limit += rq->arena.used;
         throttle_end(rq);
         request_dispatch(rq);
         return;

@@ -12,8 +12,8 @@
 #include "schema/produce.h"
 
 /* ---- Produce ------------------------------------------------------------- */
-/* The most blocked partitions in a shard, at about 150 bytes each. Beyond this
- * limit, each connection may have only a few. */
+/* The most partitions per shard that wait for a retried batch, at about 150
+ * bytes each. Beyond this limit, each connection may have only a few. */
 #define LIMIT_SHARD_BLOCKED 100000
 #define LIMIT_FEW_BLOCKED 64
 
@@ -22,8 +22,9 @@ struct leg_batch {
     struct order_batch batch;
 };
 
-/* A name is hashed, not looked up: this broker may learn of the topic between
- * two batches. */
+/* Identifies a topic by its id, or by a hash of its name. Looking up the id
+ * would change the key if this broker learned of the topic between two
+ * batches. */
 static struct uuid topic_key(const struct produce_request_topic *topic)
 {
     struct uuid key = topic->topic_id;
@@ -65,7 +66,8 @@ struct leg *relay_produce_admit(struct relay *relay, node_id node)
     return leg;
 }
 
-/* The handler responds in the order of the request. */
+/* Records each batch's result. The response lists the partitions in the order
+ * of the request. */
 void relay_produce_done(const struct leg *leg)
 {
     struct relay *relay = leg->relay;
@@ -80,7 +82,8 @@ void relay_produce_done(const struct leg *leg)
     }
 }
 
-/* Updates the shard's count. False: the client has exceeded its limit. */
+/* Updates the shard's count of blocked partitions. Returns false if the client
+ * has exceeded its limit. */
 static bool count_blocked(struct route_client *client)
 {
     struct router *router = client->router;
@@ -112,8 +115,8 @@ static int32_t at_most(int32_t value, int64_t limit)
     return value < 0 || value > limit ? (int32_t)limit : value;
 }
 
-/* Responses shrink as memory runs out, so that a few slow consumers cannot make
- * all others wait. */
+/* The size limit of a Fetch response. It shrinks as memory runs out, so that a
+ * few slow consumers cannot make all others wait. */
 static int64_t fair_share(const struct router *router)
 {
     size_t left =
@@ -145,7 +148,8 @@ void relay_fetch_prepare(struct relay *relay)
     }
 }
 
-/* The partitions of a response that have records; returns how many. */
+/* Counts the response's partitions that have records, and lists them in `out`
+ * unless it is NULL. */
 static size_t with_records(const struct fetch_response *response,
                            struct fetch_response_partition **out)
 {
@@ -162,9 +166,9 @@ static size_t with_records(const struct fetch_response *response,
     return n;
 }
 
-/* Each leader returns at least one batch, which together may exceed max_bytes.
- * Starts at a random partition, so that none starves. Returns the bytes kept.
- */
+/* Drops records beyond max_bytes, which the merged response can exceed because
+ * each leader returns at least one batch. Starts at a random partition, so that
+ * none starves. Returns the bytes kept. */
 static int64_t trim(struct relay *relay)
 {
     const struct fetch_request *in = relay->request;

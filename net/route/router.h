@@ -15,24 +15,26 @@
 struct router *router_new(struct broker_shard *shard);
 /* Call after the shard's connections have been closed. */
 void router_free(struct router *router);
-/* Whether fetches wait for the memory that other brokers' responses hold. */
+/* Whether fetches must wait, because responses from other brokers hold too much
+ * memory. */
 bool router_is_short(const struct router *router);
 /* Reserves memory for other brokers' responses. A handler that requests records
  * from other brokers itself reserves an estimate for the duration of the
  * request, and must not send the request if the reservation fails. */
 MUST_USE bool router_reserve(struct router *router, size_t bytes);
 void router_unreserve(struct router *router, size_t bytes);
-/* Accounts for the bytes that such a handler has received, until the client has
- * read them. */
+/* Accounts for the bytes that a handler has received from other brokers, until
+ * the client has read them. */
 void router_charge(struct router *router, size_t bytes);
 void router_uncharge(struct router *router, size_t bytes);
 
-/* Routes the request if its client is `routed`, else as request_dispatch. */
+/* Routes the request if its client is `routed`, and otherwise calls
+ * request_dispatch. */
 void router_dispatch(struct request *rq);
 /* Implements SelectBroker. */
 enum kafka_error router_select(struct request *rq, node_id broker);
 
-/* For connections_options. */
+/* Callbacks for connections_options. */
 void route_client_ended(struct route_client *client);
 void route_client_free(struct route_client *client);
 

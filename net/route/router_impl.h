@@ -13,7 +13,7 @@ struct router {
     struct forwarded *forwarded;
     /* Bytes of brokers' responses that clients have not read yet. */
     size_t relayed, relayed_max;
-    size_t reserved; /* by router_reserve */
+    size_t reserved; /* bytes reserved by router_reserve */
     /* Blocked partitions of all the router's clients (produce_order.h). */
     size_t n_blocked;
 };
@@ -25,10 +25,10 @@ struct route_client {
     struct produce_order order;
     /* Blocked partitions of `order` that are counted in router.n_blocked. */
     unsigned n_blocked;
-    node_id selected; /* by SelectBroker; -1: none */
+    node_id selected; /* the broker chosen by SelectBroker; -1: none */
 };
 
-/* In place of a broker: the router itself rejects these items. */
+/* The node id of a leg whose items the router itself rejects. */
 #define LEG_REJECTED (-1)
 
 /* The part of a request that goes to one broker. */
@@ -37,10 +37,10 @@ struct leg {
     struct relay *relay;
     node_id node;
     struct tree_subset items;  /* empty: the leg is the whole request */
-    struct leg_batch *batches; /* of a Produce, in the order of its items */
+    struct leg_batch *batches; /* a Produce's batches, in request order */
     struct channel_call call;
     enum err status; /* as channel_call.done reports it */
-    void *response;  /* NULL: it is pending, or there is none */
+    void *response;  /* NULL while pending, or if there is no response */
 };
 
 /* One request on its way through the router. Lives in the request's arena. */
@@ -59,7 +59,8 @@ struct relay {
     struct leg *legs;
     int n_legs, n_pending;
     struct api_walk walk;
-    struct tree_path path; /* in the request, and later in a leg's response */
+    /* The current position in the request, and later in a leg's response. */
+    struct tree_path path;
     struct leg *merging;
     struct tree_union merged;
     struct arena responses;
@@ -70,7 +71,7 @@ struct relay {
 struct route_client *route_client_of(struct request *rq);
 struct route_channel *route_channel_to(struct request *rq, node_id node);
 
-/* relay.c: routes the request by its rule, or to `target` if it has none. */
+/* relay.c: routes the request by its rule, or to `target` if `rule` is NULL. */
 void relay_begin(struct request *rq, const struct route_rule *rule,
                  node_id target);
 struct leg *relay_leg(struct relay *relay, node_id node);
@@ -78,7 +79,7 @@ struct leg *relay_leg(struct relay *relay, node_id node);
 /* relay_response.c */
 void relay_leg_done(struct channel_call *call, enum err status,
                     const uint8_t *frame, size_t size);
-/* For request.release. */
+/* The callback for request.release. */
 void relay_release(struct request *rq);
 
 /* relay_records.c */

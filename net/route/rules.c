@@ -5,7 +5,8 @@
 #include "schema/apis.h"
 
 /* The first match applies. ShareFetch and ShareAcknowledge have no rule: their
- * session lives on the entry broker, whose handler calls the leaders. */
+ * session lives on the broker that the client is connected to, whose handler
+ * calls the leaders. */
 static const struct route_rule rules[] = {
     {API_PRODUCE, 0, OWNER_LEADER, 2},
     {API_FETCH, 0, OWNER_LEADER, 2},

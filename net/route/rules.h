@@ -14,10 +14,10 @@ enum route_owner {
 
 struct route_rule {
     int16_t api_key;
-    int16_t since; /* the first version that it applies to */
+    int16_t since; /* the first API version that the rule applies to */
     enum route_owner owner;
-    /* The depth (tree.h) of the items that have an owner each. 0: the request
-     * is not split. */
+    /* The depth (tree.h) at which the request is split, such as 2 for
+     * partitions within topics. 0: the request is not split. */
     int depth;
 };
 

@@ -39,7 +39,8 @@ struct route_identity {
     bool paged;
 };
 
-/* Never NULL: if the broker is stopping or full, every call fails. */
+/* Never returns NULL. If the broker is stopping or has too many connections,
+ * the session's calls fail instead. */
 struct route_session *route_session_open(struct broker_shard *shard,
                                          const struct route_identity *identity);
 /* Frees the session and cancels its calls, on other brokers too. No callback
@@ -90,9 +91,9 @@ void route_submit(struct route_session *session, struct route_call *call,
 /* Sends the request unchanged to one broker, which may be this one. */
 void route_submit_to(struct route_session *session, node_id broker,
                      struct route_call *call, const void *request);
-/* `done` will not be called. The request may still take effect, and still
- * delays later ones: close the session to end a long poll. Does nothing if the
- * call is not in flight. */
+/* Cancels the callback `done`. The request may still take effect, and still
+ * delays later requests: close the session to end a long poll. Does nothing if
+ * the call is not in flight. */
 void route_cancel(struct route_call *call);
 
 #endif

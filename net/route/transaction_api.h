@@ -19,8 +19,8 @@ struct transaction_step {
 };
 /* Makes the request do nothing if its connection closes before it runs. Use it
  * for requests that change a producer's state: the client may have retried on a
- * new connection, and the late original would then fence it. Sets
- * the request's handler_data to `step`. */
+ * new connection, and the late original would then fence the producer. Sets the
+ * request's handler_data to `step`. */
 void transaction_api_guard(struct request *rq, struct transaction_step *step);
 /* Authorizes `op` on the transactional id, and sends the request to the
  * coordinator. On an error, calls `back` at once. */

@@ -112,7 +112,7 @@ static void append_copy(const struct codec_field *list, void *node,
     memcpy(append(list, node, arena), child, codec_element_size(list));
 }
 
-/* Copies a node without its children. A message has no parent. */
+/* Copies a node without its children. `parent` is unused at depth 0. */
 static void *copy_childless(const struct tree_shape *shape, int depth,
                             void *parent, const void *node, struct arena *arena)
 {
@@ -167,7 +167,7 @@ void tree_subset_add(struct tree_subset *subset, const struct tree_shape *shape,
 struct tree_branch {
     UT_hash_handle hh;
     uint32_t number;
-    int32_t index; /* among its parent's children */
+    int32_t index; /* position among the parent's children */
     uint8_t key[];
 };
 
@@ -255,7 +255,8 @@ struct failure {
     struct arena *arena;
 };
 
-/* Beside an error, Kafka reports offsets, times and producer ids as -1. */
+/* Sets the 64-bit fields to -1, as Kafka does for offsets, times and producer
+ * ids after an error. */
 static void clear_numbers(const struct codec_struct *type, void *node)
 {
     static const int64_t unknown = -1;

@@ -19,7 +19,7 @@ struct tree_shape {
     int version;
     struct tree_level {
         const struct codec_struct *type; /* NULL: plain strings or numbers */
-        const struct codec_field *children, *error; /* NULL: it has none */
+        const struct codec_field *children, *error; /* NULL if absent */
         enum codec_kind key_kind;
         size_t key_offset, key_size;
     } levels[TREE_DEPTH_MAX + 1];
@@ -28,7 +28,8 @@ void tree_shape_of(const struct codec_message *message, int version,
                    struct tree_shape *out);
 const void *tree_key(const struct tree_shape *shape, int depth,
                      const void *node);
-/* A field of the message itself; NULL: this version has none of that name. */
+/* Returns a top-level field of the message, or NULL if this version has no
+ * field of that name. */
 const void *tree_field(const struct tree_shape *shape, const void *message,
                        const char *name);
 
@@ -39,7 +40,7 @@ struct tree_path {
     int at;                           /* private */
 };
 /* Moves a path, which starts as {{message}}, to the next item of this depth.
- * False: there is none left. */
+ * Returns false after the last item. */
 bool tree_next(const struct tree_shape *shape, int depth,
                struct tree_path *path);
 
@@ -52,9 +53,9 @@ void tree_subset_add(struct tree_subset *subset, const struct tree_shape *shape,
                      int depth, const struct tree_path *path,
                      struct arena *arena);
 
-/* The union of messages. Nodes above `depth` that have one key become one node.
- * Other fields are the first message's, and the error is the first that is not
- * 0. The caller sets the first three fields. */
+/* Merges messages. Nodes above `depth` with the same key become one node. Other
+ * fields come from the first message, and the first non-zero error wins. The
+ * caller sets the first three fields. */
 struct tree_union {
     const struct tree_shape *shape;
     struct arena *arena;
@@ -68,11 +69,11 @@ struct tree_union {
 /* Begins the next message, whose items are then added one by one. */
 void tree_union_begin(struct tree_union *u, const void *message);
 void tree_union_add(struct tree_union *u, const struct tree_path *path);
-/* Frees what is not in the arena. */
+/* Frees the union's memory outside the arena. */
 void tree_union_end(struct tree_union *u);
 
-/* The response that fails a request: at `depth`, or else at the first depth
- * below it that has an error code. */
+/* Builds a response that fails every item of the request. The error is set at
+ * `depth`, or at the first deeper level that has an error code. */
 void *tree_failure(const struct tree_shape *request_shape,
                    const struct tree_shape *response_shape, int depth,
                    const void *request, int16_t error, struct arena *arena);

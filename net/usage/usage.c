@@ -9,7 +9,7 @@
 #define ROW_ID_SHARD_SHIFT 40
 
 struct entry {
-    struct usage_row row; /* first, and its names point into `key` */
+    struct usage_row row; /* must be first; the names point into `key` */
     struct entry *prev, *next;
     UT_hash_handle hh;
     uint8_t key[];

@@ -49,14 +49,14 @@ void usage_free(struct usage *usage);
 void usage_add_request(struct usage *usage, struct usage_client client,
                        struct usage_traffic traffic);
 void usage_add_produce_latency(struct usage *usage, uint64_t ns);
-/* The client has to pause for `ms` from now because of `quota` (static).
- * Pauses that overlap, on several connections, are counted once. */
+/* Records that `quota`, a static string, throttles the client for `ms` from
+ * now. Pauses that overlap, on several connections, are counted once. */
 void usage_add_throttle(struct usage *usage, struct usage_client client,
                         const char *quota, uint64_t now_ms, uint32_t ms);
 
 const struct usage_totals *usage_totals(const struct usage *usage);
-/* The row after `row`, or the first one if that is NULL; NULL at the end. Rows
- * are valid until something is counted. */
+/* The row after `row`, or the first row if `row` is NULL; NULL at the end. Rows
+ * are valid until the next usage_add call. */
 const struct usage_row *usage_next_row(const struct usage *usage,
                                        const struct usage_row *row);
 /* The time that the client has spent throttled up to now. */

@@ -33,7 +33,7 @@ struct address {
 };
 
 struct refusals {
-    uint64_t told_ms; /* 0: never */
+    uint64_t told_ms; /* time of the last warning; 0: never */
     unsigned n;       /* rejections since told_ms */
 };
 
@@ -179,7 +179,8 @@ unsigned admission_places(const struct admission *a)
 #define NS_PER_MS UINT64_C(1000000)
 #define NS_PER_S (1000 * NS_PER_MS)
 
-/* Each connection consumes 1/rate of a second. */
+/* The value of used_until_ns after one more connection, which consumes 1/rate
+ * of a second. */
 static uint64_t used_with_one(const struct admission_pace *pace, int64_t rate,
                               uint64_t now_ms)
 {

@@ -30,7 +30,7 @@ struct admission_place *admission_enter(struct admission *a,
                                         const struct admission_limits *limits,
                                         const char *host, uint64_t now_ms);
 void admission_leave(struct admission_place *place);
-/* Addresses that are remembered. */
+/* The number of client addresses in the table. */
 unsigned admission_places(const struct admission *a);
 
 /* A rate limiter for new connections. Zero it to start. */

@@ -18,7 +18,7 @@ static void check_frame(const struct connection *c)
         ASSERT(c->all->holder != c);
         return;
     }
-    /* a complete frame becomes a request */
+    /* The frame is incomplete, or it would have become a request. */
     ASSERT(c->frame_have < c->frame_size);
     ASSERT(c->frame_have <= c->frame_room && c->frame_room <= c->frame_size);
     ASSERT(c->frame_room <= c->all->memory);

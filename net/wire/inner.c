@@ -24,8 +24,8 @@ struct connection *inner_open(struct connections *all,
     c->client.principal.p = c->principal;
     c->client.listener = c->inner.listener;
     c->client.connection = number;
-    /* The client may have sent the first request long before this connection
-     * was opened (end_guard.h). */
+    /* Treat the connection as old: the client may have sent the first request
+     * long before this connection was opened (end_guard.h). */
     c->client.opened_ms = 0;
     return c;
 }

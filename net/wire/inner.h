@@ -2,7 +2,7 @@
  * forwarded or that this process makes itself. It orders requests and counts
  * their memory like any other connection.
  *
- * It cannot stop reading, so its owner must bound what it submits.
+ * The connection has no backpressure, so its owner must bound what it submits.
  *
  * Thread: its shard's. Callbacks come at the end of an event loop iteration,
  * and must not call the functions below. */
@@ -14,29 +14,31 @@
 struct connection;
 
 struct inner_ops {
-    /* Once per request, in order. The frame begins with its size, or is empty
-     * if the request has no response. It is valid until this returns. */
+    /* Called once per request, in order. The frame begins with its size, or is
+     * empty if the request has no response. The frame is valid only during the
+     * callback. */
     void (*response)(void *arg, const struct wire_writer *frame,
                      uint32_t throttle_ms);
-    /* The connection is gone. `why` is static, and NULL unless the first
-     * unanswered request caused that. */
+    /* Called when the connection has ended. `why` is a static string if the
+     * oldest pending request was the cause, and otherwise NULL. */
     void (*ended)(void *arg, const char *why);
 };
 
-/* Copies the client's identity, view and flags. NULL: the shard is stopping or
- * has too many connections. */
+/* Opens a connection with a copy of the client's identity, view and flags.
+ * Returns NULL if the shard is stopping or has too many connections. */
 struct connection *inner_open(struct connections *all,
                               const struct request_client *client,
                               const struct inner_ops *ops, void *arg);
-/* Takes a frame from mem_alloc, without its size. `target`: see request.h. */
+/* Submits a request without its size prefix, and takes ownership of `frame`,
+ * which must come from mem_alloc. request.h describes `target`. */
 void inner_submit(struct connection *c, uint8_t *frame, size_t size,
                   node_id target);
-/* The Fetch requests submitted so far respond without waiting any longer. */
+/* Makes the pending Fetch requests respond without further waiting. */
 void inner_hurry(struct connection *c);
-/* Abandons its requests. No callback follows. */
+/* Closes the connection and abandons its requests. No callback follows. */
 void inner_close(struct connection *c);
-/* An owner is short of memory: closes the connections of the shard that hold
- * the most in long polls, as a shortage of request memory does. */
+/* Frees memory by closing the shard's connections that hold the most in long
+ * polls, as a shortage of request memory does. */
 void inner_evict_waiting(struct connections *all);
 
 #endif

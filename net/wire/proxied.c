@@ -6,15 +6,16 @@
 #include "base/mem.h"
 #include "net/wire/proxy_header.h"
 
-/* A balancer sends the header as soon as it has connected. */
+/* The timeout for the header, which a load balancer sends right after
+ * connecting. */
 #define LIMIT_HEADER_MS 5000
 #define LIMIT_WAITING 4096
 
 struct proxied {
     struct proxied *prev, *next;
-    struct proxied_streams *all; /* NULL once it has left the list */
-    struct env_stream *stream;   /* NULL once it is closing or moving */
-    unsigned references;         /* the stream's and the move's callbacks */
+    struct proxied_streams *all; /* NULL after removal from the list */
+    struct env_stream *stream;   /* NULL once the stream is closing or moving */
+    unsigned references;         /* held by the stream and by a pending move */
     struct env_timer deadline;
     char address[PROXY_ADDRESS_SIZE];
     int wanted;
@@ -95,7 +96,8 @@ static void on_read(struct env_stream *stream, size_t size, enum err status)
     if (p->wanted < 0) {
         reject(p);
     } else if (p->wanted == 0) {
-        /* Moving the stream yields a stream that its next owner can start. */
+        /* Move the stream to the same event loop, so that its next owner can
+         * start it again. */
         env_timer_stop(&p->deadline);
         p->stream = NULL;
         p->references++;

@@ -63,8 +63,8 @@ static size_t read_u16(const uint8_t *p)
     return (size_t)p[0] << 8 | p[1];
 }
 
-/* Signature, command, family and length; two addresses, two ports, extensions.
- */
+/* A version 2 header has a signature, command, family and length, and then two
+ * addresses, two ports and extensions. */
 static int parse_v2(const uint8_t *bytes, size_t size,
                     char address[PROXY_ADDRESS_SIZE])
 {

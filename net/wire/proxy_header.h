@@ -9,9 +9,10 @@
 #define PROXY_HEADER_MAX 2048 /* with the extensions of version 2 */
 #define PROXY_ADDRESS_SIZE 64
 
-/* Takes the first bytes of a connection. Returns how many more can be read
- * without passing the header's end, or -1 if it is malformed. With 0, `address`
- * is the client's "host:port", or "" if the balancer speaks for itself. */
+/* Parses the first bytes of a connection. Returns how many more bytes can be
+ * read without passing the header's end, or -1 if the header is malformed. 0
+ * means complete: `address` is then the client's "host:port", or "" for the
+ * load balancer's own connection. */
 int proxy_header_parse(const uint8_t *bytes, size_t size,
                        char address[PROXY_ADDRESS_SIZE]);
 

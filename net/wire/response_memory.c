@@ -1,10 +1,11 @@
 /* Bounds the memory of responses that are being built.
  *
  * A few bytes can request a large response, and many such requests can be in
- * progress at once. Those of a shard share a budget, which each uses until its
- * client has read the response. When the budget is used up, they pause, and one
- * request of the whole broker at a time continues in response.memory.bytes.
- * Small responses never pause: they count as request memory. */
+ * progress at once. A shard's requests share a budget, and each holds its part
+ * until its client has read the response. When the budget is used up, the
+ * requests pause, and one request per broker at a time continues, limited by
+ * response.memory.bytes. Small responses never pause: they count as request
+ * memory. */
 #include <utlist.h>
 
 #include "base/assert.h"
@@ -41,7 +42,8 @@ static void poll_queue(struct env_timer *timer)
     }
 }
 
-/* Whether it is this shard's turn. If not, the shard queues for it. */
+/* Whether this shard may use response.memory.bytes now. If not, the shard joins
+ * the queue. */
 static bool join_queue(struct gathering *g)
 {
     if (!g->has_ticket) {
@@ -200,7 +202,8 @@ void gathering_tick(struct connections *all)
                             "slowly, and other requests wait for its memory");
         connection_end(s->c);
     }
-    /* Ending a connection resumes its paused requests. */
+    /* Each iteration shortens the list, because ending a connection resumes its
+     * paused requests. */
     while ((s = g->paused) != NULL &&
            now - s->paused_ms >= LIMIT_RESPONSE_PAUSE_MS) {
         ASSERT(!s->c->ended);

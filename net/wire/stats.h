@@ -18,7 +18,7 @@ struct api_stats {
 struct net_stats {
     uint64_t connections, opened;
     uint64_t bytes_in, bytes_out;
-    uint64_t memory, memory_max; /* of requests and responses */
+    uint64_t memory, memory_max; /* bytes held by requests and responses */
     uint64_t throttled, throttled_ms;
     uint64_t failed_logins;
     uint64_t faults;          /* connections closed for client errors */
@@ -29,7 +29,7 @@ void net_stats_free(struct net_stats *numbers);
 /* Adds the counters of `more` to `numbers`. */
 void net_stats_sum(struct net_stats *numbers, const struct net_stats *more);
 
-/* NULL: there is no such API. */
+/* Returns NULL for an unknown API. */
 struct api_stats *net_stats_of(struct net_stats *numbers, int16_t api_key);
 /* Counts the error codes in a response. */
 void api_stats_errors(struct api_stats *numbers,

@@ -10,8 +10,9 @@
 #define PAGE_ENTRIES 500
 #define SYNC_TIMEOUT_MS 5000
 
-/* With other defaults for these, a restored topic would delete records that the
- * original kept, or treat its producers differently. */
+/* Topic settings that are backed up even if the topic only inherits them. With
+ * other defaults, a restored topic could delete records that the original kept,
+ * or treat producers differently. */
 static const char *const inherited_keys[] = {
     "cleanup.policy",        "delete.retention.ms",
     "max.message.bytes",     "message.timestamp.type",
@@ -26,7 +27,7 @@ struct catalog_call {
     struct request_audit audit;
 };
 
-/* NULL: the page is full. */
+/* Returns NULL if the page is full. */
 static struct backup_catalog_response_entry *add_entry(
     struct catalog_call *call, const char *name,
     const struct image_config *configs, int n)
@@ -69,7 +70,8 @@ static void add_inherited(struct request *rq, const struct image_topic *topic,
     }
 }
 
-/* A partition has more replicas while it is being moved. */
+/* Uses the target of a reassignment in progress, because a moving partition has
+ * extra replicas. */
 static int replication_factor(const struct image *image,
                               const struct image_topic *topic)
 {
@@ -127,8 +129,8 @@ static void list_page(struct catalog_call *call)
     } else {
         list_resources(call, after);
     }
-    /* Every backup begins with this section, and no credential leaves the
-     * cluster without an event. */
+    /* Audit the users section: every backup begins with it, and every export of
+     * credentials must be recorded. */
     if (call->in.section == CONFIG_USER) {
         char id[UUID_TEXT_SIZE];
         uuid_format(&call->in.snapshot_id, id);

@@ -1,4 +1,4 @@
-/* BackupOffsets: where a backup can cut each partition. */
+/* BackupOffsets: the offset up to which a backup copies each partition. */
 #include "schema/backup_offsets.h"
 
 #include "base/buffer.h"
@@ -9,7 +9,7 @@ struct offsets_call {
     struct partition_fan fan;
     struct backup_offsets_request in;
     struct backup_offsets_response out;
-    const struct image_topic *topic; /* the current one */
+    const struct image_topic *topic; /* the topic being processed */
     enum kafka_error error;
 };
 
@@ -76,7 +76,8 @@ static void part_start(struct partition_step *step, struct partition *p)
         shard_task_end(&step->task);
         return;
     }
-    /* A query for the latest offset waits for a Raft read barrier. */
+    /* Confirm leadership with a query for the latest offset, which waits for a
+     * Raft read barrier. */
     part->barrier = (struct partition_list_offset){.timestamp = -1,
                                                    .current_leader_epoch = -1,
                                                    .api_version = INT16_MAX,

@@ -11,7 +11,7 @@ struct hold_call {
     struct partition_fan fan;
     struct hold_commits_request in;
     struct hold_commits_response out;
-    const struct image_topic *topic; /* the current one */
+    const struct image_topic *topic; /* the topic being processed */
     enum kafka_error error;
     int n_began; /* coordinators on which this request began the hold */
     struct request_audit audit;

@@ -10,7 +10,7 @@ struct records_call {
     struct partition_fan fan;
     struct restore_records_request in;
     struct restore_records_response out;
-    const struct image_topic *topic; /* the current one */
+    const struct image_topic *topic; /* the topic being processed */
     enum kafka_error error;
 };
 

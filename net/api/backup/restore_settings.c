@@ -35,7 +35,8 @@ static bool is_credential(const struct image_config *config)
     return false;
 }
 
-/* The controller checks the rest. */
+/* Checks a group's permission, a quota's entity or a user's credentials. The
+ * controller validates the other values. */
 static enum kafka_error check(struct request *rq,
                               const struct metadata_config_change *c)
 {

@@ -1,5 +1,6 @@
-/* RestoreTopics: creates the read-only topics of a restore, and releases them.
- * A topic that does not come from the same snapshot is never touched. */
+/* RestoreTopics: creates the read-only topics of a restore, and later makes
+ * them writable. A topic that does not come from the same snapshot is never
+ * touched. */
 #include "schema/restore_topics.h"
 
 #include <stdlib.h>

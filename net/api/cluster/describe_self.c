@@ -1,6 +1,6 @@
-/* The broker's id, wall clock and readiness, for `flotilla cluster health`. It
- * is an extension of DescribeQuorum, which older releases answer with an
- * unknown topic where an API of its own would make them close the connection.
+/* The broker's id, wall clock and readiness, for `flotilla cluster health`. The
+ * request extends DescribeQuorum, so that an older release returns an
+ * unknown-topic error. A new API would make that release close the connection.
  * The partition's error message says why the broker is not ready. */
 #include "broker/health.h"
 #include "net/api/api.h"
@@ -12,7 +12,7 @@ struct self_call {
     struct health health;
 };
 
-/* On shard 0. */
+/* Runs on shard 0. */
 static void check_health(struct api_metadata_step *step, struct metadata *m)
 {
     struct self_call *call = (struct self_call *)step;

@@ -323,7 +323,8 @@ static int allocate_rows(struct statistics_call *call)
     return 1;
 }
 
-/* Continues by name, because topics come and go between steps. */
+/* Lists the next topic. The position is kept as a name, because topics may be
+ * created or deleted between steps. */
 static int list_next_topic(struct api_walk *walk)
 {
     struct statistics_call *call = walk->rq->handler_data;

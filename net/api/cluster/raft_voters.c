@@ -18,7 +18,7 @@ struct voter_call {
     struct uuid directory;
     enum { VOTER_CHECKING, VOTER_SETTING, VOTER_WAITING } state;
     uint64_t deadline_ms;
-    uint32_t left_ms; /* for the step in progress */
+    uint32_t left_ms; /* the timeout of the step in progress */
     struct image_config setting;
     struct metadata_config_change change;
     struct env_timer timer;
@@ -86,7 +86,8 @@ static enum kafka_error check_add(const struct voter_call *call,
 }
 
 /* A broker that just lost its vote to an added voter may be removed too,
- * because Kafka operators swap voters in that order. */
+ * because Kafka operators add the new voter before they remove the old
+ * voter. */
 static enum kafka_error check_remove(const struct voter_call *call,
                                      const char **why)
 {

@@ -110,7 +110,7 @@ static bool name_topics(struct request *rq, assignment *a)
     return true;
 }
 
-/* Leaves only the group id and the error. */
+/* Clears the group's description, leaving its id and an authorization error. */
 static void hide(struct consumer_group_describe_response_group *group)
 {
     *group = (struct consumer_group_describe_response_group){

@@ -34,7 +34,8 @@ static const char *regex_message(struct request *rq, struct wire_str regex)
         (int)regex.n, regex.p, why);
 }
 
-/* Clients show this to the user when the error ends their consumer. */
+/* The message that a client shows its user when the error stops the
+ * consumer. */
 static const char *error_message(struct request *rq,
                                  const struct heartbeat_call *call)
 {

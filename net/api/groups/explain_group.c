@@ -173,7 +173,8 @@ static void ends_back(struct shard_task *task)
     request_respond(rq, &explain_group_response_message, &call->out);
 }
 
-/* Leaves out what the client may not see, and what is deleted. */
+/* Prepares the query for end offsets, without the partitions that are deleted
+ * or that the client may not describe. */
 static void fill_ends(struct explain_call *call, struct request *rq)
 {
     int n = 0;

@@ -12,7 +12,8 @@ struct alter_call {
     struct api_metadata_step step;
     struct alter_link_request in;
     struct link_change change;
-    const struct image_link *link; /* while it is checked; may be NULL */
+    /* Valid only during the checks; may be NULL. */
+    const struct image_link *link;
 };
 
 static void respond(struct request *rq, enum kafka_error error,
@@ -132,7 +133,8 @@ static const char *check_settings(struct request *rq,
     return NULL;
 }
 
-/* The first of the topics for which the link's pattern gives `verdict`. */
+/* Returns the request's first topic that matches (`verdict` true) or does not
+ * match (false) the link's pattern `key`, or NULL. */
 static const char *find_topic(const struct alter_call *call, const char *key,
                               bool verdict)
 {
@@ -157,7 +159,8 @@ static const char *find_topic(const struct alter_call *call, const char *key,
     return found;
 }
 
-/* A mistyped name must not rename an unrelated topic. */
+/* Rejects a rebuild of a topic outside the link's patterns, so that a typo
+ * cannot rename an unrelated topic. */
 static const char *check_rebuild(struct request *rq,
                                  const struct alter_call *call)
 {

@@ -5,12 +5,13 @@
 #include "net/route/partition_api.h"
 #include "partition/mirror/mirror.h"
 
-/* More than a broker ever asks for. */
+/* Partitions per request. Brokers always request fewer. */
 #define PARTITIONS_MAX 20000
 
 struct mirror_part {
     struct partition_step step;
-    bool with_detail; /* the detail may name the source's brokers */
+    /* Include the detail text, which may name the source's brokers. */
+    bool with_detail;
     partition_report *out;
 };
 
@@ -18,7 +19,7 @@ struct mirrors_call {
     struct partition_fan fan;
     struct describe_mirrors_request in;
     struct describe_mirrors_response out;
-    const struct image_topic *topic; /* the current one */
+    const struct image_topic *topic; /* the topic being processed */
     enum kafka_error error;
 };
 

@@ -25,7 +25,7 @@ struct copy {
     uint8_t key[];
 };
 
-/* Exists while it has copies. */
+/* One user's copies. The struct is freed with the last copy. */
 struct owner {
     struct copy *by_key;
     size_t bytes;

@@ -12,9 +12,11 @@
 #define LIMIT_INSTANCE_IDLE_MS 300000
 /* Bytes of a group id or an instance name. */
 #define LIMIT_INSTANCE_NAME 255
-/* One state: the most topics and partitions, with the longest names. */
+/* Bytes of one instance's state: enough for the maximum number of topics and
+ * partitions, with the longest names. */
 #define LIMIT_INSTANCE_STATE (512 << 10)
-/* Of a broker, and of one user there. A typical instance has under 1 KiB. */
+/* Bytes of all copies on a broker, and of one user's copies. A typical instance
+ * takes under 1 KiB. */
 #define LIMIT_INSTANCE_BYTES ((size_t)32 << 20)
 #define LIMIT_INSTANCE_USER_BYTES ((size_t)8 << 20)
 

@@ -6,7 +6,8 @@
 #include "schema/alter_share_group_offsets.h"
 #include "schema/delete_share_group_offsets.h"
 
-/* False: the request has failed. */
+/* Allocates `n` items. Returns false, and fails the request, if `n` is too
+ * large. */
 static bool reserve_items(struct request *rq, struct share_group_change *change,
                           size_t n)
 {

@@ -20,7 +20,7 @@ struct describe_call {
     struct describe_share_group_offsets_response out;
     /* For the current group. */
     struct share_fanout fanout;
-    partition_result **results; /* by call */
+    partition_result **results; /* indexed like the fanout's calls */
 };
 
 static void start(struct group_step *step, struct coordinator *c)

@@ -1,6 +1,7 @@
 #include "net/api/rosters/roster_api.h"
 
-/* Bounds the recursion through groups that fail at once. */
+/* Groups read per event loop iteration. A group that fails at once calls back
+ * synchronously, so this limit bounds the recursion. */
 #define GROUPS_PER_ITERATION 64
 
 bool roster_api_prepare(struct group_step *step, struct roster_request *req,

@@ -7,14 +7,16 @@
 #include "metadata/image/features.h"
 #include "net/route/group_api.h"
 
-/* Initializes `req` for a step whose `rq`, `start` and `back` are set. False,
- * with the error in `req`: `feature` is disabled, or `op` is denied. */
+/* Initializes `req` for a step whose `rq`, `start` and `back` are set. Returns
+ * false, with the error in `req`, if `feature` is disabled or `op` is
+ * denied. */
 bool roster_api_prepare(struct group_step *step, struct roster_request *req,
                         const char *feature, enum access op,
                         struct wire_str group);
 /* Sends a request that may write. After an error, `back` is called at once. */
 void roster_api_write(struct group_step *step, struct roster_request *req);
-/* The coordinator's message, or a general one for the error, or null. */
+/* The coordinator's error message, or else a generic message for the error
+ * code, or null. */
 struct wire_str roster_api_message(const struct roster_request *req);
 
 /* Reads several groups, one after the other. */
@@ -30,7 +32,8 @@ struct roster_reader {
     struct env_timer timer; /* private */
 };
 void roster_reader_begin(struct roster_reader *reader);
-/* For `back`, which is also called after errors: continues or responds. */
+/* Reads the next group, or responds after the last. Call from `back`, which
+ * also runs after errors. */
 void roster_reader_next(struct roster_reader *reader);
 
 #endif

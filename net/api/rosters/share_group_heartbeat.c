@@ -36,7 +36,8 @@ void api_share_group_heartbeat(struct request *rq)
     call->step = (struct group_step){.rq = rq, .start = start, .back = respond};
     roster_api_prepare(&call->step, req, FEATURE_SHARE, ACCESS_READ,
                        in->group_id);
-    /* The coordinator rejects a longer subscription. */
+    /* Authorize at most LIMIT_ROSTER_TOPICS topics. The coordinator rejects a
+     * longer subscription. */
     for (int i = 0; i < in->n_subscribed_topic_names &&
                     i < LIMIT_ROSTER_TOPICS && req->error == KAFKA_NONE;
          i++) {

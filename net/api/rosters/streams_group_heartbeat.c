@@ -14,7 +14,7 @@ struct heartbeat_call {
     struct group_step step;
     struct streams_group_heartbeat beat;
     struct api_metadata_step creation;
-    int n_topics; /* of the topology, checked so far */
+    int n_topics; /* topics of the topology that were checked so far */
 };
 
 static void respond(struct heartbeat_call *call)

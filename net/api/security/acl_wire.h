@@ -6,7 +6,7 @@
 #include "schema/create_acls.h"
 #include "schema/describe_acls.h"
 
-/* NULL, or a sentence that says why this is not an ACL. */
+/* Returns why `in` is not a valid ACL, or NULL if it is valid. */
 const char *acl_wire_error(const struct create_acls_request_creation *in);
 struct acl acl_from_wire(const struct create_acls_request_creation *in,
                          struct arena *a);

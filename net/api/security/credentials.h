@@ -12,14 +12,15 @@ struct request;
 /* A sasl_find whose argument is a struct broker_shard. */
 void credentials_find(void *shard, enum scram_mechanism m, const char *user,
                       struct scram_credential *out);
-/* A secret that is the same on every broker, and changes with any password of
- * the user that the listener accepts. It is only as hard to guess as the
- * password. False: there is no such password, and `key` is not secret. */
+/* Derives a key from the user's passwords that the listener accepts. The key is
+ * the same on every broker, and only as hard to guess as the passwords. Returns
+ * false if there is no such password; `key` is then not secret. */
 bool credentials_key(struct broker_shard *shard, const struct sasl_rules *rules,
                      const char *user, uint8_t key[32]);
-/* The first credential is stored with the secret behind the salts of unknown
- * users. True if there is none yet; `change` then sets it. Of two such changes,
- * the metadata keeps the first. */
+/* Whether the cluster still lacks the secret from which the fake salts of
+ * unknown users are derived. If so, `change` sets the secret, and must be
+ * stored with the first credential. If two such changes race, the first
+ * wins. */
 bool credentials_need_secret(struct request *rq,
                              struct metadata_config_change *change);
 

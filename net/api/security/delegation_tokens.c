@@ -55,7 +55,7 @@ const char *api_token_credential(const struct request *rq, const char *id,
         return NULL;
     }
     if (strncmp(kept, STAMP, strlen(STAMP)) != 0) {
-        return kept; /* created before stamps existed */
+        return kept; /* an old credential without the hash prefix */
     }
     stamp_of(key, id, stamp);
     size_t n = strlen(stamp);
@@ -67,7 +67,8 @@ static bool may_manage_tokens(const struct request *rq)
 {
     const struct sasl *sasl = rq->client->sasl;
     if (rq->client->forwarded) {
-        /* The client may have used a token to log in to the entry broker. */
+        /* The client may have used a token to log in to the forwarding
+         * broker. */
         return false;
     }
     return sasl != NULL
@@ -129,7 +130,7 @@ static int64_t period(const struct request *rq, int64_t wanted,
 
 /* ---- create -------------------------------------------------------------- */
 struct create_call {
-    struct token_call token; /* first */
+    struct token_call token; /* must be the first field */
     struct create_delegation_token_request in;
     struct wire_str owner;
 };
@@ -155,7 +156,8 @@ static void create_respond(struct request *rq, enum kafka_error error)
         out.token_id = wire_str_of(id);
         out.hmac = (struct wire_bytes){secret, SECRET_SIZE};
     } else if (error == KAFKA_NONE) {
-        out.error_code = KAFKA_DELEGATION_TOKEN_NOT_FOUND; /* gone already */
+        /* The token has already been deleted. */
+        out.error_code = KAFKA_DELEGATION_TOKEN_NOT_FOUND;
     }
     request_respond(rq, &create_delegation_token_response_message, &out);
 }
@@ -252,7 +254,8 @@ void api_create_delegation_token(struct request *rq)
 }
 
 /* ---- renew, expire ------------------------------------------------------- */
-/* The two responses have the same fields. */
+/* Responds to RenewDelegationToken or ExpireDelegationToken, which have the
+ * same fields. */
 static void end_respond(struct request *rq, enum kafka_error error)
 {
     struct token_call *call = rq->handler_data;
@@ -356,7 +359,7 @@ static bool is_named(const struct asked_for *of, const char *user)
                    name_order) != NULL;
 }
 
-/* Whether token_is_for holds for any of those users. */
+/* Whether any of the requested users owns, created or may renew the token. */
 static bool is_wanted(const struct asked_for *of, const struct token *t)
 {
     bool wanted =

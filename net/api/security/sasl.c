@@ -78,7 +78,7 @@ static void find(void *arg, enum scram_mechanism m, const char *user,
     }
 }
 
-/* Reading credentials needs only the shard of a request. */
+/* Passes a dummy request, because the lookup uses only the request's shard. */
 void credentials_find(void *shard, enum scram_mechanism m, const char *user,
                       struct scram_credential *out)
 {
@@ -233,8 +233,8 @@ static void respond(struct request *rq, enum sasl_state state,
 
 /* ---- slow steps ---------------------------------------------------------- */
 /* Each shard runs one slow login at a time, so that a flood leaves worker
- * threads for file I/O. Addresses are served round-robin, so that one cannot
- * starve the others. */
+ * threads for file I/O. Addresses are served round-robin, so that one address
+ * cannot starve the others. */
 struct login {
     struct env_work work;
     struct request *rq;
@@ -242,7 +242,8 @@ struct login {
     size_t size;
     struct buffer answer;
     bool gone; /* the client disconnected */
-    /* its round, which sorts the list; one login per address in each */
+    /* The login's round, by which the queue is sorted. Each round has at most
+     * one login per address. */
     uint64_t turn;
     struct login *next;
 };
@@ -291,8 +292,8 @@ static void abandoned(struct request *rq)
     l->gone = l != rq->shard->clients->logins;
 }
 
-/* Queues a login after all from its address, and after the one that is
- * running. */
+/* Queues a login behind the running login and all logins from the same
+ * address. */
 static void enqueue_login(struct login **at, struct login *l)
 {
     l->turn = *at == NULL ? 0 : (*at)->turn + 1;
@@ -347,7 +348,8 @@ void api_sasl_authenticate(struct request *rq)
         return;
     }
     if (sasl_lacks_keys(sasl)) {
-        /* Java retries after a disconnect, but not after a failed login */
+        /* Disconnect instead of failing the login, because the Java client
+         * retries only after a disconnect. */
         request_close(rq, "the listener has no OAuth keys yet");
         return;
     }

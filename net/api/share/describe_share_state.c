@@ -16,7 +16,8 @@ struct description {
     struct api_walk walk;
     struct describe_share_state_request in;
     struct describe_share_state_response out;
-    struct partition_id next; /* in the newest topic of the response */
+    /* The next partition of the response's last topic. */
+    struct partition_id next;
     uint64_t deadline_ms;
     int n_pending;
     bool walked;

@@ -23,7 +23,8 @@ static void add_endpoint(const struct share_request *r,
             api_copy(r->rq, to->broker->rack)};
 }
 
-/* Appends `entry`, which follows the previous one in memory. */
+/* Adds `entry` to the response. Successive entries must be adjacent in
+ * memory. */
 static void add_partition(const struct share_request *r,
                           const struct share_part *part,
                           struct share_acknowledge_response_partition *entry,

@@ -1,14 +1,15 @@
-/* The acquiring half of a ShareFetch. A round asks the session's partitions one
- * after another, so that max_records holds for the whole response; each fetch
- * starts at the next partition. Partitions that are known to be drained are not
- * asked. After a round without records the fetch waits for their watches. */
+/* The acquiring half of a ShareFetch. A round tries the session's partitions
+ * one after another, so that max_records holds for the whole response. Each
+ * fetch starts one partition further on, and skips partitions known to have no
+ * records. After an empty round, the fetch waits until a partition's watch
+ * reports records. */
 #include "broker/share/share_route.h"
 #include "net/api/share/share_request.h"
 #include "net/front.h"
 #include "net/route/router.h"
 
-/* For what no watch reports: min_bytes, free memory or disk space, and a new
- * leader behind a gateway. */
+/* The polling interval for events that wake no fetch: reaching min_bytes, freed
+ * memory or disk space, and a new leader behind a gateway. */
 #define POLL_MS 50
 /* Once a fetch has records, it tries at most this many more partitions. */
 #define EXTRA_PARTITIONS 16
@@ -52,8 +53,8 @@ static struct router *router_of(const struct share_request *r)
     return r->rq->shard->clients->router;
 }
 
-/* Records from another broker are locked when they arrive, so dropping them
- * would cost an attempt. Their memory is therefore reserved first. */
+/* Reserves memory before acquiring from another broker. The records arrive
+ * already locked, so dropping them would waste a delivery attempt. */
 static bool reserve_memory(struct share_request *r,
                            const struct share_part *part)
 {
@@ -93,7 +94,8 @@ static void acquired(struct share_op *op)
     if (op->drained && a->waits) {
         share_watch_start(r->rq->shard, &key);
     }
-    /* A gateway's client has no other broker to go to. */
+    /* Hide NOT_LEADER_OR_FOLLOWER from a gateway's client, which has no other
+     * broker to try. */
     if (op->error != KAFKA_NONE &&
         !(key.forward && op->error == KAFKA_NOT_LEADER_OR_FOLLOWER)) {
         part->fetch_error = op->error;
@@ -110,7 +112,8 @@ static void visit(struct share_request *r, struct share_part *part)
     if (!part->in_session || part->watcher.watch != NULL) {
         return;
     }
-    /* Checked each time: permissions can change while the fetch waits. */
+    /* Authorize at every visit: permissions can change while the fetch
+     * waits. */
     part->fetch_error = share_part_authorize(r, part);
     a->failed |= part->fetch_error != KAFKA_NONE;
     if (part->fetch_error != KAFKA_NONE || (a->waits && join_watch(r, part))) {
@@ -151,7 +154,8 @@ static bool has_enough(const struct share_request *r)
     return a->demand.has_records || a->failed || a->last_round;
 }
 
-/* False if the fetch must wait first. */
+/* Starts another round over the partitions. Returns false if the fetch must
+ * wait first. */
 static bool next_round(struct share_request *r)
 {
     struct share_acquire *a = &r->acquire;
@@ -161,7 +165,8 @@ static bool next_round(struct share_request *r)
                         (uint64_t)(a->polls ? share_min(left, POLL_MS) : left));
         return false;
     }
-    /* The next request reports a permission that was revoked meanwhile. */
+    /* End the fetch if the permission was revoked meanwhile. The client's next
+     * request gets the error. */
     if (access_group(r->rq, ACCESS_READ, r->session.group) != KAFKA_NONE) {
         a->failed = true;
         return true;
@@ -173,7 +178,7 @@ static bool next_round(struct share_request *r)
     return true;
 }
 
-/* False if the fetch continues after a callback. */
+/* Takes one step. Returns false if the fetch must wait for a callback. */
 static bool advance(struct share_request *r)
 {
     struct share_acquire *a = &r->acquire;

@@ -9,7 +9,7 @@
 #include "partition/limits.h"
 #include "partition/share/share_table.h"
 
-/* Operations of step 2 that one request has in flight. */
+/* The most acknowledgements and releases that one request has in flight. */
 #define PENDING_MAX 128
 
 void share_request_fail(struct share_request *r, enum kafka_error error,
@@ -59,7 +59,8 @@ void share_request_add_part(struct share_request *r, struct uuid topic,
         (struct share_part){.id = {topic, partition}, .named = true};
 }
 
-/* Neighbouring offsets of one type become one range. */
+/* Adds an acknowledgement, and merges it with an adjacent range of the same
+ * type. */
 static bool add_ack(struct share_request *r, struct share_part *part,
                     struct share_ack ack)
 {
@@ -95,7 +96,8 @@ void share_request_add_acks(struct share_request *r, struct share_span span,
     part->ack_error = valid ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
 }
 
-/* A partition that is named twice may have acknowledgements only once. */
+/* Sorts the partitions and merges duplicates. Only one duplicate may have
+ * acknowledgements. */
 static void sort_parts(struct share_request *r)
 {
     uint32_t n = 0;

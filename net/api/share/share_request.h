@@ -16,8 +16,8 @@
 #include "partition/share/share_op.h"
 
 struct share_part {
-    struct partition_id id; /* first, for share_partition_compare */
-    bool named;             /* by the request */
+    struct partition_id id; /* must be first, for share_partition_compare */
+    bool named;             /* the request names this partition */
     bool in_session, has_acks;
     struct share_ack *acks;
     uint32_t n_acks;
@@ -32,16 +32,17 @@ struct share_acquire {
     int32_t min_bytes;
     uint64_t deadline_ms;
     bool waits;             /* max_wait_ms is not zero */
-    uint32_t n_visited;     /* in this round */
+    uint32_t n_visited;     /* partitions visited in this round */
     uint32_t n_extra;       /* acquisitions since the first records */
-    uint32_t n_turn_visits; /* since it last yielded to the event loop */
-    int64_t declined_bytes; /* in this round */
+    uint32_t n_turn_visits; /* visits in this event loop iteration */
+    /* Bytes that were available in this round, but below min_bytes. */
+    int64_t declined_bytes;
     /* `again` starts another round at once, and `polls` after a short pause. */
     bool again, polls;
     bool last_round, failed, done;
-    struct share_part *asking; /* has `op` in flight, or is NULL */
+    struct share_part *asking; /* the partition with `op` in flight, or NULL */
     struct share_op op;
-    size_t reserved, charged; /* of the router's memory */
+    size_t reserved, charged; /* bytes of the router's memory budget */
 };
 
 struct share_request {
@@ -60,18 +61,20 @@ struct share_request {
     uint32_t n_parts;
 
     /* private */
-    struct buffer acks; /* of the newest part */
+    struct buffer acks; /* acknowledgements of the last part added */
     int64_t n_ack_types;
     uint64_t member;
-    /* Step 2: the parts handled so far, and their operations in flight. */
+    /* For acknowledgements and releases: the parts handled so far, and their
+     * operations in flight. */
     uint32_t n_sent, n_pending;
     struct env_deferred step;
     struct env_timer timer;
 };
 
-/* For a request that names `n_parts` partitions. Sets `error` if too many. */
+/* Allocates the state of a request that names `n_parts` partitions. Sets
+ * `error` if there are too many. */
 struct share_request *share_request_new(struct request *rq, int64_t n_parts);
-/* Sets the top-level error, unless there is one. */
+/* Sets the top-level error, unless an error is already set. */
 void share_request_fail(struct share_request *r, enum kafka_error error,
                         const char *message);
 void share_request_add_part(struct share_request *r, struct uuid topic,
@@ -84,13 +87,14 @@ void share_request_run(struct share_request *r);
 void share_request_schedule(struct share_request *r);
 enum kafka_error share_part_authorize(const struct share_request *r,
                                       const struct share_part *part);
-/* False, with -1 and -1, unless the client should go to another broker. */
+/* Whether the client should go to another leader, which is stored in *to.
+ * Otherwise the node and epoch in *to are -1. */
 bool share_part_redirect(const struct share_request *r,
                          const struct share_part *part, struct api_leader *to);
 /* Explains an acknowledgement's error; null if there is nothing to add. */
 struct wire_str share_ack_message(enum kafka_error error);
 
-/* share_acquire.c: continues step 3, and returns true when it has ended. */
+/* Continues acquiring records (share_acquire.c). Returns true when finished. */
 bool share_acquire_continue(struct share_request *r);
 /* A request's `release`: frees the records once the response is written. */
 void share_acquire_release(struct request *rq);

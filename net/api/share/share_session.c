@@ -17,7 +17,7 @@ struct share_session {
     struct broker_shard *shard;
     uint64_t connection, member;
     bool forward;
-    int32_t epoch; /* of the next request */
+    int32_t epoch; /* the epoch that the next request must have */
     uint32_t rotation;
     uint32_t n_releasing;
     struct share_partitions partitions;
@@ -28,7 +28,7 @@ struct share_session {
 struct share_sessions {
     struct share_session *by_key;
     size_t n_partitions;
-    atomic_int n_broker; /* shard 0's counts the sessions of all shards */
+    atomic_int n_broker; /* sessions of all shards; used only in shard 0 */
 };
 
 uint64_t share_owner_of(struct wire_str member_id)
@@ -63,7 +63,7 @@ static unsigned key_write(const struct share_session_step *step, char *to)
     return (unsigned)(sizeof member + (size_t)step->group.n);
 }
 
-/* NULL if the broker has too many. */
+/* Returns NULL if the broker has too many share sessions. */
 static struct share_session *session_new(struct broker_shard *s,
                                          const struct share_session_step *step)
 {
@@ -124,7 +124,8 @@ static bool contains(const struct share_partitions *set,
                                  share_partition_compare) != NULL;
 }
 
-/* False if the result would exceed a limit. */
+/* Adds and removes the request's partitions. Returns false if the session would
+ * exceed a limit. */
 static bool update_partitions(struct share_session *session,
                               const struct share_session_step *step)
 {
@@ -200,7 +201,8 @@ static enum kafka_error use(struct broker_shard *s,
         return session != NULL ? advance(session, step)
                                : KAFKA_SHARE_SESSION_NOT_FOUND;
     }
-    if (session != NULL) { /* the member keeps its records */
+    /* Replace the old session, without releasing the member's records. */
+    if (session != NULL) {
         session_free(session_unlink(session));
     }
     session = session_new(s, step);
@@ -246,7 +248,8 @@ void share_session_use(struct share_session_step *step)
 /* ---- a closed connection ------------------------------------------------- */
 static void release_more(struct share_session *session);
 
-/* After a failure the locks expire, or ended with their leader. */
+/* A failed release is not retried: the locks expire, or were lost with their
+ * leader. */
 static void released(struct share_op *op)
 {
     struct share_session *session = op->arg;

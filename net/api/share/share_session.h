@@ -25,7 +25,7 @@ struct share_session_step {
     struct wire_str group, member_id; /* already validated */
     int32_t epoch;
     struct share_partitions added, forgotten;
-    bool lists; /* `partitions` is wanted */
+    bool lists; /* the caller wants `partitions` filled in */
     void (*done)(
         struct request *rq); /* on the request's shard, maybe at once */
     /* Output */
@@ -38,12 +38,13 @@ struct share_session_step {
 };
 void share_session_use(struct share_session_step *step);
 
-/* share_op.member. */
+/* Hashes a member id, for share_op.member. */
 uint64_t share_owner_of(struct wire_str member_id);
 
 struct share_sessions *share_sessions_new(void);
 void share_sessions_free(struct share_sessions *sessions);
-/* A connection of shard `s` has ended, and all of its requests have too. */
+/* Ends the sessions of a closed connection of shard `s`. Call after all of the
+ * connection's requests have ended. */
 void share_sessions_disconnect(struct broker_shard *s, uint64_t connection);
 
 #endif

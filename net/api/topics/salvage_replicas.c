@@ -11,7 +11,7 @@ struct salvage_call {
     const struct elect_leaders_request *in;
     struct elect_leaders_response out;
     struct request_audit audit;
-    const struct image_topic *topic; /* the current one */
+    const struct image_topic *topic; /* the topic being processed */
     enum kafka_error error;
 };
 

@@ -92,8 +92,9 @@ static void added(struct transaction_step *step)
     }
 }
 
-/* The operation to authorize on the transactional id and the topics. A broker
- * has already done that for its client. */
+/* The operation to authorize on the transactional id and the topics. A request
+ * from a broker needs no such check, because that broker has authorized its
+ * client. */
 static enum access operation(const struct request *rq)
 {
     return rq->api_version < BATCH_VERSION ? ACCESS_WRITE : ACCESS_GRANTED;

@@ -47,7 +47,8 @@ void api_end_txn(struct request *rq)
     step->back = ended;
     step->rq = rq;
     rq->handler_data = step;
-    /* Without an epoch bump, the epoch cannot reveal a delayed EndTxn. */
+    /* Without an epoch bump, a delayed EndTxn could end the next transaction.
+     * So drop the request if its connection has closed. */
     if (!step->req.bumps) {
         transaction_api_guard(rq, step);
     }

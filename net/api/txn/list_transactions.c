@@ -73,7 +73,7 @@ static bool id_matches(struct list_call *call, struct wire_str id)
     return verdict == PATTERN_MATCHES;
 }
 
-/* Runs on the shard. */
+/* Runs on the shard whose transactions are being listed. */
 static void list_one(void *arg, const struct transaction_view *v)
 {
     struct list_call *call = arg;
@@ -183,7 +183,8 @@ void api_list_transactions(struct request *rq)
         }
     }
     rq->handler_data = call;
-    rq->release = release; /* in case a read closes the request */
+    /* Free the call's resources even if a read closes the request. */
+    rq->release = release;
     call->step.start = start;
     call->step.back = back;
     next(call, rq);

@@ -7,7 +7,7 @@
 #include "schema/txn_offset_commit.h"
 
 #define ADDS_VERSION 5
-#define ABORTS_VERSION 4 /* clients know TRANSACTION_ABORTABLE */
+#define ABORTS_VERSION 4 /* first version with TRANSACTION_ABORTABLE */
 #define ASK_MS 5000
 
 struct commit_call {
@@ -16,7 +16,7 @@ struct commit_call {
     struct coordinator_commit_offset *offsets;
     int n_offsets;
     struct group_pieces pieces;
-    struct coordinator_commit commit; /* of one piece */
+    struct coordinator_commit commit; /* the commit of the current piece */
     struct transaction_query ask;
     bool refused; /* denied for the transactional id or the group */
 };
