@@ -5,9 +5,12 @@
 #include <string.h>
 
 #define DIGITS "0123456789"
-#define DIGITS_MAX 10 /* so that no sum overflows */
+#define DIGITS_MAX                                             \
+    10 /* digits per number, so that the total cannot overflow \
+        */
 
-/* Consumes a number with this unit, if that comes next. */
+/* If *at starts with a number followed by `unit`, consumes both and adds the
+ * duration to *ms. */
 static bool take(const char **at, char unit, int64_t unit_ms, int64_t *ms)
 {
     size_t n = strspn(*at, DIGITS);

@@ -3,11 +3,11 @@
 #ifndef CONFIG_LIMITS_H
 #define CONFIG_LIMITS_H
 
-/* Bytes of a server.properties: Kafka's own, with all its comments, has 6 KB.
- */
+/* The maximum size of server.properties. Kafka's sample file, with all its
+ * comments, is 6 KB. */
 #define LIMIT_CONFIG_FILE 1048576
-/* Seeds at the first start, which become the metadata voters. With more, a
- * metadata change would wait for four or more brokers. */
+/* The most seed brokers, which become the metadata voters at the first start.
+ * More voters would slow every metadata change. */
 #define LIMIT_SEEDS 7
 
 #endif

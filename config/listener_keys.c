@@ -105,7 +105,7 @@ void listener_settings_free(struct listener_setting *list)
     }
 }
 
-/* `name` may have a mechanism suffix. */
+/* Whether `name`, without any ".MECHANISM" suffix, equals `listener`. */
 static bool is_named(const char *name, const char *listener)
 {
     size_t n = strcspn(name, ".");
@@ -119,7 +119,8 @@ static bool has_effect(const struct listener_setting *s,
     char name[CONFIG_LISTENER_NAME_MAX];
     bool tls = strncmp(s->key->name, "ssl.", 4) == 0;
     bool sasl = strstr(s->key->name, "sasl.") != NULL;
-    /* earlier releases ignored these, so --strict-config must accept them */
+    /* Always count these keys as used, so that --strict-config keeps accepting
+     * them. Earlier releases ignored them. */
     bool for_peers = strncmp(s->key->name, "scram-", 6) == 0 ||
                      strncmp(s->key->name, "sasl.mechanism.", 15) == 0 ||
                      strncmp(s->key->name, "ssl.endpoint.", 13) == 0;
@@ -145,7 +146,7 @@ void listener_settings_unheard(const struct listener_setting *list,
     struct config_listeners all;
     char text[512];
     if (config_listeners_read(c, &all, text, sizeof text) != ERR_OK) {
-        return; /* reported elsewhere */
+        return; /* another check reports invalid listeners */
     }
     for (const struct listener_setting *s = list; s != NULL; s = s->next) {
         if (!has_effect(s, c, &all)) {

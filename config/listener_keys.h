@@ -16,14 +16,14 @@ struct listener_setting {
     struct listener_setting *next;
     const struct config_key *key;
     char *value, *source;
-    char name[CONFIG_NAME_MAX]; /* of the listener, in lower case */
+    char name[CONFIG_NAME_MAX]; /* the listener's name, in lower case */
 };
 
 /* Splits a per-listener key into the key and the listener's name. NULL if
  * `text` is not such a key. */
 const struct config_key *listener_key_parse(const char *text,
                                             char name[CONFIG_NAME_MAX]);
-/* NULL: not set. */
+/* Returns NULL if the key is not set for the listener `name`. */
 const struct listener_setting *listener_setting_find(
     const struct listener_setting *list, const char *name,
     const struct config_key *key);

@@ -16,7 +16,9 @@ bool config_network_read(const char *host, struct in6_addr *network,
     size_t n = strcspn(host, "/");
     bool v4 = strchr(host, ':') == NULL;
     if (n > 64 || (v4 && strchr(host, '.') == NULL)) {
-        return false; /* "a" would be taken for the end of an IPv6 address */
+        /* Otherwise a word such as "a" would parse as the end of an IPv4-mapped
+         * IPv6 address. */
+        return false;
     }
     snprintf(text, sizeof text, "%s%.*s", v4 ? "::ffff:" : "", (int)n, host);
     if (inet_pton(AF_INET6, text, network) != 1) {

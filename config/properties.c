@@ -18,7 +18,7 @@
 struct reader {
     const char *text;
     size_t size, at;
-    int line; /* of the logical line's first line */
+    int line; /* the line number at which the logical line starts */
     int next_line;
     char *logical;
     size_t n;
@@ -28,7 +28,7 @@ struct reader {
 /* ---- encodings ----------------------------------------------------------- */
 
 struct encoding {
-    size_t unit; /* bytes */
+    size_t unit; /* bytes per code unit */
     bool big;    /* the high byte comes first */
     size_t mark; /* size of the byte-order mark */
 };

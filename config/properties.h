@@ -15,10 +15,10 @@ struct properties_line {
     /* A warning about a likely mistake, or NULL. */
     const char *doubt;
     const char *key, *value; /* UTF-8 */
-    /* As it was written, with escapes; not terminated. */
+    /* The line as written, with its escapes. Not NUL-terminated. */
     const char *raw;
     size_t raw_size, raw_key_size;
-    bool continued; /* a backslash joined it with the next line */
+    bool continued; /* a backslash joined the line with the next line */
 };
 
 /* Calls `each` for every key and every invalid line, until it returns false. */

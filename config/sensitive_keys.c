@@ -19,8 +19,9 @@ bool config_is_secret_key(const char *name)
     return false;
 }
 
-/* Earlier releases did not know sasl.mechanism.*, and so started with any
- * spelling. Brokers that need such a key do not start without it anyway. */
+/* Whether `name` looks like a misspelt SASL key. sasl.mechanism.* is exempt,
+ * because earlier releases started with any spelling of it, and a broker that
+ * needs the key fails to start without it anyway. */
 static bool is_misspelt_sasl_key(const char *name)
 {
     return config_key_is_slip(name) &&
@@ -30,7 +31,8 @@ static bool is_misspelt_sasl_key(const char *name)
 
 bool config_is_security_key(const char *name)
 {
-    /* most of Kafka's SASL keys are for clients, and have no effect here */
+    /* Not every sasl.* key counts, because most are client settings that have
+     * no effect on a broker. */
     const char *sasl = strstr(name, "sasl.");
     return strncmp(name, "ssl.", 4) == 0 ||
            (sasl != NULL && is_misspelt_sasl_key(sasl)) ||

@@ -4,8 +4,8 @@
 
 #include <stdbool.h>
 
-/* Whether a key that is not in the table asks for protection. Ignoring such a
- * key would leave the broker less secure than its operator believes. */
+/* Whether an unknown key looks like a security setting. Ignoring such a key
+ * would leave the broker less secure than its operator believes. */
 bool config_is_security_key(const char *name);
 /* Whether the value may hold a password or a private key. The key may have a
  * listener's prefix. */

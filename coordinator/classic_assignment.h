@@ -4,10 +4,11 @@
 
 #include "schema/consumer_protocol.h"
 
-#define CLASSIC_ASSIGNMENT_BYTES_MAX ((size_t)16 << 20) /* decoded */
+/* Limits the decoded size. */
+#define CLASSIC_ASSIGNMENT_BYTES_MAX ((size_t)16 << 20)
 
-/* Clients write these bytes, and invalid ones assign nothing. Every version
- * starts with the fields of version 0. */
+/* Decodes the bytes as version 0, which is a prefix of every later version.
+ * Clients write the bytes, so invalid input just gives an empty assignment. */
 static inline struct consumer_protocol_assignment classic_assignment(
     struct wire_bytes bytes, struct arena *arena)
 {

@@ -44,7 +44,8 @@ static void check_classic(const struct classic_group *g)
     ASSERT(IMPLIES(plans, group_member_find(g, bytes_text(&g->leader))));
     ASSERT(IMPLIES(g->state == GROUP_PREPARING, env_timer_running(&g->timer)));
     ASSERT(IMPLIES(g->initial_delay, g->state == GROUP_PREPARING));
-    ASSERT(g->record.p == NULL); /* parsed when loading finished */
+    /* The raw record was parsed and freed after loading. */
+    ASSERT(g->record.p == NULL);
     check_members(g);
 }
 
@@ -52,7 +53,8 @@ static void check_consumer(const struct consumer_group *cg)
 {
     const struct classic_group *g = cg->group;
     ASSERT(g->consumer == cg);
-    /* one protocol at a time */
+    /* A group cannot have members in both the consumer and the classic
+     * table. */
     ASSERT(IMPLIES(cg->members != NULL, g->members == NULL));
     uint32_t n_classic = 0;
     for (const struct consumer_member *m = cg->members; m != NULL;

@@ -15,7 +15,9 @@ struct group_topic {
     /* `next` is the next partition to visit among those without an offset */
     int32_t n_partitions, next;
     UT_hash_handle hh;
-    uint32_t owners[]; /* the owner's silent_ms + 1; 0: not assigned */
+    /* Per partition: the assigned member's silent_ms + 1, or 0 if
+     * unassigned. */
+    uint32_t owners[];
 };
 
 struct walk {
@@ -23,11 +25,11 @@ struct walk {
     const struct image *image;
     const struct group_stats_visitor *visitor;
     void *arg;
-    uint32_t silent_ms; /* of the current member */
+    uint32_t silent_ms; /* time since the current member's last heartbeat */
     int n_assigned; /* partitions read from the current group's assignments */
 };
 
-/* NULL: no such topic. */
+/* Finds or adds the topic's entry. Returns NULL if the topic does not exist. */
 static struct group_topic *topic_get(struct walk *w, struct wire_str name)
 {
     struct group_topic *t = NULL;
@@ -174,8 +176,9 @@ static void visit_position(struct walk *w, const struct classic_group *g,
     w->visitor->offset(w->arg, &p);
 }
 
-/* Visits the offsets from `o` on, and then the partitions without one. Returns
- * false if `*left` ran out first; the cursor then has the next offset. */
+/* Visits the offsets from `o` on, and then the partitions without a committed
+ * offset. Returns false if `*left` ran out first; the cursor then has the next
+ * offset. */
 static bool visit_positions(struct walk *w, const struct classic_group *g,
                             const struct committed_offset *o, int *left)
 {

@@ -12,8 +12,8 @@
 #define LIMIT_GROUP_MEMBERS 10000
 /* Protocols that one member may offer. Clients offer one to four. */
 #define LIMIT_GROUP_PROTOCOLS 32
-/* Heartbeats per second on one shard. Below this rate, consumer group members
- * get a shorter interval than the configured one. */
+/* The budget of heartbeats per second on one shard. While the budget allows,
+ * consumer group members get a shorter heartbeat interval than configured. */
 #define LIMIT_BEATS_PER_SECOND 500
 /* Steps for matching a member's new pattern against all topic names. Each takes
  * a few nanoseconds, and blocks the shard. */

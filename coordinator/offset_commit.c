@@ -122,7 +122,7 @@ static void commit_done(struct replicated_write *w, void *state)
         error = KAFKA_INVALID_COMMIT_OFFSET_SIZE;
     }
     if (w->bytes == 0) {
-        req->error = error; /* nothing was to be written */
+        req->error = error; /* the write had no records */
     }
     for (int i = 0; i < req->n_offsets; i++) {
         if (req->offsets[i].error == KAFKA_NONE) {
@@ -132,7 +132,8 @@ static void commit_done(struct replicated_write *w, void *state)
     req->cb(req);
 }
 
-/* A commit also counts as a heartbeat. */
+/* Restarts the member's session timer, because a commit also counts as a
+ * heartbeat. */
 static void refresh_session(struct coordinator *c,
                             const struct coordinator_commit *req)
 {

@@ -3,7 +3,8 @@
 #include "coordinator/share/share_jobs.h"
 
 /* ---- deletion of groups -------------------------------------------------- */
-/* The decision's own error, or else the result of the write. */
+/* The error for the client. A failed write is reported as
+ * COORDINATOR_NOT_AVAILABLE, unless the error is NOT_COORDINATOR. */
 static enum kafka_error deletion_error(const struct replicated_write *w)
 {
     return w->bytes == 0 || w->error == KAFKA_NONE ||

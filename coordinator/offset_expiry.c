@@ -17,7 +17,7 @@ struct deleted_topics {
     struct deleted_topic {
         size_t size;
         UT_hash_handle hh;
-        char name[]; /* key */
+        char name[]; /* hash key */
     } * names;
     unsigned refs;
 };
@@ -78,7 +78,8 @@ static bool offset_expired(const struct committed_offset *o, int64_t before,
                                       : v->commit_timestamp_ms <= before;
 }
 
-/* A mirror's offsets must outlast an outage of its source. */
+/* Whether the offset belongs to a mirror topic. Such offsets do not expire, so
+ * that they survive an outage of the source cluster. */
 static bool is_of_mirror(const struct classic_group *g,
                          const struct committed_offset *o)
 {
@@ -163,7 +164,7 @@ static enum kafka_error expire_decide(struct replicated_write *w,
     int64_t before = now - gp->c->options.offsets_retention_ms;
     for (struct classic_group *g = gp->groups; g != NULL; g = g->hh.next) {
         if (roster_is_share_group(g)) {
-            continue; /* a queue keeps its position until it is deleted */
+            continue; /* share groups never expire */
         }
         if (group_is_empty(g) && g->pending == NULL) {
             group_expire(w, g, before, now);
@@ -189,7 +190,9 @@ static bool is_of_deleted(const struct coordinator *c,
     struct deleted_topic *t = NULL;
     if (!uuid_is_zero(id)) {
         if (image_stored_topic(c->options.image, id) != NULL) {
-            return false; /* the deleted topic only had the same name */
+            /* The offset's topic exists; another topic of that name was
+             * deleted. */
+            return false;
         }
         const struct parked_name parked = offset_parked_name(id);
         HASH_FIND(hh, topics->names, parked.text, strlen(parked.text), t);
@@ -220,7 +223,8 @@ static enum kafka_error topic_deleted_decide(struct replicated_write *w,
 static void forget_topics(void *arg, void *state)
 {
     deletion_begin(state, arg, topic_deleted_decide);
-    /* The deletion may free keys that other offsets must move to. */
+    /* Deleting these offsets may free keys that the offsets of a renamed or
+     * undeleted topic are waiting for (offset_moves.h). */
     offset_moves_schedule(state);
 }
 

@@ -146,7 +146,9 @@ static void fetch_all(const struct group_partition *gp,
             settled ? &o->value : committed(gp, f.group, topic, o->partition));
     }
     replicated_each_in_flight(gp->log, fetch_in_flight, &f);
-    size_t sorted = 1; /* offsets are usually committed in order */
+    /* The sort is usually skipped, because offsets tend to be committed in
+     * order. */
+    size_t sorted = 1;
     while (sorted < f.n && by_topic(&f.out[sorted - 1], &f.out[sorted]) < 0) {
         sorted++;
     }

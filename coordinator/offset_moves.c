@@ -15,7 +15,8 @@ struct waiting_fetch {
     struct waiting_fetch *prev, *next;
 };
 
-/* Outlives the partition's state if the leadership is lost. */
+/* One write that moves offsets. Outlives the partition's state if leadership is
+ * lost. */
 struct move_step {
     struct replicated_write write;
     struct group_partition *gp; /* NULL: the leadership was lost */
@@ -132,8 +133,9 @@ static void put_copy(struct replicated_write *w, const struct classic_group *g,
                        &copy, false);
 }
 
-/* Returns false if the offset must wait for a transaction, or if the new key
- * holds an offset of a topic that this image does not have yet. */
+/* Writes the offset under its new key. Returns false if the offset must wait
+ * for a transaction, or if the new key holds an offset of a topic that this
+ * image does not have yet. */
 static bool move_offset(struct replicated_write *w,
                         const struct classic_group *g,
                         const struct committed_offset *o,
@@ -162,7 +164,7 @@ static bool move_offset(struct replicated_write *w,
             return false;
         }
     }
-    /* Both records are in one batch. */
+    /* The tombstone and the copy share one batch, so the move is atomic. */
     offset_put_tombstone(w, g, o, env_wall_ms(classic_group_env(g)));
     if (!superseded) {
         put_copy(w, g, o, owner, to);
@@ -184,8 +186,8 @@ static void move_group(struct move_step *step, const struct classic_group *g,
     }
 }
 
-/* Within a group, offsets are parked first, which frees their topic names
- * before parked offsets move to those names. */
+/* In each group, first moves offsets away from outdated topic names (parks
+ * them). That frees the names for parked offsets that must move to them. */
 static enum kafka_error step_decide(struct replicated_write *w,
                                     const void *state)
 {

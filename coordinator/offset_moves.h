@@ -20,7 +20,7 @@ struct group_partition;
 struct committed_offset;
 
 struct offset_moves {
-    bool due;               /* some offset may be under the wrong key */
+    bool due; /* some offset may be stored under an outdated topic name */
     struct move_step *step; /* in flight, or NULL */
     struct env_timer timer;
     struct waiting_fetch *waiting; /* bounded by the requests in flight */
@@ -36,7 +36,7 @@ static inline bool offset_is_parked(struct wire_str topic)
     return topic.n > 0 && topic.p[0] == PARKED_PREFIX;
 }
 
-/* The id to store with a new offset; zero if there is none. */
+/* The topic id to store with a new offset; zero if no id is available. */
 struct uuid offset_topic_id(const struct coordinator *c, struct wire_str topic);
 /* Whether the offset's topic may still be undeleted, so that the offset must
  * not expire. */
@@ -60,7 +60,8 @@ void offset_moves_schedule(struct group_partition *gp);
  * its topic has lost its name. */
 void offset_moves_replayed(struct group_partition *gp,
                            const struct committed_offset *o);
-/* Starts the moves that are due, ahead of a write that could replace them. */
+/* Starts any pending moves now. Call before a write that could overwrite the
+ * offsets to be moved. */
 void offset_moves_start(struct group_partition *gp);
 /* Returns true if offsets are moving; coordinator_fetch is then called again
  * afterwards. Without the delay, a consumer could find no offset and reset its

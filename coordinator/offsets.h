@@ -6,7 +6,7 @@
 #include "coordinator/impl.h"
 #include "coordinator/limits.h"
 
-/* NULL if there is none; `g` may be NULL. */
+/* Returns the committed offset, or NULL. `g` may be NULL. */
 struct committed_offset *offset_find(const struct classic_group *g,
                                      struct wire_str topic, int32_t partition);
 /* Whether an open transaction has a new value for this offset. */

@@ -22,7 +22,7 @@ void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample);
 struct link_meter {
     bool up, refused;
     uint64_t state_ms; /* time since the link came up or went down */
-    bool quiet;        /* describes the current tick only */
+    bool quiet;        /* a sample in this tick had link_sample.quiet */
     /* The current tick and the previous tick. */
     uint32_t lag_ms, previous_lag_ms;
     uint32_t stuck_ms;

@@ -1,20 +1,22 @@
 /* Peer status: which brokers each broker can reach, and which replicas of the
- * partitions that it leads are out of sync. Every broker polls every other a
- * few times a second (RPC_PEER_STATUS). A broker of an older release rejects
- * the request; the metadata then stands in for its report.
+ * partitions that it leads are out of sync. Every broker polls every other
+ * broker a few times a second (RPC_PEER_STATUS). An older release rejects the
+ * request, and the metadata is then used instead of that broker's report.
  *
  * The reports are combined into an immutable view, which all shards share and
  * which is replaced as a whole.
  *
- * Bytes, in network order. Request: u8 format 1, u64 version known (0: none),
- * and the sender's fitness report (fitness_report.h).
- * Answer: u8 format 1, u64 version; nothing more follows when that is known.
- * u32 n, n times i32: brokers it reaches. u32 n, n times i32: brokers that lag
- * in partitions which are not named, for they are too many. u32 n, n times: 16
- * topic id, i32 partition, u8 n, n times i32 brokers. u8: 1, its disk is full.
- * Which older releases leave out (copy_rate.h): u8 1, its producers wait; u8 1,
- * it has some. u8 1, it has corrupt replicas. Later versions may append to
- * both. */
+ * Request, in network byte order: u8 format (1); u64 version of the report that
+ * the sender already has (0: none); the sender's fitness report
+ * (fitness_report.h).
+ *
+ * Response: u8 format (1); u64 version. If the sender has that version, nothing
+ * follows. Otherwise three lists follow, each with a u32 count: the reachable
+ * brokers (i32); the brokers that lag in partitions omitted from the next list
+ * (i32); the lagging partitions (16-byte topic id, i32 partition, u8 n, n i32
+ * brokers). Then come four u8 flags: disk full, producers delayed
+ * (copy_rate.h), has producers, has corrupt replicas. Older releases omit the
+ * last three flags. Later releases may append to both messages. */
 #ifndef BROKER_PEERS_PEER_STATUS_H
 #define BROKER_PEERS_PEER_STATUS_H
 

@@ -11,8 +11,8 @@
 #define FAST_NS UINT64_C(10000000)
 /* The minimum number of samples for a 99th percentile. */
 #define REQUESTS_MIN 20
-/* Samples for which idle producers still count: they may be finding a new
- * leader. */
+/* For how many samples an idle producer still counts as active, because it may
+ * only be looking for a new leader. */
 #define BUSY_LOOKS 6
 
 /* ---- rate control -------------------------------------------------------- */
@@ -48,8 +48,8 @@ static uint64_t clamp_rate(uint64_t rate)
     return rate < RATE_MIN ? RATE_MIN : rate > RATE_MAX ? RATE_MAX : rate;
 }
 
-/* Smooths the baseline. A spike raises it little, and it falls fast when load
- * ends. */
+/* Returns the new moving average of the baseline latency. The average rises
+ * slowly on a spike, and falls quickly when load ends. */
 static uint64_t update_baseline(uint64_t before, uint64_t ns)
 {
     if (before == 0) {

@@ -17,9 +17,9 @@
 
 /* ---- rate control (pure) ------------------------------------------------- */
 struct copy_rate {
-    uint64_t rate;     /* bytes a second */
+    uint64_t rate;     /* bytes per second */
     uint64_t usual_ns; /* baseline p99 latency, without moves; 0: unknown */
-    struct histogram produced; /* at the last sample */
+    struct histogram produced; /* produce latencies at the last sample */
     unsigned busy; /* remaining samples for which producers count as active */
     bool slow;
 };
@@ -27,7 +27,7 @@ struct copy_rate {
 struct copy_rate_peers {
     bool moves;          /* replicas are moving */
     bool uncommitted;    /* the rate limit held back incoming replicas */
-    bool others_produce; /* at other brokers or shards */
+    bool others_produce; /* other brokers or shards have producers */
     bool others_wait;
 };
 void copy_rate_init(struct copy_rate *copy_rate);

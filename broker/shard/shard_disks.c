@@ -27,15 +27,15 @@ struct shard_disk {
 };
 
 struct shard_offline {
-    struct partition_id id; /* key */
-    bool corrupt;           /* its directory works, but its files do not */
+    struct partition_id id; /* hash key */
+    bool corrupt; /* the disk works, but the replica's files are corrupt */
     UT_hash_handle hh;
 };
 
 /* The directory of a partition's newest replica, if it was set after
  * startup. */
 struct shard_moved {
-    struct partition_id id; /* key */
+    struct partition_id id; /* hash key */
     replica_id replica;
     int dir;
     UT_hash_handle hh;
@@ -183,7 +183,9 @@ int shard_place(struct broker_shard *s, const struct partition_id *id,
         offline_add(s, id);
         return -1;
     }
-    if (dir < 0) { /* older releases only search the first directory */
+    if (dir < 0) {
+        /* A new replica. Below LEVEL_DIRECTORIES, use the first directory,
+         * because older releases search no other. */
         dir = image_level(s->image) < LEVEL_DIRECTORIES
                   ? 0
                   : data_dirs_choose(dirs, image_broker_config(
@@ -226,7 +228,7 @@ bool shard_try_close_replica(struct broker_shard *s, struct shard_partition *sp,
     /* Record the directory, in case the replica was created after startup. */
     shard_place_changed(s, &id, sp->replica, sp->dir);
     past_traffic_add(s, &id.topic, sp->partition);
-    HASH_DEL(s->partitions, sp); /* freed by the close callback */
+    HASH_DEL(s->partitions, sp); /* the close callback frees `sp` */
     if (sp->log != NULL) {
         replicated_partition_closed(sp->log, sp->partition, id.partition);
     }

@@ -13,7 +13,8 @@
 
 #define PARTITIONS_PER_STEP 64
 
-/* Without a controller, no broker is declared down. */
+/* Whether `node` is up. Without a controller the metadata marks no broker as
+ * down, so reachability is checked too. */
 static bool is_up(const struct broker_shard *s, node_id node)
 {
     return shard_broker_is_up(s, node) &&
@@ -108,7 +109,8 @@ int shard_health_step(struct broker_shard *s, struct health_walk *w)
          w->partition++, work++) {
         add_partition(s, w, t);
     }
-    /* With a space appended, the name sorts just before the next topic. */
+    /* Save the position. When the topic is finished, append a space, so that
+     * the next search by name finds the following topic. */
     snprintf(w->topic, sizeof w->topic, "%s%s", t->name,
              w->partition < n ? "" : " ");
     return work;

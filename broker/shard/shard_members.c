@@ -20,10 +20,12 @@
 #define LOOK_MS 200
 /* The poll interval for Raft groups without a leader. */
 #define LOOK_UNLED_MS 1000
-/* If a majority is alive, its leader contacts us within this time. */
+/* If a Raft group has a live majority, its leader contacts every replica within
+ * this time. */
 #define LISTEN_MS 5000
 
-/* Ignores replicas on a lost disk. Recreated empty, one could vote twice. */
+/* The id of the listed replica on `node`, or 0. Ignores a replica on a lost
+ * disk, which could vote twice if it were recreated empty. */
 static replica_id replica_on(const struct broker_shard *s,
                              const struct group_replica *replicas, int n,
                              node_id node)
@@ -37,11 +39,11 @@ static replica_id replica_on(const struct broker_shard *s,
     return 0;
 }
 
-/* A replica that the move does not want stays if it exists. A replica that has
- * been a member since before the move is even created, because the move may
- * need its vote. It cannot have been deleted here, unless a later replica
- * displaced it. The target of a cancelled move is created too, because a poll
- * may wait for it (raft/recovery/replica_poll.h). */
+/* The replica that `node` must host although it is not in the move's target, or
+ * 0. An existing replica is kept. A missing replica is created in two cases. A
+ * member from before the move may be needed for its vote (it cannot have been
+ * deleted here, unless a later replica displaced it). The target of a cancelled
+ * move may be awaited by a poll (raft/recovery/replica_poll.h). */
 static replica_id unwanted_on(const struct broker_shard *s,
                               const struct partition_id *id,
                               const struct image_partition *p,
@@ -59,9 +61,9 @@ static replica_id unwanted_on(const struct broker_shard *s,
     return had == member || had == given ? had : 0;
 }
 
-/* The Raft group may have a replica that the metadata does not know or no
- * longer wants. It may hold the only copy of some data, so it stays until a
- * newer configuration without it is recorded. */
+/* A local replica that the metadata does not list may still be a member of the
+ * Raft group, and hold the only copy of some data. So the replica is kept until
+ * the metadata records a newer configuration without it. */
 replica_id shard_own_replica(const struct broker_shard *s,
                              const struct partition_id *id,
                              const struct image_partition *p)
@@ -139,7 +141,9 @@ void shard_partition_want(struct broker_shard *s, struct partition *p,
     const struct image_move *move = image_move(s->image, id);
     if (!s->caught_up || (move == NULL && ip->members_index == 0) ||
         partition_group(p) == NULL) {
-        return; /* not caught up, still the original members, or closed */
+        /* The metadata is stale, the members never changed, or the Raft group
+         * is closed. */
+        return;
     }
     if (move == NULL ? is_unrecorded(s, id, ip)
                      : is_outdated(partition_group(p), move, ip)) {
@@ -149,7 +153,7 @@ void shard_partition_want(struct broker_shard *s, struct partition *p,
                                            move->n_target, move->n_target)
                               : group_want(partition_group(p), ip->replicas,
                                            ip->n_replicas, ip->n_replicas);
-    ASSERT(e == ERR_OK); /* the record was checked */
+    ASSERT(e == ERR_OK); /* the metadata record was validated */
 }
 
 void shard_members_wish(struct shard_partition *sp)
@@ -247,8 +251,9 @@ void shard_limit_newcomers(struct broker_shard *s)
         set > 0);
 }
 
-/* Sets the brokers that should not lead: drained ones, dedicated controllers,
- * and those with a full disk, whose records another leader may accept. */
+/* Tells the Raft groups which brokers should not lead: drained brokers,
+ * dedicated controllers, and brokers with a full disk, because another leader
+ * may still accept records. */
 void shard_relieve(struct broker_shard *s)
 {
     const struct image_broker *const *brokers = NULL;
@@ -281,9 +286,10 @@ static void report_arrived(struct env_post *post)
     mem_free(news);
 }
 
-/* The target members are reported only when the move is complete: until then
- * some may lack a vote, or others may still be changing. Any other list is
- * reported once. */
+/* Whether to report the Raft group's members to the controller. A list that
+ * equals the move's target is reported only when the membership change is done,
+ * because until then some members may not vote yet. Any other list is reported
+ * once. */
 static bool should_report(const struct broker_shard *s,
                           const struct group *group,
                           const struct image_move *move,
@@ -299,7 +305,8 @@ static bool should_report(const struct broker_shard *s,
                             report->n_replicas)) {
         return group_change(group).done;
     }
-    /* clients see no change while a lost replica is replaced */
+    /* Do not report intermediate lists while a lost replica is replaced, so
+     * that clients see no change. */
     return (!image_is_restoring(s->image, move) ||
             is_outdated(group, move, p)) &&
            (report->term != p->members_term ||
@@ -321,7 +328,8 @@ static bool read_members(const struct shard_partition *sp,
                          struct replica_report *out)
 {
     struct group_seat seats[GROUP_MEMBERS_MAX];
-    const struct group *g = partition_group(sp->partition); /* NULL: closed */
+    /* NULL if the Raft group is closed. */
+    const struct group *g = partition_group(sp->partition);
     log_index index = {0};
     int n = g == NULL ? 0 : group_seats(g, &index, seats);
     if (n == 0 || n > GROUP_REPLICAS_MAX) {
@@ -351,16 +359,16 @@ static void report(struct broker_shard *s, const struct shard_partition *sp,
 }
 
 /* ---- partitions without a leader ----------------------------------------- */
-/* Metadata that was force-recovered from an old copy may not know a partition's
- * surviving replicas. So without a leader, each replica reports its members
- * periodically. Returns true if there is no leader. */
+/* While the partition has no leader, periodically reports its members to the
+ * controller, and returns true. Metadata that was force-recovered from an old
+ * copy may not know the surviving replicas. */
 static bool report_leaderless(const struct broker_shard *s,
                               struct shard_partition *sp)
 {
     struct replica_report now;
     uint64_t now_ms = env_now_ms(s->env);
     if (image_move(s->image, &sp->id) != NULL) {
-        return false; /* see force_recover */
+        return false; /* force_recover handles partitions with a move */
     }
     if (partition_role(sp->partition).leader >= 0) {
         sp->unled_ms = 0;
@@ -388,8 +396,8 @@ static bool report_all_leaderless(struct broker_shard *s)
     return any;
 }
 
-/* Metadata that was force-recovered from an old copy lacks the moves that
- * finished between that copy and the loss of its majority. */
+/* Reports the members even without a move in the metadata, because metadata
+ * that was force-recovered from an old copy lacks the latest moves. */
 void shard_members_report(struct shard_partition *sp)
 {
     struct broker_shard *s = sp->shard;
@@ -403,9 +411,10 @@ void shard_members_report(struct shard_partition *sp)
     }
 }
 
-/* The metadata says that a majority is lost, and that this replica must recover
- * the partition. The Raft group may have gained other members since. While one
- * of them leads, recovery waits, so that nothing they acknowledged is lost. */
+/* Force-recovers the partition from this replica, after the metadata has
+ * declared the majority lost. Waits while another replica leads: the Raft group
+ * may have gained members since, and their acknowledged records must not be
+ * lost. */
 static void force_recover(const struct broker_shard *s,
                           struct shard_partition *sp,
                           const struct image_move *move)
@@ -422,7 +431,7 @@ static void force_recover(const struct broker_shard *s,
     }
     sp->unled_ms = sp->unled_ms == 0 ? now_ms : sp->unled_ms;
     if (now_ms - sp->unled_ms >= LISTEN_MS) {
-        /* if it is not open yet, the next poll retries */
+        /* If the replica is not open yet, the next poll retries. */
         partition_force_recover(sp->partition,
                                 (raft_term_t){(uint64_t)move->alone_term});
     }

@@ -11,8 +11,8 @@ struct broker_shard;
 bool shard_is_corrupt(const struct broker_shard *s,
                       const struct partition_id *id);
 /* The end offset of the replica's stranded records
- * (partition/storage/stranded.h). 0: it has none. -1: unknown, because it
- * cannot be opened. */
+ * (partition/storage/stranded.h). Returns 0 if there are none, or -1 if the
+ * replica cannot be opened. */
 int64_t shard_stranded_end(struct broker_shard *s,
                            const struct partition_id *id);
 /* Like partition_salvage, but also works for a replica that cannot be opened.

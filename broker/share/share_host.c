@@ -12,7 +12,8 @@
 #define CREATE_MS 5000
 
 /* ---- settings ------------------------------------------------------------ */
-/* The group's own value, else the broker's, else the default. */
+/* Returns a setting: the share group's override, else the broker's value, else
+ * the default. */
 static const char *setting(const struct broker_shard *s, struct wire_str group,
                            const char *name)
 {
@@ -136,8 +137,8 @@ static void creation_finish(struct shard_task *task)
     mem_free(task->arg);
 }
 
-/* A shard creates one dead-letter topic at a time. The partition retries until
- * its topic exists. */
+/* Starts creating a dead-letter topic, unless this shard is already creating
+ * such a topic. The partition retries until its topic exists. */
 static void create_topic(struct broker_shard *s, const char *name)
 {
     if (s->shares->creating_topic) {
@@ -154,7 +155,8 @@ static void create_topic(struct broker_shard *s, const char *name)
 }
 
 /* ---- finding it ---------------------------------------------------------- */
-/* Brokers write dead letters without an ACL check, so a topic must opt in. */
+/* Returns why the topic cannot receive dead letters, or NULL. A topic must opt
+ * in, because brokers write dead letters without an ACL check. */
 static const char *check_target(struct broker_shard *s, const char *name,
                                 const struct image_topic *topic)
 {

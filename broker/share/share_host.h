@@ -6,7 +6,7 @@
 #include "broker/shard/shard.h"
 #include "partition/share/share_op.h"
 
-/* Its argument is a struct broker_shard. */
+/* The callbacks' argument is a struct broker_shard. */
 extern const struct share_host broker_share_host;
 
 /* The group's share.record.lock.duration.ms. */

@@ -8,7 +8,8 @@
 #include "broker/share/share_wire.h"
 #include "raft/peer/transport.h"
 
-/* Added to the time that the leader may take. */
+/* The allowance for network delay, added to the time that the leader may
+ * take. */
 #define NETWORK_MS 2000
 #define STOPPING_MS 500
 
@@ -16,7 +17,7 @@ struct share_transit {
     struct share_transit *prev, *next;
     struct broker_shard *home;
     struct share_op *op;
-    /* the sender's callback, saved while op->cb points to this module's */
+    /* The sender's callback, saved while this module replaces op->cb. */
     void (*cb)(struct share_op *op);
     void *arg;
     struct shard_task task;
@@ -35,8 +36,9 @@ static void transit_end(struct env_deferred *deferred)
     op->cb(op);
 }
 
-/* A full disk still accepts control entries, because some of them free space.
- * Acknowledgements must not use up the space that is left for those entries. */
+/* Whether the WAL's or the replica's disk is full. No records are acquired
+ * then, because their acknowledgements would use the space reserved for control
+ * entries that free space. */
 static bool disk_is_full(const struct broker_shard *s,
                          const struct partition_id *id)
 {
@@ -47,7 +49,7 @@ static bool disk_is_full(const struct broker_shard *s,
             disk_space_level(data_dir(dirs, own)->space) == DISK_FULL);
 }
 
-/* May call back at once. */
+/* Runs `op` on the local replica. May call back immediately. */
 static void submit(struct broker_shard *s, struct share_op *op)
 {
     struct partition *p = shard_find_partition(s, &op->partition);
@@ -57,7 +59,9 @@ static void submit(struct broker_shard *s, struct share_op *op)
         op->cb(op);
     } else if (op->kind == SHARE_OP_ACQUIRE &&
                disk_is_full(s, &op->partition)) {
-        op->cb(op); /* an error would end the wait, and clients would spin */
+        /* Return no records and no error, because an error would end the
+         * fetch's wait, and clients would spin. */
+        op->cb(op);
     } else {
         op->disk_is_full =
             op->kind == SHARE_OP_ADMIN && disk_is_full(s, &op->partition);

@@ -23,8 +23,9 @@ struct shard_shares {
 /* The broker to send to; -1 if the partition has no known leader. */
 node_id share_leader_node(const struct broker_shard *s,
                           const struct partition_id *id);
-/* Without `forward`, only this broker's replica is tried. A failure to reach
- * the leader is NOT_LEADER_OR_FOLLOWER, and leaves the outcome unknown. */
+/* Sends `op` to the partition's leader, or without `forward`, only to the local
+ * replica. If the leader is unreachable, the error is NOT_LEADER_OR_FOLLOWER,
+ * and the outcome is unknown. */
 void share_send(struct broker_shard *s, struct share_op *op, bool forward);
 
 void share_route_open(struct broker_shard *s);

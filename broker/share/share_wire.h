@@ -23,7 +23,7 @@ void share_request_encode(const struct share_op *op, struct buffer *out);
 /* Fills a zeroed operation, with copies in the arena. False if malformed. */
 MUST_USE bool share_request_decode(const uint8_t *data, size_t size,
                                    struct arena *arena, struct share_op *op);
-/* For a peer that supports `level`. */
+/* Encodes the response for a peer that supports feature level `level`. */
 void share_response_encode(const struct share_op *op, unsigned level,
                            struct buffer *out);
 /* Sets the output of the operation that was sent. Returns false, and leaves the

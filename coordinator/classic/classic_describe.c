@@ -64,7 +64,8 @@ void coordinator_describe(struct coordinator *c,
 {
     memset(&req->view, 0, sizeof req->view);
     if (req->group_id.n < 0) {
-        /* "" is valid: clients without a group id commit to it */
+        /* Reject only a null id. "" is valid, because clients without a group
+         * id commit their offsets under "". */
         req->view.error = KAFKA_INVALID_GROUP_ID;
         answer_send(c, answer_new(c, req, describe_fire));
         return;

@@ -14,7 +14,8 @@ struct table {
     int n_topics;
     struct assign_member *members;
     int n_members;
-    /* per topic: its first partition's number; then the total */
+    /* first[k] is the number of topic k's first partition, and first[n_topics]
+     * is the total. */
     int32_t *first;
     int32_t *owner; /* per partition: an index into `members` */
     int32_t *load;  /* per member: the number of its partitions */
@@ -220,7 +221,8 @@ void assign_range(struct arena *arena, const struct assign_topic *topics,
                 }
             }
         }
-        ASSERT(readers == 0 || at == t.first[k + 1]); /* all are assigned */
+        /* Every partition is assigned. */
+        ASSERT(readers == 0 || at == t.first[k + 1]);
     }
     table_export(&t, arena);
 }

@@ -18,7 +18,7 @@ bool classic_members_handles(const struct classic_group *g)
            g->state == GROUP_EMPTY;
 }
 
-/* NULL if the member does not support that protocol. */
+/* Returns the member's protocol called `name`, or NULL. */
 static const struct coordinator_protocol *protocol_of(
     const struct consumer_member *m, struct wire_str name)
 {
@@ -48,7 +48,7 @@ bool classic_members_supports(const struct consumer_group *cg,
     return false;
 }
 
-/* A member of either protocol. */
+/* Finds a member, whether it uses the classic or the consumer protocol. */
 static enum kafka_error find_any(const struct consumer_group *cg,
                                  struct wire_str id, struct wire_str instance,
                                  struct consumer_member **out)
@@ -89,7 +89,8 @@ static void joined(struct coordinator_consumer_heartbeat *beat)
     struct joining *j = beat->arg;
     struct coordinator_join *req = j->req;
     bool ok = beat->error == KAFKA_NONE;
-    /* the group was downgraded */
+    /* GROUP_ID_NOT_FOUND means that the group became a classic group meanwhile,
+     * so make the member rejoin. */
     req->error = beat->error == KAFKA_GROUP_ID_NOT_FOUND
                      ? KAFKA_REBALANCE_IN_PROGRESS
                      : beat->error;
@@ -136,7 +137,7 @@ void classic_members_join(struct classic_group *g, struct coordinator_join *req)
             .rack_id = s.rack_id,
             .client_id = req->client_id,
             .client_host = req->client_host,
-            .regex = TEXT(""), /* none */
+            .regex = TEXT(""), /* classic members have no regex */
             .assignor = WIRE_NULL_STR,
             .rebalance_timeout_ms = req->rebalance_timeout_ms,
             .n_topics = s.n_topics,
@@ -159,7 +160,8 @@ void classic_members_join(struct classic_group *g, struct coordinator_join *req)
 }
 
 /* ---- SyncGroup ----------------------------------------------------------- */
-/* The response waits until the assignment in it is committed. */
+/* A SyncGroup request. The response waits until the member's assignment is
+ * committed. */
 struct syncing {
     struct replicated_write write;
     struct coordinator_sync *req;
@@ -185,8 +187,8 @@ static enum kafka_error sync_decide(struct replicated_write *w,
     if (req->generation_id != m->current.epoch) {
         return KAFKA_ILLEGAL_GENERATION;
     }
-    /* any protocol that the member supports: it may have joined before the
-     * upgrade */
+    /* Accept any protocol that the member supports, because the member may have
+     * joined while the group was still classic. */
     const struct coordinator_protocol *p =
         req->protocol_name.n < 0 ? &m->subscription.protocols[0]
                                  : protocol_of(m, req->protocol_name);
@@ -269,7 +271,8 @@ enum kafka_error classic_members_heartbeat(struct classic_group *g,
         (m->current.phase != CONSUMER_WAITS || !has_released_partition(m))) {
         return KAFKA_NONE;
     }
-    if (!env_timer_running(&m->revocation)) { /* the deadline to rejoin */
+    if (!env_timer_running(&m->revocation)) {
+        /* Start the member's deadline to rejoin. */
         env_timer_start(&m->revocation,
                         (uint64_t)m->subscription.rebalance_timeout_ms);
     }
@@ -285,7 +288,7 @@ struct leaving {
 /* The members removed so far, because a request may name a member
  * repeatedly. */
 struct left {
-    const struct consumer_member *member; /* key */
+    const struct consumer_member *member; /* hash key */
     UT_hash_handle hh;
 };
 
@@ -323,7 +326,9 @@ static enum kafka_error leave_one(struct replicated_write *w,
     if (who->member_id.n > 0) { /* sent by the member or an administrator */
         e = find_any(g->consumer, who->member_id, who->instance_id, &own);
         m = own;
-    } else { /* an administrator names the instance only, of either protocol */
+    } else {
+        /* An administrator gave only the instance id, and the member may use
+         * either protocol. */
         m = consumer_by_instance(g->consumer, who->instance_id, NULL);
         e = m == NULL ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_NONE;
     }

@@ -22,13 +22,15 @@
 #include "coordinator/consumer/pattern_cache.h"
 #include "coordinator/consumer/topic_set.h"
 
-enum consumer_phase { /* Kafka's numbers */
+enum consumer_phase { /* the values match Kafka's records */
                       CONSUMER_STABLE = 0,
                       CONSUMER_REVOKES = 1,
                       CONSUMER_WAITS = 2
 };
-#define CONSUMER_LEAVES (-1) /* special member epochs in requests */
-#define CONSUMER_AWAY (-2)   /* a static member that will be back */
+#define CONSUMER_LEAVES (-1) /* the member epoch in a request to leave */
+#define CONSUMER_AWAY                                      \
+    (-2) /* the epoch of a static member's temporary leave \
+          */
 
 struct consumer_subscription {
     struct wire_str instance_id, rack_id, client_id, client_host, regex,
@@ -53,14 +55,16 @@ struct consumer_current {
 
 struct consumer_member {
     struct consumer_group *group;
-    struct bytes id; /* key */
-    /* the principal of its last heartbeat; NULL before the first */
+    struct bytes id; /* hash key */
+    /* The principal that sent the member's last heartbeat; NULL before the
+     * first heartbeat. */
     struct bytes user;
     struct consumer_subscription subscription;
     struct consumer_current current;
     struct shares target;
-    struct arena memory[3];         /* for the three fields above, in order */
-    struct cached_pattern *pattern; /* of its regex; NULL: it has none */
+    /* One arena each for `subscription`, `current` and `target`. */
+    struct arena memory[3];
+    struct cached_pattern *pattern; /* the subscribed regex, or NULL */
     struct env_timer session;
     uint64_t heard_ms; /* when the session timer was last restarted */
     /* Runs during CONSUMER_REVOKES, or while a classic member must rejoin or
@@ -70,9 +74,9 @@ struct consumer_member {
 };
 
 struct consumer_group {
-    struct classic_group *group; /* its name and offsets */
+    struct classic_group *group; /* holds the group id and committed offsets */
     int32_t epoch, target_epoch;
-    int64_t topics_hash;             /* of the subscribed topics */
+    int64_t topics_hash;             /* hash of the subscribed topics */
     struct consumer_member *members; /* uthash */
     uint32_t n_classic;              /* members that use the classic protocol */
     uint64_t image_seen;             /* the metadata version of `topics_hash` */
@@ -81,7 +85,8 @@ struct consumer_group {
 /* ---- consumer_group.c ---------------------------------------------------- */
 struct consumer_member *consumer_find(const struct consumer_group *cg,
                                       struct wire_str id);
-/* Checks `likely` first, unless it is NULL. */
+/* Finds a static member by instance id. Checks `likely` first, unless it is
+ * NULL. */
 const struct consumer_member *consumer_by_instance(
     const struct consumer_group *cg, struct wire_str instance,
     const struct consumer_member *likely);
@@ -115,7 +120,7 @@ const char *consumer_state(const struct consumer_group *cg);
  * then be subscribed. */
 bool consumer_mark_subscribed(const struct consumer_group *cg,
                               struct topic_set *marks);
-/* May these offsets be committed? */
+/* Checks that the sender may commit these offsets. */
 enum kafka_error consumer_check_commit(const struct consumer_group *cg,
                                        const struct coordinator_commit *req);
 /* Validates the member in an OffsetFetch. An old member epoch is accepted. */
@@ -153,7 +158,7 @@ struct consumer_record {
     enum consumer_kind kind;
     bool tombstone;
     struct wire_str group, member; /* views into the record */
-    int32_t epoch;                 /* GROUP, TARGET_EPOCH */
+    int32_t epoch;                 /* set in GROUP and TARGET_EPOCH records */
     int64_t hash;
     /* this and the fields below point into the arena */
     struct consumer_subscription subscription;

@@ -74,8 +74,8 @@ static void on_revocation_timeout(struct env_timer *timer)
             : "it did not revoke its partitions within the rebalance timeout");
 }
 
-/* Whether the member counts in n_waiting. Evaluated before and after its
- * assignment changes. */
+/* Whether the member is waiting for partitions, and so counts in the
+ * coordinator's n_waiting. */
 static bool waits(const struct consumer_member *m)
 {
     return m->current.phase == CONSUMER_WAITS;
@@ -152,8 +152,9 @@ static uint32_t group_config_ms(const struct consumer_group *cg,
     return value == NULL ? 0 : (uint32_t)strtoul(value, NULL, 10);
 }
 
-/* Members that wait for partitions are counted separately, so that their
- * interval stays short on a shard with many stable members. */
+/* The interval grows with the number of members on the shard. Members that wait
+ * for partitions are counted separately, so that their interval stays short
+ * among many stable members. */
 int32_t consumer_heartbeat_ms(const struct consumer_member *m)
 {
     const struct coordinator *c = coordinator_of(m->group);
@@ -441,8 +442,9 @@ enum kafka_error consumer_check_commit(const struct consumer_group *cg,
     if (m == NULL) {
         return KAFKA_UNKNOWN_MEMBER_ID;
     }
-    /* Only OffsetCommit 9 and later has STALE_MEMBER_EPOCH. It is fatal to a
-     * producer, which could otherwise abort its transaction and continue. */
+    /* Return STALE_MEMBER_EPOCH only for OffsetCommit 9 and later. A
+     * transactional producer would treat that error as fatal, whereas after
+     * ILLEGAL_GENERATION it can abort and continue. */
     enum kafka_error stale =
         consumer_is_classic(m) || req->transactional || req->api_version < 9
             ? KAFKA_ILLEGAL_GENERATION
@@ -463,7 +465,7 @@ enum kafka_error consumer_check_fetch(const struct consumer_group *cg,
                                       const struct coordinator_fetch *req)
 {
     if (req->member_id.n <= 0 || req->member_epoch < 0) {
-        return KAFKA_NONE; /* an administrator */
+        return KAFKA_NONE; /* an admin client, not a member */
     }
     const struct consumer_member *m = consumer_find(cg, req->member_id);
     return m == NULL                              ? KAFKA_UNKNOWN_MEMBER_ID

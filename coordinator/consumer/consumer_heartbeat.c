@@ -14,7 +14,7 @@
 #include "coordinator/limits.h"
 
 /* ---- requests ------------------------------------------------------------ */
-/* Not null, and nothing but spaces. */
+/* Whether the string is empty or all whitespace. A null string is not blank. */
 static bool is_blank(struct wire_str t)
 {
     int32_t i = 0;
@@ -96,8 +96,9 @@ static enum kafka_error find_joining(struct draft *d)
     const struct consumer_member *same =
         cg == NULL ? NULL : consumer_by_instance(cg, req->instance_id, d->was);
     if (same != NULL && same != d->was) {
-        /* Only the consumer protocol lets a static member announce a temporary
-         * leave. */
+        /* The instance id's current member must have announced a temporary
+         * leave, unless either member uses the classic protocol, which cannot
+         * announce a leave. */
         if (same->current.epoch != CONSUMER_AWAY && req->classic == NULL &&
             !consumer_is_classic(same)) {
             return KAFKA_UNRELEASED_INSTANCE_ID;
@@ -277,7 +278,8 @@ static void update_member(struct draft *d, const struct classic_group *g)
     bool replaces = d->was != NULL && !bytes_is(&d->was->id, d->id);
     delete_classic_group(d, g);
     if (replaces) {
-        /* written first, because a replay may stop after this record */
+        /* Delete the replaced member before writing the new member, because a
+         * replay may stop between the two. */
         consumer_forget_member(draft_records(d), d->now_ms, req->group_id,
                                bytes_text(&d->was->id));
     }
@@ -382,7 +384,8 @@ static void heartbeat_done(struct replicated_write *w, void *state)
         req->classic == NULL && !req->converted && g != NULL &&
         g->roster == NULL && migrate_up(g)) {
         req->converted = true;
-        heartbeat_write(g->owner->c, req); /* decided after the upgrade */
+        /* Retry the heartbeat after the upgrade. */
+        heartbeat_write(g->owner->c, req);
         return;
     }
     struct consumer_group *cg = g == NULL ? NULL : g->consumer;
@@ -401,7 +404,7 @@ static void heartbeat_done(struct replicated_write *w, void *state)
             bytes_set(&m->user, req->user.p, req->user.n);
         }
         if (m != NULL && req->classic != NULL) {
-            /* the deadline for its SyncGroup */
+            /* Start the deadline for the classic member's SyncGroup. */
             env_timer_start(&m->revocation,
                             (uint64_t)m->subscription.rebalance_timeout_ms);
         }
@@ -468,8 +471,9 @@ void consumer_make_id(struct coordinator *c, char out[40])
     uuid_format(&id, out);
 }
 
-/* Matches the group's patterns against new topics for one slice. That usually
- * finishes the matching, so this heartbeat can already assign those topics. */
+/* Spends a bounded amount of work on matching the group's regexes against new
+ * topics. That usually finishes the matching, so this heartbeat can already
+ * assign those topics. */
 static void advance_patterns(struct coordinator *c,
                              const struct coordinator_consumer_heartbeat *req)
 {

@@ -5,7 +5,8 @@
 struct removing {
     struct replicated_write write;
     struct bytes group, member;
-    /* if the member's epoch differs, it has made progress since */
+    /* The member's epoch when the timer expired. A different epoch means that
+     * the member has made progress since. */
     int32_t epoch;
     bool silent; /* the session expired; a new heartbeat cancels the removal */
 };
@@ -41,7 +42,7 @@ static void remove_done(struct replicated_write *w, void *state)
             ? NULL
             : consumer_find(g->consumer, bytes_text(&r->member));
     if (m != NULL && !env_timer_running(&m->session)) {
-        consumer_touch(m); /* not removed: start another session */
+        consumer_touch(m); /* the member stays, so restart its session timer */
     }
     if (g != NULL) {
         migrate_down(g);

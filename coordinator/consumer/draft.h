@@ -14,17 +14,18 @@ struct draft {
     struct batch_builder *records; /* NULL: none yet */
     struct replicated_write *write;
     int64_t now_ms;
-    const struct consumer_group *cg; /* NULL: there is none yet */
+    const struct consumer_group *cg; /* NULL: the group does not exist yet */
     int32_t epoch, target_epoch;
     int64_t topics_hash;
     /* The member that sent the request. */
     struct wire_str id;
-    /* its stored state, or the member that it replaces */
+    /* The sender's stored state, or the state of the member that the sender
+     * replaces. */
     const struct consumer_member *was;
     struct consumer_subscription subscription;
     struct consumer_current current;
     struct shares target;
-    /* its pattern is too expensive to match against all topics */
+    /* The sender's regex is too expensive to match against all topics. */
     bool costs_too_much;
     /* a pattern is still being matched, so there is no new target yet */
     bool lacks_matches;

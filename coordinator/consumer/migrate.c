@@ -13,8 +13,8 @@
 #include "schema/consumer_protocol.h"
 
 /* ---- classic subscriptions and assignments ------------------------------- */
-/* An unknown version is read as the newest known one, which is a prefix of
- * it. */
+/* Reads the version, capped at the newest known version. Newer versions only
+ * append fields. */
 static int version_of(struct wire_reader *r, const struct codec_message *m)
 {
     int16_t version = wire_read_i16(r);
@@ -136,7 +136,7 @@ struct wire_bytes migrate_assignment(struct arena *a, const struct image *image,
         const struct share *one = &has->list[i];
         const struct image_topic *t = image_topic_by_id(image, &one->topic);
         if (t == NULL) {
-            continue; /* deleted */
+            continue; /* the topic was deleted */
         }
         numbers[i] = one->partition;
         if (i > 0 && s.n_assigned_partitions > 0 &&
@@ -239,8 +239,8 @@ static bool put_member(struct arena *a, struct batch_builder *b, int64_t now,
                        const struct group_member *m)
 {
     const struct classic_group *g = m->group;
-    /* the epoch that the client knows: it may not have rejoined since the last
-     * downgrade */
+    /* Use the epoch that the client knows. It differs from the group's
+     * generation if the client has not rejoined since the last downgrade. */
     int32_t epoch = m->since > 0 ? m->since : g->generation;
     struct classic_subscription said;
     struct shares has;
@@ -288,7 +288,8 @@ static enum kafka_error upgrade_decide(struct replicated_write *w,
 {
     const struct classic_group *g = group_of(w, state);
     if (g == NULL || !may_upgrade(g)) {
-        return KAFKA_NONE; /* the group has changed since */
+        /* The group changed after the upgrade was requested. */
+        return KAFKA_NONE;
     }
     struct arena a;
     struct group_record gone = {.group_id = bytes_text(&g->id)};
@@ -302,7 +303,8 @@ static enum kafka_error upgrade_decide(struct replicated_write *w,
         fine = put_member(&a, b, now, m);
     }
     consumer_put_target_epoch(b, now, gone.group_id, g->generation);
-    /* Written last: the classic group exists until this record is replayed. */
+    /* Write the consumer group record last, because replaying it ends the
+     * classic group. */
     consumer_put_group(b, now, gone.group_id, g->generation, 0);
     arena_free(&a);
     return fine ? KAFKA_NONE : KAFKA_INCONSISTENT_GROUP_PROTOCOL;
@@ -329,7 +331,8 @@ static bool may_downgrade(const struct classic_group *g)
            g->consumer->n_classic == HASH_COUNT(g->consumer->members);
 }
 
-/* A protocol that all members support. Joining ensures that there is one. */
+/* A protocol that all members support. JoinGroup rejects a member that would
+ * leave no common protocol. */
 static struct wire_str common_protocol(const struct consumer_group *cg)
 {
     const struct consumer_subscription *s = &cg->members->subscription;
@@ -382,7 +385,8 @@ static void put_classic(struct arena *a, struct batch_builder *b, int64_t now,
         .protocol_type = TEXT("consumer"),
         .protocol = protocol,
         .leader = WIRE_NULL_STR,
-        .generation = cg->epoch + 1, /* new, so all members must rejoin */
+        /* A new generation makes all members rejoin. */
+        .generation = cg->epoch + 1,
         .timestamp_ms = now,
         .n_members = n,
         .members = members,

@@ -9,7 +9,8 @@
 #include "coordinator/consumer/topic_pattern.h"
 #include "coordinator/limits.h"
 
-#define SLICE_WORK (LIMIT_PATTERN_WORK / 10) /* a few milliseconds */
+/* Matching steps per event loop iteration: a few milliseconds. */
+#define SLICE_WORK (LIMIT_PATTERN_WORK / 10)
 #define COMPILE_WORK_PER_BYTE 50
 /* Names of deleted topics are dropped when they outnumber the names of existing
  * topics by this many. */
@@ -25,7 +26,8 @@ struct cached_pattern {
     uint32_t references;
     size_t n_tested;   /* how many of the cache's names were tested, in order */
     uint64_t *matches; /* a bit for each tested name */
-    struct cached_pattern *prev, *next; /* in `pending`, or NULL */
+    /* Links in the `pending` list, or NULL. */
+    struct cached_pattern *prev, *next;
     UT_hash_handle hh;
     int32_t size;
     char regex[];
@@ -34,7 +36,7 @@ struct cached_pattern {
 struct pattern_cache {
     const struct image *image;
     struct cached_pattern *patterns; /* uthash */
-    struct cached_pattern *pending;  /* with names left to test */
+    struct cached_pattern *pending;  /* patterns with names left to test */
     struct topic_name *known;        /* uthash */
     /* the entries of `known`, in order of discovery */
     struct topic_name **names;
@@ -124,7 +126,7 @@ bool pattern_cache_refresh(struct pattern_cache *cache)
 static void test_names(const struct pattern_cache *cache,
                        struct cached_pattern *p, uint64_t *work)
 {
-    /* NULL if the log holds an expression that this release rejects. */
+    /* `compiled` is NULL if the stored regex is invalid in this release. */
     struct topic_pattern *compiled =
         topic_pattern_new((struct wire_str){.p = p->regex, .n = p->size});
     p->matches =
@@ -155,7 +157,8 @@ void pattern_cache_advance(struct pattern_cache *cache,
     }
 }
 
-/* Patterns take turns, so that a costly one does not hold up the others. */
+/* Matches the pending patterns round-robin, so that an expensive pattern does
+ * not delay the others. */
 static void run_slice(struct env_timer *timer)
 {
     struct pattern_cache *cache = timer->arg;
@@ -187,7 +190,8 @@ const struct image_topic *pattern_cache_next(const struct pattern_cache *cache,
         size_t i = *cursor;
         uint64_t rest = p->matches[i / 64] >> i % 64;
         *cursor += rest == 0 ? 64 - i % 64 : 1;
-        if ((rest & 1) != 0) { /* still NULL if it has been deleted */
+        if ((rest & 1) != 0) {
+            /* A match, but the lookup gives NULL if the topic was deleted. */
             topic = image_topic(cache->image, cache->names[i]->text,
                                 cache->names[i]->size);
         }

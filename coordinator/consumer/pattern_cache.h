@@ -18,7 +18,8 @@ struct pattern_cache *pattern_cache_new(struct env *env,
 /* Every pattern must have been released. */
 void pattern_cache_free(struct pattern_cache *cache);
 
-/* Counts a reference to a non-empty expression, and starts matching it. */
+/* Returns a reference to the cache entry of a non-empty regex, and starts
+ * matching the regex against topic names. */
 struct cached_pattern *pattern_cache_acquire(struct pattern_cache *cache,
                                              struct wire_str regex);
 /* `pattern` may be NULL. */
@@ -28,9 +29,11 @@ void pattern_cache_release(struct pattern_cache *cache,
 const struct cached_pattern *pattern_cache_find(
     const struct pattern_cache *cache, struct wire_str regex);
 
-/* Takes note of new topics. True if any pattern has names left to match. */
+/* Adds new topic names to the cache. Returns true if any pattern has names left
+ * to match. */
 bool pattern_cache_refresh(struct pattern_cache *cache);
-/* Matches ahead of the background work, until `*work` has reached one slice. */
+/* Matches `pattern` now instead of in the background, until `*work` reaches the
+ * budget of one event loop iteration. */
 void pattern_cache_advance(struct pattern_cache *cache,
                            struct cached_pattern *pattern, uint64_t *work);
 

@@ -12,7 +12,7 @@
 typedef const struct image_topic *topic_ref;
 
 /* The topics that a subscription resolves to. Members with equal subscriptions
- * share one. */
+ * share the struct. */
 struct resolved {
     uint64_t key; /* hash of the subscription */
     const struct planned *first;
@@ -78,8 +78,9 @@ static bool sees(const struct draft *d, const struct planned *m, topic_ref t)
                      wire_str_of(t->name));
 }
 
-/* Only a new pattern can be rejected as too expensive. An accepted one stays
- * valid as topics are added. */
+/* Whether the request changes the member's regex. Only a new regex can be
+ * rejected as too expensive; an accepted regex stays valid as topics are
+ * added. */
 static bool has_new_pattern(const struct draft *d)
 {
     return d->req->regex.n > 0 &&
@@ -87,7 +88,8 @@ static bool has_new_pattern(const struct draft *d)
             !text_equal(d->was->subscription.regex, d->req->regex));
 }
 
-/* Skips a topic that the member is not authorized to see. */
+/* Adds a topic that matches the member's regex, unless the member is not
+ * authorized to see the topic. */
 static void add_match(struct draft *d, const struct planned *m, topic_ref t,
                       struct resolved *out)
 {
@@ -190,7 +192,8 @@ static bool resolve_alike(const struct draft *d, const struct planned *a,
              text_equal(x->client_host, y->client_host)));
 }
 
-/* Most members have the same subscription, which is resolved only once. */
+/* Resolves every member's subscription to topics. Equal subscriptions, the
+ * usual case, are resolved only once. */
 static void resolve_all(struct draft *d, struct plan *plan)
 {
     struct resolved *known = NULL;
@@ -273,8 +276,8 @@ static void plan_begin(struct draft *d, struct plan *plan)
                 .subscription = &m->subscription,
                 .id = bytes_text(&m->id),
                 .member = m,
-                /* The sender's principal stands in for an unknown one, until
-                 * that member's next heartbeat. */
+                /* If this member's principal is unknown, use the sender's until
+                 * the member's next heartbeat. */
                 .user =
                     m->user.p == NULL ? d->req->user : bytes_text(&m->user)};
         }
@@ -286,7 +289,8 @@ static void plan_begin(struct draft *d, struct plan *plan)
     plan_topics(d, plan);
 }
 
-/* Includes the default assignor, so that changing it reassigns every group. */
+/* Hashes the subscribed topics and the default assignor, so that changing the
+ * assignor also reassigns every group. */
 static int64_t hash_of(const struct draft *d, const struct plan *plan)
 {
     uint64_t h = hash_more(UINT64_C(14695981039346656037), plan->topics,

@@ -16,10 +16,12 @@
 #define REPEAT_MAX 1000 /* the same as in RE2 */
 #define INFINITE (-1)
 
-/* Which characters beyond ASCII a set has: one code point, or one of these. */
+/* set.beyond describes the set's non-ASCII characters. Its value is a single
+ * code point, or one of these constants. */
 #define BEYOND_NONE 0
 #define BEYOND_ALL 1
-#define BEYOND_UNKNOWN 2 /* it would take Unicode's tables or a list */
+/* Not representable without Unicode tables or a list. */
+#define BEYOND_UNKNOWN 2
 
 struct set {
     uint64_t bits[2];
@@ -44,7 +46,7 @@ struct parser {
     int n, room, depth;
     int work;   /* instructions emitted, including discarded ones */
     int again;  /* characters that were read more than once */
-    bool fold;  /* (?i) */
+    bool fold;  /* case-insensitive: (?i) */
     bool flags; /* the last atom only set flags */
     bool bad;
     struct instruction *code;
@@ -458,8 +460,9 @@ static void literal(struct parser *p, uint32_t c)
     add_set(p, s);
 }
 
-/* Parses what follows "(?": a name, or flags up to ":" or ")". Returns false if
- * it opens no group, but sets flags for the rest of the enclosing one. */
+/* Parses what follows "(?": a name, or flags up to ":" or ")". Returns false
+ * for "(?flags)", which opens no group and only sets flags for the rest of the
+ * enclosing group. */
 static bool group_begins(struct parser *p)
 {
     bool on = true, any = false;
@@ -480,7 +483,7 @@ static bool group_begins(struct parser *p)
                 p->fold = on;
                 any = true;
                 break;
-            case 'm': /* names have one line */
+            case 'm': /* no effect, because a name has only one line */
             case 's':
             case 'U': /* greediness does not affect whether a name matches */
                 any = true;
@@ -549,7 +552,8 @@ static void atom(struct parser *p)
     struct set all = {{UINT64_MAX, UINT64_MAX}, BEYOND_ALL};
     p->flags = false;
     if (take(p, "(")) {
-        add(p, (struct instruction){.op = OP_JUMP, .x = 1}); /* never empty */
+        /* Emit a no-op, so that a group's code is never empty. */
+        add(p, (struct instruction){.op = OP_JUMP, .x = 1});
         group(p);
     } else if (take(p, "[")) {
         class(p);
@@ -567,7 +571,7 @@ static void atom(struct parser *p)
 }
 
 /* ---- repetitions --------------------------------------------------------- */
-/* {n}, {n,}, {n,m}; anything else in braces stands for itself. */
+/* Parses {n}, {n,} or {n,m}. Anything else in braces is literal text. */
 static bool take_braces(struct parser *p, int32_t *least, int32_t *most)
 {
     const char *from = p->at;
@@ -611,7 +615,8 @@ static void optional(struct parser *p, int from, bool again)
     }
 }
 
-/* An atom that repeats n times is parsed n times. */
+/* Compiles an atom and its repetition operator. For n repetitions, the atom is
+ * parsed and emitted n times. */
 static void repeated(struct parser *p)
 {
     const char *from = p->at;
@@ -624,7 +629,7 @@ static void repeated(struct parser *p)
     }
     const char *behind = p->at;
     if (p->flags || take_repetition(p, &ignored[0], &ignored[1])) {
-        p->bad = true; /* (?i)*, a** */
+        p->bad = true; /* for example (?i)* or a** */
     }
     if (most == 0) {
         p->n = begins;
@@ -785,7 +790,8 @@ static bool assertion_holds(enum op op, const char *name, size_t size,
                            : !edge;
 }
 
-/* All instructions that are reached from `first` without a character. */
+/* Adds to `t` all instructions that are reachable from `first` without
+ * consuming a character. */
 static void reach(const struct topic_pattern *p, struct threads *t,
                   int32_t *stack, int32_t first, const char *name, size_t size,
                   size_t at, uint64_t *work)
@@ -810,7 +816,7 @@ static void reach(const struct topic_pattern *p, struct threads *t,
             stack[depth++] = i + 1;
         }
     }
-    ASSERT(t->n <= p->n + 1); /* each instruction once */
+    ASSERT(t->n <= p->n + 1); /* each instruction is added at most once */
 }
 
 enum pattern_verdict topic_pattern_test(const struct topic_pattern *p,

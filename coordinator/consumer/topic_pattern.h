@@ -15,7 +15,7 @@
 struct topic_pattern;
 /* Returns NULL if `text` is invalid, or larger than RE2 allows. */
 struct topic_pattern *topic_pattern_new(struct wire_str text);
-/* The same for a pattern that may match any part of a name. */
+/* Like topic_pattern_new, but the pattern may match any part of a name. */
 struct topic_pattern *topic_pattern_new_unanchored(struct wire_str text);
 /* Why topic_pattern_new rejected `text`, as a clause. */
 void topic_pattern_explain(struct wire_str text, char *why, size_t why_size);
@@ -28,8 +28,8 @@ enum pattern_verdict {
     PATTERN_DIFFERS,
     PATTERN_MATCHES,
     PATTERN_TOO_COSTLY, /* `*work` passed `work_max` */
-    /* A character beyond ASCII met a Unicode class, a range or list of such
-     * characters, or one of them that ignores case. */
+    /* Matching a non-ASCII character would need unsupported Unicode features: a
+     * Unicode class, a non-ASCII range or list, or case folding. */
     PATTERN_NEEDS_UNICODE
 };
 /* Like topic_pattern_matches, for UTF-8 text of any length. */

@@ -114,7 +114,8 @@ static void before_add(struct replicated *r, struct replicated_tail *tail,
     }
 }
 
-/* The record is committed, so the key's previous value is no longer needed. */
+/* Frees a key's saved previous value, once the record that replaced the value
+ * is committed. */
 static void before_free(struct replicated *r, struct replicated_before *b)
 {
     struct replicated_before *newer = b->newer;
@@ -148,7 +149,7 @@ void replicated_replay_batch(struct replicated *r, const uint8_t *batch,
         }
         if (r->ops->replay(r->state, &record, tail == NULL ? NULL : &was) !=
             ERR_OK) {
-            e = ERR_CORRUPT; /* the next ones may be fine */
+            e = ERR_CORRUPT; /* continue, because later records may be valid */
         } else if (tail != NULL) {
             before_add(r, tail, &record, was);
         }
@@ -296,8 +297,9 @@ static void load_fetch(struct replicated *r)
     }
 }
 
-/* Compaction removes a marker along with its transaction's records. If it ran
- * after we read the start of a transaction, we might never see the end. */
+/* Whether compaction ran while loading was paused inside a transaction.
+ * Compaction removes a marker along with its transaction's records, so the load
+ * might never see that transaction end. */
 static bool load_is_torn(struct replicated *r)
 {
     uint32_t rewritten = partition_rewritten(r->partition);
@@ -329,8 +331,8 @@ static void load_step(struct env_timer *timer)
     if (r->replayed.v < committed.v) {
         load_fetch(r);
     } else if (committed.v < partition_end(r->partition).v) {
-        /* Wait for the rest of the log to commit. An administrator can also
-         * produce to this partition. */
+        /* Wait for the rest of the log to commit. The log can grow during
+         * loading, because an admin client may produce to this partition. */
         env_timer_start(&r->load, 1);
     } else {
         ASSERT(r->replayed.v == committed.v);
@@ -385,10 +387,12 @@ void replicated_appended(struct replicated_topic *t, int32_t index,
     struct batch_header h;
     ASSERT(batch_header_read(batch, size, &h) == ERR_OK);
     if (h.leader_epoch != r->epoch) {
-        leave(r); /* another broker leads; the role change follows */
+        /* Another broker is the leader; the role change callback comes
+         * later. */
+        leave(r);
         return;
     }
-    ASSERT(base.v == r->replayed.v); /* nothing was missed */
+    ASSERT(base.v == r->replayed.v); /* no batch was skipped */
     replicated_commit_finish(r);     /* batches are replayed in order */
     r->replayed.v = base.v + h.last_offset_delta + 1;
     struct replicated_tail *tail = tail_push(r, base);

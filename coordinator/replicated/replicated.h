@@ -32,7 +32,7 @@
 struct replicated_topic;
 struct replicated; /* one partition of a replicated_topic */
 
-/* The state machine. `state` is one partition's. */
+/* The state machine's callbacks. `state` is the state of one partition. */
 struct replicated_ops {
     /* Creates an empty state. */
     void *(*begin)(void *arg, struct replicated *r);
@@ -45,7 +45,7 @@ struct replicated_ops {
     enum err (*replay)(void *state, const struct batch_record *record,
                        void **before);
     void (*forget)(void *before);
-    /* Loading is complete, and requests may arrive. */
+    /* Called when loading is complete, and requests may arrive. */
     void (*live)(void *state);
     /* Frees the state, and fails the requests that it holds with
      * NOT_COORDINATOR. */
@@ -54,27 +54,27 @@ struct replicated_ops {
     void (*check)(const void *state);
 };
 
-/* `name` is the topic's, for log messages. It and `ops` must outlive the
+/* `name` is the topic name, for log messages. `name` and `ops` must outlive the
  * result. */
 struct replicated_topic *replicated_topic_new(struct env *env, const char *name,
                                               const struct replicated_ops *ops,
                                               void *arg);
 /* Drops all state. Later requests get NOT_COORDINATOR. Idempotent. */
 void replicated_topic_stop(struct replicated_topic *t);
-/* Stops and frees it. Requests in flight still complete. */
+/* Stops and frees `t`. Requests in flight still complete. */
 void replicated_topic_free(struct replicated_topic *t);
 
 /* ---- events from the owner of the partitions ----------------------------- */
 void replicated_role_changed(struct replicated_topic *t, struct partition *p,
                              int32_t index, const struct group_role *role);
-/* Forwarded from partition_ops. */
+/* Call these from the corresponding partition_ops callbacks. */
 void replicated_appended(struct replicated_topic *t, int32_t index,
                          kafka_offset base, const uint8_t *batch,
                          uint32_t size);
 void replicated_applied(struct replicated_topic *t, int32_t index,
                         kafka_offset base);
-/* The partition is closed or about to be deleted, and is not used after this
- * call. Idempotent. */
+/* Call when the partition is closed or about to be deleted. `p` is not used
+ * afterwards. Idempotent. */
 void replicated_partition_closed(struct replicated_topic *t,
                                  struct partition *p, int32_t index);
 
@@ -118,8 +118,8 @@ void replicated_each_in_flight(const struct replicated *r,
 /* ---- writing ------------------------------------------------------------- */
 struct replicated_batch;
 
-/* The caller owns this, sets the input fields and zeroes the rest. `done` is
- * called once, never inside the call, and may free it. */
+/* One write. The caller owns the struct, sets the input fields and zeroes the
+ * rest. `done` is called once, asynchronously, and may free the struct. */
 struct replicated_write {
     /* Adds zero or more records (replicated_records), or returns an error, in
      * which case nothing is written. May change only its own request. Called at
@@ -136,9 +136,9 @@ struct replicated_write {
      * could return a fatal error for a request that its successor accepts. */
     bool confirms;
     uint64_t asked_ms; /* for transactional records; see partition.h */
-    /* out */
+    /* Results. */
     enum kafka_error error;
-    uint32_t bytes; /* of the largest batch */
+    uint32_t bytes; /* size of the largest batch */
     /* private */
     struct replicated *r;
     uint64_t era;
@@ -153,18 +153,18 @@ void replicated_write(struct replicated_topic *t, int32_t index,
                       struct replicated_write *w);
 /* For `decide`: the batch to add records to. A batch is written atomically. */
 struct batch_builder *replicated_records(struct replicated_write *w);
-/* The same, but starts a new batch when the current one is large. For records
- * that need not be written atomically. */
+/* Like replicated_records, but starts a new batch when the current batch is
+ * large. For records that need not be written atomically. */
 struct batch_builder *replicated_more_records(struct replicated_write *w);
 
 /* ---- reading ------------------------------------------------------------- */
-/* The caller owns this. `cb` is called once, never inside the call. */
+/* One read, owned by the caller. `cb` is called once, asynchronously. */
 struct replicated_read {
     /* `state` is NULL after an error, and otherwise valid until `cb`
      * returns. */
     void (*cb)(struct replicated_read *read, const void *state);
     void *arg;
-    /* out */
+    /* Result. */
     enum kafka_error error;
     /* private */
     struct replicated *r;

@@ -33,17 +33,19 @@ struct replicated_before {
 struct replicated_tail {
     struct replicated_tail *next;
     kafka_offset base;
-    struct replicated_before *befores, *befores_end; /* oldest first: one key
-                                                      * may be there twice */
+    /* Oldest first; a key may appear more than once. */
+    struct replicated_before *befores, *befores_end;
     struct replicated_open *ended; /* transactions that this marker ends */
 };
 
-/* A large transaction whose commit marker is the newest batch of the tail. Its
- * records are replayed in slices. Meanwhile writes wait, and the marker stays
- * in the tail even if it is committed, which hides those records from reads. */
+/* A large transaction whose commit marker is the newest batch in `tail`, the
+ * list of uncommitted batches. The transaction's records are replayed over
+ * several event loop iterations. Meanwhile writes wait, and the marker stays in
+ * `tail` even once committed, so that reads do not see a partial
+ * transaction. */
 struct replicated_commit {
-    struct replicated_open *transaction; /* NULL: there is none */
-    size_t at;                           /* byte offset of its next batch */
+    struct replicated_open *transaction; /* NULL: no replay in progress */
+    size_t at; /* byte offset of the next batch to replay */
     bool marker_committed;
     struct env_timer timer;
 };
@@ -51,12 +53,12 @@ struct replicated_commit {
 enum replicated_phase { REPLICATED_FOLLOWS, REPLICATED_LOADS, REPLICATED_LIVE };
 
 struct replicated {
-    struct replicated_topic *topic; /* NULL: closed; neither it nor `partition`
-                                     * may be touched */
+    /* NULL after the partition is closed; `partition` is then invalid too. */
+    struct replicated_topic *topic;
     struct env *env;
     const struct replicated_ops *ops;
     UT_hash_handle hh;
-    int32_t index; /* key */
+    int32_t index; /* hash key */
     int refs;      /* held by the topic, each request, the load and `turn` */
     struct partition *partition;
     int32_t epoch;
@@ -68,7 +70,7 @@ struct replicated {
     /* loading */
     struct partition_fetch fetch;
     struct env_timer load;
-    uint64_t fetch_era; /* the era in which the fetch began */
+    uint64_t fetch_era; /* the value of `era` when the fetch began */
     bool fetching;
     bool trouble_told;
     bool split; /* a load step ended inside a transaction */
@@ -85,8 +87,8 @@ struct replicated {
 
     struct replicated_commit commit;
 
-    /* writes */
-    struct replicated_write *waiting; /* waits for space in the log; or NULL */
+    /* The write that waits for space in the log, or NULL. */
+    struct replicated_write *waiting;
     /* writes queued behind `waiting`, not yet decided */
     struct replicated_write *queue;
     uint32_t n_queue;
@@ -120,9 +122,11 @@ bool replicated_transaction(struct replicated *r, const struct batch_header *h,
                             const uint8_t *batch, size_t size,
                             struct replicated_tail *tail);
 void replicated_commit_init(struct replicated *r);
-/* Replays the rest of r->commit at once, if there is one. */
+/* Replays the remaining records of r->commit now, if a transaction is being
+ * replayed. */
 void replicated_commit_finish(struct replicated *r);
-/* False: a newer record of this key is in the state already. */
+/* Returns false if the state already has a record of this key that is newer
+ * than `offset`. */
 bool replicated_is_newest(struct replicated *r, const void *key, size_t size,
                           kafka_offset offset);
 /* Frees transactions whose marker is committed. */

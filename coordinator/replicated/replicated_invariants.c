@@ -29,7 +29,7 @@ static void check_queue(const struct replicated *r)
     uint32_t n = 0;
     DL_FOREACH(r->queue, w)
     {
-        ASSERT(w->r == r && w->batches == NULL); /* not decided */
+        ASSERT(w->r == r && w->batches == NULL); /* `decide` has not run yet */
         n++;
     }
     ASSERT(r->n_queue == n);

@@ -9,7 +9,7 @@
 
 /* Batches of one producer's open transaction. */
 struct replicated_open {
-    int64_t producer_id; /* key */
+    int64_t producer_id; /* hash key */
     struct buffer batches;
     bool full_told;
     /* the next transaction that the same marker ended */
@@ -167,8 +167,8 @@ static void hold_batch(struct replicated *r, const struct batch_header *h,
     count_keys(r, batch, size, 1);
 }
 
-/* Records in the log are always kept, so the limit is checked before a write,
- * and the last write may exceed it. */
+/* The limit is checked before a write, because records that are already in the
+ * log cannot be dropped. So the last write may exceed the limit. */
 enum kafka_error replicated_transaction_check(struct replicated *r,
                                               int64_t producer_id)
 {
@@ -192,7 +192,8 @@ enum kafka_error replicated_transaction_check(struct replicated *r,
 }
 
 /* ---- commits, in slices -------------------------------------------------- */
-/* Replays whole batches, until it has replayed `most` records. */
+/* Replays whole batches of the committed transaction, and stops once `most`
+ * records are replayed. */
 static void commit_replay(struct replicated *r, int64_t most)
 {
     struct replicated_commit *c = &r->commit;
@@ -207,7 +208,9 @@ static void commit_replay(struct replicated *r, int64_t most)
         c->at += batch_size(&h);
         most -= (int64_t)h.last_offset_delta + 1;
     }
-    /* Removing the marker from the tail costs a slice of its own. */
+    /* Continue in the next event loop iteration if batches remain, or if no
+     * budget is left for removing the marker from `tail`, which is also
+     * expensive. */
     if (c->at < batches->size || (c->marker_committed && most <= 0)) {
         env_timer_start(&c->timer, 0);
         return;
@@ -271,7 +274,8 @@ bool replicated_transaction(struct replicated *r, const struct batch_header *h,
     }
     if (tail == NULL) {
         replicated_open_end(r, o);
-    } else { /* its keys are unstable until the marker is committed */
+    } else {
+        /* The transaction's keys stay pending until the marker is committed. */
         o->next = tail->ended;
         tail->ended = o;
         if (control.type == CONTROL_COMMIT) {

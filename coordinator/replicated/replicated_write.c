@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 
-/* One batch of a decision. */
+/* One batch of the records that a write's `decide` produced. */
 struct replicated_batch {
     struct replicated_write *write;
     struct replicated_batch *next;
@@ -16,7 +16,8 @@ struct replicated_batch {
 };
 
 /* ---- completion ---------------------------------------------------------- */
-/* The state of that era, or NULL if it was dropped. */
+/* Returns the live state, or NULL if the state identified by `era` has been
+ * dropped. */
 static void *state_of(const struct replicated *r, uint64_t era)
 {
     return r != NULL && r->phase == REPLICATED_LIVE && r->era == era ? r->state
@@ -101,7 +102,7 @@ static enum kafka_error error_of(enum kafka_error e)
     }
 }
 
-/* The batch was committed, rejected, or lost with leadership. */
+/* Called when the batch is committed, rejected, or lost with leadership. */
 static void batch_ended(struct partition_produce *p)
 {
     struct replicated_batch *b = p->arg;
@@ -230,7 +231,7 @@ static void write_decide(struct replicated *r, struct replicated_write *w)
     w->error = e;
     if (r->tail == NULL || (e != KAFKA_NONE && !w->confirms)) {
         write_nothing(r, w);
-    } else { /* the decision saw uncommitted records */
+    } else { /* wait until the records that `decide` saw are committed */
         w->after = r->replayed;
         DL_APPEND(r->parked, w);
     }
@@ -322,7 +323,7 @@ void replicated_writes_leave(struct replicated *r)
     reject_all(r, &r->queue);
     reject_all(r, &r->parked);
     r->n_queue = 0;
-    r->waiting = NULL; /* the partition completes it */
+    r->waiting = NULL; /* the partition will complete that write */
 }
 
 /* ---- reading ------------------------------------------------------------- */
@@ -335,7 +336,7 @@ static void read_end(struct replicated_read *read)
         read->error = state == NULL ? KAFKA_NOT_COORDINATOR : KAFKA_NONE;
     }
     if (state != NULL && r->commit.marker_committed) {
-        replicated_commit_finish(r); /* a read sees all that is committed */
+        replicated_commit_finish(r); /* a read must see all committed records */
     }
     read->cb(read, state);
     if (r != NULL) {

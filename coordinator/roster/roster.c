@@ -71,7 +71,8 @@ struct roster_settings roster_settings(const struct coordinator *c,
     struct roster_settings s =
         type == &share_group_type ? c->options.share : c->options.streams;
     const struct {
-        const char *share, *streams; /* NULL: no such key */
+        /* NULL: the group type has no such setting. */
+        const char *share, *streams;
         int32_t *value;
     } overrides[] = {
         {"share.session.timeout.ms", "streams.session.timeout.ms",

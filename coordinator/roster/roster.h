@@ -15,7 +15,7 @@
 #define ROSTER_LEAVES (-1)
 
 enum roster_key {
-    ROSTER_EPOCH, /* its value starts with the group epoch */
+    ROSTER_EPOCH, /* the record's value starts with the group epoch */
     ROSTER_TARGET_EPOCH,
     ROSTER_TOPICS, /* initialized partitions, or the topology */
     /* Every member has one record of each kind below. */
@@ -29,15 +29,16 @@ struct roster;
 struct roster_member;
 
 struct roster_type {
-    const char *name; /* in ListGroups, and the prefix of its settings */
+    /* The group type in ListGroups, and the prefix of the type's settings. */
+    const char *name;
     struct {
         int16_t key_type;
         const struct codec_message *value;
     } records[ROSTER_KEYS];
     /* The state of a group that has members. */
     const char *(*state)(const struct roster *r);
-    /* How long the member may take to revoke; -1: it has nothing to revoke.
-     * May be NULL. */
+    /* Returns the member's revocation timeout, or -1 if the member has nothing
+     * to revoke. The callback may be NULL. */
     int32_t (*revocation_ms)(const struct roster_member *m);
 };
 extern const struct roster_type share_group_type, streams_group_type;
@@ -64,23 +65,29 @@ struct roster {
     struct roster_record records[ROSTER_MEMBER];
     struct roster_member *members; /* uthash */
 
-    /* The rest is not stored. Times are monotonic, and 0 after loading. */
-    uint64_t checked; /* image version that is known to change nothing */
+    /* The fields below are not persisted. Times are monotonic, and 0 after
+     * loading. */
+
+    /* The last metadata version that was checked and required no change to the
+     * group. */
+    uint64_t checked;
     uint64_t first_join_ms, assigned_ms;
     uint64_t failed_ms;       /* share: when initializing partitions failed */
     int64_t epoch_base;       /* share: see share_jobs.h */
-    struct bytes shutdown_by; /* streams: the member that requested it */
+    struct bytes shutdown_by; /* streams: the member that requested shutdown */
 };
 
 /* ---- roster.c ------------------------------------------------------------ */
-/* NULL for other types of group, and once classic members are taking over an
- * empty streams group. `g` may be NULL. */
+/* Returns the share or streams state of `g`, which may be NULL. Returns NULL
+ * for other group types, and once classic members are taking over an empty
+ * streams group. */
 struct roster *roster_of(const struct classic_group *g);
 /* `gp` may be NULL. */
 struct roster *roster_find(const struct group_partition *gp, struct wire_str id,
                            const struct roster_type *type);
 bool roster_is_share_group(const struct classic_group *g);
-/* Only an empty streams group can become a classic group. */
+/* Whether classic members must be rejected because `g` is a share or streams
+ * group. Only an empty streams group can become a classic group. */
 bool roster_excludes_classic(const struct classic_group *g);
 /* `r` may be NULL. */
 struct roster_member *roster_member(const struct roster *r, struct wire_str id);
@@ -108,25 +115,29 @@ struct roster_settings roster_settings(const struct coordinator *c,
 const struct image_topic *roster_find_topic(const struct image *image,
                                             struct wire_str name);
 
-/* ERR_NOT_FOUND: the record belongs to another type of group. ERR_CORRUPT. */
+/* Applies a record. Returns ERR_NOT_FOUND if the record belongs to another type
+ * of group, or ERR_CORRUPT if it is malformed. */
 enum err roster_replay(struct group_partition *gp,
                        const struct batch_record *record);
-/* Starts a new session, and the revocation timer if it is due. */
+/* Restarts the member's session timer, and starts its revocation timer if the
+ * member has something to revoke. */
 void roster_touch(struct roster_member *m);
 void roster_live(struct roster *r);
 void roster_free(struct roster *r);
 void roster_check(const struct roster *r);
 
 /* ---- roster_draft.c ------------------------------------------------------ */
-/* One decision. Its records form one batch. */
+/* The working state while one write to the group is prepared. All its records
+ * form one batch. */
 struct roster_draft {
     const struct roster_type *type;
     const struct coordinator *c;
-    const struct classic_group *group; /* of any type; NULL: none */
-    const struct roster *roster;       /* NULL: none of this type */
+    /* The group with this id, of any type, or NULL. */
+    const struct classic_group *group;
+    const struct roster *roster; /* NULL: no group of this type has the id */
     struct wire_str group_id;
     struct roster_settings settings;
-    int32_t epoch, target_epoch; /* including this decision */
+    int32_t epoch, target_epoch; /* the epochs after this write */
     struct replicated_write *write;
     struct arena scratch;
 };
@@ -135,7 +146,8 @@ void roster_draft_begin(struct roster_draft *d, const struct roster_type *type,
                         const struct group_partition *gp, struct wire_str id);
 void roster_draft_end(struct roster_draft *d);
 
-/* `member` is ignored for keys of the group. A NULL value is a tombstone. */
+/* Adds a record to the write. `member` is ignored for group-level keys. A NULL
+ * value writes a tombstone. */
 void roster_put(struct roster_draft *d, enum roster_key key,
                 struct wire_str member, const void *value);
 bool roster_is_stored(struct roster_draft *d, enum roster_key key,
@@ -144,15 +156,17 @@ bool roster_is_stored(struct roster_draft *d, enum roster_key key,
  * written. */
 bool roster_update(struct roster_draft *d, enum roster_key key,
                    struct wire_str member, const void *value);
-/* Records that the target assignment is that of the group epoch. */
+/* Sets the target assignment epoch to the group epoch, and writes the
+ * record. */
 void roster_put_target_epoch(struct roster_draft *d);
-/* Whether the previous assignment is too recent to compute a new one. */
+/* Whether a new assignment must wait, because the previous assignment is too
+ * recent. */
 bool roster_assignment_waits(const struct roster_draft *d,
                              const struct roster_member *self);
 void roster_put_removal(struct roster_draft *d, struct wire_str member);
 /* Writes the tombstones of a group without members. */
 void roster_put_deletion(struct replicated_write *w, const struct roster *r);
-/* The callback of both timers of a member. */
+/* The callback of a member's session and revocation timers. */
 void roster_member_expired(struct env_timer *timer);
 
 /* ---- roster_request.c ---------------------------------------------------- */
@@ -167,7 +181,8 @@ enum kafka_error roster_not_found(struct roster_request *req,
                                   const struct classic_group *other);
 /* Completes a request whose error is set. */
 void roster_respond_later(struct coordinator *c, struct roster_request *req);
-/* Makes a response independent of the state and of scratch memory. */
+/* Deep-copies a response into the request's arena, so that it no longer points
+ * into the group's state or scratch memory. */
 void roster_keep(struct roster_request *req, const struct codec_message *m,
                  void *response);
 
@@ -182,11 +197,13 @@ enum kafka_error roster_fence(struct roster_request *req, int32_t sent,
 void roster_heartbeat_begin(struct coordinator *c,
                             const struct roster_type *type,
                             struct roster_request *req);
-/* For the write's `done`. Returns the roster, or NULL after an error. */
+/* Call from the `done` callback of req->write. Returns the roster, or NULL
+ * after an error. */
 struct roster *roster_heartbeat_end(struct group_partition *gp,
                                     const struct roster_type *type,
                                     struct roster_request *req);
-/* For the callback of req->read. Returns the roster, or NULL after an error. */
+/* Call from the callback of req->read. Returns the roster, or NULL after an
+ * error. */
 const struct roster *roster_read_end(const struct group_partition *gp,
                                      const struct roster_type *type,
                                      struct roster_request *req);

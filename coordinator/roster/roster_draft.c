@@ -92,7 +92,7 @@ bool roster_update(struct roster_draft *d, enum roster_key key,
     return true;
 }
 
-/* The record has the same format for both types. */
+/* Share groups and streams groups use the same format for this record. */
 void roster_put_target_epoch(struct roster_draft *d)
 {
     struct share_group_target_assignment_metadata_value value = {
@@ -102,8 +102,8 @@ void roster_put_target_epoch(struct roster_draft *d)
     roster_put(d, ROSTER_TARGET_EPOCH, WIRE_NULL_STR, &value);
 }
 
-/* The interval batches the changes of many members. A group's only member never
- * waits. */
+/* The assignment interval lets one assignment cover the changes of many
+ * members, so a group with a single member does not wait. */
 bool roster_assignment_waits(const struct roster_draft *d,
                              const struct roster_member *self)
 {
@@ -145,7 +145,8 @@ struct removal {
     struct bytes group, member;
 };
 
-/* The decision may be made after a later heartbeat has restarted the timers. */
+/* Whether the member is still expired. A heartbeat may have restarted its
+ * timers while the removal was queued. */
 static bool is_expired(const struct roster_member *m)
 {
     const struct roster_type *type = m->roster->type;

@@ -145,7 +145,8 @@ void roster_heartbeat_begin(struct coordinator *c,
     struct roster_member *m =
         roster_member(roster_find(gp, req->group_id, type), req->member_id);
     if (m != NULL) {
-        roster_touch(m); /* the member is alive, however long the write takes */
+        /* Restart the session now, because the write may be slow. */
+        roster_touch(m);
     }
     replicated_write(c->log, req->index, &req->write);
 }
@@ -165,7 +166,8 @@ struct roster *roster_heartbeat_end(struct group_partition *gp,
     if (req->error != KAFKA_NONE || r == NULL) {
         return NULL;
     }
-    /* The check is valid only if the group epoch has not changed since. */
+    /* Remember that this metadata version needs no change to the group, unless
+     * the group epoch has changed since the check. */
     if (req->checked.epoch == roster_epoch(r)) {
         r->checked = req->checked.image_version;
     }

@@ -1,6 +1,6 @@
-/* A request about one share group or streams group. The caller owns it, and
- * keeps it and its input until `cb`, which is called once and never inside the
- * call. Runs on the group's shard. */
+/* A request about one share group or streams group. The caller keeps the struct
+ * and its input alive until `cb`, which is called once, asynchronously. Runs on
+ * the group's shard. */
 #ifndef COORDINATOR_ROSTER_ROSTER_REQUEST_H
 #define COORDINATOR_ROSTER_ROSTER_REQUEST_H
 
@@ -17,8 +17,8 @@ struct roster_request {
     enum kafka_error error;
     const char *message; /* NULL: none */
     /* Private. */
-    /* The image version and group epoch for which the decision found nothing
-     * left to do. */
+    /* The metadata version and group epoch at which this heartbeat found the
+     * group up to date. */
     struct roster_checked {
         uint64_t image_version;
         int32_t epoch;

@@ -3,7 +3,8 @@
 #include "base/assert.h"
 
 #define CALLS_PER_ITERATION 256
-/* Long enough for an election, and well below clients' request timeouts. */
+/* The timeout of one call: long enough for a leader election, and well below
+ * clients' request timeouts. */
 #define CALL_TIMEOUT_MS 5000
 
 static void call_done(struct share_call *call)

@@ -9,9 +9,10 @@
 struct share_fanout {
     void (*send)(void *arg, struct share_call *call);
     void *send_arg;
-    struct share_call *calls; /* their callbacks and timeouts are set here */
+    /* The fanout sets each call's callback and timeout. */
+    struct share_call *calls;
     int n_calls;
-    void (*done)(void *arg); /* once, never inside a call of this module */
+    void (*done)(void *arg); /* called once, asynchronously */
     void *arg;
     /* Private. */
     int n_sent, n_in_flight;

@@ -27,7 +27,8 @@ struct share_group_describe {
 void share_group_describe(struct coordinator *c,
                           struct share_group_describe *describe);
 
-/* The initialized partitions, sorted. A missing group has none. */
+/* Requests a share group's initialized partitions, sorted. The list is empty if
+ * the group does not exist. */
 struct share_group_partitions {
     struct roster_request request;
     struct partition_id *list;
@@ -36,8 +37,8 @@ struct share_group_partitions {
 void share_group_partitions(struct coordinator *c,
                             struct share_group_partitions *partitions);
 
-/* A change to a group without members. After an item fails with
- * COORDINATOR_NOT_AVAILABLE its outcome is unknown, and it can be repeated. */
+/* An administrative change to a share group without members. An item that fails
+ * with COORDINATOR_NOT_AVAILABLE has an unknown outcome, and may be retried. */
 struct share_group_change {
     struct roster_request request;
     struct share_group_item {

@@ -1,6 +1,7 @@
-/* ShareGroupHeartbeat. One decision writes all that follows from the request:
- * the subscription, the group epoch, the target assignment, and the member's
- * part of it. Partitions are shared, so no member waits for a revocation. */
+/* ShareGroupHeartbeat. A single write stores all effects of the request: the
+ * subscription, the group epoch, the target assignment, and the member's
+ * current assignment. Partitions are shared, so no member waits for a
+ * revocation. */
 #include <stdlib.h>
 
 #include "base/crc32c.h"
@@ -25,7 +26,8 @@ struct subscriber {
     struct wire_str id;
     const subscription *subscription;
     const target_assignment *target;
-    struct share_topic **topics; /* those that exist, by name */
+    /* The subscribed topics that exist, sorted by name. */
+    struct share_topic **topics;
     int n_topics;
 };
 
@@ -38,9 +40,9 @@ struct decision {
 
     /* Filled only if the assignment may have to change. */
     struct share_topics topics;
-    struct subscriber *subscribers; /* the sender is the last */
+    struct subscriber *subscribers; /* the heartbeat's sender is last */
     int n_subscribers;
-    int *first; /* as in simple_assignor.h */
+    int *first; /* each topic's first partition number (simple_assignor.h) */
     int n_topics;
     /* indexed by the assignor's partition number */
     struct partition_id *partitions;
@@ -80,7 +82,8 @@ static void take_topics(struct decision *d)
     d->subscription.n_subscribed_topic_names = kept;
 }
 
-/* Returns whether the member's topics have changed. */
+/* Updates the member's subscription. Returns true if its topics have
+ * changed. */
 static bool subscribe(struct decision *d)
 {
     static const subscription none = {.rack_id = {NULL, -1}};
@@ -183,7 +186,8 @@ static void number_topic(struct decision *d, struct share_topic *t)
     d->first[d->n_topics] = n;
 }
 
-/* Returns a hash of the partitions that can be assigned. */
+/* Numbers the assignable partitions for the assignor, and returns their
+ * hash. */
 static int64_t number_partitions(struct decision *d)
 {
     d->first = scratch(d, HASH_COUNT(d->topics.table) + 1, sizeof(int));
@@ -253,7 +257,8 @@ static void assign(struct decision *d)
     }
     simple_assign(&d->draft.scratch, d->first, d->n_topics, members,
                   d->n_subscribers);
-    for (int i = 0; i < d->n_subscribers; i++) { /* ends with the sender's */
+    for (int i = 0; i < d->n_subscribers; i++) {
+        /* The heartbeat's sender comes last. */
         d->target = assignor_output(d, &members[i]);
         roster_update(&d->draft, ROSTER_TARGET, d->subscribers[i].id,
                       &d->target);
@@ -281,7 +286,8 @@ static enum kafka_error update_target(struct decision *d, bool resubscribed)
         group.epoch = ++draft->epoch;
         roster_put(draft, ROSTER_EPOCH, WIRE_NULL_STR, &group);
     }
-    /* A member must lose a topic as soon as it unsubscribes. */
+    /* Skip the assignment interval when a subscription changes, because a
+     * member must lose a topic as soon as it unsubscribes. */
     bool urgent = resubscribed && d->member != NULL;
     if (draft->epoch != draft->target_epoch &&
         (urgent || !roster_assignment_waits(draft, d->member))) {

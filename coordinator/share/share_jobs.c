@@ -29,10 +29,11 @@ struct share_job {
     struct coordinator_delete *deletion; /* JOB_DELETE_GROUP */
     int *item_calls; /* by item: the index of its first call */
     int64_t state_epoch;
-    bool repeats;             /* this round only completes an old deletion */
-    enum kafka_error failure; /* of any partition */
+    /* This round only completes an earlier, unfinished deletion. */
+    bool repeats;
+    enum kafka_error failure; /* the error of any call that failed */
     struct share_fanout fanout;
-    int capacity; /* of fanout.calls */
+    int capacity; /* allocated length of fanout.calls */
     struct replicated_write write;
     struct share_job *prev, *next;
 };
@@ -56,7 +57,8 @@ static void add_call(struct share_job *job, enum share_call_kind kind,
         .start_offset = start_offset};
 }
 
-/* Returns the index of the topic's first call. */
+/* Adds a delete call for each partition of the topic, once. Returns the index
+ * of the topic's first call. */
 static int plan_deletion(struct share_job *job, struct share_topic *t)
 {
     if (t->index == 0) {
@@ -235,8 +237,8 @@ static enum kafka_error intent_decide(struct replicated_write *w,
 }
 
 /* ---- the outcome --------------------------------------------------------- */
-/* Also copies any error of a topic's deletion to the topic's first call, which
- * then has the outcome for the whole topic. */
+/* Sets job->failure from the calls. For a deletion, also copies any error to
+ * the topic's first call, which then holds the outcome for the whole topic. */
 static void collect_errors(struct share_job *job)
 {
     for (int i = 0; i < job->fanout.n_calls; i++) {
@@ -285,8 +287,8 @@ static void put_outcome(const struct share_job *job, struct roster_draft *d)
     share_topics_free(&ts);
 }
 
-/* If members joined during the group's deletion, the group remains, without its
- * delivery state. */
+/* Writes the job's outcome. If members joined during the group's deletion, the
+ * group remains, without its delivery state. */
 static enum kafka_error outcome_decide(struct replicated_write *w,
                                        const void *state)
 {

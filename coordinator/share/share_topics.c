@@ -124,7 +124,8 @@ void share_topics_sort(struct share_topics *ts)
     HASH_SORT(ts->table, by_name);
 }
 
-/* Returns whether any partition has this readiness. */
+/* Lists the topic's partitions with the given readiness. Returns false if there
+ * are none. */
 static bool fill_list(struct arena *arena, const struct share_topic *t,
                       enum share_readiness readiness, partition_list *out)
 {

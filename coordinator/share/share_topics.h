@@ -1,4 +1,4 @@
-/* For one decision: the topics of a share group, and which of their partitions
+/* A temporary table of a share group's topics, and which of their partitions
  * have delivery state. Built from the group's record and the metadata, without
  * topics that no longer exist. Runs on the group's shard. */
 #ifndef COORDINATOR_SHARE_SHARE_TOPICS_H
@@ -7,7 +7,7 @@
 #include "coordinator/roster/roster.h"
 
 enum share_topic_phase {
-    SHARE_TOPIC_NEW, /* not in the record */
+    SHARE_TOPIC_NEW, /* not in the group's stored topic list */
     SHARE_TOPIC_KNOWN,
     SHARE_TOPIC_DELETING,
 };
@@ -26,7 +26,7 @@ struct share_topic {
     enum share_topic_phase phase;
     uint8_t *readiness; /* by partition; NULL unless SHARE_TOPIC_KNOWN */
     bool subscribed;
-    /* For the caller. */
+    /* Scratch fields for the caller's use. */
     int index;
     int *numbers; /* by partition */
     UT_hash_handle hh;
@@ -36,7 +36,8 @@ struct share_topics {
     const struct image *image;
     struct arena *arena;
     struct share_topic *table; /* uthash, by topic id */
-    int64_t n_partitions;      /* of the topics that are not new */
+    /* Total over the topics that are not SHARE_TOPIC_NEW. */
+    int64_t n_partitions;
 };
 
 /* `r` may be NULL. */
@@ -51,10 +52,11 @@ struct share_topic *share_topics_get(struct share_topics *ts,
 struct share_topic *share_topics_subscribe(struct share_topics *ts,
                                            struct wire_str name);
 void share_topics_sort(struct share_topics *ts);
-/* Makes a new topic known. False: the group would have too many partitions. */
+/* Moves a topic from SHARE_TOPIC_NEW to SHARE_TOPIC_KNOWN. Returns false if the
+ * group would have too many partitions. */
 bool share_topics_adopt(struct share_topics *ts, struct share_topic *t);
 bool share_topic_is_ready(const struct share_topic *t, int32_t partition);
-/* Writes the record, even if it is unchanged. */
+/* Writes the group's topic list record, even if it is unchanged. */
 void share_topics_put(const struct share_topics *ts, struct roster_draft *d);
 
 #endif

@@ -8,9 +8,12 @@
 
 struct candidate {
     const struct simple_member *member;
-    int next_topic, next_previous; /* positions in its lists */
-    int load, last;                /* in the current pool */
-    struct buffer assigned;        /* of int */
+    /* Cursors into the member's `topics` and `partitions`. */
+    int next_topic, next_previous;
+    /* The number of partitions assigned from the current pool, and the last
+     * partition assigned. */
+    int load, last;
+    struct buffer assigned; /* partition numbers, as ints */
 };
 
 /* A range of partitions, and the members among which it is divided. */
@@ -18,10 +21,11 @@ struct pool {
     int begin, end;
     struct candidate **members;
     int n_members;
-    int copies;      /* members for each partition */
-    int base, extra; /* all members get `base`, and `extra` of them one more */
-    /* These carry over to the next pool. */
-    int *holders; /* by partition */
+    int copies; /* members for each partition */
+    /* Each member gets `base` partitions, and `extra` members get one more. */
+    int base, extra;
+    /* The fields below are kept from one pool to the next. */
+    int *holders; /* per partition: the number of members assigned */
     int cursor;
 };
 
@@ -31,9 +35,9 @@ static int ascending(const void *a, const void *b)
     return (*x > *y) - (*x < *y);
 }
 
-/* Assigns the partition to the candidate if the quotas allow it. With several
- * copies no member gets more than two partitions, so checking `last` is enough
- * to avoid a duplicate. */
+/* Assigns the partition to the candidate if the quotas allow it. When
+ * partitions have several members each, no member gets more than two
+ * partitions, so checking `last` is enough to avoid a duplicate. */
 static bool offer(struct pool *p, struct candidate *c, int partition)
 {
     if (p->holders[partition] == p->copies || c->last == partition ||

@@ -9,7 +9,7 @@
 
 #include "base/arena.h"
 
-/* Both lists ascend without repeats. */
+/* `topics` and `partitions` are sorted, without duplicates. */
 struct simple_member {
     const int *topics;
     int n_topics;

@@ -5,30 +5,32 @@
 #include "base/assert.h"
 #include "coordinator/impl.h"
 
-/* Threads that are offered a standby before the search goes by process. */
+/* How many threads are tried for a standby task before give_to_other_process
+ * takes over. */
 #define STANDBY_OFFERS 32
 
 struct thread {
     struct wire_str process_id;
     int index, process;
     int load;
-    struct thread *sibling; /* a cycle through the threads of its process */
-    int rank,
-        siblings; /* its place among the threads of its process; their number */
+    struct thread *sibling; /* circular list of the threads of one process */
+    /* The thread's index within its process, and the process's thread count. */
+    int rank, siblings;
 };
 
 struct assignor {
     struct thread *threads;
-    struct thread **ring;    /* the order in which they are offered tasks */
+    /* The threads, in the order in which they are offered tasks. */
+    struct thread **ring;
     struct thread **next_of; /* by process: the thread whose turn it is */
     int n_threads, n_processes, cursor;
     struct sticky_task *tasks;
-    /* A member that sheds tasks in this order keeps some of each subtopology.
-     */
+    /* The tasks, sorted by partition. A member that loses tasks in this order
+     * keeps some tasks of each subtopology. */
     struct sticky_task **by_partition;
     int n_tasks;
-    int base,
-        extra; /* all may have `base` tasks, and `extra` of them one more */
+    /* Each thread may have `base` tasks, and `extra` threads one more. */
+    int base, extra;
 };
 
 static int compare_partitions(const void *a, const void *b)
@@ -57,8 +59,9 @@ static int compare_turns(const void *a, const void *b)
     return order != 0 ? order : x->process - y->process;
 }
 
-/* Interleaves the processes in proportion to their threads. Busy threads take
- * their process's first turns, so idle processes get the next tasks. */
+/* Orders the ring so that processes alternate in proportion to their thread
+ * counts. Within a process, busy threads come first, so that idle processes get
+ * the next tasks. */
 static void arrange_ring(struct assignor *a)
 {
     struct thread **ring = a->ring;
@@ -106,7 +109,8 @@ static bool fits(const struct assignor *a, const struct thread *t,
     return t->load < a->base + (a->extra > 0) && !process_holds(a, t, task);
 }
 
-/* The first thread that is given a task is its active owner. */
+/* Assigns the task to thread `t`: as active if the task has no owner yet, and
+ * otherwise as a standby. */
 static void give(struct assignor *a, struct thread *t, struct sticky_task *task)
 {
     a->extra -= t->load == a->base;
@@ -158,8 +162,9 @@ static bool give_to_next(struct assignor *a, struct sticky_task *task,
     return false;
 }
 
-/* The chosen thread may exceed its quota, because all threads below the quota
- * can be in processes that already hold the task. */
+/* Places a standby in a process that does not hold the task. The chosen thread
+ * may exceed its quota, because all threads below the quota can be in processes
+ * that already hold the task. */
 static void give_to_other_process(struct assignor *a, struct sticky_task *task)
 {
     struct thread *best = previous_holder(a, task);

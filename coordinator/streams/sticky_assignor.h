@@ -11,7 +11,7 @@
 #include "base/codec/wire.h"
 #include "coordinator/limits.h"
 
-/* Indexes of members. */
+/* The members that hold a task, as member indexes. */
 struct sticky_owners {
     int active; /* -1: none */
     int standbys[LIMIT_STANDBY_REPLICAS];

@@ -6,7 +6,8 @@ typedef struct streams_group_describe_response_topology described_topology;
 typedef struct streams_group_describe_response_assignment described_tasks;
 typedef struct streams_group_describe_response_member described_member;
 
-/* Derived partition counts are shown once the topics are ready. */
+/* Describes internal topics. Their derived partition counts are shown only once
+ * all topics are ready. */
 static described_topic *describe_topics(struct arena *a,
                                         const struct topology_layout *l,
                                         const streams_internal_topic *in, int n)

@@ -81,7 +81,8 @@ static hosted_topic *partitions_of(struct arena *a, const struct roster *r,
     return out;
 }
 
-/* The threads of an instance share its endpoint. */
+/* Lists the partitions hosted at one endpoint, which all threads of an
+ * application instance share. */
 static hosted describe_endpoint(struct arena *a,
                                 const struct roster_member *const *threads,
                                 size_t n)

@@ -1,8 +1,10 @@
-/* The records and states of streams groups, and who may use their offsets. */
+/* The records and states of streams groups, and the membership checks for
+ * offset commits and fetches. */
 #include "coordinator/consumer/topic_set.h"
 #include "coordinator/streams/streams_impl.h"
 
-#define FIRST_COMMIT_WITH_EPOCHS 9 /* version of OffsetCommit */
+/* The first OffsetCommit version with member epochs. */
+#define FIRST_COMMIT_WITH_EPOCHS 9
 
 typedef struct streams_group_current_member_assignment_value current_record;
 

@@ -1,9 +1,10 @@
 /* Streams groups (KIP-1071): the coordinator derives tasks from the topology of
- * a Kafka Streams application, and assigns them to its threads.
+ * a Kafka Streams application, and assigns them to the application's
+ * threads.
  *
  * A task has at most one active owner, and no process holds a task twice. A
- * member gets a task only when those in its way have reported its revocation,
- * or have been removed. Runs on the group's shard. */
+ * member gets a task only when every conflicting member has reported revoking
+ * the task, or has been removed. Runs on the group's shard. */
 #ifndef COORDINATOR_STREAMS_STREAMS_GROUP_H
 #define COORDINATOR_STREAMS_STREAMS_GROUP_H
 
@@ -11,7 +12,7 @@
 #include "schema/streams_group_describe.h"
 #include "schema/streams_group_heartbeat.h"
 
-/* The protocol's numbers. */
+/* The status codes of StreamsGroupHeartbeat responses. */
 enum streams_status {
     STREAMS_READY = -1, /* never sent */
     STREAMS_STALE_TOPOLOGY = 0,
@@ -44,7 +45,7 @@ struct streams_group_describe {
 void streams_group_describe(struct coordinator *c,
                             struct streams_group_describe *describe);
 
-/* For the offset APIs. */
+/* Used by the offset commit, fetch and delete code. */
 struct roster;
 struct topic_set;
 enum kafka_error streams_check_commit(const struct roster *r,

@@ -1,6 +1,6 @@
-/* StreamsGroupHeartbeat. One decision writes all that follows from the request:
- * the member's metadata, the topology, the group epoch, the target assignment,
- * and the member's next step towards it. */
+/* StreamsGroupHeartbeat. A single write stores all effects of the request: the
+ * member's metadata, the topology, the group epoch, the target assignment, and
+ * the member's next step towards it. */
 #include "base/log/log.h"
 #include "coordinator/streams/streams_impl.h"
 
@@ -35,8 +35,8 @@ static void load_member(struct streams_decision *d)
     task_set_sort(&d->owned[TASK_STANDBY]);
 }
 
-/* A member that missed a response may continue, if all the tasks that it
- * reports are still assigned to it. */
+/* Validates the member epoch. The previous epoch is accepted, as after a lost
+ * response, if all tasks that the member reports are still assigned to it. */
 static enum kafka_error check_epoch(struct streams_decision *d)
 {
     const struct streams_current *c = &d->current;
@@ -53,7 +53,8 @@ static enum kafka_error check_epoch(struct streams_decision *d)
                   : roster_fence(&d->beat->request, sent, c->epoch);
 }
 
-/* Null fields are unchanged. Returns whether anything has changed. */
+/* Updates the member's metadata from the request, in which null means
+ * unchanged. Returns true if anything has changed. */
 static bool update_metadata(struct streams_decision *d)
 {
     const struct streams_group_heartbeat_request *in = &d->beat->in;
@@ -98,8 +99,8 @@ static void replace_classic_group(struct roster_draft *draft)
     }
 }
 
-/* Without members, no task of the old topology exists, so it can be replaced.
- */
+/* Stores or checks the request's topology. Only a group without members may
+ * replace its topology, because no task of the old topology is running then. */
 static enum kafka_error update_topology(struct streams_decision *d)
 {
     const struct roster *r = d->draft.roster;
@@ -125,7 +126,8 @@ static enum kafka_error update_topology(struct streams_decision *d)
     return KAFKA_NONE;
 }
 
-/* A member may still hold a task that no longer exists. */
+/* Rejects a heartbeat that reports a task outside the topology, unless the task
+ * is still assigned to the member or being revoked. */
 static enum kafka_error check_owned(struct streams_decision *d)
 {
     for (int role = 0; role < TASK_ROLES; role++) {
@@ -262,7 +264,8 @@ static void report_shutdown(struct streams_decision *d)
     }
 }
 
-/* Tasks are also sent to a member that seems to have missed them. */
+/* Fills in the response. Tasks are included if the member is joining, if they
+ * have changed, or if the member reports different tasks. */
 static void respond(struct streams_decision *d,
                     const struct streams_current *before)
 {

@@ -17,7 +17,8 @@ struct task_set {
     struct task *list; /* sorted by subtopology and partition */
     int n, capacity;
 };
-/* Appends. The caller keeps the order, or sorts afterwards. */
+/* Appends a task. The caller must add tasks in order, or call task_set_sort
+ * afterwards. */
 void task_set_add(struct arena *a, struct task_set *s, struct task task);
 void task_set_sort(struct task_set *s);
 const struct task *task_set_find(const struct task_set *s,
@@ -60,7 +61,7 @@ void task_set_add_run(struct arena *a, struct task_set *s,
 enum streams_phase {
     STREAMS_STABLE = 1,
     STREAMS_REVOKING = 2,
-    STREAMS_WAITING = 3, /* for tasks that other members still hold */
+    STREAMS_WAITING = 3, /* waiting for tasks that other members hold */
 };
 
 struct streams_current {
@@ -74,7 +75,7 @@ struct streams_current streams_current_read(struct arena *a,
                                             const struct roster_member *m);
 void streams_target_read(struct arena *a, const struct roster_member *m,
                          struct task_set out[TASK_ROLES]);
-/* These write a record if it changes. */
+/* Both functions write the member's record only if its value has changed. */
 void streams_current_update(struct roster_draft *d, struct wire_str member,
                             const struct streams_current *current);
 void streams_target_update(struct roster_draft *d, struct wire_str member,

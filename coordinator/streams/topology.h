@@ -18,7 +18,7 @@ streams_topology *topology_from_request(
 /* Returns why the topology is invalid whichever topics exist, or NULL if it is
  * valid. */
 const char *topology_defect(struct arena *a, const streams_topology *t);
-/* -1: there is no such subtopology. */
+/* Returns the subtopology's index, or -1 if there is no such subtopology. */
 int topology_find(const streams_topology *t, struct wire_str id);
 /* A subtopology's inputs are its source topics, then its repartition topics. */
 int subtopology_n_inputs(const streams_subtopology *s);
@@ -28,16 +28,18 @@ struct wire_str subtopology_input(const streams_subtopology *s, int i);
 struct layout_topic {
     struct wire_str name;
     const streams_internal_topic *internal; /* NULL: a source topic */
-    const struct image_topic *existing;     /* NULL: it is missing */
+    const struct image_topic *existing;     /* NULL: the topic does not exist */
     int32_t partitions;                     /* the required partition count */
 };
 
 struct topology_layout {
     const streams_topology *topology;
-    const char *defect; /* as topology_defect; the rest is then undefined */
+    /* Why the topology is invalid, or NULL. If set, the fields below are
+     * undefined. */
+    const char *defect;
     enum streams_status status;
     const char *detail;
-    int64_t hash;                /* of the topics that exist */
+    int64_t hash;                /* hash of the topics that exist */
     struct layout_topic *topics; /* sorted by name */
     int n_topics;
     /* Tasks are numbered across subtopologies: those of subtopology i start at

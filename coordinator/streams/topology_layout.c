@@ -38,7 +38,8 @@ static void add_internal(struct topology_layout *l,
     }
 }
 
-/* A source topic that also serves as a changelog remains a source topic. */
+/* Sorts the topics and merges duplicates. A source topic that also serves as a
+ * changelog remains a source topic. */
 static void merge_repeats(struct topology_layout *l)
 {
     int n = 0;
@@ -199,8 +200,9 @@ static struct layout_topic *copartitioned(
                    g->repartition_source_topics[i - g->n_source_topics]];
 }
 
-/* Flexible topics adopt the partition count of the fixed topics, or the largest
- * count if all topics are flexible. */
+/* Gives a copartition group one partition count. Topics whose count may be
+ * chosen (flexible) adopt the count of the fixed topics, or the largest count
+ * if no topic is fixed. */
 static bool copartition(
     struct topology_layout *l, struct arena *a, const struct node *node,
     const struct streams_group_topology_value_copartition_group *g)

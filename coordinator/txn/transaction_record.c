@@ -70,7 +70,7 @@ void transaction_record_add(struct batch_builder *b, int64_t now_ms,
     struct wire_bytes key = transaction_record_key(&a, r->id);
     struct wire_bytes value = {.n = -1};
     ASSERT(r->id.n > 0);
-    if (!r->tombstone) { /* read_value requires these */
+    if (!r->tombstone) { /* assert what read_value will require of the record */
         ASSERT(s->producer.id >= 0 && s->producer.epoch >= 0);
         ASSERT(r->n_partitions <= LIMIT_TRANSACTION_PARTITIONS);
         transaction_log_value_init(&v);
@@ -95,8 +95,8 @@ void transaction_record_add(struct batch_builder *b, int64_t now_ms,
     arena_free(&a);
 }
 
-/* Derives the identity that may have sent the last EndTxn, which is not
- * stored. */
+/* Derives the producer id and epoch that may have sent the last EndTxn, because
+ * the record does not store them. */
 static struct producer_identity previous_identity(
     const struct transaction_log_value *v)
 {

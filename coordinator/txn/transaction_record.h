@@ -12,7 +12,7 @@ struct transaction_record {
     int n_partitions; /* sorted by topic */
     const struct transaction_partition *partitions;
 };
-/* The key of an id's records, in `a`. */
+/* Builds the record key for a transactional id, allocated in `a`. */
 struct wire_bytes transaction_record_key(struct arena *a, struct wire_str id);
 void transaction_record_add(struct batch_builder *b, int64_t now_ms,
                             const struct transaction_record *record);

@@ -41,8 +41,8 @@ struct producer_identity transaction_next(const struct transaction_state *s)
                : s->producer;
 }
 
-/* Checks that this is the current producer. The epoch after the last is never
- * valid. */
+/* Checks that `producer` has the current id and epoch. An epoch above
+ * TRANSACTION_EPOCH_LAST is never valid. */
 static enum kafka_error check_producer(const struct transaction_state *s,
                                        struct producer_identity producer)
 {
@@ -61,8 +61,9 @@ struct producer_identity transaction_claimed(struct producer_identity sent)
     return sent.id == 0 && sent.epoch == 0 ? transaction_new.producer : sent;
 }
 
-/* Was `older` issued for this transactional id before `newer`? The id changes
- * only after the last epoch, or after the one before it if that was fenced. */
+/* Whether `older` was issued for this transactional id before `newer`. The
+ * producer id changes only after the last epoch, or after the second-to-last
+ * epoch was fenced. */
 static bool precedes(struct producer_identity older,
                      struct producer_identity newer)
 {
@@ -94,13 +95,13 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
     if (s->phase == TRANSACTION_ONGOING) {
         *out = transaction_fence(s, now_ms);
         if (expected.id >= 0) {
-            out->before = expected; /* so that its retry is accepted */
+            out->before = expected; /* so that the client's retry is accepted */
         }
         return KAFKA_CONCURRENT_TRANSACTIONS;
     }
-    /* Only an earlier identity of this transactional id proves a retry. Two
-     * producers may both send any other identity, so each gets its own
-     * epoch. */
+    /* Treat the request as a retry only if it carries an earlier identity of
+     * this transactional id. Any other identity could come from two different
+     * producers, so each such request gets a new epoch. */
     if (s->phase == TRANSACTION_EMPTY && s->producer.id >= 0 &&
         precedes(expected, s->producer)) {
         return KAFKA_NONE; /* the response was lost: repeat it */
@@ -145,8 +146,8 @@ enum kafka_error transaction_add(const struct transaction_state *s,
                                  int64_t now_ms, struct transaction_state *out)
 {
     *out = *s;
-    /* A client that has its next epoch may send this before the markers are
-     * written. */
+    /* A client that already has its next epoch may add partitions before the
+     * previous transaction's markers are written, and must retry. */
     if (transaction_is_ending(s) &&
         (same(producer, transaction_next(s)) ||
          check_producer(s, producer) == KAFKA_NONE)) {
@@ -187,8 +188,8 @@ static enum kafka_error prepare(const struct transaction_state *s, bool commits,
     return KAFKA_NONE;
 }
 
-/* Handles a repeated EndTxn, or one outside a transaction from a producer that
- * keeps its epoch. */
+/* Handles a repeated EndTxn, or an EndTxn outside a transaction from a producer
+ * that keeps its epoch. */
 static enum kafka_error repeat_end(const struct transaction_state *s,
                                    bool commits)
 {
@@ -201,7 +202,8 @@ static enum kafka_error repeat_end(const struct transaction_state *s,
                                     : KAFKA_NONE;
 }
 
-/* The last epoch was fenced, so the producer must continue with a new id. */
+/* Switches the producer to the id `spare`, because its last epoch was
+ * fenced. */
 static enum kafka_error rotate_producer_id(int64_t spare, int64_t now_ms,
                                            struct transaction_state *out)
 {
@@ -224,7 +226,8 @@ enum kafka_error transaction_end(const struct transaction_state *s,
         same(producer, s->before)) {
         enum kafka_error again = repeat_end(s, commits);
         if (commits && again == KAFKA_INVALID_TXN_STATE) {
-            return KAFKA_PRODUCER_FENCED; /* the coordinator aborted it */
+            /* The coordinator aborted the transaction. */
+            return KAFKA_PRODUCER_FENCED;
         }
         return again == KAFKA_NONE &&
                        transaction_next(s).epoch > TRANSACTION_EPOCH_LAST
@@ -242,7 +245,8 @@ enum kafka_error transaction_end(const struct transaction_state *s,
         return error;
     }
     if (bumps && commits && transaction_is_over(s)) {
-        return KAFKA_INVALID_TXN_STATE; /* only an abort may be empty */
+        /* An empty transaction can only be aborted. */
+        return KAFKA_INVALID_TXN_STATE;
     }
     if (s->phase != TRANSACTION_ONGOING && !(bumps && transaction_is_over(s))) {
         return repeat_end(s, commits);

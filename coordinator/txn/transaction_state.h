@@ -37,7 +37,7 @@
 
 #define TRANSACTION_EPOCH_LAST (INT16_MAX - 1)
 
-/* Kafka's numbers. */
+/* The values match Kafka's records. */
 enum transaction_phase {
     TRANSACTION_EMPTY = 0,
     TRANSACTION_ONGOING = 1,
@@ -56,12 +56,16 @@ struct producer_identity {
 
 struct transaction_state {
     enum transaction_phase phase;
-    struct producer_identity producer; /* in PrepareX, the markers' identity */
-    struct producer_identity before;   /* the identity that a retry may carry */
-    int64_t next_producer_id; /* applies on completion; -1: unchanged */
-    bool bumps;               /* a new epoch after each transaction */
+    /* In PrepareCommit and PrepareAbort: the id and epoch for the markers. */
+    struct producer_identity producer;
+    /* The previous id and epoch, which a retried request may carry. */
+    struct producer_identity before;
+    /* The producer id to use after the transaction completes; -1: unchanged. */
+    int64_t next_producer_id;
+    bool bumps; /* the producer gets a new epoch after each transaction */
     int32_t timeout_ms;
-    int64_t started_ms, updated_ms; /* wall clock; started -1: not ongoing */
+    /* Wall clock; started_ms is -1 if no transaction is ongoing. */
+    int64_t started_ms, updated_ms;
 };
 
 /* The state of an unused transactional id. */
@@ -83,13 +87,16 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
                                    int32_t timeout_ms, int64_t spare,
                                    int64_t now_ms,
                                    struct transaction_state *out);
-/* The epochs of one producer id last for about 60 skips. */
+/* The most epochs that transaction_skip_epochs skips. One producer id has
+ * enough epochs for about 60 average skips. */
 #define TRANSACTION_SKIP_MAX 1024
-/* The identity to issue if the state may have been restored. A running producer
- * may then already hold the identity that transaction_begin chose. */
+/* Returns the identity that transaction_begin chose, with its epoch raised by a
+ * random amount. Used if the state may have been restored from an older copy,
+ * because a running producer may then already hold the chosen epoch. */
 struct producer_identity transaction_skip_epochs(
     const struct transaction_state *begun, int64_t spare, uint64_t random);
-/* Adding a partition to the transaction, or verifying one. */
+/* The transition for adding a partition to the transaction, or for verifying
+ * that the partition was added. */
 enum kafka_error transaction_add(const struct transaction_state *s,
                                  struct producer_identity producer, bool bumps,
                                  int64_t now_ms, struct transaction_state *out);

@@ -32,12 +32,13 @@ struct transaction {
     char *id;
     int32_t id_size;
     struct transaction_state state;
-    struct end_guard guard; /* while it is ongoing */
-    uint64_t ongoing_ms;    /* when this broker saw it begin, by env_now_ms */
+    struct end_guard guard; /* valid while the transaction is ongoing */
+    /* When this broker saw the transaction begin (env_now_ms). */
+    uint64_t ongoing_ms;
     struct transaction_partition *partitions; /* owns the topic names */
     int n_partitions;
-    struct transaction_ending *ending; /* markers are being written */
-    /* requests that wait for its completion */
+    struct transaction_ending *ending; /* set while markers are written */
+    /* Requests that wait for the transaction to complete. */
     struct transaction_request *waiting;
     bool active; /* in owner->active */
     /* an InitProducerId has begun this id since the log was loaded */
@@ -53,8 +54,8 @@ struct id_partition {
     bool live;
     struct transaction *ids;    /* uthash */
     struct transaction *active; /* ongoing or ending */
-    struct uuid hold_id;        /* of the latest hold of commits */
-    uint64_t hold_until_ms;     /* 0: that hold has ended */
+    struct uuid hold_id;        /* id of the latest commit_hold */
+    uint64_t hold_until_ms;     /* 0: the latest hold has ended */
 };
 
 /* A prepared commit or abort. It lasts until all markers and the completion
@@ -63,11 +64,11 @@ struct transaction_ending {
     struct transaction *transaction; /* NULL: the leadership was lost */
     struct transactions *ts;
     int n, left, under_way;
-    int cursor, unvisited; /* of the current round over the markers */
+    int cursor, unvisited; /* progress of the current pass over `markers` */
     struct replicated_write write;
     bool writing;
-    bool held;          /* no marker is sent until the hold of commits ends */
-    struct arena names; /* of topics */
+    bool held;          /* no marker is sent until the commit_hold ends */
+    struct arena names; /* the markers' topic names */
     struct transaction_marker markers[];
 };
 
@@ -194,9 +195,9 @@ static bool is_same(struct producer_identity a, struct producer_identity b)
     return a.id == b.id && a.epoch == b.epoch;
 }
 
-/* The first transaction of an epoch needs no guard. A compacted log does not
- * show which transaction is the first, so all loaded transactions are
- * guarded. */
+/* Starts the guard against a delayed EndTxn (end_guard.h). The first
+ * transaction of an epoch needs no guard, but a compacted log does not show
+ * which transaction is first, so all loaded transactions are guarded. */
 static void note_ongoing(struct transaction *t, enum transaction_phase before)
 {
     const struct id_partition *ip = t->owner;
@@ -225,7 +226,8 @@ static enum err replay(void *state, const struct batch_record *record,
         t->state = r.state;
         t->begun_here |= ip->live && r.state.phase == TRANSACTION_EMPTY;
         if (r.state.before.id < 0 && is_same(was.producer, r.state.producer)) {
-            t->state.before = was.before; /* the record has no field for it */
+            /* Keep `before`, which records do not store. */
+            t->state.before = was.before;
         }
         if (r.state.phase == TRANSACTION_ONGOING &&
             was.phase != TRANSACTION_ONGOING) {
@@ -373,7 +375,7 @@ static void complete_done(struct replicated_write *w, void *state)
     if (t == NULL) {
         ending_free(e);
     } else if (w->error != KAFKA_NONE) {
-        /* the tick retries it */
+        /* The periodic tick retries the completion record. */
         e->markers[0].again_ms = env_now_ms(e->ts->options.env) + MARK_AGAIN_MS;
     } else {
         t->ending = NULL;
@@ -382,8 +384,8 @@ static void complete_done(struct replicated_write *w, void *state)
     }
 }
 
-/* Waiting requests are decided as soon as the completion is appended. Their
- * records follow it, so one fsync covers both. */
+/* Writes the completion record. Waiting requests are processed as soon as the
+ * record is appended, so that one fsync covers their records too. */
 static void complete_write(struct transaction_ending *e)
 {
     struct transaction *t = e->transaction;
@@ -407,8 +409,7 @@ static void mark(struct transaction_ending *e, struct transaction_marker *m)
     e->ts->options.mark(e->ts->options.arg, m);
 }
 
-/* Continues the round: sends the markers that are due, up to the in-flight
- * limit. */
+/* Sends the markers that are due, up to the in-flight limit. */
 static void mark_more(struct transaction_ending *e)
 {
     uint64_t now_ms = env_now_ms(e->ts->options.env);
@@ -622,7 +623,8 @@ static enum kafka_error decide_begin(struct replicated_write *w,
     }
     if (error == KAFKA_PRODUCER_FENCED && t != NULL &&
         has_uncommitted_record(t)) {
-        /* the uncommitted record may be from this same producer */
+        /* Make the client retry instead of fencing it, because the uncommitted
+         * record may be from this same producer. */
         return KAFKA_CONCURRENT_TRANSACTIONS;
     }
     if (error == KAFKA_NONE && !is_same(next.producer, s->producer)) {
@@ -665,7 +667,8 @@ static enum kafka_error decide_end(struct replicated_write *w,
         bool wrote = t->state.phase == TRANSACTION_ONGOING;
         if (wrote && !req->bumps && !end_guard_admits(&t->guard, req->origin)) {
             req->doubted = true;
-            return KAFKA_CONCURRENT_TRANSACTIONS; /* a live client retries */
+            /* A client that is still waiting will retry. */
+            return KAFKA_CONCURRENT_TRANSACTIONS;
         }
         req->ends = true;
         put_record(w, t, id_text(t), &next, wrote ? t->partitions : NULL,
@@ -709,7 +712,8 @@ static void decided(struct replicated_write *w, void *state)
     struct transaction *t =
         state == NULL ? NULL : id_find(state, req->transactional_id);
     bool ending = t != NULL && transaction_is_ending(&t->state);
-    /* MESSAGE_TOO_LARGE would make a producer split its batch and retry. */
+    /* Do not return MESSAGE_TOO_LARGE, which would make the producer split its
+     * batch and retry. */
     enum kafka_error error = w->error == KAFKA_MESSAGE_TOO_LARGE
                                  ? KAFKA_UNKNOWN_SERVER_ERROR
                                  : w->error;
@@ -718,7 +722,8 @@ static void decided(struct replicated_write *w, void *state)
     }
     if (req->kind == TRANSACTION_BEGIN && error == KAFKA_NONE && t != NULL &&
         is_same(t->state.producer, req->next)) {
-        t->state.before = req->producer; /* allows a retry; see replay */
+        /* Remember the old identity, so that a retry is accepted. */
+        t->state.before = req->producer;
     }
     if (req->fenced && error == KAFKA_NONE) {
         req->aborted = true;
@@ -807,7 +812,8 @@ static enum kafka_error hold_apply(struct id_partition *ip,
 static void hold_confirmed(struct replicated_read *read, const void *state)
 {
     struct commit_hold *hold = read->arg;
-    /* A hold is no part of the replicated state, so a read may change it. */
+    /* Cast away const. A hold is not replicated, so a read callback may change
+     * the hold's fields. */
     struct id_partition *ip = (void *)(uintptr_t)state;
     hold->error = ip == NULL ? read->error : hold_apply(ip, hold);
     hold->cb(hold);
@@ -843,8 +849,9 @@ static void own_write(struct id_partition *ip, const struct transaction *t,
     replicated_write(ip->ts->log, replicated_index(ip->log), &own->write);
 }
 
-/* Checks both clocks. The start time may come from a wall clock that was ahead,
- * which would block consumers for that much longer. */
+/* Checks the timeout by both the wall clock and the monotonic clock. The stored
+ * start time may come from a wall clock that was ahead, which would delay the
+ * abort and block consumers. */
 static bool is_expired(const struct transaction *t, int64_t wall_ms)
 {
     uint64_t known_ms = env_now_ms(t->owner->ts->options.env) - t->ongoing_ms;

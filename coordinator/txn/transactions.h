@@ -31,9 +31,10 @@ struct transaction_marker {
     struct producer_identity producer;
     int32_t coordinator_epoch;
     bool commits, bumps;
-    int64_t started_ms, ended_ms; /* of the transaction; wall clock */
-    void *owner;                  /* for the callback's use */
-    struct uuid last_marked;      /* also for the callback; initially zero */
+    /* The transaction's times, by the wall clock. */
+    int64_t started_ms, ended_ms;
+    void *owner;             /* for the callback's use */
+    struct uuid last_marked; /* also for the callback; initially zero */
     /* private */
     struct transaction_ending *ending;
     uint64_t again_ms;
@@ -56,8 +57,8 @@ struct transactions *transactions_new(
     const struct transactions_options *options);
 void transactions_stop(struct transactions *ts);
 void transactions_free(struct transactions *ts);
-/* The owner of the __transaction_state partitions reports their events to this
- * object (replicated.h). */
+/* Returns the state machine (replicated.h) to which the shard forwards the
+ * events of its __transaction_state partitions. */
 struct replicated_topic *transactions_log(struct transactions *ts);
 
 /* ---- requests ------------------------------------------------------------ */
@@ -66,22 +67,23 @@ struct transaction_partition {
     int32_t partition;
 };
 enum transaction_request_kind {
-    TRANSACTION_BEGIN,  /* InitProducerId */
-    TRANSACTION_ADD,    /* adds partitions */
-    TRANSACTION_VERIFY, /* INVALID_TXN_STATE unless they were added */
-    TRANSACTION_END     /* EndTxn */
+    TRANSACTION_BEGIN, /* InitProducerId */
+    TRANSACTION_ADD,   /* adds partitions */
+    /* Fails with INVALID_TXN_STATE unless the partitions were added. */
+    TRANSACTION_VERIFY,
+    TRANSACTION_END /* EndTxn */
 };
-/* Caller-owned; inputs live until `cb`, which comes once and never inside the
- * call. */
+/* The caller keeps the request and its inputs alive until `cb`, which is called
+ * once, asynchronously. */
 struct transaction_request {
     enum transaction_request_kind kind;
-    int32_t index; /* of __transaction_state */
+    int32_t index; /* partition of __transaction_state */
     struct wire_str transactional_id;
     /* BEGIN: the identity that the client claims, or -1 */
     struct producer_identity producer;
-    int32_t timeout_ms; /* BEGIN */
+    int32_t timeout_ms; /* BEGIN: the transaction timeout */
     int64_t spare_id;   /* an unused producer id; -1: none */
-    bool commits;       /* END */
+    bool commits;       /* END: commit, not abort */
     bool bumps;         /* the client gets a new epoch after each transaction */
     struct end_guard_origin origin; /* for ADD and END without `bumps` */
     int n_partitions;
@@ -98,14 +100,15 @@ struct transaction_request {
      * one from transaction_state.h. */
     enum kafka_error error;
     struct producer_identity next; /* BEGIN, END: the client's next identity */
-    bool aborted; /* BEGIN: it aborted an open transaction; set even on error */
+    /* BEGIN: an open transaction was aborted. Set even on error. */
+    bool aborted;
     /* private */
     struct transactions *owner;
     struct transaction_request *prev_waiting, *next_waiting;
     uint64_t deadline_ms;
     /* The request wrote a PrepareCommit or PrepareAbort. */
     bool ends;
-    bool fenced;  /* that record fenced the previous producer */
+    bool fenced;  /* the request's PrepareAbort fenced the previous producer */
     bool doubted; /* an END that may belong to an earlier transaction */
     struct replicated_write write;
     struct env_deferred deferred;
@@ -114,19 +117,21 @@ void transactions_request(struct transactions *ts,
                           struct transaction_request *req);
 
 /* ---- holding commits ----------------------------------------------------- */
-/* Delays the markers of transactions that commit from now on. From a result
- * with `committing` 0 until a successful release in the same epoch, every
- * transaction of this partition has all its commit markers or none. A hold is
- * not stored: it ends with its duration or the leadership. Caller-owned; `cb`
- * comes once, never inside the call. */
+/* A hold delays the markers of transactions that commit after the hold begins.
+ * Once a call returns `committing` 0, every transaction of this partition has
+ * either all its commit markers or none, until a successful release in the same
+ * coordinator epoch. A hold is not persisted, and ends when it times out or
+ * leadership is lost. The caller owns the struct; `cb` is called once,
+ * asynchronously. */
 struct commit_hold {
-    int32_t index; /* of __transaction_state */
+    int32_t index; /* partition of __transaction_state */
     struct uuid id;
-    uint32_t duration_ms; /* from the first call with this id; 0 releases */
+    /* Counted from the first call with this id; 0 releases the hold. */
+    uint32_t duration_ms;
     void (*cb)(struct commit_hold *hold);
     void *arg;
-    /* out: also CONCURRENT_TRANSACTIONS if another hold is in effect, and
-     * REQUEST_TIMED_OUT if this one has ended */
+    /* Results. Errors include CONCURRENT_TRANSACTIONS if another hold is in
+     * effect, and REQUEST_TIMED_OUT if this hold has ended. */
     enum kafka_error error;
     int32_t coordinator_epoch;
     int32_t committing; /* earlier commits that still lack markers */
@@ -148,8 +153,8 @@ struct transaction_view {
 enum kafka_error transactions_each(
     struct transactions *ts,
     void (*each)(void *arg, const struct transaction_view *view), void *arg);
-/* The same for one id. Returns TRANSACTIONAL_ID_NOT_FOUND, or a request's
- * errors. */
+/* Like transactions_each, for one id. Returns TRANSACTIONAL_ID_NOT_FOUND, or an
+ * error as in struct transaction_request. */
 enum kafka_error transactions_describe(
     struct transactions *ts, int32_t index, struct wire_str transactional_id,
     void (*each)(void *arg, const struct transaction_view *view), void *arg);
