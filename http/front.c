@@ -51,7 +51,8 @@ static int connections_per_shard(const struct rest_shard *home)
     return (home->settings.connections_max + n - 1) / n;
 }
 
-/* As on the Kafka listener, a certificate names the user only without SASL. */
+/* Derives the user from the client's certificate. As on a Kafka listener, the
+ * certificate names the user only if SASL is off. */
 static bool read_certificate(struct peer *p, const struct env_stream *stream)
 {
     const struct config_listener *l =
@@ -91,7 +92,8 @@ static void on_handshake(void *arg, struct env_stream *stream, const char *why)
     drop(p, stream);
 }
 
-/* On the connection's shard, which may have stopped meanwhile. */
+/* Receives a new connection on its assigned shard, which may have stopped
+ * meanwhile. */
 static void on_arrival(void *arg, struct env_stream *stream)
 {
     struct peer *p = arg;
@@ -108,7 +110,7 @@ static void on_arrival(void *arg, struct env_stream *stream)
     }
 }
 
-/* HTTP connections also count toward the broker's limits. */
+/* Counts an HTTP connection against the broker's connection limits. */
 static struct admission_place *admit(const struct broker_shard *s,
                                      const char *host)
 {
@@ -170,7 +172,7 @@ static void on_rejected(void *arg, struct http_exchange *exchange,
 /* ---- shards -------------------------------------------------------------- */
 static void front_shard_open(struct broker_shard *s)
 {
-    char why[512]; /* rest_settings_warning has reported it */
+    char why[512]; /* ignored: rest_settings_warning reported any error */
     struct rest_settings settings;
     net_front.shard_open(s);
     if (!rest_settings_read(broker_static_config(s->broker), &settings, why,

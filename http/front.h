@@ -9,12 +9,14 @@
 #include "broker/front.h"
 #include "http/server/stats.h"
 
-/* For broker_start, in place of net_front. */
+/* Pass the result to broker_start instead of net_front. */
 struct broker_front http_front(void);
 
-/* On shard 0. False: the broker has no HTTP listener. */
+/* Writes the HTTP listener's URL, or returns false if there is no such
+ * listener. Call on shard 0. */
 bool http_front_url(const struct broker *b, char *url, size_t size);
-/* On the given shard, which is open. */
+/* Adds the shard's HTTP counters to `sum`. Call on the thread of an open
+ * shard. */
 void http_front_add_stats(const struct broker_shard *s, struct http_stats *sum);
 
 #endif

@@ -12,31 +12,33 @@
  * bytes of a request body or a response. */
 #define LIMIT_HTTP_SLOW_MS 20000
 #define LIMIT_HTTP_PROGRESS ((size_t)64 << 10)
-/* Header fields of a request; each lookup scans them. */
+/* The most header fields in a request. Each lookup scans all fields. */
 #define LIMIT_HTTP_FIELDS 100
-/* A chunk size with its extensions, or a trailer. */
+/* The longest chunk-size line or trailer line in a chunked body. */
 #define LIMIT_HTTP_LINE ((size_t)1024)
 
-/* A request head of the REST API: a token, cookies and the longest cursor. */
+/* The largest request head of the REST API: enough for a token, cookies and the
+ * longest cursor. */
 #define LIMIT_REST_HEAD ((size_t)32 << 10)
-/* A body that is read on the event loop. */
+/* The largest request body that a route may process on the event loop. */
 #define LIMIT_REST_BODY ((size_t)512 << 10)
 /* More bytes than this are parsed or formatted on a worker thread. */
 #define LIMIT_REST_INLINE ((size_t)64 << 10)
-/* Of one shard: request bodies in memory, beyond which large requests get 503,
- * and separately records that wait to be sent, beyond which reads pause. A
- * small request.memory.bytes lowers both (broker/memory.h). */
+/* The limit for each of two per-shard totals. If buffered request bodies exceed
+ * it, large requests get status 503. If unsent records exceed it, reads pause.
+ * A small request.memory.bytes lowers the limit (broker/memory.h). */
 #define LIMIT_REST_MEMORY ((size_t)64 << 20)
 /* How long Kafka requests are retried: several elections, and less than the
  * timeouts of common proxies. */
 #define LIMIT_REST_TIMEOUT_MS 15000
-/* The same where a response can leave out a partition: about one election. */
+/* The retry time when a response may omit an unavailable partition: about one
+ * election. */
 #define LIMIT_REST_PARTIAL_MS 2000
 /* How long a request waits for a topic that is being created concurrently. */
 #define LIMIT_REST_STALE_MS 300
 /* Configuration keys of one request; a topic has about 40. */
 #define LIMIT_REST_CONFIGS 256
-/* The longest long poll, for the same proxies. */
+/* The longest wait of a long poll, below the timeouts of common proxies. */
 #define LIMIT_REST_WAIT_MS 30000
 /* Nesting of JSON, which is checked recursively. */
 #define LIMIT_JSON_DEPTH 128
@@ -46,15 +48,16 @@
 #define LIMIT_REST_RECORD_COST 128
 /* Bytes that `last=N` fetches to tell records from transaction markers. */
 #define LIMIT_REST_LOOKBACK ((size_t)32 << 20)
-/* Records of a page or of a stream's round, and headers of one record. */
+/* The most records in a page or in one step of a stream, and the most headers
+ * in one record. */
 #define LIMIT_REST_RECORDS 10000
 #define LIMIT_REST_RECORD_HEADERS 100000
 /* A page ends with the record that takes it beyond this size. */
 #define LIMIT_REST_PAGE ((size_t)1 << 20)
-/* Partitions of one cursor, which then has at most 16 KiB. */
+/* The most partitions in a cursor, which keeps the cursor within 16 KiB. */
 #define LIMIT_REST_PARTITIONS 1024
-/* Idle idempotent producers of a shard, and the partitions whose sequences all
- * of them remember together (about 100 bytes each). */
+/* The most idle idempotent producers per shard, and the most per-partition
+ * sequence numbers (about 100 bytes each) that they store in total. */
 #define LIMIT_REST_PRODUCERS 1024
 #define LIMIT_REST_SEQUENCES 200000
 
@@ -65,8 +68,8 @@
 /* Browsers drop cookies of more than 4096 bytes. */
 #define LIMIT_REST_COOKIE 4000
 
-/* Array elements of an admin request. The three bytes of "{}," can become a
- * struct of a hundred, and the request is encoded on the event loop. */
+/* The most array elements in an admin request. The three bytes "{}," can become
+ * a 100-byte struct, and the request is encoded on the event loop. */
 #define LIMIT_ADMIN_ELEMENTS 20000
 /* How long an admin request is retried: one election. After that, the console
  * shows the parts that succeeded. */

@@ -37,8 +37,8 @@ static struct http_text without_prefix(struct http_text path,
     return has ? (struct http_text){path.p + n, path.n - n} : path;
 }
 
-/* Sets c->api if the path exists, and c->route if the method does too.
- * Otherwise returns the path's methods. */
+/* Sets c->api if a route has the request's path, and c->route if the method
+ * matches too. If the method does not match, returns the allowed methods. */
 static const char *find_route(struct call *c)
 {
     struct http_request *request = &c->pub.request;

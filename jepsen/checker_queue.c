@@ -8,12 +8,12 @@
 struct queue_record {
     /* The time of the latest delivery, ignoring deposed leaders; 0: never. */
     int64_t fetched;
-    int64_t confirmed;        /* time of the first confirmation; 0: never */
-    int64_t term;             /* the newest that is known */
-    uint32_t counts;          /* a bit for each delivery count in that term */
-    int32_t accepts, rejects; /* that may have taken effect */
+    int64_t confirmed; /* time of the first confirmation; 0: never */
+    int64_t term;      /* the newest leader term that delivered the record */
+    uint32_t counts;   /* a bit for each delivery count seen in `term` */
+    int32_t accepts, rejects; /* acknowledgements that may have taken effect */
     bool produced, delivered, dead_letter;
-    bool attempts_left; /* according to a dead letter */
+    bool attempts_left; /* dead-lettered before reaching the delivery limit */
 };
 
 struct queue_checker {
@@ -22,7 +22,7 @@ struct queue_checker {
         struct queue_record *records; /* by offset */
         size_t n;
     } partitions[QUEUE_PARTITIONS_MAX];
-    struct queue_verdict verdict; /* of single events */
+    struct queue_verdict verdict; /* anomalies found while adding events */
 };
 
 const char *queue_anomaly_text(enum queue_anomaly anomaly)
@@ -146,7 +146,7 @@ void queue_checker_add(struct queue_checker *c, const struct queue_event *e)
 }
 
 /* ---- the verdict --------------------------------------------------------- */
-/* QUEUE_ANOMALIES if there is none. */
+/* Returns the record's anomaly, or QUEUE_ANOMALIES if the record is fine. */
 static enum queue_anomaly anomaly_of(const struct queue_record *r)
 {
     bool acknowledged = r->accepts > 0 || r->rejects > 0;

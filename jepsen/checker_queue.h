@@ -14,17 +14,17 @@
 #define QUEUE_OFFSET_MAX (1 << 24)
 #define QUEUE_COUNT_MAX 31
 #define QUEUE_TERM_UNKNOWN 0
-/* The leader may not have known that it had a successor. */
+/* The term of a delivery by a leader that may already have been replaced. */
 #define QUEUE_TERM_DEPOSED (-1)
 
 enum queue_event_kind {
     QUEUE_PRODUCED,
     QUEUE_DELIVERED,
-    QUEUE_ACCEPT, /* about to be sent */
+    QUEUE_ACCEPT, /* an accept is about to be sent */
     QUEUE_REJECT,
-    QUEUE_ACCEPT_FAILED, /* certainly without effect */
+    QUEUE_ACCEPT_FAILED, /* the accept certainly had no effect */
     QUEUE_REJECT_FAILED,
-    QUEUE_CONFIRMED,   /* an accept or a reject */
+    QUEUE_CONFIRMED,   /* the broker confirmed an accept or a reject */
     QUEUE_DEAD_LETTER, /* read from the dead-letter topic */
     QUEUE_EVENT_KINDS
 };
@@ -33,10 +33,12 @@ struct queue_event {
     enum queue_event_kind kind;
     int64_t partition, first, last;
     /* DELIVERED: before the ShareFetch was sent. CONFIRMED: after the response
-     * arrived. Positive, and of one clock. */
+     * arrived. All times are positive and come from the same clock. */
     int64_t time;
-    int64_t count; /* of deliveries: DELIVERED, DEAD_LETTER */
-    int64_t term;  /* of the leader: DELIVERED; ignored after a newer one */
+    int64_t count; /* DELIVERED, DEAD_LETTER: the delivery count */
+    /* DELIVERED: the leader's term. A record's delivery counts are compared
+     * only within its newest known term. */
+    int64_t term;
 };
 
 /* Reads "KIND PARTITION FIRST LAST [TIME [COUNT [TERM]]]", where KIND is for
@@ -53,14 +55,14 @@ enum queue_anomaly {
     QUEUE_MALFORMED,
     QUEUE_ANOMALIES
 };
-/* Its name and its meaning; static. */
+/* Returns the anomaly's name and meaning, as a static string. */
 const char *queue_anomaly_text(enum queue_anomaly anomaly);
 
 struct queue_verdict {
     bool valid;
     struct queue_finding {
         uint64_t count;
-        int64_t partition, offset; /* of the first case */
+        int64_t partition, offset; /* where the anomaly first occurred */
     } findings[QUEUE_ANOMALIES];
     uint64_t records, deliveries, confirmed, dead_letters;
 };

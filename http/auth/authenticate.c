@@ -104,7 +104,8 @@ static void deny(struct rest_call *call, const char *why)
     rest_after(call, LIMIT_REFUSAL_MS, c->login->next);
 }
 
-/* Sends the parts as one message, separated by `separator`. */
+/* Joins the parts with `separator`, and passes the result to the SASL state
+ * machine as one client message. */
 static enum sasl_state step(struct rest_call *call,
                             const struct wire_str parts[3],
                             struct wire_str separator)
@@ -158,7 +159,8 @@ void rest_authenticate_password(struct rest_call *call, struct wire_str user,
              "check http.security.listener.");
         return;
     }
-    /* Key and credentials are read in one step, so they belong together. */
+    /* Derive the cache key in the same event loop step that reads the
+     * credentials, so that a password change cannot come between the two. */
     bool exists = password_key(c->home, name, c->identity.key);
     if (password_is_cached(c->home, c->identity.key, password) && exists &&
         wire_str_is(user, name)) {
@@ -275,7 +277,8 @@ void rest_authenticate(struct rest_call *call, rest_step next)
     }
 }
 
-/* A Basic challenge would open the browser's own login dialog. */
+/* Whether a browser script sent the request. Such a request gets no Basic
+ * challenge, which would open the browser's own login dialog. */
 static bool is_from_script(const struct rest_call *call)
 {
     struct http_text mode =

@@ -8,7 +8,8 @@
 
 #include "http/call/call.h"
 
-/* The cookie's value is one of the prefixes below, a dot, and the proof. */
+/* The cookie's value is one of the prefixes below, a dot, and the signed
+ * session or the token. */
 #define REST_COOKIE "flotilla_session"
 #define REST_COOKIE_PASSWORD "p"
 #define REST_COOKIE_TOKEN "t"

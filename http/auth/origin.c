@@ -52,7 +52,8 @@ static bool check_host(struct rest_call *call, const struct rest_settings *s)
     return true;
 }
 
-/* A proxy may have terminated TLS, so https also matches a plain listener. */
+/* Whether `origin` matches the Host header. https:// also matches a plaintext
+ * listener, because a proxy may have terminated TLS. */
 static bool is_same_origin(const struct rest_call *call, const char *origin)
 {
     size_t scheme = strncmp(origin, "https://", 8) == 0                ? 8
@@ -61,7 +62,8 @@ static bool is_same_origin(const struct rest_call *call, const char *origin)
     return scheme > 0 && http_text_is_word(call->request.host, origin + scheme);
 }
 
-/* An image or a link on another site sends a GET without Origin. */
+/* Rejects requests from other sites by Sec-Fetch-Site, because an image or a
+ * link sends a GET without an Origin header. */
 static bool check_site(struct rest_call *call)
 {
     const struct rest_route *route = call_of(call)->route;

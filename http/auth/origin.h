@@ -6,7 +6,8 @@
 
 #include "http/call/call.h"
 
-/* False: the call has ended, with an error or as a CORS preflight. */
+/* Checks the Host and Origin headers. Returns false if the call has ended, with
+ * an error or with the response to a CORS preflight. */
 bool rest_check_origin(struct rest_call *call);
 
 #endif

@@ -21,7 +21,8 @@ bool password_key(const struct rest_shard *home, const char *user,
         key);
 }
 
-/* The purpose keeps a MAC of one kind from being valid as another. */
+/* Computes a MAC with a key derived from `purpose`, so that a MAC for one
+ * purpose is invalid for any other. */
 static void sign(const uint8_t *key, const char *purpose, const void *data,
                  size_t size, uint8_t *mac)
 {
@@ -58,8 +59,9 @@ void password_cache(struct rest_shard *home, const uint8_t *key,
     memcpy(home->passwords->macs[slot], mac, sizeof mac);
 }
 
-/* False: the cluster has no secret. Without the secret, a stolen cookie would
- * allow offline guessing of the password. */
+/* Computes a cookie's MAC, or returns false if the cluster has no secret. The
+ * cluster's secret is mixed in, so that a stolen cookie does not allow offline
+ * password guessing. */
 static bool sign_cookie(struct rest_call *call, const void *data, size_t size,
                         uint8_t *mac)
 {

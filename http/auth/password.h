@@ -9,7 +9,8 @@
 
 #include "http/call/call_impl.h"
 
-/* False: the user has no password on this listener. */
+/* Derives the MAC key from the user's stored credentials. Returns false if the
+ * user has no password on this listener. */
 bool password_key(const struct rest_shard *home, const char *user,
                   uint8_t key[REST_KEY_SIZE]);
 

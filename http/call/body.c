@@ -15,7 +15,8 @@ static bool check_memory(struct call *c, uint64_t size)
     return true;
 }
 
-/* Whether the call may hold a body of this size. If not, it has ended. */
+/* Checks that the call may buffer a body of this size. Otherwise fails the call
+ * and returns false. */
 static bool admit(struct call *c, uint64_t size)
 {
     bool large =
@@ -149,7 +150,8 @@ static void receive(struct rest_call *call)
     }
 }
 
-/* A form on another site cannot send these types. */
+/* Whether the Content-Type is JSON, which an HTML form on another site cannot
+ * send. */
 static bool is_json(const struct http_request *request)
 {
     struct http_text field = http_request_field(request, "content-type");

@@ -101,7 +101,7 @@ void rest_after(struct rest_call *call, uint64_t ms, rest_step next)
 static void on_readable(void *arg)
 {
     struct call *c = arg;
-    /* No step waits for the body after rest_body_poll. */
+    /* rest_body_poll can cause this event without setting after_body. */
     if (c->after_body != NULL) {
         call_body_take(c);
     }
@@ -109,7 +109,8 @@ static void on_readable(void *arg)
 
 static void on_stalled(void *arg)
 {
-    /* After rest_body_poll the route is busy, perhaps on a worker thread. */
+    /* Ignore the timeout unless the route is waiting for the body. After
+     * rest_body_poll the route may be busy, even on a worker thread. */
     if (call_of(arg)->after_body == NULL) {
         return;
     }

@@ -21,8 +21,8 @@ typedef void (*rest_step)(struct rest_call *call);
 /* ---- routes -------------------------------------------------------------- */
 enum rest_route_flags {
     REST_PUBLIC = 1, /* no authentication, and so no Kafka requests */
-    /* The body may have http.request.max.bytes instead of LIMIT_REST_BODY. The
-     * route reads it inside rest_work. */
+    /* The body's size limit is http.request.max.bytes instead of
+     * LIMIT_REST_BODY. The route processes the body inside rest_work. */
     REST_LARGE_BODY = 2,
     REST_STREAMED_BODY = 4, /* the route calls rest_body_more */
     /* Rejects query parameters, so that a guess such as ?dry_run does not
@@ -41,11 +41,12 @@ struct rest_error {
     enum kafka_error kafka; /* or KAFKA_NONE */
     const char *message;
 };
-/* Routes with common conventions. http/routes.c lists all of these. */
+/* A set of routes with common conventions. http/routes.c lists all sets. */
 struct rest_api {
     const struct rest_route *routes; /* ends with an all-zero row */
     const char *content_type;        /* NULL: application/json */
-    /* What status 415 recommends; NULL: application/json. */
+    /* The Content-Type that a 415 response recommends; NULL:
+     * application/json. */
     const char *request_type;
     /* A prefix that the API's paths may have, or NULL. */
     const char *optional_prefix;
@@ -60,13 +61,13 @@ struct rest_call {
     struct http_request request;
     /* The prefix that was removed from request.path, or "". */
     const char *path_prefix;
-    const char *user;         /* without "User:"; NULL on a public route */
-    bool tls;                 /* the connection is encrypted */
-    struct buffer body;       /* application/json or any "+json" type */
-    struct json_in json;      /* the body; absent if it is empty or streamed */
-    bool body_ended;          /* for rest_body_more */
-    struct json_out out;      /* the response */
-    const char *content_type; /* of the response; the route may change it */
+    const char *user;    /* without "User:"; NULL on a public route */
+    bool tls;            /* the connection is encrypted */
+    struct buffer body;  /* application/json or any "+json" type */
+    struct json_in json; /* the body; absent if it is empty or streamed */
+    bool body_ended;     /* the whole body has arrived; see rest_body_more */
+    struct json_out out; /* the response */
+    const char *content_type; /* the response's type; the route may change it */
     void *state;              /* for the route's own use */
     /* If `list` is set, rest_fail's messages start with "LIST[INDEX]: ". */
     struct {
@@ -75,22 +76,25 @@ struct rest_call {
     } item;
 };
 
-/* Zeroed elements that live as long as the call. */
+/* Allocates `n` zeroed elements that live as long as the call. */
 #define REST_NEW(call, type, n) \
     ((type *)arena_array(&(call)->arena, (size_t)(n), sizeof(type)))
-/* Runs when the call is freed, in reverse order of registration. */
+/* Registers `cleanup` to run when the call is freed. Cleanups run in reverse
+ * order of registration. */
 void rest_on_free(struct rest_call *call, void (*cleanup)(void *arg),
                   void *arg);
 
 /* ---- input --------------------------------------------------------------- */
-/* Decoded and NUL-terminated; null (n == -1) if there is none. */
+/* Return a path or query parameter, decoded and NUL-terminated, or null (n ==
+ * -1) if it is absent. */
 struct wire_str rest_path(struct rest_call *call, const char *name);
 struct wire_str rest_query(struct rest_call *call, const char *name);
 /* Whether the Accept header names this media type explicitly. */
 bool rest_accepts(const struct rest_call *call, const char *type);
 
-/* These leave `out` unchanged if an optional value is absent or null. False:
- * the value is invalid, and the call has ended with status 400. */
+/* The functions below read a query parameter or a JSON field. They leave `out`
+ * unchanged if an optional value is absent or null. For an invalid value, they
+ * end the call with status 400 and return false. */
 enum rest_need { REST_OPTIONAL, REST_REQUIRED };
 bool rest_query_int(struct rest_call *call, const char *name, int64_t min,
                     int64_t max, int64_t *out);
@@ -105,7 +109,8 @@ bool rest_field(struct rest_call *call, struct json_in object, const char *name,
 bool rest_field_int(struct rest_call *call, struct json_in object,
                     const char *name, enum rest_need need, int64_t min,
                     int64_t max, int64_t *out);
-/* At most 32767 bytes, as in the Kafka protocol, and without NUL. */
+/* The string must have at most 32767 bytes, as in the Kafka protocol, and no
+ * NUL. */
 bool rest_field_str(struct rest_call *call, struct json_in object,
                     const char *name, enum rest_need need,
                     struct wire_str *out);
@@ -113,32 +118,34 @@ bool rest_check_str(struct rest_call *call, const char *name,
                     struct wire_str value);
 bool rest_field_bool(struct rest_call *call, struct json_in object,
                      const char *name, bool *out);
-/* Checks that it is an object with no members but `names`, like "a|b". */
+/* Checks that `object` is a JSON object with no members other than `names`, a
+ * list such as "a|b". */
 bool rest_fields_are(struct rest_call *call, struct json_in object,
                      const char *names);
-/* The same, and sets values[i] to the member with the i-th name. */
+/* Like rest_fields_are, and also sets values[i] to the member with the i-th
+ * name. */
 bool rest_fields(struct rest_call *call, struct json_in object,
                  const char *names, struct json_in *values);
 
-/* Names the object's other members, and repeated ones, in a Warning header. For
- * routes whose clients may send fields that have no effect here. */
+/* Lists the members that are repeated or not in `names` in a Warning header.
+ * For routes whose clients may send fields that have no effect here. */
 void rest_warn_of_fields(struct rest_call *call, struct json_in object,
                          const char *names);
 
-/* Counts the body's records toward the shard's memory. False: there is too
- * little, and the call has ended. */
+/* Counts `n` records against the shard's memory limit. If they do not fit,
+ * fails the call and returns false. */
 bool rest_admit_records(struct rest_call *call, int32_t n);
-/* The route of a chunked, streamed body must keep no more than this. */
+/* The most bytes of a chunked, streamed body that a route may keep buffered. */
 size_t rest_body_max(struct rest_call *call);
 /* Runs `next` when more bytes were appended to call->body, or body_ended is
  * set. The route removes the bytes it has used with buffer_consume. */
 void rest_body_more(struct rest_call *call, rest_step next);
-/* Appends what has already arrived, unless the body is near its limit. Returns
- * how many bytes that were. */
+/* Appends the bytes that have already arrived to call->body, unless the body is
+ * near its limit. Returns the number of bytes appended. */
 size_t rest_body_poll(struct rest_call *call);
-/* A client that has closed its side of the connection may have stopped waiting.
- * For a response that must not be lost, this then fails the call and returns
- * false. */
+/* Fails the call and returns false if the client has closed its side of the
+ * connection, and so may have stopped waiting. Call before sending a response
+ * that must not be lost. */
 bool rest_check_client_waits(struct rest_call *call);
 
 /* ---- responses ----------------------------------------------------------- */
@@ -150,10 +157,10 @@ void rest_header(struct rest_call *call, const char *name, const char *value);
  * other content, set call->content_type and append to call->out.text. */
 void rest_respond(struct rest_call *call, enum http_status status);
 void rest_respond_ok(struct rest_call *call);
-/* Ends the call with an error, discarding call->out. In an event stream it is
- * an "error" event; any other stream keeps its unsent lines, and the error is
- * the last line. Inside `run` of rest_work it takes effect afterwards, so the
- * functions under "input" work there too. */
+/* Ends the call with an error, discarding call->out. An event stream gets an
+ * "error" event. Any other stream keeps its unsent lines, and gets the error as
+ * its last line. Inside rest_work's `run`, the failure takes effect when `run`
+ * returns, so rest_field and the other input functions work there too. */
 void rest_fail(struct rest_call *call, enum http_status status,
                const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Returns false for KAFKA_NONE. Otherwise ends the call with "Cannot ACTION:
@@ -170,8 +177,8 @@ void rest_stream_begin(struct rest_call *call, const char *content_type);
 /* Sends and empties call->out.text. Runs `next` once the socket has taken it,
  * if the user's credentials are still valid. */
 void rest_stream_send(struct rest_call *call, rest_step next);
-/* The same, with call->out as the data of a server-sent event. `id` may be
- * NULL. */
+/* Like rest_stream_send, but sends call->out as the data of a server-sent
+ * event. `id` may be NULL. */
 void rest_stream_event(struct rest_call *call, const char *event,
                        const char *id, rest_step next);
 /* Sends call->out.text and ends the call. */
@@ -186,8 +193,9 @@ void rest_after(struct rest_call *call, uint64_t ms, rest_step next);
  * operation may be in flight. */
 void rest_work(struct rest_call *call, size_t bytes, rest_step run,
                rest_step next);
-/* Keep the call allocated during an operation of the route's own. If
- * rest_release returns false, the call has ended and the route must stop. */
+/* Keep the call allocated during an asynchronous operation that the route
+ * starts itself. If rest_release returns false, the call has ended and the
+ * route must stop. */
 void rest_hold(struct rest_call *call);
 bool rest_release(struct rest_call *call);
 

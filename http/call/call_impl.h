@@ -6,12 +6,12 @@
 #include "http/call/settings.h"
 #include "http/server/server.h"
 
-/* shard->clients->rest */
+/* One shard's REST state, stored in shard->clients->rest. */
 struct rest_shard {
     struct broker_shard *shard;
     struct rest_settings settings;
     struct http_server *server;
-    struct env_listener *listener; /* on shard 0 */
+    struct env_listener *listener; /* set only on shard 0 */
     unsigned next_shard, n_handshakes;
     unsigned n_calls;
     size_t body_bytes, fetched_bytes; /* see LIMIT_REST_MEMORY */
@@ -26,11 +26,13 @@ struct rest_shard {
     void (*closed)(void *arg);
     void *closed_arg;
 };
-/* Too many bytes of responses wait for their clients. */
+/* Whether too many response bytes are waiting to be sent. */
 bool rest_shard_is_congested(const struct rest_shard *home);
-/* The same, counting the Kafka responses that wait to be formatted too. */
+/* Like rest_shard_is_congested, but also counts the Kafka responses that wait
+ * to be formatted. */
 bool rest_shard_is_short_of_memory(const struct rest_shard *home);
-/* Calls `closed` if the shard is closing and nothing is left. */
+/* Calls home->closed if the shard is closing and has no calls or open parts
+ * left. */
 void rest_shard_check_closed(struct rest_shard *home);
 
 #define REST_KEY_SIZE 32
@@ -46,7 +48,7 @@ struct rest_identity {
     enum rest_method method;
     int64_t expires_ms;         /* wall clock; 0: never */
     uint8_t key[REST_KEY_SIZE]; /* see http/auth/password.h */
-    /* Whether the credentials still hold; NULL: they always do. */
+    /* Whether the credentials are still valid. NULL means always valid. */
     bool (*is_valid)(struct rest_call *call);
 };
 
@@ -72,15 +74,15 @@ struct call {
 
     struct call_work {
         struct env_work item;
-        struct call **queue; /* not NULL while it is queued or running */
+        struct call **queue; /* set while the work is queued or running */
         struct call *behind;
         uint64_t turn;
         rest_step run, next;
         bool congested; /* rest_shard_is_congested, when `run` started */
-        struct rest_error error; /* of rest_fail inside `run` */
+        struct rest_error error; /* saved by rest_fail inside `run` */
     } work;
 
-    /* State of the modules that a call uses; NULL until then. */
+    /* Per-module state, NULL until the call uses the module. */
     struct kafka_request *requests;
     struct login_attempt *login;
     struct finding *finding;
@@ -97,11 +99,12 @@ static inline struct call *call_of(struct rest_call *call)
 struct rest_call *rest_call_new(struct rest_shard *home,
                                 struct http_exchange *exchange,
                                 const struct http_request *request);
-/* The exchange was ended: cancels the call's operations, and frees it later. */
+/* Call after the HTTP exchange has ended. Cancels the call's operations, and
+ * frees the call later. */
 void call_end(struct call *c);
 
-/* work.c: as rest_work, but always on a worker thread. Client addresses take
- * turns. */
+/* work.c: as rest_work, but always on a worker thread. The queue serves client
+ * addresses round-robin. */
 void call_work(struct call *c, struct call **queue, rest_step run,
                rest_step next);
 void call_work_cancel(struct call *c);
@@ -118,7 +121,7 @@ bool call_path_matches(const char *pattern, struct http_text path,
 
 /* respond.c */
 void call_fail(struct call *c, struct rest_error error);
-/* False: the credentials no longer hold, and the call has ended. */
+/* Ends the call and returns false if its credentials are no longer valid. */
 bool call_check_identity(struct call *c);
 
 /* kafka.c */

@@ -37,7 +37,8 @@ static void send_sync(struct shard_task *task)
                   &r->metadata);
 }
 
-/* Of concurrent proposals, the controller keeps the first. */
+/* Proposes a new cluster secret. If several brokers do so at once, the
+ * controller keeps the first secret. */
 static void send_secret(struct shard_task *task)
 {
     static char name[] = CONFIG_SECRET;

@@ -4,7 +4,8 @@
 
 #include "http/call/call_impl.h"
 
-/* Proxies limit the size of response headers. */
+/* Limits for the ignored field names in a Warning header, because proxies limit
+ * the size of response headers. */
 #define IGNORED_NAME_MAX 64
 #define IGNORED_LIST_MAX 512
 

@@ -17,21 +17,22 @@
 #define BACKOFF_FIRST_MS 10
 #define BACKOFF_MAX_MS 250
 
-/* Each request has its own session, so that it never waits behind another. */
+/* One Kafka request. Each has its own router session, so that requests never
+ * queue behind each other. */
 struct kafka_request {
     struct kafka_request *prev, *next;
     struct call *call;
     struct rest_kafka_options options;
     struct route_session *session;
     struct route_call routed, find;
-    struct arena copy; /* of the request, for retries */
+    struct arena copy; /* holds a copy of the request, for retries */
     uint64_t begun_ms, deadline_ms;
     unsigned attempts;
     bool may_sync, syncing; /* see sync_and_retry */
     struct env_timer timer;
     bool complete; /* the timer delivers `response` instead of retrying */
     const void *response;
-    size_t held_bytes; /* its share of home->fetched_bytes */
+    size_t held_bytes; /* this request's share of home->fetched_bytes */
     const char *why;   /* why there is no response */
 };
 
@@ -126,8 +127,9 @@ static void on_found(struct route_call *find, struct route_response *response)
     (void)response;
 }
 
-/* The first FindCoordinator of a cluster creates the offsets topic. It must
- * name a group that the user may describe, so it names that of the URL. */
+/* Sends FindCoordinator, which creates the offsets topic on first use. The key
+ * is the group in the URL, because the user must be allowed to describe the
+ * group. */
 static void find_coordinator(struct kafka_request *r)
 {
     struct find_coordinator_request in = {
@@ -156,7 +158,8 @@ static bool retry(struct kafka_request *r,
     }
     codec_errors(codec_api_find(o->api_key)->response, response->body,
                  o->version, note_error, &e);
-    /* The topic may just have been created through another broker. */
+    /* Retry an unknown topic briefly, because it may just have been created
+     * through another broker. */
     e.retriable |=
         e.no_topic && is_repeatable(o->api_key) &&
         env_now_ms(r->call->pub.shard->env) - r->begun_ms < LIMIT_REST_STALE_MS;
@@ -184,7 +187,9 @@ static void replace_unknown(const struct image *image, struct wire_str name,
     }
 }
 
-/* A leader or coordinator may learn of a partition later than this broker. */
+/* Replaces "unknown partition" errors with retriable errors if this broker
+ * knows the partition, because a leader or coordinator may learn of it
+ * later. */
 static void replace_stale_errors(const struct image *image, int16_t api_key,
                                  void *body)
 {
@@ -250,8 +255,8 @@ static bool only_reads(int16_t key)
            strstr(name, "list_") == name;
 }
 
-/* Counts a large response while it waits for a quota or a worker thread. False:
- * there is no memory for it. */
+/* Counts a large response against the shard's memory while the response waits
+ * for a quota or a worker thread. Returns false if memory is short. */
 static bool admit_response(struct kafka_request *r, size_t size)
 {
     struct call *c = r->call;
@@ -262,7 +267,8 @@ static bool admit_response(struct kafka_request *r, size_t size)
     if (rest_shard_is_short_of_memory(c->home)) {
         return false;
     }
-    /* A read can last for days, and counts its pages itself. */
+    /* Charge the bytes to the call only if they live as long as the call. A
+     * record read can last for days, and accounts for its own pages. */
     if (r->options.arena == &c->pub.arena && c->reading == NULL) {
         c->fetched_bytes += size;
     } else {
@@ -353,7 +359,8 @@ void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)
         return;
     }
     r->may_sync = o->retry_ms == 0;
-    /* In Metadata, a partition without a leader is a result, not a failure. */
+    /* By default, Metadata is not retried: a partition without a leader is a
+     * valid result there. */
     if (o->retry_ms > 0 || o->api_key != API_METADATA) {
         r->deadline_ms =
             r->begun_ms +

@@ -25,7 +25,7 @@ struct rest_kafka_options {
     rest_kafka_done done;
     int32_t retry_ms;    /* 0: LIMIT_REST_TIMEOUT_MS */
     struct arena *arena; /* for the response; NULL: the call's */
-    bool to_broker;      /* `broker` handles it, instead of the owner */
+    bool to_broker; /* send to `broker`, not to the leader or coordinator */
     node_id broker;
     bool optional; /* without a response, `done` gets NULL */
     bool paged;    /* as in struct route_identity */
@@ -40,7 +40,8 @@ bool rest_is_retriable(int16_t code);
 uint64_t rest_backoff_ms(unsigned attempt);
 /* Checks that a request for one item got one result. If not, the call fails. */
 bool rest_has_one(struct rest_call *call, int32_t n_results);
-/* For a session that outlives the call. Its strings are the call's. */
+/* The call's identity, for a router session that outlives the call. The
+ * returned strings belong to the call. */
 struct route_identity rest_identity_of(struct rest_call *call);
 
 #endif

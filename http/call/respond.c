@@ -56,8 +56,9 @@ static void respond(struct rest_call *call, enum http_status status)
 void rest_respond(struct rest_call *call, enum http_status status)
 {
     const struct call *c = call_of(call);
-    /* A read of records is not rejected here, because its positions have
-     * already moved. It waited for memory before moving them. */
+    /* While the shard is congested, reject large GET responses, but not record
+     * reads. A record read has already advanced its positions, and waited for
+     * memory before doing so. */
     bool repeatable =
         http_text_is(call->request.method, "GET") && c->reading == NULL;
     if (repeatable && call->out.text.size > LIMIT_REST_INLINE &&
@@ -82,7 +83,8 @@ void rest_stream_begin(struct rest_call *call, const char *content_type)
         return;
     }
     add_safety_headers(call);
-    rest_header(call, "X-Accel-Buffering", "no"); /* for nginx */
+    /* Disables nginx's buffering. */
+    rest_header(call, "X-Accel-Buffering", "no");
     http_stream_begin(c->exchange, content_type);
     c->streaming = true;
     c->events = strcmp(content_type, REST_EVENT_STREAM) == 0;
@@ -125,7 +127,8 @@ static void put_line(struct buffer *b, const char *prefix, const void *text,
     buffer_append(b, "\n", 1);
 }
 
-/* The id is last: some clients remember it before the event is complete. */
+/* Formats `out` as a server-sent event. The id comes last, because some clients
+ * store the id before the event is complete. */
 static void frame_event(struct json_out *out, const char *event, const char *id)
 {
     struct buffer framed = {0};
@@ -201,7 +204,8 @@ static void end_with_error_line(struct call *c, struct rest_error *error)
 
 void call_fail(struct call *c, struct rest_error error)
 {
-    if (c->work.queue != NULL) { /* this is a worker thread */
+    if (c->work.queue != NULL) {
+        /* On a worker thread, so only save the error. */
         c->work.error = c->work.error.message == NULL ? error : c->work.error;
         return;
     }

@@ -24,7 +24,8 @@ static bool authenticates(const struct broker_config *c,
     return l->sasl || (l->tls && strcmp(tls.client_auth, "required") == 0);
 }
 
-/* The named listener, or else the first of the strictest ones. */
+/* Chooses the Kafka listener whose security settings apply: the listener called
+ * `name`, or else the first listener with the strictest security. */
 static const struct config_listener *choose(const struct broker_config *c,
                                             const struct config_listeners *all,
                                             const char *name)

@@ -12,18 +12,19 @@ struct rest_settings {
     const char *address;
     char host[LIMIT_ADDRESS];
     int32_t port;
-    bool required; /* the broker does not start without the port */
+    bool required; /* startup fails if the port cannot be opened */
     struct config_listeners listeners;
-    struct config_listener security; /* its TLS and SASL settings apply */
+    /* The Kafka listener whose TLS and SASL settings apply. */
+    struct config_listener security;
     bool authenticates;
     const char *allowed_hosts, *allowed_origins;
     size_t body_max;
-    size_t bodies_max, responses_max; /* of a shard; see LIMIT_REST_MEMORY */
+    size_t bodies_max, responses_max; /* per shard; see LIMIT_REST_MEMORY */
     int connections_max;
 };
 
-/* False: there is no HTTP listener. `why` is then a sentence if it is
- * misconfigured, and otherwise empty. */
+/* Returns false if the HTTP listener is disabled (`why` is empty) or
+ * misconfigured (`why` has the reason). */
 bool rest_settings_read(const struct broker_config *c,
                         struct rest_settings *out, char *why, size_t why_size);
 /* Writes a sentence if the listener is misconfigured or exposed. */

@@ -36,8 +36,8 @@ static void on_done(struct env_work *item)
     }
 }
 
-/* Returns the turn that queues `c` after the running call, and after all calls
- * from the same address. */
+/* Returns a queue position for `c`: after the running call, and after all calls
+ * from the same client address. */
 static uint64_t turn_of(const struct call *c, const struct call *first)
 {
     uint64_t turn = 0;

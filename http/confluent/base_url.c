@@ -1,5 +1,6 @@
-/* The URL by which a client has reached the API, from the headers of reverse
- * proxies. It only goes into that client's response, so it needs no trust. */
+/* Reconstructs the URL by which a client reached the API, from reverse proxy
+ * headers. The headers need not be trusted, because the URL appears only in
+ * that client's response. */
 #include <ctype.h>
 #include <strings.h>
 
@@ -7,7 +8,8 @@
 
 #define PART_MAX 262 /* a DNS name and a port */
 
-/* Each proxy appends to the list, so the first item is the client's. */
+/* The first item of a comma-separated header. Each proxy appends an item, so
+ * the first describes the client's request. */
 static struct http_text first_item(const struct http_request *request,
                                    const char *name)
 {
@@ -41,8 +43,9 @@ static bool is_url_part(struct http_text text, const char *punctuation)
     return valid;
 }
 
-/* Omits 80 and 443 with either scheme: a proxy behind another one that ends
- * TLS reports https with its own port 80. */
+/* The port suffix from X-Forwarded-Port, or "". Ports 80 and 443 are omitted
+ * with either scheme, because a proxy behind a TLS terminator reports https
+ * together with its own port 80. */
 static const char *port_of(struct rest_call *call, struct http_text host)
 {
     struct http_text text = first_item(&call->request, "x-forwarded-port");
@@ -69,7 +72,8 @@ static const char *path_of(struct rest_call *call)
                         (int)prefix.n, prefix.p, call->path_prefix);
 }
 
-/* nginx's $host lacks the port, which may then be only in Host. */
+/* The forwarded host, or else Host. Host also wins if it only adds a port,
+ * because nginx's $host lacks the port. */
 static struct http_text host_of(const struct http_request *r)
 {
     struct http_text host = forwarded(r, "host", "x-forwarded-host");

@@ -3,8 +3,8 @@
 #define OFFSET_FETCH_VERSION 7
 #define OFFSET_COMMIT_VERSION 9
 #define LIST_OFFSETS_VERSION 7
-/* Long enough for an election. After that, a partition without a leader is left
- * for the next poll. */
+/* How long ListOffsets is retried: enough for an election. A partition that
+ * still has no leader is left for the next poll. */
 #define LIST_OFFSETS_MS 2000
 
 struct partition_selection consumer_select(

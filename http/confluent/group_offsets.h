@@ -17,7 +17,8 @@ struct partition_selection {
 struct partition_selection consumer_select(
     struct consumer *c, bool (*wanted)(const struct instance_partition *p));
 
-/* A request of the instance, whose response lives until the next load. */
+/* Sends a Kafka request for the consumer instance. The response is valid until
+ * the instance is loaded again. */
 void consumer_request(struct rest_call *call,
                       struct rest_kafka_options options);
 void consumer_fetch_offsets(struct rest_call *call,

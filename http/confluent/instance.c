@@ -63,7 +63,7 @@ struct wire_bytes instance_encode(const struct instance *instance,
     return encoded;
 }
 
-/* 0 after an error. */
+/* Reads an i32. If it is out of range, fails the reader and returns 0. */
 static int32_t read_in_range(struct wire_reader *r, int64_t min, int64_t max)
 {
     int32_t value = wire_read_i32(r);
@@ -189,7 +189,7 @@ static int by_topic_and_partition(const void *a, const void *b)
     return order != 0 ? order : x->partition - y->partition;
 }
 
-/* Of duplicates, the one with the highest offset stays. */
+/* If a partition is listed more than once, the highest offset is kept. */
 int32_t named_partitions_sort(struct named_partition *list, int32_t n)
 {
     int32_t kept = 0;
@@ -224,7 +224,8 @@ void instance_restart_topic(struct instance_topic *topic, const struct uuid *id)
     }
 }
 
-/* Appends the `n` partitions of one topic. Returns how many `old` had too. */
+/* Appends the `n` partitions of one topic. Returns how many of those partitions
+ * were also in `old`. */
 static int32_t add_topic(struct instance *instance, const struct instance *old,
                          const struct named_partition *list, int32_t n)
 {
@@ -232,7 +233,7 @@ static int32_t add_topic(struct instance *instance, const struct instance *old,
     struct instance_topic *t = &instance->topics[instance->n_topics++];
     int32_t kept = 0;
     if (had != NULL && !uuid_equal(&had->id, &list->topic_id)) {
-        had = NULL; /* it was deleted and recreated */
+        had = NULL; /* the topic was deleted and recreated */
     }
     *t = (struct instance_topic){
         .name = list->topic,

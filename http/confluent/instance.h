@@ -14,18 +14,19 @@
 #define LIMIT_INSTANCE_TOPICS 256
 #define LIMIT_INSTANCE_PATTERN 4096
 
-/* Besides REST_LATEST and REST_EARLIEST: start at the committed offset. */
+/* A special offset, like REST_LATEST and REST_EARLIEST: start at the committed
+ * offset. */
 #define NO_POSITION (-4)
 
 struct instance_partition {
     int32_t index;
-    int64_t offset; /* of the next record, once it is not negative */
+    int64_t offset; /* the next offset to read; negative until resolved */
     /* The value that `offset` takes if the last poll's response was sent; or
      * -1. */
     int64_t delivered;
     int64_t committed; /* the group's offset when it was last seen; or -1 */
-    /* If not 0, records up to here may have been processed meanwhile, so a new
-     * committed offset moves `offset` forward. */
+    /* If not 0, another consumer may have processed the records up to this
+     * offset, so a new committed offset moves `offset` forward. */
     int64_t skip_limit;
 };
 
@@ -36,7 +37,8 @@ struct instance_topic {
     struct instance_partition *partitions;
     int32_t n_partitions;
     int32_t first; /* the partition that is read first; it rotates */
-    bool deleted;  /* not encoded: each request checks again */
+    /* The topic was deleted; rechecked by each request, not encoded. */
+    bool deleted;
 };
 
 struct instance {
@@ -56,18 +58,19 @@ struct instance {
     struct instance_partition *partitions;
     int32_t n_partitions;
     int32_t first; /* the topic that is read first; it rotates */
-    /* The broker that has the receipt for `delivered`, or -1. */
+    /* The broker that served the last poll, and knows whether its response was
+     * sent (instance_store.h); or -1. */
     node_id witness;
 };
 
 struct wire_bytes instance_encode(const struct instance *instance,
                                   struct arena *arena);
-/* False: the bytes are invalid. The result points into them. */
+/* Returns false if the bytes are invalid. `out` points into `bytes`. */
 bool instance_decode(struct wire_bytes bytes, struct arena *arena,
                      struct instance *out);
 
 bool instance_is_subscribed(const struct instance *instance);
-/* NULL: it is not assigned. */
+/* Returns NULL if the partition is not assigned. */
 struct instance_partition *instance_find(const struct instance *instance,
                                          struct wire_str topic,
                                          int32_t partition);
@@ -82,20 +85,22 @@ struct named_partition {
 /* Sorts by topic and partition, and drops duplicates. Returns the new length.
  */
 int32_t named_partitions_sort(struct named_partition *list, int32_t n);
-/* How many at the start of the list have the same topic. n > 0. */
+/* Counts the leading entries of `list` that have the same topic. Requires n >
+ * 0. */
 int32_t named_partitions_of_topic(const struct named_partition *list,
                                   int32_t n);
 /* Replaces the assignment. Partitions that stay keep their positions. Returns
  * whether any was removed. */
 bool instance_assign(struct instance *instance, struct arena *arena,
                      struct named_partition *list, int32_t n);
-/* The topic was created again with this id, so its positions are void. */
+/* Resets the positions of a topic that was recreated with the new `id`. */
 void instance_restart_topic(struct instance_topic *topic,
                             const struct uuid *id);
 /* Moves past the last poll's records if they were `sent`, and otherwise leaves
  * them to be delivered again. */
 void instance_confirm(struct instance *instance, bool sent);
-/* The group's committed offset was read; -1: there is none. */
+/* Records the group's committed offset for the partition; -1 means no
+ * offset. */
 void instance_see_committed(const struct instance *instance,
                             struct instance_partition *p, int64_t committed);
 

@@ -23,7 +23,7 @@ struct store {
     struct holder holders[HOLDERS]; /* by descending rank */
     int n_holders, at;
     int64_t version, based_on;
-    struct wire_bytes state; /* of `version` */
+    struct wire_bytes state; /* the encoded instance at `version` */
     int conflicts;
 };
 
@@ -47,8 +47,8 @@ static void offer_holder(struct store *s, struct holder candidate)
     }
 }
 
-/* Rendezvous hashing: a broker that joins or leaves changes one holder at most.
- */
+/* Chooses the brokers that store the instance, by rendezvous hashing. Adding or
+ * removing a broker changes at most one holder. */
 static void choose_holders(struct rest_call *call)
 {
     struct consumer *c = call->state;
@@ -251,8 +251,8 @@ void consumer_load_named(struct rest_call *call, struct wire_str name,
 }
 
 /* ---- saving -------------------------------------------------------------- */
-/* If there is no response, the records may be delivered again, which is safe.
- */
+/* Continues even without a response. A missing delivery receipt only causes the
+ * records to be delivered again. */
 static void on_receipt_written(struct rest_call *call, const void *response)
 {
     if (!is_rejected(call, response)) {
@@ -321,8 +321,8 @@ void consumer_save(struct rest_call *call, rest_step saved)
         saved(call);
         return;
     }
-    /* The clock puts this version above those of earlier, failed saves, which
-     * only an unreachable holder may have. */
+    /* Derive the version from the clock, so that it exceeds the version of any
+     * failed save that an unreachable broker may still hold. */
     int64_t now_us = env_wall_ms(call->shard->env) * 1000;
     s->based_on = s->version;
     s->version = now_us > s->version ? now_us : s->version + 1;

@@ -18,9 +18,9 @@
 struct consumer {
     struct wire_str group, name;
     struct instance instance;
-    bool exists;        /* a route may change it before saving */
+    bool exists;        /* a route may change this flag before saving */
     struct arena arena; /* freed by each load */
-    void *route;        /* the route's own */
+    void *route;        /* the route's private state */
     struct membership *membership;
     struct store *store;
 };
@@ -28,13 +28,14 @@ struct consumer {
 /* Sets call->state and runs `loaded`, perhaps several times. Fails the call
  * with 40403 if the instance in the path does not exist. */
 void consumer_load(struct rest_call *call, void *route, rest_step loaded);
-/* The same for an instance that need not exist. */
+/* Like consumer_load, but the named instance need not exist. */
 void consumer_load_named(struct rest_call *call, struct wire_str name,
                          void *route, rest_step loaded);
 /* Discards unsaved changes and call->out, and runs `loaded` again. */
 void consumer_reload(struct rest_call *call);
-/* Writes nothing if all holders have this state already. If the instance has a
- * witness, `saved` must respond at once. */
+/* Saves the instance, unless all brokers with a copy already have this state.
+ * If instance.witness is set, `saved` must send the HTTP response
+ * immediately. */
 void consumer_save(struct rest_call *call, rest_step saved);
 /* Saves, and responds with status 204. */
 void consumer_save_and_respond(struct rest_call *call);

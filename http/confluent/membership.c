@@ -15,7 +15,7 @@
 #define RETRY_MS 50
 
 struct membership {
-    const rest_step *stage; /* the next one */
+    const rest_step *stage; /* the next stage to run */
     rest_step done;
     bool best_effort;
     uint64_t deadline_ms;
@@ -35,7 +35,7 @@ static void next_stage(struct rest_call *call)
     stage(call);
 }
 
-/* True: there is an error, and the update has ended. */
+/* If `code` is an error, ends the update and returns true. */
 static bool failed(struct rest_call *call, int16_t code, struct wire_str detail,
                    const char *action)
 {
@@ -149,7 +149,7 @@ static void report_released(struct rest_call *call)
 }
 
 /* ---- the assignment ------------------------------------------------------ */
-/* Null: this broker has not learned of the topic yet. */
+/* The topic's name, or null if this broker does not know the topic yet. */
 static struct wire_str name_of(struct rest_call *call, const struct uuid *id)
 {
     struct consumer *c = call->state;
@@ -201,8 +201,9 @@ static void take_assignment(struct rest_call *call)
     next_stage(call);
 }
 
-/* Offsets are committed by name, so those of a deleted topic must not reach a
- * new one. A manual assignment follows the name; a group assigns it again. */
+/* Marks deleted topics, so that their offsets are not committed to a new topic
+ * with the same name. A manual assignment switches to the new topic. A
+ * subscribed instance waits for the group to assign the new topic. */
 static void mark_deleted(struct rest_call *call)
 {
     struct instance *instance = &((struct consumer *)call->state)->instance;
@@ -234,7 +235,8 @@ static void check_topics(struct rest_call *call)
     next_stage(call);
 }
 
-/* The remaining partitions are this member's own again. */
+/* Clears skip_limit: this member owns its remaining partitions again, so
+ * commits by other members no longer move its positions. */
 static void stop_skipping(struct rest_call *call)
 {
     struct consumer *c = call->state;
@@ -318,7 +320,8 @@ static void read_all_committed(struct rest_call *call)
     request_for(call, any, consumer_fetch_offsets, on_committed_read);
 }
 
-/* As in Kafka's clients, a failed auto-commit is left to the next one. */
+/* As in Kafka's clients, a failed auto-commit is not retried; the next
+ * auto-commit covers its offsets. */
 static void on_auto_committed(struct rest_call *call, const void *response)
 {
     struct consumer *c = call->state;

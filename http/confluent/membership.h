@@ -23,7 +23,8 @@ enum consumer_update {
 };
 void consumer_update(struct rest_call *call, enum consumer_update purpose,
                      rest_step done);
-/* Errors are ignored, because the session would expire anyway. */
+/* Leaves the consumer group. Errors are ignored, because the session would
+ * expire anyway. */
 void consumer_leave(struct rest_call *call, rest_step done);
 
 #endif

@@ -31,15 +31,16 @@ void proxy_fail(struct rest_call *call, enum proxy_error code,
 void proxy_respond_no_content(struct rest_call *call);
 /* The code for a record, or a request, that Kafka has rejected. */
 enum proxy_error proxy_code_of(int16_t kafka_error);
-/* For struct rest_api. */
+/* Implementations of rest_api.write_error. */
 void proxy_write_v2_error(struct rest_call *call, struct rest_error *error);
 void proxy_write_v3_error(struct rest_call *call, struct rest_error *error);
 
 /* What precedes a route's path in the client's URLs (base_url.c). */
 const char *proxy_base_url(struct rest_call *call);
-/* Percent-encoded, for one segment of a URL. */
+/* Percent-encodes `text` for use as one URL path segment. */
 const char *proxy_escape(struct rest_call *call, struct wire_str text);
-/* A non-negative number in the path; -1: it is absent or something else. */
+/* Returns a path parameter as a non-negative number, or -1 if it is absent or
+ * invalid. */
 int32_t proxy_path_number(struct rest_call *call, const char *name);
 /* rest_field for an array in the body that has at most `limit` items. */
 bool proxy_field_list(struct rest_call *call, const char *name,
@@ -50,7 +51,8 @@ bool proxy_field_list(struct rest_call *call, const char *name,
 #define PROXY_RESOURCE_TOPIC 2
 
 struct proxy_lookup {
-    const struct metadata_response *cluster; /* NULL if there is a topic */
+    /* NULL if the path names a topic. */
+    const struct metadata_response *cluster;
     /* The topic and partition that the path names, or NULL. */
     const struct metadata_response_topic *topic;
     const struct metadata_response_partition *partition;
@@ -60,8 +62,8 @@ struct proxy_lookup {
     rest_step next;
 };
 enum proxy_wanted {
-    PROXY_ALL_TOPICS = 1, /* unless the path names one */
-    PROXY_CONFIGS = 2,    /* of the topic */
+    PROXY_ALL_TOPICS = 1, /* list all topics, unless the path names a topic */
+    PROXY_CONFIGS = 2,    /* also fetch the topic's configuration */
     /* `next` only writes call->out, inside rest_work; status 200 follows. */
     PROXY_THEN_RESPOND = 4,
 };

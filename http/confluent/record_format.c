@@ -68,7 +68,8 @@ static const char *parse_headers(struct arena *arena, struct json_in list,
     return NULL;
 }
 
-/* An unknown field is an error: a misspelt `value` would write a tombstone. */
+/* Sets fields[i] to the member with the i-th name. Rejects unknown members,
+ * because a misspelt `value` would otherwise write a tombstone. */
 static bool split(struct json_in object, const char *names,
                   struct json_in *fields)
 {
@@ -119,8 +120,8 @@ const char *record_parse_v2(struct arena *arena, struct json_in json,
                        : parse_headers(arena, fields[HEADERS], "key", out);
 }
 
-/* Clients that are generated from Confluent's OpenAPI file may send the schema
- * fields as null. */
+/* Other members are allowed if they are null, because clients generated from
+ * Confluent's OpenAPI file may send null schema fields. */
 static bool has_only_type_and_data(struct json_in object)
 {
     struct json_in name, item = {0};

@@ -5,7 +5,7 @@
 #include "http/records/produce.h"
 #include "http/records/read.h"
 
-/* Instance states store these numbers. */
+/* These values are stored in encoded consumer instances. */
 enum record_format { FORMAT_BINARY, FORMAT_JSON, FORMAT_TEXT, N_FORMATS };
 struct format_names {
     const char *v2, *v3, *media_type;

@@ -7,7 +7,8 @@
 
 /* Digits beyond milliseconds are dropped. */
 bool rfc3339_parse(const char *text, int64_t *ms);
-/* Like 2026-11-21T13:30:00.000Z; NULL outside those years. */
+/* Formats a time as 2026-11-21T13:30:00.000Z. NULL outside the years 1970 to
+ * 9999. */
 const char *rfc3339_format(struct arena *arena, int64_t ms);
 
 #endif

@@ -11,16 +11,17 @@
 #define PLAIN_POWER_MAX 6
 
 struct member {
-    struct wire_str name; /* in the input */
-    uint32_t at, size;    /* of `"name":value` in the output */
+    struct wire_str name; /* points into the input */
+    uint32_t at, size;    /* where `"name":value` is in the output */
     uint32_t order;
 };
 
 struct rewriter {
-    const char *p; /* in compact, valid JSON that ends with a NUL */
+    /* Cursor in the input: compact, valid, NUL-terminated JSON. */
+    const char *p;
     bool is_key;
     struct buffer out;
-    struct buffer members; /* a stack, of all open objects */
+    struct buffer members; /* a stack with the members of all open objects */
     struct buffer scratch;
 };
 
@@ -35,7 +36,8 @@ static void copy(struct rewriter *w, size_t size)
     w->p += size;
 }
 
-/* Jackson escapes the characters that take four bytes in UTF-8. */
+/* Copies a string. Like Jackson, escapes the characters that take four bytes in
+ * UTF-8. */
 static void rewrite_string(struct rewriter *w)
 {
     size_t n = 1;
@@ -125,7 +127,8 @@ static int by_name(const void *a, const void *b)
     return order != 0 ? order : by_order(a, b);
 }
 
-/* A repeated name keeps its first place and its last value. n > 0. */
+/* Merges members with the same name, keeping the first position and the last
+ * value. Requires n > 0. */
 static void merge_repeated(struct rewriter *w, struct member *all, size_t n)
 {
     size_t begin = all[0].at, kept = 1;

@@ -7,8 +7,9 @@
 
 #include "http/json/in.h"
 
-/* A key's numbers get Java's notation, and a value's stay as they are written.
- * The result is at most three times as large. `json` must not be absent. */
+/* Returns the bytes to store. Numbers in a key are rewritten in Java's
+ * notation; numbers in a value are unchanged. The result is at most three times
+ * the input's size. `json` must not be absent. */
 struct wire_bytes stored_json(struct json_in json, bool is_key,
                               struct arena *arena);
 

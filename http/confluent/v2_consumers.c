@@ -117,7 +117,8 @@ static void leave_and_respond(struct rest_call *call)
     consumer_leave(call, proxy_respond_no_content);
 }
 
-/* Saves before leaving, so that a waiting poll does not rejoin. */
+/* Drops the subscription and the assignment. Saves the instance before leaving
+ * the group, so that a waiting poll does not rejoin. */
 static void release_all(struct rest_call *call)
 {
     struct consumer *c = call->state;

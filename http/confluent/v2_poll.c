@@ -17,7 +17,7 @@
 #define PAUSE_PER_TOPIC_MS 5
 
 struct poll {
-    int64_t timeout_ms; /* -1: the instance's */
+    int64_t timeout_ms; /* -1: use the instance's timeout */
     int64_t max_bytes;
     bool details;
     uint64_t deadline_ms; /* 0: the first round has not begun to read */
@@ -84,7 +84,8 @@ static void end_round(struct rest_call *call)
         c->instance.witness = broker_node(call->shard->broker);
         consumer_save(call, respond);
     } else {
-        /* Even an empty round may have moved past transaction markers. */
+        /* Keep the new positions, because even a round without records may have
+         * moved past transaction markers. */
         instance_confirm(&c->instance, true);
         consumer_save(call, after_empty_round);
     }
@@ -147,8 +148,9 @@ static void on_page(struct rest_call *call)
             return;
         }
     }
-    /* The next round starts after the last topic and the first partition that
-     * returned records, or that are stuck at an invalid one. */
+    /* Rotate the starting topic and partition, so that none starves. The next
+     * round starts after those that returned records, or that are stuck at an
+     * invalid record. */
     if (poll->read.n_records > poll->holds ||
         (poll->holds && poll->n_records == 0)) {
         poll->topic->first = poll->read.first;
@@ -227,8 +229,8 @@ static bool check_readable(struct rest_call *call)
     return true;
 }
 
-/* The timeout starts after the group was joined, so the first poll has records.
- */
+/* The poll's timeout starts here, after joining the group, so that the first
+ * poll has time to return records. */
 static void begin_reading(struct rest_call *call)
 {
     const struct consumer *c = call->state;
@@ -251,7 +253,8 @@ static void begin_reading(struct rest_call *call)
 }
 
 /* ---- the start of a round ------------------------------------------------ */
-/* The epoch and the start offsets must survive a client that stops waiting. */
+/* Saves before reading, so that the member epoch and start offsets are kept
+ * even if the client disconnects. */
 static void on_updated(struct rest_call *call)
 {
     consumer_save(call, begin_reading);
@@ -289,8 +292,8 @@ static void begin_round(struct rest_call *call)
     }
 }
 
-/* A link or an image on another site sends no Origin header that could be
- * checked, and this GET consumes records. */
+/* Whether a link or an image on another site caused the request. Such a request
+ * has no Origin header to check, and must not consume records. */
 static bool is_embedded_elsewhere(const struct http_request *request)
 {
     struct http_text site = http_request_field(request, "sec-fetch-site");

@@ -8,8 +8,9 @@
 /* For read_partitions: each item has its own offset. */
 #define GIVEN_OFFSETS 0
 
-/* The body's list "offsets", or else its list "partitions" with `offset` for
- * each. NULL: the call has ended. */
+/* Parses the body's list "offsets" if `offset` is GIVEN_OFFSETS. Otherwise
+ * parses the list "partitions", and gives each item `offset`. Returns NULL
+ * after failing the call. */
 static struct partition_selection *read_partitions(struct rest_call *call,
                                                    int64_t offset)
 {
@@ -253,8 +254,8 @@ static void send_commit(struct rest_call *call)
     }
 }
 
-/* Saves only a new epoch, so that a commit does not disturb a concurrent poll.
- */
+/* Saves the instance only if its member epoch has changed, so that a commit
+ * does not disturb a concurrent poll. */
 static void on_renewed(struct rest_call *call)
 {
     const struct consumer *c = call->state;

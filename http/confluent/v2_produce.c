@@ -8,7 +8,7 @@
 struct producing {
     struct rest_produce produce;
     enum record_format format;
-    int32_t partition; /* of the path, or -1 */
+    int32_t partition; /* the partition in the URL path, or -1 */
     struct json_in list;
     int32_t n_listed;
 };
@@ -123,7 +123,7 @@ static void on_counted(struct rest_call *call)
     }
 }
 
-/* N_FORMATS: the Content-Type names none of them. */
+/* The record format that Content-Type names, or N_FORMATS if it is unknown. */
 static enum record_format format_of(const struct http_request *request)
 {
     struct http_text field = http_request_field(request, "content-type");

@@ -1,5 +1,6 @@
-/* v3: the read-only resources. Each has all links that Confluent's has, also to
- * routes that are not served, because generated clients require the fields. */
+/* v3: the read-only resources. Each resource has the same links as in
+ * Confluent's proxy, even to unsupported routes, because generated clients
+ * require the fields. */
 #include "http/confluent/routes.h"
 #include "http/confluent/v3_resource.h"
 

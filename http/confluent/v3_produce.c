@@ -8,7 +8,7 @@
 #include "http/confluent/v3_resource.h"
 #include "http/limits.h"
 
-#define REPORT_BYTES 256 /* roughly */
+#define REPORT_BYTES 256 /* roughly the JSON result of one record */
 /* Each round waits for a commit, so a fast sender needs large rounds. While
  * pieces of at least PIECE_BYTES arrive, a round collects up to ROUND_BYTES. */
 #define PIECE_BYTES 4096
@@ -23,13 +23,13 @@ struct scanner {
     int32_t n_objects;
     size_t depth;
     bool quoted, escaped;
-    bool stuck;    /* at something other than an object */
+    bool stuck;    /* the scanner found something other than an object */
     bool skipping; /* inside a record that is too large */
     bool past_bom;
 };
 
 struct entry {
-    const char *invalid; /* why it is not a record, or NULL */
+    const char *invalid; /* why the entry is not a valid record, or NULL */
     const struct rest_record *record;
     enum record_format types[2];
     bool too_large;
@@ -66,7 +66,8 @@ static void scan_byte(struct scanner *s, uint8_t c)
     }
 }
 
-/* False: the bytes so far may be the start of a byte-order mark. */
+/* Skips a byte-order mark. Returns false if more bytes are needed to tell
+ * whether there is a mark. */
 static bool scan_bom(struct scanner *s, const struct rest_call *call)
 {
     const struct buffer *body = &call->body;
@@ -88,7 +89,8 @@ static void scan(struct scanner *s, const struct buffer *body,
     }
 }
 
-/* The object must be complete. */
+/* Returns the position after the JSON object at `at`, which must be
+ * complete. */
 static const char *end_of_object(const char *at)
 {
     for (struct scanner s = {0}; s.n_objects == 0;) {
@@ -134,7 +136,8 @@ static bool parse_objects(struct stream *s, const char *at, const char *end)
     return true;
 }
 
-/* The incomplete record gets its report now, and its bytes are discarded. */
+/* Reports an oversized, partly received record as failed, and discards its
+ * remaining bytes. */
 static void skip_large_record(struct stream *s)
 {
     s->entries[s->n_entries++] =
@@ -165,7 +168,8 @@ static void parse_round(struct rest_call *call)
         skip_large_record(s);
     }
     if (scanner->complete > 0) {
-        /* An idle stream must not keep the buffer of its largest round. */
+        /* Move the unparsed bytes to a new buffer, so that an idle stream does
+         * not keep a large allocation. */
         struct buffer rest = {0};
         buffer_append(&rest, text + scanner->complete,
                       call->body.size - scanner->complete);

@@ -11,11 +11,11 @@ struct v3_resource {
     const char *cluster_id;
 };
 
-/* False: the path names another cluster, and the call has ended. */
+/* Fails the call and returns false if the path names another cluster. */
 bool v3_check_cluster(struct rest_call *call);
 
 struct v3_resource v3_cluster(struct rest_call *call, struct wire_str id);
-/* For "topic", the item at PARENT/topics/ID. */
+/* Returns a child resource: PARENT/topics/ID if `noun` is "topic". */
 struct v3_resource v3_child(struct rest_call *call, struct v3_resource parent,
                             const char *noun, struct wire_str id);
 /* Opens the resource's object in call->out. */

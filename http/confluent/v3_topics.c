@@ -13,7 +13,7 @@
 #define ALTER_CONFIGS_VERSION 1
 #define CHANGES_MAX 200 /* more than a topic has configuration keys */
 
-enum { OPERATION_SET, OPERATION_DELETE }; /* Kafka's numbers */
+enum { OPERATION_SET, OPERATION_DELETE }; /* Kafka's protocol values */
 
 /* A configuration value may also be written as a number or a boolean. */
 static bool read_value(struct rest_call *call, struct json_in object,
@@ -28,7 +28,7 @@ static bool read_value(struct rest_call *call, struct json_in object,
     return rest_field_str(call, object, "value", REST_REQUIRED, out);
 }
 
-/* In the body or in the query. */
+/* Reads validate_only from the body or the query string. */
 static bool read_validate_only(struct rest_call *call, bool *out)
 {
     int in_query = 0;

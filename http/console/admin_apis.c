@@ -10,8 +10,9 @@
 #include "schema/delete_acls.h"
 #include "schema/describe_acls.h"
 
-/* console/scripts/apis.py reads this table. A version fixes the fields of the
- * JSON. APIs that carry records, join groups or issue tokens are left out. */
+/* The admin APIs that the console may call, each with the version that defines
+ * its JSON fields. APIs that carry records, join groups or issue tokens are
+ * excluded. console/scripts/apis.py reads this table. */
 static const struct admin_api {
     int16_t key, version;
 } admin_apis[] = {
@@ -61,7 +62,7 @@ static const struct admin_api {
 struct admin_call {
     const struct codec_api *api;
     int16_t version;
-    int64_t broker; /* -1: the request's owners */
+    int64_t broker; /* the target broker; -1: the router chooses */
     const void *request, *response;
 };
 
@@ -101,8 +102,9 @@ static void send_request(struct rest_call *call)
     rest_kafka_with(call, &options);
 }
 
-/* Like Kafka, the broker closes the connection if a code of an ACL is 0
- * (UNKNOWN). Here that would look like an outage, so it is checked first. */
+/* Whether an ACL request has an enum field that is 0 (UNKNOWN). Like Kafka, the
+ * broker would close the connection, which the HTTP client would see as an
+ * outage. */
 static bool has_unknown_acl_code(int16_t key, const void *request)
 {
     const struct describe_acls_request *describe = request;

@@ -5,7 +5,8 @@
 #include "http/console/console_impl.h"
 
 #define INDEX WIRE_STR("index.html")
-/* No inline code, no other origin, no framing, and no string parsed as HTML. */
+/* The Content-Security-Policy: no inline code, no other origin, no framing, and
+ * no string parsed as HTML. */
 #define POLICY                                                  \
     "default-src 'none'; script-src 'self'; style-src 'self'; " \
     "img-src 'self'; connect-src 'self'; base-uri 'none'; "     \

@@ -9,7 +9,7 @@
 struct reader {
     struct arena *arena;
     int version;
-    int32_t elements; /* of all arrays so far */
+    int32_t elements; /* total elements in all arrays so far */
     const char *why;  /* the first error, which is the innermost */
 };
 

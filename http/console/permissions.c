@@ -7,7 +7,8 @@
 #include "net/api/authorizer.h"
 #include "net/front.h"
 
-/* Without a name: on at least one resource of the type. */
+/* Whether the user may perform the operation. Without a resource name,
+ * permission on any one resource of the type is enough. */
 static bool is_allowed(const struct rest_call *call, struct acl_question q)
 {
     const struct authorizer *authorizer = front_authorizer(call->shard->broker);

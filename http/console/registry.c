@@ -91,7 +91,7 @@ static void fetch(struct rest_call *call)
                     LIMIT_SCHEMA_BYTES);
 }
 
-/* On a worker thread. */
+/* Runs on a worker thread. */
 static void read_truststore(struct rest_call *call)
 {
     struct lookup *l = call->state;
@@ -175,7 +175,8 @@ static void look_up(struct rest_call *call, const char *path)
     try_next_url(call);
 }
 
-/* 0: the call has ended. */
+/* Returns a path parameter as a positive number, or 0 after failing the
+ * call. */
 static int path_number(struct rest_call *call, const char *name)
 {
     struct wire_str text = rest_path(call, name);
@@ -215,7 +216,8 @@ void console_get_schema(struct rest_call *call)
 void console_get_subject_version(struct rest_call *call)
 {
     struct wire_str subject = rest_path(call, "subject");
-    /* A proxy in front of the registry may resolve ".." after unescaping. */
+    /* Reject "..", which a proxy in front of the registry may resolve after
+     * unescaping. */
     if (subject.n <= 0 || subject.n > SUBJECT_MAX ||
         strstr(subject.p, "..") != NULL) {
         rest_fail(call, HTTP_BAD_REQUEST,
@@ -223,7 +225,8 @@ void console_get_subject_version(struct rest_call *call)
         return;
     }
     int version = path_number(call, "version");
-    if (version > 0) { /* old records still refer to soft-deleted versions */
+    if (version > 0) {
+        /* Include soft-deleted versions, which old records still refer to. */
         look_up(call, arena_printf(&call->arena,
                                    "subjects/%s/versions/%d?deleted=true",
                                    escape(&call->arena, subject), version));

@@ -31,7 +31,8 @@ bool decimal_read(const char *text, size_t size, int64_t min, int64_t max,
 }
 
 /* ---- checking ------------------------------------------------------------ */
-/* After an error, `p` is where it was found; at `end`, more text could help. */
+/* The parser's state. After an error, `p` is the error's position, and `p ==
+ * end` means that the input may just be incomplete. */
 struct scan {
     const char *p, *end;
     const char *why;
@@ -96,7 +97,7 @@ static bool scan_word(struct scan *s, const char *word)
     return *word == '\0' || fail(s, "expected a value");
 }
 
-/* "uXXXX" */
+/* Parses "uXXXX". */
 static bool scan_unit(struct scan *s, uint32_t *unit)
 {
     *unit = 0;
@@ -119,7 +120,7 @@ static bool is_surrogate(uint32_t code)
     return code >= 0xd800 && code < 0xe000;
 }
 
-/* What follows a backslash. */
+/* Parses the escape sequence after a backslash. */
 static bool scan_escape(struct scan *s, uint32_t *code)
 {
     uint32_t low;
@@ -377,7 +378,7 @@ int32_t json_in_count(struct json_in parent)
     return n;
 }
 
-/* `out` has string.n bytes. */
+/* Decodes a JSON string into `out`, which must hold string.n bytes. */
 static struct wire_str unescape(struct json_in string, char *out)
 {
     struct scan s = {.p = string.p + 1, .end = string.p + string.n - 1};
@@ -458,7 +459,8 @@ bool json_in_base64(struct json_in value, struct arena *a,
     if (json_in_type(value) != JSON_IN_STRING) {
         return false;
     }
-    /* in place: the output never overtakes the input */
+    /* Decode base64 in place, which is safe because the output is shorter than
+     * the input. */
     char *bytes = arena_alloc(a, value.n);
     struct wire_str text = unescape(value, bytes);
     if (!base64_read(text.p, (size_t)text.n, bytes, value.n, &n)) {
@@ -471,7 +473,8 @@ bool json_in_base64(struct json_in value, struct arena *a,
 struct json_in json_in_compact(struct json_in value, struct arena *a)
 {
     struct scan s = {.p = value.p, .end = value.p + value.n};
-    char *out = arena_alloc(a, value.n + 1); /* it never grows */
+    /* The output is never longer than the input. */
+    char *out = arena_alloc(a, value.n + 1);
     size_t n = 0;
     for (bool quoted = false; s.p < s.end;) {
         uint32_t code;

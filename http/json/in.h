@@ -25,18 +25,19 @@ enum json_in_type {
 struct json_in_error {
     const char *why; /* a static phrase */
     size_t at;
-    bool incomplete; /* more text could make it valid */
+    bool incomplete; /* more input could make the text valid */
     bool too_deep;
 };
 
 /* Checks that the text is exactly one value. `error` may be NULL. */
 bool json_in_parse(const void *text, size_t size, struct json_in *out,
                    struct json_in_error *error);
-/* The same with another limit than LIMIT_JSON_DEPTH. It also rejects
+/* Like json_in_parse, with `depth` instead of LIMIT_JSON_DEPTH. Also rejects
  * unpaired surrogates, as many other parsers do. */
 bool json_in_parse_strict(const void *text, size_t size, int depth,
                           struct json_in *out, struct json_in_error *error);
-/* The same for the first of several concatenated values. */
+/* Like json_in_parse, but parses only the first of several concatenated
+ * values. */
 bool json_in_parse_first(const void *text, size_t size, struct json_in *out,
                          struct json_in_error *error);
 
@@ -45,7 +46,7 @@ bool json_in_parse_first(const void *text, size_t size, struct json_in *out,
 size_t json_in_bom_size(const void *text, size_t size);
 
 enum json_in_type json_in_type(struct json_in value);
-/* Neither absent nor null. */
+/* Whether the value is neither absent nor null. */
 bool json_in_is_set(struct json_in value);
 /* A member of an object; takes time in proportion to the object's size. */
 struct json_in json_in_get(struct json_in object, const char *name);
@@ -55,17 +56,19 @@ bool json_in_next(struct json_in parent, struct json_in *name,
                   struct json_in *item);
 int32_t json_in_count(struct json_in parent);
 
-/* Whether it is this string, which is short ASCII. */
+/* Whether `value` is a string equal to `text`, which must be short and
+ * ASCII. */
 bool json_in_is(struct json_in value, const char *text);
-/* Its index in `choices`, which is like "a|b", or -1. */
+/* The index of the string `value` in `choices`, a list such as "a|b", or -1. */
 int json_in_choice(struct json_in value, const char *choices);
 int choice_index(struct wire_str text, const char *choices);
-/* These return false, and leave `out` unchanged, for any other type. */
+/* The conversions below return false, and leave `out` unchanged, if the value
+ * has the wrong type. */
 bool json_in_bool(struct json_in value, bool *out);
 /* An integer in the range, written as a number or as a string of digits. */
 bool json_in_int(struct json_in value, int64_t min, int64_t max, int64_t *out);
-/* UTF-8, followed by a NUL; it may also contain NULs. An unpaired surrogate
- * becomes U+FFFD. */
+/* Decodes a string to NUL-terminated UTF-8, which may also contain NULs. An
+ * unpaired surrogate becomes U+FFFD. */
 bool json_in_string(struct json_in value, struct arena *a,
                     struct wire_str *out);
 bool json_in_base64(struct json_in value, struct arena *a,
@@ -74,7 +77,7 @@ bool json_in_base64(struct json_in value, struct arena *a,
  * equal bytes. A NUL follows it. The value must not be absent. */
 struct json_in json_in_compact(struct json_in value, struct arena *a);
 
-/* A decimal integer in the range, and nothing else. */
+/* Parses text that consists only of a decimal integer in [min, max]. */
 bool decimal_read(const char *text, size_t size, int64_t min, int64_t max,
                   int64_t *out);
 

@@ -8,14 +8,15 @@
 #include "base/buffer.h"
 #include "http/json/in.h"
 
-/* All zero is ready. */
+/* A zeroed struct is ready for use. */
 struct json_out {
     struct buffer text;
-    bool quote_int64; /* for JavaScript, which would round them */
+    /* Quote int64 values, which JavaScript would round. */
+    bool quote_int64;
     /* private */
     bool comma;
     int depth;
-    uint64_t arrays; /* one bit for each depth */
+    uint64_t arrays; /* one bit per nesting level, set for an array */
 };
 
 void json_out_object(struct json_out *o, const char *name);
@@ -25,7 +26,8 @@ void json_out_end(struct json_out *o);
 void json_out_end_all(struct json_out *o);
 /* Discards the text. */
 void json_out_reset(struct json_out *o);
-/* A name that is not a C string; the next value then has a NULL name. */
+/* Writes a member name that is not a C string. Pass a NULL name with the next
+ * value. */
 void json_out_name(struct json_out *o, struct wire_str name);
 
 void json_out_null(struct json_out *o, const char *name);
@@ -33,7 +35,7 @@ void json_out_bool(struct json_out *o, const char *name, bool value);
 void json_out_int(struct json_out *o, const char *name, int64_t value);
 /* For offsets, timestamps and ids: a string if `quote_int64` is set. */
 void json_out_int64(struct json_out *o, const char *name, int64_t value);
-/* Null if it is not finite. */
+/* Writes null for infinity and NaN. */
 void json_out_double(struct json_out *o, const char *name, double value);
 void json_out_ints(struct json_out *o, const char *name, const int32_t *values,
                    int32_t n);
@@ -43,7 +45,7 @@ void json_out_text(struct json_out *o, const char *name, const char *value);
 void json_out_base64(struct json_out *o, const char *name,
                      struct wire_bytes value);
 void json_out_uuid(struct json_out *o, const char *name, const struct uuid *id);
-/* As it was written, except that line breaks become spaces. */
+/* Copies a JSON value unchanged, except that line breaks become spaces. */
 void json_out_value(struct json_out *o, const char *name, struct json_in value);
 
 #endif

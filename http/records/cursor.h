@@ -13,7 +13,7 @@
 
 #include "http/records/read.h"
 
-/* Replaces the contents of `out` with a C string. */
+/* Replaces the contents of `out` with the read's cursor, as a C string. */
 void cursor_write(const struct rest_read *read, struct buffer *out);
 /* Sets topic_id, positions, all_partitions, uncommitted and first; with version
  * 2 also time_ms and last. */

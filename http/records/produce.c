@@ -18,14 +18,14 @@
 /* Upper bounds of the encoded lengths and deltas. */
 #define RECORD_OVERHEAD 36
 #define HEADER_OVERHEAD 10
-/* A compressor takes as long to set up as this many bytes take to copy. */
+/* The cost of setting up a compressor, expressed in bytes copied. */
 #define COMPRESSOR_COST 8192
 #define ATTEMPT_MS 5000
 
 struct lane {
     int32_t partition; /* must be first */
     int32_t *sequence;
-    struct rest_record **records; /* those without a result yet */
+    struct rest_record **records; /* the records without a result yet */
     int32_t n_left, n_batched;
     int32_t batched_max; /* lowered when a batch was too large */
     struct buffer batch;
@@ -189,8 +189,9 @@ static bool fail_named_records(struct producing *p, const struct lane *l)
     return first != NULL;
 }
 
-/* For a batch that was certainly not written. False: the error is not caused
- * by single records. */
+/* Narrows a rejected batch's error down to single records, so that the other
+ * records can be resent. The batch must be known not to be written. Returns
+ * false if the error is not caused by single records. */
 static bool lane_isolate_error(struct producing *p, struct lane *l,
                                int16_t code)
 {
@@ -205,8 +206,8 @@ static bool lane_isolate_error(struct producing *p, struct lane *l,
                   message_of(p, code, l->result->error_message));
         l->batched_max = INT32_MAX;
     } else if (invalid && l->result->n_record_errors == 0) {
-        /* Other lanes may have used up the response's limit on record
-         * errors. */
+        /* No record is named. Retry if other partitions' errors may have used
+         * up the response's limit on record errors. */
         return p->names_records;
     } else if (!invalid || !fail_named_records(p, l)) {
         return false;
@@ -215,7 +216,8 @@ static bool lane_isolate_error(struct producing *p, struct lane *l,
     return true;
 }
 
-/* Returns whether the batch is to be sent again after a pause. */
+/* Handles the Produce result of one partition. Returns true if the batch must
+ * be resent after a pause. */
 static bool lane_take_result(struct rest_call *call, struct lane *l)
 {
     struct producing *p = call_of(call)->producing;
@@ -228,7 +230,8 @@ static bool lane_take_result(struct rest_call *call, struct lane *l)
     if (l->result != NULL && !l->uncertain && lane_isolate_error(p, l, code)) {
         return false;
     }
-    /* A leader that steps down also fails the batches that it has appended. */
+    /* The batch may be written despite the error, because a leader that steps
+     * down also fails the batches that it has appended. */
     l->uncertain |=
         (rest_is_retriable(code) && code != KAFKA_NOT_ENOUGH_REPLICAS) ||
         code == KAFKA_UNKNOWN_SERVER_ERROR;
@@ -292,7 +295,8 @@ static void send_round(struct rest_call *call)
                     {.p = l->batch.data, .n = (int32_t)l->batch.size}};
         }
     }
-    /* After a quota's pause, no time may be left for the remaining batches. */
+    /* If quota throttling has used up the deadline, the remaining batches still
+     * get a full attempt. */
     int64_t left = ms_left(call);
     struct produce_request in = {.transactional_id = WIRE_NULL_STR,
                                  .acks = -1,
@@ -392,7 +396,8 @@ static uint32_t murmur2(const uint8_t *key, uint32_t size)
     return hash ^ hash >> 15;
 }
 
-/* All records without a key share one partition, and so keep their order. */
+/* Picks a random partition, preferably with a leader. All keyless records of a
+ * request go there, and so keep their order. */
 static int32_t any_partition(const struct metadata_response_topic *t,
                              uint64_t random)
 {
@@ -412,7 +417,8 @@ static int record_order(const void *a, const void *b)
                                         : (x > y) - (x < y);
 }
 
-/* Lists the records that have a partition, sorted by it; returns how many. */
+/* Assigns partitions to the records, and lists the placed records in `sorted`,
+ * ordered by partition. Returns their number. */
 static size_t place_records(struct producing *p, struct rest_record **sorted)
 {
     size_t n = 0;
@@ -472,7 +478,8 @@ static void on_producer_id(struct rest_call *call, const void *response)
         p->producer = rest_producer_new(r->producer_id, r->producer_epoch);
         rest_work(call, p->cost, make_lanes, begin_round);
     } else if (r->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
-        /* A producer id is denied only if the user may write to no topic. */
+        /* Report a topic authorization error, because InitProducerId is denied
+         * only if the user may not write to any topic. */
         fail_topic(call, KAFKA_TOPIC_AUTHORIZATION_FAILED);
     } else if (rest_is_retriable(r->error_code) && ms_left(call) > 0) {
         rest_after(call, rest_backoff_ms(p->attempts++), find_producer);
@@ -501,7 +508,8 @@ static void find_producer(struct rest_call *call)
                                            .arena = &p->round});
 }
 
-/* Leaves a margin, because compression can enlarge a batch. */
+/* The batch size limit for the topic. Leaves a margin below max.message.bytes,
+ * because compression can enlarge a batch. */
 static size_t batch_max_of(const struct broker_shard *s, const struct uuid *id)
 {
     const struct image_topic *topic = image_topic_by_id(s->image, id);

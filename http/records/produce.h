@@ -14,14 +14,15 @@ struct rest_record {
     struct wire_bytes key, value; /* n == -1: null */
     struct record_header *headers;
     int32_t n_headers;
-    /* Both are replaced by the values that were used. */
-    int32_t partition; /* -1: by the key as in Java, or any without a key */
+    /* rest_produce overwrites the next two fields with the values that it
+     * used. */
+    int32_t partition; /* -1: Java's key hash, or any if there is no key */
     int64_t timestamp; /* -1: now */
     /* Results. After REQUEST_TIMED_OUT the record may have been written; after
      * any other error it was not. */
     int64_t offset;
     int16_t error;
-    const char *message; /* of the error; valid until the next rest_produce */
+    const char *message; /* error text; valid until the next rest_produce */
 };
 
 struct rest_produce {
@@ -31,8 +32,9 @@ struct rest_produce {
     enum batch_codec codec;
     bool auto_create;   /* if auto.create.topics.enable allows it */
     int32_t timeout_ms; /* 0: LIMIT_REST_TIMEOUT_MS */
-    /* A record that the leader rejects for its size, key or timestamp fails
-     * alone. Otherwise its partition's later records are not attempted. */
+    /* If set, a record that the leader rejects for its size, key or timestamp
+     * fails alone. If not set, the later records for the same partition are not
+     * sent. */
     bool skips_rejected;
     /* Result: the first record with an error, or NULL. An error of the whole
      * topic is reported in every record, and sets `topic_failed`. */

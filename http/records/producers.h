@@ -24,9 +24,10 @@ int32_t *rest_producer_sequence(struct rest_producer *p,
 
 struct rest_producers *rest_producers_new(void);
 void rest_producers_free(struct rest_producers *pool);
-/* NULL: none is idle. */
+/* Takes an idle producer from the pool, or returns NULL. */
 struct rest_producer *rest_producers_take(struct rest_producers *pool);
-/* Frees it if the pool is full. */
+/* Returns the producer to the pool, or frees the producer if the pool is
+ * full. */
 void rest_producers_put(struct rest_producers *pool, struct rest_producer *p);
 
 #endif

@@ -19,7 +19,8 @@
 #define HEADER_COST 16
 /* Roughly a stored record's lengths and deltas. */
 #define RECORD_FRAMING 12
-/* Between fetches, new partitions are noticed. */
+/* The longest wait of one Fetch. New partitions are noticed only between
+ * fetches. */
 #define FETCH_WAIT_MS 5000
 
 void reading_drop_round(struct reading *g)
@@ -107,8 +108,8 @@ bool reading_batch_at(const struct fetch_response_partition *result, size_t at,
            batch_size(h) <= size - at;
 }
 
-/* A marker ends its producer's aborted transaction, which is then struck from
- * the list. */
+/* When a marker ends an aborted transaction, that transaction is removed from
+ * result->aborted_transactions. */
 bool reading_is_hidden(const struct fetch_response_partition *result,
                        const struct batch_header *h)
 {
@@ -135,8 +136,8 @@ static size_t cost_of(const struct batch_record *r)
            r->headers_size + (size_t)r->n_headers * HEADER_COST;
 }
 
-/* A page counts toward the quota with the bytes of its records, but with no
- * more than the compressed size of their batch, of which `left` remains. */
+/* Charges a record's bytes to the quota. A batch is charged at most its
+ * compressed size, of which `*left` is still uncharged. */
 static void count_for_quota(struct reading *g, const struct batch_record *r,
                             size_t *left)
 {
@@ -147,7 +148,8 @@ static void count_for_quota(struct reading *g, const struct batch_record *r,
     g->quota_bytes += bytes;
 }
 
-/* Returns whether it reached the end of the batch. */
+/* Passes the batch's records to the read's `each`. Returns true if the whole
+ * batch was consumed. */
 static bool decode_batch(struct rest_call *call, struct rest_position *p,
                          const uint8_t *batch, const struct batch_header *h)
 {
@@ -203,15 +205,16 @@ static void decode_partition(struct rest_call *call, struct rest_position *p,
     }
 }
 
-/* The next page starts after the first partition that had records in this one,
- * so none starves. */
+/* Decodes the fetched batches into a page. So that no partition starves, the
+ * next page starts after the first partition that had records in this page. */
 static void decode(struct rest_call *call)
 {
     struct reading *g = reading_of(call);
     struct rest_read *read = g->read;
     int32_t first = read->first;
     if (call_of(call)->work.congested) {
-        /* Earlier pages in the worker queue have used up the memory. */
+        /* Decode nothing, because earlier pages in the worker queue have used
+         * up the memory. */
         return;
     }
     for (int32_t n = 0; n < read->n_positions && !g->full; n++) {
@@ -304,7 +307,9 @@ static void on_first_offsets(struct rest_call *call, const void *response)
     after_round(call);
 }
 
-/* OFFSET_OUT_OF_RANGE does not say on which side of the log an offset is. */
+/* Looks up the log start offset of each partition with OFFSET_OUT_OF_RANGE.
+ * That error does not say whether the offset was deleted or is beyond the
+ * end. */
 static void skip_deleted(struct rest_call *call)
 {
     struct reading *g = reading_of(call);
@@ -329,7 +334,7 @@ static void skip_deleted(struct rest_call *call)
     }
 }
 
-/* False: the call has ended. */
+/* Handles one partition's Fetch result. Returns false if the call has ended. */
 static bool take_result(struct rest_call *call,
                         const struct fetch_response_partition *result)
 {
@@ -360,7 +365,8 @@ static bool take_result(struct rest_call *call,
     return true;
 }
 
-/* A few compressed bytes can stand for very many. */
+/* Estimates the bytes to decode. Any compressed batch counts as SIZE_MAX,
+ * because a small batch can expand enormously. */
 static size_t decoding_cost(const struct reading *g)
 {
     struct batch_header h;
@@ -407,7 +413,8 @@ static void on_fetched(struct rest_call *call, const void *response)
     rest_work(call, decoding_cost(g), decode, skip_deleted);
 }
 
-/* Waits only at the end of all partitions. */
+/* The Fetch's maximum wait: 0 unless the read is at the end of all
+ * partitions. */
 static int32_t fetch_wait_ms(struct rest_call *call, const struct reading *g)
 {
     uint64_t spent = env_now_ms(call->shard->env) - g->begun_ms;

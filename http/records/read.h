@@ -20,7 +20,7 @@ struct rest_position {
     int32_t partition;
     /* With REST_LATEST: the leader epoch when the read started. */
     int32_t leader_epoch;
-    int64_t offset; /* of the next record */
+    int64_t offset; /* the next offset to read */
     /* Results of the last page. */
     int64_t end;     /* the partition's readable end; -1: not known yet */
     int64_t deleted; /* offsets skipped because retention had removed them */
@@ -34,35 +34,36 @@ struct rest_read_record {
     struct batch_record record;
 };
 
-/* Lives as long as the call. */
+/* The state of one read, which must live as long as the call. */
 struct rest_read {
     struct wire_str topic;
     struct uuid topic_id; /* zero: set by rest_read_open */
     /* Ascending by partition. The route may change offsets between pages. */
     struct rest_position *positions;
     int32_t n_positions;
-    /* Partitions without a position get one: at `start` when the read is
-     * opened, and at their first offset later. */
+    /* Also read the partitions that are not in `positions`. They begin at
+     * `start`, or at their first offset if they appear after the read was
+     * opened. */
     bool all_partitions;
     int64_t start;
     int64_t time_ms; /* for REST_AT_TIME, and a deferred REST_LATEST */
     int64_t last;    /* start this many records before REST_LATEST */
     bool uncommitted;
-    /* A deleted topic or an offset beyond the end is a position's error, like
-     * a retriable one, and does not end the call. */
+    /* Report a deleted topic or an offset beyond the end in the position's
+     * `error`, instead of ending the call. */
     bool lenient;
     bool impatient;      /* an empty page does not wait for an election */
     int32_t fetch_bytes; /* 0: LIMIT_REST_PAGE */
     /* Receives each record, under the rules of rest_work's `run`. Returns false
      * to end the page after this record. */
     bool (*each)(struct rest_call *call, const struct rest_read_record *record);
-    int32_t n_records; /* result: of the last page */
+    int32_t n_records; /* result: records in the last page */
     int32_t first;     /* the position that is read first; it rotates */
 };
 
-/* Sets all but `topic` and `each` from the query parameters cursor, partitions,
- * from, timestamp, last and isolation, and the Last-Event-ID header. False: the
- * call has ended with status 400. */
+/* Sets all fields except `topic` and `each` from the query parameters cursor,
+ * partitions, from, timestamp, last and isolation, and the Last-Event-ID
+ * header. False: the call has ended with status 400. */
 bool rest_read_from_query(struct rest_call *call, struct rest_read *read);
 bool rest_read_from_cursor(struct rest_call *call, struct rest_read *read,
                            struct wire_str cursor);
@@ -73,12 +74,13 @@ void rest_read_open(struct rest_call *call, struct rest_read *read,
  * no records. */
 void rest_read_page(struct rest_call *call, struct rest_read *read,
                     int32_t wait_ms, rest_step done);
-/* NULL: the read does not have this partition. */
+/* Returns the partition's position, or NULL if the read does not include the
+ * partition. */
 struct rest_position *rest_read_position(const struct rest_read *read,
                                          int32_t partition);
 /* Whether the last page reached the end of every partition. */
 bool rest_read_is_at_end(const struct rest_read *read);
-/* The cursor of the current positions; valid until the next one is made. */
+/* The cursor of the current positions; valid until the next cursor is made. */
 const char *rest_read_cursor(struct rest_call *call,
                              const struct rest_read *read);
 

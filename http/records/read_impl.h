@@ -10,14 +10,16 @@
 
 /* The search for one partition's start offset. */
 struct lookback {
-    bool has_end, has_time; /* ListOffsets has returned these */
+    /* ListOffsets has returned the end offset, and the offset for the
+     * timestamp. */
+    bool has_end, has_time;
     bool has_epoch_end;
     int64_t log_start, window_end;
     /* For read_last.c. */
     bool active;
     bool skips;      /* the window has too many records, and is read again */
     int64_t at;      /* the next offset to count */
-    int64_t missing; /* records; negative if there are too many */
+    int64_t missing; /* records still needed; negative if there are too many */
 };
 
 struct reading {
@@ -30,13 +32,14 @@ struct reading {
 
     struct arena round; /* the current request and its response */
     const struct fetch_response_partition **results; /* by position, or NULL */
-    size_t fetched_bytes; /* its share of home->fetched_bytes */
+    size_t fetched_bytes; /* this read's share of home->fetched_bytes */
     size_t page_bytes;
     bool full, moved;
     struct page_quota quota;
-    size_t quota_bytes, quota_bytes_max; /* of the page */
+    /* Quota usage and limit of the current page. */
+    size_t quota_bytes, quota_bytes_max;
 
-    /* While start offsets are resolved. */
+    /* Used only while start offsets are being resolved. */
     struct lookback *lookbacks; /* by position */
     size_t lookback_bytes;
     bool opening;
@@ -57,13 +60,16 @@ bool reading_add_partitions(struct rest_call *call, int32_t count,
 
 /* Tries once to resolve the start offsets that are left. */
 void reading_resolve(struct rest_call *call, rest_step next);
-/* Completes the active lookbacks, and runs `resolved`. */
+/* Finishes the searches for the start offsets of `last=N`, and then runs
+ * `resolved`. */
 void reading_look_back(struct rest_call *call);
 
-/* `offsets` is by position; a negative one is left out. `done` may get NULL. */
+/* Sends a Fetch. `offsets` has one entry per position, and negative entries are
+ * skipped. `done` may get a NULL response. */
 void reading_fetch(struct rest_call *call, const int64_t *offsets,
                    int32_t max_bytes, int32_t wait_ms, rest_kafka_done done);
-/* False at the end, where a batch may be cut off. */
+/* Reads the header of the batch at byte `at`. Returns false if no complete
+ * batch is left. */
 bool reading_batch_at(const struct fetch_response_partition *result, size_t at,
                       struct batch_header *h);
 /* Whether consumers skip the batch. Must see a result's batches in order. */

@@ -8,7 +8,9 @@
 
 #define WINDOW_GROWTH 4
 
-/* The window starts at the position's offset. */
+/* Called when the offsets from p->offset to window_end have been counted. With
+ * too few records, continues with a wider, earlier window. With too many, reads
+ * the window again to skip the excess. */
 static void end_window(struct lookback *l, struct rest_position *p)
 {
     if (l->missing > 0 && p->offset > l->log_start) {

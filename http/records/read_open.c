@@ -1,4 +1,4 @@
-/* Where a read starts. */
+/* Determines the start offsets of a read. */
 #include <stdlib.h>
 
 #include "base/feature_level.h"
@@ -28,7 +28,7 @@ static bool read_number(struct http_text text, int64_t min, int64_t max,
     return decimal_read(text.p, text.n, min, max, out);
 }
 
-/* FIRST[-LAST][:OFFSET] */
+/* Parses a partition range: FIRST[-LAST][:OFFSET]. */
 static bool read_range(struct http_text item, int64_t range[2], int64_t *offset)
 {
     size_t size = item.n;
@@ -160,18 +160,20 @@ bool reading_add_partitions(struct rest_call *call, int32_t count,
     return true;
 }
 
-/* Whether the partition was unavailable when the read started at its end. That
- * end is at or before both the end of the leader epoch of that time, and the
- * first later timestamp. Neither is enough alone: producers buffer records
- * during an outage, and a leader may have been merely out of reach. */
+/* Whether the read started at REST_LATEST while the partition was unavailable,
+ * so that its end offset at that time must be reconstructed. There are two
+ * upper bounds: the end of that time's leader epoch, and the first later
+ * timestamp. Both are needed, because producers buffer records during an
+ * outage, and an unreachable leader may have kept its epoch. */
 static bool is_deferred_end(const struct reading *g,
                             const struct rest_position *p)
 {
     return p->offset == REST_LATEST && !g->opening;
 }
 
-/* The end is listed first. A search by time that finds nothing starts there,
- * and so cannot miss a record that arrives between the two requests. */
+/* The timestamp for the partition's next ListOffsets. The end offset is
+ * requested first. A search by time that finds nothing falls back to that
+ * offset, and so cannot miss a record that arrives between the two requests. */
 static int64_t next_question(const struct reading *g,
                              const struct rest_position *p)
 {
@@ -216,8 +218,10 @@ static int32_t count_unresolved(const struct rest_read *read)
     return n;
 }
 
-/* A new read waits for an election, and then starts with the available
- * partitions. Older releases cannot continue its cursor. */
+/* Whether the read may proceed with unresolved start offsets. A new read first
+ * waits for an election, and needs at least one available partition. It also
+ * needs LEVEL_RECOVERY, because older releases cannot parse the resulting
+ * cursor. */
 static bool may_defer(const struct rest_call *call, const struct reading *g)
 {
     return !g->opening || (env_now_ms(call->shard->env) - g->begun_ms >=
@@ -398,7 +402,8 @@ void reading_list_offsets(struct rest_call *call,
                                                  .arena = &g->round});
 }
 
-/* Saves what is needed to find a deferred end. */
+/* Saves the leader epochs and the time at the start of the read (see
+ * is_deferred_end). */
 static void note_start(struct rest_call *call, struct rest_read *read,
                        const struct metadata_response_topic *topic)
 {
@@ -422,7 +427,8 @@ static void on_topic(struct rest_call *call,
                     read->topic.n, read->topic.p)) {
         return;
     }
-    /* A cursor may come from a broker that already knows more partitions. */
+    /* Accept unknown partitions in a resumed read, because the cursor may come
+     * from a broker with newer metadata. */
     bool resumed = !uuid_is_zero(&read->topic_id);
     read->topic_id = topic->topic_id;
     for (int32_t i = 0; i < read->n_positions; i++) {

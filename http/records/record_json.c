@@ -4,7 +4,7 @@
 #include "base/utf8.h"
 #include "http/limits.h"
 
-/* The first four are those of a header. */
+/* A header's fields are also the first four fields of a record. */
 #define HEADER_FIELDS "key|key_encoding|value|value_encoding"
 #define RECORD_FIELDS \
     HEADER_FIELDS "|partition|timestamp|headers|offset|topic|delivery_count"
@@ -24,11 +24,12 @@ enum field {
 static const char *const names[] = {
     "key",       "key_encoding", "value",  "value_encoding",
     "partition", "timestamp",    "headers"};
-#define PAGE_DEPTH 3 /* of a value in {"records": [{...}]} */
+#define PAGE_DEPTH 3 /* nesting depth of a value in {"records": [{...}]} */
 #define NAME_SHOWN_MAX 64
 
 /* ---- writing ------------------------------------------------------------- */
-/* JSON that can be embedded byte for byte in one line. */
+/* Whether the bytes are JSON that can be embedded unchanged in a one-line
+ * response. */
 static bool is_plain_json(const uint8_t *p, size_t n, struct json_in *json)
 {
     return json_in_parse_strict(p, n, LIMIT_JSON_DEPTH - PAGE_DEPTH, json,
@@ -37,7 +38,9 @@ static bool is_plain_json(const uint8_t *p, size_t n, struct json_in *json)
            memchr(p, '\r', n) == NULL;
 }
 
-/* Other control characters suggest binary data, and take six bytes each. */
+/* Whether the bytes are UTF-8 with no control characters except tab, CR and LF.
+ * Other control characters suggest binary data, and take six bytes each in
+ * JSON. */
 static bool is_text(const uint8_t *p, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
@@ -110,7 +113,8 @@ static bool invalid(struct record_reader *r, enum field field,
                      names[field], expected));
 }
 
-/* Rejects other fields, because a misspelled one would be silently lost. */
+/* Rejects fields that are not in `known`, because a misspelled field would be
+ * silently lost. */
 static bool read_fields(struct record_reader *r, struct json_in object,
                         const char *known, struct json_in *fields)
 {
@@ -173,8 +177,8 @@ static bool read_data(struct record_reader *r, const struct json_in *fields,
     return true;
 }
 
-/* {"key": ..., "value": ...}, [name, value], or the member `name` of an object.
- */
+/* Parses a header in one of three forms: {"key": ..., "value": ...}, [name,
+ * value], or an object member called `name`. */
 static bool read_header(struct record_reader *r, struct json_in name,
                         struct json_in item, struct record_header *out)
 {
@@ -251,7 +255,9 @@ bool record_json_read(struct record_reader *r, struct json_in json,
         return invalid(r, TIMESTAMP, "milliseconds since 1970");
     }
     out->partition = (int32_t)partition;
-    /* Only `consume --json` exports a topic, and it never quotes an offset. */
+    /* Detect the format of `consume --json`, which marks binary data with
+     * "base64:". Only that format has a `topic` field, and its offsets are
+     * never quoted. */
     bool prefixed =
         fields[TOPIC].p != NULL ||
         (r->command_line && json_in_type(fields[OFFSET]) != JSON_IN_STRING);

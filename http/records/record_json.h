@@ -12,7 +12,8 @@
 #include "http/records/produce.h"
 #include "http/records/read.h"
 
-/* The preferred encoding. Bytes that it cannot hold exactly use the next. */
+/* The preferred encoding of keys and values. Bytes that an encoding cannot
+ * represent exactly fall back to the next encoding. */
 enum record_encoding { RECORD_JSON, RECORD_UTF8, RECORD_BASE64 };
 #define RECORD_ENCODINGS "json|utf8|base64"
 
@@ -21,7 +22,8 @@ void record_json_write(struct json_out *o, const struct rest_read_record *r,
                        enum record_encoding encoding);
 
 struct record_reader {
-    struct arena *arena; /* a record points into this and into its JSON */
+    /* Parsed records point into the arena and the JSON text. */
+    struct arena *arena;
     /* The defaults of `produce --json` for hand-written records: "base64:"
      * marks binary data, JSON values are compacted, and `value` is optional. */
     bool command_line;

@@ -89,7 +89,8 @@ void rest_topic_find(struct rest_call *call,
     c->finding->lookup = *lookup;
     c->finding->begun_ms = env_now_ms(call->shard->env);
     c->finding->attempts = 0;
-    c->synced = false; /* a stream looks its topic up again and again */
+    /* Allow a new metadata sync for each lookup of a stream. */
+    c->synced = false;
     request_metadata(call);
 }
 

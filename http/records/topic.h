@@ -10,13 +10,14 @@
 #include "schema/metadata.h"
 
 struct rest_topic_lookup {
-    struct wire_str name; /* null: by id */
-    struct uuid id;       /* with a name: zero, or the id that it must have */
+    struct wire_str name; /* null: look up by `id` */
+    struct uuid id; /* with a name: the expected topic id, or zero for any */
     bool auto_create;
     /* If this partition is unknown, the lookup is repeated as for an unknown
      * topic. */
     int32_t partition;
-    /* Must check error_code. The topic is valid until the next lookup. */
+    /* The callback must check topic->error_code. The topic is valid until the
+     * next lookup. */
     void (*done)(struct rest_call *call,
                  const struct metadata_response_topic *topic);
 };
@@ -27,7 +28,8 @@ void rest_topic_find(struct rest_call *call,
  * not know this existing topic yet. */
 bool rest_topic_may_recover(const struct rest_call *call, const struct uuid *id,
                             int16_t code);
-/* What to report for such an error, so that its status is not 404. */
+/* The error to report after rest_topic_may_recover returned true, chosen so
+ * that the HTTP status is not 404. */
 int16_t rest_as_retriable(int16_t code);
 /* For qsort and bsearch of structs that start with an int32_t partition. */
 int rest_partition_order(const void *a, const void *b);

@@ -16,8 +16,9 @@ struct http_body http_body_of(const struct http_request *request)
                               .left = request->content_length};
 }
 
-/* Any number of ;NAME or ;NAME=TOKEN. Quoted values are rejected, because
- * parsers disagree about line breaks in them. */
+/* Whether `rest` is a list of chunk extensions, each ;NAME or ;NAME=TOKEN.
+ * Quoted values are rejected, because parsers disagree about line breaks in
+ * them. */
 static bool are_extensions(struct http_text rest)
 {
     if (rest.n > 0 &&
@@ -50,7 +51,8 @@ static enum http_body_state read_size(struct http_body *b,
     return b->left > 0 ? HTTP_BODY_DATA : HTTP_BODY_TRAILER;
 }
 
-/* Trailers are ignored. Those that could change the framing are rejected. */
+/* Whether the line is an acceptable trailer. Trailers are ignored, but a
+ * trailer that could change the framing is rejected. */
 static bool is_trailer(struct http_text line)
 {
     struct http_text rest = line;

@@ -19,7 +19,7 @@ struct http_body {
     enum http_body_state state;
     bool chunked;
     int n_trailers;
-    uint64_t left; /* of the body or the chunk */
+    uint64_t left; /* bytes remaining in the body or the chunk */
 };
 
 struct http_body http_body_of(const struct http_request *request);

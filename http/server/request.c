@@ -97,7 +97,8 @@ bool http_text_decode(struct http_text text, bool query, char *out)
     return true;
 }
 
-/* Not empty, and only ASCII letters, digits and `others`. */
+/* Whether the text is non-empty, and has only ASCII letters, digits and
+ * characters from `others`. */
 static bool consists_of(struct http_text text, const char *others)
 {
     for (size_t i = 0; i < text.n; i++) {
@@ -119,7 +120,8 @@ static bool is_authority(struct http_text text)
     return consists_of(text, "-._:[]");
 }
 
-/* Ends with CR, and has no other control character but tabs. */
+/* Whether the line ends with CR, and has no other control character except
+ * tabs. */
 static bool is_clean_line(struct http_text line)
 {
     for (size_t i = 0; i + 1 < line.n; i++) {
@@ -144,7 +146,7 @@ struct parse {
     int n_fields, n_hosts, n_lengths, n_authorizations;
 };
 
-/* The first reason counts. */
+/* Marks the request as rejected. Only the first reason is kept. */
 static void reject(struct parse *p, enum http_status status, const char *why)
 {
     if (p->out->status == HTTP_OK) {
@@ -153,8 +155,9 @@ static void reject(struct parse *p, enum http_status status, const char *why)
     }
 }
 
-/* Includes the empty line. Bare LF ends a head in both dialects, so that the
- * strict one can reject it without waiting. */
+/* The size of the request head, including the final empty line. A bare LF ends
+ * a head even in the strict dialect, so that such a request is rejected without
+ * waiting. */
 static size_t head_size(const char *bytes, size_t size)
 {
     const char *at = bytes, *end = bytes + size;
@@ -244,7 +247,8 @@ static void read_strict_field(struct parse *p, struct http_text name,
 {
     struct http_request *out = p->out;
     struct http_text value = http_text_trim(raw);
-    /* Parsers disagree about tabs around the fields that frame the body. */
+    /* Do not trim a value with tabs if the field frames the body, so that it is
+     * rejected. Parsers disagree about such tabs. */
     struct http_text framing = memchr(raw.p, '\t', raw.n) == NULL ? value : raw;
     if (http_text_is_word(name, "host")) {
         p->n_hosts++;
@@ -320,7 +324,8 @@ size_t http_request_read(const char *bytes, size_t size,
     *out = (struct http_request){.status = HTTP_OK};
     if (p.strict && blank < size &&
         !http_text_is_token((struct http_text){bytes + blank, 1})) {
-        /* such as TLS or the Kafka protocol, which never send an empty line */
+        /* Reject other protocols, such as TLS or Kafka's, at the first byte,
+         * because they would never send the empty line that ends a head. */
         reject(&p, HTTP_BAD_REQUEST,
                "This is not an HTTP request. Check the port, and whether it "
                "uses TLS.");

@@ -51,7 +51,7 @@ struct http_text {
     size_t n;
 };
 bool http_text_is(struct http_text text, const char *other);
-/* The same, ignoring case. */
+/* Like http_text_is, ignoring case. */
 bool http_text_is_word(struct http_text text, const char *word);
 /* Removes and returns the text before `end`, and removes `end` too. Takes
  * everything if there is no `end`. */
@@ -71,16 +71,17 @@ bool http_text_decode(struct http_text text, bool query, char *out);
 enum http_dialect {
     HTTP_STRICT,
     /* For hand-written health checks: bare LF and a missing Host are accepted.
-     * That is safe because only GET, HEAD and OPTIONS without a body are. */
+     * That is safe because only GET, HEAD and OPTIONS requests without a body
+     * are allowed. */
     HTTP_PROBES,
 };
 
 struct http_request {
-    enum http_status status; /* HTTP_OK, or the status that rejects it */
-    const char *why;         /* a static sentence, if it is rejected */
-    bool head;               /* HEAD: the response has no body */
-    bool options;            /* OPTIONS: the path may also be "*" */
-    bool keep;               /* the connection may carry another request */
+    enum http_status status; /* HTTP_OK, or the error status to respond with */
+    const char *why; /* the reason for a rejection, as a static string */
+    bool head;       /* HEAD: the response has no body */
+    bool options;    /* OPTIONS: the path may also be "*" */
+    bool keep;       /* the connection may carry another request */
     bool v1_0;
     bool chunked;
     bool expects_continue;

@@ -104,7 +104,8 @@ static void end_head(struct http_exchange *c, enum http_status status)
     put(b, "\r\n");
 }
 
-/* The connection is reused only if all of an unread body has arrived. */
+/* Discards the unread request body. The connection is reused only if the whole
+ * body has already arrived. */
 static void discard_body(struct http_exchange *c)
 {
     c->at += http_body_read(&c->rq.body, c->in + c->at, c->n_in - c->at, NULL);

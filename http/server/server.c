@@ -192,8 +192,9 @@ static struct iovec on_alloc(struct env_stream *stream)
                           c->server->options.head_max - c->n_in};
 }
 
-/* A client that has closed its side may still wait for its response. An endless
- * stream cannot tell that from a client that is gone. */
+/* Whether the exchange continues after the client closes its sending side,
+ * since the client may still want the response. An endless response stream ends
+ * instead, because a half-close looks the same as a disconnect. */
 static bool outlives_input(const struct http_exchange *c)
 {
     return c->state == EXCHANGE_HANDLING || c->state == EXCHANGE_WRITING ||

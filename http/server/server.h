@@ -17,15 +17,16 @@ typedef void (*http_handler)(void *arg, struct http_exchange *exchange,
 struct http_server_options {
     enum http_dialect dialect;
     size_t head_max;
-    /* When all are in use, the longest idle connection is closed. If none is
-     * idle, the new one is rejected. */
+    /* At this limit, a new connection replaces the longest-idle connection, or
+     * is rejected if no connection is idle. */
     int connections_max;
-    /* Ends the exchange once, now or later, with http_response, http_stream_end
-     * or http_abort. `request` is valid during the call. */
+    /* Handles a request. Must end the exchange exactly once, now or later, with
+     * http_response, http_stream_end or http_abort. `request` is valid during
+     * the call. */
     http_handler handle;
-    /* The same for a request whose status is not HTTP_OK. */
+    /* Like `handle`, for a request whose status is not HTTP_OK. */
     http_handler reject;
-    /* An adopted connection is gone. */
+    /* Called when a connection from http_server_adopt has closed. */
     void (*release)(void *peer);
     void *arg;
 };
@@ -34,7 +35,8 @@ struct http_server *http_server_new(struct env *env,
 /* Listens on one more address, as env_listen does, until the env ends. */
 MUST_USE enum err http_server_listen(struct http_server *server,
                                      const char *address);
-/* The latest of these addresses, with the port that it got. */
+/* The address of the latest http_server_listen, with the port that was
+ * bound. */
 const char *http_server_address(const struct http_server *server);
 /* Serves a stream that the caller has accepted, such as one with TLS. */
 void http_server_adopt(struct http_server *server, struct env_stream *stream,
@@ -50,35 +52,37 @@ void http_server_close(struct http_server *server, uint32_t ms,
 void http_server_free(struct http_server *server);
 
 /* ---- one request --------------------------------------------------------- */
-/* None is called after the exchange has ended, or inside a function below. */
+/* These callbacks never run after the exchange has ended, or from within the
+ * functions below. */
 struct http_events {
     void (*readable)(void *arg); /* http_body_take has more */
     void (*stalled)(void *arg);  /* the body is too slow; end the exchange */
-    void (*drained)(void *arg);  /* the socket took all of the stream */
+    void (*drained)(void *arg);  /* all streamed output has been written */
     void (*gone)(void *arg);     /* the client is gone; end the exchange */
 };
 void http_watch(struct http_exchange *exchange,
                 const struct http_events *events, void *arg);
-/* As given to http_server_adopt. */
+/* The `peer` argument of http_server_adopt. */
 void *http_peer(const struct http_exchange *exchange);
 /* Whether the client has closed its side, or the whole connection. */
 bool http_input_has_ended(const struct http_exchange *exchange);
-/* Appends what has arrived of the body, at most `head_max` bytes. Sends "100
- * Continue" if the client waits for it. If there was nothing and the body goes
- * on, `readable` follows. */
+/* Appends the body bytes that have arrived, at most `head_max`. Sends "100
+ * Continue" if the client expects it. If no bytes were available and the body
+ * is incomplete, `readable` is called later. */
 enum http_body_state http_body_take(struct http_exchange *exchange,
                                     struct buffer *into);
 
-/* Adds a response header, which must have no line break. Without one named
- * Cache-Control, the response has "no-store". */
+/* Adds a response header, which must have no line break. Cache-Control defaults
+ * to "no-store". */
 void http_header(struct http_exchange *exchange, const char *name,
                  const char *value);
 /* Takes the contents of `body`. A NULL `type` is plain text. */
 void http_response(struct http_exchange *exchange, enum http_status status,
                    const char *type, struct buffer *body);
-/* A response of unknown length, with status 200. */
+/* Starts a response of unknown length, with status 200. */
 void http_stream_begin(struct http_exchange *exchange, const char *type);
-/* Copies the bytes. Unless there are none, `drained` follows. */
+/* Queues a copy of the bytes. Unless `size` is 0, `drained` is called once they
+ * are written. */
 void http_stream_write(struct http_exchange *exchange, const void *data,
                        size_t size);
 void http_stream_end(struct http_exchange *exchange);

@@ -6,10 +6,10 @@
 #include "http/server/stats.h"
 
 enum exchange_state {
-    EXCHANGE_READING,   /* a head; idle if none of it has arrived */
-    EXCHANGE_HANDLING,  /* the handler has it */
-    EXCHANGE_STREAMING, /* the same, and the response has begun */
-    EXCHANGE_WRITING,   /* the rest of the response */
+    EXCHANGE_READING,   /* reading a request head, or idle */
+    EXCHANGE_HANDLING,  /* the handler is processing the request */
+    EXCHANGE_STREAMING, /* the handler is streaming the response */
+    EXCHANGE_WRITING,   /* writing the rest of the response */
     /* Discards input for a moment. Closing with unread input would reset the
      * connection, and the client could lose the response. */
     EXCHANGE_LINGERING,
@@ -22,8 +22,9 @@ struct http_exchange {
     void *peer;
     enum exchange_state state;
     bool closed, input_ended;
-    bool surplus;      /* accepted only to be rejected */
-    uint64_t since_ms; /* of the state, or of the last progress of the body */
+    bool surplus; /* accepted only to be rejected */
+    /* Time of the last state change or request body progress. */
+    uint64_t since_ms;
 
     struct exchange_request {
         bool head, options, keep, v1_0;
@@ -31,17 +32,18 @@ struct http_exchange {
         enum http_stats_method method;
         uint64_t begun_ns;
         struct http_body body;
-        size_t received; /* since `since_ms` */
+        size_t received; /* body bytes received since `since_ms` */
         const struct http_events *events;
         void *arg;
     } rq;
 
     struct buffer fields;
-    /* Output: copied bytes, then a body that was taken over. */
+    /* Output buffers: [0] has copied bytes, and [1] has a response body that
+     * was moved here without copying. */
     struct buffer queued[2], sending[2];
     struct env_write write;
-    uint64_t sent_ms; /* of the last progress of the write */
-    size_t unsent;    /* at that time */
+    uint64_t sent_ms; /* when the write last made progress */
+    size_t unsent;    /* bytes that were unsent at `sent_ms` */
 
     size_t at, n_in; /* the unused input is in[at..n_in) */
     char in[];
@@ -57,7 +59,7 @@ struct http_server {
     struct http_stats stats;
     struct env_timer tick, deadline;
     struct env_deferred finish;
-    void (*closed)(void *arg); /* not NULL: it is closing */
+    void (*closed)(void *arg); /* set while the server is closing */
     void *closed_arg;
 };
 
@@ -70,7 +72,7 @@ static inline bool exchange_is_sending(const struct http_exchange *c)
 void exchange_close(struct http_exchange *c);
 /* Called when the handler has ended the exchange. May free the exchange. */
 void exchange_release(struct http_exchange *c);
-/* The whole response is written. */
+/* Called when the whole response has been written. */
 void exchange_finish(struct http_exchange *c);
 
 /* response.c */

@@ -9,7 +9,7 @@
 #include "schema/share_group_describe.h"
 #include "schema/streams_group_describe.h"
 
-/* Leaves the object open. */
+/* Writes the group's fields, and leaves the JSON object open. */
 static void write_group(struct json_out *o,
                         const struct list_groups_response_group *g)
 {
@@ -47,7 +47,8 @@ void v1_group_list(struct rest_call *call)
 }
 
 /* ---- describe ------------------------------------------------------------ */
-/* Leaves the member and its assignment open. */
+/* Writes the member's fields, and leaves its JSON object and `assignment` array
+ * open. */
 static void write_member(struct json_out *o,
                          const struct describe_groups_response_member *m)
 {
@@ -103,7 +104,8 @@ static void write_classic(struct rest_call *call)
     }
 }
 
-/* For the types of group that the broker assigns. Leaves the members open. */
+/* Writes a group with server-side assignment, and leaves the `members` array
+ * open. */
 static void begin_members(struct json_out *o, struct wire_str name,
                           struct wire_str type, struct wire_str state,
                           struct wire_str assignor)
@@ -210,8 +212,8 @@ static void on_classic(struct rest_call *call, const void *response)
     }
 }
 
-/* Responds with the group or its error. False: the group has another type, and
- * each type has its own API. */
+/* Responds with the group or its error. Returns false if this API does not know
+ * the group, so that the caller can try the API of another group type. */
 static bool respond_if_found(struct rest_call *call, void *group, int16_t code,
                              struct wire_str detail,
                              void (*write)(struct rest_call *call))

@@ -8,9 +8,11 @@
 
 #define RESULT_BYTES 64
 #define DEFAULT_LIMIT 500
-/* A small page fetches little. */
+/* The fetch size per requested record, so that a small page needs only a small
+ * fetch. */
 #define FETCH_BYTES_PER_RECORD 1024
-/* An idle stream sends an empty page this often, to keep proxies open. */
+/* An idle stream sends an empty page this often, so that proxies keep the
+ * connection open. */
 #define HEARTBEAT_MS 10000
 
 /* ---- produce ------------------------------------------------------------- */
@@ -150,7 +152,8 @@ static bool write_record(struct rest_call *call,
     return c->read.n_records < c->limit;
 }
 
-/* Returns how many partitions are unavailable. */
+/* Writes the page's `warnings` array. Returns the number of unavailable
+ * partitions. */
 static int32_t write_warnings(struct json_out *o, const struct rest_read *read)
 {
     int32_t n_unavailable = 0;
@@ -178,7 +181,8 @@ static int32_t write_warnings(struct json_out *o, const struct rest_read *read)
 
 static void read_page(struct rest_call *call);
 
-/* A stream begins after its first page, so that a missing ACL is status 403. */
+/* Sends a page as an event. The stream begins only after the first page was
+ * read, so that a missing ACL can still give status 403. */
 static void send_event(struct rest_call *call, const char *cursor)
 {
     struct consuming *c = call->state;
@@ -199,8 +203,9 @@ static void send_page(struct rest_call *call)
     json_out_bool(&call->out, "at_end", rest_read_is_at_end(&c->read));
     int32_t n_unavailable = write_warnings(&call->out, &c->read);
     bool unavailable = n_unavailable == c->read.n_positions;
-    /* This broker may be cut off: end the stream, so that the client tries
-     * another. Browsers reconnect only if it began with status 200. */
+    /* If all partitions are unavailable, this broker may be cut off, so end the
+     * stream and let the client try another broker. Always send the first
+     * event, because browsers reconnect only after status 200. */
     if (c->follows && !(unavailable && c->streaming)) {
         send_event(call, cursor);
     } else if (unavailable) {

@@ -1,4 +1,4 @@
-/* /v1/session: a login for browsers. The cookie carries the whole proof, so the
+/* /v1/session: a login for browsers. The cookie is self-contained, so the
  * brokers store nothing. */
 #include "broker/shard/shard.h"
 #include "http/auth/authenticate.h"
@@ -36,7 +36,8 @@ void v1_session_describe(struct rest_call *call)
     rest_authenticate(call, describe);
 }
 
-/* The origin shows whether a proxy has terminated TLS. */
+/* Sets the session cookie. It is marked Secure with TLS, or if the Origin
+ * header shows that a proxy has terminated TLS. */
 static void set_cookie(struct rest_call *call, const char *value)
 {
     struct http_text origin = http_request_field(&call->request, "origin");

@@ -10,7 +10,7 @@
 #include "schema/incremental_alter_configs.h"
 #include "schema/list_offsets.h"
 
-/* Kafka's numbers. */
+/* Values from Kafka's protocol. */
 #define RESOURCE_TOPIC 2
 #define OPERATION_SET 0
 #define OPERATION_DELETE 1
@@ -29,7 +29,7 @@ struct describing {
     const struct list_offsets_response *starts, *ends;
 };
 
-/* Leaves the object open. */
+/* Writes the topic's fields, and leaves the JSON object open. */
 static void write_topic(struct json_out *o,
                         const struct metadata_response_topic *t)
 {
@@ -184,7 +184,8 @@ void v1_config_describe(struct rest_call *call)
     rest_kafka(call, API_DESCRIBE_CONFIGS, 4, &in, on_configs);
 }
 
-/* A number or a boolean stands for its text. */
+/* Parses one setting. A JSON number or boolean is used as text, and null
+ * deletes the setting. */
 static bool read_config(struct rest_call *call, struct json_in name,
                         struct json_in value,
                         struct incremental_alter_configs_request_config *out)

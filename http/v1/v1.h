@@ -38,18 +38,19 @@ void v1_session_delete(struct rest_call *call);
 /* ---- shared by the handlers ---------------------------------------------- */
 /* Writes the response with `write`, off the event loop if it has many rows. */
 void v1_respond_rows(struct rest_call *call, size_t n_rows, rest_step write);
-/* Null if it is negative. */
+/* Writes the offset, or null if the offset is negative. */
 void v1_write_offset(struct json_out *o, const char *name, int64_t offset);
 
 struct list_offsets_request_topic;
 struct list_offsets_response;
-/* Lists offsets, and soon gives up on partitions without a leader. */
+/* Sends ListOffsets. Partitions without a leader are retried only for
+ * LIMIT_REST_PARTIAL_MS. */
 void v1_list_offsets(struct rest_call *call,
                      struct list_offsets_request_topic *topics,
                      int32_t n_topics, rest_kafka_done done);
 /* Sorts the response for v1_offset_of. */
 void v1_sort_offsets(const struct list_offsets_response *r);
-/* -1 if it is not known. */
+/* The partition's offset in a sorted response, or -1 if it is unknown. */
 int64_t v1_offset_of(const struct list_offsets_response *r,
                      struct wire_str topic, int32_t partition);
 
