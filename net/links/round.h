@@ -75,8 +75,8 @@ void round_begin(struct round *round);
 void round_cancel(struct round *round);
 void round_free_orphans(struct round_call **orphans);
 
-/* Creates a call, which must then be passed to round_ask_source,
- * round_ask_local or round_change. */
+/* Creates a call, which must then be passed to round_send_source,
+ * round_send_local or round_change. */
 struct round_call *round_call_new(struct round *round,
                                   void (*done)(struct round_call *call),
                                   void *item);
