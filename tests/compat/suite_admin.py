@@ -186,9 +186,14 @@ class Admin:
         expect(self.replicas_of(0) == nodes, self.replicas_of(0))
 
     def producers(self):
+        """The console producer chose its partition at random."""
+        ends = self.ends(self.topic)
         out = self.tool("TransactionsCommand", "describe-producers",
-                        "--topic", self.topic, "--partition", "0")
-        expect(out.startswith("ProducerId\t"), out)
+                        "--topic", self.topic, "--partition",
+                        str(ends.index(max(ends))))
+        names, *rows = [line.split() for line in out.splitlines()]
+        expect(names[0] == "ProducerId" and len(rows) == 1 and
+               int(rows[0][names.index("LastSequence")]) == max(ends) - 1, out)
 
     def offsets(self):
         group = "group-" + self.topic[len("admin-"):]
