@@ -42,7 +42,8 @@ COMPUTE, CLUSTER, ALONE, BENCHMARK = Kind
 
 SEEDS = "{python} tests/sim/seeds.py {build}/sim_main 1 "
 PYTEST = "{python} -m pytest -q --build {build} tests/integration"
-INTEGRATION = PYTEST + " --ignore tests/integration/console"
+INTEGRATION = PYTEST + "/test_*.py"
+FEATURES = PYTEST + " --ignore tests/integration/console --ignore-glob 'tests/integration/test_*'"
 SUITE = "{python} tests/harness/run.py --build {build} --port {port} --set "
 UPGRADE = "{python} tests/operations/upgrade_test.py --build {build} --port {port} --patience 3"
 CHAOS_SECONDS = os.environ.get("JEPSEN_TIME")
@@ -112,11 +113,13 @@ PARTS = [
     Part("chaos", TEST, CLUSTER, "faults on real processes, judged by the history checker",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 90}",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180}", root=True),
+    Part("features", TEST, CLUSTER, "the pytest tests in the subfolders of tests/integration",
+         FEATURES + " -m 'not slow'", FEATURES),
+    Part("integration", TEST, CLUSTER, "the other pytest tests of tests/integration",
+         INTEGRATION + " -m 'not slow'", INTEGRATION),
     upgrade(1, "0.1"),
     upgrade(2, "0.2"),
     upgrade(3, "0.3"),
-    Part("integration", TEST, CLUSTER, "the pytest tests of tests/integration",
-         INTEGRATION + " -m 'not slow'", INTEGRATION),
     Part("console", TEST, CLUSTER, "the web console in headless Chromium",
          PYTEST + "/console -m 'not slow'", PYTEST + "/console"),
     suite("java", TEST, "Kafka's Java clients and tools"),

@@ -28,6 +28,8 @@ PORTS_PER_LANE = 1500
 HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 1800, Tier.ALL: 4 * 3600}
 STOP_SECONDS = 10
 LOG_LINES = 150
+SUMMARY_LINES = 10
+FAILURE = re.compile(r"FAIL|PROBLEM|seed \d+: |missed: |E  ")
 
 
 @dataclass
@@ -192,12 +194,19 @@ class Run:
         early = [
             i + k
             for i, line in enumerate(lines[:start])
-            if re.match(r"FAIL|PROBLEM|seed \d+: |missed: |E  ", line)
+            if FAILURE.match(line)
             for k in range(4)
         ]
         print(f"\n== {part.name} failed; all of its output is in {self.log(part)}")
         for i in sorted({*early[:LOG_LINES], *range(start, len(lines))}):
             print(lines[i][:400])
+
+    def name_failures(self, part: Part) -> None:
+        """Repeats the first failures at the end, because CI may keep only the last lines."""
+        log = self.log(part).read_text(errors="replace")
+        lines = [line for line in log.splitlines() if FAILURE.match(line)]
+        for line in lines[:SUMMARY_LINES]:
+            print(f"{part.name}: {line[:200]}")
 
     def report(self) -> int:
         for result in self.results:
@@ -207,6 +216,9 @@ class Run:
         print("\n" + row.format("PART", "PASSED", "FAILED", "SECONDS", "CPU"))
         for r in self.results:
             print(row.format(r.part.name, r.passed, r.failed, int(r.seconds), int(r.cpu_seconds)))
+        for result in self.results:
+            if result.failed:
+                self.name_failures(result.part)
         passed = sum(r.passed for r in self.results)
         failed = sum(r.failed for r in self.results)
         skipped = sum(r.skipped for r in self.results)
