@@ -5,6 +5,7 @@
 
 #include "tools/commands/security/acl_command.h"
 #include "tools/commands/security/audit.h"
+#include "tools/commands/apply/apply.h"
 #include "tools/commands/backup/backup.h"
 #include "tools/commands/bench/bench.h"
 #include "tools/cli/cli.h"
@@ -68,6 +69,10 @@ static const struct command commands[] = {
     {"topic undelete", "NAME", 1,
      "Bring back a recently deleted topic.",
      topic_undelete_more, topic_undelete_options, topic_undelete_run},
+    {"apply", "", 0, "Make topics, ACLs and users match a YAML file.",
+     apply_more, apply_options, apply_run},
+    {"export", "", 0, "Print topics, ACLs and users as YAML.",
+     export_more, export_options, export_run},
     {"produce", "TOPIC [FILE...]", CLI_SOME,
      "Write lines or files as records.",
      produce_more, produce_options, produce_run},

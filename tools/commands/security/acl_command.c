@@ -395,15 +395,9 @@ int acl_list_run(struct cli *cli)
 #define SUPER "super.users"
 #define WITHOUT "allow.everyone.if.no.acl.found"
 
-/* The broker settings that affect authorization. */
-struct settings {
-    char *super_users; /* owned; NULL: none */
-    bool allow_without;
-};
-
 static const char *take_settings(const struct cli *cli,
                                  const struct rd_kafka_metadata_broker *broker,
-                                 struct arena *a, struct settings *out)
+                                 struct arena *a, struct acl_settings *out)
 {
     char address[ADDRESS_TEXT_SIZE];
     struct wire_str keys[] = {WIRE_STR(SUPER), WIRE_STR(WITHOUT)};
@@ -440,8 +434,8 @@ static const char *take_settings(const struct cli *cli,
 
 /* Reads the settings from the first broker that returns them. All brokers
  * should have the same values. */
-static bool read_settings(const struct cli *cli, struct settings *out,
-                          int *status)
+bool acl_read_settings(const struct cli *cli, struct acl_settings *out,
+                       int *status)
 {
     const struct rd_kafka_metadata *m = client_metadata(cli, status);
     const char *problem = "no broker is listed";
@@ -564,7 +558,7 @@ static int decide(const struct cli *cli, const struct acl *acl,
                   struct arena *arena,
                   const struct describe_acls_response *response)
 {
-    struct settings settings;
+    struct acl_settings settings;
     struct acls acls = {0};
     int status = EXIT_FAILED;
     const struct acl_question q = {
@@ -573,7 +567,7 @@ static int decide(const struct cli *cli, const struct acl *acl,
         .operation = (enum acl_operation)acl->operation,
         .resource = (enum acl_resource)acl->resource,
         .name = wire_str_of(acl->name)};
-    if (read_settings(cli, &settings, &status)) {
+    if (acl_read_settings(cli, &settings, &status)) {
         struct acl_question whole = q;
         whole.allow_without = settings.allow_without;
         acl_each_described(response, arena, add_acl, &acls);

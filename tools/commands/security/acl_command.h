@@ -14,4 +14,13 @@ int acl_remove_run(struct cli *cli);
 int acl_list_run(struct cli *cli);
 int acl_test_run(struct cli *cli);
 
+/* The broker settings that authorization depends on, besides the ACLs. */
+struct acl_settings {
+    char *super_users;  /* may be NULL; the caller frees it */
+    bool allow_without; /* allow.everyone.if.no.acl.found */
+};
+/* On failure, prints an error and sets *status. */
+bool acl_read_settings(const struct cli *cli, struct acl_settings *out,
+                       int *status);
+
 #endif

@@ -165,10 +165,27 @@ static int change(const struct cli *cli,
     return status;
 }
 
+struct alter_user_scram_credentials_request_upsertion user_upsertion(
+    const char *user, enum scram_mechanism m, const char *password,
+    struct arena *a)
+{
+    uint8_t *salt = arena_alloc(a, SCRAM_SALT_MAX);
+    uint8_t *salted = arena_alloc(a, DIGEST_MAX);
+    size_t salt_size = scram_salt_new(salt);
+    digest_password(scram_digest(m), password, strlen(password), salt,
+                    salt_size, SCRAM_ITERATIONS_OURS, salted);
+    return (struct alter_user_scram_credentials_request_upsertion){
+        .name = wire_str_of(user),
+        .mechanism = (int8_t)m,
+        .iterations = SCRAM_ITERATIONS_OURS,
+        .salt = {salt, (int32_t)salt_size},
+        .salted_password = {salted, (int32_t)digest_size(scram_digest(m))}};
+}
+
 int user_create_run(struct cli *cli)
 {
     struct alter_user_scram_credentials_request_upsertion set[MECHANISMS];
-    uint8_t salts[MECHANISMS][SCRAM_SALT_MAX], salted[MECHANISMS][DIGEST_MAX];
+    struct arena arena = {0};
     char password[PASSWORD_MAX];
     const char *user = cli_argument(cli, 0);
     check_name(cli, user);
@@ -182,20 +199,12 @@ int user_create_run(struct cli *cli)
     }
     for (int i = 0; i < MECHANISMS; i++) {
         enum scram_mechanism m = (enum scram_mechanism)(SCRAM_SHA_256 + i);
-        size_t salt_size = scram_salt_new(salts[i]);
-        digest_password(scram_digest(m), password, strlen(password), salts[i],
-                        salt_size, SCRAM_ITERATIONS_OURS, salted[i]);
-        set[i] = (struct alter_user_scram_credentials_request_upsertion){
-            .name = wire_str_of(user),
-            .mechanism = (int8_t)m,
-            .iterations = SCRAM_ITERATIONS_OURS,
-            .salt = {salts[i], (int32_t)salt_size},
-            .salted_password = {salted[i],
-                                (int32_t)digest_size(scram_digest(m))}};
+        set[i] = user_upsertion(user, m, password, &arena);
     }
     const struct alter_user_scram_credentials_request request = {
         .upsertions = set, .n_upsertions = MECHANISMS};
     int status = change(cli, &request);
+    arena_free(&arena);
     if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
         json_t *told =
             json_pack("{s:o, s:b}", "user", output_text(user), "created", true);

@@ -2,6 +2,8 @@
 #ifndef TOOLS_COMMANDS_SECURITY_USER_COMMAND_H
 #define TOOLS_COMMANDS_SECURITY_USER_COMMAND_H
 
+#include "auth/scram.h"
+#include "schema/alter_user_scram_credentials.h"
 #include "tools/cli/cli.h"
 
 extern const struct cli_option user_options[];
@@ -11,5 +13,10 @@ extern const char user_delete_more[];
 int user_create_run(struct cli *cli);
 int user_list_run(struct cli *cli);
 int user_delete_run(struct cli *cli);
+
+/* Hashes the password with a new salt. The result points into the arena. */
+struct alter_user_scram_credentials_request_upsertion user_upsertion(
+    const char *user, enum scram_mechanism m, const char *password,
+    struct arena *a);
 
 #endif

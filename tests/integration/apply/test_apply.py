@@ -1,0 +1,273 @@
+"""`flotilla apply` and `flotilla export` against real brokers."""
+
+import contextlib
+import json
+import os
+import pty
+import signal
+import subprocess
+
+import pytest
+from command_line import tool
+from gateway_cluster import GatewayCluster
+from harness import until
+from members import TOLERATE_STALLS, Members
+
+SECURE = [
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users=User:ANONYMOUS",
+]
+PRUNE_ALL = "--prune topics,groups,quotas,acls,users,settings --all"
+EVERYTHING = """
+x-standard: &standard {partitions: 2, replication-factor: 3}
+topics:
+  - {<<: *standard, name: 007}
+  - {<<: *standard, name: no, partitions: 1}
+  - name: null
+  - name: 1e3
+    config: {cleanup.policy: [compact, delete], min.cleanable.dirty.ratio: .50, preallocate: False}
+groups:
+  - {name: "größe: #1", config: {share.delivery.count.limit: +3}}
+quotas:
+  - {user: <default>, client-id: "a,b=c", config: {request_percentage: 0.1}}
+  - {ip: 10.0.0.7, config: {connection_creation_rate: 20}}
+acls:
+  - {user: alice, topic: shop.*, operations: [Read, DESCRIBE_CONFIGS, read]}
+  - {user: "*", topic: "*", operations: write, permission: deny, host: 10.0.0.0/8}
+  - {user: alice, cluster: true, operations: describe}
+  - {principal: "Group:x", group: "a*", pattern: literal, operations: read}
+users:
+  - {name: alice, mechanisms: [SCRAM-SHA-512]}
+"""
+EXPORTED_TOPICS = """topics:
+- name: "007"
+  partitions: 2
+  replication-factor: 3
+- name: "1e3"
+"""
+
+
+def apply(cluster, text, options="", status=0):
+    result = tool(cluster, f"apply -f - --wait 100 {options}", text)
+    assert result.returncode == status, result.stdout + result.stderr
+    return result.stdout if status == 0 else result.stdout + result.stderr
+
+
+def export(cluster):
+    result = tool(cluster, "export --wait 100")
+    assert result.returncode == 0, result.stderr
+    return result.stdout
+
+
+def with_topics(n, replicas):
+    more = "".join(
+        f"  - {{name: t{i}, partitions: 1, replication-factor: {replicas}}}\n" for i in range(n)
+    )
+    return EVERYTHING.replace("topics:\n", "topics:\n" + more)
+
+
+@pytest.fixture
+def passwords(tmp_path):
+    (tmp_path / "alice").write_text("wonderland\n")
+    return f"--password-dir={tmp_path}"
+
+
+def test_export_apply_export_gives_the_same_file(build, port, passwords):
+    with Members(build, 3, port, SECURE) as source:
+        empty = export(source)
+        assert "Would apply 13 changes" in apply(source, EVERYTHING, f"{passwords} --dry-run")
+        apply(source, EVERYTHING, "--check", status=1)
+        assert export(source) == empty
+        assert "wonderland" not in apply(source, EVERYTHING, passwords)
+        for node in source.ports:
+            assert "No changes" in apply(
+                source, EVERYTHING, f"{passwords} {PRUNE_ALL} -b {source.address(node)}"
+            )
+        exported = export(source)
+    assert exported.startswith(EXPORTED_TOPICS)
+    assert exported.endswith("users:\n- name: alice\n  mechanisms: [SCRAM-SHA-512]\n")
+    with Members(build, 3, port, SECURE) as target:
+        assert "needs a password" in apply(target, exported, status=4)
+        assert export(target) == empty
+        apply(target, exported, passwords)
+        assert export(target) == exported
+        apply(target, EVERYTHING, f"--check {PRUNE_ALL}")
+        apply(target, empty, f"{PRUNE_ALL} --yes")
+        assert export(target) == empty
+
+
+@contextlib.contextmanager
+def paused_halfway(cluster, path, passwords):
+    """Starts `apply`, and pauses it between its first batch and its last. A quota delays the
+    command there. If it finishes all the same, the cluster is emptied for another try."""
+    empty = export(cluster)
+    command = [cluster.binary, "apply", "-f", path, passwords, "-b", cluster.bootstrap]
+    command += ["--wait=60", "-Xclient.id=held"]
+    for _ in range(10):
+        apply(cluster, "quotas: [{client-id: held, config: {controller_mutation_rate: 0.01}}]")
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+            try:
+                until(lambda: "name: t0\n" in export(cluster), cluster.logs, 300)
+                process.send_signal(signal.SIGSTOP)
+                apply(cluster, "quotas: []", "--prune quotas --prefix held")
+                if "alice" not in export(cluster):
+                    yield process
+                    return
+            finally:
+                process.kill()
+        apply(cluster, empty, f"{PRUNE_ALL} --yes")
+    pytest.fail("the quota never delayed the command")
+
+
+@pytest.mark.parametrize("victim", ["broker", pytest.param("command", marks=pytest.mark.slow)])
+def test_the_round_trip_survives_a_kill(build, port, passwords, tmp_path, victim):
+    path = tmp_path / "exported.yaml"
+    with Members(build, 3, port, SECURE) as source:
+        apply(source, with_topics(600, 3), passwords)
+        path.write_text(export(source))
+    with Members(build, 3, port, SECURE) as target:
+        with paused_halfway(target, path, passwords) as process:
+            if victim == "broker":
+                target.end(1)
+                process.send_signal(signal.SIGCONT)
+                assert process.wait(600) == 0
+        if victim == "command":
+            assert "Applied" in apply(target, path.read_text(), passwords)
+        assert export(target) == path.read_text()
+
+
+@pytest.mark.slow
+def test_5000_topics(start_cluster, passwords):
+    cluster, text = start_cluster(3, *SECURE), with_topics(5000, 3)
+    assert "Applied 5013 changes" in apply(cluster, text, passwords)
+    apply(cluster, text, f"--check {PRUNE_ALL}")
+    assert export(cluster).count("- name: t") == 5000
+
+
+def test_files_as_people_save_them(start_cluster, tmp_path, passwords):
+    cluster, path = start_cluster(3, *SECURE), tmp_path / "f.yaml"
+    apply(cluster, EVERYTHING, passwords)
+    text = f"---{EVERYTHING}---\n".replace("name: alice", "name: alice, password-file: alice")
+    for encoding, newline in [("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-8", "\r")]:
+        path.write_bytes(text.replace("\n", newline).encode(encoding))
+        (tmp_path / "alice").write_bytes(f"wonderland{newline}".encode(encoding))
+        cluster.call(f"apply -f {path} --check {PRUNE_ALL}")
+
+
+def test_a_rejected_or_unconfirmed_change_stops_the_whole_file(start_cluster):
+    cluster = start_cluster(3, "log.retention.ms=-1", TOLERATE_STALLS)
+    apply(cluster, "topics: [{name: a, partitions: 2, config: {retention.bytes: 9000000}}]")
+    before = export(cluster)
+    for change, options, message in [
+        ("config: {retention.ms: 999999999999}", "", "--yes"),
+        ("config: {retention.bytes: 8000000}", "", "--yes"),
+        ("config: {cleanup.policy: compact}", "", "--yes"),
+        ("config: {}", "--prune settings --all", "--yes"),
+        ("replication-factor: 1", "", "--yes"),
+        ("replication-factor: 5", "--yes", "Partition a/"),
+        ("partitions: 1", "--yes", "cannot be removed"),
+    ]:
+        assert message in apply(
+            cluster, f"topics: [{{name: new}}, {{name: a, {change}}}]", options, status=4
+        )
+    new = "topics: [{name: new}]\n"
+    group = "groups: [{name: g, config: {errors.deadletterqueue.topic.name: wrong}}]"
+    assert "input:2: group g" in apply(cluster, new + group, status=1)
+    assert "no authorizer" in apply(
+        cluster, new + "acls: [{user: a, topic: a, operations: all}]", status=4
+    )
+    assert export(cluster) == before
+    result = json.loads(
+        apply(cluster, "topics: [{name: a, config: {retention.bytes: -1}}]", "-o json")
+    )
+    assert result["applied"]
+    assert result["changes"][0]["fields"] == [
+        {"key": "retention.bytes", "from": "9000000", "to": "-1"}
+    ]
+
+
+def test_partitions_and_replication_factor_change_together(start_cluster):
+    cluster = start_cluster(3, TOLERATE_STALLS)
+
+    def wait_for_replicas(counts):
+        until(
+            lambda: (
+                [len(p["replicas"]) for p in cluster.partitions("a")] == counts
+                and not cluster.ask("plan list")
+            ),
+            lambda: str(cluster.partitions("a")),
+        )
+
+    for partitions, factor in [(1, 3), (2, 1), (3, 3)]:
+        text = f"topics: [{{name: a, partitions: {partitions}, replication-factor: {factor}}}]"
+        apply(cluster, text, "--yes")
+        for node in cluster.ports:
+            apply(cluster, text, f"--check -b {cluster.address(node)}")
+        wait_for_replicas([factor] * partitions)
+    cluster.call("partition move a/2 --factor 1")
+    assert "up to 3 -> 3" in apply(cluster, text)
+    wait_for_replicas([3, 3, 3])
+
+
+def test_pruning_keeps_to_its_scope_and_prompts(start_cluster, tmp_path):
+    cluster, path = start_cluster(1), tmp_path / "f.yaml"
+    topics = [{"name": name} for name in ("shop.old", "other", "_schemas", "a.diverged-1")]
+    topics.append({"name": "dlq.a", "config": {"errors.deadletterqueue.group.enable": True}})
+    apply(cluster, json.dumps({"topics": topics}, indent="\t"))
+    cluster.call("produce other", stdin=b"a\n")
+    tool(cluster, "group describe any")  # creates the offsets topic
+    assert "__consumer_offsets" not in export(cluster)
+    path.write_text("topics: []")
+    command = [cluster.binary, "apply", "-f", path, "-b", cluster.bootstrap, "--prune=topics"]
+    for answer, status in [(b"n\n", 4), (b"y\n", 0)]:
+        keyboard, terminal = pty.openpty()
+        os.write(keyboard, answer)
+        assert subprocess.call([*command, "--prefix=shop."], stdin=terminal, timeout=120) == status
+        os.close(keyboard)
+        os.close(terminal)
+        assert ("shop.old" in export(cluster)) == (status != 0)
+    for scope, deleted in [("--all", ["other"]), ("--prefix _", ["_schemas"])]:
+        result = json.loads(apply(cluster, "topics: []", f"--prune topics {scope} --yes -o json"))
+        assert [change["name"] for change in result["changes"]] == deleted
+
+
+def test_mirrors_are_left_to_their_link(build, port):
+    with Members(build, 1, port) as source, Members(build, 1, port + 10) as target:
+        source.call("topic create orders -p 1")
+        target.call(f"link create east --from {source.bootstrap} --topics orders")
+        until(lambda: "orders" in tool(target, "topic list").stdout, target.logs)
+        assert "orders" not in export(target)
+        assert "No changes" in apply(target, "topics: []", "--prune topics --all --yes")
+        assert "a mirror" in apply(target, "topics: [{name: orders, partitions: 2}]", status=4)
+
+
+def test_passwords_and_lockouts(build, port, monkeypatch):
+    users = "users: [{name: ops, password-env: OPS}]\n"
+    acls = "acls: [{user: ops, cluster: true, operations: all}]\n"
+    settings = [*SECURE, "sasl.enabled.mechanisms=SCRAM-SHA-256"]
+    with GatewayCluster(build, port, settings, "SASL_PLAINTEXT", balanced=False) as cluster:
+        login = (
+            f"-b {cluster.gateway} -X security.protocol=SASL_PLAINTEXT"
+            " -X sasl.mechanism=SCRAM-SHA-256 -X sasl.username=ops -X sasl.password="
+        )
+
+        def check_on_every_broker():
+            for node in cluster.ports:
+                apply(cluster, users + acls, f"--check -b {cluster.address(node)}")
+
+        monkeypatch.setenv("OPS", "first")
+        apply(cluster, users + acls)
+        check_on_every_broker()
+        deny = 'acls: [{user: "*", cluster: true, operations: alter, permission: deny}]'
+        for text, prune in [("users: []", "users"), ("acls: []", "acls"), (deny, "settings")]:
+            assert "lock you out" in apply(
+                cluster, text, f"{login}first --prune {prune} --all --yes", status=4
+            )
+        monkeypatch.setenv("OPS", "second")
+        apply(cluster, users, "--check", status=1)
+        assert "your own password" in apply(cluster, users, f"{login}first", status=4)
+        # The mechanism that the file omits must not keep the old password.
+        apply(cluster, users.replace("}", ", mechanisms: SCRAM-SHA-512}"), f"{login}first --yes")
+        check_on_every_broker()
+        assert "Authentication" in apply(cluster, users, f"{login}first", status=1)
+        assert "No changes" in apply(cluster, users, f"{login}second")

@@ -1,0 +1,314 @@
+#include "tools/commands/apply/apply.h"
+
+#include "config/replication_factor.h"
+#include "tools/client/request.h"
+#include "tools/commands/apply/execute.h"
+#include "tools/commands/apply/load.h"
+#include "tools/commands/apply/lockout.h"
+
+#define ATTEMPTS_MAX 5
+
+const struct cli_option apply_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"file", 'f', "FILE", "the YAML file, or - for standard input"},
+    {"check", 0, NULL, "change nothing, and exit with 1 on any difference"},
+    {"prune", 0, "KIND[,...]", "delete what the file does not list"},
+    {"prefix", 0, "PREFIX", "prune only names that begin with this"},
+    {"all", 0, NULL, "prune in the whole cluster"},
+    {"password-dir", 0, "DIR", "read missing passwords from DIR/USER"},
+    CLI_CONFIRM_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    {"wait", 0, "SECONDS", "timeout of each request (default 30)"},
+    {0}};
+const char apply_more[] =
+    "The file has the format of `flotilla export`, and is validated before "
+    "the\n"
+    "first change. Changes that lose data need confirmation. A KIND is "
+    "topics,\n"
+    "groups, quotas, acls, users, or settings (those of the listed entries).\n"
+    "Examples:\n"
+    "  flotilla apply -f cluster.yaml --dry-run\n"
+    "  flotilla apply -f shop.yaml --prune topics,settings --prefix shop.\n";
+
+struct apply {
+    const struct cli *cli;
+    struct spec wanted;
+    struct diff_prune prune;
+    /* The steps that were printed, as a list and as a set. A later attempt
+     * prints and confirms only new steps. */
+    json_t *rows, *seen;
+    size_t n_unconfirmed;
+    bool started, reassigns;
+};
+
+/* ---- options ------------------------------------------------------------- */
+static bool *prune_flag(const struct cli *cli, struct diff_prune *prune,
+                        struct wire_str word)
+{
+    for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
+        if (wire_str_is(word, spec_sections[kind].key)) {
+            return &prune->kinds[kind];
+        }
+    }
+    if (!wire_str_is(word, "settings")) {
+        cli_usage(cli,
+                  "Cannot prune \"%.*s\": expected topics, groups, quotas, "
+                  "acls, users or settings.",
+                  (int)word.n, word.p);
+    }
+    return &prune->settings;
+}
+
+static void read_options(const struct cli *cli, struct diff_prune *prune)
+{
+    const char *list;
+    cli_once(cli, "file");
+    cli_once(cli, "prefix");
+    cli_output(cli);
+    if (!cli_has(cli, "file")) {
+        cli_usage(cli, "Specify the file with -f FILE.");
+    }
+    for (int i = 0; (list = cli_value_at(cli, "prune", i)) != NULL; i++) {
+        do {
+            size_t n = strcspn(list, ",");
+            *prune_flag(cli, prune, (struct wire_str){list, (int32_t)n}) = true;
+            list += n;
+        } while (*list++ == ',');
+    }
+    prune->prefix = cli_value(cli, "prefix", "");
+    int scopes = cli_has(cli, "all") + cli_has(cli, "prefix");
+    if (!cli_has(cli, "prune") && scopes > 0) {
+        cli_usage(
+            cli,
+            "--prefix and --all are the scope of --prune, which is missing.");
+    }
+    if (cli_has(cli, "prune") &&
+        (scopes != 1 || (cli_has(cli, "prefix") && prune->prefix[0] == '\0'))) {
+        cli_usage(
+            cli,
+            "--prune needs one scope: a --prefix that is not empty, or --all.");
+    }
+}
+
+/* An empty or wrong file must not delete everything. */
+static int check_pruned_sections(const struct apply *a)
+{
+    for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
+        const char *key = spec_sections[kind].key;
+        if (a->prune.kinds[kind] && !a->wanted.has_section[kind]) {
+            return cli_fail(a->cli, EXIT_USAGE,
+                            "Cannot prune %s: the file has no list of them. To "
+                            "delete all in the scope, write \"%s: []\".",
+                            key, key);
+        }
+    }
+    return EXIT_DONE;
+}
+
+/* ---- output -------------------------------------------------------------- */
+static json_t *optional_text(const char *text)
+{
+    return text != NULL ? output_text(text) : json_null();
+}
+
+static json_t *row_of(const struct diff_step *step, const char *label)
+{
+    json_t *fields = json_array();
+    for (int i = 0; i < step->n_edits; i++) {
+        const struct diff_edit *e = &step->edits[i];
+        json_array_append_new(
+            fields,
+            json_pack("{s:o, s:o, s:o}", "key", output_text(e->key), "from",
+                      optional_text(e->from), "to", optional_text(e->to)));
+    }
+    return json_pack("{s:s, s:s, s:o, s:o, s:s?}", "action",
+                     step->current == NULL  ? "create"
+                     : step->wanted == NULL ? "delete"
+                                            : "update",
+                     "kind", spec_sections[step->item->kind].noun, "name",
+                     output_text(label), "fields", fields, "risk", step->risk);
+}
+
+static void print_step(const struct diff_step *step, const char *label)
+{
+    cli_print(stdout, "%c %s %s",
+              step->current == NULL  ? '+'
+              : step->wanted == NULL ? '-'
+                                     : '~',
+              spec_sections[step->item->kind].noun, label);
+    putchar('\n');
+    for (int i = 0; i < step->n_edits; i++) {
+        const struct diff_edit *e = &step->edits[i];
+        const struct spec_setting *old = spec_setting(step->current, e->key);
+        cli_print(stdout, "    %s: ", e->key);
+        if (e->from != NULL) {
+            cli_print(stdout, "%s%s -> ", e->from,
+                      old != NULL && old->inherited ? " (default)" : "");
+        }
+        cli_print(stdout, "%s", e->to != NULL ? e->to : "(removed)");
+        putchar('\n');
+    }
+    if (step->risk != NULL) {
+        printf("    ! %s\n", step->risk);
+    }
+}
+
+static void show_step(struct apply *a, struct arena *arena,
+                      enum diff_action action, const struct diff_step *step)
+{
+    char id[UUID_TEXT_SIZE];
+    const char *label = spec_label(step->item, arena);
+    uuid_format(&step->item->topic_id, id);
+    const char *key =
+        arena_printf(arena, "%d %s %s %s", (int)action, id, step->item->name,
+                     step->risk != NULL ? step->risk : "");
+    if (json_object_get(a->seen, key) != NULL) {
+        return;
+    }
+    json_object_set_new_nocheck(a->seen, key, json_true());
+    json_array_append_new(a->rows, row_of(step, label));
+    a->n_unconfirmed += step->risk != NULL;
+    a->reassigns |= action == DIFF_SET_REPLICAS;
+    if (cli_output(a->cli) != OUTPUT_JSON) {
+        print_step(step, label);
+    }
+    if ((action == DIFF_CREATE_TOPIC || action == DIFF_SET_REPLICAS) &&
+        step->item->replicas == 2) {
+        spec_fail(
+            a->cli, EXIT_DONE, step->item,
+            "Warning: The replication factor is 2. " TWO_REPLICAS_NO_FAILURE);
+    }
+}
+
+/* Returns EXIT_REFUSED if a step is not allowed. */
+static int show_diff(struct apply *a, struct diff *d)
+{
+    int status = EXIT_DONE;
+    for (enum diff_action action = 0; action < DIFF_ACTIONS; action++) {
+        for (size_t i = 0; i < diff_count(d, action); i++) {
+            const struct diff_step *step = diff_at(d, action, i);
+            show_step(a, &d->arena, action, step);
+            if (step->error != NULL) {
+                fflush(stdout);
+                status =
+                    spec_fail(a->cli, EXIT_REFUSED, step->item, step->error);
+            }
+        }
+    }
+    return cli_output_fails() ? EXIT_FAILED : status;
+}
+
+static int summarize(const struct apply *a, int status)
+{
+    size_t n = json_array_size(a->rows);
+    const char *plural = n == 1 ? "" : "s";
+    bool json = cli_output(a->cli) == OUTPUT_JSON;
+    if (json && (status == EXIT_DONE || n > 0)) {
+        json_t *result = json_pack("{s:O, s:b}", "changes", a->rows, "applied",
+                                   a->started && status == EXIT_DONE);
+        output_json(result);
+        json_decref(result);
+    }
+    if (n > 0 && cli_has(a->cli, "check")) {
+        return cli_fail(a->cli, EXIT_FAILED,
+                        "The cluster differs from the file by %zu change%s.", n,
+                        plural);
+    }
+    if (status != EXIT_DONE && n > 0) {
+        return cli_fail(a->cli, status, "%s",
+                        a->started ? "The file may be partly applied. Run the "
+                                     "command again to finish."
+                                   : "The file was not applied.");
+    }
+    if (status != EXIT_DONE || json) {
+        return status;
+    }
+    if (n == 0) {
+        printf("No changes: the cluster matches the file.\n");
+    } else {
+        printf(
+            "%s %zu change%s.%s\n",
+            cli_has(a->cli, "dry-run") ? "Would apply" : "Applied", n, plural,
+            a->started && a->reassigns
+                ? " Replicas move in the background: see `flotilla plan list`."
+                : "");
+    }
+    return status;
+}
+
+/* ---- applying ------------------------------------------------------------ */
+static int apply_diff(struct apply *a, struct diff *d)
+{
+    int status = lockout_check(a->cli, d);
+    if (status == EXIT_DONE) {
+        status = show_diff(a, d);
+    }
+    if (status != EXIT_DONE || cli_has(a->cli, "check")) {
+        return status;
+    }
+    status = diff_validate(a->cli, d);
+    if (status != EXIT_DONE || cli_has(a->cli, "dry-run")) {
+        return status;
+    }
+    if (a->n_unconfirmed > 0 &&
+        !cli_confirmed(
+            a->cli,
+            "%zu of the changes can lose data or access. Apply the file?",
+            a->n_unconfirmed)) {
+        return EXIT_REFUSED;
+    }
+    a->n_unconfirmed = 0;
+    a->started = true;
+    return diff_execute(a->cli, d);
+}
+
+static int attempt(struct apply *a)
+{
+    struct spec current = {0};
+    struct diff d = {
+        .wanted = &a->wanted, .current = &current, .prune = &a->prune};
+    for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
+        current.has_section[kind] =
+            a->prune.kinds[kind] || spec_count(&a->wanted, kind) > 0;
+    }
+    client_restart_timeout();
+    int status = spec_load_cluster(a->cli, &current);
+    if (status == EXIT_DONE) {
+        diff_compute(&d);
+        client_restart_timeout();
+        status = apply_diff(a, &d);
+    }
+    diff_free(&d);
+    spec_free(&current);
+    return status;
+}
+
+static int converge(struct apply *a)
+{
+    int status = attempt(a);
+    for (int i = 1; i < ATTEMPTS_MAX && status == DIFF_OUTDATED; i++) {
+        cli_fail(a->cli, EXIT_DONE,
+                 "Reading the cluster again to find the remaining changes.");
+        status = attempt(a);
+    }
+    return status == DIFF_OUTDATED ? EXIT_TIMED_OUT : status;
+}
+
+int apply_run(struct cli *cli)
+{
+    struct apply a = {.cli = cli};
+    read_options(cli, &a.prune);
+    int status = spec_load_file(cli, &a.wanted);
+    if (status == EXIT_DONE) {
+        status = check_pruned_sections(&a);
+    }
+    if (status == EXIT_DONE) {
+        a.rows = json_array();
+        a.seen = json_object();
+        status = summarize(&a, converge(&a));
+        json_decref(a.rows);
+        json_decref(a.seen);
+    }
+    spec_free(&a.wanted);
+    return status;
+}

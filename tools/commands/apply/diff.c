@@ -1,0 +1,360 @@
+#include "tools/commands/apply/diff.h"
+
+#include <stdlib.h>
+
+#include "auth/scram.h"
+#include "base/assert.h"
+#include "coordinator/coordinator.h"
+#include "coordinator/txn/transactions.h"
+
+#define DEAD_LETTER_TOPIC "errors.deadletterqueue.topic.name"
+#define DEAD_LETTER_ENABLE "errors.deadletterqueue.group.enable"
+
+size_t diff_count(const struct diff *d, enum diff_action action)
+{
+    return d->steps[action].size / sizeof(struct diff_step);
+}
+
+struct diff_step *diff_at(const struct diff *d, enum diff_action action,
+                          size_t i)
+{
+    struct diff_step *steps = (void *)d->steps[action].data;
+    ASSERT(i < diff_count(d, action));
+    return &steps[i];
+}
+
+void diff_free(struct diff *d)
+{
+    for (enum diff_action action = 0; action < DIFF_ACTIONS; action++) {
+        buffer_free(&d->steps[action]);
+    }
+    arena_free(&d->arena);
+}
+
+static void add_step(struct diff *d, enum diff_action action,
+                     struct diff_step step)
+{
+    if (step.current != NULL && step.current->unmanaged != NULL) {
+        step.error =
+            arena_printf(&d->arena, "The topic is %s. Remove it from the file.",
+                         step.current->unmanaged);
+    }
+    buffer_append(&d->steps[action], &step, sizeof step);
+}
+
+static bool has_prefix(const char *name, const char *prefix)
+{
+    return name != NULL && strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+static bool in_scope(struct diff *d, const struct spec_item *item)
+{
+    const char *prefix = d->prune->prefix, *names[SPEC_QUOTA_PARTS];
+    if (prefix[0] == '\0') {
+        return true;
+    }
+    if (item->kind == SPEC_ACL) {
+        return item->acl.resource != ACL_CLUSTER &&
+               has_prefix(item->acl.name, prefix);
+    }
+    if (item->kind == SPEC_QUOTA) {
+        spec_quota_names(item, &d->arena, names);
+        return has_prefix(names[0] != NULL ? names[0] : names[1], prefix);
+    }
+    return has_prefix(item->name, prefix);
+}
+
+/* ---- settings ------------------------------------------------------------ */
+static const char *value_of(const struct spec_item *item, const char *key)
+{
+    const struct spec_setting *s = spec_setting(item, key);
+    return s != NULL ? s->value : "";
+}
+
+/* A negative limit is unlimited, and so converts to the largest values. */
+static bool lowers(const struct diff_edit *e)
+{
+    return e->from == NULL || e->to == NULL ||
+           (uint64_t)strtoll(e->to, NULL, 10) <
+               (uint64_t)strtoll(e->from, NULL, 10);
+}
+
+static bool adds_policy(const struct diff_edit *e, const char *policy)
+{
+    return (e->to == NULL || strstr(e->to, policy) != NULL) &&
+           (e->from == NULL || strstr(e->from, policy) == NULL);
+}
+
+/* The default that replaces a removed setting is unknown, so it counts as the
+ * worst value. */
+static bool loses_data(const struct spec_item *current,
+                       const struct diff_edit *e)
+{
+    const char *policy = value_of(current, "cleanup.policy");
+    if (strcmp(e->key, "cleanup.policy") == 0) {
+        return adds_policy(e, "compact") || adds_policy(e, "delete");
+    }
+    if (strcmp(e->key, "retention.ms") == 0 ||
+        strcmp(e->key, "retention.bytes") == 0) {
+        return strstr(policy, "delete") != NULL && lowers(e);
+    }
+    if (strcmp(e->key, "delete.retention.ms") == 0 ||
+        strcmp(e->key, "min.compaction.lag.ms") == 0) {
+        return strstr(policy, "compact") != NULL && lowers(e);
+    }
+    return strcmp(e->key, DEAD_LETTER_TOPIC) == 0 && e->from != NULL &&
+           (e->to == NULL || e->to[0] == '\0');
+}
+
+static void add_edit(struct diff *d, struct diff_step *step, struct diff_edit e)
+{
+    step->edits[step->n_edits++] = e;
+    if (step->current != NULL && loses_data(step->current, &e)) {
+        step->risk = arena_printf(&d->arena,
+                                  "%s%sThis change of %s can discard records.",
+                                  step->risk != NULL ? step->risk : "",
+                                  step->risk != NULL ? " " : "", e.key);
+    }
+}
+
+/* The protocol sends quotas as doubles, which rounds the largest values. */
+static bool same_value(enum spec_kind kind, const char *a, const char *b)
+{
+    return kind == SPEC_QUOTA ? strtod(a, NULL) == strtod(b, NULL)
+                              : strcmp(a, b) == 0;
+}
+
+static bool prunes_settings(struct diff *d, const struct diff_step *step)
+{
+    return step->wanted == NULL ||
+           (d->prune->settings && in_scope(d, step->item));
+}
+
+static void compare_settings(struct diff *d, enum diff_action action,
+                             struct diff_step step)
+{
+    int n_wanted = step.wanted != NULL ? step.wanted->n_settings : 0;
+    int n_prunable = step.current != NULL && prunes_settings(d, &step)
+                         ? step.current->n_settings
+                         : 0;
+    step.edits = arena_array(&d->arena, (size_t)n_wanted + (size_t)n_prunable,
+                             sizeof *step.edits);
+    for (int i = 0; i < n_wanted; i++) {
+        const struct spec_setting *to = &step.wanted->settings[i];
+        const struct spec_setting *from = spec_setting(step.current, to->key);
+        if (from == NULL || from->inherited ||
+            !same_value(step.item->kind, from->value, to->value)) {
+            add_edit(
+                d, &step,
+                (struct diff_edit){to->key, from != NULL ? from->value : NULL,
+                                   to->value});
+        }
+    }
+    for (int i = 0; i < n_prunable; i++) {
+        const struct spec_setting *from = &step.current->settings[i];
+        if (!from->inherited && spec_setting(step.wanted, from->key) == NULL) {
+            add_edit(d, &step,
+                     (struct diff_edit){from->key, from->value, NULL});
+        }
+    }
+    if (step.n_edits > 0) {
+        add_step(d, action, step);
+    }
+}
+
+/* ---- topics -------------------------------------------------------------- */
+static struct diff_edit count_edit(struct diff *d, const char *key, int from,
+                                   int to)
+{
+    return (struct diff_edit){
+        key, from > 0 ? arena_printf(&d->arena, "%d", from) : NULL,
+        to > 0 ? arena_printf(&d->arena, "%d", to) : "(default)"};
+}
+
+static void create_topic(struct diff *d, struct diff_step step)
+{
+    const struct spec_item *t = step.item;
+    step.edits =
+        arena_array(&d->arena, (size_t)t->n_settings + 2, sizeof *step.edits);
+    add_edit(d, &step, count_edit(d, "partitions", 0, t->partitions));
+    add_edit(d, &step, count_edit(d, "replication-factor", 0, t->replicas));
+    for (int i = 0; i < t->n_settings; i++) {
+        add_edit(
+            d, &step,
+            (struct diff_edit){t->settings[i].key, NULL, t->settings[i].value});
+    }
+    if (strcmp(t->name, OFFSETS_TOPIC) == 0 ||
+        strcmp(t->name, TRANSACTIONS_TOPIC) == 0) {
+        step.error = "The topic is internal. Remove it from the file.";
+    }
+    add_step(d, DIFF_CREATE_TOPIC, step);
+}
+
+static void compare_count(struct diff *d, enum diff_action action,
+                          struct diff_step step, int from, int to)
+{
+    bool replicas = action == DIFF_SET_REPLICAS;
+    bool uneven = replicas && step.current->uneven;
+    if (to == 0 || (to == from && !uneven)) {
+        return;
+    }
+    const struct diff_edit e =
+        count_edit(d, replicas ? "replication-factor" : "partitions", from, to);
+    step.edits = arena_copy(&d->arena, &e, sizeof e);
+    step.n_edits = 1;
+    if (uneven) {
+        step.edits->from = arena_printf(&d->arena, "up to %d", from);
+    }
+    if (to < from && replicas) {
+        step.risk = "A lower replication factor deletes copies of the records.";
+    } else if (to < from) {
+        step.error = arena_printf(
+            &d->arena,
+            "The topic has %d partitions, and partitions cannot be removed. "
+            "Correct the file, or create another topic.",
+            from);
+    }
+    add_step(d, action, step);
+}
+
+static bool is_dead_letter_topic(const struct spec *s, const char *name)
+{
+    for (size_t i = 0; i < spec_count(s, SPEC_GROUP); i++) {
+        if (strcmp(value_of(spec_at(s, SPEC_GROUP, i), DEAD_LETTER_TOPIC),
+                   name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Brokers and other systems create these topics, so files rarely list them. */
+static bool is_protected(const struct diff *d, const struct spec_item *topic)
+{
+    return topic->unmanaged != NULL ||
+           (topic->name[0] == '_' && d->prune->prefix[0] != '_') ||
+           strstr(topic->name, DIVERGED_INFIX) != NULL ||
+           strcmp(value_of(topic, DEAD_LETTER_ENABLE), "true") == 0 ||
+           is_dead_letter_topic(d->wanted, topic->name);
+}
+
+static void compare_topic(struct diff *d, struct diff_step step)
+{
+    if (step.current == NULL) {
+        create_topic(d, step);
+    } else if (step.wanted != NULL) {
+        compare_settings(d, DIFF_CONFIGURE_TOPIC, step);
+        compare_count(d, DIFF_SET_REPLICAS, step, step.current->replicas,
+                      step.wanted->replicas);
+        compare_count(d, DIFF_ADD_PARTITIONS, step, step.current->partitions,
+                      step.wanted->partitions);
+    } else if (!is_protected(d, step.current)) {
+        step.risk = "This deletes all records of the topic.";
+        add_step(d, DIFF_DELETE_TOPIC, step);
+    }
+}
+
+/* ---- users --------------------------------------------------------------- */
+static bool password_matches(const char *password, enum scram_mechanism m,
+                             const char *credential)
+{
+    struct scram_credential stored, derived;
+    uint8_t salted[DIGEST_MAX];
+    if (!scram_credential_read(&stored, m, credential)) {
+        return false;
+    }
+    digest_password(scram_digest(m), password, strlen(password), stored.salt,
+                    stored.salt_size, stored.iterations, salted);
+    scram_credential_make(&derived, m, salted);
+    return memcmp(stored.stored_key, derived.stored_key,
+                  digest_size(scram_digest(m))) == 0;
+}
+
+/* A new password also replaces that of an unlisted mechanism, with which the
+ * old password would otherwise stay valid. */
+static void compare_credential(struct diff *d, struct diff_step *step,
+                               enum scram_mechanism m)
+{
+    const char *key = scram_name(m), *password = step->item->password;
+    const struct spec_setting *stored = spec_setting(step->current, key);
+    bool listed = spec_setting(step->wanted, key) != NULL;
+    if (step->wanted != NULL && step->wanted->n_settings == 0) {
+        listed = step->current == NULL || stored != NULL;
+    }
+    if (stored == NULL && listed) {
+        add_edit(d, step, (struct diff_edit){key, NULL, "(new password)"});
+        if (password == NULL) {
+            step->error =
+                "A new user or mechanism needs a password. Add password-file "
+                "or password-env, or use --password-dir.";
+        }
+    } else if (stored != NULL && !listed && prunes_settings(d, step)) {
+        add_edit(d, step, (struct diff_edit){key, "(password)", NULL});
+        step->risk = "A deleted password cannot be recovered.";
+    } else if (stored != NULL && password != NULL &&
+               !password_matches(password, m, stored->value)) {
+        add_edit(d, step,
+                 (struct diff_edit){key, "(password)", "(new password)"});
+    }
+}
+
+static void compare_user(struct diff *d, struct diff_step step)
+{
+    step.edits = arena_array(&d->arena, 2, sizeof *step.edits);
+    compare_credential(d, &step, SCRAM_SHA_256);
+    compare_credential(d, &step, SCRAM_SHA_512);
+    if (step.current == NULL && has_prefix(step.item->name, "User:")) {
+        step.error = "Specify the user name without the User: prefix.";
+    }
+    if (step.n_edits > 0) {
+        add_step(d, DIFF_SET_USER, step);
+    }
+}
+
+/* ---- all kinds ----------------------------------------------------------- */
+static void compare(struct diff *d, struct diff_step step)
+{
+    enum spec_kind kind = step.item->kind;
+    if (kind == SPEC_TOPIC) {
+        compare_topic(d, step);
+    } else if (kind == SPEC_USER) {
+        compare_user(d, step);
+    } else if (kind != SPEC_ACL) {
+        compare_settings(
+            d, kind == SPEC_GROUP ? DIFF_CONFIGURE_GROUP : DIFF_SET_QUOTA,
+            step);
+    } else if (step.wanted == NULL) {
+        add_step(d, DIFF_DELETE_ACL, step);
+    } else if (step.current == NULL) {
+        if (!d->current->has_section[SPEC_ACL]) {
+            step.error =
+                "The cluster has no authorizer. Set authorizer.class.name on "
+                "the brokers.";
+        }
+        add_step(d, DIFF_CREATE_ACL, step);
+    }
+}
+
+void diff_compute(struct diff *d)
+{
+    for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
+        for (size_t i = 0; i < spec_count(d->wanted, kind); i++) {
+            const struct spec_item *item = spec_at(d->wanted, kind, i);
+            compare(d, (struct diff_step){
+                           .item = item,
+                           .wanted = item,
+                           .current = spec_find(d->current, kind, item->name)});
+        }
+        size_t n = d->prune->kinds[kind] ? spec_count(d->current, kind) : 0;
+        for (size_t i = 0; i < n; i++) {
+            /* ACLs are deleted in reverse, so that no grant outlives the denial
+             * that limits it. */
+            const struct spec_item *item =
+                spec_at(d->current, kind, kind == SPEC_ACL ? n - 1 - i : i);
+            if (spec_find(d->wanted, kind, item->name) == NULL &&
+                in_scope(d, item) && spec_is_writable(item, &d->arena)) {
+                compare(d, (struct diff_step){.item = item, .current = item});
+            }
+        }
+    }
+}

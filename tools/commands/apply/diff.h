@@ -1,0 +1,58 @@
+/* Computes the steps that make a cluster match a file, and finds those that
+ * lose data or are impossible. Pure. */
+#ifndef TOOLS_COMMANDS_APPLY_DIFF_H
+#define TOOLS_COMMANDS_APPLY_DIFF_H
+
+#include "tools/commands/apply/spec.h"
+
+/* Steps run in this order. ACLs and users are last, because changing them can
+ * take permissions from the command itself. */
+enum diff_action {
+    DIFF_CREATE_TOPIC,
+    DIFF_CONFIGURE_TOPIC,
+    DIFF_SET_REPLICAS,
+    DIFF_ADD_PARTITIONS,
+    DIFF_CONFIGURE_GROUP,
+    DIFF_SET_QUOTA,
+    DIFF_DELETE_TOPIC,
+    DIFF_CREATE_ACL,
+    DIFF_DELETE_ACL,
+    DIFF_SET_USER,
+    DIFF_ACTIONS
+};
+
+/* A NULL value is not set. Edits never contain passwords or credentials. */
+struct diff_edit {
+    const char *key, *from, *to;
+};
+
+struct diff_step {
+    const struct spec_item *wanted;  /* NULL for a deletion */
+    const struct spec_item *current; /* NULL for a creation */
+    const struct spec_item *item; /* `wanted` if it is set, or else `current` */
+    struct diff_edit *edits;
+    int n_edits;
+    const char *risk;  /* why the step needs confirmation, or NULL */
+    const char *error; /* why the step is not allowed, or NULL */
+};
+
+struct diff_prune {
+    bool kinds[SPEC_KINDS], settings;
+    const char *prefix; /* "" selects everything */
+};
+
+struct diff {
+    const struct spec *wanted, *current;
+    const struct diff_prune *prune;
+    struct arena arena;
+    struct buffer steps[DIFF_ACTIONS];
+};
+
+/* The caller sets the first three fields, and zeroes the others. */
+void diff_compute(struct diff *d);
+void diff_free(struct diff *d);
+size_t diff_count(const struct diff *d, enum diff_action action);
+struct diff_step *diff_at(const struct diff *d, enum diff_action action,
+                          size_t i);
+
+#endif

@@ -1,0 +1,19 @@
+/* Loads a spec from a file or from the cluster. The functions print their
+ * errors, and return an exit status. */
+#ifndef TOOLS_COMMANDS_APPLY_LOAD_H
+#define TOOLS_COMMANDS_APPLY_LOAD_H
+
+#include "tools/cli/cli.h"
+#include "tools/commands/apply/spec.h"
+
+/* Reads --file, and the passwords of its users. */
+int spec_load_file(const struct cli *cli, struct spec *s);
+/* Reads the sections that s->has_section selects, with every change that was
+ * committed before the call. Clears the ACL section if there is no authorizer.
+ */
+int spec_load_cluster(const struct cli *cli, struct spec *s);
+/* Prints "FILE:LINE: topic NAME: why", and returns `status`. */
+int spec_fail(const struct cli *cli, int status, const struct spec_item *item,
+              const char *why);
+
+#endif

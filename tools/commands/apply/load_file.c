@@ -1,0 +1,175 @@
+/* Reads the file of `flotilla apply`, and the passwords that it refers to. */
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "metadata/security/acl_input.h"
+#include "tools/cli/input.h"
+#include "tools/commands/apply/load.h"
+
+#define PASSWORD_BYTES_MAX 1023
+
+static const char *file_name(const struct cli *cli)
+{
+    const char *path = cli_value(cli, "file", "-");
+    return strcmp(path, "-") == 0 ? "standard input" : path;
+}
+
+int spec_fail(const struct cli *cli, int status, const struct spec_item *item,
+              const char *why)
+{
+    struct arena a = {0};
+    cli_fail(cli, status, "%s%s %s: %s",
+             item->line > 0
+                 ? arena_printf(&a, "%s:%d: ", file_name(cli), item->line)
+                 : "",
+             spec_sections[item->kind].noun, spec_label(item, &a), why);
+    arena_free(&a);
+    return status;
+}
+
+/* Appends the file as UTF-8, with \n after each line. Returns NULL or an error.
+ */
+static const char *read_lines(const char *path, size_t max, struct buffer *out,
+                              struct arena *a)
+{
+    struct input in;
+    char *line;
+    size_t n;
+    const char *why = NULL;
+    bool opened = input_open(&in, path, NULL);
+    in.line_max = max;
+    while (opened && why == NULL && input_line(&in, &line, &n)) {
+        if (in.too_long || out->size + n > max) {
+            why = arena_printf(a, "%s is larger than the limit of %zu bytes.",
+                               in.name, max);
+        }
+        buffer_append(out, line, n);
+        buffer_append(out, "\n", 1);
+    }
+    if (in.why[0] != '\0') {
+        why = arena_strdup(a, in.why);
+    }
+    input_close(&in);
+    return why;
+}
+
+/* Returns NULL if the user has no password file. */
+static const char *password_path(const struct cli *cli,
+                                 const struct spec_item *user, struct arena *a)
+{
+    const char *file = file_name(cli), *slash = strrchr(file, '/');
+    const char *path = user->password_file;
+    if (path != NULL) {
+        return path[0] == '/'  ? path
+               : slash == NULL ? arena_printf(a, "./%s", path)
+                               : arena_printf(a, "%.*s/%s", (int)(slash - file),
+                                              file, path);
+    }
+    if (!cli_has(cli, "password-dir") || strchr(user->name, '/') != NULL) {
+        return NULL;
+    }
+    path = arena_printf(a, "%s/%s", cli_value(cli, "password-dir", ""),
+                        user->name);
+    return access(path, F_OK) != 0 && errno == ENOENT ? NULL : path;
+}
+
+static const char *set_password(struct spec_item *user, const char *text,
+                                size_t n, struct arena *a)
+{
+    while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r')) {
+        n--;
+    }
+    if (n == 0 || n > PASSWORD_BYTES_MAX || memchr(text, '\n', n) != NULL ||
+        memchr(text, '\0', n) != NULL) {
+        return arena_printf(a,
+                            "The password must be one line of 1 to %d bytes.",
+                            PASSWORD_BYTES_MAX);
+    }
+    user->password = arena_printf(a, "%.*s", (int)n, text);
+    return NULL;
+}
+
+static const char *read_password(const struct cli *cli, struct spec_item *user,
+                                 struct arena *a)
+{
+    if (user->password_env != NULL) {
+        /* The error omits the variable's name, which may be a password by
+         * mistake. */
+        const char *value = getenv(user->password_env);
+        return value == NULL
+                   ? "The variable that password-env names is not set."
+                   : set_password(user, value, strlen(value), a);
+    }
+    const char *path = password_path(cli, user, a);
+    if (path == NULL) {
+        return NULL;
+    }
+    struct buffer text = {0};
+    const char *why = read_lines(path, PASSWORD_BYTES_MAX, &text, a);
+    if (why == NULL) {
+        why = set_password(user, (const char *)text.data, text.size, a);
+    }
+    buffer_free(&text);
+    return why;
+}
+
+static int read_passwords(const struct cli *cli, struct spec *s)
+{
+    int status = EXIT_DONE;
+    const char *directory = cli_value(cli, "password-dir", NULL);
+    if (directory != NULL && access(directory, X_OK) != 0) {
+        return cli_fail(cli, EXIT_USAGE, "Cannot open --password-dir %s: %s.",
+                        directory, strerror(errno));
+    }
+    for (size_t i = 0; i < spec_count(s, SPEC_USER); i++) {
+        struct spec_item *user = spec_at(s, SPEC_USER, i);
+        const char *why = read_password(cli, user, &s->arena);
+        status = why != NULL ? spec_fail(cli, EXIT_USAGE, user, why) : status;
+    }
+    return status;
+}
+
+/* Text that was copied from a web page often has this invisible cause of
+ * errors. */
+static const char *no_break_space_hint(const struct buffer *text,
+                                       struct arena *a)
+{
+    int line = 1;
+    for (size_t i = 0; i + 1 < text->size; i++) {
+        if (memcmp(text->data + i, "\xc2\xa0", 2) == 0) {
+            return arena_printf(a,
+                                " Line %d has a no-break space, which YAML "
+                                "does not treat as a space.",
+                                line);
+        }
+        line += text->data[i] == '\n';
+    }
+    return "";
+}
+
+int spec_load_file(const struct cli *cli, struct spec *s)
+{
+    struct buffer text = {0};
+    struct document d;
+    const char *why = read_lines(cli_value(cli, "file", "-"),
+                                 DOCUMENT_BYTES_MAX, &text, &s->arena);
+    if (why == NULL && !spec_parse(s, (const char *)text.data, text.size, &d)) {
+        why =
+            arena_printf(&s->arena, "%s:%d: %s%s", file_name(cli), d.error_line,
+                         d.error, no_break_space_hint(&text, &s->arena));
+    }
+    buffer_free(&text);
+    if (why != NULL) {
+        return cli_fail(cli, EXIT_USAGE, "%s", why);
+    }
+    for (size_t i = 0; i < spec_count(s, SPEC_ACL); i++) {
+        const struct spec_item *item = spec_at(s, SPEC_ACL, i);
+        why = acl_warning(&item->acl, &s->arena);
+        if (why != NULL) {
+            spec_fail(cli, EXIT_DONE, item,
+                      arena_printf(&s->arena, "Warning: %s", why));
+        }
+    }
+    return read_passwords(cli, s);
+}

@@ -1,0 +1,89 @@
+/* A set of topics, group settings, quotas, ACLs and users: either those that a
+ * file declares, or those that a cluster has. Pure. */
+#ifndef TOOLS_COMMANDS_APPLY_SPEC_H
+#define TOOLS_COMMANDS_APPLY_SPEC_H
+
+#include "base/buffer.h"
+#include "config/keys.h"
+#include "metadata/image/quota.h"
+#include "metadata/security/acl.h"
+#include "tools/commands/apply/document.h"
+
+enum spec_kind {
+    SPEC_TOPIC,
+    SPEC_GROUP,
+    SPEC_QUOTA,
+    SPEC_ACL,
+    SPEC_USER,
+    SPEC_KINDS
+};
+
+struct spec_section {
+    const char *key, *noun;  /* "topics", "topic" */
+    enum config_scope scope; /* ACLs have no settings, and so no scope */
+};
+extern const struct spec_section spec_sections[SPEC_KINDS];
+
+/* A user's settings are its SCRAM mechanisms, with the credentials as values.
+ */
+struct spec_setting {
+    const char *key, *value;
+    bool inherited; /* a broker default that applies to the topic */
+};
+
+struct spec_item {
+    enum spec_kind kind;
+    const char *name; /* unique within the kind; encoded for quotas and ACLs */
+    int line;         /* 0 for an item of the cluster */
+    struct spec_setting *settings;
+    int n_settings;
+
+    int partitions, replicas; /* 0 if the file omits the number */
+    bool uneven;              /* some partitions have fewer than `replicas` */
+    struct uuid topic_id;
+    const char *unmanaged; /* why the topic must be left alone, or NULL */
+
+    struct acl acl;
+    const char *password_file, *password_env, *password;
+};
+
+/* Starts zeroed. */
+struct spec {
+    struct arena arena;
+    struct buffer items[SPEC_KINDS];
+    bool has_section[SPEC_KINDS];
+};
+
+void spec_free(struct spec *s);
+/* Copies the item, but not its strings. It derives the name of an ACL. */
+void spec_add(struct spec *s, struct spec_item item);
+/* Sorts the items by name, as spec_find requires, and their settings by key. */
+void spec_sort(struct spec *s);
+size_t spec_count(const struct spec *s, enum spec_kind kind);
+struct spec_item *spec_at(const struct spec *s, enum spec_kind kind, size_t i);
+struct spec_item *spec_find(const struct spec *s, enum spec_kind kind,
+                            const char *name);
+/* Returns NULL if the item is NULL or lacks the setting. */
+const struct spec_setting *spec_setting(const struct spec_item *item,
+                                        const char *key);
+/* The item's name for messages. */
+const char *spec_label(const struct spec_item *item, struct arena *a);
+/* The key that names an ACL's resource in a file. */
+const char *spec_resource_key(int resource);
+
+#define SPEC_QUOTA_PARTS 3
+#define SPEC_QUOTA_DEFAULT "<default>"
+extern const char *const spec_quota_keys[SPEC_QUOTA_PARTS];
+/* Gives the quota's name for each key: NULL if absent, "" for the default. */
+void spec_quota_names(const struct spec_item *item, struct arena *a,
+                      const char *names[SPEC_QUOTA_PARTS]);
+
+/* Parses and validates a file. On failure, `d` has the error. */
+bool spec_parse(struct spec *s, const char *text, size_t size,
+                struct document *d);
+/* Whether a file can express the item's names and values. */
+bool spec_is_writable(const struct spec_item *item, struct arena *a);
+/* Appends the managed, writable items as YAML, without credentials. */
+void spec_write(const struct spec *s, struct buffer *out);
+
+#endif

@@ -1,0 +1,506 @@
+/* Turns a YAML tree into a spec. The document keeps the first error, so the
+ * readers of single values return a harmless default after one. */
+#include <ctype.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "auth/scram.h"
+#include "base/mem.h"
+#include "config/edit_distance.h"
+#include "config/listeners.h"
+#include "metadata/limits.h"
+#include "metadata/security/acl_input.h"
+#include "tools/commands/apply/spec.h"
+
+#define SECTION_ITEMS_MAX 200000
+#define NAME_BYTES_MAX INT16_MAX
+
+static const char *const top_keys[] = {"topics", "groups", "quotas",
+                                       "acls",   "users",  NULL};
+static const char *const *const item_keys[SPEC_KINDS] = {
+    [SPEC_TOPIC] = (const char *const[]){"name", "partitions",
+                                         "replication-factor", "config", NULL},
+    [SPEC_GROUP] = (const char *const[]){"name", "config", NULL},
+    [SPEC_QUOTA] =
+        (const char *const[]){"user", "client-id", "ip", "config", NULL},
+    [SPEC_ACL] =
+        (const char *const[]){"user", "principal", "topic", "group", "cluster",
+                              "transactional-id", "delegation-token",
+                              "token-owner", "pattern", "operations",
+                              "permission", "host", NULL},
+    [SPEC_USER] = (const char *const[]){"name", "password-file", "password-env",
+                                        "mechanisms", NULL}};
+
+static const struct acl_word patterns[] = {
+    {"literal", ACL_LITERAL}, {"prefixed", ACL_PREFIXED}, {0}};
+static const struct acl_word permissions[] = {
+    {"allow", ACL_ALLOW}, {"deny", ACL_DENY}, {0}};
+static const struct acl_word mechanisms[] = {
+    {"SCRAM-SHA-256", SCRAM_SHA_256}, {"SCRAM-SHA-512", SCRAM_SHA_512}, {0}};
+static const struct acl_word only_true[] = {{"true", 1}, {0}};
+
+/* ---- values -------------------------------------------------------------- */
+static bool expect(struct document *d, const struct element *e,
+                   enum element_type type)
+{
+    static const char *const names[] = {"a single value",
+                                        "a list, with \"- \" before each entry",
+                                        "a mapping of \"key: value\" lines"};
+    return e->type == type ||
+           document_fail(d, e->line, "Expected %s%s%.100s.", names[type],
+                         e->key != NULL ? ", as the value of " : "",
+                         e->key != NULL ? e->key : "");
+}
+
+static const char *suggest_key(struct arena *a, const char *key,
+                               const char *const *known)
+{
+    const char *nearest = known[0], *all = known[0];
+    if (strcmp(key, "password") == 0) {
+        return "Keep passwords out of the file: use password-file or "
+               "password-env.";
+    }
+    if (config_key_find(CONFIG_TOPIC, key) != NULL ||
+        config_key_find(CONFIG_GROUP, key) != NULL ||
+        config_key_find(CONFIG_CLIENT, key) != NULL) {
+        return "Indent settings below \"config:\".";
+    }
+    while (*++known != NULL) {
+        all = arena_printf(a, "%s, %s", all, *known);
+        if (edit_distance(key, *known) < edit_distance(key, nearest)) {
+            nearest = *known;
+        }
+    }
+    return edit_distance(key, nearest) <= 2
+               ? arena_printf(a, "Did you mean %s?", nearest)
+               : arena_printf(a, "Expected one of: %s.", all);
+}
+
+/* Keys that begin with x- are ignored, so that they can hold anchors and notes.
+ */
+static bool check_keys(struct document *d, const struct element *map,
+                       const char *const *known)
+{
+    if (!expect(d, map, ELEMENT_MAP)) {
+        return false;
+    }
+    for (const struct element *e = map->first; e != NULL; e = e->next) {
+        const char *const *key = known;
+        while (*key != NULL && strcmp(*key, e->key) != 0) {
+            key++;
+        }
+        if (*key == NULL && strncmp(e->key, "x-", 2) != 0) {
+            return document_fail(d, e->line, "Unknown key \"%.100s\". %s",
+                                 e->key, suggest_key(d->arena, e->key, known));
+        }
+    }
+    return true;
+}
+
+/* Returns NULL if the key is absent. */
+static char *read_text(struct document *d, const struct element *map,
+                       const char *key, size_t max)
+{
+    const struct element *e = element_member(map, key);
+    if (e != NULL && expect(d, e, ELEMENT_TEXT) &&
+        (e->text[0] == '\0' || strlen(e->text) > max)) {
+        document_fail(d, e->line, "The value of %s must have 1 to %zu bytes.",
+                      key, max);
+    }
+    return e != NULL ? e->text : NULL;
+}
+
+static const char *read_name(struct document *d, const struct element *map,
+                             size_t max)
+{
+    const char *name = read_text(d, map, "name", max);
+    if (name == NULL) {
+        document_fail(d, map->line, "The entry has no name.");
+    }
+    return name != NULL ? name : "";
+}
+
+static int read_count(struct document *d, const struct element *map,
+                      const char *key, int max)
+{
+    const struct element *e = element_member(map, key);
+    char *end = NULL;
+    long n = e != NULL ? strtol(e->text, &end, 10) : 0;
+    if (e != NULL && (*end != '\0' || n < 1 || n > max)) {
+        document_fail(d, e->line,
+                      "Invalid value \"%.100s\" for %s: it must be a whole "
+                      "number from 1 to %d.",
+                      e->text, key, max);
+        return 0;
+    }
+    return (int)n;
+}
+
+/* DescribeConfigs, DESCRIBE_CONFIGS and describe-configs are the same word. */
+static bool same_word(const char *a, const char *b)
+{
+    for (;; a++, b++) {
+        a += *a == '-' || *a == '_';
+        b += *b == '-';
+        if (*a == '\0' ||
+            tolower((unsigned char)*a) != tolower((unsigned char)*b)) {
+            return *a == *b;
+        }
+    }
+}
+
+/* The first word is the default, which applies if `e` is NULL. */
+static uint8_t read_word(struct document *d, const struct element *e,
+                         const struct acl_word *words)
+{
+    const char *all = words->text;
+    for (const struct acl_word *w = words; w->text != NULL; w++) {
+        if (e == NULL || same_word(e->text, w->text)) {
+            return (uint8_t)w->number;
+        }
+    }
+    if (e != NULL && d->error_line == 0) {
+        for (const struct acl_word *w = words + 1; w->text != NULL; w++) {
+            all = arena_printf(d->arena, "%s, %s", all, w->text);
+        }
+        document_fail(d, e->line,
+                      "Invalid value \"%.100s\". Expected one of: %s.", e->text,
+                      all);
+    }
+    return (uint8_t)words->number;
+}
+
+/* Reads a word or a list of words, and returns one bit for each. */
+static unsigned read_words(struct document *d, const struct element *list,
+                           const struct acl_word *words)
+{
+    unsigned set = 0;
+    if (list == NULL || list->type != ELEMENT_LIST) {
+        return list == NULL ? 0 : 1U << read_word(d, list, words);
+    }
+    for (const struct element *e = list->first; e != NULL; e = e->next) {
+        set |= 1U << read_word(d, e, words);
+    }
+    return set;
+}
+
+/* ---- settings ------------------------------------------------------------ */
+static const char *join(struct document *d, const struct element *list)
+{
+    struct buffer joined = {0};
+    for (const struct element *e = list->first;
+         e != NULL && expect(d, e, ELEMENT_TEXT); e = e->next) {
+        buffer_append(&joined, e->text, strlen(e->text));
+        buffer_append(&joined, ",", e->next != NULL);
+    }
+    buffer_append(&joined, "", 1);
+    const char *text = arena_copy(d->arena, joined.data, joined.size);
+    buffer_free(&joined);
+    return text;
+}
+
+static bool read_setting(struct document *d, const struct element *e,
+                         struct spec_item *item)
+{
+    const struct spec_section *section = &spec_sections[item->kind];
+    const struct config_key *key = config_key_find(section->scope, e->key);
+    char why[512];
+    if (key == NULL) {
+        const char *nearest = config_key_nearest(section->scope, e->key);
+        return document_fail(
+            d, e->line, "Unknown %s setting \"%.100s\".%s", section->noun,
+            e->key,
+            nearest != NULL
+                ? arena_printf(d->arena, " Did you mean %s?", nearest)
+                : "");
+    }
+    if (e->null) {
+        return document_fail(d, e->line,
+                             "%s has no value. To reset it, remove the line "
+                             "and use --prune settings.",
+                             key->name);
+    }
+    bool is_list = key->type == CONFIG_LIST && e->type == ELEMENT_LIST;
+    if (!is_list && !expect(d, e, ELEMENT_TEXT)) {
+        return false;
+    }
+    const char *text = is_list ? join(d, e) : e->text;
+    if (config_value_check(key, text, why, sizeof why) != ERR_OK) {
+        return document_fail(d, e->line, "%s", why);
+    }
+    char *value = config_value_spell(key, text);
+    item->settings[item->n_settings++] = (struct spec_setting){
+        .key = key->name, .value = arena_strdup(d->arena, value)};
+    mem_free(value);
+    return true;
+}
+
+static void read_settings(struct document *d, const struct element *config,
+                          struct spec_item *item)
+{
+    size_t n = 0;
+    if (config == NULL || config->null || !expect(d, config, ELEMENT_MAP)) {
+        return;
+    }
+    for (const struct element *e = config->first; e != NULL; e = e->next) {
+        n++;
+    }
+    item->settings = arena_array(d->arena, n, sizeof *item->settings);
+    const struct element *e = config->first;
+    while (e != NULL && read_setting(d, e, item)) {
+        e = e->next;
+    }
+}
+
+/* ---- entries ------------------------------------------------------------- */
+static void read_topic(struct document *d, const struct element *map,
+                       struct spec_item *item)
+{
+    item->name = read_name(d, map, TOPIC_NAME_MAX);
+    if (!topic_name_is_valid(item->name, strlen(item->name))) {
+        document_fail(d, map->line,
+                      "Invalid topic name \"%.250s\": use only a-z, A-Z, 0-9, "
+                      "'.', '_' and '-'.",
+                      item->name);
+    }
+    item->partitions = read_count(d, map, "partitions", LIMIT_TOPIC_PARTITIONS);
+    item->replicas =
+        read_count(d, map, "replication-factor", GROUP_REPLICAS_MAX);
+}
+
+static void read_quota(struct document *d, const struct element *map,
+                       struct spec_item *item)
+{
+    struct quota_entity e = {0};
+    bool *present[] = {&e.has_user, &e.has_client, &e.has_address};
+    struct wire_str *parts[] = {&e.user, &e.client, &e.address};
+    char name[QUOTA_ENTITY_TEXT] = "";
+    for (int i = 0; i < SPEC_QUOTA_PARTS; i++) {
+        const char *text =
+            read_text(d, map, spec_quota_keys[i], QUOTA_NAME_MAX);
+        *present[i] = text != NULL;
+        *parts[i] = wire_str_of(
+            text == NULL || strcmp(text, SPEC_QUOTA_DEFAULT) == 0 ? "" : text);
+    }
+    if (e.has_address == (e.has_user || e.has_client) ||
+        !quota_entity_write(&e, name)) {
+        document_fail(
+            d, map->line,
+            "A quota needs a user, a client-id, both of them, or only an ip.");
+    } else if (e.address.n > 0 && !config_is_address(e.address.p)) {
+        document_fail(
+            d, map->line,
+            "The ip of a quota must be an address, such as 10.0.0.7.");
+    }
+    item->name = arena_strdup(d->arena, name);
+}
+
+static void read_user(struct document *d, const struct element *map,
+                      struct spec_item *item)
+{
+    unsigned set = read_words(d, element_member(map, "mechanisms"), mechanisms);
+    item->name = read_name(d, map, SCRAM_USER_MAX);
+    item->password_file = read_text(d, map, "password-file", PATH_MAX);
+    item->password_env = read_text(d, map, "password-env", PATH_MAX);
+    if (item->password_file != NULL && item->password_env != NULL) {
+        document_fail(d, map->line,
+                      "Specify password-file or password-env, not both.");
+    }
+    item->settings = arena_array(d->arena, 2, sizeof *item->settings);
+    for (const struct acl_word *w = mechanisms; w->text != NULL; w++) {
+        if (set >> w->number & 1) {
+            item->settings[item->n_settings++] =
+                (struct spec_setting){.key = w->text, .value = ""};
+        }
+    }
+}
+
+static bool read_resource(struct document *d, const struct element *map,
+                          struct acl *acl)
+{
+    int n = 0;
+    for (const struct acl_word *w = acl_resources; w->text != NULL; w++) {
+        char *name =
+            read_text(d, map, spec_resource_key(w->number), ACL_TEXT_MAX + 1);
+        if (name != NULL) {
+            acl->resource = (uint8_t)w->number;
+            acl->name = w->number == ACL_CLUSTER ? ACL_CLUSTER_NAME : name;
+            n++;
+        }
+    }
+    (void)read_word(d, element_member(map, "cluster"), only_true);
+    if (n != 1) {
+        document_fail(d, map->line,
+                      "An ACL needs exactly one resource, such as \"topic: "
+                      "NAME\", \"group: NAME\" or \"cluster: true\".");
+    }
+    return n == 1;
+}
+
+/* With `user`, the rules of `flotilla acl` apply. With `principal`, the ACL is
+ * taken exactly as written, like one from Kafka's tools. */
+static bool read_acl(struct document *d, const struct element *map,
+                     struct acl *acl)
+{
+    const struct element *pattern = element_member(map, "pattern");
+    char *user = read_text(d, map, "user", ACL_TEXT_MAX);
+    char *principal = read_text(d, map, "principal", ACL_TEXT_MAX);
+    char *host = read_text(d, map, "host", ACL_TEXT_MAX);
+    acl->principal = user != NULL ? user : principal;
+    acl->host = host != NULL ? host : "*";
+    acl->pattern = read_word(d, pattern, patterns);
+    acl->permission =
+        read_word(d, element_member(map, "permission"), permissions);
+    if ((user == NULL) == (principal == NULL)) {
+        return document_fail(d, map->line,
+                             "An ACL needs either a user or a principal.");
+    }
+    if (!read_resource(d, map, acl)) {
+        return false;
+    }
+    const char *why = user != NULL ? acl_input_read(acl, d->arena) : NULL;
+    if (principal != NULL &&
+        (pattern == NULL || strchr(principal, ':') == NULL)) {
+        why =
+            "A principal must be TYPE:NAME, and needs a pattern. For an "
+            "ordinary ACL, write \"user: NAME\".";
+    } else if (pattern != NULL &&
+               acl->pattern != read_word(d, pattern, patterns)) {
+        why =
+            "The * in the resource name contradicts the pattern. Remove one of "
+            "them.";
+    } else if (strlen(acl->name) > ACL_TEXT_MAX) {
+        why = "The resource name is too long.";
+    }
+    return why == NULL || document_fail(d, map->line, "%s", why);
+}
+
+static void add_acls(struct spec *s, struct document *d,
+                     const struct element *map, struct spec_item item)
+{
+    unsigned set =
+        read_words(d, element_member(map, "operations"), acl_operations);
+    if (set == 0) {
+        document_fail(d, map->line,
+                      "An ACL needs operations, such as [read, write].");
+    }
+    if (!read_acl(d, map, &item.acl) || d->error_line != 0) {
+        return;
+    }
+    for (const struct acl_word *w = acl_operations; w->text != NULL; w++) {
+        if (set >> w->number & 1) {
+            item.acl.operation = (uint8_t)w->number;
+            spec_add(s, item);
+        }
+    }
+}
+
+static void add_entry(struct spec *s, struct document *d, enum spec_kind kind,
+                      const struct element *map)
+{
+    struct spec_item item = {.kind = kind, .line = map->line};
+    if (kind == SPEC_ACL) {
+        add_acls(s, d, map, item);
+        return;
+    }
+    if (kind == SPEC_TOPIC) {
+        read_topic(d, map, &item);
+    } else if (kind == SPEC_QUOTA) {
+        read_quota(d, map, &item);
+    } else if (kind == SPEC_USER) {
+        read_user(d, map, &item);
+    } else {
+        item.name = read_name(d, map, NAME_BYTES_MAX);
+    }
+    read_settings(d, element_member(map, "config"), &item);
+    spec_add(s, item);
+}
+
+static void add_section(struct spec *s, struct document *d, enum spec_kind kind)
+{
+    const struct element *list =
+        element_member(d->root, spec_sections[kind].key);
+    size_t max = kind == SPEC_ACL ? LIMIT_ACLS : SECTION_ITEMS_MAX;
+    if (list == NULL || list->null || !expect(d, list, ELEMENT_LIST)) {
+        return;
+    }
+    s->has_section[kind] = true;
+    for (const struct element *e = list->first;
+         e != NULL && d->error_line == 0 && check_keys(d, e, item_keys[kind]);
+         e = e->next) {
+        add_entry(s, d, kind, e);
+        if (spec_count(s, kind) > max) {
+            document_fail(d, e->line, "The file has more than %zu %s.", max,
+                          list->key);
+        }
+    }
+}
+
+/* Overlapping ACL entries are harmless. Any other repeated entry is an error.
+ */
+static void remove_duplicates(struct spec *s, struct document *d,
+                              enum spec_kind kind)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < spec_count(s, kind) && d->error_line == 0; i++) {
+        const struct spec_item *item = spec_at(s, kind, i);
+        const struct spec_item *last =
+            kept > 0 ? spec_at(s, kind, kept - 1) : NULL;
+        if (last == NULL || strcmp(last->name, item->name) != 0) {
+            *spec_at(s, kind, kept++) = *item;
+        } else if (kind != SPEC_ACL) {
+            document_fail(d, MAX(item->line, last->line),
+                          "Duplicate %s %.250s: it is already on line %d.",
+                          spec_sections[kind].noun, spec_label(item, d->arena),
+                          MIN(item->line, last->line));
+        }
+    }
+    s->items[kind].size = kept * sizeof(struct spec_item);
+}
+
+/* As in Kafka, topic names must differ in more than '.' and '_'. Brokers
+ * validate each batch alone, and would miss a collision between batches. */
+static void check_collisions(const struct spec *s, struct document *d)
+{
+    struct spec folded = {0};
+    for (size_t i = 0; i < spec_count(s, SPEC_TOPIC); i++) {
+        const struct spec_item *topic = spec_at(s, SPEC_TOPIC, i);
+        char *name = arena_strdup(&folded.arena, topic->name);
+        for (char *dot = name; (dot = strchr(dot, '.')) != NULL;) {
+            *dot = '_';
+        }
+        spec_add(&folded,
+                 (struct spec_item){
+                     .kind = SPEC_TOPIC, .name = name, .line = topic->line});
+    }
+    spec_sort(&folded);
+    for (size_t i = 1; i < spec_count(&folded, SPEC_TOPIC); i++) {
+        const struct spec_item *a = spec_at(&folded, SPEC_TOPIC, i - 1),
+                               *b = a + 1;
+        if (strcmp(a->name, b->name) == 0) {
+            document_fail(d, MAX(a->line, b->line),
+                          "The topic collides with the one on line %d: names "
+                          "must differ in more than '.' and '_'.",
+                          MIN(a->line, b->line));
+        }
+    }
+    spec_free(&folded);
+}
+
+bool spec_parse(struct spec *s, const char *text, size_t size,
+                struct document *d)
+{
+    *d = (struct document){.arena = &s->arena};
+    if (document_parse(d, text, size) && d->root != NULL &&
+        check_keys(d, d->root, top_keys)) {
+        for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
+            add_section(s, d, kind);
+        }
+        spec_sort(s);
+        for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
+            remove_duplicates(s, d, kind);
+        }
+        check_collisions(s, d);
+    }
+    return d->error_line == 0;
+}
