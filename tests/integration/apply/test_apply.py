@@ -271,3 +271,35 @@ def test_passwords_and_lockouts(build, port, monkeypatch):
         check_on_every_broker()
         assert "Authentication" in apply(cluster, users, f"{login}first", status=1)
         assert "No changes" in apply(cluster, users, f"{login}second")
+
+
+def test_changes_during_the_prompt_are_compared_and_confirmed_again(start_cluster, tmp_path):
+    cluster, path = start_cluster(1), tmp_path / "f.yaml"
+    cluster.call("topic create old")
+    path.write_text("topics: [{name: new, partitions: 3}]")
+    command = [cluster.binary, "apply", "-f", path, "-b", cluster.bootstrap, "--prune=topics"]
+    keyboard, terminal = pty.openpty()
+    with subprocess.Popen([*command, "--all"], stdin=terminal, stderr=subprocess.PIPE) as process:
+
+        def wait_for_prompt():
+            text = b""
+            while not text.endswith(b"[y/N] "):
+                byte = process.stderr.read(1)
+                assert byte, text
+                text += byte
+
+        try:
+            wait_for_prompt()
+            cluster.call("topic create new -p 1")
+            cluster.call("topic delete old --yes")
+            cluster.call("topic create old")
+            os.write(keyboard, b"y\n")
+            wait_for_prompt()
+            assert "name: old" in export(cluster)
+            os.write(keyboard, b"y\n")
+            assert process.wait(120) == 0
+        finally:
+            process.kill()
+            os.close(keyboard)
+            os.close(terminal)
+    apply(cluster, path.read_text(), "--check --prune topics --all")
