@@ -18,6 +18,9 @@
 #include "config/properties.h"
 #include "config/sensitive_keys.h"
 
+/* The largest num.partitions that releases before 0.4.0 accepted. */
+#define RELEASED_PARTITIONS_MAX 100000
+
 struct setting {
     char *value; /* NULL: not set */
     char *source;
@@ -372,6 +375,26 @@ static void bound_messages(const struct config_key *key, char *text,
     warn_sentence(warn, sentence);
 }
 
+/* Earlier releases started with more partitions than a topic can have, so such
+ * a value is lowered instead of rejected. */
+static void bound_partitions(const struct config_key *key, char *text,
+                             const char *source,
+                             const struct config_problem_fn *warn)
+{
+    char *end = text, sentence[320];
+    long long v = strtoll(text, &end, 10);
+    if (strstr(key->name, "num.partitions") == NULL || *end != '\0' ||
+        v <= key->max || v > RELEASED_PARTITIONS_MAX) {
+        return;
+    }
+    snprintf(sentence, sizeof sentence,
+             "%s=%lld in %.128s exceeds the maximum partitions of a topic: "
+             "%" PRId64 " is used.",
+             key->name, v, source, key->max);
+    snprintf(text, strlen(text) + 1, "%" PRId64, key->max);
+    warn_sentence(warn, sentence);
+}
+
 /* Old files list TLS versions that Java itself has disabled. They are dropped,
  * unless no supported version would be left. */
 static void drop_obsolete_tls(const struct config_key *key, char *text,
@@ -424,6 +447,7 @@ static enum err value_read(const struct config_key *key, const char *value,
 {
     char *text = config_value_spell(key, value);
     bound_messages(key, text, source, warn);
+    bound_partitions(key, text, source, warn);
     drop_obsolete_tls(key, text, source, warn);
     bool unset = text[0] == '\0' && key->default_value == NULL;
     char problem[384];

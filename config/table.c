@@ -984,9 +984,8 @@ const struct config_key config_broker_table[] = {
         "No effect: the key shards sets the number of threads."),
     NO_OP("num.network.threads", INT, "3", false, 1, INT32_MAX, NULL,
         "No effect: the key shards sets the number of threads."),
-    STATIC("num.partitions", INT, "1", 1, 100000, NULL,
-        "Number of partitions of topics created without one. A topic can have "
-        "at most 10000."),
+    STATIC("num.partitions", INT, "1", 1, 10000, NULL,
+        "Number of partitions of topics created without one."),
     NO_OP("num.recovery.threads.per.data.dir", INT, "2", false, INT64_MIN,
         INT32_MAX, NULL,
         "No effect: the key shards sets the number of threads."),
@@ -1021,7 +1020,7 @@ const struct config_key config_broker_table[] = {
     NO_OP("offsets.topic.compression.codec", INT, "0", true, 0, 4, NULL,
         "No effect: a batch of __consumer_offsets is compressed only if it "
         "would otherwise exceed max.message.bytes."),
-    STATIC("offsets.topic.num.partitions", INT, "50", 1, 100000, NULL,
+    STATIC("offsets.topic.num.partitions", INT, "50", 1, 10000, NULL,
         "Partitions of __consumer_offsets."),
     STATIC("offsets.topic.replication.factor", SHORT, "3", 1, 9, NULL,
         "Replicas of __consumer_offsets."),
@@ -1359,7 +1358,7 @@ const struct config_key config_broker_table[] = {
     NO_OP("transaction.state.log.min.isr", INT, "2", true, 1, INT32_MAX, NULL,
         "No effect: a majority of the replicas always stores each "
         "transaction state."),
-    STATIC("transaction.state.log.num.partitions", INT, "50", 1, 100000, NULL,
+    STATIC("transaction.state.log.num.partitions", INT, "50", 1, 10000, NULL,
         "Partitions of __transaction_state."),
     STATIC("transaction.state.log.replication.factor", SHORT, "3", 1, 9, NULL,
         "Replicas of __transaction_state."),

@@ -86,6 +86,14 @@ def ignored_table(keys: list[Row]) -> str:
     return table(["Keys", "Note"], ([", ".join(v), escape(k)] for k, v in by_reason.items()))
 
 
+def bounded_by_broker(key: Row, broker: list[Row]) -> Row:
+    """A group key, with the range that the brokers allow at their default settings."""
+    defaults = {row["name"]: row["default_value"] for row in broker if not row["no_op"]}
+    kind, _, rest = key["name"].partition(".")
+    names = {end: f"group.{kind}.{end}.{rest.removeprefix('num.')}" for end in ("min", "max")}
+    return key | {end: int(defaults[name]) for end, name in names.items() if name in defaults}
+
+
 def configuration(build: Path) -> str:
     found = tables(ROOT, build, "config/table.c")
     broker, topic, group, client = (
@@ -105,8 +113,10 @@ def configuration(build: Path) -> str:
         "All are dynamic. A topic that does not set a key uses the value of the broker key.\n",
         key_table(topic, "Broker key"),
         "## Group keys\n",
-        "All are dynamic. Set them with `kafka-configs.sh --entity-type groups`.\n",
-        key_table(group, "Broker key"),
+        "All are dynamic. Set them with `kafka-configs.sh --entity-type groups`. The ranges\n"
+        "are those of brokers with default settings. Broker keys such as `group.share.min.*` and\n"
+        "`group.share.max.*` change them.\n",
+        key_table([bounded_by_broker(key, broker) for key in group], "Broker key"),
         "## Quotas\n",
         "All are dynamic. Set them with `flotilla quota set`.\n",
         key_table(client),
@@ -186,7 +196,13 @@ def commands(build: Path) -> str:
     names = re.findall(r"^  ([a-z-]+(?: [a-z-]+(?= ))?)", listing, re.MULTILINE)
     helps = {name: command_help(build, name) for name in names}
     uses = Counter(option for _, _, options, _ in helps.values() for option in options)
-    common = [option for option, count in uses.items() if count >= COMMON_OPTION_USES]
+    # An option can have several descriptions. Only the most frequent one is common.
+    usual = dict(option for option, _ in reversed(uses.most_common()))
+    common = [
+        (name, text)
+        for (name, text), count in uses.items()
+        if count >= COMMON_OPTION_USES and usual[name] == text
+    ]
     index = ([f"[`{n}`](#{n.replace(' ', '-')})", escape(h[1])] for n, h in helps.items())
     introduction = (
         "[The command line](../commands.md) covers connecting, output formats and exit statuses."

@@ -21,6 +21,29 @@ def test_reference_is_current(build, tmp_path):
     assert stale == [], "docs/reference is out of date: run `make docs`"
 
 
+def test_no_option_is_listed_twice():
+    for section in (REFERENCE / "commands.md").read_text().split("\n## "):
+        options = re.findall(r"^\| `(?:-\w, )?(--[\w-]+)", section, re.MULTILINE)
+        assert len(options) == len(set(options)), section
+
+
+def ranges(page):
+    """The keys in the page's tables that have a range, such as {"a.b": "1 to 9"}."""
+    return dict(re.findall(r"^\| `([\w.]+)` .*?[,;] (\d+ to \d+) \|", page.read_text(), re.M))
+
+
+def test_queue_ranges_agree_with_the_reference():
+    manual = ranges(REPOSITORY / "docs/queues.md")
+    assert manual and manual.items() <= ranges(REFERENCE / "configuration.md").items()
+
+
+def test_partition_counts_end_at_the_limit_of_a_topic():
+    limits = (REPOSITORY / "metadata/limits.h").read_text()
+    (limit,) = re.findall(r"LIMIT_TOPIC_PARTITIONS (\d+)", limits)
+    keys = ranges(REFERENCE / "configuration.md")
+    assert {keys[key] for key in keys if key.endswith("num.partitions")} == {f"1 to {limit}"}
+
+
 def test_metrics_in_the_manual_exist():
     text = "".join(page.read_text() for page in user_pages())
     assert set(re.findall(r"\bflotilla_[a-z_]+", text)) - names("metrics.md") == set()

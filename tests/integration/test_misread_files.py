@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+from pathlib import Path
 
 from command_line import tool
 
@@ -42,6 +43,14 @@ def test_misread_users_are_named_by_line(flotilla, tmp_path, port):
     assert warnings.keys() == expected.keys()
     assert all(expected[i] in warnings[i] for i in expected)
     assert "s3c" not in done.stderr
+
+
+def test_partition_counts_above_the_limit_are_lowered(start_cluster):
+    keys = [prefix + "num.partitions" for prefix in ("", "transaction.state.log.")]
+    cluster = start_cluster(1, *(key + "=10001" for key in keys))
+    for key in keys:
+        assert re.search(key + r"=10001 in .* 10000 is used", Path(cluster.path(1, "broker.log")).read_text())
+        assert '"10000"' in tool(cluster, "config get -n 1 --all -o json " + key).stdout
 
 
 def test_misspelt_client_keys_are_named_by_line(start_cluster, tmp_path):
