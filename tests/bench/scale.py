@@ -102,7 +102,7 @@ class Scale:
     def leaders(self, node=1):
         c = wire.Connection(self.address(node))
         try:
-            return wire.leaders(c, TOPIC)
+            return wire.leaders(c, TOPIC, n=self.n)
         finally:
             c.close()
 
@@ -116,9 +116,11 @@ class Scale:
 
     def create(self):
         begun = time.monotonic()
-        harness.run([self.cluster.binary, "topic", "create", TOPIC, "-p",
-                     str(self.n), "-r", "3", "-b", self.cluster.bootstrap,
-                     "--wait", "120"], timeout=150)
+        for first in range(0, self.n, wire.TOPIC_PARTITIONS):
+            count = min(self.n - first, wire.TOPIC_PARTITIONS)
+            harness.run([self.cluster.binary, "topic", "create",
+                         wire.locate(TOPIC, first)[0], "-p", str(count), "-r", "3",
+                         "-b", self.cluster.bootstrap, "--wait", "120"], timeout=150)
         took = time.monotonic() - begun
         led = self.leaders()
         without = [p for p in range(self.n) if led.get(p, (-1,))[0] < 0]
@@ -238,7 +240,7 @@ class Scale:
         times, named = {}, None
         while pending and time.monotonic() - begun < 60:
             for node, w in writers.items():
-                known = wire.leaders(asked[node], TOPIC)
+                known = wire.leaders(asked[node], TOPIC, n=self.n)
                 mine = [p for p in pending if known[p][0] == node]
                 if named is None and not any(known[p][0] == VICTIM
                                              for p in pending):
@@ -327,7 +329,7 @@ class Scale:
             writer = wire.Writer(self.address(node), TOPIC)
             try:
                 writer.send([])
-                known = wire.leaders(writer.connection, TOPIC)
+                known = wire.leaders(writer.connection, TOPIC, n=self.n)
                 writer.send([p for p in pending if known[p][0] == node], 50)
                 while writer.under_way:
                     answer = writer.answers(5)

@@ -12,6 +12,7 @@ import suite_wire  # noqa: E402
 
 PRODUCE, METADATA = 0, 3
 CHUNK = 100  # partitions in one Produce request
+TOPIC_PARTITIONS = 10000  # the most partitions that a topic can have
 
 
 class Lost(Exception):
@@ -99,31 +100,48 @@ class Connection:
         return answer
 
 
-def leaders(connection, topic, timeout=30):
+def locate(topic, partition):
+    """The real topic and partition. Those beyond a topic's limit are in TOPIC.part1 and so on."""
+    part, index = divmod(partition, TOPIC_PARTITIONS)
+    return "%s.part%d" % (topic, part) if part else topic, index
+
+
+def first_partition(name):
+    """The inverse of locate, for partition 0 of a real topic."""
+    return int(name.partition(".part")[2] or 0) * TOPIC_PARTITIONS
+
+
+def leaders(connection, topic, timeout=30, n=1):
     """What a broker tells of a topic: partition -> (leader, replicas, number
     of replicas in sync); leader is -1 where there is none."""
+    names = [suite_wire.text(locate(topic, p)[0])
+             for p in range(0, n, TOPIC_PARTITIONS)]
     r = Reader(connection.call(
-        METADATA, 1, struct.pack(">i", 1) + suite_wire.text(topic), timeout))
+        METADATA, 1, struct.pack(">i", len(names)) + b"".join(names), timeout))
     for _ in range(r.take(">i")):
         r.take(">i"), r.text(), r.take(">i"), r.text()
     r.take(">i")
     found = {}
     for _ in range(r.take(">i")):
-        r.take(">h"), r.text(), r.take(">?")
+        _, first, _ = r.take(">h"), first_partition(r.text()), r.take(">?")
         for _ in range(r.take(">i")):
             error, partition, leader = r.take(">hii")
             replicas = r.numbers()
-            found[partition] = (leader if error == 0 else -1, replicas,
-                                len(r.numbers()))
+            found[first + partition] = (leader if error == 0 else -1, replicas,
+                                        len(r.numbers()))
     return found
 
 
 def produce_request(topic, partitions, batch, timeout_ms):
     """Produce 7, acks=all: the same batch to each of the partitions."""
-    body = [struct.pack(">hhii", -1, -1, timeout_ms, 1),
-            suite_wire.text(topic), struct.pack(">i", len(partitions))]
-    for p in partitions:
-        body += [struct.pack(">ii", p, len(batch)), batch]
+    topics = {}
+    for name, index in (locate(topic, p) for p in partitions):
+        topics.setdefault(name, []).append(index)
+    body = [struct.pack(">hhii", -1, -1, timeout_ms, len(topics))]
+    for name, indexes in topics.items():
+        body += [suite_wire.text(name), struct.pack(">i", len(indexes))]
+        for p in indexes:
+            body += [struct.pack(">ii", p, len(batch)), batch]
     return b"".join(body)
 
 
@@ -132,11 +150,11 @@ def produce_codes(answer):
     r = Reader(answer)
     codes = {}
     for _ in range(r.take(">i")):
-        r.text()
+        first = first_partition(r.text())
         for _ in range(r.take(">i")):
             partition, error = r.take(">ih")
             r.take(">qqq")
-            codes[partition] = error
+            codes[first + partition] = error
     return codes
 
 
