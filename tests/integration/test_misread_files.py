@@ -48,8 +48,9 @@ def test_misread_users_are_named_by_line(flotilla, tmp_path, port):
 def test_partition_counts_above_the_limit_are_lowered(start_cluster):
     keys = [prefix + "num.partitions" for prefix in ("", "transaction.state.log.")]
     cluster = start_cluster(1, *(key + "=10001" for key in keys))
+    log = Path(cluster.path(1, "broker.log")).read_text()
     for key in keys:
-        assert re.search(key + r"=10001 in .* 10000 is used", Path(cluster.path(1, "broker.log")).read_text())
+        assert re.search(key + r"=10001 in .* 10000 is used", log)
         assert '"10000"' in tool(cluster, "config get -n 1 --all -o json " + key).stdout
 
 
