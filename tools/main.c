@@ -8,6 +8,7 @@
 #include "tools/commands/apply/apply.h"
 #include "tools/commands/backup/backup.h"
 #include "tools/commands/bench/bench.h"
+#include "tools/commands/chaos/chaos.h"
 #include "tools/cli/cli.h"
 #include "tools/client/client.h"
 #include "tools/client/command_config.h"
@@ -50,6 +51,9 @@ static const struct command commands[] = {
      NULL, server_options, server_run},
     {"dev", "", 0, "Run a local cluster for development.",
      dev_more, dev_options, dev_run},
+    {"chaos", "[-- COMMAND...]", CLI_ANY,
+     "Test an application under injected faults.",
+     chaos_more, chaos_options, chaos_run},
     {"topic create", "NAME", 1, "Create a topic.",
      NULL, topic_create_options, topic_create_run},
     {"topic list", "", 0, "List the topics.",

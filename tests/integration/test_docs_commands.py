@@ -284,7 +284,7 @@ def test_subcommands_and_options_exist(flotilla):
             match = re.search(r"(?:^|[ /])flotilla (?!flotilla:)([a-z][^|;]*)", line)
             if not match:
                 continue
-            words = match[1].split()
+            words = match[1].partition(" -- ")[0].split()  # The rest belongs to another program.
             name = " ".join(words[:2]) if " ".join(words[:2]) in options else words[0]
             used = {word for word in words if word.startswith("--")}
             if name not in options or used - options[name] - {"--help"}:

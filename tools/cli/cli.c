@@ -448,10 +448,19 @@ static void print_option_help(const char *text)
     printf("%s\n", text);
 }
 
+/* Whether the arguments are the command line of another program. They then
+ * follow all options, and are passed on unchecked. */
+static bool runs_program(const struct command *c)
+{
+    return strncmp(c->arguments, "[-- ", 4) == 0;
+}
+
 static void print_command_help(const struct command *c)
 {
-    printf("Usage: flotilla %s%s%s [options]\n\n%s\n\nOptions:\n", c->name,
-           c->arguments[0] != '\0' ? " " : "", c->arguments, c->summary);
+    printf("Usage: flotilla %s%s%s%s%s\n\n%s\n\nOptions:\n", c->name,
+           runs_program(c) ? " [options]" : "",
+           c->arguments[0] != '\0' ? " " : "", c->arguments,
+           runs_program(c) ? "" : " [options]", c->summary);
     for (const struct cli_option *o = c->options; o->name != NULL; o++) {
         char left[64];
         char letter[4] = "   ";
@@ -619,10 +628,10 @@ static void parse(struct cli *cli, int argc, char **argv)
     const struct cli_option *options = cli->command->options;
     int n = n_options(cli->command);
     struct option *longs = mem_zalloc((size_t)(n + 2) * sizeof *longs);
-    char shorts[SHORT_MAX];
+    char shorts[1 + SHORT_MAX] = "+"; /* stops at the first argument */
     int code;
     ASSERT(2 * n + 3 <= SHORT_MAX);
-    tell_getopt(options, n, longs, shorts);
+    tell_getopt(options, n, longs, shorts + runs_program(cli->command));
     optind = 0; /* begins anew */
     while ((code = getopt_long(argc, argv, shorts, longs, NULL)) != -1) {
         if (code == '?' || code == ':') {
@@ -643,7 +652,9 @@ static void parse(struct cli *cli, int argc, char **argv)
     mem_free(longs);
     cli->arguments = argv + optind;
     cli->n_arguments = argc - optind;
-    check_arguments(cli);
+    if (!runs_program(cli->command)) {
+        check_arguments(cli);
+    }
 }
 
 static int run(const struct command *all, const struct command *command,

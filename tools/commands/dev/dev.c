@@ -1,14 +1,11 @@
 #include "tools/commands/dev/dev.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <ftw.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
@@ -22,6 +19,7 @@
 #include "config/path.h"
 #include "tools/server/config_load.h"
 #include "tools/commands/dev/dev_secure.h"
+#include "tools/commands/dev/local_broker.h"
 #include "tools/client/probe.h"
 
 #define TELL_WAITING_S 10
@@ -192,34 +190,6 @@ static bool write_properties(const struct dev *dev, const struct dev_broker *b)
 
 /* ---- processes ----------------------------------------------------------- */
 
-/* In the child: becomes the broker. It dies with us whatever happens to us;
- * its own process group keeps Ctrl-C for us alone. */
-static _Noreturn void become_broker(const struct dev *dev,
-                                    const struct dev_broker *b, pid_t parent)
-{
-    char config[LIMIT_PATH], log[LIMIT_PATH];
-    snprintf(config, sizeof config, "%s/server.properties", b->dir);
-    snprintf(log, sizeof log, "%s/broker.log", b->dir);
-    setpgid(0, 0);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != parent) {
-        _exit(EXIT_FAILED);
-    }
-    int in = open("/dev/null", O_RDONLY);
-    int out = open(log, O_WRONLY | O_CREAT | O_APPEND, 0666);
-    if (in < 0 || out < 0) {
-        _exit(cli_fail(dev->cli, EXIT_FAILED, "Cannot write %s: %s.", log,
-                       strerror(errno)));
-    }
-    dup2(in, 0);
-    dup2(out, 1);
-    dup2(out, 2);
-    sigprocmask(SIG_UNBLOCK, &dev->signals, NULL);
-    execl("/proc/self/exe", "flotilla", "server", "--config", config,
-          (char *)NULL);
-    _exit(EXIT_FAILED);
-}
-
 static bool start_broker(struct dev *dev, struct dev_broker *b)
 {
     if (!path_make_directory(b->dir) || !write_properties(dev, b)) {
@@ -231,11 +201,7 @@ static bool start_broker(struct dev *dev, struct dev_broker *b)
     struct stat st;
     snprintf(log, sizeof log, "%s/broker.log", b->dir);
     b->log_was = stat(log, &st) == 0 ? (long)st.st_size : 0;
-    pid_t parent = getpid();
-    pid_t pid = fork();
-    if (pid == 0) {
-        become_broker(dev, b, parent);
-    }
+    pid_t pid = local_broker_start(dev->cli, b->dir, environ);
     if (pid < 0) {
         cli_fail(dev->cli, EXIT_FAILED,
                  "Cannot start the process of broker %d: %s.", b->number,
@@ -602,28 +568,10 @@ static void tell_full(const struct dev *dev)
     }
 }
 
-static int remove_one(const char *path, const struct stat *st, int type,
-                      struct FTW *ftw)
-{
-    (void)st;
-    (void)type;
-    (void)ftw;
-    return remove(path);
-}
-
 static bool choose_directory(struct dev *dev, bool ephemeral)
 {
     if (ephemeral) {
-        const char *tmp = getenv("TMPDIR");
-        snprintf(dev->dir, sizeof dev->dir, "%s/flotilla-XXXXXX",
-                 tmp != NULL && tmp[0] == '/' ? tmp : "/tmp");
-        if (mkdtemp(dev->dir) == NULL) {
-            cli_fail(dev->cli, EXIT_FAILED,
-                     "Cannot create the directory %s: %s.", dev->dir,
-                     strerror(errno));
-            return false;
-        }
-        return true;
+        return local_directory_create(dev->cli, dev->dir, sizeof dev->dir);
     }
     const char *given = cli_value(dev->cli, "data", "flotilla-data");
     if (config_path_is_for_shell(given) && access(given, F_OK) != 0) {
@@ -759,7 +707,7 @@ int dev_run(struct cli *cli)
         }
         stop_all(dev);
         if (ephemeral) {
-            nftw(dev->dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+            local_directory_remove(dev->dir);
         }
     }
     mem_free(dev);

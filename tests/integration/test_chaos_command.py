@@ -1,0 +1,257 @@
+"""`flotilla chaos`: its faults, exit statuses and cleanup, and the example applications."""
+
+import contextlib
+import os
+import pty
+import re
+import select
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from harness import until
+from manual import REPOSITORY
+
+TIMEOUT = 180
+CLUSTER_FAILED = 125
+CALM = ("--faults", "none")
+BUGS = {"payments": "was booked twice", "invoices": "never got an invoice"}
+
+
+class Chaos:
+    def __init__(self, command, folder, **variables):
+        self.tmp, self.log = folder / "tmp", folder / "stderr"
+        self.tmp.mkdir()
+        with self.log.open("w") as log:
+            self.process = subprocess.Popen(
+                command,
+                env={**os.environ, "TMPDIR": str(self.tmp), **variables},
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                text=True,
+                start_new_session=True,
+            )
+
+    def timeline(self):
+        return self.log.read_text()
+
+    def wait_for(self, pattern):
+        return until(lambda: re.search(pattern, self.timeline()), self.timeline, TIMEOUT, 0.02)
+
+    def address(self):
+        return self.wait_for(r"cluster +(\S+)\n")[1]
+
+    def broker_pid(self, node):
+        return int(next(self.tmp.glob(f"*/broker-{node}/pid")).read_text())
+
+    def leftovers(self):
+        """The files of the run, and the processes that name its directory."""
+        found = list(self.tmp.iterdir())
+        for process in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if any(
+                    bytes(self.tmp) in (process / f).read_bytes() for f in ("cmdline", "environ")
+                ):
+                    found.append(process)
+        return found
+
+    def finish(self, *statuses, stdin=None):
+        output, _ = self.process.communicate(stdin, TIMEOUT)
+        assert self.process.returncode in statuses, self.timeline()
+        assert self.leftovers() == []
+        return output
+
+    def stop(self):
+        self.process.terminate()
+        return self.finish(0)
+
+
+@pytest.fixture
+def chaos(flotilla, tmp_path):
+    runs = []
+
+    def start(*arguments, wrapper=(), **options):
+        command = [*wrapper, flotilla, "chaos", *map(str, arguments)]
+        runs.append(Chaos(command, Path(tempfile.mkdtemp(dir=tmp_path)), **options))
+        return runs[-1]
+
+    yield start
+    for run in runs:
+        run.process.kill()
+        run.process.wait()
+
+
+def example(name, *options):
+    return "--", sys.executable, REPOSITORY / f"docs/examples/{name}.py", *options
+
+
+def outcomes(report):
+    cases = ElementTree.parse(report).iter("testcase")
+    return {case.get("name"): [child.tag for child in case] for case in cases}
+
+
+def connect(run):
+    host, port = run.address().split(",")[0].split(":")
+    return socket.create_connection((host, int(port)), TIMEOUT)
+
+
+def test_passes_streams_arguments_and_status_through(chaos, tmp_path):
+    script = 'cat; echo "[$1] $2 $KAFKA_BOOTSTRAP_SERVERS $FLOTILLA_BOOTSTRAP_SERVER"; exit 7'
+    run = chaos("--junit", tmp_path / "report", "sh", "-c", script, "sh", "", "--seed")
+    assert run.finish(7, stdin="input\n") == f"input\n[] --seed {run.address()} {run.address()}\n"
+    assert outcomes(tmp_path / "report") == {"cluster": [], "sh": ["failure"]}
+
+
+def test_parallel_runs_report_a_missing_and_a_killed_command(chaos, tmp_path):
+    name = '/missing<&">'
+    missing = chaos("--junit", tmp_path / "report", "--", name)
+    killed = chaos("--", "sh", "-c", "setsid sleep 1000 & kill -9 $$")
+    missing.finish(127)
+    killed.finish(137)
+    assert outcomes(tmp_path / "report")[name] == ["failure"]
+
+
+@pytest.mark.parametrize("option", ["--faults=kil", "--faults=kill,", "--advertise=a:1"])
+def test_rejects_invalid_options(chaos, option):
+    chaos(option, "--", "true").finish(2)
+
+
+def test_ignores_the_cluster_in_the_environment(chaos, tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        address = "%s:%d" % other.getsockname()
+        variables = {
+            "FLOTILLA_BOOTSTRAP_SERVER": address,
+            "FLOTILLA_SEEDS": address,
+            "KAFKA_LOG_DIRS": str(tmp_path / "other"),
+            "KAFKA_OPTS": "-Djava.security.auth.login.config=/missing",
+        }
+        chaos("--", "true", **variables).finish(0)
+        chaos("--port", other.getsockname()[1], "--", "true").finish(CLUSTER_FAILED)
+        assert select.select([other], [], [], 0)[0] == []
+    assert not (tmp_path / "other").exists()
+
+
+def test_serves_an_advertised_address_until_stopped(chaos, flotilla, port):
+    run = chaos(*CALM, "--advertise", "127.0.0.2", "--port", port)
+    nodes = subprocess.check_output([flotilla, "node", "list", "-b", run.address()], text=True)
+    assert f"127.0.0.2 {port + 2}" in nodes
+    assert run.stop() == f"ready: {run.address()}\n"
+    assert "stored once and in order" in run.timeline()
+
+
+@pytest.mark.parametrize("signo", [signal.SIGTERM, signal.SIGKILL])
+def test_signal_during_a_pause_leaves_nothing(chaos, signo):
+    run = chaos("--faults", "pause", "--", "sh", "-c", "setsid sleep 1000 & wait")
+    run.address()
+    states = [Path(f"/proc/{run.broker_pid(node)}/status") for node in (1, 2, 3)]
+    until(lambda: any("State:\tT" in s.read_text() for s in states), run.timeline, TIMEOUT)
+    if signo == signal.SIGTERM:
+        run.process.terminate()
+        run.finish(128 + signo)
+    else:
+        os.killpg(run.process.pid, signo)
+        until(lambda: not run.leftovers(), lambda: str(run.leftovers()), TIMEOUT)
+
+
+def test_command_reads_the_terminal_and_gets_ctrl_c(chaos):
+    keyboard, terminal = pty.openpty()
+    script = "trap 'exit 9' INT; read a; echo got $a >&2; while :; do sleep 0.1; done"
+    take_terminal = ["sh", "-c", f'exec env --default-signal "$@" <>{os.ttyname(terminal)}', "sh"]
+    run = chaos(*CALM, "--", "sh", "-c", script, wrapper=take_terminal)
+    os.write(keyboard, b"line\n")
+    run.wait_for("got line")
+    os.write(keyboard, b"\x03")
+    run.finish(9)
+    os.close(keyboard)
+    os.close(terminal)
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [
+        '"$0" topic trim _chaos_canary --before end --yes',
+        'echo 0:0 | "$0" produce _chaos_canary -p 0',
+    ],
+    ids=["lost", "duplicated"],
+)
+def test_canary_check_detects_damage(chaos, flotilla, tmp_path, damage):
+    script = f'"$0" consume _chaos_canary -n 1 && {damage}'
+    run = chaos(*CALM, "--junit", tmp_path / "report", "--", "sh", "-c", script, flotilla)
+    run.finish(CLUSTER_FAILED)
+    assert "canary records were lost, duplicated or changed" in run.timeline()
+    assert outcomes(tmp_path / "report") == {"cluster": ["error"], "sh": ["skipped"]}
+
+
+def test_unplanned_broker_exit_fails_the_run(chaos):
+    run = chaos(*CALM, "--", "sleep", 1000)
+    run.address()
+    os.kill(run.broker_pid(2), signal.SIGKILL)
+    run.finish(CLUSTER_FAILED)
+    assert "broker 2 exited unexpectedly on signal 9" in run.timeline()
+
+
+def test_connections_are_reset_and_slowed(chaos):
+    reset, slow = chaos("--faults", "reset"), chaos("--faults", "slow")
+    with pytest.raises(ConnectionResetError), connect(reset) as client:
+        client.recv(1)
+    reset.stop()
+
+    def round_trip():
+        with connect(slow) as client:
+            start = time.monotonic()
+            client.sendall(struct.pack(">ihhih", 10, 18, 0, 1, -1))  # ApiVersions
+            assert client.recv(1)
+            return time.monotonic() - start
+
+    until(lambda: round_trip() > 0.19, slow.timeline, TIMEOUT)
+    slow.stop()
+
+
+@pytest.mark.slow
+def test_brokers_restart_and_leaders_move(chaos):
+    restarts = chaos("--seed", 1, "--faults", "kill,rolling-restart")
+    moves = chaos(
+        "--faults", "leader,coordinator", *example("invoices", "--fixed", "--seconds=400")
+    )
+    moves.wait_for("leaders changed: [1-9]")
+    moves.wait_for("coordinators changed: [1-9]")
+    moves.process.terminate()
+    moves.finish(128 + signal.SIGTERM)
+    restarts.wait_for("(?s)(back in sync.*){4}")
+    logs = list(restarts.tmp.glob("*/*/broker.log"))
+    until(lambda: sum(log.read_text().count("ready: ") > 1 for log in logs) == 3, restarts.timeline)
+    restarts.stop()
+
+
+def test_lost_responses_expose_both_bugs(chaos):
+    faults = ("--seed", 1, "--faults", "lost-response")
+    buggy = {name: chaos(*faults, *example(name, "--seconds=150")) for name in BUGS}
+    fixed = chaos(*faults, *example("payments", "--fixed", "--seconds=3"))
+    for name, run in buggy.items():
+        run.finish(1)
+        assert BUGS[name] in run.timeline()
+    fixed.finish(0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", BUGS)
+def test_ten_seeds(chaos, name):
+    chaos(*CALM, *example(name)).finish(0)
+    seconds_to_failure = []
+    for seed in range(1, 11):
+        buggy = chaos("--seed", seed, *example(name))
+        fixed = chaos("--seed", seed, *example(name, "--fixed"))
+        buggy.finish(0, 1)
+        fixed.finish(0)
+        if BUGS[name] in buggy.timeline():
+            seconds_to_failure.append(float(buggy.wait_for(r"([\d.]+)s +command +exited")[1]))
+    print(name, seconds_to_failure)
+    assert sum(seconds < 30 for seconds in seconds_to_failure) >= 9, seconds_to_failure

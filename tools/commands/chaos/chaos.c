@@ -1,0 +1,286 @@
+#include "tools/commands/chaos/chaos.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#include "tools/commands/chaos/faults.h"
+#include "tools/commands/dev/local_broker.h"
+
+#define FAULT_NAMES                                                    \
+    "kill, pause, rolling-restart, leader, coordinator, slow, reset, " \
+    "lost-response"
+
+const struct cli_option chaos_options[] = {
+    {"seed", 0, "N", "seed of the fault schedule (default: random)"},
+    {"faults", 0, "NAME[,...]",
+     "all (the default), none, or some of: " FAULT_NAMES},
+    {"junit", 0, "FILE", "write a JUnit XML report"},
+    {"port", 0, "PORT",
+     "first of three consecutive ports (default: any free ports)"},
+    {"advertise", 0, "HOST",
+     "listen on all interfaces, and tell clients to connect to HOST"},
+    {0}};
+
+const char chaos_more[] =
+    "Starts a temporary cluster of three brokers, and runs COMMAND with its\n"
+    "address in FLOTILLA_BOOTSTRAP_SERVER and KAFKA_BOOTSTRAP_SERVERS. "
+    "Injects\n"
+    "one fault at a time until COMMAND ends, and prints them on standard "
+    "error.\n"
+    "Without COMMAND, prints \"ready: HOST:PORT,...\" and runs until stopped.\n"
+    "The exit status is that of COMMAND, or 125 if the cluster failed.\n"
+    "Example:\n"
+    "  flotilla chaos --seed 7 --faults kill,lost-response -- pytest\n";
+
+static bool has_command(const struct runner *r)
+{
+    return cli_n_arguments(r->cli) > 0;
+}
+
+/* ---- the phases of a run ------------------------------------------------- */
+
+static bool has_formed(struct runner *r)
+{
+    return chaos_cluster_is_healthy(&r->cluster, NULL) &&
+           canary_create_topic(&r->canary);
+}
+
+static bool start_cluster(struct runner *r)
+{
+    if (!chaos_cluster_start(&r->cluster)) {
+        return false;
+    }
+    /* The environment must be changed before the first thread starts. */
+    setenv("FLOTILLA_BOOTSTRAP_SERVER", r->cluster.bootstrap, 1);
+    setenv("KAFKA_BOOTSTRAP_SERVERS", r->cluster.bootstrap, 1);
+    r->ready = runner_await(r, has_formed, "the cluster to start") &&
+               runner_await_health(r) && canary_start_writing(&r->canary);
+    return r->ready;
+}
+
+static bool start_application(struct runner *r)
+{
+    timeline_add(&r->timeline, "cluster", "%s", r->cluster.bootstrap);
+    if (has_command(r)) {
+        pid_t pid = processes_start_command(&r->processes, r->cli);
+        if (pid < 0) {
+            return timeline_fail(&r->timeline, "cannot start a process: %s",
+                                 strerror(errno));
+        }
+        r->command = pid;
+    } else {
+        dprintf(STDOUT_FILENO, "ready: %s\n", r->cluster.bootstrap);
+    }
+    /* The proxy starts last, so that the command keeps the user's limit of open
+     * files. Early connections wait in the backlog. */
+    int error = fault_proxy_start(&r->cluster.proxy);
+    return error == 0 ||
+           timeline_fail(&r->timeline, "cannot start the proxy: %s",
+                         strerror(error));
+}
+
+static void inject_faults(struct runner *r, struct fault_schedule *schedule)
+{
+    if (schedule->enabled == 0) {
+        while (runner_sleep(r, INT_MAX)) {
+        }
+        return;
+    }
+    struct fault f = fault_schedule_next(schedule);
+    for (; runner_sleep(r, f.calm_ms); f = fault_schedule_next(schedule)) {
+        fault_inject(r, &f);
+    }
+    if (r->n_faults == 0) {
+        timeline_add(&r->timeline, "warning",
+                     "the run ended before the first fault");
+    } else if (r->cluster.proxy.n_accepted == 0) {
+        timeline_add(&r->timeline, "warning",
+                     "no client connected; check that the application uses "
+                     "KAFKA_BOOTSTRAP_SERVERS");
+    }
+}
+
+static bool all_acknowledged(struct runner *r)
+{
+    return canary_is_acknowledged(&r->canary);
+}
+
+static bool all_read(struct runner *r)
+{
+    return canary_read(&r->canary);
+}
+
+static void check_canary(struct runner *r)
+{
+    canary_stop_writing(&r->canary);
+    r->verified =
+        runner_await(r, all_acknowledged,
+                     "the canary records to be acknowledged") &&
+        canary_start_reading(&r->canary) &&
+        runner_await(r, all_read,
+                     "the acknowledged canary records to be readable");
+    if (r->verified) {
+        timeline_add(&r->timeline, "canary",
+                     "all %" PRId64 " records are stored once and in order",
+                     r->canary.n_acknowledged);
+    }
+}
+
+static void clean_up(struct runner *r)
+{
+    fault_proxy_stop(&r->cluster.proxy);
+    processes_kill_descendants();
+    if (timeline_has_failure(&r->timeline)) {
+        chaos_cluster_print_logs(&r->cluster);
+    }
+    local_directory_remove(r->cluster.dir);
+    canary_close(&r->canary);
+}
+
+/* ---- the result ---------------------------------------------------------- */
+
+static int report_result(struct runner *r)
+{
+    int status = has_command(r) ? r->command_status : EXIT_DONE;
+    const char *verdict = status == EXIT_DONE ? "passed" : "command failed";
+    if (timeline_has_failure(&r->timeline)) {
+        status = EXIT_CHAOS_FAILED;
+        verdict = "cluster failed";
+    } else if (r->aborted) {
+        status = 128 + r->stop_signal;
+        verdict = "interrupted";
+    }
+    timeline_add(&r->timeline, verdict,
+                 "after %ld fault%s; repeat with --seed %" PRId64
+                 " --faults %s",
+                 r->n_faults, r->n_faults == 1 ? "" : "s", r->timeline.seed,
+                 cli_value(r->cli, "faults", "all"));
+    return status;
+}
+
+static bool write_junit(const struct runner *r, FILE *f)
+{
+    char exited[64];
+    struct junit_case cluster = {"cluster", r->verified ? NULL : "skipped",
+                                 "the run was interrupted"};
+    struct junit_case command = {cli_argument(r->cli, 0), "skipped",
+                                 "the run was interrupted"};
+    if (timeline_has_failure(&r->timeline)) {
+        cluster.outcome = "error";
+        cluster.message = r->timeline.cluster_failure;
+        command.message = "the cluster failed";
+    } else if (r->command_status >= 0) {
+        snprintf(exited, sizeof exited, "exit status %d with seed %" PRId64,
+                 r->command_status, r->timeline.seed);
+        command.outcome = r->command_status != 0 ? "failure" : NULL;
+        command.message = exited;
+    }
+    timeline_write_junit(&r->timeline, f,
+                         (struct junit_case[]){cluster, command},
+                         has_command(r) ? 2 : 1);
+    return fflush(f) == 0 && ferror(f) == 0;
+}
+
+static int junit_failed(const struct cli *cli)
+{
+    return cli_fail(cli, EXIT_CHAOS_FAILED, "Cannot write the report %s: %s.",
+                    cli_value(cli, "junit", ""), strerror(errno));
+}
+
+static int run(struct runner *r, struct fault_schedule *schedule, FILE *junit)
+{
+    timeline_add(&r->timeline, "seed", "%" PRId64, r->timeline.seed);
+    if (start_cluster(r) && start_application(r)) {
+        inject_faults(r, schedule);
+        runner_stop_command(r);
+        check_canary(r);
+    }
+    clean_up(r);
+    int status = report_result(r);
+    if (junit != NULL && !write_junit(r, junit)) {
+        status = junit_failed(r->cli);
+    }
+    buffer_free(&r->timeline.text);
+    return status;
+}
+
+/* ---- options ------------------------------------------------------------- */
+
+static int64_t random_seed(void)
+{
+    uint32_t seed;
+    return getentropy(&seed, sizeof seed) == 0 ? seed : cli_now_ms();
+}
+
+static const char *advertised_host(const struct cli *cli)
+{
+    const char *host = cli_value(cli, "advertise", NULL);
+    if (host == NULL) {
+        return NULL;
+    }
+    bool valid = host[0] != '\0' && strlen(host) <= CHAOS_HOST_MAX &&
+                 strcmp(host, "0.0.0.0") != 0;
+    for (const char *c = host; valid && *c != '\0'; c++) {
+        valid = isalnum((unsigned char)*c) || strchr("._-", *c) != NULL;
+    }
+    if (!valid) {
+        cli_usage(cli,
+                  "--advertise %s: expected a host name or IPv4 address that "
+                  "clients can reach, without a port.",
+                  host);
+    }
+    return host;
+}
+
+static void read_options(struct runner *r, struct fault_schedule *schedule)
+{
+    const struct cli *cli = r->cli;
+    const char *faults = cli_value(cli, "faults", "all");
+    cli_once(cli, "faults");
+    r->timeline.seed = cli_number(cli, "seed", random_seed(), 0, INT64_MAX);
+    r->cluster.host = advertised_host(cli);
+    r->cluster.first_port =
+        (int)cli_number(cli, "port", 0, 1, 65536 - CHAOS_BROKERS);
+    if (!fault_schedule_init(schedule, (uint64_t)r->timeline.seed, faults)) {
+        cli_usage(cli,
+                  "--faults %s: expected all, none, or a comma-separated list "
+                  "of: " FAULT_NAMES ".",
+                  faults);
+    }
+}
+
+int chaos_run(struct cli *cli)
+{
+    struct fault_schedule schedule;
+    struct runner r = {.cli = cli,
+                       .timeline = {.start_ms = cli_now_ms()},
+                       .cluster = {.cli = cli, .timeline = &r.timeline},
+                       .canary = {.cli = cli, .timeline = &r.timeline},
+                       .command_status = -1};
+    read_options(&r, &schedule);
+    const char *report = cli_value(cli, "junit", NULL);
+    FILE *junit = report != NULL ? fopen(report, "we") : NULL;
+    if (report != NULL && junit == NULL) {
+        return junit_failed(cli);
+    }
+    int status = EXIT_CHAOS_FAILED;
+    processes_init(&r.processes);
+    if (local_directory_create(cli, r.cluster.dir, sizeof r.cluster.dir)) {
+        if (processes_fork_runner(&r.processes, cli, &status)) {
+            status = run(&r, &schedule, junit);
+        } else {
+            /* The directory still exists if the runner was killed. */
+            local_directory_remove(r.cluster.dir);
+        }
+    }
+    if (junit != NULL) {
+        fclose(junit);
+    }
+    return status;
+}

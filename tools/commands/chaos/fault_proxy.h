@@ -1,0 +1,32 @@
+/* The proxy between the application and the brokers, which injects the
+ * connection faults. It runs on its own thread. */
+#ifndef TOOLS_COMMANDS_CHAOS_FAULT_PROXY_H
+#define TOOLS_COMMANDS_CHAOS_FAULT_PROXY_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "tools/commands/chaos/fault_schedule.h"
+
+struct fault_proxy {
+    /* The caller sets these before the start. */
+    int listeners[CHAOS_BROKERS];
+    int broker_ports[CHAOS_BROKERS];
+    /* The caller switches these faults at any time. */
+    atomic_int delay_ms;
+    atomic_bool lose_responses;
+    atomic_bool reset; /* resets every open connection once */
+    /* The proxy counts these. */
+    atomic_long n_accepted, n_reset, n_lost;
+    /* The remaining fields are private. */
+    atomic_bool running;
+    pthread_t thread;
+};
+
+/* Also raises the process's limit of open files. Returns 0 or an errno value.
+ */
+int fault_proxy_start(struct fault_proxy *p);
+/* Does nothing unless the proxy is running. */
+void fault_proxy_stop(struct fault_proxy *p);
+
+#endif

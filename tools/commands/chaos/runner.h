@@ -1,0 +1,37 @@
+/* The state of a run, and its waits. Every wait also handles signals, reaps
+ * children and keeps the canary writing. */
+#ifndef TOOLS_COMMANDS_CHAOS_RUNNER_H
+#define TOOLS_COMMANDS_CHAOS_RUNNER_H
+
+#include "tools/commands/chaos/brokers.h"
+#include "tools/commands/chaos/canary.h"
+#include "tools/commands/chaos/processes.h"
+
+struct runner {
+    struct cli *cli;
+    struct timeline timeline;
+    struct processes processes;
+    struct chaos_cluster cluster;
+    struct canary canary;
+    long n_faults;
+    pid_t command;      /* 0 unless the command is running */
+    int command_status; /* as a shell reports it, or -1 until the command ends
+                         */
+    int stop_signal;    /* the first signal that arrived, or 0 */
+    int64_t stop_ms;    /* when the run was told to stop, or 0 */
+    bool ready;         /* the cluster has started */
+    bool aborted;       /* the run ends at once, without the canary check */
+    bool verified;      /* the canary check has passed */
+};
+
+/* Returns false, early, when no more faults should be injected. */
+bool runner_sleep(struct runner *r, int ms);
+/* Returns false if the run is aborted or the cluster fails. A timeout is a
+ * failure, and `goal` completes its message "timed out waiting for". */
+bool runner_await(struct runner *r, bool (*reached)(struct runner *),
+                  const char *goal);
+bool runner_await_health(struct runner *r);
+/* Ends the command if it still runs, first with a signal that it can handle. */
+void runner_stop_command(struct runner *r);
+
+#endif
