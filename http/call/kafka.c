@@ -38,7 +38,7 @@ struct kafka_request {
 
 uint64_t rest_backoff_ms(unsigned attempt)
 {
-    return attempt < 5 ? (uint64_t)BACKOFF_FIRST_MS << attempt : BACKOFF_MAX_MS;
+    return retry_backoff_ms(BACKOFF_FIRST_MS, BACKOFF_MAX_MS, attempt);
 }
 
 static void request_free(struct kafka_request *r)
@@ -104,7 +104,7 @@ struct errors {
 static void note_error(void *arg, int16_t code)
 {
     struct errors *e = arg;
-    e->retriable |= rest_is_retriable(code);
+    e->retriable |= error_is_retriable(code);
     e->unknown_outcome |=
         code == KAFKA_REQUEST_TIMED_OUT || code == KAFKA_NETWORK_EXCEPTION;
     e->no_topic |= code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;

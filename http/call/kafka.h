@@ -9,6 +9,7 @@
 #define HTTP_CALL_KAFKA_H
 
 #include "http/call/call.h"
+#include "link/client/retry.h"
 #include "net/route/session.h"
 #include "schema/apis.h"
 
@@ -32,9 +33,6 @@ struct rest_kafka_options {
 };
 void rest_kafka_with(struct rest_call *call,
                      const struct rest_kafka_options *options);
-
-/* Whether the same request may succeed later. */
-bool rest_is_retriable(int16_t code);
 
 /* The pause before a retry; the first is attempt 0. */
 uint64_t rest_backoff_ms(unsigned attempt);

@@ -117,7 +117,7 @@ static void on_heartbeat(struct rest_call *call, const void *response)
                    r->error_code == KAFKA_GROUP_ID_NOT_FOUND;
     if (removed && c->instance.member_epoch > 0) {
         rejoin(call);
-    } else if (rest_is_retriable(r->error_code) &&
+    } else if (error_is_retriable(r->error_code) &&
                env_now_ms(call->shard->env) < c->membership->deadline_ms) {
         rest_after(call, RETRY_MS, heartbeat);
     } else if (removed && !c->membership->best_effort) {

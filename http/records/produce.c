@@ -233,7 +233,7 @@ static bool lane_take_result(struct rest_call *call, struct lane *l)
     /* The batch may be written despite the error, because a leader that steps
      * down also fails the batches that it has appended. */
     l->uncertain |=
-        (rest_is_retriable(code) && code != KAFKA_NOT_ENOUGH_REPLICAS) ||
+        (error_is_retriable(code) && code != KAFKA_NOT_ENOUGH_REPLICAS) ||
         code == KAFKA_UNKNOWN_SERVER_ERROR;
     if (rest_topic_may_recover(call, &p->topic->topic_id, code)) {
         if (ms_left(call) > 0) {
@@ -481,7 +481,7 @@ static void on_producer_id(struct rest_call *call, const void *response)
         /* Report a topic authorization error, because InitProducerId is denied
          * only if the user may not write to any topic. */
         fail_topic(call, KAFKA_TOPIC_AUTHORIZATION_FAILED);
-    } else if (rest_is_retriable(r->error_code) && ms_left(call) > 0) {
+    } else if (error_is_retriable(r->error_code) && ms_left(call) > 0) {
         rest_after(call, rest_backoff_ms(p->attempts++), find_producer);
     } else {
         fail_topic(call, r->error_code);

@@ -31,9 +31,9 @@ static bool is_unknown(const struct finding *f,
 static uint64_t patience_ms(const struct finding *f,
                             const struct metadata_response_topic *t)
 {
-    return is_unknown(f, t)                   ? LIMIT_REST_STALE_MS
-           : rest_is_retriable(t->error_code) ? LIMIT_REST_TIMEOUT_MS
-                                              : 0;
+    return is_unknown(f, t)                    ? LIMIT_REST_STALE_MS
+           : error_is_retriable(t->error_code) ? LIMIT_REST_TIMEOUT_MS
+                                               : 0;
 }
 
 static void request_metadata(struct rest_call *call);
@@ -100,13 +100,13 @@ bool rest_topic_may_recover(const struct rest_call *call, const struct uuid *id,
     bool unknown = code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
                    code == KAFKA_UNKNOWN_TOPIC_ID;
     return unknown ? image_topic_by_id(call->shard->image, id) != NULL
-                   : rest_is_retriable(code);
+                   : error_is_retriable(code);
 }
 
 int16_t rest_as_retriable(int16_t code)
 {
-    return (int16_t)(rest_is_retriable(code) ? code
-                                             : KAFKA_LEADER_NOT_AVAILABLE);
+    return (int16_t)(error_is_retriable(code) ? code
+                                              : KAFKA_LEADER_NOT_AVAILABLE);
 }
 
 int rest_partition_order(const void *a, const void *b)

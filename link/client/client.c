@@ -6,6 +6,7 @@
 #include "base/env/env_redirect.h"
 #include "config/listeners.h"
 #include "link/client/client_impl.h"
+#include "link/client/retry.h"
 #include "schema/apis.h"
 #include "schema/describe_cluster.h"
 #include "schema/find_coordinator.h"
@@ -74,12 +75,8 @@ static void back_off(struct source_broker *broker)
 {
     const struct source_settings *s = broker->client->settings;
     struct env *env = broker->client->pool->env;
-    uint64_t ms = (uint64_t)s->backoff_ms << broker->n_failures;
-    if (ms < s->backoff_max_ms) {
-        broker->n_failures++;
-    } else if (broker->n_failures > 0) {
-        ms = s->backoff_max_ms;
-    }
+    uint64_t ms = retry_backoff_ms(s->backoff_ms, s->backoff_max_ms,
+                                   broker->n_failures++);
     broker->retry_ms = env_now_ms(env) + ms + env_random(env) % (ms / 5 + 1);
     env_timer_stop(&broker->timer);
 }

@@ -91,13 +91,6 @@ static bool may_send(const struct source_request *r)
            (is_idempotent(&r->call) && r->n_lost < CHANGE_ATTEMPTS);
 }
 
-bool coordinator_error_passes(int16_t e)
-{
-    return e == KAFKA_NOT_COORDINATOR || e == KAFKA_COORDINATOR_NOT_AVAILABLE ||
-           e == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
-           e == KAFKA_CONCURRENT_TRANSACTIONS;
-}
-
 /* The error code of a response about one key: the top-level code, or the code
  * of the only result. */
 static int16_t key_error(const struct codec_struct *type, const char *value)
@@ -179,7 +172,8 @@ static void prepare_lookup(struct source_request *r)
 {
     static const struct metadata_request no_topics;
     r->find = (struct find_coordinator_request){
-        .key = wire_str_of(r->coordinator), .key_type = (int8_t)r->key_type};
+        .key = r->coordinator != NULL ? *r->coordinator : WIRE_NULL_STR,
+        .key_type = (int8_t)r->key_type};
     r->lookup = (struct source_call){
         .api = r->to_controller ? API_METADATA : API_FIND_COORDINATOR,
         .min_version = 1,

@@ -7,6 +7,7 @@
 #define LINK_CLIENT_REQUEST_H
 
 #include "link/client/client.h"
+#include "link/client/retry.h"
 #include "schema/find_coordinator.h"
 
 enum source_key_type { SOURCE_GROUP, SOURCE_TRANSACTION };
@@ -21,7 +22,8 @@ struct source_request {
     /* The destination: a broker's address, or the key whose coordinator is
      * wanted. If both are NULL, the request goes to any broker, and then to the
      * controller after NOT_CONTROLLER. */
-    const char *address, *coordinator;
+    const char *address;
+    const struct wire_str *coordinator;
     enum source_key_type key_type;
     uint32_t timeout_ms;
     bool patient; /* retry until the timeout, not just once per broker */
@@ -63,7 +65,5 @@ void source_client_prefer(struct source_client *client, const char *address);
 /* The address of a broker in the routing table; NULL if it is unknown. */
 const char *source_client_route(struct source_client *client, node_id node);
 bool source_api_is_read(int16_t api);
-/* Whether the error is temporary, as when a coordinator moves or loads. */
-bool coordinator_error_passes(int16_t error);
 
 #endif

@@ -6,10 +6,12 @@
 
 #include "base/assert.h"
 #include "base/log/log.h"
+#include "link/client/retry.h"
 #include "link/fetch/fetcher_impl.h"
 
 #define RETRY_FIRST_MS 50
-#define RETRY_DOUBLINGS 5
+#define RETRY_MAX_MS 1600
+#define FAILURES_BEFORE_WARNING 5
 #define LOG_WINDOW_MS 60000
 
 struct partition *cursor_partition(const struct cursor *c)
@@ -114,9 +116,10 @@ void cursor_retry(struct cursor *c, const char *format, ...)
     c->problem = mem_strdup(text);
     cursor_detach(c);
     c->lookup_ms =
-        upstream_now(u) + ((uint64_t)RETRY_FIRST_MS << c->n_failures);
+        upstream_now(u) +
+        retry_backoff_ms(RETRY_FIRST_MS, RETRY_MAX_MS, c->n_failures);
     advance_log_window(u);
-    if (c->n_failures < RETRY_DOUBLINGS) {
+    if (c->n_failures < FAILURES_BEFORE_WARNING) {
         c->n_failures++;
     } else if (!u->logged_outage) {
         u->logged_outage = true;

@@ -10,6 +10,8 @@
 #include "tools/client/quorum_check.h"
 
 #define PAUSE_MS 100
+/* A healthy coordinator may itself wait 2 s for partition leaders. */
+#define TRY_MIN_MS 4000
 /* After this time, the command prints what it is waiting for. */
 #define SILENCE_MS 2000
 
@@ -57,7 +59,7 @@ bool client_request(const struct client_request *call, const void *request,
                     struct arena *arena, void *response)
 {
     static char address[LIMIT_ADDRESS];
-    latest = (struct source_request){0};
+    latest = (struct source_request){.coordinator = call->group};
     if (call->address != NULL && call->address != client_addresses(call->cli)) {
         client_normalize(call->address, address);
         latest.address = address;
@@ -77,6 +79,16 @@ const char *client_why(void)
 bool client_lost_response(void)
 {
     return latest.n_lost > 0;
+}
+
+int16_t client_error(void)
+{
+    return latest.error;
+}
+
+int client_attempt_ms(const struct cli *cli)
+{
+    return client_patience_ms(cli) / 3 + 1;
 }
 
 char *client_text(struct arena *arena, struct wire_str text)
@@ -110,12 +122,18 @@ static void warn_if_resent(const struct cli *cli)
 static bool to_coordinator(const struct cli *cli, struct coordinator_call *call,
                            bool patient)
 {
-    const struct client_request to = {.cli = cli,
-                                      .api = call->api,
-                                      .version = call->version,
-                                      .or_older = call->or_older,
-                                      .patient = patient};
-    latest = (struct source_request){.coordinator = call->name,
+    static struct wire_str key;
+    int try_ms = MAX(client_attempt_ms(cli), TRY_MIN_MS);
+    int left_ms = client_timeout_ms(cli);
+    const struct client_request to = {
+        .cli = cli,
+        .timeout_ms = patient ? left_ms : MIN(left_ms, try_ms),
+        .api = call->api,
+        .version = call->version,
+        .or_older = call->or_older,
+        .patient = patient};
+    key = wire_str_of(call->name);
+    latest = (struct source_request){.coordinator = &key,
                                      .key_type = call->kind,
                                      .error_of = call->error_of};
     call->arena = (struct arena){0};

@@ -11,8 +11,9 @@
 
 struct client_request {
     const struct cli *cli;
-    const char *address; /* NULL or client_addresses: any broker */
-    int timeout_ms;      /* 0: what is left of --wait */
+    const char *address;          /* NULL or client_addresses: any broker */
+    const struct wire_str *group; /* if set, to this group's coordinator */
+    int timeout_ms;               /* 0: what is left of --wait */
     int16_t api;
     int version;
     bool or_older; /* allows an older version if the broker lacks `version` */
@@ -27,6 +28,11 @@ bool client_request(const struct client_request *call, const void *request,
  * effect. */
 const char *client_why(void);
 bool client_lost_response(void);
+/* The Kafka error for the latest request, if that request got no response. */
+int16_t client_error(void);
+/* The timeout of one attempt: a third of --wait, because a hung broker may use
+ * up two attempts before its successor gets the request. */
+int client_attempt_ms(const struct cli *cli);
 /* A string of a response as a C string; null becomes "". */
 char *client_text(struct arena *arena, struct wire_str text);
 /* Pauses before a retry or the next poll. Returns false once --wait has
@@ -63,8 +69,7 @@ struct coordinator_call {
 /* Sends the request to the coordinator, retrying until --wait expires. On
  * failure, returns false with call->error set. */
 bool coordinator_send(const struct cli *cli, struct coordinator_call *call);
-/* As coordinator_send, but without retries. Use it for requests that make older
- * brokers close the connection. */
+/* Makes one attempt, and leaves part of --wait for a fallback or a retry. */
 bool coordinator_try(const struct cli *cli, struct coordinator_call *call);
 
 /* Whether the responding broker predates this feature level, and so would close

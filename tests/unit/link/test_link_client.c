@@ -423,6 +423,8 @@ static void redirect(int16_t api, void *response)
     }
 }
 
+static const struct wire_str group_key = {"g", 1};
+
 static int16_t moved_at_first(const void *response)
 {
     (void)response;
@@ -433,7 +435,7 @@ START_TEST(test_follows_the_controller_and_a_coordinator)
 {
     const struct source_request routes[] = {
         {.coordinator = NULL},
-        {.coordinator = "g", .error_of = moved_at_first}};
+        {.coordinator = &group_key, .error_of = moved_at_first}};
     open_client(PROPERTIES("client.id=test"));
     source.edit = redirect;
     run_request(_i == 0 ? API_CREATE_TOPICS : API_DELETE_GROUPS, routes[_i]);

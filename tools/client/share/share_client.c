@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "tools/client/request.h"
 
-#define METADATA_VERSION 12
 #define UNASSIGNED_HEARTBEAT_MS 200
 #define EPOCH_LEAVE (-1)
 
@@ -67,68 +66,21 @@ static void close_links(struct share_client *c)
     while (c->n_links > 0) {
         share_link_close(&c->links[--c->n_links]);
     }
-    arena_free(&c->metadata_arena);
-}
-
-static bool fetch_metadata(struct share_client *c)
-{
-    const struct client_request call = {
-        .cli = c->cli,
-        .timeout_ms = client_patience_ms(c->cli),
-        .api = API_METADATA,
-        .version = METADATA_VERSION};
-    struct arena *a = &c->metadata_arena;
-    arena_init(a, 0);
-    struct metadata_request in = {
-        .topics = arena_array(a, (size_t)c->n_topics, sizeof *in.topics),
-        .n_topics = c->n_topics};
-    for (int i = 0; i < c->n_topics; i++) {
-        in.topics[i].name = c->topics[i];
-    }
-    return client_request(&call, &in, a, &c->metadata);
-}
-
-static const struct metadata_response_topic *find_topic(
-    const struct metadata_response *m, const struct uuid *id)
-{
-    for (int i = 0; i < m->n_topics; i++) {
-        if (uuid_equal(&m->topics[i].topic_id, id)) {
-            return &m->topics[i];
-        }
-    }
-    return NULL;
-}
-
-static const struct metadata_response_broker *find_leader(
-    const struct metadata_response *m, const struct uuid *id, int32_t partition)
-{
-    const struct metadata_response_topic *t = find_topic(m, id);
-    int32_t leader = -1;
-    for (int i = 0; t != NULL && leader < 0 && i < t->n_partitions; i++) {
-        if (t->partitions[i].partition_index == partition) {
-            leader = t->partitions[i].leader_id;
-        }
-    }
-    for (int i = 0; i < m->n_brokers; i++) {
-        if (m->brokers[i].node_id == leader) {
-            return &m->brokers[i];
-        }
-    }
-    return NULL;
+    arena_free(&c->routes.arena);
+    c->routes = (struct routes){
+        .cli = c->cli, .topics = c->topics, .n_topics = c->n_topics};
 }
 
 /* Finds or adds the link to a broker. Brokers behind a gateway have the same
  * address, and so share one link. */
-static struct share_link *link_to(struct share_client *c,
-                                  const struct metadata_response_broker *b)
+static struct share_link *link_to(struct share_client *c, const char *address)
 {
     struct share_link link = {.cli = c->cli,
                               .group = wire_str_of(c->group),
                               .member = wire_str_of(c->id)};
-    struct address a = {0};
-    snprintf(a.host, sizeof a.host, "%.*s", (int)b->host.n, b->host.p);
-    const char *at = strchr(a.host, '@');
-    address_write(at != NULL ? at + 1 : a.host, b->port, link.address);
+    const char *at = strchr(address, '@');
+    snprintf(link.address, sizeof link.address, "%s",
+             at != NULL ? at + 1 : address);
     for (int i = 0; i < c->n_links; i++) {
         if (strcmp(c->links[i].address, link.address) == 0) {
             return &c->links[i];
@@ -144,7 +96,7 @@ static struct share_link *link_to(struct share_client *c,
 static bool route(struct share_client *c)
 {
     close_links(c);
-    if (!fetch_metadata(c)) {
+    if (!routes_refresh(&c->routes, client_patience_ms(c->cli))) {
         return false;
     }
     bool complete = true;
@@ -152,8 +104,10 @@ static bool route(struct share_client *c)
         const struct share_group_heartbeat_response_topic_partitions *t =
             &c->assignment->topic_partitions[i];
         for (int k = 0; k < t->n_partitions; k++) {
-            const struct metadata_response_broker *leader =
-                find_leader(&c->metadata, &t->topic_id, t->partitions[k]);
+            const char *leader = routes_address(
+                &c->routes,
+                routes_leader(routes_topic(&c->routes, &t->topic_id),
+                              t->partitions[k]));
             if (leader != NULL) {
                 share_link_add(link_to(c, leader), t->topic_id,
                                t->partitions[k]);
@@ -182,7 +136,7 @@ int16_t share_client_refresh(struct share_client *c)
 struct wire_str share_client_topic(const struct share_client *c,
                                    const struct uuid *id)
 {
-    const struct metadata_response_topic *t = find_topic(&c->metadata, id);
+    const struct metadata_response_topic *t = routes_topic(&c->routes, id);
     return t != NULL && t->name.n > 0 ? t->name : WIRE_STR("");
 }
 

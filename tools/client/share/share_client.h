@@ -8,9 +8,8 @@
 #ifndef TOOLS_CLIENT_SHARE_SHARE_CLIENT_H
 #define TOOLS_CLIENT_SHARE_SHARE_CLIENT_H
 
-#include "schema/metadata.h"
 #include "schema/share_group_heartbeat.h"
-#include "tools/client/request.h"
+#include "tools/client/routes.h"
 #include "tools/client/share/share_link.h"
 
 struct share_client {
@@ -30,8 +29,7 @@ struct share_client {
     int64_t heartbeat_ms; /* when the next heartbeat is due */
     const struct share_group_heartbeat_response_assignment *assignment;
     struct coordinator_call assigned_by; /* owns the assignment */
-    struct metadata_response metadata;
-    struct arena metadata_arena;
+    struct routes routes;
 };
 /* Sends a heartbeat if one is due. May replace the links, so acknowledge all
  * records first. Returns a Kafka error code; the links stay usable after an

@@ -6,9 +6,7 @@
 #include "base/mem.h"
 #include "metadata/image/features.h"
 #include "schema/api_versions.h"
-#include "schema/find_coordinator.h"
 #include "tools/cli/interrupt.h"
-#include "tools/client/connect.h"
 #include "tools/client/request.h"
 #include "tools/commands/backup/manifest.h"
 
@@ -37,25 +35,11 @@ bool brokers_require(struct brokers *b, bool ok)
     return ok;
 }
 
+/* A batch that was corrupted in transit may be intact at the next attempt. */
 static bool is_retriable(int16_t error)
 {
-    switch (error) {
-        case KAFKA_CORRUPT_MESSAGE:
-        case KAFKA_KAFKA_STORAGE_ERROR:
-        case KAFKA_LEADER_NOT_AVAILABLE:
-        case KAFKA_NETWORK_EXCEPTION:
-        case KAFKA_NOT_CONTROLLER:
-        case KAFKA_NOT_ENOUGH_REPLICAS:
-        case KAFKA_NOT_LEADER_OR_FOLLOWER:
-        case KAFKA_OFFSET_NOT_AVAILABLE:
-        case KAFKA_REPLICA_NOT_AVAILABLE:
-        case KAFKA_REQUEST_TIMED_OUT:
-        case KAFKA_UNKNOWN_TOPIC_ID:
-        case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
-            return true;
-        default:
-            return coordinator_error_passes(error);
-    }
+    return partition_error_is_retriable(error) ||
+           error == KAFKA_CORRUPT_MESSAGE;
 }
 
 bool brokers_check(struct brokers *b, int16_t error, struct wire_str message,
@@ -91,22 +75,20 @@ void brokers_advanced(struct brokers *b)
 
 /* ---- requests ------------------------------------------------------------ */
 
-bool brokers_call(struct brokers *b, node_id to, const struct exchange *x)
+static bool call_once(struct brokers *b, node_id to,
+                      const struct wire_str *group, const struct exchange *x)
 {
-    /* A third of --wait: a hung broker may use up two timeouts, which leaves
-     * one for the new leader. */
-    int64_t timeout_ms = b->deadline_ms != 0
-                             ? b->deadline_ms - cli_now_ms()
-                             : client_patience_ms(b->cli) / 3 + 1;
-    const char *address = source_client_route(client_connect(b->cli), to);
+    int64_t timeout_ms = b->deadline_ms != 0 ? b->deadline_ms - cli_now_ms()
+                                             : client_attempt_ms(b->cli);
+    const char *address = routes_address(&b->routes, to);
     const struct client_request call = {.cli = b->cli,
                                         .address = address,
+                                        .group = group,
                                         .timeout_ms = (int)timeout_ms,
                                         .api = x->api,
                                         .version = x->version,
                                         .session = address != NULL};
-    /* While the backup has paused transaction commits, Ctrl-C is deferred until
-     * they are resumed. */
+    /* While commits are held, an interrupt waits until they are released. */
     if (b->status != EXIT_DONE || (interrupt_came() && b->deadline_ms == 0)) {
         return brokers_fail(b, EXIT_FAILED, "Interrupted.");
     }
@@ -116,6 +98,12 @@ bool brokers_call(struct brokers *b, node_id to, const struct exchange *x)
         return true;
     }
     b->failed = to;
+    if (timeout_ms > 0 && group != NULL) {
+        (void)brokers_check(b, client_error(), wire_str_of(client_why()),
+                            "reach the coordinator of group %.*s",
+                            STR_ARG(*group));
+        return false;
+    }
     return brokers_check(
         b, KAFKA_NETWORK_EXCEPTION,
         wire_str_of(timeout_ms > 0 ? client_why()
@@ -123,76 +111,19 @@ bool brokers_call(struct brokers *b, node_id to, const struct exchange *x)
         "reach a broker");
 }
 
-static int by_topic_id(const void *a, const void *b)
+bool brokers_call(struct brokers *b, node_id to, const struct exchange *x)
 {
-    const struct metadata_response_topic *x = a;
-    const struct metadata_response_topic *y = b;
-    return memcmp(&x->topic_id, &y->topic_id, sizeof x->topic_id);
-}
-
-bool brokers_refresh(struct brokers *b)
-{
-    const struct metadata_request in = {.n_topics = -1};
-    struct metadata_response out;
-    const struct exchange x = {API_METADATA, 12, &in, &out};
-    if (!brokers_call(b, SOURCE_ANY_BROKER, &x) || out.n_brokers == 0) {
-        return false;
-    }
-    arena_free(&b->metadata_reply);
-    b->metadata_reply = b->reply;
-    b->reply = (struct arena){0};
-    b->metadata = out;
-    if (out.n_topics > 0) {
-        qsort(out.topics, (size_t)out.n_topics, sizeof *out.topics,
-              by_topic_id);
-    }
-    return true;
-}
-
-/* Switches to another broker, because a broker that is cut off from the cluster
- * keeps reporting old leaders. */
-static void prefer_next_broker(struct brokers *b)
-{
-    struct source_client *client = client_connect(b->cli);
-    for (int i = 0; i < b->metadata.n_brokers; i++) {
-        b->rotation = (b->rotation + 1) % b->metadata.n_brokers;
-        node_id node = b->metadata.brokers[b->rotation].node_id;
-        const char *address = source_client_route(client, node);
-        if (address != NULL && node != b->failed) {
-            source_client_prefer(client, address);
-            return;
-        }
-    }
+    return call_once(b, to, NULL, x);
 }
 
 static bool retry(struct brokers *b)
 {
-    while (b->status == EXIT_DONE && b->deadline_ms == 0) {
-        if (!client_pause(b->cli)) {
-            return brokers_fail(b, EXIT_TIMED_OUT,
-                                "Timed out without progress; see `flotilla "
-                                "cluster health`, or raise --wait. %s",
-                                b->trouble);
-        }
-        prefer_next_broker(b);
-        if (brokers_refresh(b)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool call_coordinator(struct brokers *b, struct wire_str group,
-                             const struct exchange *request)
-{
-    const struct find_coordinator_request in = {.key = group};
-    struct find_coordinator_response out;
-    const struct exchange x = {API_FIND_COORDINATOR, 3, &in, &out};
-    bool found =
-        brokers_call(b, SOURCE_ANY_BROKER, &x) &&
-        brokers_check(b, out.error_code, WIRE_NULL_STR,
-                      "find the coordinator of group %.*s", STR_ARG(group));
-    return found && brokers_call(b, out.node_id, request);
+    return b->status == EXIT_DONE && b->deadline_ms == 0 &&
+           (routes_retry(&b->routes, b->failed) ||
+            brokers_fail(b, EXIT_TIMED_OUT,
+                         "Timed out without progress; see `flotilla cluster "
+                         "health`, or raise --wait. %s",
+                         b->trouble));
 }
 
 static void note_error(void *arg, int16_t code)
@@ -209,8 +140,7 @@ int16_t brokers_request(struct brokers *b, struct wire_str group,
     const struct codec_api *api = codec_api_find(x->api);
     brokers_advanced(b);
     do {
-        if (group.n < 0 ? brokers_call(b, SOURCE_ANY_BROKER, x)
-                        : call_coordinator(b, group, x)) {
+        if (call_once(b, SOURCE_ANY_BROKER, group.n < 0 ? NULL : &group, x)) {
             int16_t error = KAFKA_NONE;
             codec_errors(api->response, x->response, x->version, note_error,
                          &error);
@@ -226,18 +156,6 @@ int16_t brokers_request(struct brokers *b, struct wire_str group,
 }
 
 /* ---- partitions ---------------------------------------------------------- */
-static node_id leader_of(struct brokers *b, const struct partition_id *id)
-{
-    const struct metadata_response_topic key = {.topic_id = id->topic};
-    const struct metadata_response_topic *topic =
-        b->metadata.n_topics == 0
-            ? NULL
-            : bsearch(&key, b->metadata.topics, (size_t)b->metadata.n_topics,
-                      sizeof key, by_topic_id);
-    bool known = topic != NULL && id->partition < topic->n_partitions;
-    return known ? topic->partitions[id->partition].leader_id
-                 : SOURCE_ANY_BROKER;
-}
 
 /* Copies the pending items to `out`, which may be `items`, and looks up their
  * leaders. */
@@ -247,7 +165,9 @@ static size_t keep_pending(struct brokers *b, struct leader_item *const *items,
     size_t kept = 0;
     for (size_t i = 0; i < n; i++) {
         if (items[i]->pending) {
-            items[i]->leader = leader_of(b, &items[i]->id);
+            const struct partition_id *id = &items[i]->id;
+            items[i]->leader = routes_leader(
+                routes_topic(&b->routes, &id->topic), id->partition);
             out[kept++] = items[i];
         }
     }
@@ -336,18 +256,21 @@ bool brokers_open(struct brokers *b, const struct cli *cli,
                   const char *permissions)
 {
     int status = EXIT_FAILED;
-    *b = (struct brokers){
-        .cli = cli, .permissions = permissions, .failed = NO_BROKER};
+    *b = (struct brokers){.cli = cli,
+                          .permissions = permissions,
+                          .failed = NO_BROKER,
+                          .routes.cli = cli};
     if (!client_meet(cli, &status)) {
         b->status = status;
         return false;
     }
     interrupt_catch(false);
-    return check_level(b) && (brokers_refresh(b) || retry(b));
+    return check_level(b) &&
+           (routes_refresh(&b->routes, client_attempt_ms(cli)) || retry(b));
 }
 
 void brokers_close(struct brokers *b)
 {
     arena_free(&b->reply);
-    arena_free(&b->metadata_reply);
+    arena_free(&b->routes.arena);
 }

@@ -8,9 +8,8 @@
 #include "metadata/limits.h"
 #include "raft/group.h"
 #include "schema/apis.h"
-#include "schema/metadata.h"
 #include "tools/cli/progress.h"
-#include "tools/client/request.h"
+#include "tools/client/routes.h"
 
 struct brokers {
     const struct cli *cli;
@@ -21,10 +20,9 @@ struct brokers {
     int64_t deadline_ms;
     char trouble[640]; /* the latest error that can be retried */
     /* private */
-    int rotation;   /* index of the broker that the latest retry asked */
     node_id failed; /* the latest broker that did not respond */
-    struct metadata_response metadata; /* its topics are sorted by id */
-    struct arena metadata_reply, reply;
+    struct routes routes;
+    struct arena reply;
     bool advanced, troubled;
 };
 
@@ -85,7 +83,5 @@ bool brokers_each_leader(struct brokers *b, struct leader_item *const *items,
 /* The pending item that a response names; NULL if there is none. */
 void *leader_batch_find(struct leader_batch *batch, const struct uuid *topic,
                         int32_t partition);
-/* Fetches the partition leaders again, without retries. */
-bool brokers_refresh(struct brokers *b);
 
 #endif

@@ -2,39 +2,31 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/metadata.h"
-#include "tools/client/metadata.h"
-#include "tools/client/request.h"
+#include "tools/client/routes.h"
 
-static struct leader *find(struct leaders *l, int32_t id)
+/* Finds or adds a broker, and updates its address. NULL if it has no address.
+ */
+static struct leader *find(struct leaders *l, const struct routes *routes,
+                           node_id id)
 {
-    for (uint32_t i = 0; i < l->n_brokers; i++) {
-        if (l->brokers[i].id == id) {
-            return &l->brokers[i];
-        }
+    const char *address = routes_address(routes, id);
+    uint32_t i = 0;
+    while (i < l->n_brokers && l->brokers[i].id != id) {
+        i++;
     }
-    return NULL;
+    if (address == NULL || i == LEADERS_MAX) {
+        return NULL;
+    }
+    l->n_brokers += i == l->n_brokers;
+    l->brokers[i].id = id;
+    snprintf(l->brokers[i].address, sizeof l->brokers[i].address, "%s",
+             address);
+    return &l->brokers[i];
 }
 
-static void add_broker(struct leaders *l,
-                       const struct metadata_response_broker *broker)
+static bool assign(struct leaders *l, const struct routes *routes)
 {
-    struct leader *leader = find(l, broker->node_id);
-    if (leader == NULL && l->n_brokers < LEADERS_MAX) {
-        leader = &l->brokers[l->n_brokers++];
-        leader->id = broker->node_id;
-    }
-    if (leader != NULL) {
-        char host[LIMIT_ADDRESS];
-        snprintf(host, sizeof host, "%.*s", (int)broker->host.n,
-                 broker->host.p);
-        address_write(host, broker->port, leader->address);
-    }
-}
-
-static bool assign(struct leaders *l,
-                   const struct metadata_response_topic *topic)
-{
+    const struct metadata_response_topic *topic = routes->metadata.topics;
     if (l->n_partitions == 0) {
         l->n_partitions = topic->n_partitions;
     }
@@ -42,10 +34,9 @@ static bool assign(struct leaders *l,
         l->brokers[i].n_partitions = 0;
     }
     int32_t led = 0;
-    for (int32_t i = 0; i < topic->n_partitions; i++) {
-        int32_t index = topic->partitions[i].partition_index;
-        struct leader *leader = find(l, topic->partitions[i].leader_id);
-        if (leader != NULL && index >= 0 && index < l->n_partitions) {
+    for (int32_t index = 0; index < l->n_partitions; index++) {
+        struct leader *leader = find(l, routes, routes_leader(topic, index));
+        if (leader != NULL) {
             size_t n = (size_t)++leader->n_partitions;
             leader->partitions =
                 mem_realloc(leader->partitions, n * sizeof index);
@@ -60,25 +51,19 @@ bool leaders_refresh(struct leaders *l, const struct cli *cli,
                      const char *topic, int timeout_ms, char *why,
                      size_t why_size)
 {
-    struct arena arena = {0};
-    const struct client_request call = {.cli = cli,
-
-                                        .timeout_ms = timeout_ms};
-    struct metadata_response out;
+    const struct wire_str name = wire_str_of(topic);
+    struct routes routes = {.cli = cli, .topics = &name, .n_topics = 1};
     bool complete = false;
-    if (client_topic(call, topic, &arena, &out) != NULL) {
-        for (int32_t i = 0; i < out.n_brokers; i++) {
-            add_broker(l, &out.brokers[i]);
-        }
-        int16_t error = out.topics->error_code;
-        complete = error == KAFKA_NONE && assign(l, out.topics);
+    if (routes_refresh(&routes, timeout_ms) && routes.metadata.n_topics == 1) {
+        int16_t error = routes.metadata.topics->error_code;
+        complete = error == KAFKA_NONE && assign(l, &routes);
         snprintf(why, why_size, "%s",
                  error != KAFKA_NONE ? kafka_error_name(error)
                                      : "a partition has no leader");
     } else {
         snprintf(why, why_size, "%s", client_why());
     }
-    arena_free(&arena);
+    arena_free(&routes.arena);
     return complete;
 }
 

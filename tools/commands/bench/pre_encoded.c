@@ -297,28 +297,11 @@ static void send_requests(struct producer *p)
 }
 
 /* ---- responses ----------------------------------------------------------- */
-static bool is_retriable(int16_t error)
-{
-    switch (error) {
-        case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
-        case KAFKA_LEADER_NOT_AVAILABLE:
-        case KAFKA_NOT_LEADER_OR_FOLLOWER:
-        case KAFKA_REQUEST_TIMED_OUT:
-        case KAFKA_REPLICA_NOT_AVAILABLE:
-        case KAFKA_NETWORK_EXCEPTION:
-        case KAFKA_NOT_ENOUGH_REPLICAS:
-        case KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND:
-        case KAFKA_KAFKA_STORAGE_ERROR:
-            return true;
-        default:
-            return false;
-    }
-}
 
 static void complete(struct producer *p, struct batch *b, int64_t now)
 {
     struct target *t = &p->targets[b->partition];
-    if (is_retriable(t->error)) {
+    if (partition_error_is_retriable(t->error)) {
         refresh_soon(p, kafka_error_name(t->error));
         t->backoff_until_ns = p->refresh_ns;
         DL_APPEND(t->retries, b);

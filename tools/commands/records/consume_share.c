@@ -83,15 +83,6 @@ void consume_share_check(const struct cli *cli)
 static bool is_retriable(int16_t error)
 {
     switch (error) {
-        case KAFKA_NETWORK_EXCEPTION:
-        case KAFKA_REQUEST_TIMED_OUT:
-        case KAFKA_LEADER_NOT_AVAILABLE:
-        case KAFKA_NOT_LEADER_OR_FOLLOWER:
-        case KAFKA_FENCED_LEADER_EPOCH:
-        case KAFKA_OFFSET_NOT_AVAILABLE:
-        case KAFKA_KAFKA_STORAGE_ERROR:
-        case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
-        case KAFKA_UNKNOWN_TOPIC_ID:
         case KAFKA_UNKNOWN_MEMBER_ID:
         case KAFKA_FENCED_MEMBER_EPOCH:
         case KAFKA_INVALID_RECORD_STATE:
@@ -99,7 +90,7 @@ static bool is_retriable(int16_t error)
         case KAFKA_INVALID_SHARE_SESSION_EPOCH:
             return true;
         default:
-            return coordinator_error_passes(error);
+            return partition_error_is_retriable(error);
     }
 }
 
