@@ -93,12 +93,12 @@ static void add_offset(void *arg, const struct coordinator_position *p)
 }
 
 static void add_share_topic(void *arg, struct wire_str group,
-                            const struct uuid *topic_id)
+                            const struct uuid *topic_id, bool assigned)
 {
     struct adding *a = arg;
     const struct image_topic *t = image_topic_by_id(a->shard->image, topic_id);
     if (t != NULL) {
-        queues_add(&a->lags->queues, group, t);
+        queues_add(&a->lags->queues, group, t, assigned);
     }
 }
 

@@ -362,23 +362,26 @@ static void group_lag_seconds(struct page *p, const struct broker_stats *n)
     }
 }
 
+static void put_states(struct page *p, const char *group, const char *topic,
+                       const int partitions[LAG_STATES])
+{
+    for (int i = 0; i < LAG_STATES; i++) {
+        if (partitions[i] > 0) {
+            page_count(p, (uint64_t)partitions[i], group, topic,
+                       lag_state_names[i]);
+        }
+    }
+}
+
 static void group_partitions(struct page *p, const struct broker_stats *n)
 {
     EACH_LAG(row, n)
     {
-        for (int i = 0; i < LAG_STATES; i++) {
-            if (row->partitions[i] > 0) {
-                page_count(p, (uint64_t)row->partitions[i], row->group,
-                           row->topic, lag_state_names[i]);
-            }
-        }
+        put_states(p, row->group, row->topic, row->partitions);
     }
     for (const struct queue_row *r = n->lags.queues.rows; r != NULL;
          r = r->next) {
-        if (r->n_known < r->n_partitions) {
-            page_count(p, (uint64_t)(r->n_partitions - r->n_known), r->group,
-                       r->topic, lag_state_names[LAG_UNKNOWN]);
-        }
+        put_states(p, r->group, r->topic, r->partitions);
     }
 }
 
@@ -590,9 +593,8 @@ const struct metric metrics[] = {
      "the state unknown.", group_lag},
     {"flotilla_group_partitions", GAUGE, {"group", "topic", "state"}, "max",
      NULL,
-     "Partitions of a consumer group's topic, by the state that `flotilla "
-     "group explain` shows. For a share group, only those whose backlog is "
-     "unknown.", group_partitions},
+     "Partitions of a consumer group's or share group's topic, by the state "
+     "that `flotilla group explain` shows.", group_partitions},
     {"flotilla_group_lag_seconds", GAUGE, {"group", "topic"}, "max",
      "Age of the oldest record that a group has not read",
      "Age of the oldest record that a consumer group has not read, or 0 if "

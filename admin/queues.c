@@ -3,12 +3,11 @@
 #include "admin/limits.h"
 #include "admin/page.h"
 #include "base/mem.h"
-#include "broker/lag.h"
 #include "broker/share/share_calls.h"
 #include "broker/share/share_route.h"
 
 void queues_add(struct queues *q, struct wire_str group,
-                const struct image_topic *topic)
+                const struct image_topic *topic, bool assigned)
 {
     uint32_t n = (uint32_t)topic->n_partitions;
     q->left_out += n;
@@ -21,6 +20,8 @@ void queues_add(struct queues *q, struct wire_str group,
                               .topic = arena_strdup(&q->arena, topic->name),
                               .topic_id = topic->id,
                               .n_partitions = topic->n_partitions,
+                              .assigned = assigned,
+                              .partitions[LAG_UNKNOWN] = topic->n_partitions,
                               .sum = {.oldest_timestamp = -1}};
     if (q->rows != NULL && wire_str_equal(q->rows->group_id, group)) {
         row->group = q->rows->group;
@@ -107,8 +108,12 @@ static void described(struct share_call *call)
     if (q->queues != NULL && call->error == KAFKA_NONE) {
         add_stats(&in->row->sum, &call->stats);
         in->row->n_reported++;
-        in->row->n_known +=
-            lag_of_share(&call->stats, 0, true, 0, NULL).state != LAG_UNKNOWN;
+        int64_t age_ms = lag_age_ms(call->stats.oldest_timestamp,
+                                    env_wall_ms(q->shard->env));
+        struct lag lag = lag_of_share(&call->stats, age_ms, in->row->assigned,
+                                      LAG_STUCK_MS, NULL);
+        in->row->partitions[LAG_UNKNOWN]--;
+        in->row->partitions[lag.state]++;
         q->queues->left_out--;
     }
     mem_free(in);

@@ -5,6 +5,7 @@
 #define ADMIN_QUEUES_H
 
 #include "base/arena.h"
+#include "broker/lag.h"
 #include "broker/shard/shard.h"
 #include "partition/share/share_call.h"
 
@@ -14,8 +15,9 @@ struct queue_row {
     struct wire_str group_id;
     struct uuid topic_id;
     int32_t n_partitions, n_reported;
-    int32_t n_known;        /* partitions whose backlog is in the sum */
-    struct share_stats sum; /* the offset and epoch fields are unused */
+    bool assigned;              /* some member has partitions of the topic */
+    int partitions[LAG_STATES]; /* by state; unknown until reported */
+    struct share_stats sum;     /* the offset and epoch fields are unused */
 };
 
 /* A zeroed struct is empty. */
@@ -26,7 +28,7 @@ struct queues {
     uint64_t left_out; /* partitions beyond the limits, or not reported */
 };
 void queues_add(struct queues *q, struct wire_str group,
-                const struct image_topic *topic);
+                const struct image_topic *topic, bool assigned);
 /* Fills in the rows, and calls `done` within `timeout_ms`, perhaps at once. */
 void queues_query(struct queues *q, struct broker_shard *s, uint32_t timeout_ms,
                   void (*done)(void *arg), void *arg);

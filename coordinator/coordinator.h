@@ -347,7 +347,7 @@ struct group_stats_visitor {
     /* A share group has topics in place of offsets. All of one group's come in
      * the same call, even if they exceed `*left`. */
     void (*share_topic)(void *arg, struct wire_str group,
-                        const struct uuid *topic_id);
+                        const struct uuid *topic_id, bool assigned);
 };
 /* Where it goes on, by keys; zeroed, at the beginning. */
 struct group_stats_cursor {

@@ -228,6 +228,22 @@ static uint32_t count_members(const struct classic_group *g)
                                : HASH_COUNT(g->members);
 }
 
+/* Whether any member of a share group has partitions of the topic. */
+static bool is_assigned(const struct roster *r, const struct uuid *topic_id)
+{
+    for (const struct roster_member *m = r->members; m != NULL;
+         m = m->hh.next) {
+        const struct share_group_current_member_assignment_value *v =
+            roster_member_value(m, ROSTER_CURRENT);
+        for (int i = 0; i < v->n_assigned_partitions; i++) {
+            if (uuid_equal(&v->assigned_partitions[i].topic_id, topic_id)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Visits a share group's initialized topics, and returns their number. */
 static int visit_share_topics(const struct classic_group *g,
                               const struct group_stats_visitor *visitor,
@@ -239,8 +255,9 @@ static int visit_share_topics(const struct classic_group *g,
     const struct share_group_state_partition_metadata_value *v =
         g->roster->records[ROSTER_TOPICS].value;
     for (int i = 0; i < v->n_initialized_topics; i++) {
-        visitor->share_topic(arg, bytes_text(&g->id),
-                             &v->initialized_topics[i].topic_id);
+        const struct uuid *id = &v->initialized_topics[i].topic_id;
+        visitor->share_topic(arg, bytes_text(&g->id), id,
+                             is_assigned(g->roster, id));
     }
     return v->n_initialized_topics;
 }

@@ -159,6 +159,26 @@ def test_lag(console, cluster, name, steps, lag, states):
         assert why in without_numbers(console.cell(f"{name}/0", "Reason").inner_text())
 
 
+def test_share_group_states(console, cluster):
+    name = "lag-shared"
+
+    def agree_on(state):
+        labels = f'group="{name}",topic="{name}",state="(.*)"'
+        becomes(
+            lambda: [row["state"] for row in cluster.ask(f"group explain {name}")["offsets"]],
+            [state],
+        )
+        becomes(lambda: samples(cluster, [1, 2, 3], f"group_partitions{{{labels}}} 1"), [state])
+        console.open(f"groups?q={name}")
+        expect(console.cell(name, "Progress")).to_have_text(state.title())
+
+    Situation(cluster, name).topic(3)
+    with cluster.share_consumer(name, name) as consumer:
+        comes_to(lambda: len(consumer.poll(0.1)), bool)
+        agree_on("slow")
+    agree_on("gone")
+
+
 HEALTH = [
     ((), ""),
     ((3,), "broker-down leaderless under-replicated under-min-isr"),
