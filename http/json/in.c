@@ -257,10 +257,11 @@ bool json_in_parse(const void *text, size_t size, struct json_in *out,
     return parse(text, size, WHOLE_TEXT, LIMIT_JSON_DEPTH, out, error);
 }
 
-bool json_in_parse_strict(const void *text, size_t size, int depth,
-                          struct json_in *out, struct json_in_error *error)
+bool json_in_parse_with(const void *text, size_t size, int depth, bool strict,
+                        struct json_in *out, struct json_in_error *error)
 {
-    return parse(text, size, STRICT_TEXT, depth, out, error);
+    return parse(text, size, strict ? STRICT_TEXT : WHOLE_TEXT, depth, out,
+                 error);
 }
 
 bool json_in_parse_first(const void *text, size_t size, struct json_in *out,

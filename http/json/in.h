@@ -32,10 +32,10 @@ struct json_in_error {
 /* Checks that the text is exactly one value. `error` may be NULL. */
 bool json_in_parse(const void *text, size_t size, struct json_in *out,
                    struct json_in_error *error);
-/* Like json_in_parse, with `depth` instead of LIMIT_JSON_DEPTH. Also rejects
- * unpaired surrogates, as many other parsers do. */
-bool json_in_parse_strict(const void *text, size_t size, int depth,
-                          struct json_in *out, struct json_in_error *error);
+/* Like json_in_parse, with a depth limit other than LIMIT_JSON_DEPTH. `strict`
+ * also rejects unpaired surrogates, as many other parsers do. */
+bool json_in_parse_with(const void *text, size_t size, int depth, bool strict,
+                        struct json_in *out, struct json_in_error *error);
 /* Like json_in_parse, but parses only the first of several concatenated
  * values. */
 bool json_in_parse_first(const void *text, size_t size, struct json_in *out,

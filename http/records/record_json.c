@@ -32,8 +32,8 @@ static const char *const names[] = {
  * response. */
 static bool is_plain_json(const uint8_t *p, size_t n, struct json_in *json)
 {
-    return json_in_parse_strict(p, n, LIMIT_JSON_DEPTH - PAGE_DEPTH, json,
-                                NULL) &&
+    return json_in_parse_with(p, n, LIMIT_JSON_DEPTH - PAGE_DEPTH, true, json,
+                              NULL) &&
            json->n == n && memchr(p, '\n', n) == NULL &&
            memchr(p, '\r', n) == NULL;
 }
@@ -163,6 +163,10 @@ static bool read_data(struct record_reader *r, const struct json_in *fields,
                invalid(r, field, "a string of padded base64");
     } else if (!json_in_string(value, r->arena, &text)) {
         return invalid(r, field, "a string");
+    } else if (r->command_line &&
+               !json_in_parse_with(value.p, value.n, 1, true, &value, NULL)) {
+        /* UTF-8 cannot hold the surrogate. A JSON value keeps its escape. */
+        return invalid(r, field, "text without an unpaired UTF-16 surrogate");
     } else if (prefixed && !named &&
                base64_has_prefix(text.p, (size_t)text.n)) {
         size_t n = (size_t)text.n;

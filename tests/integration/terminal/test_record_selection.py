@@ -62,6 +62,28 @@ def test_a_copy_keeps_timestamps_only_on_request(cluster):
     assert min(read(cluster, "restamped -e -f '%T '")) > START + 100
 
 
+@pytest.mark.parametrize("codec", ["none", "zstd"])
+def test_timestamp_zero_is_kept_in_input_order(cluster, codec):
+    records = [{"topic": codec, "partition": p, "offset": i, "timestamp": timestamp,
+                "key": [None, "", "k"][p], "value": ["v", None, ""][p],
+                "headers": [["h", None], ["h", ""], ["i", str(i)]]}
+               for i, timestamp in enumerate([START, 0, 0, 1, 0]) for p in range(3)]
+    done = write(cluster, codec, records, f"--keep-timestamps -z {codec} -H all=1")
+    assert done.returncode == 0, done.stderr
+    copies = map(json.loads, cluster.call(f"consume {codec} -e --json").splitlines())
+    assert sorted(copies, key=lambda r: (r["offset"], r["partition"])) == [
+        r | {"headers": [["all", "1"], *r["headers"]]} for r in records]
+    done = write(cluster, codec, [{"partition": 3, "timestamp": 0}])
+    assert done.returncode != 0
+    assert "a partition that the topic does not have" in done.stderr
+
+
+def test_a_json_value_keeps_an_unpaired_surrogate(cluster):
+    records = [{"value": ["\ud83d"]}, {"value": "\ud83d", "value_encoding": "json"}]
+    assert write(cluster, "cut", records, "-p 0").returncode == 0
+    assert cluster.call("consume cut -e").lower().split() == [rb'["\ud83d"]', rb'"\ud83d"']
+
+
 @pytest.mark.parametrize("timestamp", [0, -2, 1.5, "today", 2**63])
 def test_an_invalid_timestamp_is_rejected(cluster, timestamp):
     done = write(cluster, "invalid", [{"value": 1, "timestamp": timestamp}])

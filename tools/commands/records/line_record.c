@@ -73,7 +73,7 @@ static bool parse(const char *line, size_t n, struct json_in *json, char *why,
                  "element on its own line");
         return false;
     }
-    if (json_in_parse_strict(line, n, DEPTH_MAX, json, &error)) {
+    if (json_in_parse_with(line, n, DEPTH_MAX, false, json, &error)) {
         return true;
     }
     excerpt(line + error.at, n - error.at, text);
@@ -105,11 +105,15 @@ bool line_record_from_json(const char *line, size_t n, struct line_record *r,
                      : "");
         return false;
     }
-    if (record.timestamp == 0) { /* librdkafka would use the current time */
+    r->zero_timestamp = record.timestamp == 0;
+    if (r->zero_timestamp && record.partition < 0 && r->partition < 0) {
         snprintf(why, why_size,
-                 "the field timestamp has an invalid value: 0 cannot be kept");
+                 "the field timestamp has an invalid value: 0 requires the "
+                 "field partition, or --partition");
         return false;
     }
+    r->json_headers = record.headers;
+    r->n_json_headers = (size_t)record.n_headers;
     r->key = record.key.p;
     r->key_n = r->key != NULL ? (size_t)record.key.n : 0;
     r->value = record.value.p;

@@ -11,11 +11,16 @@ struct line_record {
     const void *key, *value; /* NULL for a null key or value */
     size_t key_n, value_n;
     rd_kafka_headers_t *headers; /* NULL: none */
-    int32_t partition;           /* RD_KAFKA_PARTITION_UA: chosen by the key */
+    /* The last of those headers, as parsed from JSON. librdkafka does not
+     * return the size of a name, which may contain zero bytes. */
+    const struct record_header *json_headers;
+    size_t n_json_headers;
+    int32_t partition; /* RD_KAFKA_PARTITION_UA: chosen by the key */
     /* Set by the caller to use the timestamp in the JSON input. */
     bool keeps_timestamp;
-    int64_t timestamp;  /* 0: none */
-    struct arena arena; /* holds the values decoded from JSON */
+    int64_t timestamp;   /* 0: none */
+    bool zero_timestamp; /* the input has the timestamp 0 */
+    struct arena arena;  /* holds the values decoded from JSON */
 };
 
 /* How a line of text is read. */

@@ -14,6 +14,7 @@
 #include "tools/cli/input.h"
 #include "tools/cli/interrupt.h"
 #include "tools/commands/records/line_record.h"
+#include "tools/commands/records/zero_timestamp.h"
 #include "tools/cli/progress.h"
 #include "tools/query/where.h"
 
@@ -81,6 +82,7 @@ struct producing {
     const char *key;   /* of records that have none; NULL: null */
     int64_t timestamp; /* 0: now */
     struct line_form form;
+    struct zero_producer zero;
     char separator[256];
     bool verbose, json, keeps_timestamps;
     bool noted_quotes; /* of a spreadsheet */
@@ -202,6 +204,35 @@ static bool send_text(struct producing *p, char *line, size_t n)
     return true;
 }
 
+static void flush(struct producing *p)
+{
+    while (!p->stalled &&
+           rd_kafka_flush(p->rk, FLUSH_MS) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        p->stalled = client_stalled(p->cli, &p->pace);
+    }
+}
+
+/* Waits for the earlier records first, to keep the order of the input. */
+static void send_zero_timestamp(struct producing *p, struct line_record r)
+{
+    rd_kafka_message_t m = {.partition = r.partition,
+                            ._private = (void *)p->line};
+    if (r.key == NULL && p->key != NULL) {
+        r.key = p->key;
+        r.key_n = strlen(p->key);
+    }
+    flush(p);
+    client_due(&p->pace);
+    if (!p->stalled) {
+        m.err = zero_producer_send(&p->zero, &r, &m.offset);
+        p->stalled = m.err == RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT;
+    }
+    if (!p->stalled) {
+        on_delivered(p->rk, &m, p);
+    }
+    rd_kafka_headers_destroy(r.headers);
+}
+
 static bool send_json(struct producing *p, char *line, size_t n)
 {
     if (is_blank(line, n)) {
@@ -213,7 +244,9 @@ static bool send_json(struct producing *p, char *line, size_t n)
                                            ? rd_kafka_headers_copy(p->headers)
                                            : rd_kafka_headers_new(4)};
     bool ok = line_record_from_json(line, n, &r, p->why, sizeof p->why);
-    if (ok) {
+    if (ok && r.zero_timestamp) {
+        send_zero_timestamp(p, r);
+    } else if (ok) {
         send_record(p, &r);
     } else {
         rd_kafka_headers_destroy(r.headers);
@@ -481,10 +514,7 @@ static const char *error_detail(const struct producing *p)
  */
 static int finish(struct producing *p)
 {
-    while (!p->stalled &&
-           rd_kafka_flush(p->rk, FLUSH_MS) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        p->stalled = client_stalled(p->cli, &p->pace);
-    }
+    flush(p);
     if (p->stalled) {
         char what[128];
         snprintf(what, sizeof what,
@@ -519,13 +549,14 @@ static int finish(struct producing *p)
     return p->delivered > 0 ? EXIT_PARTLY : status;
 }
 
-static const char *compression(const struct cli *cli)
+static const char *compression(const struct cli *cli, enum batch_codec *codec)
 {
     static const char *const known[] = {"none", "gzip", "snappy", "lz4",
                                         "zstd"};
     const char *given = cli_value(cli, "compression", "none");
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         if (strcmp(given, known[i]) == 0) {
+            *codec = (enum batch_codec)i;
             return given;
         }
     }
@@ -539,7 +570,8 @@ static rd_kafka_t *make_producer(struct producing *p)
     const struct cli *cli = p->cli;
     rd_kafka_conf_t *conf = client_conf(cli);
     client_set_acks(cli, conf);
-    client_set(cli, conf, "compression.codec", compression(cli));
+    client_set(cli, conf, "compression.codec",
+               compression(cli, &p->zero.codec));
     client_set(cli, conf, "queue.buffering.max.ms", "5");
     client_set(cli, conf, "message.max.bytes", RECORD_BYTES_MAX);
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivered);
@@ -648,7 +680,11 @@ static int produce(struct producing *p)
     p->topic =
         client_reach_topic(p->cli, p->rk, cli_argument(p->cli, 0), &status);
     if (p->topic != NULL) {
+        const struct wire_str name = wire_str_of(cli_argument(p->cli, 0));
+        p->zero.routes =
+            (struct routes){.cli = p->cli, .topics = &name, .n_topics = 1};
         bool read = send_inputs(p);
+        zero_producer_free(&p->zero);
         status = finish(p);
         progress_end(&p->progress);
         if (!read) {
