@@ -102,7 +102,8 @@ void partition_store_mirror_health(struct partition *p,
  * record. */
 enum copy_gaps {
     COPY_GAPS_ANY,
-    COPY_GAPS_STABLE, /* if no transaction from before `from` is open */
+    /* Only if no transaction that began before partition_copy.from is open. */
+    COPY_GAPS_STABLE,
     COPY_GAPS_NONE
 };
 

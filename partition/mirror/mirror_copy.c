@@ -144,7 +144,9 @@ static bool has_rewritten(const struct copy_job *job)
 static bool rewrite(struct copy_job *job)
 {
     struct partition *p = job->partition;
-    if (has_rewritten(job)) { /* another leader appended during an election */
+    /* A second rewrite means that another leader appended during an
+     * election. */
+    if (has_rewritten(job)) {
         return fail(job, COPY_STALE, "the end of the log has changed");
     }
     buffer_clear(&job->rewritten);

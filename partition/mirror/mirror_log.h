@@ -35,15 +35,17 @@ struct mirror_entry {
     uint64_t version;            /* BEGIN, FORK: the metadata version */
     int32_t epoch;               /* BEGIN, FORK: last batch's leader epoch */
     kafka_offset offset;         /* SKIP: the source's log start */
-    struct producer_ids forget;  /* SKIP, END */
-    struct mirror_health health; /* HEALTH */
+    struct producer_ids forget;  /* SKIP, END: the producers to forget */
+    struct mirror_health health; /* HEALTH: the new health */
 };
 
 /* All zero if the partition has never been a mirror. */
 struct mirror_log {
     enum mirror_phase phase;
     int32_t last_epoch;
-    uint64_t version; /* older metadata cannot change the phase */
+    /* The metadata version that set the phase. Older metadata cannot change the
+     * phase. */
+    uint64_t version;
     kafka_offset fork;
     int64_t skipped;
     kafka_offset skipped_to; /* offset of the last SKIP entry, or -1 */

@@ -77,8 +77,8 @@ struct transfer_write {
     /* The verified range to evict from the page cache, so that it does not
      * displace what consumers read. */
     uint64_t cold_from, cold_bytes;
-    /* What to verify after the write, as in struct transfer_part; 0 bytes:
-     * nothing. */
+    /* The segment to verify after the write, from index slot `checked_slot` up
+     * to byte `checked`. Nothing is verified if `checked` is 0. */
     struct segment_view view;
     uint64_t checked, checked_slot;
 };

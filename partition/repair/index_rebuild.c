@@ -17,7 +17,8 @@
 #define CREATE (ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE)
 #define ANY_SLOT UINT64_MAX
 
-/* A place between two entries. */
+/* The boundary between two entries: its index slot, and its byte position in
+ * the .log file. */
 struct boundary {
     uint64_t slot, position;
     kafka_offset next;
@@ -474,7 +475,8 @@ static void run_pad(struct rebuild *b, struct run *run)
     }
     uint64_t indexes = run->end.index.v - b->at.index.v - run->entries;
     slots += any && indexes > 0;
-    /* Only entries with a payload take more than one slot. */
+    /* More slots than Raft indexes means that a lost entry had a payload. Its
+     * state is lost too, unless memory or the snapshot has it. */
     bool loses_state = slots > indexes && b->active && !job->state_in_memory &&
                        run->end.slot > job->state.snapshot_slot;
     if (require(b, !loses_state || job->mode >= SALVAGE_UNCLEAN)) {

@@ -102,7 +102,8 @@ enum err salvage_segments(struct partition *p, enum salvage_mode mode)
     for (size_t i = job.n_segments; e == ERR_OK && i-- > 0;) {
         e = index_rebuild(&job, i);
         if (listed && e == ERR_CORRUPT) {
-            /* The replica may be able to start without this index. */
+            /* Ignore the failure: the replica may be able to start without this
+             * index. */
             e = ERR_OK;
         }
     }

@@ -27,7 +27,8 @@ struct dead_letter_job {
     bool abandoned; /* the job's queue was freed during the write */
     struct dead_letter_target target;
     struct share_window *window;
-    /* Replaces the window's extent for records below the log start. */
+    /* Used instead of `window` for records below the log start, which cannot be
+     * read. */
     struct share_extent deleted;
     struct dead_letter_batch batch;
     struct env_work work;

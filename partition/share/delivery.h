@@ -58,8 +58,8 @@ struct delivery {
     /* Whether the partition's share groups together have reached half of their
      * limit on ranges, and the full limit. */
     bool half_crowded, crowded;
-    /* The range count and tail of the replicated map, in which ranges do not
-     * merge when they become due. */
+    /* The replicated map's number of ranges, and the offset of its last range.
+     * Unlike in `map`, its ranges do not merge when they become due. */
     uint32_t stored_ranges;
     int64_t stored_tail;
 
@@ -122,8 +122,9 @@ struct share_extent {
 
 struct share_demand {
     int32_t max_records, max_bytes;
-    int32_t batch_size; /* records after which a new range begins */
-    bool exact;         /* do not round up to the end of a batch */
+    /* An acquired range is split after about this many records. */
+    int32_t batch_size;
+    bool exact; /* do not round up to the end of a batch */
     /* The response already has records from another partition. */
     bool has_records;
 };

@@ -40,7 +40,7 @@ struct share_stats {
     int32_t leader_epoch;
     /* The current number of records in each state. */
     int64_t in_flight; /* acquired by members */
-    int64_t waiting;   /* for a backoff or a delay to end */
+    int64_t waiting;   /* held back by a backoff or a delay */
     int64_t archiving; /* not yet written to the dead-letter topic */
     /* Record totals since the state was initialized. They survive a
      * failover. */
@@ -62,11 +62,11 @@ struct share_call {
     enum share_call_kind kind;
     struct wire_str group;
     struct partition_id partition;
-    int64_t state_epoch;            /* INITIALIZE, DELETE; not negative */
-    int64_t start_offset;           /* INITIALIZE */
+    int64_t state_epoch;  /* INITIALIZE, DELETE; not negative */
+    int64_t start_offset; /* INITIALIZE, RESET: where the group starts */
     const struct share_span *spans; /* REDRIVE; ascending and disjoint */
     uint32_t n_spans;
-    bool dry_run;        /* REDRIVE */
+    bool dry_run;        /* REDRIVE: only count the records */
     uint32_t timeout_ms; /* how long to retry while there is no leader */
     /* Called once, and never synchronously. */
     void (*cb)(struct share_call *call);
@@ -82,10 +82,10 @@ struct share_call {
      *   GROUP_ID_NOT_FOUND          REDRIVE without state
      *   THROTTLING_QUOTA_EXCEEDED   REDRIVE with too many unfinished ranges */
     enum kafka_error error;
-    struct share_stats stats; /* DESCRIBE */
+    struct share_stats stats; /* the result of DESCRIBE */
     int64_t n_redriven;       /* REDRIVE: records that were reopened */
     int64_t log_start;        /* REDRIVE: the partition's log start offset */
-    int64_t stored_epoch;     /* after FENCED_STATE_EPOCH */
+    int64_t stored_epoch;     /* with FENCED_STATE_EPOCH: the current epoch */
 };
 
 #endif

@@ -237,7 +237,8 @@ void share_turn(struct partition *p)
         shares->leader == NULL) {
         return;
     }
-    /* A leader is ready once it has applied the entries of earlier terms. */
+    /* `role.ready` is set once a leader has applied the entries of earlier
+     * terms. */
     struct group_role role = partition_role(p);
     if (shares->leader != NULL &&
         (!role.ready || shares->leader->term.v != role.term.v)) {

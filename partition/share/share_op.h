@@ -9,8 +9,9 @@
 #include "partition/share/delivery.h"
 
 /* The longest time that an operation takes on the leader. */
-#define SHARE_WAIT_MS 2000    /* ACQUIRE and WATCH then succeed with nothing */
-#define SHARE_COMMIT_MS 15000 /* the others fail with REQUEST_TIMED_OUT */
+#define SHARE_WAIT_MS 2000 /* ACQUIRE and WATCH then succeed with nothing */
+/* Other operations fail with REQUEST_TIMED_OUT after this time. */
+#define SHARE_COMMIT_MS 15000
 
 /* These values are sent to peers: do not renumber them. */
 enum share_op_kind {
@@ -45,14 +46,14 @@ struct share_op {
     struct partition_id partition;
     struct wire_str group;
     uint64_t member;            /* a hash of the member id */
-    struct share_demand demand; /* ACQUIRE */
+    struct share_demand demand; /* ACQUIRE: how much to acquire */
     /* ACQUIRE: acquires nothing if fewer bytes are available. */
     int32_t min_bytes;
-    const struct share_ack *acks; /* ACKNOWLEDGE */
+    const struct share_ack *acks; /* only for ACKNOWLEDGE */
     uint32_t n_acks;
     /* ADMIN: the arguments, and all results except `error`. */
     struct share_call *call;
-    struct wire_bytes batch;         /* APPEND */
+    struct wire_bytes batch;         /* APPEND: the dead letters */
     bool disk_is_full;               /* ADMIN; set by the leader's broker */
     void (*cb)(struct share_op *op); /* called once, never synchronously */
     void *arg;

@@ -10,7 +10,8 @@
 struct start_lookup {
     struct partition_list_offset request;
     struct partition *partition;
-    int64_t end; /* the start offset if no record is new enough */
+    /* The high watermark. The group starts there if no record is new enough. */
+    int64_t end;
     bool done, abandoned;
 };
 

@@ -35,7 +35,9 @@ struct share_queue {
         struct share_window *window; /* being read, or NULL */
         int64_t offset, next_ms;
     } scan;
-    struct share_warnings { /* when each may happen next */
+    /* The earliest times of the next check, and of the next warning of each
+     * kind. */
+    struct share_warnings {
         int64_t check_ms, invalid_ms, limit_ms[SHARE_LIMITS];
     } warnings;
     struct dead_letters dead_letters;

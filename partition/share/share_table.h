@@ -56,7 +56,8 @@ enum share_entry_kind {
      * state's generation. */
     SHARE_ENTRY_START = 4, /* sets a start offset that was unknown */
     SHARE_ENTRY_UPDATE = 5,
-    /* Adds the count in `start_offset` to the total of invalid times. */
+    /* Adds to the count of invalid delivery times. The entry's `start_offset`
+     * field holds the increment. */
     SHARE_ENTRY_INVALID_TIMES = 6,
 };
 
@@ -65,7 +66,7 @@ struct share_entry {
     struct wire_str group;
     int64_t epoch;
     int64_t start_offset;        /* INITIALIZE, RESET, START; -1: unknown */
-    struct share_ranges changes; /* UPDATE */
+    struct share_ranges changes; /* UPDATE: the ranges' new states */
 };
 
 void share_entry_encode(const struct share_entry *entry, struct buffer *out);

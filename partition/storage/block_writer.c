@@ -45,8 +45,8 @@ void block_writer_start(struct block_writer *w, struct env_file *file,
     }
 }
 
-/* The file's current bytes at the stage's position. Empty unless that range is
- * unverified. */
+/* The bytes that the file now has where the staging buffer will be written.
+ * Empty unless that range is unverified. */
 struct on_disk {
     uint8_t *data;
     size_t size;

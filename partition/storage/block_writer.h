@@ -32,7 +32,7 @@ struct block_writer {
     struct prewritten prewritten;
     uint8_t *stage; /* block-aligned buffer of SETTLE_SCRATCH bytes */
     uint64_t from;  /* the position of stage[0], a block boundary */
-    size_t fill;    /* bytes in the stage */
+    size_t fill;    /* bytes used in `stage` */
     size_t written; /* staged bytes that are already in the file */
     bool dirty;     /* the file needs an fsync */
 };
@@ -44,8 +44,8 @@ void block_writer_start(struct block_writer *w, struct env_file *file,
                         const struct prewritten *prewritten);
 MUST_USE enum err block_writer_put(struct block_writer *w, const uint8_t *data,
                                    size_t size);
-/* Writes the stage, padded with zeros. A partial last block moves to the start
- * of the stage. */
+/* Writes the staging buffer, padded with zeros. A partial last block moves to
+ * the start of the buffer. */
 MUST_USE enum err block_writer_flush(struct block_writer *w);
 
 static inline uint64_t block_writer_position(const struct block_writer *w)

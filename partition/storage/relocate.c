@@ -247,7 +247,8 @@ static void unmark(struct env *env, const char *dir, const char *name)
 static void note_file(void *arg, const char *name)
 {
     enum relocation_state *state = arg;
-    /* MOVED_AWAY is listed last, so it overrides the other states. */
+    /* The directory listing ends with MOVED_AWAY, so that marker overrides the
+     * other states. */
     if (strcmp(name, MOVED_AWAY) == 0) {
         *state = RELOCATION_MOVED_AWAY;
     } else if (strcmp(name, INCOMPLETE) == 0) {

@@ -20,8 +20,8 @@ struct stable_file {
     kafka_offset end; /* the log offset reached once this file is copied */
 };
 
-/* The base offsets, from `first` up to but excluding `end`, of the segments
- * that were changed in place since a move last looked. */
+/* The segments that were changed in place, and that a directory move must copy
+ * again. Their base offsets are in [first, end). */
 struct rewritten_segments {
     int64_t first, end;
 };
@@ -43,7 +43,7 @@ struct relocation {
     _Atomic uint64_t bytes;  /* copied so far */
     _Atomic int64_t reached; /* the copy is complete below this offset */
     bool counts;  /* the move is committed: `to` is valid, `from` is not */
-    bool is_told; /* the copy's own markers show that it is valid */
+    bool is_told; /* The copy's `~incomplete` marker was removed. */
 };
 
 /* Schedules the rewritten segments to be copied again. Call on the shard's

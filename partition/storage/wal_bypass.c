@@ -7,8 +7,8 @@
 #include "partition/partition_impl.h"
 #include "raft/bypass_run.h"
 
-/* A run also writes up to this many bytes of earlier batches that went to the
- * WAL, which saves the flush a separate write. */
+/* A run (a direct write to the segment) includes up to this many bytes of
+ * earlier batches that went to the WAL. The flush then need not write them. */
 #define GAP_BYTES_MAX ((uint64_t)256 << 10)
 /* File systems serialize writes that extend a file. So the segment is extended
  * in advance by a fraction of its size, within these bounds. */

@@ -16,8 +16,9 @@
  * segment. */
 struct bypass {
     struct prewritten prewritten;
-    log_index last;      /* the newest batch that may be in a run */
-    uint64_t end;        /* where the runs end, including truncated runs */
+    log_index last; /* the newest batch that may be in a run */
+    /* The end of all direct writes (runs), including truncated ones. */
+    uint64_t end;
     uint64_t flush_end;  /* where the running flush ends, or 0 */
     uint64_t allocated;  /* the file was extended to this size */
     uint64_t file_bytes; /* the file's size at startup */

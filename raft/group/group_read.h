@@ -11,7 +11,7 @@
 #include "raft/group.h"
 
 struct group_reads {
-    uint64_t round; /* the newest round that has begun */
+    uint64_t round; /* the latest round of leadership confirmation */
     struct group_read *head, **tail;
 };
 
@@ -39,7 +39,8 @@ static inline uint64_t reads_round(const struct group_reads *reads)
     return reads->round;
 }
 
-/* Begins a round. The caller sends the appends. */
+/* Begins a round of leadership confirmation, and returns its number. The caller
+ * sends the appends. */
 static inline uint64_t reads_next_round(struct group_reads *reads)
 {
     return ++reads->round;

@@ -28,7 +28,7 @@ struct group_receiver {
      * epoch. */
     uint64_t followed_term;
     /* The following fields describe the message being delivered. */
-    uint64_t append_end; /* prev_index + n_entries */
+    uint64_t append_end; /* the append's last index */
     enum delivery delivery;
 };
 

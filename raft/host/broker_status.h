@@ -13,7 +13,8 @@ enum demotion {
     DEMOTION_NONE,
     DEMOTION_CONTROLLER, /* the broker gives up only metadata leadership */
     DEMOTION_SUSPECT,    /* the broker transfers all its leaderships */
-    DEMOTION_DEGRADED,   /* also, leaders do not slow down for the broker */
+    /* Like DEMOTION_SUSPECT, and leaders do not slow down for the broker. */
+    DEMOTION_DEGRADED,
     /* A broker in the following states cannot commit, so its leaders step down
      * without a transfer. */
     DEMOTION_ISOLATED, /* the broker sees peers as down that may be up */

@@ -50,8 +50,8 @@ void scheduler_resize(struct raft_host *host);
 void scheduler_move_slot(struct raft_host *host, uint32_t from, uint32_t to);
 
 void raft_host_tick(struct raft_host *host);
-/* Ticks the Raft group at every tick for `ms`, while group_is_restless
- * holds. */
+/* Makes the Raft group run at every timer tick for the next `ms`, or until
+ * group_is_restless returns false. */
 void group_activate(struct group *group, uint64_t ms);
 /* Whether the time given to group_activate is still running. */
 bool scheduler_is_active(const struct group *group);

@@ -38,7 +38,7 @@ struct wal_flush;
  * partial block. That bounds what wal_protect_entry has to log. */
 #define WAL_BYPASS_LARGE ((uint32_t)64 << 10)
 
-/* One batch of file operations has a round's runs and its image. */
+/* A round's runs and its WAL write must fit in one batch of file operations. */
 #define WAL_BYPASS_RUNS_MAX (ENV_BATCH_MAX - 1)
 
 /* An entry that may bypass the WAL. */
@@ -56,24 +56,26 @@ struct wal_candidate {
 struct wal_run {
     struct partition_id group;
     struct bypass_run run;
-    uint32_t crc;   /* of its bytes, once they are written */
-    bool described; /* the image has its run check */
+    uint32_t crc;   /* the run's CRC, set once the run is written */
+    bool described; /* the image already has this run's range and CRC */
     struct wal_run *next;
 };
 
 struct wal_round {
     uint32_t n_flushes; /* at the head of the queue; 0: no round is planned */
-    uint32_t n_frames, length;     /* of these flushes together */
+    uint32_t n_frames, length;     /* totals of the round's flushes */
     struct wal_candidate *entries; /* by position */
     uint32_t n_entries;
     uint64_t run_bytes_min;
     struct wal_run *runs;
     uint32_t n_runs;
-    bool runs_first; /* they are fsynced before the image, and need no check */
+    /* The runs are fsynced before the WAL, so recovery need not verify them. */
+    bool runs_first;
     uint32_t image_length; /* 0 until the runs are written */
     uint32_t image_crc;
-    /* The space that the image saves stays unused. That bounds the payload to
-     * which one file refers, and so the memory that recovery can need. */
+    /* The WAL space that this round saves is left unused. That bounds the
+     * payload to which one file refers, and so the memory that recovery can
+     * need. */
     bool leaves_gap;
 };
 
@@ -83,7 +85,7 @@ struct wal_bypass {
     struct wal_round round;
     uint8_t *image;
     uint32_t image_capacity;
-    uint8_t *stage; /* MEM_HUGE_PAGE bytes, in which runs are aligned */
+    uint8_t *stage; /* aligned buffer for runs; MEM_HUGE_PAGE bytes */
     bool stage_is_huge;
     bool used; /* a round has ended since wal_bypass_trim */
 };
@@ -94,7 +96,7 @@ static inline uint32_t wal_bypass_flushes(const struct wal_bypass *b)
     return b->round.n_flushes;
 }
 
-/* How much shorter the image is than the round's flushes. */
+/* The WAL bytes that the planned round saves. */
 static inline uint32_t wal_bypass_saved_bytes(const struct wal_bypass *b)
 {
     return b->round.length - b->round.image_length;
@@ -121,14 +123,15 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first);
 void wal_bypass_cancel(struct wal *wal);
 /* The WAL is durable up to `position`, which ends the round if there is one. */
 void wal_bypass_retire(struct wal *wal, uint64_t position);
-/* Frees the image and the stage if they were not used since the last call. */
+/* Frees the `image` and `stage` buffers if they were not used since the last
+ * call. */
 void wal_bypass_trim(struct wal_bypass *bypass);
 void wal_bypass_free(struct wal_bypass *bypass);
 
 /* ---- writing, on the WAL's thread (bypass/write.c) ----------------------- */
 struct wal_round_result {
     enum err runs;  /* after an error, the flushes must be written in full */
-    enum err image; /* ERR_OK also if it was not written */
+    enum err image; /* the WAL write's result; ERR_OK if it was skipped */
     uint32_t crc;   /* of the image */
 };
 /* Makes the planned round durable. `header` is that of its first flush. */
@@ -140,7 +143,8 @@ struct wal_round_result wal_bypass_write(struct wal *wal,
 /* The path of the reference's file. False: it is too long. */
 bool wal_bypass_path(const struct wal *wal, const struct wal_reference *r,
                      char path[LIMIT_PATH]);
-/* Makes the runs of the last valid flush durable. *torn: one is incomplete. */
+/* Makes the runs of the last valid flush durable. Sets *torn if a run is
+ * incomplete. */
 MUST_USE enum err wal_bypass_recover_last(struct wal *wal,
                                           const struct wal_flush_header *header,
                                           const uint8_t *flush, bool *torn);

@@ -21,7 +21,8 @@ struct wal_file {
     uint64_t bytes; /* the usable size, in whole blocks */
     uint64_t made;  /* the last known size on disk; the file may be larger */
     uint64_t generation;
-    /* Bytes of the file that the WAL bypass has saved in this generation. */
+    /* Bytes that the WAL bypass has saved in this file since it was last
+     * recycled. */
     uint64_t reclaimed;
     enum wal_file_state state;
     struct env_file *file;
@@ -43,10 +44,10 @@ struct wal_files {
 
     /* The oldest generation and the checkpoint that recovery needs. */
     uint64_t oldest, checkpoint; /* as written to flush headers */
-    uint64_t oldest_durable;     /* in the last durable flush */
+    uint64_t oldest_durable;     /* `oldest` in the last durable flush */
     /* The next values of `oldest` and `checkpoint`. */
     uint64_t oldest_wanted, checkpoint_wanted;
-    /* The next values take effect once this WAL position is durable. */
+    /* The `_wanted` values take effect once this WAL position is durable. */
     uint64_t oldest_after;
     uint64_t checkpoint_seq; /* the newest durable checkpoint */
 
@@ -120,7 +121,7 @@ static inline uint32_t wal_files_repeats(const struct wal_files *f)
     return f->n_repeats;
 }
 
-/* Whether files have retired that no flush header records yet. */
+/* Whether a file has been retired, but no flush header records that yet. */
 static inline bool wal_files_retiring(const struct wal_files *f)
 {
     return f->oldest_wanted > f->oldest;

@@ -71,7 +71,8 @@ void wal_receipts_close(struct wal_receipts *receipts);
 /* ---- recovery ------------------------------------------------------------ */
 /* Reads wal.receipts, if it exists. The WAL's id must be known. */
 MUST_USE enum err wal_receipts_load(struct wal *wal);
-/* Whether a receipt names this flush, or a later one that follows it. */
+/* Whether there is a receipt for this flush, or for the flush that follows
+ * it. */
 bool wal_receipts_confirm(const struct wal_receipts *receipts,
                           const struct wal_flush_header *flush);
 /* The position of the newest flush that has a receipt; 0 if there is none. */

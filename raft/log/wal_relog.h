@@ -16,7 +16,7 @@ struct wal_group;
 struct wal_relog {
     bool wanted;
     bool forced;              /* relog even if the newest file must grow */
-    bool appending;           /* the frame being appended is a copy */
+    bool appending;           /* a relogged entry is being appended */
     uint64_t mark, file_mark; /* the current marks in struct wal_group */
     uint64_t moved_from;      /* the last chunk that wal_move examined */
     uint64_t bytes_relogged, entries_moved;
@@ -52,7 +52,8 @@ static inline uint64_t wal_relog_entries_moved(const struct wal_relog *r)
 /* Appends a copy of an entry that the WAL already has. */
 void wal_relog_frame(struct wal *wal, struct wal_group *group,
                      const struct wal_frame *frame);
-/* If wanted, logs the live entries of the oldest file again. */
+/* If relogging was requested, copies the live entries of the oldest WAL file to
+ * the newest. */
 void wal_relog_turn(struct wal *wal);
 /* Examines one chunk, and moves its live entries out if they are few. */
 void wal_move(struct wal *wal);

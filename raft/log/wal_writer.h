@@ -52,7 +52,9 @@ struct wal_writer {
     bool no_space; /* the write failed because the device is full */
     struct env_timer space_timer;
 
-    bool attested; /* the last flush written is an attestation */
+    /* The last flush was an attestation, which only proves the previous flush
+     * complete. */
+    bool attested;
     uint8_t *attest_block;
     struct env_timer attest_timer;
 

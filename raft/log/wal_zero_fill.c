@@ -333,7 +333,8 @@ static struct wal_file *fill_extends(const struct wal *wal)
     return NULL;
 }
 
-/* The second file is required, so it is made smaller if the disk is small. */
+/* The size of the next WAL file. A WAL needs two files, so the second is made
+ * smaller if the disk is small. */
 static uint64_t fill_size(const struct wal *wal)
 {
     uint64_t bytes = wal->options.file_bytes;

@@ -14,8 +14,9 @@ struct message;
 struct message_entry;
 
 struct force_recover {
-    uint64_t longer_ms;  /* when a candidate showed a longer log; 0: never */
-    node_id longer_node; /* that candidate's broker */
+    /* When a candidate last had a longer log than ours; 0: never. */
+    uint64_t longer_ms;
+    node_id longer_node; /* the broker with the longer log */
     bool contradicted; /* a leader's log differs from what is committed here */
 };
 

@@ -62,7 +62,7 @@ struct peer_login {
 struct peer_login_step {
     enum { LOGIN_CONTINUES, LOGIN_DONE, LOGIN_FAILED } result;
     const char *why; /* why the login failed; static */
-    size_t size;     /* of `message`, to be sent; 0: none */
+    size_t size;     /* bytes of `message` to send; 0: none */
     uint8_t message[PEER_LOGIN_MAX];
 };
 

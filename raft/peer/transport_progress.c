@@ -43,10 +43,10 @@ void progress_send(struct peer *peer)
     peer->seen.untold = false;
 }
 
-/* Ends the process if a peer has seen it write more than it now holds. The
- * process was then resumed from a memory snapshot, and may believe that it
- * still leads. After a restart, the directory is handled as an ordinary
- * rollback. */
+/* Ends this process if a peer has seen a later WAL position from it than the
+ * current position. The process was then resumed from a memory snapshot, and
+ * may believe that it still leads. After a restart, the directory is handled as
+ * an ordinary rollback. */
 static void check_seen(const struct transport *transport, node_id by,
                        uint64_t incarnation, uint64_t progress)
 {

@@ -77,7 +77,7 @@ uint32_t raft_host_n_rolled_back(const struct raft_host *host,
 {
     uint32_t n = 0;
 
-    /* A replica still counts until the term and vote that its poll set are
+    /* A replica counts as rolled back until its new term and vote are
      * durable. */
     for (uint32_t i = 0; i < host->n_groups; i++) {
         const struct group *g = host->groups[i];

@@ -19,7 +19,7 @@
 #include "raft/peer/message.h"
 #include "raft/recovery/partition_filter.h"
 
-/* Allocated only while a replica is marked. */
+/* Allocated only while a replica is marked as rolled back. */
 struct group_rollback;
 
 struct host_rollback {
@@ -32,18 +32,21 @@ static inline bool rollback_is_marked(const struct group_rollback *rollback)
     return rollback != NULL;
 }
 
-/* Marks the replica if raft_host_rolled_back named it. */
+/* Marks the replica as rolled back if raft_host_rolled_back named it. */
 void rollback_mark_if_behind(struct group *group);
 
-/* Does nothing to a replica that is its Raft group's only voter. */
+/* Marks the replica as rolled back, unless it is its Raft group's only
+ * voter. */
 void rollback_mark(struct group *group);
-/* Removes the mark, because the replica is trusted again or is being freed. */
+/* Removes the rolled-back mark, because the replica is trusted again or is
+ * being freed. */
 void rollback_clear(struct group *group);
 /* Cancels any poll without a callback. Call when the Raft group is closing. */
 void rollback_cancel(struct group *group);
 /* Polls the other replicas if a poll is due. Called at every tick. */
 void rollback_tick(struct group *group);
-/* Clears the mark when the durable log reaches far enough. */
+/* Clears the rolled-back mark once the durable log reaches as far as the
+ * longest log that the poll found. */
 void rollback_check(struct group *group);
 /* Whether a message may be passed to libraft. */
 bool rollback_admits(struct group *group, const struct message *message);

@@ -347,7 +347,9 @@ void fuzz_seeds(void)
     tls_put_pkcs12(&store, &own, &own, "sesame");
     buffer_append(&b, store.data, store.size);
     fuzz_seed("pkcs12", b.data, b.size);
-    begin(&b, 2, 0); /* without the store's password, mutations reach the key */
+    /* Give no store password, so that mutated bytes get past the integrity
+     * check and reach the key. */
+    begin(&b, 2, 0);
     jks_put(&b, &own, &own, "sesame", "sesame");
     fuzz_seed("jks", b.data, b.size);
     begin(&b, 3, 0);

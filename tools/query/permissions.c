@@ -3,10 +3,12 @@
 #include "schema/metadata.h"
 #include "tools/client/request.h"
 
-#define METADATA_VERSION 8 /* reports authorized topic and cluster operations \
-                            */
+#define METADATA_VERSION                                 \
+    8 /* reports authorized topic and cluster operations \
+       */
 #define UNTOLD INT32_MIN
-#define ALL_ON_CLUSTER 8096 /* a bit for each operation that is reported */
+/* The bits of all cluster operations that brokers report. */
+#define ALL_ON_CLUSTER 8096
 
 bool permissions_allow(int32_t operations, enum acl_operation operation)
 {

@@ -101,7 +101,7 @@ uint64_t wal_copy_bypassed(struct wal *wal, const struct partition_id *group,
                            log_index index, raft_term_t term,
                            const struct wal_place *place)
 {
-    /* Copy the place first, because wal_reserve may evict other entries. */
+    /* Copy *place first, because wal_reserve may evict other entries. */
     const struct wal_place kept = *place;
     if (!may_have_bypassed(wal, group, index, kept.size) ||
         !wal_reserve(wal, kept.size, 1)) {
@@ -300,7 +300,8 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first)
     bool takes_open =
         round_extend(wal, first, wal_writer_open_flush(&wal->writer));
     round->leaves_gap = first->file->reclaimed >= wal->options.buffer_bytes_max;
-    /* Recovery rejects a flush whose gap extends beyond the file. */
+    /* The space that the round leaves unused must be inside the file, or
+     * recovery would reject the flush. */
     bool fits = !round->leaves_gap ||
                 first->file_offset + round->length <= first->file->made;
     if (fits && round_collect(wal, first->position + round->n_frames - 1)) {
@@ -308,8 +309,9 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first)
             /* Seal the open flush before the WAL's owner can append to it. */
             wal_open_end(wal);
         }
-        /* If the image starts a file, make the runs durable first, because
-         * recovery would not overwrite a torn image there. */
+        /* If the round's WAL flush is the first in its file, make the segment
+         * writes durable first, because recovery would not overwrite a torn
+         * flush there. */
         round->runs_first = first->file_offset == 0;
         round_add_runs(wal);
     }

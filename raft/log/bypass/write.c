@@ -146,8 +146,9 @@ static bool reference_of(const struct wal *wal, const struct wal_candidate *e,
     return wal_reference_bytes(out) < e->size;
 }
 
-/* Allocates the image's buffer. The size is an upper bound, because no run is
- * marked `described` yet. */
+/* Allocates the buffer for the round's WAL flush (the image). The size is an
+ * upper bound: it counts a run check for every entry, but each run needs only
+ * one. */
 static void image_reserve(struct wal *wal)
 {
     struct wal_bypass *b = &wal->bypass;
@@ -265,8 +266,8 @@ struct wal_round_result wal_bypass_write(struct wal *wal,
     enum err written = ERR_OK;
     stage_prepare(b);
     struct batch batch = {.env = wal->env, .stage = b->stage};
-    /* If the image exists, this is a retry in which the runs are already
-     * written. */
+    /* Write the runs to the segments, unless this is a retry and they are
+     * already written. */
     if (b->round.image_length == 0) {
         written = runs_write(&batch, &b->round);
         image_build(wal, first);

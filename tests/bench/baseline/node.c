@@ -18,15 +18,17 @@
 
 #define FILE_BYTES ((off_t)512 << 20)
 #define BLOCK ((size_t)4096)
-#define GROUPS 16 /* bounds the lag of the slower follower */
+/* The number of write buffers, which bounds the lag of the slower follower. */
+#define GROUPS 16
 #define INPUT_BYTES ((size_t)256 << 10)
 
 /* The contents of one write. */
 struct group {
     char *data;
     size_t size;
-    uint64_t end;                     /* position in the replicated stream */
-    size_t messages[CONNECTIONS_MAX]; /* by client; on the leader only */
+    uint64_t end; /* position in the replicated stream */
+    /* The number of messages from each client. Only the leader counts them. */
+    size_t messages[CONNECTIONS_MAX];
 };
 
 struct log {
@@ -34,14 +36,15 @@ struct log {
     aio_context_t context;
     off_t offset;
     struct group groups[GROUPS];
-    uint64_t submitted, durable; /* numbers of groups */
+    uint64_t submitted, durable; /* numbers of writes */
     uint64_t bytes;
     uint32_t crc;
 };
 
 struct replica {
     int fd;
-    uint64_t group; /* the next group to send; `sent` bytes are done */
+    /* The write being sent to this follower; `sent` of its bytes are done. */
+    uint64_t group;
     size_t sent;
     uint64_t durable_bytes;
 };
@@ -104,7 +107,7 @@ static struct group *group_at(struct log *log, uint64_t number)
     return &log->groups[number % GROUPS];
 }
 
-/* Writes the open group if the disk is idle, and opens the next. */
+/* Submits the current write buffer if the disk is idle, and starts the next. */
 static void log_submit(struct log *log)
 {
     struct group *g = group_at(log, log->submitted);
@@ -175,7 +178,8 @@ void run_follower(int file, int leader)
 }
 
 /* ---- the leader ---------------------------------------------------------- */
-/* Moves a client's complete messages to the open group, as far as they fit. */
+/* Moves a client's complete messages to the current write buffer, as far as
+ * they fit. */
 static void append(struct leader *l, size_t client)
 {
     struct input *in = &l->inputs[client];
@@ -264,7 +268,8 @@ static void serve(struct leader *l)
     }
 }
 
-/* Writes and replicates the open group if possible, and refills the next. */
+/* Writes and replicates the current write buffer if possible, and fills the
+ * next. */
 static void advance(struct leader *l)
 {
     uint64_t open = l->log.submitted;

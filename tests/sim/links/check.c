@@ -67,7 +67,9 @@ struct reading {
     int32_t epoch; /* the leader epoch of the last batch */
     /* The state of the current Fetch response. */
     const struct fetch_response_partition *response;
-    int32_t n_begun; /* how many of its aborted transactions have begun */
+    /* How many of the response's aborted transactions the consumer has
+     * reached. */
+    int32_t n_begun;
     int64_t aborting[ABORTING_MAX];
     int n_aborting;
 };
@@ -79,8 +81,8 @@ static void require(const struct reading *r, bool condition, const char *what)
            r->log->partition, r->region->name, r->next, what);
 }
 
-/* Advances the reading to `offset`, and checks that the consumer was allowed to
- * miss every record in between. */
+/* Advances the consumer to `offset`, and checks that the consumer was allowed
+ * to miss every record in between. */
 static void pass_to(struct reading *r, int64_t offset)
 {
     require(r, offset <= r->log->end, "offsets that nobody has written follow");

@@ -33,10 +33,11 @@ struct cell {
     bool tombstone;
     int writer;
     enum outcome outcome;
-    int64_t marker; /* offset of its transaction's marker; else 0 */
-    bool optional;  /* compaction may have removed the record */
-    bool read;      /* set whenever a consumer reads the record */
-    uint32_t crc;   /* the CRC of the batch that begins here, or 0 */
+    /* The offset of the marker that ended the record's transaction, or 0. */
+    int64_t marker;
+    bool optional; /* compaction may have removed the record */
+    bool read;     /* set whenever a consumer reads the record */
+    uint32_t crc;  /* the CRC of the batch that begins here, or 0 */
     /* The leader epoch as first read from either cluster; -1 until then. */
     int32_t epoch;
 };
@@ -116,8 +117,9 @@ struct linked {
     /* The offset at which each mirror left its source in the last promotion or
      * failover. */
     int64_t forks[LOGS];
-    /* How far the group had read on the old primary, in a log that failed back
-     * in place; else 0. The link does not rewind the group's offset. */
+    /* For a log that became a mirror in a failback without being renamed: the
+     * consumer group's offset on the old primary, which the link does not
+     * rewind. Otherwise 0. */
     int64_t already_read[LOGS];
     int64_t last_value;
     struct writer writers[WRITERS];
@@ -175,13 +177,14 @@ struct call {
 /* Tries one broker after another, until the error is not a retriable one. The
  * response is valid until the next call. */
 const void *region_call(struct region *r, struct call call);
-/* Lets some time pass in a loop that began at `since_ns`. */
+/* Advances the simulation between two polls. Fails the test if the wait for
+ * `what`, which began at `since_ns`, has timed out. */
 void keep_waiting(struct linked *w, uint64_t since_ns, const char *what);
 
 /* operator.c */
 void link_alter(struct linked *w, enum link_action action);
-/* Waits until all mirror topics have this state. Sets `forks` if mirroring has
- * ended. */
+/* Waits until all mirror topics have this state. After a promotion or failover,
+ * stores in w->forks the offset at which each mirror stopped copying. */
 void link_await(struct linked *w, const char *state);
 /* Whether the log's mirror is faulted. Waits until the mirror has a leader. */
 bool link_is_faulted(struct linked *w, const struct model_log *log);

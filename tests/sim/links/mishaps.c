@@ -67,7 +67,8 @@ void fault_expired_tombstone(struct linked *w)
     }
     regions_separate(w, false);
     bool faulted = await_fault(w, log);
-    /* The source's leader may have compacted less than another replica. */
+    /* The mirror need not be faulted: it may have copied the tombstone from a
+     * replica that had compacted less. */
     EXPECT(w,
            faulted || is_readable(w->standby, log, tombstone) ||
                !is_readable(w->standby, log, value),

@@ -67,7 +67,8 @@ static void mirror_under_load(struct linked *w)
     check_all(w->primary);
 }
 
-/* `before` has the logs of the standby from when it was the primary. */
+/* Checks the old primary's topics after a failback. `before` has the logs that
+ * it had as the primary. */
 static void check_failback(struct linked *w, struct model_log *before)
 {
     struct region *r = w->standby;
@@ -211,7 +212,7 @@ static void run_round(struct linked *w, struct model_log *before)
 
 static void run_fault_round(struct linked *w, struct model_log *before)
 {
-    /* As if retention had run on the old primary. */
+    /* Delete some records, as if retention had run on the old primary. */
     load_trim(w->standby, &before[0]);
     w->tallies[TALLY_LATE_STARTS] += before[0].start > w->logs[0].start;
     start_mirroring(w, before);

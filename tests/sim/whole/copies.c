@@ -237,8 +237,8 @@ static void judge_clone(struct world *w)
     clone_end(w);
 }
 
-/* A broker that was connected to the original before this event, and had heard
- * from it lately, must not have accepted the clone. */
+/* Fails if broker `b` accepted the clone although `b` was connected to the
+ * original broker and had heard from it recently. */
 static void check_not_displaced(struct world *w, const struct whole_broker *b)
 {
     struct copies *c = &w->copies;

@@ -30,7 +30,7 @@ struct drainer {
     int n_drains; /* replica drains so far */
     /* the broker was unregistered at the time of the request */
     bool was_unknown;
-    bool asked, sure; /* sure: a response arrived */
+    bool asked, sure; /* `sure`: the latest request got a response */
 };
 
 static void again(struct drainer *d)
@@ -59,8 +59,9 @@ static void done(void *arg, const struct answer *answer)
     d->asked = false;
     if (answer->fate == FATE_ANSWERED) {
         int16_t e = in->responses[0].error_code;
-        /* an earlier request, whose response was lost, already succeeded: the
-         * broker is not registered yet, and has no settings left */
+        /* A repeated undrain is rejected if the first attempt succeeded but its
+         * response was lost: the broker is not registered yet, and has no
+         * settings left. */
         bool twice = e == KAFKA_INVALID_REQUEST && d->want == DRAIN_NONE &&
                      d->request == DRAINS;
         /* The broker was removed by an earlier request whose response was lost,

@@ -11,7 +11,7 @@ enum member_state {
     MEMBER_SYNCS,
     MEMBER_ASKS, /* fetching the group's offsets */
     MEMBER_READS,
-    MEMBER_AWAY, /* until back_ns */
+    MEMBER_AWAY, /* gone or silent until member.back_ns */
 };
 
 struct member {
@@ -40,7 +40,7 @@ struct member {
     int64_t committed[PARTS_MAX];
     struct env_timer timer;
     struct {                         /* state for PROTOCOL_CONSUMER */
-        bool assigned[PARTS_MAX];    /* the target for `mine` */
+        bool assigned[PARTS_MAX];    /* as the coordinator last reported */
         bool tells_all, tells_owned; /* what the next heartbeat includes */
         /* a heartbeat of this id got no response, and may arrive late */
         bool lost;

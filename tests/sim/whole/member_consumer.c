@@ -40,8 +40,8 @@ static void take_assignment(
     group_assigned(w, m->group, m->generation, member_key(m), m->beat.assigned);
 }
 
-/* `unbroken` means that the member has missed no change since its previous
- * heartbeat. */
+/* Updates the epoch since which each partition is assigned. `unbroken` means
+ * that the member has missed no change since its previous heartbeat. */
 static void note_since(struct member *m, bool unbroken)
 {
     for (int i = 0; i < PARTS_MAX; i++) {
@@ -95,7 +95,7 @@ static void beat_done(void *arg, const struct answer *a)
     if (in->assignment != NULL) {
         take_assignment(m, in->assignment);
     }
-    /* A gateway hides a change of the coordinator. */
+    /* Behind a gateway, the member cannot tell which coordinator responded. */
     m->beat.told_by = m->coord.gateway ? -1 : a->broker;
     note_since(m, unbroken);
 }

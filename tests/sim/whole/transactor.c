@@ -122,7 +122,8 @@ static void to_step(struct transactor *t, enum step step)
     transactor_schedule(t, step, 0);
 }
 
-/* The coordinator may be elsewhere, or not ready. */
+/* Looks up the coordinator again after a pause, because it may have moved or
+ * may not be ready. */
 void transactor_find_again(struct transactor *t)
 {
     t->doubt = true;

@@ -16,7 +16,7 @@ enum step {
     NEXT,
     ADD,
     PRODUCE,
-    ZOMBIE,      /* a batch with the previous epoch */
+    ZOMBIE,      /* send a batch with the previous epoch */
     LATE_MARKER, /* the previous transaction's marker comes again */
     ADD_OFFSET,
     COMMIT_OFFSET,
@@ -38,7 +38,7 @@ struct deal {
     struct deal_batch {
         int part, n, first;
         int64_t offset;
-    } written[BATCHES_MAX]; /* as they were acknowledged */
+    } written[BATCHES_MAX]; /* the acknowledged batches */
 };
 
 /* One reading of the topic from its beginning. */
@@ -114,7 +114,8 @@ void transactor_find(struct transactor *t, int8_t key_type, const char *key,
  * epochs are nearly used up. */
 bool txn_epochs_maybe_age(struct transactor *t);
 void txn_epochs_age(struct transactor *t);
-/* Record the next identity from an InitProducerId or an EndTxn response. */
+/* These functions check and adopt the producer id and epoch from an
+ * InitProducerId response and from an EndTxn response. */
 void txn_epochs_begun(struct transactor *t, struct producer_identity next);
 void txn_epochs_ended(struct transactor *t, struct producer_identity next);
 

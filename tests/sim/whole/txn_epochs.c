@@ -16,8 +16,9 @@
 #define OWN_IDS (INT64_C(1) << 40) /* producer ids that no broker issues */
 
 /* ---- invariants ---------------------------------------------------------- */
-/* The epoch must advance by 1 to `most`. The id changes only after the last
- * epoch. */
+/* Adopts the next producer id and epoch. Fails unless the epoch advances by at
+ * least 1 and at most `most`. The id may change only when the epochs run
+ * out. */
 static void adopt_identity(struct transactor *t, struct producer_identity next,
                            int most)
 {
@@ -25,7 +26,8 @@ static void adopt_identity(struct transactor *t, struct producer_identity next,
     int taken = next.id == was.id
                     ? next.epoch - was.epoch
                     : TRANSACTION_EPOCH_LAST + 1 - was.epoch + next.epoch;
-    /* Fencing may already have taken the step to the new producer id. */
+    /* With a new producer id, allow a step of 0: fencing may already have
+     * advanced the epoch. */
     int least = next.id == was.id ? 1 : 0;
     if (next.id < 0 || next.epoch < 0 || next.epoch > TRANSACTION_EPOCH_LAST ||
         (was.id >= 0 && (taken < least || taken > most))) {

@@ -191,7 +191,8 @@ static void tick(struct env_timer *timer)
         recover(w);
     } else {
         w->state = WIPER_DONE;
-        again(w); /* wiper_replace may follow */
+        /* Keep the timer running, because wiper_replace may add work. */
+        again(w);
     }
 }
 

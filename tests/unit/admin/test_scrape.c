@@ -1,5 +1,5 @@
-/* A scrape counts a large topic over many event loop iterations, and each
- * partition once, whatever happens in between. */
+/* A metrics scrape of a large topic takes many event loop iterations. It must
+ * count each partition once, whatever happens in between. */
 #include <check.h>
 
 #include "admin/topics.h"

@@ -69,7 +69,8 @@ START_TEST(test_disk_space__what_is_taken_needs_room)
     ck_assert_int_eq(disk_space_level(space), DISK_LOW);
     disk_space_take(space, 0, PART / 2);
     ck_assert_int_eq(disk_space_level(space), DISK_FULL);
-    sim_run_for(sim, SIM_S); /* the taken bytes are still unflushed */
+    /* The disk stays full, because unflushed bytes still count as used. */
+    sim_run_for(sim, SIM_S);
     ck_assert_int_eq(disk_space_level(space), DISK_FULL);
     disk_space_owed(space, 0, 0);
     sim_run_for(sim, SIM_S);

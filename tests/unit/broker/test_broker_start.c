@@ -9,8 +9,8 @@
 
 #define BROKERS 3
 #define PARTITIONS 150
-/* The time limit, from the start of all brokers. In the simulator only waiting
- * takes time. */
+/* How soon partitions must have leaders after all brokers start. In the
+ * simulator only waiting takes time. */
 #define SOON (500 * SIM_MS)
 
 static struct sim *sim;

@@ -84,7 +84,8 @@ START_TEST(test_copy_rate__others_count_and_silence_does_not)
 }
 END_TEST
 
-/* A broker that has just joined has no producers of its own. */
+/* Producers on other brokers limit the rate too, because a broker that has just
+ * joined has none of its own. */
 START_TEST(test_copy_rate__producers_elsewhere_count)
 {
     others_produce = true;

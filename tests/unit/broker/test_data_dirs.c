@@ -288,7 +288,7 @@ START_TEST(test_data_dirs__a_disk_that_fails_costs_its_replicas)
     ck_assert(sim_run_while_not(sim, is_out, NULL, 20 * SIM_S));
     ck_assert(sim_node_up(units[0].node));
     ck_assert_int_eq(n_open(0), PARTITIONS / 2);
-    produce_all(); /* other brokers now lead the offline replicas */
+    produce_all(); /* other brokers now lead the failed disk's partitions */
     n_records = 3;
     /* The broker can start while the disk is still broken. */
     stop_at_once(0, SIM_KILL);

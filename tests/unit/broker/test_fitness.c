@@ -80,7 +80,7 @@ START_TEST(test_fitness__a_disk_is_compared_with_its_peers)
     ck_assert(!verdicts[1].out_of_service);
     latency(2, 100);
     ck_assert_str_eq(judge(0), "...");
-    latency(0, 0); /* idle peers prove nothing */
+    latency(0, 0); /* a disk is not judged slow against idle peers */
     latency(2, 0);
     ck_assert_str_eq(judge(0), "...");
     stall(1, 2000);
@@ -280,7 +280,8 @@ START_TEST(test_fitness__a_disk_is_slow_only_without_a_fast_second)
 }
 END_TEST
 
-/* Lost packets hold up every ping by `delay_ms`. */
+/* Simulates a link on which packet loss delays every ping by `delay_ms`, and
+ * returns the link's rating. */
 static struct fitness_entry run_link(struct link_meter *m, int seconds,
                                      uint32_t delay_ms, uint64_t bytes)
 {
@@ -324,7 +325,8 @@ START_TEST(test_fitness__only_repeated_unclean_failures_count)
     struct link_meter m = {0};
     ck_assert(!fails_after(&m, 5, true, true));
     ck_assert(!fails_after(&m, 5, false, true)); /* a clean restart */
-    /* Without a majority, our own network may be at fault. */
+    /* A peer's failure does not count while we see no majority, because our own
+     * network may be at fault. */
     ck_assert(!fails_after(&m, 5, true, false));
     ck_assert(!fails_after(&m, 60, true, true));
     ck_assert(fails_after(&m, 20, true, true));

@@ -11,7 +11,8 @@ static const struct {
     struct lag_facts facts;
     struct lag lag;
 } cases[] = {
-    /* committed, three ages, start, stable, end, unread and its age */
+    /* The inputs are: the committed offset, three ages, the log start, last
+     * stable and end offsets, and the first unread offset with its age. */
     {{5, 0, 0, 0, 0, 9, 9, 5, OLD}, {LAG_SLOW, 4, "30 s old"}},
     {{5, 0, 0, 0, 0, 9, 9, 5, -1}, {LAG_SLOW, 4, "unknown"}},
     {{5, 0, OLD, 0, 0, 5, 9, 5, OLD - 1}, {LAG_CURRENT, 4, "29 s old"}},

@@ -550,7 +550,7 @@ START_TEST(test_fit__descriptors_are_for_files_first)
     uint64_t streams = resources_streams(&m, c, 1, &why);
     ck_assert_uint_gt(streams, 512);
     ck_assert_uint_lt(streams, 1024 - 256 - 64);
-    m.descriptors = 64; /* even this limit must leave some streams */
+    m.descriptors = 64; /* even this limit must allow some connections */
     ck_assert_uint_gt(resources_streams(&m, c, 1, &why), 16);
     broker_config_free(c);
 }

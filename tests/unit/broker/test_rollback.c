@@ -91,7 +91,8 @@ static int marked_replicas(const struct unit_broker *b)
     return n;
 }
 
-/* Leaves the broker down, with a snapshot from the run that has just ended. */
+/* Kills the broker, and rolls its disk back to a snapshot taken a few seconds
+ * earlier. */
 static void roll_back(void)
 {
     struct sim_disk_copy *snapshot = sim_disk_copy(restored->node);

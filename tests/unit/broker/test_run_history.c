@@ -41,7 +41,8 @@ START_TEST(test_old_marks_and_new_logs__are_no_rollback)
         history_begin_run(&h, 100 + i, 0, 1000 * i);
         ck_assert(covers(&h, 1, 101, 2000));
     }
-    history_begin_run(&h, 7, 1, 3); /* another number of shards */
+    /* A restart with another number of shards. */
+    history_begin_run(&h, 7, 1, 3);
     ck_assert(covers(&h, 3 * HISTORY_RUNS, 100 + 3 * HISTORY_RUNS, 1u << 30));
 }
 END_TEST

@@ -28,7 +28,7 @@ static bool all_ready(void *arg)
 static node_id leads, from, to;
 
 struct change {
-    int n_nodes; /* 0: the topic is created */
+    int n_nodes; /* 0: create the topic; -1: cancel the move */
     node_id nodes[3];
     struct metadata_call call;
     bool done;
@@ -354,7 +354,8 @@ START_TEST(test_shard_members__of_a_move_that_nobody_knows)
     sim_run_for(sim, SIM_MS); /* lets both brokers boot */
     ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[away[0] - 1],
                                 60 * SIM_S));
-    /* is_over queries units[0]. */
+    /* Put the survivor in units[0], which is the broker that the check
+     * queries. */
     units[0].broker = units[away[0] - 1].broker;
     ck_assert(sim_run_while_not(sim, is_known, NULL, 60 * SIM_S));
     sim_free(sim);
@@ -391,9 +392,9 @@ static bool reports_members(void *arg)
     return there == 2;
 }
 
-/* As above, but the Raft group's current majority is lost too. The group has no
- * leader, while the recovered metadata shows a majority. The survivor reports
- * the actual members. */
+/* The recovered metadata has missed a move, and the Raft group's current
+ * majority is lost. The group has no leader, while the recovered metadata shows
+ * a majority. The survivor reports the actual members. */
 START_TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
 {
     int n = 0;

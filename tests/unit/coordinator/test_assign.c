@@ -97,8 +97,8 @@ START_TEST(test_uniform__keeps_to_subscriptions)
 }
 END_TEST
 
-/* A negative partition from the log is ignored, and not taken for another
- * topic's. */
+/* A stored assignment with a negative partition number is ignored, and not
+ * mistaken for a partition of another topic. */
 START_TEST(test_uniform__knows_no_partition_below_the_first)
 {
     static const int second[] = {1};

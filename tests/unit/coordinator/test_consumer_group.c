@@ -89,7 +89,8 @@ static uint64_t now_ms(void)
     return sim_now_ns(w.sim) / SIM_MS;
 }
 
-/* A member that was silent for a whole session may have lost its partitions. */
+/* Whether the client is certainly still a member. After a whole session of
+ * silence, it may have lost its partitions. */
 static bool counts(const struct client *c)
 {
     return c->in && now_ms() - c->heard_ms < CONSUMER_SESSION_MS;
@@ -798,8 +799,8 @@ static enum kafka_error fetch_as(const char *member, int32_t epoch)
     return outcome(a);
 }
 
-/* platformatic/kafka 267: a client whose OffsetFetch was rejected for a
- * just-outdated epoch reset to the log end, and skipped records. */
+/* OffsetFetch accepts a just-outdated member epoch. In platformatic/kafka 267,
+ * a rejection made the client skip to the log end. */
 START_TEST(test_offsets__are_told_to_who_is_behind_platformatic_267)
 {
     begin(1);
@@ -878,7 +879,7 @@ START_TEST(test_commit__with_an_older_epoch_kafka_20066)
         c->owned[0] =
             (struct share){.topic = topic_id(0), .partition = partition};
         send_commit(c);
-        c->in = false; /* the response is checked here */
+        c->in = false; /* disables the usual check of the response */
         run_ms(50);
         ck_assert(!c->committing);
         ck_assert_int_eq(

@@ -266,7 +266,8 @@ static void rejected_by(struct client *c, enum kafka_error e)
         c->id[0] = '\0';
         give_up(c);
     } else if (e == KAFKA_ILLEGAL_GENERATION) {
-        /* A classic rebalance may be lost with its coordinator. */
+        /* Do not count a rejected SyncGroup as a loss: a coordinator failover
+         * can discard a classic rebalance. */
         c->lost += count(c) > 0 && !syncs;
         give_up(c);
     } else {

@@ -16,7 +16,7 @@
 
 struct count {
     struct replicated_write write;
-    bool looks; /* writes nothing */
+    bool looks; /* the operation only reads */
     bool refuses;
     int keys[2];
     int64_t seen[2];
@@ -95,7 +95,8 @@ static struct count *count(int a, int b, bool looks, bool refuses)
 }
 
 /* ---- the whole log ------------------------------------------------------- */
-static char (*notes[KEYS])[16]; /* by value */
+/* notes[key][value] was written with that value. */
+static char (*notes[KEYS])[16];
 static int64_t top[KEYS];
 
 static void scan_offset(void *arg, const struct offset_record *o, bool none)
@@ -314,8 +315,8 @@ START_TEST(test_replicated__decisions_are_a_chain)
 }
 END_TEST
 
-/* A bounded number of writes wait undecided for space. Each write then sees the
- * result of the previous write. */
+/* While the log is full, a bounded number of writes queue up before reading the
+ * state. Each then sees the result of the previous write. */
 START_TEST(test_replicated__no_room)
 {
     int n = LIMIT_REPLICATED_WAITING + 40;

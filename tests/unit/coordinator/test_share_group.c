@@ -307,7 +307,8 @@ END_TEST
 
 START_TEST(test_members_and_partitions__are_bounded)
 {
-    w.segment_bytes = 1 << 20; /* for the record that lists the partitions */
+    /* A segment must fit the record that lists all partitions. */
+    w.segment_bytes = 1 << 20;
     restart(SIM_KILL);
     for (int i = 0; i <= ROSTER_SIZE_MAX; i++) {
         struct client c = {.id = &"abcdefgh"[i]};

@@ -133,8 +133,8 @@ START_TEST(test_transaction_state__end_of_nothing_franz_go_967)
 }
 END_TEST
 
-/* In librdkafka's test 0098, Kafka's producer aborts before it has sent
- * anything. */
+/* Ending an empty transaction waits for the previous transaction's markers.
+ * Kafka's producer sends such an abort in librdkafka's test 0098. */
 START_TEST(test_transaction_state__end_of_nothing_waits_for_the_last_end)
 {
     struct transaction_state s = in_phase(
@@ -171,7 +171,7 @@ START_TEST(test_transaction_state__epochs_end_kafka_19367)
         ck_assert_int_eq(
             transaction_end(&s, s.producer, true, true, 55, 1, &next),
             KAFKA_NONE);
-        /* The markers' epoch. */
+        /* The markers use the highest epoch, and the producer gets a new id. */
         ck_assert_int_eq(next.producer.epoch, INT16_MAX);
         ck_assert_int_eq(transaction_next(&next).id, 55);
         ck_assert_int_eq(transaction_next(&next).epoch, 0);

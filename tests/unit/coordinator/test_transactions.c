@@ -420,8 +420,8 @@ START_TEST(test_transactions__next_one_stands_behind_the_end)
 }
 END_TEST
 
-/* librdkafka 3928: one request is enough, even if the previous producer's
- * transaction must be aborted. */
+/* librdkafka 3928: one InitProducerId is enough, even if the previous
+ * producer's transaction must be aborted. */
 START_TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
 {
     world_begin(4);
@@ -440,7 +440,7 @@ START_TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
     told(send_request(TRANSACTION_ADD, old, false, false),
          KAFKA_PRODUCER_FENCED);
     added(me, false);
-    /* The wait has a timeout. */
+    /* InitProducerId times out if the markers are not written. */
     begin = send_request(TRANSACTION_BEGIN, none, false, false);
     run_ms(LIMIT_TRANSACTION_WAIT_MS + 200);
     told(begin, KAFKA_CONCURRENT_TRANSACTIONS);
@@ -649,7 +649,7 @@ START_TEST(test_transactions__somebody_else_writes)
     told(send_request(TRANSACTION_END, me, true, false), KAFKA_NONE);
     write_markers(KAFKA_NONE);
     ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
-    /* An epoch that is never issued. */
+    /* A state record with an epoch that is never issued is ignored. */
     state.phase = TRANSACTION_ONGOING;
     state.producer.epoch = INT16_MAX;
     write_state(&state);
@@ -691,7 +691,8 @@ static void call_space(struct env *env, void *arg)
     fake_give_room(w.host);
 }
 
-/* The log is full, and so is the queue of waiting requests. */
+/* The transaction completes once there is space, even though the log and the
+ * queue of waiting requests were both full. */
 START_TEST(test_transactions__end_is_written_when_there_is_room)
 {
     struct asked *others[LIMIT_REPLICATED_WAITING + 1];
@@ -909,7 +910,8 @@ START_TEST(test_transactions__doubted_end_is_taken_when_repeated)
         w.by = adds;
         added(me, false);
         w.by = ends;
-        if (i > 0) { /* an epoch's first transaction needs no guard */
+        /* Except in an epoch's first transaction, EndTxn must be repeated. */
+        if (i > 0) {
             told(send_request(TRANSACTION_END, me, true, false),
                  KAFKA_CONCURRENT_TRANSACTIONS);
         }

@@ -66,7 +66,8 @@ START_TEST(test_commits_skip_only_what_a_doubtful_poll_had)
     *p = (struct instance_partition){
         .offset = 10, .delivered = 20, .committed = 50};
     instance_confirm(&instance, false);
-    /* This commit dates from before a seek. */
+    /* This commit dates from before a seek, so it does not move the
+     * position. */
     instance_see_committed(&instance, p, 50);
     ck_assert_int_eq(p->offset, 10);
     instance_see_committed(&instance, p, 60);

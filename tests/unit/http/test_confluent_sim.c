@@ -88,7 +88,8 @@ static void disturb(int i)
     sim_run_for(sim, 3 * SIM_S);
 }
 
-/* A poll is saving its positions once a broker's copy has a newer version. */
+/* The highest version of the consumer instance's state on any broker. An
+ * increase shows that a poll is saving its positions. */
 static int64_t newest_version;
 
 static void read_version(struct env *env, void *broker)

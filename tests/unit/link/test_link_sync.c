@@ -607,7 +607,8 @@ static int64_t new_producer_id(void)
 
 START_TEST(test_cached_producer_ids__are_dropped_with_the_first_link)
 {
-    /* From LEVEL_LINKS, even the first block is in the cluster's own range. */
+    /* Start below LEVEL_LINKS. From that level on, even the first block of
+     * producer ids is in the cluster's own range. */
     static struct levels release = {LEVEL_OLDEST, LEVEL_LINKS - 1};
     b.levels = &release;
     begin_with("", "cluster.finalize.after.ms=15000\n");
@@ -666,7 +667,7 @@ START_TEST(test_failback__copies_again_if_only_the_old_primary_compacts)
 }
 END_TEST
 
-/* Both logs end at the same offset throughout. */
+/* The divergence must be detected although both logs end at the same offset. */
 START_TEST(test_restored_source__blocks_promotion_and_failback_in_place)
 {
     begin();
@@ -752,8 +753,8 @@ START_TEST(test_stop_during_a_round__leaves_no_memory)
     EVENTUALLY(a.units[0].stopped);
     unit_broker_free(&a.units[0]);
     sim_run_for(link_sim, SIM_S);
-    /* The fixture's configuration remains, also on the broker without a link.
-     */
+    /* The linked broker holds no more memory than the broker without a link.
+     * Both keep only the fixture's configuration. */
     ck_assert_uint_eq(sim_node_bytes(b.units[0].node),
                       sim_node_bytes(a.units[0].node));
 }

@@ -342,7 +342,9 @@ START_TEST(test_drain__passes_what_stands_still)
     down = 1u << 4;
     drain_all();
     ck_assert_int_eq(replicas_on(4, image_topic(image, "live", 4)), 0);
-    ck_assert_int_eq(replicas_on(4, NULL), alone); /* the only copies */
+    /* The dead broker keeps the replicas that are their partitions' only
+     * copies. */
+    ck_assert_int_eq(replicas_on(4, NULL), alone);
     ck_assert_ptr_nonnull(image_broker(image, 4));
 }
 END_TEST

@@ -158,8 +158,9 @@ START_TEST(test_the_newest_level__has_every_feature_at_its_newest)
 }
 END_TEST
 
-/* The version that Kafka's tools send for a release also raises the level. That
- * version is Kafka's own number, and is the same at every cluster level. */
+/* Upgrading metadata.version, as Kafka's tools do, also raises the feature
+ * level. That version is Kafka's own number, and is the same at every cluster
+ * level. */
 START_TEST(test_metadata_version__raises_the_level)
 {
     const struct metadata_feature_change item = {FEATURE_METADATA, 30,

@@ -187,8 +187,8 @@ START_TEST(test_password__is_not_audited_and_not_sent_elsewhere)
 }
 END_TEST
 
-/* If skipped ids counted as issued, a promotion would forget every producer of
- * a Kafka source. */
+/* Skipped producer ids must not count as issued, or a promotion would forget
+ * every producer of a Kafka source. */
 START_TEST(test_producer_ids__skipped_ones_do_not_count_as_issued)
 {
     struct change change = {.kind = CHANGE_PRODUCER_IDS, .u.producer_ids = 10};

@@ -4,8 +4,8 @@
 
 #include "metadata/controller/voters.h"
 
-/* A character for each broker. States: d drained, x absent, n new, + always,
- * - never. */
+/* Each string has one character per broker. States: d drained, x absent, n new,
+ * + always a voter, - never a voter. */
 static const struct {
     const char *racks, *states, *votes;
 } cases[] = {

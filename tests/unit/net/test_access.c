@@ -164,8 +164,8 @@ static struct consumer_group_describe_response_group describe(void)
     return a.groups[0];
 }
 
-/* As in Kafka, the request fails, because the members' subscriptions would
- * reveal the name of the hidden topic. */
+/* As in Kafka, describing the group fails, because the members' subscriptions
+ * would reveal the name of the hidden topic. */
 START_TEST(test_group__is_hidden_with_its_topics)
 {
     begin();

@@ -45,7 +45,8 @@ static void begin(int seed)
     start_cluster();
 }
 
-/* The producer fails the test if an offset is assigned twice. */
+/* Produces more records to check that no offset is assigned twice, and ends the
+ * test. */
 static void end(void)
 {
     produce_more();
@@ -124,7 +125,8 @@ static bool has_started_over(void *node)
     return !partition_is_unusable(((struct node *)node)->p);
 }
 
-/* After a second start, the replica no longer knows where its log ended. */
+/* Corrupts the replica's segment index, and starts the node. With `twice`,
+ * restarts it, after which the replica no longer knows where its log ended. */
 static void start_corrupt(struct node *n, bool twice)
 {
     char path[200] = "";
@@ -226,8 +228,8 @@ START_TEST(test_removed_voter__counts_while_the_removal_is_uncommitted)
 }
 END_TEST
 
-/* The corrupt replica had the longer log, so it cannot require a candidate's
- * log to be as long. */
+/* The intact replica must win the election, although the corrupt replica's log
+ * was longer. */
 START_TEST(test_two_voters__elect_the_intact_one)
 {
     begin(_i);
@@ -272,7 +274,8 @@ static void corrupt_entry(uint64_t index)
     ck_assert_uint_eq(group_last(partition_group(victim->p)), index - 1);
 }
 
-/* The leader alone stores more batches, and loses the first of them. */
+/* Appends batches that only the leader stores, and corrupts the first of them
+ * in its WAL. */
 static void make_hole(void)
 {
     uint64_t index = group_last(partition_group(victim->p)) + 1;
@@ -289,7 +292,8 @@ static void restart_after(struct node *n, uint64_t seconds)
     start(n);
 }
 
-/* The next leader's no-op fills the hole, and nothing follows it. */
+/* The next leader's no-op replaces the corrupt entry. The old entries after it
+ * must not return at a restart. */
 START_TEST(test_hole__later_entries_are_not_replayed_again)
 {
     begin(_i);

@@ -158,8 +158,9 @@ static void filter(const struct fetched *f, struct seen *seen)
         from += (int32_t)batch_size(&h);
         left -= (int32_t)batch_size(&h);
     }
-    /* Without the abort marker, a client would treat all later records of the
-     * producer as aborted. */
+    /* Check that each aborted transaction in the fetched range came with its
+     * marker. Otherwise a client would skip all later records of the
+     * producer. */
     int open = 0;
     for (int i = 0; i < at; i++) {
         open += f->aborted[i].marker.v >= seen->next;
@@ -454,8 +455,8 @@ START_TEST(test_transaction__answer_from_before_a_marker_is_stale_kafka_14884)
 }
 END_TEST
 
-/* As above, but the aborted transaction wrote nothing: there is nothing to end,
- * but its verification is still stale. */
+/* An abort invalidates a pending verification, even if the transaction wrote
+ * nothing and so gets no marker. */
 START_TEST(test_transaction__answer_from_before_an_end_of_nothing_is_stale)
 {
     asking_world_begin(10);
@@ -527,7 +528,9 @@ START_TEST(test_transaction__who_waits_for_long_makes_room)
         d[i] = waiting_of(100 + i);
     }
     run();
-    struct produced *one = waiting_of(7); /* no request has waited long */
+    /* Rejected, because no queued request has waited long enough to be
+     * evicted. */
+    struct produced *one = waiting_of(7);
     run();
     answered(one, KAFKA_REQUEST_TIMED_OUT, -1);
     sim_run_for(w.sim, LIMIT_PRODUCE_HELD_ALONE_MS * SIM_MS);
@@ -898,7 +901,8 @@ START_TEST(test_transaction__reader_gets_to_the_open_one)
         ck_assert_int_eq(seen.next, open);
         ck_assert_int_eq(seen.n, (from == 0) + (from <= 1 && _i == 0));
     }
-    /* librdkafka commits past a marker, but not past an empty batch */
+    /* A final marker must keep its record, because librdkafka commits past a
+     * marker but not past an empty batch. */
     struct batch_header h;
     struct fetched f = fetch_committed(open - 1, 1 << 20);
     ck_assert_int_eq(batch_header_read(f.batches, (size_t)f.bytes, &h), ERR_OK);
@@ -911,7 +915,8 @@ START_TEST(test_transaction__reader_gets_to_the_open_one)
 }
 END_TEST
 
-/* Memory still has the marker that compaction took out of the files. */
+/* An abort marker that compaction removed from the files, but that is still in
+ * memory, must not hide committed records. */
 START_TEST(test_transaction__abort_that_is_gone_hides_nothing)
 {
     static struct seen seen;
@@ -982,8 +987,8 @@ START_TEST(test_transaction__delayed_marker_jepsen_bufstream)
 }
 END_TEST
 
-/* Clients leave out aborted records by the producer's id, whatever its epoch.
- */
+/* The next epoch's batch must wait for the abort marker, because clients skip
+ * aborted records by producer id, whatever the epoch. */
 START_TEST(test_transaction__abort_spares_the_next_epoch_redpanda_3232)
 {
     txn_world_begin(21);

@@ -242,8 +242,9 @@ START_TEST(test_write_once__a_shelved_log_needs_no_run)
 }
 END_TEST
 
-/* A run includes the end of an applied batch, which becomes due for a flush
- * while the run is in flight. The run fails. */
+/* A direct segment write (a run) includes the end of an applied batch. The
+ * batch becomes due for a flush meanwhile, and the write fails. The segment
+ * must stay intact. */
 START_TEST(test_write_once__flush_during_a_run_that_fails)
 {
     begin((uint64_t)_i + 1, 10000, 1 << 30);
@@ -349,7 +350,7 @@ START_TEST(test_last_round__crash_within_the_sync)
 }
 END_TEST
 
-/* A round with one batch, which nothing follows in the WAL. */
+/* The WAL's last write: one batch that bypassed the WAL. */
 struct last_round {
     struct node *node;
     char path[LIMIT_PATH];
@@ -391,7 +392,8 @@ static void delete_receipts(struct env *env, void *node)
     ck_assert_int_eq(env_fs_sync(env, path), ERR_OK);
 }
 
-/* The round has no receipt. Its run is intact, torn, or read wrongly once. */
+/* The last WAL write has no receipt. Its bytes in the segment are intact (_i =
+ * 0), torn (1), or misread once (2). */
 START_TEST(test_last_round__is_kept_unless_a_run_is_torn)
 {
     struct last_round r = write_last_round(10000);
@@ -456,13 +458,14 @@ START_TEST(test_last_round__with_a_receipt_is_never_torn)
 }
 END_TEST
 
-/* A batch's last block may be written again if its successor is truncated. */
+/* A large batch survives corruption of its last block, which is rewritten if
+ * the next batch is truncated. */
 START_TEST(test_last_round__of_large_batches_is_durable)
 {
     struct last_round r = write_last_round(140000);
     uint64_t before = r.node->p->end_bytes;
     stall(r.node, 50);
-    send_to(r.node, 3); /* the last two batches share a run */
+    send_to(r.node, 3); /* the last two batches share one segment write */
     sim_run_for(sim, 100 * SIM_MS);
     uint64_t batch_bytes = (r.node->p->end_bytes - before) / 3;
     crash(r.node, SIM_DROP_ALL);

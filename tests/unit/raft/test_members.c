@@ -133,7 +133,7 @@ START_TEST(who_was_away_hears_who_joined)
     assign(A, D_ID, MEMBER_LEARNER);
     assign(A, D_ID, MEMBER_VOTER);
     ck_assert_int_eq(group_transfer(group(A), D), ERR_OK);
-    lab_run(lab, 300); /* A would reclaim leadership after a longer time */
+    lab_run(lab, 300); /* too short for A to reclaim leadership */
     ck_assert_int_eq(lab_leader(lab), D);
     lab->cut[A][C] = lab->cut[B][C] = true;
     lab_up(lab, C);

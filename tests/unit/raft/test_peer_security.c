@@ -225,8 +225,8 @@ static void expect_delivery(bool metadata, bool records)
 START_TEST(test_brokers__need_the_same_password)
 {
     const struct peer_secret others[] = {right, wrong, {0}};
-    /* A broker must not get in by falling back to the controllers'
-     * protection. */
+    /* From _i = 3 on, controllers need no password. A broker must not be able
+     * to log in that way. */
     bool isolated = _i >= 3;
     start(
         (struct peer_security){.secrets = {right}, .has_controllers = isolated},
@@ -262,7 +262,8 @@ static const struct peer_security broker = {.secrets = {{true, {1}}},
                                             .has_controllers = true};
 static const struct peer_security controller = {.is_controller = true};
 
-/* To both ends, a relay is an address that the acceptor does not advertise. */
+/* Simulates a relay: the dialled address is not the address that the acceptor
+ * advertises. */
 START_TEST(test_brokers__do_not_log_in_through_a_relay)
 {
     sim = sim_new(1);

@@ -86,7 +86,7 @@ static void erase(const struct written *w)
 struct corruption {
     const char *path;
     uint64_t at;
-    size_t zeros; /* 0: a bit flips instead */
+    size_t zeros; /* bytes to zero; 0: flip a bit instead */
 };
 
 static int corrupt_and_recover(void *arg)
@@ -193,8 +193,8 @@ START_TEST(test_receipt__is_not_needed_for_an_intact_flush)
 }
 END_TEST
 
-/* Positions jump at a restart, so the next flush does not show how many records
- * the zeros have replaced. */
+/* Recovery must fail if the last flush before a restart is zeroed. WAL
+ * positions jump at a restart, so the number of lost records is unknown. */
 START_TEST(test_recovery__zeros_before_a_restart_are_corruption)
 {
     struct written w = write_and_crash(SMALL, false);

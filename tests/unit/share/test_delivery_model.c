@@ -213,8 +213,8 @@ static bool same(const struct record *a, const struct record *b)
 static void compare(const struct share_map *map, const struct record *model)
 {
     struct share_cursor c = {.map = map};
-    /* The open-ended last range counts unless it merges with the last
-     * record. */
+    /* The expected number of ranges includes the open-ended last range, unless
+     * that range merges with the last record. */
     uint32_t n = !same(&model[RECORDS - 1], &(struct record){0});
     for (int i = 0; i < RECORDS; i++) {
         const struct share_range *r = &c.range;

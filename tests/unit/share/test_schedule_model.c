@@ -85,7 +85,7 @@ static void step_time(void)
     (void)work();
 }
 
-/* Jobs become due on a clock that is then corrected. */
+/* Sets the clock ahead so that jobs become due, and then sets it back. */
 static void step_clock(void)
 {
     d.wall_ms += d.policy.backoff_ms;

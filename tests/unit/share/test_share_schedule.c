@@ -139,7 +139,8 @@ START_TEST(test_schedule__survives_failover_compaction_moves_and_deletion)
 {
     begin(NULL);
     schedule(JOBS, DAY_MS / 2, DAY_MS);
-    WORLD_AWAIT(world_stats().waiting == JOBS); /* without a member */
+    /* The leader finds the scheduled records although no member is fetching. */
+    WORLD_AWAIT(world_stats().waiting == JOBS);
     schedule(1, 0, 0);
     ck_assert_int_eq(drain(), 1);
     skip_ms(1000 * DAY_MS);

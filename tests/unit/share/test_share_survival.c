@@ -144,7 +144,8 @@ START_TEST(test_survival__compaction)
 }
 END_TEST
 
-/* The segments with the control entries are deleted. */
+/* Delivery state survives when retention deletes the segments with its control
+ * entries. */
 START_TEST(test_survival__retention)
 {
     make_state();

@@ -6,7 +6,8 @@
 
 struct foreign {
     int64_t offset;
-    int32_t n, span; /* `n` records over `span` offsets; 0: no gaps */
+    /* `n` records spread over `span` offsets. A `span` of 0 means no gaps. */
+    int32_t n, span;
     int32_t epoch;
     int64_t producer; /* 0: none */
     int32_t sequence, value_size;

@@ -288,7 +288,7 @@ struct fetched {
     uint8_t *batches; /* a copy, which the caller frees */
     int32_t n_aborted;
     struct aborted_transaction aborted[64];
-    int codec; /* of the last batch */
+    int codec; /* the last batch's codec */
     int64_t max_timestamp;
 };
 

@@ -18,7 +18,9 @@
 struct entry {
     int producer; /* -1: no transaction */
     enum control_type marker;
-    int64_t first, decided; /* the offsets of its transaction and its marker */
+    /* The first offset of the batch's transaction, and the offset of that
+     * transaction's marker. */
+    int64_t first, decided;
     int key;
     bool tombstone, aborted, removed, cleaned;
 };
@@ -336,7 +338,7 @@ START_TEST(test_backup__only_new_records_are_copied_unless_the_log_went_back)
     ck_assert_int_eq(append_and_back_up(10), 10);
     w.end = 50;
     ck_assert_int_eq(append_and_back_up(0), 50);
-    w.timestamp++; /* other records at the same offsets */
+    w.timestamp++; /* Simulates different records at the same offsets. */
     ck_assert_int_eq(append_and_back_up(10), 60);
     end();
 }

@@ -77,7 +77,7 @@ static void inherit(struct backup *b, const struct backup_manifest *earlier)
         const struct backup_manifest_topic *topic = &earlier->topics[t];
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             const struct backup_manifest_partition *p = &topic->partitions[i];
-            /* An interrupted --full resumes with its own files. */
+            /* With --full, reuse only the files of an interrupted backup. */
             bool reusable =
                 !cli_has(b->directory.cli, "full") ||
                 (p->n_files > 0 && p->files[0].number >= b->first_file);

@@ -10,7 +10,8 @@
 #define FETCH_BYTES (8 << 20)
 #define FETCH_PARTITION_BYTES_MIN (1 << 20)
 #define THROTTLE_MS_MAX 60000
-/* Checkpoints are this far apart, and take at most a tenth of the time. */
+/* Checkpoints are at least this far apart, and take at most a tenth of the
+ * backup's time. */
 #define CHECKPOINT_MS 2000
 #define CHECKPOINT_SHARE 10
 

@@ -14,7 +14,8 @@
  * allowance for the size of the cluster. The time grows with each attempt. */
 #define HOLD_MS 2000
 #define HOLD_POLL_MS 2
-/* Once a cut has failed, compaction is delayed by this much per attempt. */
+/* After a failed attempt to choose the snapshot's end offsets, compaction is
+ * delayed by this much per attempt. */
 #define COMPACTION_DELAY_MS 5000
 
 struct uuid backup_random_id(void)
@@ -152,8 +153,8 @@ struct held_coordinator {
 };
 
 enum hold_step {
-    /* Releases a hold that was never begun, to check that each coordinator is
-     * ready. */
+    /* Checks that each coordinator is ready, by resuming commits that were
+     * never paused. */
     HOLD_PROBE,
     HOLD_BEGIN,
     HOLD_RELEASE
@@ -280,7 +281,8 @@ static bool sample_during_hold(struct backup *b, struct hold *h)
 
 bool backup_cut(struct backup *b)
 {
-    /* A trial run waits for missing leaders before any commit is delayed. */
+    /* Read the offsets once before pausing commits, so that any wait for
+     * missing leaders delays no commit. */
     int64_t began_ms = cli_now_ms();
     if (!backup_aim(b)) {
         return false;

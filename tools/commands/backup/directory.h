@@ -52,7 +52,7 @@ struct file_set {
     struct buffer numbers;
 };
 void file_set_add(struct file_set *set, const struct backup_manifest *manifest);
-/* Cheap for numbers near the highest. */
+/* Insertion is cheap if `number` is near the set's highest number. */
 void file_set_insert(struct file_set *set, int64_t number);
 bool file_set_has(const struct file_set *set, int64_t number);
 /* Removes the data files from number `first` on that are not in `used`. */

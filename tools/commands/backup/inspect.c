@@ -225,8 +225,8 @@ static int check_kept_snapshot(const struct directory *d,
     return EXIT_DONE;
 }
 
-/* Checks that the snapshots after the oldest `n` are good enough for those `n`
- * to be deleted. Returns an exit status. */
+/* Checks the snapshots that will remain, before the oldest `n` are deleted.
+ * Returns an exit status. */
 static int check_kept(const struct directory *d, size_t n)
 {
     struct verification v = {.corrupt = json_object()};

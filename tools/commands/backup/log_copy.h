@@ -18,9 +18,11 @@
 
 enum copy_phase {
     PHASE_DONE,
-    PHASE_STABLE,    /* below the last stable offset; fetch read_committed */
-    PHASE_SCAN_TAIL, /* from the last stable offset to the cut; finds aborts */
-    PHASE_COPY_TAIL  /* the scanned range again, to store it */
+    PHASE_STABLE, /* below the last stable offset; fetch read_committed */
+    /* Scans from the last stable offset to the snapshot's end, to find aborted
+     * transactions. */
+    PHASE_SCAN_TAIL,
+    PHASE_COPY_TAIL /* the scanned range again, to store it */
 };
 
 struct log_copy {
@@ -36,10 +38,12 @@ struct log_copy {
     bool is_cut;
     bool gap_after_cut;
     /* private */
-    bool inherited;       /* not yet compared with the cluster's log */
-    bool appendable;      /* the last file may be extended */
-    int64_t began_ms;     /* when this run began a full copy, or 0 */
-    int64_t early_gap_ms; /* when is_early last allowed an offset gap, or 0 */
+    bool inherited;   /* not yet compared with the cluster's log */
+    bool appendable;  /* the last file may be extended */
+    int64_t began_ms; /* when this run began a full copy, or 0 */
+    /* When an offset gap was last accepted because no tombstone could have
+     * expired yet, or 0. */
+    int64_t early_gap_ms;
     int64_t scan_offset;
     struct txn_filter tail;
 };

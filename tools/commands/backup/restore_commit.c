@@ -175,7 +175,8 @@ static void report_skipped(struct restore *r,
                       output_bytes(topic.p, (size_t)topic.n), "partition",
                       (int)o->partition, "offset", (json_int_t)o->offset));
     }
-    /* With --as, groups are expected to be active on the original topic. */
+    /* With --as, the restore still counts as complete, because groups are
+     * expected to be active on the original topic. */
     r->incomplete = r->incomplete || !cli_has(r->brokers.cli, "as");
     cli_fail(r->brokers.cli, EXIT_PARTLY,
              "The offsets of group %.*s for topic %.*s were not restored, "

@@ -196,7 +196,7 @@ bool restore_acls(struct restore *r)
     for (; left > 0; left -= in.n_creations) {
         in.creations += in.n_creations;
         in.n_creations = (left - 1) % LIMIT_METADATA_ITEMS +
-                         1; /* the last request is full */
+                         1; /* only the first request may be short */
         int16_t error = brokers_request(&r->brokers, WIRE_NULL_STR, &x);
         if (error == KAFKA_SECURITY_DISABLED) {
             r->incomplete = true;

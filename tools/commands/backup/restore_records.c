@@ -18,9 +18,9 @@ struct target_partition {
     /* Whether the log is known to end at `reader.next`. If not, the next
      * request has no records, and only returns the end. */
     bool located;
-    bool sent; /* the request in flight continues the log */
+    bool sent; /* `located` was set when the request in flight was built. */
     int64_t sent_records;
-    int64_t committed; /* the highest offset that was reported */
+    int64_t committed; /* the highest offset that the leader reported */
 };
 
 struct upload {
@@ -109,7 +109,9 @@ static bool build_request(struct upload *u, struct leader_batch *batch,
                                                    .n_partitions = 1};
     }
     batch->n = in->n_topics;
-    const uint8_t *records = u->batches.data; /* the buffer no longer moves */
+    /* Set the pointers only now, when the buffer can no longer be
+     * reallocated. */
+    const uint8_t *records = u->batches.data;
     for (int i = 0; i < batch->n; i++) {
         parts[i].records.p = records;
         records += parts[i].records.n;

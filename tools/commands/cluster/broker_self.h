@@ -14,7 +14,8 @@ bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
  * repair. */
 bool broker_self_has_corruption(const struct cli *cli, const char *address,
                                 int timeout_ms);
-/* Warns of each broker that fails `--local --ready`. Older releases pass. */
+/* Warns of each broker that is not ready, as `cluster health --local --ready`
+ * defines it. Older releases count as ready. */
 void broker_self_check_ready(const struct health_check *check);
 /* Warns when the brokers' clocks are far apart. */
 void broker_self_check_clocks(const struct health_check *check);

@@ -16,7 +16,8 @@ struct redrive_evidence {
     enum {
         EVIDENCE_CHECKSUM, /* a checksum of the timestamp, key and value */
         EVIDENCE_COPY,     /* a checksum of the copied key and value */
-        EVIDENCE_TIME, /* the dead letter's timestamp; its record is older */
+        /* The dead letter's timestamp. The source record must be older. */
+        EVIDENCE_TIME,
     } kind;
     int64_t value;
 };

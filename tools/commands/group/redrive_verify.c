@@ -82,9 +82,9 @@ int redrive_verify(struct redrive_batch *b, struct redrive_record *records,
                       &s.start, &s.end);
     for (int i = 0; i < *n; i++) {
         const struct compared_record *found = find(&s, records[i].offset);
-        /* If the offset has no record, the letter is dropped only if it has a
-         * topic id, which then differs from the current id. Offsets below the
-         * log start are kept, because the broker accounts for them. */
+        /* If the offset has no record, keep the dead letter only if it has no
+         * topic id (any id here differs from the current id), or is below the
+         * log start, which the broker accounts for. */
         if (found != NULL ? matches(records[i].evidence, found)
                           : records[i].offset < s.start ||
                                 uuid_is_zero(&records[i].topic_id)) {

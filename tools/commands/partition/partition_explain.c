@@ -45,7 +45,8 @@ static const char *text_of(const json_t *object, const char *key)
     return json_string_value(json_object_get(object, key));
 }
 
-/* Sets the row's "causes", and adds its findings to `distinct` by evidence. */
+/* Lists the causes of the row's findings in its "causes" field. Adds each
+ * finding to `distinct`, keyed by its evidence text. */
 static void collect_findings(json_t *row, json_t *distinct)
 {
     const json_t *findings = json_object_get(row, "findings");

@@ -21,7 +21,8 @@ struct search {
     int64_t to;      /* end of the range, exclusive */
     int64_t lacking; /* records still needed, not counting this range */
     int64_t seen;    /* records in this range */
-    /* A ring of the last `lacking` offsets seen, if the range may have more. */
+    /* A ring buffer of the last `lacking` offsets seen, and its capacity. Used
+     * only if the range may hold more records than are needed. */
     int64_t *ring, room;
     bool reading;
 };

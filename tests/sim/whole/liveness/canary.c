@@ -135,7 +135,8 @@ static void on_metadata(void *arg, const struct answer *a)
     env_timer_start(&c->timer, 0);
 }
 
-/* The canary that creates topics names no topic, like an admin client. */
+/* Requests the test topic's metadata. The canary that creates topics requests
+ * only the brokers, like an admin client. */
 static void request_metadata(struct canary *c)
 {
     struct metadata_request_topic topic = {.name = WIRE_STR(TOPIC)};

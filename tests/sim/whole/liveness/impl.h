@@ -64,8 +64,9 @@ struct canary {
     uint64_t began_ns; /* 0: none */
     int partition;
     bool produced;
-    int64_t fetch_offset; /* a consumer must read past this offset */
-    char state[96];       /* the last request and its result */
+    /* A consumer's operation ends once it has read past this offset. */
+    int64_t fetch_offset;
+    char state[96]; /* the last request and its result */
 
     int64_t n_done;
     int64_t position;    /* a consumer's offset */

@@ -132,7 +132,8 @@ static void end_transaction(struct canary *c)
     canary_send(c, c->coordinator, API_END_TXN, &q, on_transaction_ended);
 }
 
-/* An empty response is no reason for a consumer to refresh its metadata. */
+/* Handles a Fetch response. As in real consumers, an empty response triggers no
+ * metadata refresh. */
 static void on_fetched(void *arg, const struct answer *a)
 {
     struct canary *c = arg;
