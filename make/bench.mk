@@ -1,17 +1,24 @@
-# Figures of this machine. SYSTEMS=all measures Apache Kafka and NATS beside
-# it, taking turns (NATS needs Go); ROWS=text takes the rows with it in the name;
-# TOGETHER=1 warms each system once and keeps them all up. tests/bench/README.md
-# has the other options.
-.PHONY: bench
-SYSTEMS ?= flotilla,baseline
-ROUNDS_BENCH ?= 3
-ROWS ?=
-SCALE ?= 1.0
-bench: deps-foreign
+# `make bench` measures the rows of docs/performance.md and prints the tables.
+# `make bench-report` also writes them into that page and the README, and
+# `make bench-tables` does so from the saved results. See tests/bench/README.md.
+.PHONY: bench bench-report bench-tables
+BENCH := tests/bench/bench.py
+BENCH_OPTIONS = --build $(B) $(if $(SYSTEMS),--systems $(SYSTEMS)) \
+  $(if $(ROUNDS_BENCH),--rounds $(ROUNDS_BENCH)) $(ARGS)
+bench bench-report: deps-foreign
 	@$(MAKE) --no-print-directory all $(B)/bench/baseline
-	@python3 tests/bench/bench.py --build $(B) --rounds $(ROUNDS_BENCH) \
-	  --systems $(SYSTEMS) --only "$(ROWS)" --scale $(SCALE) \
-	  $(if $(TOGETHER),--together) $(ARGS)
+	@python3 $(BENCH) $(BENCH_OPTIONS) $(if $(ROWS),--rows "$(ROWS)") \
+	  $(if $(filter bench-report,$@),--publish)
+bench-tables:
+	@python3 $(BENCH) $(BENCH_OPTIONS) --saved --publish
+
+# Further workloads: TLS, transactions, consumer groups, record sizes and NATS.
+.PHONY: bench-workloads
+SCALE ?= 1.0
+bench-workloads: deps-foreign
+	@$(MAKE) --no-print-directory all
+	@python3 $(BENCH) workloads $(BENCH_OPTIONS) --only "$(ROWS)" --scale $(SCALE) \
+	  $(if $(TOGETHER),--together)
 
 $(B)/bench/baseline: $(patsubst %.c,$(B)/%.o,$(call sources,tests/bench/baseline)) \
     $(B)/libflotilla.a $(RAFT_A)
@@ -34,7 +41,7 @@ $(B)/bench/storage_designs: $(B)/tests/bench/storage_designs.o
 MOVES_MB ?= 5000
 MOVES_SECONDS ?= 60
 bench-moves: all
-	@python3 tests/bench/moves.py --build $(B) --mb $(MOVES_MB) \
+	@python3 $(BENCH) moves --build $(B) --mb $(MOVES_MB) \
 	  --seconds $(MOVES_SECONDS)
 
 # Three brokers become five, then three others, and a directory is wiped: under load,
@@ -42,7 +49,7 @@ bench-moves: all
 .PHONY: bench-growth
 GROWTH_MB ?= 500
 bench-growth: all
-	@python3 tests/bench/growth.py --build $(B) --mb $(GROWTH_MB)
+	@python3 $(BENCH) growth --build $(B) --mb $(GROWTH_MB)
 
 # Many partitions: creation, idle cost, load over all, a broker killed, restart.
 # PARTS of idle, wire, rdkafka, kill, restart, again; crash (kill -9 of all) on request.
@@ -50,46 +57,46 @@ bench-growth: all
 PARTITIONS ?= 10000
 PARTS ?= idle,wire,rdkafka,kill,restart,again
 scale: all
-	@python3 tests/bench/scale.py --build $(B) --partitions $(PARTITIONS) \
+	@python3 $(BENCH) scale --build $(B) --partitions $(PARTITIONS) \
 	  --parts $(PARTS)
 
 # Time and memory of a backup, its verification and its restore, at each size.
 .PHONY: bench-backup
 BACKUP_MB ?= 500,5000
 bench-backup: all
-	@python3 tests/bench/backup_bench.py --build $(B) --mb $(BACKUP_MB) $(ARGS)
+	@python3 $(BENCH) backup --build $(B) --mb $(BACKUP_MB) $(ARGS)
 
 # A gateway listener and the direct listeners of one cluster, in turns.
 .PHONY: bench-gateway
 bench-gateway: all
-	@python3 tests/bench/gateway_bench.py --build $(B) $(ARGS)
+	@python3 $(BENCH) gateway --build $(B) $(ARGS)
 
 # One partition across three regions, beside the capacity of the links. Needs root.
 .PHONY: bench-regions
 bench-regions: all
 	@./make/deps.sh iproute2 procps vde-switch vde-wirefilter
-	@unshare --net python3 tests/bench/regions_bench.py --build $(B) $(ARGS)
+	@unshare --net python3 $(BENCH) regions --build $(B) $(ARGS)
 
 # Share groups beside Kafka: rate, CPU, latency, failover and memory.
 .PHONY: bench-queues
 bench-queues: deps-foreign
 	@$(MAKE) --no-print-directory all
-	@python3 tests/bench/queue_bench.py --build $(B) --scale $(SCALE) $(ARGS)
+	@python3 $(BENCH) queues --build $(B) --scale $(SCALE) $(ARGS)
 
 # A million scheduled jobs: latency, lateness, traffic, failover and memory.
 .PHONY: bench-schedule
 bench-schedule: deps-foreign
 	@$(MAKE) --no-print-directory all
-	@python3 tests/bench/schedule_bench.py --build $(B) $(ARGS)
+	@python3 $(BENCH) schedule --build $(B) $(ARGS)
 
 # A cluster link beside MirrorMaker 2, and the failover of many partitions.
 .PHONY: bench-links
 bench-links: deps-foreign
 	@$(MAKE) --no-print-directory all
-	@python3 tests/bench/link_bench.py --build $(B) $(ARGS)
+	@python3 $(BENCH) links --build $(B) $(ARGS)
 
 # What clients see while one broker is half broken, beside Kafka. Needs root.
 .PHONY: bench-gray
 bench-gray: deps-foreign jepsen-build $(B)/venv/.requirements
 	@tests/harness/kafka_jars.sh $(B)/kafka
-	@$(B)/venv/bin/python tests/bench/gray/gray_bench.py --build $(B) $(ARGS)
+	@$(B)/venv/bin/python $(BENCH) gray --build $(B) $(ARGS)

@@ -51,4 +51,4 @@ kubernetes-test: image-archive engine
 testcontainers: deps-foreign image-archive engine
 	@python3 tests/packaging/testcontainers_test.py --image $(IMAGE)
 image-table: deps-foreign image-archive engine
-	@python3 tests/bench/images.py --build $(B) --image $(IMAGE)
+	@python3 $(BENCH) images --build $(B) --image $(IMAGE)

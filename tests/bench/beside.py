@@ -17,11 +17,11 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 sys.path.insert(0, os.path.join(HERE, "..", "harness"))
-import bench  # noqa: E402
 import harness  # noqa: E402
 import loads  # noqa: E402
 import rows  # noqa: E402
 import systems  # noqa: E402
+from timed.machine import usage  # noqa: E402
 
 APART = 100  # ports
 
@@ -38,10 +38,10 @@ def measure(options, clusters):
     topics = {c.name: driver.make_topic(c, row.partitions) for c in clusters}
     costs = {c.name: [] for c in clusters}
     for _ in range(options.rounds):
-        before = [bench.usage(c.pids())[0] for c in clusters]
+        before = [usage(c.pids()).cpu for c in clusters]
         figures = together(clusters, lambda c: getattr(
             driver, "produce_" + options.client)(c, topics[c.name], row))
-        after = [bench.usage(c.pids())[0] for c in clusters]
+        after = [usage(c.pids()).cpu for c in clusters]
         for c, a, b, f in zip(clusters, before, after, figures,
                               strict=True):
             costs[c.name].append((b - a) / (row.records * row.size / 1e9))

@@ -4,16 +4,12 @@ import os
 import statistics
 import subprocess
 
-import harness
-
 FIGURES = [("rate", "records/s"), ("mb", "MB/s"), ("p50", "p50 ms"),
            ("p99", "p99 ms"), ("p99.9", "p99.9 ms"), ("gap", "gap ms"),
-           ("first_ack", "first ack s"), ("settled", "settled ms"),
+           ("settled", "settled ms"),
            ("takeover", "takeover s"), ("cpu", "CPU s/GB"),
-           ("written", "written/byte"), ("writes", "device writes/MB"),
-           ("flushes", "flushes/MB"), ("rss", "RSS MB"),
-           ("last_to_first", "last/first rate")]
-MORE_IS_BETTER = ("rate", "last_to_first")
+           ("written", "written/byte"), ("rss", "RSS MB")]
+MORE_IS_BETTER = ("rate",)
 
 
 def median(runs, figure):
@@ -56,11 +52,9 @@ def beside(results, row, figure, system):
     if system.startswith("="):
         return (median(results.get((system[1:], "flotilla", client), []),
                        figure), system[1:])
-    system, _, name = system.partition("=")
-    peer = ("nats" if system.startswith("nats") else
-            "own" if system == "baseline" else client)
-    return (median(results.get((name or row.name, system, peer), []), figure),
-            system + "'s" + (" in " + name if name not in ("", row.name) else ""))
+    peer = "nats" if system.startswith("nats") else client
+    return (median(results.get((row.name, system, peer), []), figure),
+            system + "'s")
 
 
 def tls_costs(results, row):
@@ -107,7 +101,6 @@ data, out = json.load(open(sys.argv[1])), sys.argv[2]
 figures = [("rate", "records/s"), ("p99", "p99 ms"), ("cpu", "brokers' CPU s/GB"),
            ("rss", "resident MB, largest broker")]
 rows = [r for r in dict.fromkeys(d["row"] for d in data)
-        if not r.startswith("sweep")
         if any(d["row"] == r and d["median"].get("rate") for d in data)]
 if not rows:
     sys.exit()
@@ -148,13 +141,9 @@ def write(folder, results, rows):
                 "".join("- %s\n" % line for line in lines))
 
 
-def plot(folder, rows, python):
-    """plots.svg and, after a sweep, sweep.svg."""
+def plot(folder, python):
+    """plots.svg."""
     path = os.path.join(folder, "results.json")
-    if any(row.sweep for row in rows):
-        script = os.path.join(harness.ROOT, "tests", "bench", "timed", "plot.py")
-        subprocess.run([python, script, path, os.path.join(folder, "sweep.svg")],
-                       check=True, timeout=300)
     subprocess.run([python, "-c", PLOT, path,
                     os.path.join(folder, "plots.svg")], check=True,
                    timeout=300)

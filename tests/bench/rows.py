@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 @dataclass
 class Row:
     name: str
-    kind: str  # produce, consume, tail, kill, start, or one of groups.py
+    kind: str  # produce, consume, tail, or one of groups.py
     partitions: int = 12
     size: int = 1024
     records: int = 0
@@ -22,16 +22,9 @@ class Row:
     protocol: str = "classic"  # of groups
     alone: bool = False  # on a cluster of its own
     plain: str = ""  # of a row with TLS: the same one without
-    # Bounded by time, not by records; of kind produce, latency or sustained.
-    timed: bool = False
-    sweep: bool = False  # one point of the plot of throughput against p99
-    batch: int = 0  # bytes of a pre-encoded batch
-    options: tuple = ()  # of `flotilla bench`
-    topic_config: tuple = ()
-    rounds: int = 0  # overrides --rounds
     # figure, system, factor: ours is to be at least (rate) or at most
     # (everything else) that many times theirs. "=NAME" is our own row of that
-    # name, "SYSTEM=NAME" that of another system, None the figure itself.
+    # name, None the figure itself.
     aims: tuple = ()
 
 
@@ -40,8 +33,6 @@ MEMORY = ("rss", "kafka", 1 / 8)
 BOTH = ("flotilla", "kafka")
 
 ROWS = [
-    Row("start", "start", systems=BOTH, clients=("rdkafka",),
-        aims=(("first_ack", "kafka", 1 / 7),)),
     Row("1 KiB, client defaults", "produce", records=500000, warm=300000,
         clients=("java", "rdkafka"),
         aims=(("rate", "kafka", 2), ("rate", "kafka-sync", 6), CPU, MEMORY)),
@@ -71,8 +62,6 @@ ROWS = [
         aims=(("rate", "kafka", 1.2),)),
     Row("consume the tail", "tail", records=600000, clients=("rdkafka",),
         systems=BOTH, aims=(("rate", "kafka", 1.2),)),
-    Row("kill -9 of one broker", "kill", records=60000, rate=3000,
-        clients=("rdkafka",), systems=BOTH, aims=(("gap", "kafka", 1 / 6),)),
     Row("transactions of one record", "commits", size=100, records=2000,
         warm=2000, systems=BOTH, aims=(("rate", "kafka", 3),)),
     Row("1 KiB, a commit every 100 ms", "produce", records=500000, warm=300000,
@@ -94,58 +83,4 @@ ROWS = [
         records=200000, clients=("rdkafka",),
         systems=("flotilla", "nats", "nats-sync"),
         aims=(("rate", "nats", 5), ("rate", "nats-sync", 15))),
-]
-
-BROKERS = ("flotilla", "other", "release", "kafka", "kafka-sync")
-WITH_BASELINE = BROKERS + ("baseline",)
-SWEEP_MB = (10, 25, 45, 70, 100, 130, 170, 250, 400, 700, 1200)
-
-
-def timed(name, client, kind="produce", systems=BROKERS, **more):
-    return Row(name, kind, clients=(client,), systems=systems, timed=True,
-               **more)
-
-
-def librdkafka(name, size):
-    # The default queue of 1 GB would take longer to drain than the run.
-    return timed("timed: librdkafka " + name, "rdkafka", size=size,
-                 rdkafka=["queue.buffering.max.kbytes=102400"],
-                 aims=(("rate", "kafka", 1.2),))
-
-
-def end_to_end(rate, factor):
-    name = "timed: end to end at %d/s"
-    return timed(name % rate, "rdkafka", "latency", WITH_BASELINE, rate=rate,
-                 rdkafka=["socket.nagle.disable=true"],
-                 aims=(("p99", "baseline=" + name % 1000, factor),))
-
-
-PRE_ENCODED = timed("timed: pre-encoded 16 KiB", "pre-encoded", batch=16384,
-                    systems=WITH_BASELINE,
-                    aims=(("rate", "baseline", 0.8), ("cpu", "baseline", 1.5),
-                          ("written", None, 3.6)))
-
-ROWS += [
-    PRE_ENCODED,
-    timed("timed: pre-encoded 256 KiB", "pre-encoded", batch=262144,
-          systems=WITH_BASELINE,
-          aims=(("rate", "kafka", 1), ("rate", "baseline", 0.85))),
-    librdkafka("1 KiB", 1024),
-    librdkafka("100 KiB", 102400),
-    librdkafka("100 B", 100),
-    timed("timed: Java 1 KiB", "java", aims=(("rate", "other", 1),)),
-    end_to_end(1000, 3),
-    end_to_end(5000, 10),
-    *(timed("sweep: %d MB/s" % mb, "pre-encoded", batch=16384,
-            systems=WITH_BASELINE, rate=mb * 1000000 // 1024, sweep=True)
-      for mb in SWEEP_MB),
-    # Late, because brokers clean up after it for some time. Its requests are
-    # no larger than the Java producer's.
-    timed("timed: 1000 partitions", "pre-encoded", batch=16384, partitions=1000,
-          options=("--max-request-size", 1 << 20), aims=(("rate", "other", 1),)),
-    timed("sustained", "pre-encoded", "sustained", batch=16384, rounds=1,
-          # Small, so that deletion starts early in the first interval.
-          topic_config=("retention.bytes=%d" % (16 << 20),
-                        "segment.bytes=%d" % (32 << 20)),
-          aims=(("last_to_first", None, 0.9),)),
 ]

@@ -1,157 +1,118 @@
-"""Runs the timed rows. All systems stay up, and take turns within each row.
+"""Starts and warms up the systems, and lets them take turns within each row.
 
-A run starts on an idle machine. A failed run is reported, and the others continue.
+A failed run is reported, and the others continue.
 """
 
+import collections
 import contextlib
-import dataclasses
 import itertools
-import os
-import subprocess
+import re
 import time
+import urllib.request
 
 import harness
-import rows as workloads
 import systems
-from timed import clients, machine
+from timed import machine, plan
+from timed.runs import Runs
 
-ERRORS = (harness.Failed, OSError, subprocess.TimeoutExpired)
-MANY_PARTITIONS = 100  # such a topic is slow to create, so the rounds share it
-SHARED_BYTES_MAX = 1_000_000_000  # in addition to its warm-up
 WARM_UP_RUN_S = 4
-FLOTILLA_WARM_UP_PASSES = 3  # filling new write-ahead log files would count as bytes written
+KAFKA_START_S = 300
+SLOW_REQUESTS = re.compile(r'^flotilla_slow_requests_total\{.*cause="([^"]*)".*\} (\S+)', re.M)
 
 
-def has_replicas(cluster, topic):
-    return any(name.startswith(topic + "-")
-               for _, folders, _ in os.walk(cluster.dir) for name in folders)
-
-
-def finish_writes(cluster):
+def slow_requests(cluster):
+    """The sum over the running Flotilla brokers, by cause."""
+    counts = collections.Counter()
     if isinstance(cluster, systems.Flotilla):
-        time.sleep(cluster.flush_delay)
-        machine.wait_until_idle()
-
-
-@dataclasses.dataclass
-class Topic:
-    name: str
-    produced: int = 0
+        for node in filter(cluster.pid, cluster.ports):
+            url = f"http://{cluster.properties(node)['admin.listener']}/metrics"
+            with urllib.request.urlopen(url, timeout=30) as response:
+                for cause, count in SLOW_REQUESTS.findall(response.read().decode()):
+                    counts[cause] += int(float(count))
+    return counts
 
 
 class Runner:
-    def __init__(self, bench, usage):
-        self.bench, self.usage = bench, usage
-        self.options, self.driver = bench.options, bench.driver
-        self.clients = clients.Clients(bench.driver)
-        self.topics = {}  # by cluster
+    def __init__(self, options, results):
+        self.options, self.results = options, results
+        self.runs = Runs(options)
+        self.failures = []
+        self.begun = time.monotonic()
+        version = harness.run([self.runs.driver.flotilla, "--version"]).decode()
+        self.setup = {
+            "machine": machine.description(), "commit": version.split()[-1],
+            "seconds": options.seconds, "latency_seconds": plan.latency_seconds(options.seconds),
+            "lags": plan.group_lags(options.seconds), "warm_up": options.warm_up,
+            "backlog": options.backlog, "cap": options.cap}
+
+    def log(self, text, figures=None):
+        minutes, seconds = divmod(int(time.monotonic() - self.begun), 60)
+        print(f"{minutes:2}:{seconds:02} {text}",
+              *(f"{key}={value:.4g}" for key, value in (figures or {}).items()), flush=True)
 
     @contextlib.contextmanager
-    def attempt(self, what, cluster):
+    def attempt(self, what):
         try:
             yield
-        except ERRORS as error:
-            self.bench.failures.append(f"{what} on {cluster.name}: {error}")
-            print("FAILED " + self.bench.failures[-1], flush=True)
+        except Exception as error:
+            self.failures.append(f"{what}: {type(error).__name__}: {error}")
+            self.log("FAILED " + self.failures[-1])
 
-    def topic(self, cluster, row):
-        if cluster not in self.topics:
-            name = self.driver.make_topic(cluster, row.partitions, row.topic_config)
-            self.topics[cluster] = Topic(name)
-            self.clients.prime(cluster, name, row)
-            if row.partitions > MANY_PARTITIONS and self.options.warm_up:
-                # The first load creates the segment files.
-                self.clients.run(cluster, name, row, WARM_UP_RUN_S)
-                finish_writes(cluster)
-        return self.topics[cluster]
-
-    def delete_topic(self, cluster):
-        if topic := self.topics.pop(cluster, None):
-            with self.attempt("deleting " + topic.name, cluster):
-                self.driver.delete_topic(cluster, topic.name)
-                harness.until(lambda: not has_replicas(cluster, topic.name),
-                              lambda: "its files are still there", pause=0.05)
+    def cluster(self, stack, name):
+        cluster = systems.ALL[name](self.options)
+        stack.callback(cluster.stop)
+        return cluster
 
     def warm_up(self, cluster, rows):
-        """Allocates the logs, and lets the JVMs of Kafka and of the client compile."""
-        if cluster.wire == "baseline":
-            self.clients.baseline(cluster, workloads.PRE_ENCODED, 1)
-            return
-        loads = [workloads.PRE_ENCODED, *(row for row in rows if "java" in row.clients)]
-        if isinstance(cluster, systems.Kafka):
-            loads += [row for row in rows if row.kind == "latency"][-1:]
-            loads = itertools.cycle(loads)
-        else:
-            loads *= FLOTILLA_WARM_UP_PASSES
-        for row in itertools.islice(loads, self.options.warm_up // WARM_UP_RUN_S):
-            with self.attempt("warm-up", cluster):
-                seen = self.clients.run(cluster, self.topic(cluster, row).name, row, WARM_UP_RUN_S)
-                print(f"warm-up of {cluster.name}, {row.name}: {seen['records']} records, "
-                      f"p99 {seen['p99']:.1f} ms", flush=True)
-            self.delete_topic(cluster)
+        """Kafka repeats the loads while its JVM compiles. The others only allocate their files."""
+        deadline = time.monotonic() + self.options.warm_up
+        for row in itertools.cycle(rows) if isinstance(cluster, systems.Kafka) else rows:
+            if time.monotonic() >= deadline:
+                break
+            self.log(f"warm-up of {cluster.name}, {row.name}:",
+                     self.runs.warm_up(cluster, row, WARM_UP_RUN_S))
+        self.runs.finish_warm_up(cluster)
 
-    def load_brokers(self, cluster, topic, row):
-        seconds = self.options.sustain if row.kind == "sustained" else self.options.seconds
-        cpu, written, _ = self.usage(cluster.pids())
-        figures = self.clients.run(cluster, topic.name, row, seconds)
-        produced = figures["records"] * row.size
-        topic.produced += produced
-        if row.sweep:
-            return figures
-        _, _, resident = self.usage(cluster.pids())
-        finish_writes(cluster)
-        after = self.usage(cluster.pids())
-        return figures | {"cpu": (after[0] - cpu) / produced * 1e9,
-                          "written": (after[1] - written) / produced, "rss": resident / 1e6}
-
-    def measure(self, cluster, row):
-        topic = self.topic(cluster, row) if cluster.wire == "kafka" else None
-        machine.wait_until_idle()
-        before = machine.device()
-        figures = (self.load_brokers(cluster, topic, row) if topic
-                   else self.clients.baseline(cluster, row, self.options.seconds))
-        after = machine.device()
-        if figures["rate"]:
-            figures["mb"] = figures["rate"] * row.size / 1e6
-        if before and not row.sweep:
-            for key in ("writes", "flushes"):
-                figures[key] = (after[key] - before[key]) / (figures["records"] * row.size / 1e6)
-        self.bench.note(row, cluster, row.clients[0] if topic else "own", figures)
-        return figures
-
-    def run_row(self, clusters, row):
-        """Returns the clusters that fell behind the offered rate of a sweep."""
-        rounds = self.options.sweep_rounds if row.sweep else row.rounds or self.options.rounds
-        kept_up = set()
+    def run_row(self, row, clusters):
+        names = [name for name in self.options.systems if name in row.systems]
+        rounds = row.rounds or self.options.rounds
         for i in range(rounds):
-            for cluster in reversed(clusters) if i % 2 else clusters:
-                keep = False
-                with self.attempt(row.name, cluster):
-                    if (self.measure(cluster, row)["rate"] or 0) >= 0.9 * row.rate:
-                        kept_up.add(cluster)
-                    keep = (row.partitions > MANY_PARTITIONS
-                            and self.topics[cluster].produced < SHARED_BYTES_MAX)
-                if not keep:
-                    self.delete_topic(cluster)
-        for cluster in clusters:
-            self.delete_topic(cluster)
-        return set(clusters) - kept_up if row.sweep else set()
+            for name in reversed(names) if i % 2 else names:
+                what, figures = f"{row.name} on {name}, round {i + 1}", {}
+                with self.attempt(what), contextlib.ExitStack() as stack:
+                    harness.expect(row.new_cluster or name in clusters, "the cluster did not start")
+                    cluster = self.cluster(stack, name) if row.new_cluster else clusters[name]
+                    machine.wait_until_idle()
+                    before = slow_requests(cluster)
+                    figures = getattr(self.runs, row.kind)(cluster, row)
+                    self.log(what + ":", figures)
+                    if slow := slow_requests(cluster) - before:
+                        self.log("  flotilla_slow_requests_total rose:", slow)
+                        figures["slow_requests"] = slow
+                self.results.add(row.name, name, self.setup | {"rounds": rounds}, figures)
 
-    def run(self, names, rows):
-        with contextlib.ExitStack() as running:
-            running.callback(self.clients.close)
-            clusters = []
-            for name in names:
-                if any(name in row.systems for row in rows):
-                    clusters.append(systems.ALL[name](self.options))
-                    running.callback(clusters[-1].stop)
-                    clusters[-1].start()
-                    self.warm_up(clusters[-1], rows)
-            if self.options.start_when:
-                print(f"ready; waiting for the file {self.options.start_when}", flush=True)
-                while not os.path.exists(self.options.start_when):
-                    time.sleep(0.1)
-            saturated = set()
+    def run_on_warm_clusters(self, rows):
+        with contextlib.ExitStack() as stack:
+            stack.callback(self.runs.clients.close)
+            clusters = {}
+            for name in self.options.systems:
+                if own_rows := [row for row in rows if name in row.systems]:
+                    with self.attempt(f"start and warm-up of {name}"):
+                        cluster = self.cluster(stack, name)
+                        cluster.start()
+                        if isinstance(cluster, systems.Kafka):
+                            cluster.wait(KAFKA_START_S)
+                        clusters[name] = cluster
+                        self.warm_up(cluster, own_rows)
             for row in rows:
-                saturated |= self.run_row([c for c in clusters if c.name in row.systems
-                                           and not (row.sweep and c in saturated)], row)
+                self.run_row(row, clusters)
+
+    def run(self):
+        """Returns a description of each failure."""
+        rows = [row for row in plan.ROWS.values() if row.name in self.options.rows]
+        self.run_on_warm_clusters([row for row in rows if not row.new_cluster])
+        for row in rows:
+            if row.new_cluster:
+                self.run_row(row, {})
+        self.log("finished")
+        return self.failures

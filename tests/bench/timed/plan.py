@@ -1,0 +1,126 @@
+"""The loads that are measured, and the table lines and targets that are derived from them."""
+
+from dataclasses import dataclass
+
+PARTITIONS = 12
+RECORD_BYTES = 1024
+# Segments and retention are small, so that a topic reaches its limit within seconds.
+SEGMENT_BYTES = 32 << 20
+RETENTION_BYTES = 16 << 20
+BACKLOG_AGE_S = 5
+
+FLOTILLAS = ("flotilla", "other", "release")
+BROKERS = (*FLOTILLAS, "kafka", "kafka-sync")
+
+
+@dataclass(frozen=True)
+class Row:
+    name: str
+    kind: str  # the method of `Runs` that measures it
+    systems: tuple = BROKERS
+    batch: int = 0  # bytes of a pre-encoded batch; 0 selects a client library
+    java: bool = False
+    rdkafka: tuple = ()
+    rate: int = 0  # records per second; 0 is unlimited
+    new_cluster: bool = False  # each run has a cluster of its own
+    rounds: int = 0  # overrides --rounds
+
+
+ROWS = {row.name: row for row in (
+    Row("16k", "produce", (*BROKERS, "baseline"), batch=16 << 10),
+    Row("256k", "produce", batch=256 << 10),
+    Row("java", "produce", java=True),
+    # The default queue of 1 GB would take seconds to drain after the run.
+    Row("librdkafka", "produce", rdkafka=("queue.buffering.max.kbytes=102400",)),
+    Row("latency", "latency", rate=5000, rdkafka=("socket.nagle.disable=true",)),
+    Row("read", "read", batch=16 << 10),
+    # Kafka is left out, because cgroup v1 does not throttle background writeback.
+    Row("mixed", "mixed", FLOTILLAS, batch=16 << 10, new_cluster=True, rounds=1),
+    Row("failover", "failover", rate=3000, new_cluster=True),
+)}
+
+
+def latency_seconds(seconds):
+    return max(1, seconds // 2)
+
+
+def group_lags(seconds):
+    """How many seconds each group of the row `mixed` stays behind the producers."""
+    return {"tail": 0, "near": seconds / 2, "far": seconds * 1.5}
+
+
+@dataclass(frozen=True)
+class Target:
+    text: str
+    limit: float  # a factor on the figure of `system`, or an absolute value without one
+    system: str = ""
+    at_most: bool = False
+
+
+@dataclass(frozen=True)
+class Line:
+    title: str  # can name the fields of the row's setup in braces
+    row: str
+    figure: str
+    unit: str
+    targets: tuple = ()
+    each_round: bool = False  # shows and judges every round instead of the median
+
+
+KAFKAS_RATE = Target("Kafka's rate", 1, "kafka")
+NO_LOSS = Target("The other build's rate", 1, "other")
+FROM_MEMORY = Target("Under 10%", 10, at_most=True)
+
+
+def read_lines(title, name, targets, device_targets=()):
+    return (Line(title, "read", f"{name}_mb", " MB/s", targets),
+            Line("… share read from the device", "read", f"{name}_device", "%", device_targets))
+
+
+START = Line("Start to first acknowledged record", "failover", "start", " s")
+KILL = Line("Longest pause in writes after `kill -9` of a broker", "failover", "pause", " s")
+P99 = Line("End-to-end p99 latency at 5,000 records/s", "latency", "p99", " ms")
+JAVA = Line("Produce with the Java client", "java", "mb", " MB/s", (NO_LOSS,))
+LIBRDKAFKA = (
+    Line("Produce with librdkafka", "librdkafka", "mb", " MB/s"),
+    Line("… broker CPU time per GB", "librdkafka", "cpu", " s"),
+    Line("… resident memory of the largest broker", "librdkafka", "rss", " MB"),
+)
+RECENT = read_lines(f"Read a backlog written {BACKLOG_AGE_S} s ago", "recent", (KAFKAS_RATE,),
+                    (FROM_MEMORY,))
+
+HEADLINES = (START, KILL, P99, JAVA, *LIBRDKAFKA, RECENT[0])
+TABLES = {
+    "produce": (
+        Line("Produce pre-encoded 16 KiB batches", "16k", "mb", " MB/s",
+             (Target("65% of the baseline", 0.65, "baseline"),)),
+        Line("… broker CPU time per GB", "16k", "cpu", " s"),
+        Line("… bytes written per byte", "16k", "written", ""),
+        Line("Produce pre-encoded 256 KiB batches", "256k", "mb", " MB/s", (KAFKAS_RATE,)),
+        Line("… p99 latency of each round", "256k", "p99", " ms",
+             (Target("Below Kafka's in every round", 1, "kafka", at_most=True),), each_round=True),
+        JAVA,
+        Line("… bytes written per byte", "java", "written", "",
+             (Target("At most 4.2", 4.2, at_most=True),)),
+        *LIBRDKAFKA,
+    ),
+    "read": (
+        *RECENT,
+        *read_lines("Further groups read it, one at a time", "again", (KAFKAS_RATE,),
+                    (FROM_MEMORY,)),
+        *read_lines("Eight groups read it at once", "eight",
+                    (Target("1.2 × Kafka's rate", 1.2, "kafka"),)),
+        *read_lines("Cold read", "cold", (KAFKAS_RATE, NO_LOSS)),
+    ),
+    "mixed": (
+        Line("Produce at half of a cap of {cap} MB/s", "mixed", "mb", " MB/s"),
+        Line("… p99 latency", "mixed", "p99", " ms"),
+        Line("A group at the tail", "mixed", "tail_mb", " MB/s"),
+        Line("A group {lags[near]:g} s behind", "mixed", "near_mb", " MB/s"),
+        Line("A group {lags[far]:g} s behind", "mixed", "far_mb", " MB/s"),
+        Line("Share of the groups' bytes read from the device", "mixed", "device", "%"),
+        Line("Device reads and writes per broker", "mixed", "disk_mb", " MB/s"),
+    ),
+    "latency": (Line("End-to-end p50 latency at 5,000 records/s", "latency", "p50", " ms"),
+                P99, START, KILL),
+}

@@ -1,0 +1,119 @@
+"""Turns saved results into Markdown, and writes it between the markers in the documentation."""
+
+import operator
+import re
+import statistics
+import textwrap
+from pathlib import Path
+
+import harness
+from timed import plan
+
+TITLES = {"flotilla": "Flotilla", "other": "Other build", "release": "Earlier release",
+          "kafka": "Apache Kafka 4.3.1", "kafka-sync": "Kafka with fsync", "baseline": "Baseline"}
+PUBLISHED = ("flotilla", "kafka", "baseline")
+
+
+def number(value, unit):
+    if value is None:
+        return "failed"
+    return f"{value:,.{0 if value >= 100 or unit == '%' else 1 if value >= 10 else 2}f}"
+
+
+def shown(results, line, system):
+    """The values of a cell: every round, or the median of the successful rounds."""
+    values = results.values(line.row, system, line.figure)
+    good = [value for value in values if value is not None]
+    if not good:
+        return []
+    return values if line.each_round else [statistics.median(good)]
+
+
+def cell(results, line, system):
+    rounds = results.values(line.row, system, line.figure)
+    if not (values := shown(results, line, system)):
+        return "failed" if rounds else ""
+    text = " / ".join(number(value, line.unit) for value in values) + line.unit
+    if None in rounds:
+        text += f" ({len(rounds) - rounds.count(None)} of {len(rounds)} rounds)"
+    return text
+
+
+def verdicts(results, line, systems):
+    """Judges each target whose figures were measured."""
+    ours = shown(results, line, "flotilla")
+    for target in line.targets:
+        if target.system and target.system not in systems:
+            continue
+        theirs = shown(results, line, target.system) if target.system else [1] * len(ours)
+        if ours and len(ours) == len(theirs) and None not in ours + theirs:
+            holds = operator.le if target.at_most else operator.ge
+            met = all(holds(a, target.limit * b) for a, b in zip(ours, theirs, strict=True))
+            yield f"{target.text}: {'met' if met else '**missed**'}"
+
+
+def table(results, lines, systems, targets=True):
+    """Leaves out the lines and columns that have no results."""
+    body = [[line.title.format(**setups[0]), *(cell(results, line, system) for system in systems),
+             "; ".join(verdicts(results, line, systems)) if targets else ""]
+            for line in lines if (setups := results.setups([line.row], systems))]
+    if not body:
+        return ""
+    head = ["Workload", *(TITLES[system] for system in systems), "Target"]
+    columns = [i for i in range(len(head)) if any(cells[i] for cells in body)]
+    return "\n".join("| " + " | ".join(cells[i] for i in columns) + " |"
+                     for cells in (head, ["---"] * len(head), *body))
+
+
+def method(results):
+    """Names every value of a setting, so that merged results cannot pass for a single run."""
+
+    def sentence(text, *kinds, systems=PUBLISHED):
+        rows = [row.name for row in plan.ROWS.values() if not kinds or row.kind in kinds]
+        if not (setups := results.setups(rows, systems)):
+            return ""
+        return text.format(**{key: " or ".join(dict.fromkeys(str(setup[key]) for setup in setups))
+                              for key in setups[0]})
+
+    warm = ("produce", "latency", "read")
+    return textwrap.fill(" ".join(filter(None, (
+        sentence("Measured on {machine}."),
+        sentence("Flotilla was at commit {commit}.", systems=["flotilla"]),
+        sentence("Figures are medians of {rounds} rounds in turns.", *warm, "failover"),
+        sentence("Kafka was warmed up for {warm_up} s.", *warm, systems=["kafka"]),
+        sentence("A produce run lasts {seconds} s.", "produce", "mixed"),
+        sentence("A latency run lasts {latency_seconds} s.", "latency"),
+        sentence("The backlog is {backlog} MB.", "read"),
+    ))), 110)
+
+
+def summary(results):
+    parts = [table(results, lines, TITLES) for lines in plan.TABLES.values()]
+    return "\n\n".join(filter(None, (*parts, method(results))))
+
+
+def with_blocks(path, blocks):
+    text = path.read_text()
+    for name, block in blocks.items():
+        begin, end = f"<!-- bench: {name} -->", "<!-- bench: end -->"
+        found = re.search(f"{begin}(.*?){end}", text, re.DOTALL)
+        harness.expect(found, f"{path} lacks the markers {begin} and {end}")
+        text = f"{text[:found.start(1)]}\n\n{block}\n\n{text[found.end(1):]}"
+    return text
+
+
+def publish(results):
+    missing = [f"{row.name} on {system}" for row in plan.ROWS.values() for system in PUBLISHED
+               if system in row.systems and not results.setups([row.name], [system])]
+    harness.expect(not missing, "measure these rows before publishing: " + ", ".join(missing))
+    pages = {
+        Path(harness.ROOT, "README.md"):
+            {"headlines": table(results, plan.HEADLINES, PUBLISHED, targets=False)},
+        Path(harness.ROOT, "docs", "performance.md"):
+            {name: table(results, lines, PUBLISHED) for name, lines in plan.TABLES.items()},
+    }
+    texts = {path: with_blocks(path, blocks | {"method": method(results)})
+             for path, blocks in pages.items()}
+    for path, text in texts.items():
+        path.write_text(text)
+        print(f"Updated {path}.")
