@@ -9,6 +9,7 @@
 #include "auth/certificates.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -79,6 +80,39 @@ static void set_read_error(struct read *r, const char *path, enum err e)
              err_text(e));
 }
 
+/* Reads a directory in the layout of a Kubernetes TLS Secret as one PEM text.
+ * If the Secret changes between the two reads, the key does not match the
+ * certificate, and the next poll tries again. Returns false if `directory` has
+ * no certificate file. */
+static bool read_key_directory(struct env *env, const char *directory,
+                               struct read *r)
+{
+    char path[PATH_MAX];
+    void *chain, *key;
+    size_t n_chain, n_key;
+    snprintf(path, sizeof path, "%s/tls.crt", directory);
+    if (env_file_read_whole(env, path, LIMIT_TLS_STORE, &chain, &n_chain) !=
+        ERR_OK) {
+        return false;
+    }
+    snprintf(path, sizeof path, "%s/tls.key", directory);
+    enum err e = env_file_read_whole(env, path, LIMIT_TLS_STORE, &key, &n_key);
+    if (e == ERR_OK) {
+        r->n_keys = n_chain + 1 + n_key;
+        char *text = mem_zalloc(r->n_keys + 1);
+        memcpy(text, chain, n_chain);
+        text[n_chain] = '\n';
+        memcpy(text + n_chain + 1, key, n_key);
+        r->keys = text;
+        r->crc = crc32c(r->crc, text, r->n_keys);
+        mem_free(key);
+    } else {
+        set_read_error(r, path, e);
+    }
+    mem_free(chain);
+    return true;
+}
+
 /* Reads a store from its file or its inline text. The caller frees *data. */
 static void store_read(struct env *env, const struct config_store *s,
                        struct read *r, void **data, size_t *size)
@@ -103,7 +137,10 @@ static void read_stores(struct env *env, const struct config_tls *tls,
                         struct read *r)
 {
     *r = (struct read){.status = ERR_OK};
-    store_read(env, &tls->keys, r, &r->keys, &r->n_keys);
+    if (tls->keys.location == NULL ||
+        !read_key_directory(env, tls->keys.location, r)) {
+        store_read(env, &tls->keys, r, &r->keys, &r->n_keys);
+    }
     store_read(env, &tls->trust, r, &r->trust, &r->n_trust);
 }
 

@@ -1300,8 +1300,8 @@ const struct config_key config_broker_table[] = {
     STATIC("ssl.keystore.key", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,
         "The private key as PEM text, instead of a file."),
     STATIC("ssl.keystore.location", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
-        "File with the broker's certificate and private key, read again when "
-        "it changes."),
+        "File with the broker's certificate and private key, or a directory "
+        "with tls.crt and tls.key. It is read again when it changes."),
     STATIC("ssl.keystore.password", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,
         "Password of a JKS or PKCS12 keystore."),
     STATIC("ssl.keystore.type", STRING, "JKS", INT64_MIN, INT64_MAX, NULL,

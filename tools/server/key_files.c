@@ -60,6 +60,18 @@ static void check_file(struct found *f, const char *path)
     f->n++;
 }
 
+/* In a keystore that is a directory, only the private key is secret. */
+static void check_keystore(struct found *f, const char *path)
+{
+    char key[PATH_MAX];
+    struct stat st;
+    if (path != NULL && stat(path, &st) == 0 && S_ISDIR(st.st_mode)) {
+        snprintf(key, sizeof key, "%s/tls.key", path);
+        path = key;
+    }
+    check_file(f, path);
+}
+
 /* False for a reference such as ${file:...}. */
 static bool is_literal(const char *value)
 {
@@ -107,7 +119,7 @@ int key_files_open(const struct broker_config *c, const char *own, char *out,
     check_file(&f, broker_config_get(c, "bootstrap.users.file"));
     if (config_peer_tls(c) != PEER_TLS_OFF) {
         config_peer_tls_read(c, &tls);
-        check_file(&f, tls.keys.location);
+        check_keystore(&f, tls.keys.location);
     }
     if (config_listeners_read(c, &l, why, sizeof why) != ERR_OK) {
         return f.n; /* the configuration check reports the error */
@@ -117,7 +129,7 @@ int key_files_open(const struct broker_config *c, const char *own, char *out,
         struct config_kerberos kerberos;
         if (l.listen[i].tls) {
             config_tls_read(c, &l.listen[i], &tls);
-            check_file(&f, tls.keys.location);
+            check_keystore(&f, tls.keys.location);
         }
         config_sasl_read(c, l.listen[i].name, &sasl);
         if (l.listen[i].sasl && config_sasl_enables(&sasl, "GSSAPI")) {

@@ -44,6 +44,12 @@ static void write_file(const char *path, struct buffer bytes)
     buffer_free(&bytes);
 }
 
+static void call_make_directory(struct env *env, void *arg)
+{
+    (void)arg;
+    ck_assert_int_eq(env_dir_make(env, "/own"), ERR_OK);
+}
+
 static struct buffer pem_of(const struct tls_pair *pair,
                             const struct tls_pair *key)
 {
@@ -240,6 +246,30 @@ START_TEST(test_stop__at_any_time)
 }
 END_TEST
 
+START_TEST(test_directory__is_used_once_both_files_match)
+{
+    struct buffer chains[2] = {0}, keys[2] = {0};
+    begin();
+    tls_put_certificate(&chains[0], &first);
+    tls_put_certificate(&chains[1], &second);
+    tls_put_key(&keys[0], &first, NULL);
+    tls_put_key(&keys[1], &second, NULL);
+    chains[0].size--; /* The last line need not end with a newline. */
+    sim_node_call(unit.node, 0, call_make_directory, NULL);
+    write_file("/own/tls.crt", chains[0]);
+    write_file("/own/tls.key", keys[0]);
+    start();
+    ck_assert_msg(unit.ready, "%s", refusal);
+    write_file("/own/tls.crt", chains[1]);
+    sim_run_for(sim, 2 * SIM_S);
+    expect_shown(&first);
+    write_file("/own/tls.key", keys[1]);
+    sim_run_for(sim, 2 * SIM_S);
+    expect_shown(&second);
+    finish();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("certificates");
@@ -247,6 +277,7 @@ int main(void)
     tcase_set_timeout(t, 60);
     tcase_add_test(t, test_file__is_read_again_when_it_changes);
     tcase_add_test(t, test_file__a_bad_one_is_refused);
+    tcase_add_test(t, test_directory__is_used_once_both_files_match);
     tcase_add_loop_test(t, test_start__is_refused_without_a_good_one, 0, 2);
     tcase_add_loop_test(t, test_stop__at_any_time, 0, 30);
     suite_add_tcase(s, t);

@@ -38,10 +38,15 @@ START_TEST(test_key_files__readable_by_others)
     ck_assert_str_eq(names, open_one);
     /* inside a private directory, the file's own mode does not matter */
     ck_assert_ptr_nonnull(mkdtemp(folder));
-    snprintf(inside, sizeof inside, "%s/key", folder);
+    snprintf(inside, sizeof inside, "%s/tls.key", folder);
     ck_assert_int_eq(rename(open_one, inside), 0);
     set(c, "ssl.keystore.location", inside);
     ck_assert_int_eq(key_files_open(c, NULL, names, sizeof names), 0);
+    /* For a keystore that is a directory, its key file is reported. */
+    ck_assert_int_eq(chmod(folder, 0755), 0);
+    set(c, "ssl.keystore.location", folder);
+    ck_assert_int_eq(key_files_open(c, NULL, names, sizeof names), 1);
+    ck_assert_str_eq(names, inside);
     ck_assert_int_eq(rename(inside, open_one), 0);
     rmdir(folder);
     set(c, "ssl.keystore.location", closed);
