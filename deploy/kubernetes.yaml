@@ -4,8 +4,8 @@
 #     kubectl apply -f deploy/kubernetes.yaml
 #
 # Clients in the cluster connect to flotilla:9092. Any key of server.properties
-# can be set below, as described in deploy/README.md. See docs/kubernetes.md for
-# details.
+# can be set below, as described in deploy/README.md. For details, see
+# docs/kubernetes-manifest.md.
 apiVersion: v1
 kind: Service
 metadata:

@@ -3,3 +3,4 @@
 .PHONY: docs
 docs: $(B)/flotilla
 	@python3 docs/reference/generate.py $(B)
+	@$(B)/flotilla generate alerts >deploy/helm/flotilla/files/alerts.yaml

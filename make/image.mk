@@ -7,6 +7,7 @@
 # `make image ARCH=arm64` builds the same for that, on this machine: with a compiler
 # for it, and libraries that are only unpacked, below build-arm64/.
 # `make kubernetes-test` checks deploy/kubernetes.yaml and plays its pods as containers.
+# `make helm-test` runs the Helm chart on a Kubernetes node; it needs micromamba.
 # `make testcontainers` has Testcontainers' modules of four languages start the image,
 # `make image-table` prints a table of it beside one of Apache Kafka.
 # An ARCH of the environment is of other programs, as when Linux is built.
@@ -23,8 +24,9 @@ else
 $(error ARCH=$(ARCH) is not supported: use arm64 or this machine's architecture)
 endif
 IMAGE := $(IMAGE_B)/flotilla-image.tar.gz
-PACKAGES_IMAGE := bash busybox binutils ca-certificates
-.PHONY: engine image image-archive image-test kubernetes-test testcontainers image-table
+PACKAGES_IMAGE := bash busybox binutils ca-certificates openssl
+.PHONY: engine image image-archive image-test kubernetes-test helm-test testcontainers \
+  image-table
 image-archive: deps
 	@./make/deps.sh $(PACKAGES_IMAGE) $(if $(IMAGE_ROOT),gcc-aarch64-linux-gnu)
 	@$(if $(IMAGE_ROOT),./make/sysroot.sh $(ARCH) $(IMAGE_ROOT) $(PACKAGES_LIBRARIES) \
@@ -48,6 +50,17 @@ image-test: deps-foreign image-archive engine
 kubernetes-test: image-archive engine
 	@./make/deps.sh dnsmasq-base python3-venv
 	@python3 tests/packaging/kubernetes_test.py --build $(B) --image $(IMAGE)
+KUBERNETES_TOOLS := $(abspath $(B))/kubernetes
+$(B)/kubernetes/bin/helm:
+	@command -v micromamba >/dev/null || \
+	  { echo "Install micromamba, which downloads Helm and Kubernetes." >&2; exit 1; }
+	@micromamba create -q -y -p $(KUBERNETES_TOOLS) -c conda-forge kubernetes-helm=4.2 \
+	  kubernetes-server=1.34 kubernetes-client=1.34 etcd
+helm-test: image-archive $(B)/kubernetes/bin/helm
+	@command -v containerd >/dev/null || ./make/deps.sh containerd
+	@./make/deps.sh containernetworking-plugins dnsmasq-base iproute2 python3-yaml
+	@PATH="$(KUBERNETES_TOOLS)/bin:$$PATH" /usr/bin/python3 tests/packaging/helm_test.py \
+	  --image $(IMAGE) --logs $(B)/helm-test
 testcontainers: deps-foreign image-archive engine
 	@python3 tests/packaging/testcontainers_test.py --image $(IMAGE)
 image-table: deps-foreign image-archive engine

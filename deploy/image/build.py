@@ -157,6 +157,7 @@ def contents(system: System, binary: str, time: int) -> Tree:
     for name in ("bin", "sbin", "lib", "lib64"):
         tree.link(f"/{name}", f"usr/{name}")
     taken = {"/bin/bash", "/bin/busybox"}
+    taken.add("/usr/bin/openssl")  # the Helm chart's scripts call the Kubernetes API with it
     taken.add(f"{system.folders[-1]}/ossl-modules/legacy.so")  # opens older PKCS12 stores
     taken |= system.libraries(binary, *(system.path(path) for path in taken))
     for path in sorted(taken):

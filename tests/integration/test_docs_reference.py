@@ -44,6 +44,12 @@ def test_partition_counts_end_at_the_limit_of_a_topic():
     assert {keys[key] for key in keys if key.endswith("num.partitions")} == {f"1 to {limit}"}
 
 
+def test_alerts_in_the_chart_are_current(build):
+    generated = subprocess.check_output([f"{build}/flotilla", "generate", "alerts"])
+    committed = (REPOSITORY / "deploy/helm/flotilla/files/alerts.yaml").read_bytes()
+    assert committed == generated, "the chart's alerts are out of date: run `make docs`"
+
+
 def test_metrics_in_the_manual_exist():
     text = "".join(page.read_text() for page in user_pages())
     assert set(re.findall(r"\bflotilla_[a-z_]+", text)) - names("metrics.md") == set()

@@ -150,7 +150,7 @@ class KubernetesTest:
 
     def swapped(self):
         """For a while each name leads to the wrong broker. Brokers notice that; a client
-        would not, and keep its connection (docs/kubernetes.md)."""
+        would not, and keep its connection (docs/kubernetes-manifest.md)."""
         had = [self.pods.addresses[n] for n in self.ordinals]
         for n in self.ordinals:
             self.pods.delete(n, force=True)

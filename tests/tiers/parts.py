@@ -190,6 +190,7 @@ PARTS = [
     target("distro-test", ALONE, "the README in fresh Debian 12 and 13 systems", root=True),
     target("image-test", ALONE, "containers killed and recreated", "PATIENCE=3", root=True),
     target("kubernetes-test", ALONE, "the Kubernetes manifest", root=True),
+    target("helm-test", ALONE, "the Helm chart on a Kubernetes node", root=True),
     target("testcontainers", ALONE, "Testcontainers' Kafka modules", root=True),
 
     suite("first-record", ALL, "time from start to the first record", BENCHMARK),

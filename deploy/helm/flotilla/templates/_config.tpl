@@ -1,0 +1,64 @@
+{{/*
+The addresses of the first three brokers. They do not depend on replicaCount, so scaling
+restarts no pod. Takes the context and a port.
+*/}}
+{{- define "flotilla.seeds" -}}
+{{- range $i := until 3 -}}
+{{ if $i }},{{ end }}{{ include "flotilla.name" (first $) }}-{{ $i }}.{{ include "flotilla.domain" (first $) }}:{{ last $ }}
+{{- end -}}
+{{- end }}
+
+{{/* The broker settings that `config` cannot override. */}}
+{{- define "flotilla.fixedConfig" -}}
+{{- $host := print "$(POD_NAME)." (include "flotilla.domain" .) -}}
+{{- $protocol := ternary "SASL_SSL" (ternary "SSL" "PLAINTEXT" .Values.tls.enabled) .Values.auth.enabled -}}
+{{- $gateway := .Values.gateway -}}
+log.dirs: /var/lib/kafka/data
+seeds: {{ include "flotilla.seeds" (list . 9093) }}
+advertised.peer.listener: {{ $host }}:9093
+admin.listener: 0.0.0.0:9644
+listeners: CLIENT://:9092{{ if $gateway.enabled }},GATEWAY://:9094{{ end }}
+advertised.listeners: CLIENT://{{ $host }}:9092{{ if $gateway.enabled }},GATEWAY://{{ $gateway.host }}:{{ $gateway.port }}{{ end }}
+listener.security.protocol.map: CLIENT:{{ $protocol }}{{ if $gateway.enabled }},GATEWAY:{{ $protocol }}{{ end }}
+{{- if $gateway.enabled }}
+gateway.listeners: GATEWAY
+{{- end }}
+{{- if .Values.console.enabled }}
+http.listener: 0.0.0.0:8082
+http.allowed.hosts: {{ include "flotilla.consoleHosts" . | quote }}
+{{- end }}
+{{- if .Values.tls.enabled }}
+ssl.keystore.location: /etc/flotilla/tls
+listener.name.peer.ssl.keystore.location: /etc/flotilla/peer-tls
+listener.name.peer.ssl.truststore.location: /etc/flotilla/peer-tls/ca.crt
+{{- end }}
+{{- if .Values.auth.enabled }}
+authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
+{{- end }}
+{{- end }}
+
+{{/*
+All broker settings as environment variables. Unlike a ConfigMap, these belong to one revision
+of the pod template, so a bad setting cannot reach pods that the rollout has not updated.
+*/}}
+{{- define "flotilla.configEnv" -}}
+{{- $config := include "flotilla.fixedConfig" . | fromYaml -}}
+{{- range $key, $value := .Values.config -}}
+  {{- if or (hasKey $config $key) (has $key (list "node.id" "broker.id" "peer.listener")) -}}
+    {{- fail (printf "config cannot contain %s, because the chart sets it." $key) -}}
+  {{- end -}}
+  {{- /* toJson prints large numbers without an exponent. Kubernetes reads $$ as $. */ -}}
+  {{- $_ := set $config $key (ternary (toString $value) (toJson $value) (kindIs "string" $value) | replace "$" "$$") -}}
+{{- end -}}
+{{- if .Values.tls.enabled -}}
+  {{- $config = merge $config (dict "peer.tls" "required") -}}
+{{- end -}}
+{{- if .Values.auth.enabled -}}
+  {{- $config = merge $config (dict "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256") -}}
+  {{- $_ := set $config "super.users" (list "User:admin" (get $config "super.users") | compact | join ";") -}}
+{{- end -}}
+{{- range $key, $value := $config }}
+- name: FLOTILLA_{{ $key | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}
+  value: {{ quote $value }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,102 @@
+{{/* The fields that all pods share. */}}
+{{- define "flotilla.pod" -}}
+{{- $security := .Values.podSecurityContext -}}
+{{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" -}}
+{{- $security = omit $security "fsGroup" -}}
+{{- end -}}
+# Service links would create variables that look like broker settings.
+enableServiceLinks: false
+securityContext: {{- toYaml $security | nindent 2 }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that all containers share. */}}
+{{- define "flotilla.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* The mounts that flotilla-admin uses. */}}
+{{- define "flotilla.adminMounts" -}}
+- {name: tmp, mountPath: /tmp}
+{{- if .Values.tls.enabled }}
+- {name: tls, mountPath: /etc/flotilla/tls, readOnly: true}
+{{- end }}
+{{- if .Values.auth.enabled }}
+- {name: admin, mountPath: /etc/flotilla/admin, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{/*
+The pod template of a job that runs one of the image's scripts as the administrator.
+  root, script, args   the context, and the command
+  volume               a volume source to mount at /mnt/SCRIPT
+  account              a service account, if the script calls the Kubernetes API
+  optionalSecrets      true if the job can run before the Secrets exist
+*/}}
+{{- define "flotilla.jobPod" -}}
+{{- $values := .root.Values -}}
+metadata:
+  labels:
+    {{- include "flotilla.releaseLabels" .root | nindent 4 }}
+    app.kubernetes.io/component: {{ .script }}
+  {{- with $values.jobs.podAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  {{- include "flotilla.pod" .root | nindent 2 }}
+  restartPolicy: Never
+  # A job can be interrupted at any point, and must not outlive its replacement.
+  terminationGracePeriodSeconds: 1
+  {{- if .account }}
+  serviceAccountName: {{ .account }}
+  {{- else }}
+  automountServiceAccountToken: false
+  {{- end }}
+  containers:
+    - name: {{ .script }}
+      {{- include "flotilla.container" .root | nindent 6 }}
+      command: [/usr/lib/flotilla/kubernetes/{{ .script }}]
+      args: {{ toStrings .args | toJson }}
+      env:
+        - {name: FLOTILLA_BOOTSTRAP_SERVER, value: {{ include "flotilla.seeds" (list .root 9092) | quote }}}
+      resources: {{- toYaml $values.jobs.resources | nindent 8 }}
+      volumeMounts:
+        {{- include "flotilla.adminMounts" .root | nindent 8 }}
+        {{- if .volume }}
+        - {name: files, mountPath: /mnt/{{ .script }}}
+        {{- end }}
+  volumes:
+    - {name: tmp, emptyDir: {medium: Memory}}
+    {{- if $values.tls.enabled }}
+    - name: tls
+      secret:
+        secretName: {{ include "flotilla.tlsSecret" .root }}
+        items: [{key: ca.crt, path: ca.crt}]
+        optional: {{ .optionalSecrets | default false }}
+    {{- end }}
+    {{- if $values.auth.enabled }}
+    - name: admin
+      secret:
+        secretName: {{ $values.auth.adminSecretName }}
+        items: [{key: password, path: password}]
+        optional: {{ .optionalSecrets | default false }}
+    {{- end }}
+    {{- with .volume }}
+    - name: files
+      {{- toYaml . | nindent 6 }}
+    {{- end }}
+{{- end }}

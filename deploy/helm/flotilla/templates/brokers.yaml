@@ -1,0 +1,158 @@
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- include "flotilla.metadata" (list . "") | nindent 2 }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {{- include "flotilla.metadata" (list . "") | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "flotilla.brokerLabels" . | nindent 6 }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {{- include "flotilla.metadata" (list . "") | nindent 2 }}
+spec:
+  serviceName: {{ include "flotilla.name" . }}
+  replicas: {{ .Values.replicaCount }}
+  # No broker is ready until all seeds run.
+  podManagementPolicy: Parallel
+  minReadySeconds: 5
+  selector:
+    matchLabels: {{- include "flotilla.brokerLabels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- merge (include "flotilla.brokerLabels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      annotations:
+        kubectl.kubernetes.io/default-container: flotilla
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+    spec:
+      {{- include "flotilla.pod" . | nindent 6 }}
+      serviceAccountName: {{ include "flotilla.name" . }}
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 60
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ . }}
+      {{- end }}
+      affinity:
+        {{- with .Values.affinity }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- if not (hasKey .Values.affinity "podAntiAffinity") }}
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "flotilla.brokerLabels" . | nindent 20 }}
+        {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: {{ .Values.zones.label }}
+          maxSkew: 1
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" .Values.zones.enabled }}
+          labelSelector:
+            matchLabels: {{- include "flotilla.brokerLabels" . | nindent 14 }}
+      {{- if .Values.zones.enabled }}
+      initContainers:
+        # Only this container gets a token for the Kubernetes API.
+        - name: read-zone
+          {{- include "flotilla.container" . | nindent 10 }}
+          command: [/usr/lib/flotilla/kubernetes/read-zone, $(NODE_NAME), {{ quote .Values.zones.label }}]
+          env:
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+      {{- end }}
+      containers:
+        - name: flotilla
+          {{- include "flotilla.container" . | nindent 10 }}
+          command: [/usr/lib/flotilla/kubernetes/start]
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: FLOTILLA_BOOTSTRAP_SERVER
+              value: {{ include "flotilla.seeds" (list . 9092) }}
+            {{- include "flotilla.configEnv" . | trim | nindent 12 }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            - {name: kafka, containerPort: 9092}
+            - {name: peers, containerPort: 9093}
+            - {name: admin, containerPort: 9644}
+            {{- if .Values.gateway.enabled }}
+            - {name: gateway, containerPort: 9094}
+            {{- end }}
+            {{- if .Values.console.enabled }}
+            - {name: console, containerPort: 8082}
+            {{- end }}
+          # Log recovery can take several minutes.
+          startupProbe:
+            httpGet: {path: /livez, port: admin}
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /livez, port: admin}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # A broker is ready once its replicas have caught up.
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            periodSeconds: 2
+            timeoutSeconds: 5
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kafka/data}
+            {{- include "flotilla.adminMounts" . | nindent 12 }}
+            {{- if .Values.tls.enabled }}
+            - {name: peer-tls, mountPath: /etc/flotilla/peer-tls, readOnly: true}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {medium: Memory}}
+        {{- if .Values.tls.enabled }}
+        - name: tls
+          secret:
+            secretName: {{ include "flotilla.tlsSecret" . }}
+        - name: peer-tls
+          secret:
+            secretName: {{ include "flotilla.peerSecret" . }}
+        {{- end }}
+        {{- if .Values.auth.enabled }}
+        - name: admin
+          secret:
+            secretName: {{ .Values.auth.adminSecretName }}
+            items: [{key: password, path: password}]
+        {{- end }}
+        {{- if .Values.zones.enabled }}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  # The claims outlive a scale-down and an uninstall.
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}

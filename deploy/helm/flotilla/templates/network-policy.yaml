@@ -1,0 +1,30 @@
+{{- if .Values.networkPolicy.enabled }}
+{{- $policy := .Values.networkPolicy }}
+{{- $sources := dict "9092" $policy.clients "9644" $policy.metrics }}
+{{- if .Values.gateway.enabled }}{{ $_ := set $sources "9094" $policy.gateway }}{{ end }}
+{{- if .Values.console.enabled }}{{ $_ := set $sources "8082" $policy.console }}{{ end }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {{- include "flotilla.metadata" (list . "") | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "flotilla.brokerLabels" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 9093}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "flotilla.brokerLabels" . | nindent 14 }}
+    # The chart's jobs are clients too.
+    - ports: [{port: 9092}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "flotilla.releaseLabels" . | nindent 14 }}
+    {{- range $port, $peers := $sources }}
+    - ports:
+        - port: {{ $port }}
+      {{- with $peers }}
+      from: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- end }}
+{{- end }}

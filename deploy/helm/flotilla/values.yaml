@@ -1,0 +1,134 @@
+# The number of brokers, at least 3. Lowering it first moves the data off the last brokers.
+replicaCount: 3
+# Rejects a scale-down that bypasses the chart's hook, such as `kubectl scale`.
+# Creates a ValidatingAdmissionPolicy, which needs cluster-wide permissions.
+scaleGuard: false
+
+image:
+  repository: flotilla
+  # Defaults to the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The name of the StatefulSet and its service. It cannot change after the installation.
+fullnameOverride: ""
+clusterDomain: cluster.local
+
+# Keys of server.properties. A change restarts the brokers one at a time.
+config:
+  default.replication.factor: 3
+  min.insync.replicas: 2
+  topic.delete.grace.ms: 3600000
+
+# Each broker's volume. Kubernetes does not allow these values to change later.
+storage:
+  size: 20Gi
+  className: ""
+
+# TLS for clients, and mutual TLS between brokers. Needs both Secrets, or cert-manager.
+tls:
+  enabled: false
+  # Secrets with tls.crt, tls.key and ca.crt: for clients, and for the peer port.
+  secretName: ""
+  peerSecretName: ""
+  certManager:
+    # Issues each certificate for which no Secret is named above.
+    enabled: false
+    # The issuer of the certificate that clients see. Defaults to a CA for this release.
+    issuerRef: {}
+
+# SCRAM authentication and ACLs. Needs TLS.
+auth:
+  enabled: false
+  # A Secret whose key `password` is the password of the super user `admin`.
+  adminSecretName: ""
+
+# Sections of the file for `flotilla apply`. Removing an entry deletes nothing.
+topics: []
+groups: []
+acls: []
+quotas: []
+# Each user has a name, a secretName, and optionally a secretKey (default: password).
+users: []
+
+zones:
+  # Requires an even spread over zones, and sets broker.rack to each broker's zone.
+  # Creates a ClusterRole that can read nodes. If false, the spread is only preferred.
+  enabled: false
+  label: topology.kubernetes.io/zone
+
+# The whole cluster at one address, for clients outside Kubernetes.
+gateway:
+  enabled: false
+  # The address that clients connect to.
+  host: localhost
+  port: 9094
+  service:
+    type: ClusterIP
+    annotations: {}
+
+# The console and the REST API, on port 8082.
+console:
+  enabled: false
+  # Host names that browsers use, besides localhost and the service's.
+  hosts: []
+  service:
+    type: ClusterIP
+    annotations: {}
+
+# Only brokers can reach the peer port. The lists hold NetworkPolicy peers for the other
+# ports, and an empty list allows every source.
+networkPolicy:
+  enabled: true
+  clients: []
+  gateway: []
+  console: []
+  metrics: []
+
+# Resources for the Prometheus Operator.
+monitoring:
+  serviceMonitor: false
+  alerts: false
+  interval: 30s
+  # The labels by which your Prometheus selects these resources.
+  labels: {}
+
+backup:
+  enabled: false
+  schedule: "0 2 * * *"
+  # The number of snapshots to keep.
+  keep: 14
+  # An existing PersistentVolumeClaim, and this cluster's directory in it.
+  claimName: ""
+  directory: flotilla
+
+# A broker sizes itself to its memory limit.
+resources:
+  requests: {cpu: 500m, memory: 512Mi}
+  limits: {memory: 2Gi}
+
+# For the pods of hooks and backups.
+jobs:
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 512Mi}
+  podAnnotations: {}
+
+# For all pods. Any runAsUser works. On OpenShift, which assigns fsGroup, that key is omitted.
+podSecurityContext:
+  runAsNonRoot: true
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+nodeSelector: {}
+tolerations: []
+
+# For the brokers' pods. By default, brokers prefer different nodes.
+affinity: {}
+priorityClassName: ""
+podLabels: {}
+podAnnotations: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
