@@ -15,8 +15,8 @@
 #define QUEUES_MS 1000
 #define DISK_MS 100
 
-/* The disk space is measured on a worker, so that a hung disk blocks no
- * scrape. */
+/* A measurement of the disk space. It runs on a worker thread, so that a hung
+ * disk blocks no scrape. */
 struct disk_look {
     struct env_work work;
     bool under_way;

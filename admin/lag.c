@@ -67,7 +67,8 @@ static void add_offset(void *arg, const struct coordinator_position *p)
     const struct image_topic *t =
         image_topic(a->shard->image, p->topic.p, (size_t)p->topic.n);
     if (t == NULL || partition < 0 || partition >= t->n_partitions) {
-        /* The partition was deleted, and its offset will be deleted too. */
+        /* Skip the offset of a deleted partition. The offset will be deleted
+         * too. */
         return;
     }
     struct lag_row *row = l->n - l->n_uncommitted == LIMIT_LAG_OFFSETS

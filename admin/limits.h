@@ -9,19 +9,20 @@
  * and people. At the limit, a new connection replaces the longest-idle
  * connection. */
 #define LIMIT_HTTP_CONNECTIONS 64
-/* The most committed offsets and group-topic pairs in a broker's lag metrics.
- * At these limits a scrape takes about 10 MB. A metric counts the omitted
- * entries. */
+/* The maximum number of committed offsets and group-topic pairs in a broker's
+ * lag metrics. At these limits a scrape takes about 10 MB. A metric counts the
+ * omitted entries. */
 #define LIMIT_LAG_OFFSETS 100000
 #define LIMIT_LAG_ROWS 10000
 /* Share-partitions that a scrape queries at once. This leaves half of
- * LIMIT_SHARE_CALLS to clients. The two limits above also apply to
- * share-partitions. */
+ * LIMIT_SHARE_CALLS to clients. LIMIT_LAG_OFFSETS and LIMIT_LAG_ROWS also apply
+ * to share-partitions. */
 #define LIMIT_QUEUE_CALLS 64
-/* Topics with their own metrics. The rest are reported as one sum. */
+/* The most topics that get their own metrics. Further topics are reported as
+ * one sum. */
 #define LIMIT_TOPIC_ROWS 1000
-/* The most leader partitions for which a broker reports per-partition metrics.
- * At this limit the page is 20 MB of text. */
+/* The maximum number of led partitions for which a broker reports per-partition
+ * metrics. At this limit the page is 20 MB of text. */
 #define LIMIT_LED_PARTITIONS 20000
 /* An event loop that has not run for this long is stuck, because no single step
  * of a shard takes even a second. */

@@ -27,8 +27,8 @@ struct metric {
 extern const struct metric metrics[];
 extern const int n_metrics;
 /* Metrics with kafka_exporter's names, for dashboards and autoscalers that
- * expect them. They cover the partitions led and the groups coordinated
- * here. */
+ * expect them. They cover the partitions that this broker leads and the groups
+ * that it coordinates. */
 extern const struct metric exporter_metrics[];
 extern const int n_exporter_metrics;
 

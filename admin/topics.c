@@ -174,9 +174,9 @@ bool topics_add(struct topics *t, struct broker_shard *s,
         if (topic == NULL) {
             return true;
         }
-        /* Restart the topic if a replica has left since the last slice. That
-         * replica would count twice or not at all, and the topic's counters
-         * would fall. */
+        /* Count the topic again from its first partition if a replica has left
+         * the shard since the last call. That replica would otherwise count
+         * twice or not at all, and the topic's counters would fall. */
         struct partition_traffic past = past_of(s, topic);
         if (at->partition == 0 || memcmp(&past, &at->past, sizeof past) != 0) {
             topic_begin(t, s, topic, at);

@@ -8,7 +8,8 @@
 #include "partition/stats.h"
 
 struct topic_row {
-    /* TOPICS_OTHERS for the sum of the topics without their own row. */
+    /* The topic name, or TOPICS_OTHERS for the sum of the topics without their
+     * own row. */
     char *name;
     /* `bytes` is the log size. */
     uint64_t records_in, bytes_in, bytes_out, bytes;
@@ -25,7 +26,8 @@ struct led_partition {
     const char *topic;
     int32_t partition, n_partitions; /* n_partitions is the topic's total */
     int32_t n_replicas, n_in_sync;
-    /* Less than n_replicas while a replica is being replaced. */
+    /* The partition is under-replicated with fewer in-sync replicas than this.
+     * Less than n_replicas while a replica is being replaced. */
     int32_t n_needed;
     bool preferred; /* the preferred replica leads */
     kafka_offset oldest, newest;
@@ -50,7 +52,8 @@ struct topics_place {
     struct uuid id;
     struct topic_row sum;
     bool is_here; /* the topic has or had a replica on this shard */
-    /* The result of past_traffic_of when the cursor reached the topic. */
+    /* The traffic of the topic's replicas that had left the shard when counting
+     * began (past_traffic_of). */
     struct partition_traffic past;
     size_t n_led; /* entries that the topic has added to topics.led */
     const char *led_name;

@@ -51,9 +51,11 @@ struct certificate {
 
 struct certificates {
     const struct broker_config *config;
-    /* Replaces `config`, unless NULL. */
+    /* The configuration from certificates_override, which is used instead of
+     * `config`; or NULL. */
     struct broker_config *override;
-    /* Becomes `override` at the next poll, if `switching` is set. */
+    /* If `switching` is set, the next poll of the certificate files makes this
+     * configuration the `override`. */
     struct broker_config *next;
     bool switching;
     void (*tried)(void *arg); /* the callback of certificates_await */

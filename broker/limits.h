@@ -12,9 +12,9 @@
 /* Segment size of __consumer_offsets, regardless of segment.bytes. The active
  * segment is not compacted, and a new coordinator reads all of it. */
 #define LIMIT_OFFSETS_SEGMENT ((int32_t)8 << 20)
-/* The most under-replicated partitions that one peer report lists (about 120
- * KB). Beyond the limit, as just after a restart, the report lists only the
- * lagging brokers. */
+/* The maximum number of under-replicated partitions that one peer report lists
+ * (about 120 KB). Beyond the limit, as just after a restart, the report lists
+ * only the lagging brokers. */
 #define LIMIT_PEER_STATUS_LAGS 4096
 /* Partitions in one end offsets request: 280 KB. */
 #define LIMIT_ENDS 10000

@@ -11,9 +11,9 @@ struct machine {
     uint64_t memory, descriptors;
 };
 
-/* Chooses the number of shards. The `shards` setting wins. Next is `n_data`,
- * the shard count of the existing data (0: no data), if memory allows. The
- * default is half the processors, limited by memory. */
+/* Chooses the number of shards. The `shards` setting takes precedence. Without
+ * it, uses `n_data`, the shard count of the existing data (0: no data), if
+ * memory allows. The default is half the processors, limited by memory. */
 unsigned resources_shards(const struct machine *m,
                           const struct broker_config *c, unsigned n_data);
 
@@ -27,8 +27,8 @@ uint64_t resources_streams(const struct machine *m,
                            const struct broker_config *c, unsigned n_shards,
                            const char **why);
 
-/* The most not-yet-identified connections per address on the peer listener. The
- * general connection limit does not cover that listener. */
+/* The per-address limit on peer listener connections that have not identified
+ * themselves yet. The general connection limit does not cover that listener. */
 uint32_t resources_strangers(uint64_t descriptors);
 /* How many segments the WAL bypass of a shard may have open at once. */
 uint32_t resources_bypass_files(const struct broker_config *config);

@@ -7,7 +7,8 @@
 /* True if the first supported entry is the range assignor. Otherwise the
  * default is the uniform assignor. */
 bool config_assignor_is_range(const struct broker_config *c);
-/* Warns about each entry that is not supported. `problems` may be NULL. */
+/* Warns about each unsupported entry of group.consumer.assignors. `problems`
+ * may be NULL. */
 void config_assignors_warn(const struct broker_config *c,
                            const struct config_problem_fn *problems);
 

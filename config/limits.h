@@ -6,8 +6,8 @@
 /* The maximum size of server.properties. Kafka's sample file, with all its
  * comments, is 6 KB. */
 #define LIMIT_CONFIG_FILE 1048576
-/* The most seed brokers, which become the metadata voters at the first start.
- * More voters would slow every metadata change. */
+/* The maximum number of seed brokers, which become the metadata voters at the
+ * first start. More voters would slow every metadata change. */
 #define LIMIT_SEEDS 7
 
 #endif

@@ -16,8 +16,8 @@ bool config_network_read(const char *host, struct in6_addr *network,
     size_t n = strcspn(host, "/");
     bool v4 = strchr(host, ':') == NULL;
     if (n > 64 || (v4 && strchr(host, '.') == NULL)) {
-        /* Otherwise a word such as "a" would parse as the end of an IPv4-mapped
-         * IPv6 address. */
+        /* Reject the text here, or a word such as "a" would parse as the end of
+         * an IPv4-mapped IPv6 address. */
         return false;
     }
     snprintf(text, sizeof text, "%s%.*s", v4 ? "::ffff:" : "", (int)n, host);

@@ -344,7 +344,8 @@ struct reading {
     char *latin1, *key, *value;
 };
 
-/* Fills in the line: its key and value, or what is wrong. */
+/* Parses the current line into `line`: sets the key and value, or else
+ * line->problem. */
 static void read_line(struct reading *g, struct properties_line *line)
 {
     const char *text = g->r.logical;

@@ -4,7 +4,7 @@
 
 #include "schema/consumer_protocol.h"
 
-/* Limits the decoded size. */
+/* The most memory that decoding one member's assignment may use. */
 #define CLASSIC_ASSIGNMENT_BYTES_MAX ((size_t)16 << 20)
 
 /* Decodes the bytes as version 0, which is a prefix of every later version.

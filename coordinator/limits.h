@@ -48,8 +48,8 @@
  * assignment repeats them. */
 #define LIMIT_SUBTOPOLOGY_ID 64
 #define LIMIT_STREAMS_TASKS 20000
-/* Partitions that all tasks read, which responses list for interactive queries.
- */
+/* The most input partitions of all tasks together. Responses list these
+ * partitions for interactive queries. */
 #define LIMIT_STREAMS_INPUTS 100000
 #define LIMIT_STANDBY_REPLICAS 8
 

@@ -190,8 +190,8 @@ static bool is_of_deleted(const struct coordinator *c,
     struct deleted_topic *t = NULL;
     if (!uuid_is_zero(id)) {
         if (image_stored_topic(c->options.image, id) != NULL) {
-            /* The offset's topic exists; another topic of that name was
-             * deleted. */
+            /* Keep the offset: its topic still exists, even if another topic of
+             * that name was deleted. */
             return false;
         }
         const struct parked_name parked = offset_parked_name(id);

@@ -21,7 +21,7 @@ struct move_step {
     struct replicated_write write;
     struct group_partition *gp; /* NULL: the leadership was lost */
     int n_moved;
-    bool held_back; /* some offset waits for a transaction */
+    bool held_back; /* an open transaction delays moving some offset */
 };
 
 /* ---- where an offset belongs --------------------------------------------- */

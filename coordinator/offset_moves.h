@@ -46,18 +46,20 @@ bool offset_is_kept(const struct coordinator *c,
  * see such an offset. */
 bool offset_is_outdated(const struct coordinator *c, struct wire_str topic,
                         const struct uuid *id);
-/* Whether an open transaction keeps this offset under a former name of its
- * topic. */
+/* Whether this offset is still stored under a former name of its topic, because
+ * an open transaction delays moving it. */
 bool offset_is_held_back(const struct group_partition *gp,
                          struct wire_str group, struct wire_str topic,
                          int32_t partition);
 
 void offset_moves_init(struct group_partition *gp);
 void offset_moves_free(struct group_partition *gp);
-/* Checks all offsets of a live partition soon. */
+/* Schedules a search of the loaded partition for offsets that are stored under
+ * an outdated topic name. */
 void offset_moves_schedule(struct group_partition *gp);
-/* Call for a replayed offset, because a transaction may commit an offset after
- * its topic has lost its name. */
+/* Schedules a move if the replayed offset is stored under an outdated topic
+ * name. A transaction can commit such an offset after its topic was renamed or
+ * deleted. */
 void offset_moves_replayed(struct group_partition *gp,
                            const struct committed_offset *o);
 /* Starts any pending moves now. Call before a write that could overwrite the

@@ -40,13 +40,14 @@
 #define LIMIT_REST_CONFIGS 256
 /* The longest wait of a long poll, below the timeouts of common proxies. */
 #define LIMIT_REST_WAIT_MS 30000
-/* Nesting of JSON, which is checked recursively. */
+/* The deepest nesting allowed in JSON input, which is validated recursively. */
 #define LIMIT_JSON_DEPTH 128
 
 /* A produce request counts as at least this many bytes of body for each record,
  * because every record has a struct and a result. */
 #define LIMIT_REST_RECORD_COST 128
-/* Bytes that `last=N` fetches to tell records from transaction markers. */
+/* The most bytes that a read with `last=N` fetches while counting back N
+ * records from the end. */
 #define LIMIT_REST_LOOKBACK ((size_t)32 << 20)
 /* The most records in a page or in one step of a stream, and the most headers
  * in one record. */
@@ -56,14 +57,15 @@
 #define LIMIT_REST_PAGE ((size_t)1 << 20)
 /* The most partitions in a cursor, which keeps the cursor within 16 KiB. */
 #define LIMIT_REST_PARTITIONS 1024
-/* The most idle idempotent producers per shard, and the most per-partition
- * sequence numbers (about 100 bytes each) that they store in total. */
+/* The maximum number of idle idempotent producers per shard, and of
+ * per-partition sequence numbers (about 100 bytes each) that they store in
+ * total. */
 #define LIMIT_REST_PRODUCERS 1024
 #define LIMIT_REST_SEQUENCES 200000
 
 /* Verified passwords that a shard remembers. */
 #define LIMIT_REST_PASSWORDS 1024
-/* A login lasts for a working day. */
+/* The lifetime of a session cookie: one working day. */
 #define LIMIT_REST_SESSION_MS ((int64_t)8 * 3600 * 1000)
 /* Browsers drop cookies of more than 4096 bytes. */
 #define LIMIT_REST_COOKIE 4000

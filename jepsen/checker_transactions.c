@@ -5,12 +5,14 @@
 #include "base/mem.h"
 #include "jepsen/checker_impl.h"
 
-/* One send of a transaction that was read, and one that was missed. */
+/* Two sends of the same transaction: consumers read the first and missed the
+ * second. */
 struct witnesses {
     const struct check__mop *read, *missed;
 };
 
-/* Whether a consumer would have read this send if it were committed. */
+/* Whether consumers have read far enough to see this send, had its transaction
+ * committed. */
 static bool is_passed(const struct checker *c, const struct check__mop *m)
 {
     return c->config.drained ||
@@ -93,7 +95,7 @@ static uint32_t search_step(struct checker *c, struct visit *visits,
         return op;
     writer = c->values[m->value].writer;
     if (writer == CHECK_NONE || writer == op)
-        return op; /* a phantom or a precommitted read */
+        return op; /* no edge to follow: no other operation wrote the value */
     if (visits[writer].on_path) {
         cycle_found(c, op, m);
         return op;

@@ -15,8 +15,8 @@
 
 #define FIND_COORDINATOR_VERSION 4
 #define INIT_VERSION 4
-/* Versions of the other requests, for producers that keep or bump their
- * epoch. */
+/* Versions of the remaining transaction requests: for a producer that keeps its
+ * epoch between transactions, and for one that bumps it. */
 #define KEEPS_VERSION 3
 #define BUMPS_VERSION 5
 #define KEY_TYPE_TRANSACTION 1

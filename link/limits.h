@@ -14,8 +14,8 @@
 #define LIMIT_SOURCE_RESPONSE ((size_t)LIMIT_ENTRY_BYTES + ((size_t)2 << 20))
 /* Bytes of a decoded response: Metadata for about 300,000 partitions. */
 #define LIMIT_SOURCE_DECODED ((size_t)32 << 20)
-/* The same two limits for the command-line tool, which shares its memory with
- * no broker. */
+/* The maximum raw and decoded size of a response in the command-line tool,
+ * which shares its memory with no broker. */
 #define LIMIT_COMMAND_RESPONSE ((size_t)64 << 20)
 #define LIMIT_COMMAND_DECODED ((size_t)256 << 20)
 /* Bytes of a response during version negotiation and login. */
@@ -33,7 +33,8 @@
 /* Partitions in one request for leaders, epochs or offsets: about a
  * millisecond of work. */
 #define LIMIT_LOOKUP_PARTITIONS 2048
-/* Responses that one partition holds: one is appended while the next waits. */
+/* The most Fetch responses that one mirror partition holds: one is appended
+ * while the next waits. */
 #define LIMIT_PARTITION_COPIES 2
 /* Warnings about partitions, per minute, link and shard. The link's status
  * still shows every problem. */

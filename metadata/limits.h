@@ -42,8 +42,8 @@
 #define LIMIT_METADATA_ITEMS 10000
 /* Versioned features stored in the metadata (metadata/image/features.h). */
 #define LIMIT_FEATURES 64
-/* A larger change is decided and applied in parts of this many items, each a
- * few milliseconds of work. */
+/* A change with more items than this is decided and applied in parts of this
+ * size, each a few milliseconds of work. */
 #define LIMIT_METADATA_PART 200
 /* Responses kept so that a retried change is not applied twice: their number,
  * the size of one, and their total size. Clients retry within seconds, and few
@@ -57,13 +57,14 @@
 #define LIMIT_METADATA_SNAPSHOT (1u << 30)
 /* Changes waiting at the metadata leader, and calls waiting at a broker. */
 #define LIMIT_METADATA_CALLS 1024
-/* Leadership reports in one heartbeat, and in one entry. */
+/* The most leadership reports in one heartbeat, and in one metadata log
+ * entry. */
 #define LIMIT_LEADER_REPORTS 4096
 /* LIMIT_JOINED: brokers that ever joined after the cluster formed, including
  * removed brokers. LIMIT_BROKERS: current members of the metadata group. */
 #define LIMIT_JOINED 1000
 #define LIMIT_BROKERS 60
-/* Partitions that leave drained brokers at a time. */
+/* The most partitions that are moved off drained brokers at a time. */
 #define LIMIT_DRAIN_MOVES 16
 /* How long a move's destination may be down, as for a restart, before another
  * broker is chosen. */

@@ -79,7 +79,7 @@ struct shared {
     void *loaded_arg;
     struct config_listeners listeners;
     struct sasl_rules *sasl[CONFIG_LISTENERS_MAX]; /* per listener, or NULL */
-    /* Per listener, or NULL. */
+    /* Each listener's rules for mapping certificates to users, or NULL. */
     struct principal_rules *principals[CONFIG_LISTENERS_MAX];
 };
 

@@ -55,8 +55,8 @@
  * LIMIT_FRAME_STALL_MS. Any client can do 256 kbit/s. */
 #define LIMIT_FRAME_PROGRESS ((size_t)64 << 10)
 #define LIMIT_FRAME_STALL_MS 2000
-/* A connection that has accepted this many response bytes is really reading,
- * because the kernel's buffers hold less. */
+/* Once a socket has accepted this many response bytes, the client must be
+ * reading them, because the kernel's buffers hold less. */
 #define LIMIT_TAKER_BYTES ((uint64_t)4 << 20)
 /* Offsets of one request that a coordinator commits or deletes per event loop
  * iteration, in about 5 ms. */

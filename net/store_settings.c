@@ -34,7 +34,7 @@ static void apply(const struct broker_shard *s,
     if (*c == NULL) {
         *c = broker_config_copy(broker_static_config(s->broker));
     }
-    /* the controller rejects invalid values */
+    /* Ignore the result, because the controller rejects invalid values. */
     (void)!broker_config_set(*c, setting->name, setting->value,
                              "the dynamic broker configuration", NULL, why,
                              sizeof why);

@@ -47,7 +47,7 @@ struct set {
     uint32_t failed; /* consecutive failed attempts to load the keys */
     bool unreached;  /* the last fetch from the provider failed */
     /* State of the poll in progress. */
-    void *data; /* the document to parse, moved here from `came` */
+    void *data; /* the document to parse */
     size_t size;
     bool looked; /* there was a file or document to parse */
     struct jws_keys *fresh;

@@ -7,7 +7,8 @@
 
 /* A parsed message. The pointers refer to the message's bytes. */
 struct oauthbearer {
-    const char *user; /* authorization id; NULL: the token's subject */
+    /* The authorization id; NULL: log in as the token's subject. */
+    const char *user;
     size_t n_user;
     const char *token;
     size_t n_token;

@@ -81,7 +81,8 @@ static bool read_rule(struct rule *r, const char *at, char *why,
         r->n_parts =
             r->n_parts > PARTS_MAX ? r->n_parts : 10 * r->n_parts + (*at - '0');
     }
-    /* a rule for 0 components matches no principal */
+    /* A rule for 0 components must match no principal. Store an impossible
+     * count, because 0 stands for the DEFAULT rule. */
     r->n_parts = r->n_parts == 0 ? PARTS_MAX + 1 : r->n_parts;
     r->format = digits > 0 && *at++ == ':' ? take_until(&at, ']') : NULL;
     if (r->format == NULL || !format_is_valid(r->format, r->n_parts)) {

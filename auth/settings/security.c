@@ -323,7 +323,8 @@ bool config_jaas_is_usable(const char *key, const char *line)
 static enum err plain_check(const struct config_sasl *sasl,
                             const char *listener, char *why, size_t why_size)
 {
-    /* Users then come only from `user create`. */
+    /* PLAIN is valid without a JAAS line: its users then come only from
+     * `flotilla user create`. */
     if (sasl->plain_jaas == NULL || plain_line_has_users(sasl->plain_jaas)) {
         return ERR_OK;
     }

@@ -24,15 +24,17 @@ struct disk_look {
     bool needed;  /* a write needs the reserved space */
     bool refuses; /* creating a file fails, although bytes are free */
     enum err status;
-    uint64_t taken; /* disk_space.taken when the check began */
-    /* Unflushed bytes when the check began. Bytes that are flushed during the
-     * check count twice. */
+    uint64_t taken; /* total bytes appended to the WALs when the check began */
+    /* Unflushed bytes when the check began, which are subtracted from the free
+     * space. A flush during the check makes the result too low, never too
+     * high. */
     int64_t owed;
 };
 
 struct disk_shard {
     atomic_uint_fast64_t taken; /* total bytes appended to the WAL */
-    atomic_int_fast64_t less;   /* unflushed bytes minus `taken` */
+    /* Add `taken` to get the shard's unflushed bytes. */
+    atomic_int_fast64_t less;
 };
 
 struct disk_space {
@@ -243,8 +245,8 @@ struct disk_space *disk_space_new(struct env *env, const char *dir,
     s->look.needed = true;
     measure_space(s);
     apply_check(s);
-    /* Only later checks may create the reserve file, because the first check
-     * blocks startup. */
+    /* Allow creating the reserve file from now on. The check above blocks
+     * startup, so it must not spend time on that. */
     s->look.may_keep = true;
     env_timer_init(env, &s->timer, tick, s);
     env_timer_start(&s->timer, TICK_MS);

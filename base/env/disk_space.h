@@ -41,8 +41,9 @@ void disk_space_owed(struct disk_space *space, unsigned shard, uint64_t bytes);
  * file is released only then, because a program that is filling the disk would
  * consume space that was released earlier. */
 void disk_space_ran_out(struct disk_space *space);
-/* How many bytes may be written to segments now. Some space is held back for
- * writes that free space (`frees`), which may use nearly all of it. */
+/* How many bytes may be written to segments now. Set `frees` for a write that
+ * will free space: such a write may use nearly all the space that is held back
+ * from other writes. */
 uint64_t disk_space_spare(const struct disk_space *space, bool frees);
 /* Whether `bytes` more may be written. A full disk still allows small writes,
  * because they may free space. If the reserve file can cover the write, it is

@@ -13,7 +13,8 @@
 #include "base/env/env_uv_impl.h"
 #include "base/mem.h"
 
-/* The most helper threads. The calling thread runs operations too. */
+/* The maximum number of helper threads. The calling thread runs operations
+ * too. */
 #define HELPERS_MAX 15
 #define HELPER_STACK_BYTES ((size_t)256 << 10)
 

@@ -268,8 +268,8 @@ static void keep_one_line(char *text, size_t n)
     }
 }
 
-/* Formats a text line: the time, the quoted message, and the fields
- * unchanged. */
+/* Formats a log line in the text format: the time, the quoted message, and then
+ * the key=value fields unchanged. */
 static size_t format_text(char text[TEXT_MAX], const char *time,
                           enum log_level level, const char *component,
                           const char *line)

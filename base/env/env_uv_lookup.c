@@ -174,7 +174,8 @@ static void on_result(struct env_post *post)
     lookup_finish(post->arg);
 }
 
-/* The DNS server is slow or down: falls back to the last known address. */
+/* Falls back to the last known address, because the DNS server is slow or
+ * down. */
 static void on_timeout(struct env_timer *timer)
 {
     struct uv_lookup *l = timer->arg;
@@ -453,7 +454,8 @@ void uv_lookup_cancel(struct uv_lookup *l)
     env_timer_stop(&l->late);
     l->done = NULL;
     if (!posted || l->env->dying) {
-        /* A loop that is shutting down would never deliver the result. */
+        /* Free the lookup here, because a loop that is shutting down would
+         * never deliver the result. */
         mem_free(l);
     }
 }

@@ -21,7 +21,7 @@ static const char *const controls[] = {"memory", "cpu"};
 
 /* A mounted hierarchy of control groups. */
 struct hierarchy {
-    bool unified;          /* version 2 */
+    bool unified;          /* cgroup v2 */
     char top[LIMIT_PATH];  /* the mount point */
     char root[LIMIT_PATH]; /* the cgroup that is mounted at `top` */
     /* Mount options, which name the controllers in cgroup v1. */

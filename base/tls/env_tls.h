@@ -21,7 +21,8 @@ struct env_tls *env_tls_new(struct env *env);
 /* Aborts all handshakes. Calls `closed` once, asynchronously, when the
  * established streams are closed too. */
 void env_tls_close(struct env_tls *all, void (*closed)(void *arg), void *arg);
-void env_tls_free(struct env_tls *all); /* call only after `closed` has run */
+/* Call only after env_tls_close has called back. */
+void env_tls_free(struct env_tls *all);
 /* The number of handshakes in progress. */
 unsigned env_tls_handshake_count(const struct env_tls *all);
 

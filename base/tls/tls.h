@@ -25,7 +25,7 @@ struct tls_store {
     const void *data;
     size_t size;
     const char *password; /* NULL: none */
-    /* For the key in a JKS store; NULL: use `password`. */
+    /* The password of the private key in a JKS store; NULL: use `password`. */
     const char *key_password;
     bool truststore; /* read only the certificates */
 };
@@ -52,7 +52,7 @@ struct tls_options {
     const char *ciphers;
 };
 
-/* Reference-counted and thread-safe. */
+/* A TLS context. Reference-counted and thread-safe. */
 struct tls_context;
 /* On failure, returns ERR_INVALID with a message that names the store, the
  * problem and the fix. The message contains no secret. */

@@ -104,7 +104,8 @@ static void hash(const char *password, const char *phrase, struct bytes data,
         EVP_DigestUpdate(md, phrase, strlen(phrase)) != 1 ||
         EVP_DigestUpdate(md, data.p, data.n) != 1 ||
         EVP_DigestFinal_ex(md, out, NULL) != 1) {
-        /* So that the checksum comparison fails. */
+        /* Hashing failed. Return random bytes, so that the caller's checksum
+         * comparison fails. */
         digest_random(out, SHA1_SIZE);
     }
     EVP_MD_CTX_free(md);

@@ -160,7 +160,8 @@ static struct listed_dir *listed_allocate(struct data_dirs *dirs)
             gone = one;
         }
     }
-    /* At most half of the listed directories can be present. */
+    /* The list has twice as many entries as there can be directories, so a full
+     * list always has a missing directory. */
     ASSERT(gone != NULL);
     mem_free(gone->path);
     return gone;

@@ -367,7 +367,8 @@ enum kafka_error relocation_request(struct broker_shard *s,
         return KAFKA_NONE;
     }
     if (m != NULL && m->stage > COPYING) {
-        return KAFKA_REPLICA_NOT_AVAILABLE; /* the client may retry */
+        /* Too late to redirect the move; the client may retry. */
+        return KAFKA_REPLICA_NOT_AVAILABLE;
     }
     if (sp == NULL || sp->partition == NULL) {
         return shard_is_offline(s, id) ? KAFKA_KAFKA_STORAGE_ERROR
@@ -419,7 +420,8 @@ int relocation_progress(const struct broker_shard *s,
     if (sp == NULL || m->stage > LEAVING) {
         return -1;
     }
-    /* a worker updates these counters while it copies */
+    /* A worker thread may be updating m->files->bytes and m->files->reached
+     * concurrently. */
     *bytes = m->files == NULL ? 0 : (int64_t)m->files->bytes;
     int64_t reached = m->files == NULL ? 0 : m->files->reached;
     *lag = partition_end(sp->partition).v - reached;

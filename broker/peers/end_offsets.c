@@ -15,8 +15,8 @@
 #define RESPONSE_ENTRY_BYTES 16
 #define LOG_BYTES 16
 #define BOUNDS_BYTES 24
-/* Consecutive transaction markers that are skipped. Further markers count as
- * records. */
+/* The most consecutive transaction markers that are skipped to find the first
+ * unread record. Further markers count as records. */
 #define MARKERS_MAX 256
 /* Per shard: partitions handled in one event loop iteration, and timestamp
  * lookups in flight. */
@@ -137,14 +137,18 @@ static void read_end(struct part *part, struct end *end)
     replica_id had = 0;
     if (p == NULL && s->caught_up && s->host != NULL &&
         !raft_host_has(s->host, &end->id, &had)) {
-        end->last.v = 1; /* no replica: rank below every real log */
+        /* There is no replica here. Report index 1 in term 0, so that a forced
+         * recovery prefers any real log. */
+        end->last.v = 1;
     }
     if (p == NULL || partition_group(p) == NULL) {
         return;
     }
     end->majority = majority_of(s, p, &end->id);
     if (partition_is_unusable(p)) {
-        end->last.v = 1; /* rank below every replica that can lead */
+        /* Report index 1 in term 0, so that a forced recovery prefers any
+         * usable replica. */
+        end->last.v = 1;
         return;
     }
     end->last_term = group_last_term(partition_group(p));

@@ -329,9 +329,9 @@ void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,
     b->until_ms = now_ms + b->hold_ms;
 }
 
-/* Whether x is among the least fit minority, both of all nodes and of the nodes
- * with the same role. The least fit node of a role always passes the second
- * test. */
+/* Whether broker x is in the least fit minority of all nodes, and also of the
+ * nodes with its role (broker or dedicated controller). The least fit node of a
+ * role always counts as a minority of that role. */
 static bool is_in_worst_minority(const struct fitness_cluster *c,
                                  const struct fitness *all, int x)
 {

@@ -47,7 +47,8 @@ static uint32_t ranked_mean(const struct disk_meter *m, uint32_t k)
 
 static void disk_end_second(struct disk_meter *m, const struct wal_sample *now)
 {
-    /* A closed WAL reports zeros. */
+    /* A closed WAL reports zeros, which would make the subtraction wrap
+     * around. */
     uint64_t writes =
         now->writes == 0 ? 0 : now->writes - m->second_start.writes;
     uint64_t ns = now->write_ns - m->second_start.write_ns;
@@ -144,9 +145,9 @@ static void link_end_second(struct link_meter *m)
 
 static void link_tick_up(struct link_meter *m)
 {
-    /* The lag must last two ticks, because a peer that resumes does not write
-     * to all its connections at once. Lag from before the peer came up does not
-     * count. */
+    /* The link counts as stuck only after two ticks with lag, because a peer
+     * that resumes does not write to all its connections at once. Lag from
+     * before the peer came up does not count. */
     bool stuck = m->lag_ms >= STUCK_LAG_MS && m->previous_lag_ms > 0 &&
                  m->state_ms >= STUCK_LAG_MS;
     m->stuck_ms = stuck ? STUCK_KEEP_MS : (uint32_t)count_down(m->stuck_ms);

@@ -22,8 +22,10 @@ void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample);
 struct link_meter {
     bool up, refused;
     uint64_t state_ms; /* time since the link came up or went down */
-    bool quiet;        /* a sample in this tick had link_sample.quiet */
-    /* The current tick and the previous tick. */
+    /* A sample in this tick found the peer silent for so long that other
+     * brokers may consider it down. */
+    bool quiet;
+    /* The link's lag in the current tick and in the previous tick. */
     uint32_t lag_ms, previous_lag_ms;
     uint32_t stuck_ms;
     /* Packet loss: the totals of the current second, and one bit in `lossy` for
@@ -31,8 +33,8 @@ struct link_meter {
     uint32_t loss_ms;
     uint64_t bytes;
     uint32_t lossy;
-    /* Failures of the peer. `led`: the peer was a leader when it failed.
-     * `blind`: the failure may be this broker's own. */
+    /* State of the peer's failures. `led`: the peer was a leader when it
+     * failed. `blind`: the fault may be in this broker instead. */
     bool led, blind; /* both describe the current failure */
     bool has_failed;
     uint64_t uptime_ms; /* the peer's uptime since its last counted failure */

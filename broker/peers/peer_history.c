@@ -26,7 +26,8 @@ struct contact {
     node_id node;
     struct rpc_call call;
     bool asking, answered;
-    /* The request in flight carries this broker's current run. */
+    /* The request in flight tells the peer this broker's current run
+     * (run_history.h). */
     bool announced;
     struct run_mark checked;
 };

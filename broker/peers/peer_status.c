@@ -1,6 +1,6 @@
-/* Exchanges peer reports (peer_status.h). Each shard reports the partitions
- * that it leads to shard 0. Shard 0 responds to other brokers, polls them, and
- * gives every shard the resulting view. */
+/* Exchanges peer reports (peer_status.h). Each shard sends shard 0 a report on
+ * the partitions that it leads. Shard 0 responds to other brokers, polls them,
+ * and gives every shard the resulting view. */
 #include "broker/peers/peer_status.h"
 
 #include <string.h>
@@ -17,8 +17,8 @@
 #define TICK_MS FITNESS_TICK_MS
 #define ASK_TICKS 2
 #define ASK_TIMEOUT_MS 1000
-/* How long a lost broker's report stays valid, so that the new leaders can
- * report. */
+/* How long a broker's last report stays valid after the broker is lost. That
+ * gives the new leaders of its partitions time to report. */
 #define GONE_MS 1000
 #define FORMAT 1
 #define HEAD_BYTES 9

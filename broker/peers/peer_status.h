@@ -32,7 +32,9 @@ struct peer_status_lag {
     struct partition_id id;
     int32_t n;
     node_id nodes[GROUP_REPLICAS_MAX];
-    bool offline; /* in a view: the entry means an offline replica */
+    /* The listed replica is offline, not just lagging. Set only in a
+     * peer_status_view. */
+    bool offline;
 };
 
 struct peer_status_nodes {

@@ -8,8 +8,9 @@
 #include "metadata/metadata.h"
 
 struct survivors_query {
-    /* The partitions to recover. The query sets `nodes` and `n_told` to the
-     * brokers that responded, with the most complete log first. */
+    /* The partitions to recover. In each entry, the query sets `nodes` to the
+     * brokers that responded, most complete log first, and `n_told` to their
+     * number. */
     struct metadata_move *moves;
     int n;
     uint32_t timeout_ms;
@@ -22,7 +23,7 @@ struct survivors_query {
 };
 /* Call on shard 0. */
 void survivors_request(struct broker *broker, struct survivors_query *asked);
-/* Call when `moves` is no longer read. */
+/* Call once the caller no longer reads asked->moves. */
 void survivors_free(struct survivors_query *asked);
 
 #endif

@@ -37,7 +37,7 @@ struct call {
     /* Exactly one of `marker` and `ask` is set. */
     struct transaction_marker *marker;
     struct transaction_query *ask;
-    struct uuid topic; /* the topic that the request was sent to */
+    struct uuid topic; /* id of the topic that the request was sent to */
     enum kafka_error error;
     uint64_t deadline_ms;
     bool over, sent;
@@ -171,8 +171,9 @@ static enum kafka_error find_target(const struct call *c,
     if (c->owner->stopped) {
         return KAFKA_NOT_COORDINATOR;
     }
-    /* Choose the marker's next topic only if the named partition is known, or
-     * the metadata was just synced. Otherwise the metadata may be stale. */
+    /* Choose the next topic that needs the marker (marker_targets.h) only if
+     * the metadata has the partition or was just synced. Stale metadata could
+     * omit a topic. */
     if (c->marker != NULL &&
         (c->looked ||
          (topic != NULL && c->marker->partition < topic->n_partitions))) {

@@ -23,7 +23,8 @@ struct copy_rate {
     unsigned busy; /* remaining samples for which producers count as active */
     bool slow;
 };
-/* The conditions since the last sample. */
+/* Input to the copy rate control: what happened in the cluster since the last
+ * sample. */
 struct copy_rate_peers {
     bool moves;          /* replicas are moving */
     bool uncommitted;    /* the rate limit held back incoming replicas */

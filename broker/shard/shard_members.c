@@ -39,11 +39,12 @@ static replica_id replica_on(const struct broker_shard *s,
     return 0;
 }
 
-/* The replica that `node` must host although it is not in the move's target, or
- * 0. An existing replica is kept. A missing replica is created in two cases. A
- * member from before the move may be needed for its vote (it cannot have been
- * deleted here, unless a later replica displaced it). The target of a cancelled
- * move may be awaited by a poll (raft/recovery/replica_poll.h). */
+/* Returns the replica that `node` must host although the move's target omits
+ * it, or 0. An existing replica is kept. A missing replica is created in two
+ * cases. First, a member from before the move, whose vote may be needed (it
+ * cannot have been deleted here, unless a later replica displaced it). Second,
+ * the target of a cancelled move, whose response other replicas may be waiting
+ * for (raft/recovery/replica_poll.h). */
 static replica_id unwanted_on(const struct broker_shard *s,
                               const struct partition_id *id,
                               const struct image_partition *p,
@@ -141,8 +142,8 @@ void shard_partition_want(struct broker_shard *s, struct partition *p,
     const struct image_move *move = image_move(s->image, id);
     if (!s->caught_up || (move == NULL && ip->members_index == 0) ||
         partition_group(p) == NULL) {
-        /* The metadata is stale, the members never changed, or the Raft group
-         * is closed. */
+        /* Leave the Raft group's members alone: the metadata is stale, the
+         * members never changed, or the Raft group is closed. */
         return;
     }
     if (move == NULL ? is_unrecorded(s, id, ip)
@@ -179,7 +180,8 @@ void shard_partition_members(struct broker_shard *s,
     struct shard_partition *sp = NULL;
     HASH_FIND(hh, s->partitions, &id, sizeof id, sp);
     replica_id self = shard_own_replica(s, &id, ip);
-    /* a replica in a failed directory was reassigned */
+    /* Whether the local replica is offline, and the partition has since been
+     * reassigned away from this broker. */
     bool replaced = sp == NULL && self == 0 && shard_is_offline(s, &id);
     if (replaced || (sp != NULL && sp->replica != self)) {
         if (!s->caught_up) {
@@ -305,8 +307,8 @@ static bool should_report(const struct broker_shard *s,
                             report->n_replicas)) {
         return group_change(group).done;
     }
-    /* Do not report intermediate lists while a lost replica is replaced, so
-     * that clients see no change. */
+    /* Do not report the intermediate member lists of a move that replaces a
+     * lost replica, so that clients see no change. */
     return (!image_is_restoring(s->image, move) ||
             is_outdated(group, move, p)) &&
            (report->term != p->members_term ||

@@ -20,7 +20,8 @@ static const char *setting(const struct broker_shard *s, struct wire_str group,
     char id[LIMIT_SHARE_GROUP_ID + 1];
     memcpy(id, group.p, (size_t)group.n);
     id[group.n] = '\0';
-    /* An id that contains a NUL must not get the settings of its prefix. */
+    /* Skip the lookup for a group id that contains a NUL. As a C string, the id
+     * would name another group. */
     const char *own =
         strlen(id) == (size_t)group.n
             ? image_resource_config(s->image, CONFIG_GROUP, id, name)

@@ -53,7 +53,8 @@ static bool disk_is_full(const struct broker_shard *s,
 static void submit(struct broker_shard *s, struct share_op *op)
 {
     struct partition *p = shard_find_partition(s, &op->partition);
-    /* Before the metadata has caught up, group settings may be missing. */
+    /* Also reject the operation until the metadata has caught up, because the
+     * group's settings may be missing. */
     if (p == NULL || !s->caught_up || !partition_role(p).is_leader) {
         op->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
         op->cb(op);

@@ -12,7 +12,7 @@
 struct share_watch_key {
     struct wire_str group;
     struct partition_id partition;
-    bool forward; /* as for share_send */
+    bool forward; /* also watch a leader on another broker */
 };
 
 struct share_watcher {

@@ -35,7 +35,7 @@ struct assign_member {
     const struct share *shares;
 };
 
-/* Topics are sorted by id. */
+/* The signature of an assignor. `topics` is sorted by id. */
 typedef void assign_fn(struct arena *arena, const struct assign_topic *topics,
                        int n_topics, struct assign_member *members,
                        int n_members);

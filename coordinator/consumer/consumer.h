@@ -67,8 +67,8 @@ struct consumer_member {
     struct cached_pattern *pattern; /* the subscribed regex, or NULL */
     struct env_timer session;
     uint64_t heard_ms; /* when the session timer was last restarted */
-    /* Runs during CONSUMER_REVOKES, or while a classic member must rejoin or
-     * sync. */
+    /* A deadline that runs while the member must revoke partitions, or while a
+     * classic member must rejoin or sync. */
     struct env_timer revocation;
     UT_hash_handle hh;
 };

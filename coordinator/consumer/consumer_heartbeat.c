@@ -430,7 +430,8 @@ static void reply_rejected(struct answer *a)
     req->cb(req);
 }
 
-/* Restarts the session timer at once, however long the write takes. */
+/* Restarts the member's session timer now, so that a slow write does not let
+ * the session expire. */
 static void refresh_session(struct coordinator *c,
                             const struct coordinator_consumer_heartbeat *req)
 {

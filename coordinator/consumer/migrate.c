@@ -288,7 +288,8 @@ static enum kafka_error upgrade_decide(struct replicated_write *w,
 {
     const struct classic_group *g = group_of(w, state);
     if (g == NULL || !may_upgrade(g)) {
-        /* The group changed after the upgrade was requested. */
+        /* Skip the upgrade, because the group has changed since it was
+         * requested. */
         return KAFKA_NONE;
     }
     struct arena a;

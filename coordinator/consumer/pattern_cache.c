@@ -191,7 +191,8 @@ const struct image_topic *pattern_cache_next(const struct pattern_cache *cache,
         uint64_t rest = p->matches[i / 64] >> i % 64;
         *cursor += rest == 0 ? 64 - i % 64 : 1;
         if ((rest & 1) != 0) {
-            /* A match, but the lookup gives NULL if the topic was deleted. */
+            /* Name i matches. If its topic was since deleted, the lookup
+             * returns NULL and the loop continues. */
             topic = image_topic(cache->image, cache->names[i]->text,
                                 cache->names[i]->size);
         }

@@ -15,7 +15,7 @@ struct cached_pattern;
 
 struct pattern_cache *pattern_cache_new(struct env *env,
                                         const struct image *image);
-/* Every pattern must have been released. */
+/* Call only after every pattern has been released. */
 void pattern_cache_free(struct pattern_cache *cache);
 
 /* Returns a reference to the cache entry of a non-empty regex, and starts

@@ -118,8 +118,9 @@ static void resolve_new_pattern(struct draft *d, const struct planned *m,
     topic_pattern_free(p);
 }
 
-/* Uses the cached matches if they are ready. Otherwise a pattern is matched
- * here only if this request introduces it. */
+/* Adds the topics that match the member's regex to `out`, from the cache if it
+ * is ready. Otherwise matches a regex now only if this request introduces it,
+ * and sets d->lacks_matches for any other regex. */
 static void resolve_pattern(struct draft *d, const struct planned *m,
                             struct resolved *out)
 {
@@ -289,8 +290,8 @@ static void plan_begin(struct draft *d, struct plan *plan)
     plan_topics(d, plan);
 }
 
-/* Hashes the subscribed topics and the default assignor, so that changing the
- * assignor also reassigns every group. */
+/* Returns a hash of the subscribed topics and the default assignor. A new hash
+ * triggers a new assignment, so changing the assignor reassigns every group. */
 static int64_t hash_of(const struct draft *d, const struct plan *plan)
 {
     uint64_t h = hash_more(UINT64_C(14695981039346656037), plan->topics,
@@ -335,7 +336,7 @@ static void index_topics(struct draft *d, const struct plan *plan,
         const struct assign_topic *t =
             bsearch(&sought, plan->topics, (size_t)plan->n_topics,
                     sizeof *plan->topics, by_id);
-        ASSERT(t != NULL); /* plan.topics was built from these lists */
+        ASSERT(t != NULL); /* plan->topics includes every resolved topic */
         places[i] = (int)(t - plan->topics);
     }
     qsort(places, (size_t)resolved->n, sizeof *places, by_index);
@@ -386,7 +387,8 @@ void draft_update_target(struct draft *d, bool changed, bool replaces)
     plan_begin(d, &plan);
     int64_t hash = d->lacks_matches ? d->topics_hash : hash_of(d, &plan);
     if (d->lacks_matches) {
-        req->image_seen = 0; /* the next heartbeat tries again */
+        /* Makes the next heartbeat resolve the topics again. */
+        req->image_seen = 0;
     }
     if (changed || hash != d->topics_hash) {
         d->topics_hash = hash;

@@ -20,7 +20,8 @@
  * code point, or one of these constants. */
 #define BEYOND_NONE 0
 #define BEYOND_ALL 1
-/* Not representable without Unicode tables or a list. */
+/* A value of set.beyond: describing the set's non-ASCII characters would need
+ * Unicode tables or a list. */
 #define BEYOND_UNKNOWN 2
 
 struct set {
@@ -37,7 +38,7 @@ struct instruction {
 };
 
 struct topic_pattern {
-    int n; /* reaching instruction `n` is a match */
+    int n; /* the length of `code`; running past its end means a match */
     struct instruction code[];
 };
 

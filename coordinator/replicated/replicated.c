@@ -387,8 +387,8 @@ void replicated_appended(struct replicated_topic *t, int32_t index,
     struct batch_header h;
     ASSERT(batch_header_read(batch, size, &h) == ERR_OK);
     if (h.leader_epoch != r->epoch) {
-        /* Another broker is the leader; the role change callback comes
-         * later. */
+        /* Drop the state now: another broker leads, although the role change
+         * callback has not run yet. */
         leave(r);
         return;
     }

@@ -96,7 +96,7 @@ static void each_batch(struct replicated *r, const struct replicated_open *o,
     for (size_t at = 0; at < o->batches.size; at += batch_size(&h)) {
         enum err status =
             batch_header_read(o->batches.data + at, o->batches.size - at, &h);
-        ASSERT(status == ERR_OK); /* validated on arrival */
+        ASSERT(status == ERR_OK); /* the batch was validated on arrival */
         each(r, o->batches.data + at, batch_size(&h), tail);
     }
 }
@@ -203,7 +203,7 @@ static void commit_replay(struct replicated *r, int64_t most)
         struct batch_header h;
         const uint8_t *batch = batches->data + c->at;
         enum err status = batch_header_read(batch, batches->size - c->at, &h);
-        ASSERT(status == ERR_OK); /* validated on arrival */
+        ASSERT(status == ERR_OK); /* the batch was validated on arrival */
         replicated_replay_batch(r, batch, batch_size(&h), r->tail_end);
         c->at += batch_size(&h);
         most -= (int64_t)h.last_offset_delta + 1;

@@ -323,7 +323,7 @@ void replicated_writes_leave(struct replicated *r)
     reject_all(r, &r->queue);
     reject_all(r, &r->parked);
     r->n_queue = 0;
-    r->waiting = NULL; /* the partition will complete that write */
+    r->waiting = NULL; /* already submitted, so the partition completes it */
 }
 
 /* ---- reading ------------------------------------------------------------- */

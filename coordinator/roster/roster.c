@@ -71,7 +71,8 @@ struct roster_settings roster_settings(const struct coordinator *c,
     struct roster_settings s =
         type == &share_group_type ? c->options.share : c->options.streams;
     const struct {
-        /* NULL: the group type has no such setting. */
+        /* The setting's key for each group type; NULL if the type has no such
+         * setting. */
         const char *share, *streams;
         int32_t *value;
     } overrides[] = {
@@ -344,7 +345,8 @@ enum err roster_replay(struct group_partition *gp,
     }
     struct classic_group *g = classic_group_make(gp, k.group);
     if (g->state != GROUP_EMPTY || g->pending != NULL) {
-        /* Classic members joined while the record waited to be appended. */
+        /* Drop the classic members that joined while this record waited to be
+         * appended. */
         classic_group_hand_over(g);
     }
     if (k.key < ROSTER_MEMBER) {

@@ -72,8 +72,10 @@ struct roster {
      * group. */
     uint64_t checked;
     uint64_t first_join_ms, assigned_ms;
-    uint64_t failed_ms;       /* share: when initializing partitions failed */
-    int64_t epoch_base;       /* share: see share_jobs.h */
+    uint64_t failed_ms; /* share: when initializing partitions failed */
+    /* Share groups: added to a job's log offset to form its state epoch
+     * (share_jobs.h). */
+    int64_t epoch_base;
     struct bytes shutdown_by; /* streams: the member that requested shutdown */
 };
 
@@ -103,7 +105,8 @@ static inline const void *roster_member_value(const struct roster_member *m,
     return roster_member_record(m, key)->value;
 }
 
-/* Both epochs start at 1, also if `r` is NULL. */
+/* The group epoch and the target assignment epoch. Both start at 1, and are 1
+ * if `r` is NULL. */
 int32_t roster_epoch(const struct roster *r);
 int32_t roster_target_epoch(const struct roster *r);
 const char *roster_state(const struct roster *r);
@@ -197,8 +200,8 @@ enum kafka_error roster_fence(struct roster_request *req, int32_t sent,
 void roster_heartbeat_begin(struct coordinator *c,
                             const struct roster_type *type,
                             struct roster_request *req);
-/* Call from the `done` callback of req->write. Returns the roster, or NULL
- * after an error. */
+/* Copies the write's error to the request. Returns the group's roster, or NULL
+ * after an error. Call from the `done` callback of req->write. */
 struct roster *roster_heartbeat_end(struct group_partition *gp,
                                     const struct roster_type *type,
                                     struct roster_request *req);

@@ -61,7 +61,8 @@ void roster_keep(struct roster_request *req, const struct codec_message *m,
     ASSERT(in.err == ERR_OK);
 }
 
-/* Null is valid; a string of only spaces and control characters is not. */
+/* Rejects an id that has only spaces and control characters. A null id is
+ * valid. */
 static bool is_valid_id(struct wire_str id)
 {
     int32_t blanks = 0;

@@ -18,7 +18,7 @@ struct share_fanout {
     int n_sent, n_in_flight;
     struct env_timer timer;
 };
-/* There must be at least one call. */
+/* Starts sending f->calls, which must not be empty. */
 void share_fanout_start(struct share_fanout *f, struct env *env);
 /* Fails the calls that are not sent yet. Returns true if `done` will still be
  * called. */

@@ -13,7 +13,7 @@
 
 /* The heartbeat interval while an assignment is about to be ready. */
 #define PENDING_HEARTBEAT_MS 250
-/* ShareFetch would reject a longer member id. */
+/* The longest member id that may join. ShareFetch would reject a longer id. */
 #define MEMBER_ID_MAX 36
 
 typedef struct share_group_member_metadata_value subscription;
@@ -258,7 +258,8 @@ static void assign(struct decision *d)
     simple_assign(&d->draft.scratch, d->first, d->n_topics, members,
                   d->n_subscribers);
     for (int i = 0; i < d->n_subscribers; i++) {
-        /* The heartbeat's sender comes last. */
+        /* The heartbeat's sender is the last subscriber, so d->target ends up
+         * as the sender's target. */
         d->target = assignor_output(d, &members[i]);
         roster_update(&d->draft, ROSTER_TARGET, d->subscribers[i].id,
                       &d->target);
@@ -286,8 +287,9 @@ static enum kafka_error update_target(struct decision *d, bool resubscribed)
         group.epoch = ++draft->epoch;
         roster_put(draft, ROSTER_EPOCH, WIRE_NULL_STR, &group);
     }
-    /* Skip the assignment interval when a subscription changes, because a
-     * member must lose a topic as soon as it unsubscribes. */
+    /* When a subscription changes, assign without waiting for the assignment
+     * interval, because a member must lose a topic as soon as it
+     * unsubscribes. */
     bool urgent = resubscribed && d->member != NULL;
     if (draft->epoch != draft->target_epoch &&
         (urgent || !roster_assignment_waits(draft, d->member))) {

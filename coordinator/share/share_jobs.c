@@ -57,8 +57,8 @@ static void add_call(struct share_job *job, enum share_call_kind kind,
         .start_offset = start_offset};
 }
 
-/* Adds a delete call for each partition of the topic, once. Returns the index
- * of the topic's first call. */
+/* Adds a delete call for each partition of the topic, unless the job already
+ * has those calls. Returns the index of the topic's first call. */
 static int plan_deletion(struct share_job *job, struct share_topic *t)
 {
     if (t->index == 0) {

@@ -8,7 +8,8 @@
 
 struct candidate {
     const struct simple_member *member;
-    /* Cursors into the member's `topics` and `partitions`. */
+    /* Indexes of the next entries to visit in the member's `topics` and
+     * `partitions`. */
     int next_topic, next_previous;
     /* The number of partitions assigned from the current pool, and the last
      * partition assigned. */
@@ -37,7 +38,8 @@ static int ascending(const void *a, const void *b)
 
 /* Assigns the partition to the candidate if the quotas allow it. When
  * partitions have several members each, no member gets more than two
- * partitions, so checking `last` is enough to avoid a duplicate. */
+ * partitions, so checking the last one (c->last) is enough to avoid a
+ * duplicate. */
 static bool offer(struct pool *p, struct candidate *c, int partition)
 {
     if (p->holders[partition] == p->copies || c->last == partition ||

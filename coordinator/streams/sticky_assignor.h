@@ -13,7 +13,7 @@
 
 /* The members that hold a task, as member indexes. */
 struct sticky_owners {
-    int active; /* -1: none */
+    int active; /* index of the active owner; -1: none */
     int standbys[LIMIT_STANDBY_REPLICAS];
     int n_standbys;
 };

@@ -26,7 +26,8 @@ const struct task *task_set_find(const struct task_set *s,
 /* How many tasks of `a` are in `b`. */
 int task_set_overlap(const struct task_set *a, const struct task_set *b);
 bool task_set_equal(const struct task_set *a, const struct task_set *b);
-/* The partitions of the subtopology whose tasks start at list[at]. */
+/* Returns the partition numbers of the consecutive tasks from s->list[at] that
+ * share a subtopology, and sets *n to their count. */
 int32_t *task_set_run(struct arena *a, const struct task_set *s, int at,
                       int32_t *n);
 

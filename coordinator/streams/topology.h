@@ -6,7 +6,7 @@
 #include "coordinator/roster/roster.h"
 #include "coordinator/streams/streams_group.h"
 
-/* Subtopologies are sorted by id. */
+/* A streams group's topology, with its subtopologies sorted by id. */
 typedef struct streams_group_topology_value streams_topology;
 typedef struct streams_group_topology_value_subtopology streams_subtopology;
 typedef struct streams_group_topology_value_topic_info streams_internal_topic;

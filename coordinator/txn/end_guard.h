@@ -18,7 +18,8 @@ struct end_guard_origin {
     uint64_t opened_ms;  /* when the connection opened (env_now_ms) */
 };
 
-/* Reset for each transaction. A zeroed guard admits every request. */
+/* The guard's state, which is reset for each transaction. A zeroed guard admits
+ * every request. */
 struct end_guard {
     uint64_t since_ms; /* when this broker learned of the transaction */
     uint64_t answered[END_GUARD_CONNECTIONS];

@@ -24,8 +24,9 @@ static bool same(struct producer_identity a, struct producer_identity b)
 }
 
 /* ---- epochs -------------------------------------------------------------- */
-/* The next epoch, or `spare` with epoch 0. An id of -1 in the result means that
- * a spare id is needed. */
+/* Returns `p` with its next epoch. If `p` has no id or no epoch left, returns
+ * the unused id `spare` with epoch 0. An id of -1 in the result means that a
+ * spare id is needed. */
 static struct producer_identity successor(struct producer_identity p,
                                           int64_t spare)
 {
@@ -133,8 +134,9 @@ struct producer_identity transaction_skip_epochs(
     if (p.epoch < TRANSACTION_EPOCH_LAST - TRANSACTION_SKIP_MAX) {
         p.epoch = (int16_t)(p.epoch + 1 + (int)(random % TRANSACTION_SKIP_MAX));
     } else if (begun->before.id < 0 && spare >= 0) {
-        /* Too few epochs are left, so use a new id. An existing producer keeps
-         * its id, or `precedes` would not recognize its retried request. */
+        /* Too few epochs are left to skip any, so switch to a new id. A
+         * producer that sent its previous identity keeps its id, or precedes()
+         * would not recognize its retried request. */
         p = (struct producer_identity){spare, 0};
     }
     return p;

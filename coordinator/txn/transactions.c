@@ -41,7 +41,8 @@ struct transaction {
     /* Requests that wait for the transaction to complete. */
     struct transaction_request *waiting;
     bool active; /* in owner->active */
-    /* an InitProducerId has begun this id since the log was loaded */
+    /* An InitProducerId has given this transactional id a new epoch since the
+     * log was loaded. */
     bool begun_here;
     struct transaction *prev_active, *next_active;
     UT_hash_handle hh;
@@ -226,7 +227,8 @@ static enum err replay(void *state, const struct batch_record *record,
         t->state = r.state;
         t->begun_here |= ip->live && r.state.phase == TRANSACTION_EMPTY;
         if (r.state.before.id < 0 && is_same(was.producer, r.state.producer)) {
-            /* Keep `before`, which records do not store. */
+            /* The record lacks the producer's previous identity, so keep the
+             * value from memory. */
             t->state.before = was.before;
         }
         if (r.state.phase == TRANSACTION_ONGOING &&
@@ -375,7 +377,8 @@ static void complete_done(struct replicated_write *w, void *state)
     if (t == NULL) {
         ending_free(e);
     } else if (w->error != KAFKA_NONE) {
-        /* The periodic tick retries the completion record. */
+        /* Writing the completion record failed. Set the time at which the
+         * periodic tick retries it. */
         e->markers[0].again_ms = env_now_ms(e->ts->options.env) + MARK_AGAIN_MS;
     } else {
         t->ending = NULL;
@@ -667,7 +670,8 @@ static enum kafka_error decide_end(struct replicated_write *w,
         bool wrote = t->state.phase == TRANSACTION_ONGOING;
         if (wrote && !req->bumps && !end_guard_admits(&t->guard, req->origin)) {
             req->doubted = true;
-            /* A client that is still waiting will retry. */
+            /* This EndTxn may be a delayed one from an earlier transaction, so
+             * reject it. A client that is still waiting will retry. */
             return KAFKA_CONCURRENT_TRANSACTIONS;
         }
         req->ends = true;

@@ -33,8 +33,10 @@ struct transaction_marker {
     bool commits, bumps;
     /* The transaction's times, by the wall clock. */
     int64_t started_ms, ended_ms;
-    void *owner;             /* for the callback's use */
-    struct uuid last_marked; /* also for the callback; initially zero */
+    void *owner; /* for the callback's use */
+    /* For the `mark` callback: the last topic that got this marker; initially
+     * zero. */
+    struct uuid last_marked;
     /* private */
     struct transaction_ending *ending;
     uint64_t again_ms;
@@ -85,7 +87,9 @@ struct transaction_request {
     int64_t spare_id;   /* an unused producer id; -1: none */
     bool commits;       /* END: commit, not abort */
     bool bumps;         /* the client gets a new epoch after each transaction */
-    struct end_guard_origin origin; /* for ADD and END without `bumps` */
+    /* ADD, END: the request's connection, which is used to detect a delayed
+     * EndTxn unless `bumps` is set. */
+    struct end_guard_origin origin;
     int n_partitions;
     const struct transaction_partition *partitions;
     /* VERIFY: marks each partition that was not added; may be NULL */
@@ -126,7 +130,8 @@ void transactions_request(struct transactions *ts,
 struct commit_hold {
     int32_t index; /* partition of __transaction_state */
     struct uuid id;
-    /* Counted from the first call with this id; 0 releases the hold. */
+    /* How long the hold lasts, counted from the first call with this id. 0
+     * releases the hold. */
     uint32_t duration_ms;
     void (*cb)(struct commit_hold *hold);
     void *arg;

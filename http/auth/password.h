@@ -1,9 +1,9 @@
-/* Proofs of a password that are cheaper than checking it: a cache for Basic
+/* Two ways to avoid the slow password check on each request: a cache for Basic
  * authentication, and session cookies. Runs on the call's shard.
  *
- * Invariant: both are MACs under a key that is derived from the user's stored
- * credentials. Every broker derives the same key, and changing the password or
- * deleting the user invalidates all proofs at once. */
+ * Invariant: cache entries and cookies are MACs under a key that is derived
+ * from the user's stored credentials. Every broker derives the same key, and
+ * changing the password or deleting the user invalidates them all at once. */
 #ifndef HTTP_AUTH_PASSWORD_H
 #define HTTP_AUTH_PASSWORD_H
 

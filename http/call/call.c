@@ -101,7 +101,8 @@ void rest_after(struct rest_call *call, uint64_t ms, rest_step next)
 static void on_readable(void *arg)
 {
     struct call *c = arg;
-    /* rest_body_poll can cause this event without setting after_body. */
+    /* Ignore the event unless the route is waiting for the body. rest_body_poll
+     * can trigger the event without waiting. */
     if (c->after_body != NULL) {
         call_body_take(c);
     }

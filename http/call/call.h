@@ -30,7 +30,8 @@ enum rest_route_flags {
     REST_NO_QUERY = 8,
 };
 struct rest_route {
-    const char *method; /* GET also serves HEAD, and must change nothing */
+    /* A GET route also serves HEAD, and must change nothing. */
+    const char *method;
     /* "{name}" matches one segment, and a final "{name...}" all the rest. */
     const char *path;
     rest_step handle;

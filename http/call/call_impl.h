@@ -46,8 +46,10 @@ struct rest_identity {
     const char *host;             /* the client's IP address */
     const char *certificate_user; /* or NULL */
     enum rest_method method;
-    int64_t expires_ms;         /* wall clock; 0: never */
-    uint8_t key[REST_KEY_SIZE]; /* see http/auth/password.h */
+    int64_t expires_ms; /* wall clock; 0: never */
+    /* The MAC key derived from the user's credentials
+     * (http/auth/password.h). */
+    uint8_t key[REST_KEY_SIZE];
     /* Whether the credentials are still valid. NULL means always valid. */
     bool (*is_valid)(struct rest_call *call);
 };
@@ -61,12 +63,15 @@ struct call {
     struct rest_identity identity;
     struct cleanup *cleanups;
     unsigned holds;
-    rest_step cancel; /* stops an operation that holds the call; or NULL */
+    /* Cancels the operation that keeps the call allocated; or NULL. */
+    rest_step cancel;
     struct env_deferred free_later;
     bool streaming, events, has_policy;
-    const char *ignored_fields; /* see rest_warn_of_fields; or NULL */
-    bool synced;                /* see rest_metadata_sync */
-    /* This call's shares of the same counters in struct rest_shard. */
+    /* The ignored JSON fields for the Warning header, or NULL. */
+    const char *ignored_fields;
+    bool synced; /* rest_metadata_sync has refreshed this broker's metadata */
+    /* The bytes that this call has added to the counters of the same names in
+     * struct rest_shard. */
     size_t body_bytes, fetched_bytes;
 
     struct env_timer timer;

@@ -28,12 +28,15 @@ struct kafka_request {
     struct arena copy; /* holds a copy of the request, for retries */
     uint64_t begun_ms, deadline_ms;
     unsigned attempts;
-    bool may_sync, syncing; /* see sync_and_retry */
+    /* After an unknown-topic error, this broker's metadata may be refreshed
+     * (`may_sync`), or is being refreshed (`syncing`). */
+    bool may_sync, syncing;
     struct env_timer timer;
     bool complete; /* the timer delivers `response` instead of retrying */
     const void *response;
-    size_t held_bytes; /* this request's share of home->fetched_bytes */
-    const char *why;   /* why there is no response */
+    /* The bytes that this request has added to its shard's fetched_bytes. */
+    size_t held_bytes;
+    const char *why; /* why there is no response */
 };
 
 uint64_t rest_backoff_ms(unsigned attempt)

@@ -29,7 +29,9 @@ struct rest_kafka_options {
     bool to_broker; /* send to `broker`, not to the leader or coordinator */
     node_id broker;
     bool optional; /* without a response, `done` gets NULL */
-    bool paged;    /* as in struct route_identity */
+    /* The caller charges fetched bytes to the quota itself, with
+     * throttle_page. */
+    bool paged;
 };
 void rest_kafka_with(struct rest_call *call,
                      const struct rest_kafka_options *options);

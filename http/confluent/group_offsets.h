@@ -27,7 +27,8 @@ void consumer_fetch_offsets(struct rest_call *call,
 void consumer_commit_offsets(struct rest_call *call,
                              struct partition_selection partitions,
                              rest_kafka_done done);
-/* Each offset is REST_LATEST or REST_EARLIEST. */
+/* Sends ListOffsets for the partitions. Each partition's `offset` must be
+ * REST_LATEST or REST_EARLIEST. */
 void consumer_list_offsets(struct rest_call *call,
                            struct partition_selection partitions, bool retries,
                            rest_kafka_done done);

@@ -25,8 +25,8 @@ struct instance_partition {
      * -1. */
     int64_t delivered;
     int64_t committed; /* the group's offset when it was last seen; or -1 */
-    /* If not 0, another consumer may have processed the records up to this
-     * offset, so a new committed offset moves `offset` forward. */
+    /* If not 0, another consumer may have processed the records up to
+     * skip_limit, so a new commit in the group moves `offset` forward. */
     int64_t skip_limit;
 };
 
@@ -36,7 +36,7 @@ struct instance_topic {
     /* A slice of the instance's `partitions`. */
     struct instance_partition *partitions;
     int32_t n_partitions;
-    int32_t first; /* the partition that is read first; it rotates */
+    int32_t first; /* index of the partition to read first; rotates */
     /* The topic was deleted; rechecked by each request, not encoded. */
     bool deleted;
 };
@@ -57,7 +57,7 @@ struct instance {
     int32_t n_topics;
     struct instance_partition *partitions;
     int32_t n_partitions;
-    int32_t first; /* the topic that is read first; it rotates */
+    int32_t first; /* index of the topic to read first; rotates for fairness */
     /* The broker that served the last poll, and knows whether its response was
      * sent (instance_store.h); or -1. */
     node_id witness;

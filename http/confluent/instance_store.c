@@ -94,8 +94,8 @@ static void send_to(struct rest_call *call, node_id node,
     rest_kafka_with(call, &options);
 }
 
-/* Sends to the next holder. After the last, runs `then` if a majority
- * responded. */
+/* Sends the action to the next broker that stores a copy of the instance. After
+ * the last broker, runs `then` if a majority responded. */
 static void send_to_next(struct rest_call *call, enum instance_action action,
                          rest_kafka_done done, rest_step then)
 {

@@ -34,10 +34,10 @@ void consumer_load_named(struct rest_call *call, struct wire_str name,
 /* Discards unsaved changes and call->out, and runs `loaded` again. */
 void consumer_reload(struct rest_call *call);
 /* Saves the instance, unless all brokers with a copy already have this state.
- * If instance.witness is set, `saved` must send the HTTP response
- * immediately. */
+ * After a poll that returns records (instance.witness is set), `saved` must
+ * send the HTTP response immediately. */
 void consumer_save(struct rest_call *call, rest_step saved);
-/* Saves, and responds with status 204. */
+/* Saves the consumer instance, and responds with status 204. */
 void consumer_save_and_respond(struct rest_call *call);
 
 #endif

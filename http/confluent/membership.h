@@ -14,7 +14,8 @@ enum consumer_update {
     /* Auto-commits, takes the group's assignment and finds start offsets. */
     UPDATE_FOR_POLL,
     UPDATE_FOR_SEEK,
-    /* Only resolves REST_LATEST and REST_EARLIEST. */
+    /* Only converts the positions REST_LATEST and REST_EARLIEST to real
+     * offsets. */
     UPDATE_AFTER_SEEK,
     /* Renews the membership, and keeps the assignment. */
     UPDATE_FOR_COMMIT,

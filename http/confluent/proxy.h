@@ -35,7 +35,8 @@ enum proxy_error proxy_code_of(int16_t kafka_error);
 void proxy_write_v2_error(struct rest_call *call, struct rest_error *error);
 void proxy_write_v3_error(struct rest_call *call, struct rest_error *error);
 
-/* What precedes a route's path in the client's URLs (base_url.c). */
+/* Returns the base URL by which the client reached the API: everything before a
+ * route's path (base_url.c). */
 const char *proxy_base_url(struct rest_call *call);
 /* Percent-encodes `text` for use as one URL path segment. */
 const char *proxy_escape(struct rest_call *call, struct wire_str text);
@@ -51,7 +52,7 @@ bool proxy_field_list(struct rest_call *call, const char *name,
 #define PROXY_RESOURCE_TOPIC 2
 
 struct proxy_lookup {
-    /* NULL if the path names a topic. */
+    /* The cluster's metadata; NULL if the URL path names a topic. */
     const struct metadata_response *cluster;
     /* The topic and partition that the path names, or NULL. */
     const struct metadata_response_topic *topic;
@@ -64,7 +65,8 @@ struct proxy_lookup {
 enum proxy_wanted {
     PROXY_ALL_TOPICS = 1, /* list all topics, unless the path names a topic */
     PROXY_CONFIGS = 2,    /* also fetch the topic's configuration */
-    /* `next` only writes call->out, inside rest_work; status 200 follows. */
+    /* Run the `next` step inside rest_work, and then respond with status 200.
+     * That step must only write call->out. */
     PROXY_THEN_RESPOND = 4,
 };
 /* Sets call->state to a struct proxy_lookup and runs `next`. Ends the call if

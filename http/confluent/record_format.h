@@ -12,10 +12,11 @@ struct format_names {
 };
 extern const struct format_names format_names[N_FORMATS];
 
-/* Both return NULL, or a static sentence about what is invalid. */
+/* record_parse_v2 and record_parse_v3 return NULL on success, or else a static
+ * error message. */
 const char *record_parse_v2(struct arena *arena, struct json_in json,
                             enum record_format format, struct rest_record *out);
-/* `types` gets the formats of the key and the value. */
+/* Sets types[0] to the key's format, and types[1] to the value's. */
 const char *record_parse_v3(struct arena *arena, struct json_in json,
                             enum record_format types[2],
                             struct rest_record *out);

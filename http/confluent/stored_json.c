@@ -61,12 +61,15 @@ static void rewrite_string(struct rewriter *w)
     copy(w, n + 1);
 }
 
-/* Writes D.DDD times ten to `power` as Double.toString does. */
+/* Writes the number digits[0].digits[1..n) * 10^power in the format of Java's
+ * Double.toString. */
 static void put_decimal(struct rewriter *w, const uint8_t *digits, int64_t n,
                         int64_t power)
 {
     bool plain = power >= PLAIN_POWER_MIN && power <= PLAIN_POWER_MAX;
-    int64_t units = plain ? power : 0; /* the digit before the point */
+    /* The index in `digits` after which the decimal point goes. It is negative
+     * if leading zeros are needed. */
+    int64_t units = plain ? power : 0;
     for (int64_t i = units < 0 ? units : 0; i < n || i <= units + 1; i++) {
         uint8_t digit = i >= 0 && i < n ? digits[i] : '0';
         buffer_append(&w->out, &digit, 1);

@@ -9,8 +9,8 @@
 #define DEFAULT_TIMEOUT_MS 1000
 
 /* ---- create -------------------------------------------------------------- */
-/* Sets `out` to an index into `choices`, ignoring case. A boolean may be
- * quoted. */
+/* Reads the setting `name`, and sets `out` to the index of its value in
+ * `choices`, ignoring case. A boolean may be quoted. */
 static bool read_setting(struct rest_call *call, const char *name,
                          const char *choices, int *out)
 {

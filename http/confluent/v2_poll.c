@@ -97,8 +97,8 @@ static bool is_full(const struct rest_call *call)
     return poll_of(call)->holds || call->out.text.size >= LIMIT_REST_PAGE;
 }
 
-/* The first record is returned whatever its size, so that polls make progress.
- */
+/* Adds a record to the poll's response. The first record is added whatever its
+ * size, so that polls make progress. */
 static bool add_record(struct rest_call *call, const struct rest_read_record *r)
 {
     const struct consumer *c = call->state;
@@ -149,8 +149,8 @@ static void on_page(struct rest_call *call)
         }
     }
     /* Rotate the starting topic and partition, so that none starves. The next
-     * round starts after those that returned records, or that are stuck at an
-     * invalid record. */
+     * round starts after a topic and partition that returned records, or
+     * stopped at an invalid record. */
     if (poll->read.n_records > poll->holds ||
         (poll->holds && poll->n_records == 0)) {
         poll->topic->first = poll->read.first;
@@ -253,14 +253,14 @@ static void begin_reading(struct rest_call *call)
 }
 
 /* ---- the start of a round ------------------------------------------------ */
-/* Saves before reading, so that the member epoch and start offsets are kept
- * even if the client disconnects. */
+/* Saves the consumer instance before reading records, so that the member epoch
+ * and start offsets are kept even if the client disconnects. */
 static void on_updated(struct rest_call *call)
 {
     consumer_save(call, begin_reading);
 }
 
-/* Only an Accept header that names another format is rejected. */
+/* Returns false only if the Accept header names another record format. */
 static bool accepts(const struct rest_call *call, enum record_format format)
 {
     static const char prefix[] = "application/vnd.kafka.";

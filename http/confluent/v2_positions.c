@@ -5,7 +5,8 @@
 #include "http/confluent/routes.h"
 #include "http/limits.h"
 
-/* For read_partitions: each item has its own offset. */
+/* As the `offset` argument of read_partitions: take each partition's offset
+ * from the request body. */
 #define GIVEN_OFFSETS 0
 
 /* Parses the body's list "offsets" if `offset` is GIVEN_OFFSETS. Otherwise
@@ -288,8 +289,8 @@ void v2_commit(struct rest_call *call)
             return;
         }
         for (int i = 0; i < commit->named->n; i++) {
-            /* The client names the last processed record, but Kafka stores the
-             * offset of the next. */
+            /* Add 1: the client names the last record that it processed, but
+             * Kafka stores the offset of the next record. */
             commit->named->list[i].offset++;
         }
     }

@@ -9,7 +9,7 @@
 /* The items to write: all of a list, or the one that the path names. */
 struct selection {
     const char *noun;
-    struct wire_str named; /* null: all */
+    struct wire_str named; /* the item named in the URL path; null: all items */
     bool found;
 };
 

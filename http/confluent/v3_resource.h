@@ -11,7 +11,7 @@ struct v3_resource {
     const char *cluster_id;
 };
 
-/* Fails the call and returns false if the path names another cluster. */
+/* Fails the call and returns false if the URL path names another cluster. */
 bool v3_check_cluster(struct rest_call *call);
 
 struct v3_resource v3_cluster(struct rest_call *call, struct wire_str id);
@@ -23,7 +23,8 @@ void v3_begin(struct rest_call *call, const char *kind,
               struct v3_resource self);
 /* Opens the list that the request's path names, and its array of items. */
 void v3_begin_list(struct rest_call *call, const char *kind);
-/* A link to FROM/PATH. */
+/* Writes a link member called `name`, whose URL is that of `from` followed by
+ * "/" and `path`. */
 void v3_link(struct rest_call *call, const char *name, struct v3_resource from,
              const char *path);
 

@@ -48,7 +48,8 @@ size_t json_in_bom_size(const void *text, size_t size);
 enum json_in_type json_in_type(struct json_in value);
 /* Whether the value is neither absent nor null. */
 bool json_in_is_set(struct json_in value);
-/* A member of an object; takes time in proportion to the object's size. */
+/* Returns the object's member called `name`. Takes time proportional to the
+ * object's size. */
 struct json_in json_in_get(struct json_in object, const char *name);
 /* Steps through an array or an object. `*item` is all zero at first. `name`
  * may be NULL. */

@@ -23,7 +23,7 @@
 #define ATTEMPT_MS 5000
 
 struct lane {
-    int32_t partition; /* must be first */
+    int32_t partition; /* must be the first field */
     int32_t *sequence;
     struct rest_record **records; /* the records without a result yet */
     int32_t n_left, n_batched;
@@ -206,8 +206,9 @@ static bool lane_isolate_error(struct producing *p, struct lane *l,
                   message_of(p, code, l->result->error_message));
         l->batched_max = INT32_MAX;
     } else if (invalid && l->result->n_record_errors == 0) {
-        /* No record is named. Retry if other partitions' errors may have used
-         * up the response's limit on record errors. */
+        /* The response does not say which record is invalid. Retry if other
+         * partitions' errors may have used up the response's limit on record
+         * errors. */
         return p->names_records;
     } else if (!invalid || !fail_named_records(p, l)) {
         return false;

@@ -14,9 +14,10 @@ struct rest_record {
     struct wire_bytes key, value; /* n == -1: null */
     struct record_header *headers;
     int32_t n_headers;
-    /* rest_produce overwrites the next two fields with the values that it
-     * used. */
-    int32_t partition; /* -1: Java's key hash, or any if there is no key */
+    /* rest_produce overwrites the next two fields with the values that it used.
+     * For partition -1, it hashes the key as Java's producer does, or picks any
+     * partition if there is no key. */
+    int32_t partition;
     int64_t timestamp; /* -1: now */
     /* Results. After REQUEST_TIMED_OUT the record may have been written; after
      * any other error it was not. */
@@ -27,7 +28,7 @@ struct rest_record {
 
 struct rest_produce {
     struct wire_str topic;
-    struct rest_record *records; /* see rest_admit_records */
+    struct rest_record *records; /* first count them with rest_admit_records */
     int32_t n_records;
     enum batch_codec codec;
     bool auto_create;   /* if auto.create.topics.enable allows it */

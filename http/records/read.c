@@ -237,7 +237,8 @@ static void end_page(struct rest_call *call)
     g->done(call);
 }
 
-/* HTTP clients do not throttle themselves, so the page is delayed. */
+/* Called when the page has been charged to the quota. Delays the page by
+ * `throttle_ms`, because HTTP clients do not throttle themselves. */
 static void on_counted(void *arg, uint32_t throttle_ms)
 {
     struct rest_call *call = arg;
@@ -254,9 +255,9 @@ static void on_counted(void *arg, uint32_t throttle_ms)
     rest_after(call, throttle_ms, end_page);
 }
 
-/* If the page is empty although the read is not at the end, a leader may be
- * changing. The read is then retried a little longer than the client's wait
- * time. */
+/* Ends the page, or fetches again. An empty page before the end of the
+ * partitions suggests a leader change, so fetching then continues for up to
+ * LIMIT_REST_PARTIAL_MS, even beyond the client's wait time. */
 static void after_round(struct rest_call *call)
 {
     struct reading *g = reading_of(call);

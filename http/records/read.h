@@ -10,8 +10,9 @@
 #include "http/call/call.h"
 #include "partition/record/batch.h"
 
-/* Start offsets that rest_read_open resolves. An unavailable partition keeps
- * its value until a later page can resolve it. */
+/* Placeholder start offsets, which rest_read_open converts to real offsets. An
+ * unavailable partition keeps its placeholder until a later page can convert
+ * it. */
 #define REST_LATEST (-1)
 #define REST_EARLIEST (-2)
 #define REST_AT_TIME (-3)
@@ -38,7 +39,8 @@ struct rest_read_record {
 struct rest_read {
     struct wire_str topic;
     struct uuid topic_id; /* zero: set by rest_read_open */
-    /* Ascending by partition. The route may change offsets between pages. */
+    /* The read position in each partition, sorted by partition. The route may
+     * change the offsets between pages. */
     struct rest_position *positions;
     int32_t n_positions;
     /* Also read the partitions that are not in `positions`. They begin at
@@ -46,19 +48,22 @@ struct rest_read {
      * opened. */
     bool all_partitions;
     int64_t start;
-    int64_t time_ms; /* for REST_AT_TIME, and a deferred REST_LATEST */
-    int64_t last;    /* start this many records before REST_LATEST */
+    /* The timestamp for REST_AT_TIME. For a REST_LATEST that could not be
+     * resolved yet, the time at which the read began. */
+    int64_t time_ms;
+    int64_t last; /* start this many records before REST_LATEST */
     bool uncommitted;
     /* Report a deleted topic or an offset beyond the end in the position's
      * `error`, instead of ending the call. */
     bool lenient;
     bool impatient;      /* an empty page does not wait for an election */
     int32_t fetch_bytes; /* 0: LIMIT_REST_PAGE */
-    /* Receives each record, under the rules of rest_work's `run`. Returns false
-     * to end the page after this record. */
+    /* Receives each record, possibly on a worker thread (see rest_work).
+     * Returns false to end the page after this record. */
     bool (*each)(struct rest_call *call, const struct rest_read_record *record);
     int32_t n_records; /* result: records in the last page */
-    int32_t first;     /* the position that is read first; it rotates */
+    /* Index in `positions` to read first; rotates for fairness. */
+    int32_t first;
 };
 
 /* Sets all fields except `topic` and `each` from the query parameters cursor,

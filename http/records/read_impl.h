@@ -10,12 +10,13 @@
 
 /* The search for one partition's start offset. */
 struct lookback {
-    /* ListOffsets has returned the end offset, and the offset for the
-     * timestamp. */
+    /* Whether ListOffsets has returned the end offset (`has_end`), and the
+     * offset for the timestamp (`has_time`). */
     bool has_end, has_time;
     bool has_epoch_end;
     int64_t log_start, window_end;
-    /* For read_last.c. */
+    /* The fields below track the search for the last N records
+     * (read_last.c). */
     bool active;
     bool skips;      /* the window has too many records, and is read again */
     int64_t at;      /* the next offset to count */
@@ -31,8 +32,10 @@ struct reading {
     unsigned attempts;
 
     struct arena round; /* the current request and its response */
-    const struct fetch_response_partition **results; /* by position, or NULL */
-    size_t fetched_bytes; /* this read's share of home->fetched_bytes */
+    /* Indexed like read->positions; NULL where there is no result. */
+    const struct fetch_response_partition **results;
+    /* The bytes that this read has added to home->fetched_bytes. */
+    size_t fetched_bytes;
     size_t page_bytes;
     bool full, moved;
     struct page_quota quota;
@@ -40,7 +43,7 @@ struct reading {
     size_t quota_bytes, quota_bytes_max;
 
     /* Used only while start offsets are being resolved. */
-    struct lookback *lookbacks; /* by position */
+    struct lookback *lookbacks; /* indexed like read->positions */
     size_t lookback_bytes;
     bool opening;
     rest_step resolved;
@@ -60,8 +63,8 @@ bool reading_add_partitions(struct rest_call *call, int32_t count,
 
 /* Tries once to resolve the start offsets that are left. */
 void reading_resolve(struct rest_call *call, rest_step next);
-/* Finishes the searches for the start offsets of `last=N`, and then runs
- * `resolved`. */
+/* For the query parameter `last=N`: finds the offset of each partition's Nth
+ * record before the end, and then runs the step reading.resolved. */
 void reading_look_back(struct rest_call *call);
 
 /* Sends a Fetch. `offsets` has one entry per position, and negative entries are
@@ -72,7 +75,8 @@ void reading_fetch(struct rest_call *call, const int64_t *offsets,
  * batch is left. */
 bool reading_batch_at(const struct fetch_response_partition *result, size_t at,
                       struct batch_header *h);
-/* Whether consumers skip the batch. Must see a result's batches in order. */
+/* Whether consumers skip the batch. Call for each batch of `result`, in
+ * order. */
 bool reading_is_hidden(const struct fetch_response_partition *result,
                        const struct batch_header *h);
 

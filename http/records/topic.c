@@ -89,7 +89,8 @@ void rest_topic_find(struct rest_call *call,
     c->finding->lookup = *lookup;
     c->finding->begun_ms = env_now_ms(call->shard->env);
     c->finding->attempts = 0;
-    /* Allow a new metadata sync for each lookup of a stream. */
+    /* Allow another metadata sync, because a streaming call looks up its topic
+     * many times. */
     c->synced = false;
     request_metadata(call);
 }

@@ -13,8 +13,8 @@ struct rest_topic_lookup {
     struct wire_str name; /* null: look up by `id` */
     struct uuid id; /* with a name: the expected topic id, or zero for any */
     bool auto_create;
-    /* If this partition is unknown, the lookup is repeated as for an unknown
-     * topic. */
+    /* A partition that the caller expects. If the topic lacks it, the lookup is
+     * repeated with current metadata. */
     int32_t partition;
     /* The callback must check topic->error_code. The topic is valid until the
      * next lookup. */
@@ -28,8 +28,8 @@ void rest_topic_find(struct rest_call *call,
  * not know this existing topic yet. */
 bool rest_topic_may_recover(const struct rest_call *call, const struct uuid *id,
                             int16_t code);
-/* The error to report after rest_topic_may_recover returned true, chosen so
- * that the HTTP status is not 404. */
+/* Maps an error for which rest_topic_may_recover returned true to one that does
+ * not give HTTP status 404. */
 int16_t rest_as_retriable(int16_t code);
 /* For qsort and bsearch of structs that start with an int32_t partition. */
 int rest_partition_order(const void *a, const void *b);

@@ -247,8 +247,9 @@ static void read_strict_field(struct parse *p, struct http_text name,
 {
     struct http_request *out = p->out;
     struct http_text value = http_text_trim(raw);
-    /* Do not trim a value with tabs if the field frames the body, so that it is
-     * rejected. Parsers disagree about such tabs. */
+    /* If the value contains a tab, use it untrimmed for the fields that frame
+     * the body, so that the request is rejected. Parsers disagree about such
+     * tabs. */
     struct http_text framing = memchr(raw.p, '\t', raw.n) == NULL ? value : raw;
     if (http_text_is_word(name, "host")) {
         p->n_hosts++;

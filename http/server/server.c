@@ -313,7 +313,8 @@ void http_server_adopt(struct http_server *s, struct env_stream *stream,
                        void *peer)
 {
     bool surplus = !free_slot(s);
-    /* s->n also counts connections that are being rejected or closed */
+    /* Allow up to twice the limit, because s->n also counts connections that
+     * are being rejected or closed. */
     if (s->closed != NULL || s->n >= 2 * s->options.connections_max ||
         (surplus && s->options.dialect == HTTP_PROBES)) {
         env_stream_close(stream);

@@ -165,7 +165,8 @@ static void write_share(struct rest_call *call)
     }
 }
 
-/* Members have tasks instead of partitions, so `assignment` stays empty. */
+/* Writes a streams group. Its members have tasks instead of partitions, so each
+ * JSON `assignment` array stays empty. */
 static void write_streams(struct rest_call *call)
 {
     const struct streams_group_describe_response_group *g = call->state;

@@ -43,8 +43,9 @@ const struct source_settings *source_client_settings(
 void source_client_set_broker(struct source_client *client, node_id node,
                               struct wire_str host, int32_t port);
 
-/* As a call's node: a connection of its own to any broker. It tries the
- * bootstrap servers and the known brokers in turn before the call fails. */
+/* A value for source_call.node: send to any broker, over a separate connection.
+ * The call fails only after trying the bootstrap servers and the known brokers
+ * in turn. */
 #define SOURCE_ANY_BROKER (-1)
 /* Moves the SOURCE_ANY_BROKER connection to the next broker, unless it is in
  * use. */
@@ -56,11 +57,11 @@ struct source_call {
     /* The highest version in this range that both sides support is used.
      * max_version 0 means the highest that Flotilla knows. */
     int8_t min_version, max_version;
-    bool pinned; /* only min_version will do */
+    bool pinned; /* use exactly min_version */
     node_id node;
-    /* If not NULL, it selects the broker: HOST:PORT, or ID@HOST:PORT behind a
-     * gateway. A Metadata response then updates the known brokers only if
-     * `node` is SOURCE_ANY_BROKER. */
+    /* If not NULL, the call goes to this address instead of `node`: HOST:PORT,
+     * or ID@HOST:PORT behind a gateway. A Metadata response then updates the
+     * known brokers only if `node` is SOURCE_ANY_BROKER. */
     const char *address;
     bool session; /* uses a second connection to that address */
     /* The API's request struct, valid for every version in the range. It is
@@ -70,7 +71,8 @@ struct source_call {
     /* Called once, never inside source_call_send. */
     void (*cb)(struct source_call *call);
     void *arg;
-    /* For the request's memory, if the caller likes. The response is added. */
+    /* Receives the decoded response. The caller may also build the request
+     * here. */
     struct arena arena;
 
     /* ERR_OK; ERR_UNREACHABLE, ERR_TIMEOUT, ERR_CLOSED; ERR_REFUSED (TLS or

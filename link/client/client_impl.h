@@ -52,7 +52,7 @@ struct source_client {
     struct source_broker unknown;  /* fails calls to nodes without an address */
     struct source_broker *addressed; /* for calls that name an address */
     unsigned any_position, any_attempts;
-    /* The address that requests to any broker try first. */
+    /* The address to try first for a request that any broker can serve. */
     char preferred[LIMIT_ADDRESS];
     /* The ApiVersions timeout that was long enough for the latest request. */
     uint64_t greeting_ms;
@@ -60,7 +60,7 @@ struct source_client {
     uint64_t token_until_ms;
     struct {
         struct env_work work;
-        bool loading; /* the worker owns the fields below */
+        bool loading; /* while set, a worker thread owns the fields below */
         bool failed;
         struct tls_context *context, *token_context;
         char why[LIMIT_LINK_REASON];

@@ -131,8 +131,8 @@ static bool fail_by_tls(struct source_connection *c)
         env_tls_why(c->stream, why, sizeof why);
     }
     if (why[0] != '\0' && c->client->settings->for_command) {
-        /* Remove the advice at the end of the message, which applies only to
-         * brokers. */
+        /* Remove the advice at the end of the TLS error message, because that
+         * advice applies only to brokers. */
         char *advice = strstr(why, "): add its CA");
         bool ours = strstr(why, "certificate of this broker") != NULL;
         if (advice != NULL) {
@@ -254,8 +254,8 @@ static struct iovec on_alloc(struct env_stream *stream)
 
 static void stream_ended(struct source_connection *c)
 {
-    /* A listener that requires SASL closes at the first request after
-     * ApiVersions. */
+    /* An early close suggests wrong security settings: a listener that requires
+     * SASL closes at the first request after ApiVersions. */
     bool early = !c->ready || c->correlation <= 2;
     if (!fail_by_tls(c)) {
         source_connection_fail(

@@ -70,8 +70,9 @@ static void on_selected(struct source_call *call)
     int16_t error =
         ((const struct select_broker_response *)call->response)->error_code;
     source_call_release(call);
-    /* If the address names no broker id, an error is ignored: it occurs when a
-     * real broker has the gateway's id. */
+    /* Ignore a SelectBroker error if the address has no "ID@" prefix. The error
+     * then means that a real broker, whose id equals the gateway's, was
+     * mistaken for a gateway. */
     if (error == KAFKA_NONE ||
         source_address_dialled(c->address) == c->address) {
         c->ready = true;

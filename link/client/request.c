@@ -14,7 +14,8 @@
 #define PAUSE_MS 100
 /* The initial ApiVersions timeout. It doubles while it proves too short. */
 #define GREETING_MS 1000
-/* A connection that was idle this long no longer proves its broker alive. */
+/* A connection that was idle this long is replaced before the next request,
+ * because its broker may have hung meanwhile. */
 #define IDLE_MS 200
 #define CHANGE_ATTEMPTS 3
 /* A failed login is retried, because new credentials take a moment to reach
@@ -77,7 +78,7 @@ static bool is_idempotent(const struct source_call *call)
         case API_DELETE_SHARE_GROUP_OFFSETS:
         case API_OFFSET_COMMIT:
         case API_OFFSET_DELETE:
-        case API_REDRIVE_SHARE_GROUP: /* delivery is at least once */
+        case API_REDRIVE_SHARE_GROUP: /* a repeat only redelivers records */
         case API_UPDATE_FEATURES:
             return true;
         default:
@@ -300,7 +301,9 @@ static void attempt(struct source_request *r)
                           : r->address != NULL ? r->address
                                                : r->found;
     struct source_call *call = &r->call;
-    if (address == NULL) { /* another request has changed the known brokers */
+    if (address == NULL) {
+        /* No address is left, because another request has changed the list of
+         * known brokers. */
         retry_if(r, r->patient);
         return;
     }
@@ -324,8 +327,9 @@ static void attempt(struct source_request *r)
     }
     source_call_send(r->client, call);
 
-    /* A read leaves time to try other bootstrap servers. A change gets all the
-     * remaining time. */
+    /* Choose this attempt's timeout. A read-only request leaves time to try
+     * other bootstrap servers. Any other request gets all the remaining
+     * time. */
     uint64_t left = left_until(r, r->end_ms);
     unsigned n = any && source_api_is_read(call->api)
                      ? (unsigned)MIN(r->client->settings->n_bootstrap, 3)

@@ -60,7 +60,7 @@ struct source_request {
 
 void source_request_send(struct source_client *client,
                          struct source_request *request);
-/* Requests to any broker try this address first. */
+/* Sets the address to try first for a request that any broker can serve. */
 void source_client_prefer(struct source_client *client, const char *address);
 /* The address of a broker in the routing table; NULL if it is unknown. */
 const char *source_client_route(struct source_client *client, node_id node);

@@ -288,7 +288,7 @@ static const char *parse_tls(struct source_settings *s)
         .chain = pem_store(s, CHAIN),
         .key = pem_store(s, KEY),
         .trust = pem_store(s, TRUST),
-        .client_auth = TLS_CLIENT_MUST, /* verifies the other side */
+        .client_auth = TLS_CLIENT_MUST, /* verify the server's certificate */
         .any_host = algorithm[0] == '\0' || strcasecmp(algorithm, "none") == 0,
         .v1_2 = strstr(s->values[TLS_VERSIONS], "TLSv1.2") != NULL,
         .v1_3 = strstr(s->values[TLS_VERSIONS], "TLSv1.3") != NULL,

@@ -50,7 +50,7 @@ struct source_settings {
     } command;
     /* private */
     struct arena arena;
-    const char **values; /* by key */
+    const char **values; /* the property values, indexed by key */
 };
 
 /* The value of a property, or NULL if it is not set. */

@@ -89,7 +89,9 @@ static void on_response(struct source_call *call)
         }
     }
     feed->exchange = NULL;
-    arena_free(&call->arena); /* copies need only the response's bytes */
+    /* Free the decoded response. Pending appends point only into its raw
+     * bytes. */
+    arena_free(&call->arena);
     exchange_unref(x);
     env_timer_start(&feed->timer, delay_ms);
 }

@@ -4,7 +4,8 @@
 #include "link/fetch/fetcher_impl.h"
 #include "metadata/links/link_settings.h"
 
-/* Each tick visits every cursor, so changes are handled in batches. */
+/* The delay between a change and the next tick. Each tick visits every cursor,
+ * so the delay lets one tick handle many changes. */
 #define TICK_HURRIED_MS 50
 #define TICK_IDLE_MS 1000
 

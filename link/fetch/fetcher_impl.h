@@ -29,7 +29,8 @@ enum cursor_step {
     STEP_FETCH
 };
 
-/* The search for the source's newest batch that the mirror should have too. */
+/* The state of a binary search for the anchor: the newest batch of the source
+ * that the mirror should also have. */
 struct anchor {
     int64_t low, high; /* the offsets [low, high) are left to search */
     int64_t middle;
@@ -56,9 +57,12 @@ struct attachment {
     int64_t log_start;  /* the highest log start that the source reported */
     bool requested;     /* the request in flight includes this cursor */
     bool responded;     /* a Fetch response has listed this partition */
-    /* The offset to fetch is unknown until the cursor's operations are done. */
+    /* The offset to fetch is unknown until the local partition has finished the
+     * cursor's pending copies and reads. */
     bool offset_unknown;
-    struct anchor anchor; /* to be compared before anything is copied */
+    /* Finds a batch that both logs should have. Nothing is copied until that
+     * batch has been compared. */
+    struct anchor anchor;
     bool in_session;
     int64_t session_offset;
     uint64_t progress_ms;
@@ -72,8 +76,9 @@ struct sighting {
     /* The mirror has everything that the source had at complete_ms. That time
      * advances to goal_ms when the mirror reaches `goal`. */
     uint64_t complete_ms, goal_ms;
-    int64_t goal; /* -1: none */
-    /* If false, complete_ms is only the time at which this broker took over. */
+    int64_t goal; /* the source's end offset at goal_ms; -1: none */
+    /* If false, the lag is unknown: complete_ms is only the time at which this
+     * broker became the leader. */
     bool measured;
 };
 
@@ -84,8 +89,8 @@ struct source_cleanup {
 };
 
 struct cursor {
-    struct partition_id id;        /* key in the fetcher */
-    struct partition_id source_id; /* key in the feed */
+    struct partition_id id;        /* the hash key in fetcher->cursors */
+    struct partition_id source_id; /* the hash key in feed->by_source_id */
     char *topic;
     /* NULL once the cursor is removed; it is freed when its operations end. */
     struct upstream *upstream;
@@ -106,12 +111,14 @@ struct cursor {
         empty_ms; /* when the mirror last had none of the source's records */
     unsigned n_failures; /* consecutive failures */
     char *problem;       /* why the last attempt failed, or NULL */
-    const char *notice;  /* static, or NULL */
+    const char *notice;  /* a static warning text, or NULL */
 
     struct mirror_health health;
     raft_term_t health_term; /* the term in which `health` was loaded */
     char *fault_reason;
-    /* Replaces health.window when the mirror reaches next_window_offset. */
+    /* A later period in which the source keeps the tombstones that the mirror
+     * needs. Replaces health.window when the mirror reaches
+     * next_window_offset. */
     struct mirror_window next_window;
     int64_t next_window_offset;
     /* When the copy into an empty mirror began; 0 once that copy has ended or
@@ -119,7 +126,8 @@ struct cursor {
     uint64_t first_copy_ms;
     int64_t source_retention_ms; /* as last read, if has_source_retention */
     bool has_source_retention;
-    /* Some cleanup.policy read from the source had compaction. */
+    /* The source's cleanup.policy included compaction at least once when it was
+     * read. */
     bool saw_compaction;
 
     struct cursor *prev, *next; /* in upstream->cursors */
@@ -145,7 +153,8 @@ struct feed {
     struct exchange *exchange;         /* in flight, or NULL */
     struct env_timer timer;            /* the next request */
     int32_t session_id, session_epoch; /* KIP-227; epoch 0: a full request */
-    bool session_stale;                /* cursors have come or gone */
+    /* Partitions were added or removed; send a full Fetch. */
+    bool session_stale;
     uint32_t quota_bytes; /* a smaller fetch size, under a quota; 0: none */
     uint64_t
         withheld_ms; /* since when a quota has emptied every response, or 0 */
@@ -234,7 +243,8 @@ void health_apply_cleanup(struct cursor *c, const struct exchange *x,
 /* Whether an attached cursor must keep reading the source's cleanup
  * settings. */
 bool health_watches_cleanup(const struct cursor *c);
-/* Which gaps are safe in the records that have just arrived. */
+/* Decides whether the records that have just arrived may be copied despite gaps
+ * in their offsets. */
 enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps);
 
 /* lookup.c: looks up the source's leaders. Returns true if a cursor waits to be

@@ -13,9 +13,10 @@
  * value makes a new leader overestimate the lag, which is safe. */
 #define STORES_PER_RETENTION 16
 #define STORE_INTERVAL_MIN_MS 5000
-/* The first copy may take this long regardless of delete.retention.ms, or a
- * topic with a very short setting could never be mirrored. Exceeding the
- * setting within this time gives a notice, unless a transaction is open. */
+/* The initial copy into an empty mirror may skip offset gaps for this long,
+ * regardless of delete.retention.ms. Otherwise a topic with a very short
+ * setting could never be mirrored. Exceeding the setting within this time only
+ * gives a notice, unless a transaction is open. */
 #define FIRST_COPY_MS 60000
 
 /* ---- faults -------------------------------------------------------------- */
@@ -189,8 +190,9 @@ static void limit_retention(struct cursor *c, int64_t retention_ms)
     }
 }
 
-/* No tombstone expires while the source does not compact, so a slow copy may
- * skip the gaps left by an earlier cleanup.policy. */
+/* Extends the windows if the source does not compact, because no tombstone
+ * expires then. So even a slow copy may skip the offset gaps left by an earlier
+ * cleanup.policy. */
 void health_apply_cleanup(struct cursor *c, const struct exchange *x,
                           struct source_cleanup source)
 {
@@ -237,8 +239,9 @@ void health_observe(struct cursor *c, const struct exchange *x)
     if (p == NULL) {
         return;
     }
-    /* Use the request's time: the response may have waited in a socket, so its
-     * arrival time is too late. */
+    /* Start the window when the request was sent. The response may have waited
+     * in a socket, so its arrival time could be much later than the state that
+     * it describes. */
     struct mirror_window now = {x->sent_wall_ms, current_retention(c, p)};
     advance_window(c, p);
     bool empty = c->at.offset <= c->at.log_start;
@@ -256,8 +259,8 @@ void health_observe(struct cursor *c, const struct exchange *x)
     }
 }
 
-/* Gaps are checked regardless of the source's cleanup.policy, which may have
- * changed in the meantime. */
+/* Does not depend on the source's cleanup.policy, because the policy may have
+ * changed since it was last read. */
 enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps)
 {
     struct mirror_health *h = &c->health;
@@ -270,7 +273,8 @@ enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps)
         if (has_gaps && !h->keeps_deleted_keys) {
             h->keeps_deleted_keys = h->uncompared = true;
             advance_version(c);
-            /* Store the flags in the log before the records with gaps. */
+            /* Write the two flags to the log before appending the records that
+             * have gaps. */
             health_update(c);
         }
         return COPY_GAPS_STABLE;
@@ -278,9 +282,9 @@ enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps)
     return h->accepts_gaps ? COPY_GAPS_STABLE : COPY_GAPS_NONE;
 }
 
-/* Estimates the window when none is stored, as after a failback or an upgrade.
- * Everything that the mirror lacks was written after the mirror's newest
- * record. */
+/* Estimates how long the source keeps the tombstones that the mirror needs.
+ * Used when no window is stored, as after a failback or an upgrade. Everything
+ * that the mirror lacks was written after the mirror's newest record. */
 static struct mirror_window estimate_window(const struct cursor *c,
                                             const struct partition *p)
 {

@@ -98,8 +98,9 @@ static void apply_topic(struct upstream *u,
             uuid_equal(linked, &r->topic_id)) {
             apply_partition(c, &r->partitions[i]);
         } else {
-            /* Only retry, because the response may be stale. If the topic
-             * really was recreated, the controller faults the whole topic. */
+            /* The topic id differs. Retry instead of faulting, because the
+             * response may be stale. If the topic really was recreated, the
+             * controller faults the whole topic. */
             cursor_retry(c,
                          "The topic was recreated on the source: it has "
                          "another topic id. Rebuild the mirror, or fail over.");
@@ -122,8 +123,8 @@ static void on_response(struct source_call *call)
     if (r == NULL) {
         fail_remaining(u, call->why);
     } else if (!is_linked_cluster(u, r->cluster_id)) {
-        /* Detach the attached cursors too, because the client has adopted the
-         * other cluster's addresses. */
+        /* Another cluster responded. Detach even the cursors that are fetching,
+         * because the client now uses that cluster's broker addresses. */
         for (struct cursor *c = u->cursors; c != NULL; c = c->next) {
             if (c->in_lookup || c->at.feed != NULL) {
                 cursor_retry(

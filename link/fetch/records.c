@@ -195,7 +195,8 @@ bool records_apply(struct cursor *c, struct exchange *x,
     size_t size = r->records.n > 0 ? (size_t)r->records.n : 0;
     struct preview v = preview_records(&c->at, r->records.p, size);
     bool advances = v.end > c->at.offset;
-    /* Even without records, the partition needs the log start and the epoch. */
+    /* Pass on the first response, or a higher log start, even without records:
+     * the partition needs the source's log start and epoch. */
     bool has_news = !c->at.responded || r->log_start_offset > c->at.log_start;
     note_offsets(c, r);
     health_observe(c, x);

@@ -9,8 +9,8 @@
 #define FETCH_WITH_EPOCHS 9
 #define FETCH_LAST_BY_NAME 12
 #define FETCH_LAST_FOR_CONSUMERS 16
-/* The maximum wait of a Fetch that omits a cursor, and the minimum interval
- * between Fetch requests that return nothing. */
+/* The maximum wait of a Fetch that leaves out some of the feed's partitions,
+ * and the minimum interval between Fetch requests that return nothing. */
 #define SHORT_WAIT_MS 10
 #define THROTTLE_MAX_MS 30000
 #define QUOTA_WINDOW_MS 10000 /* Kafka's default */

@@ -3,7 +3,8 @@
 #include "link/fetch/fetcher_impl.h"
 #include "link/link.h"
 
-/* A source counts as responding for this long after a Fetch was due. */
+/* A source counts as responding until a Fetch response is overdue by this
+ * long. */
 #define RESPONSE_GRACE_MS 2000
 #define SILENCE_MS 10000
 #define STALL_MS 30000
@@ -104,8 +105,9 @@ static void describe_health(const struct cursor *c, const struct partition *p,
     }
 }
 
-/* The notice for a topic that is no longer mirrored. A possible difference may
- * be found during the promotion, so it is still reported afterwards. */
+/* Returns the warning for a former mirror that may differ from its source, or
+ * "". The warning outlasts mirroring, because it may first arise during the
+ * promotion. */
 static const char *released_notice(const struct partition *p)
 {
     struct mirror_health h = partition_mirror_health(p);

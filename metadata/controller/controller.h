@@ -20,7 +20,7 @@ struct controller {
     raft_term_t term;
     struct env_timer tick;
 
-    /* Access each of these modules only through its own header. */
+    /* Access each of the modules below only through its own header. */
     struct change_queue changes;
     struct sessions sessions;
     struct reports reports;

@@ -79,8 +79,9 @@ static void relocate(struct metadata *m)
 {
     struct maintenance *t = &m->controller.maintenance;
     struct decide d;
-    /* Wait for reports in flight. They may finish moves, and remove replicas
-     * that no new move may name. */
+    /* Wait until the leaders' pending replica reports are applied. They may
+     * finish moves, or remove replicas that a new move must then not
+     * include. */
     if (!t->due || change_queue_in_flight(&m->controller.changes) ||
         reports_in_flight(m)) {
         return;

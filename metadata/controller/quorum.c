@@ -197,7 +197,9 @@ bool metadata_knows_replica(const struct metadata *m, replica_id replica,
     const struct image_joined *joined = image_joined(m->image, node);
     if (image_version(m->image).v == 0 || m->role.leader < 0 ||
         m->quorum.behind) {
-        return true; /* the leader may have joined since our last update */
+        /* Accept any replica: the local metadata may be too old to list the
+         * current leader. */
+        return true;
     }
     return joined != NULL ? joined->replica == replica
                           : (replica >= 1 &&

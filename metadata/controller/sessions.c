@@ -17,7 +17,8 @@
 struct session {
     node_id node;
     uint64_t heard_ms;
-    uint64_t epoch; /* the newest registration that counted as a heartbeat */
+    /* The broker epoch of the last registration that renewed the session. */
+    uint64_t epoch;
     log_index applied;
     /* When a record to fence or unfence the broker was proposed; 0: not
      * recently. */

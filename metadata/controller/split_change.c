@@ -162,9 +162,9 @@ static void part_done(struct metadata_call *call)
     if (p->sent == p->change.n) {
         parts_finish(p, KAFKA_NONE);
     } else {
-        /* A single-broker controller completes a part without records
-         * immediately. The timer keeps all parts from running in one event loop
-         * iteration. */
+        /* Send the next part from a timer. On a single broker, a part that
+         * writes no records completes immediately, so all parts could otherwise
+         * run in one event loop iteration. */
         env_timer_start(&p->timer, 0);
     }
 }

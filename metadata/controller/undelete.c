@@ -66,7 +66,7 @@ static void release_if_unlinked(struct decide *d,
     }
 }
 
-/* Like a purge, an undelete succeeds if the request is repeated. */
+/* Repeating an undelete succeeds, as does repeating a purge. */
 static void undelete(struct decide *d, const struct image_topic *topic,
                      const char *name, struct metadata_topic_result *result)
 {

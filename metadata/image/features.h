@@ -22,7 +22,7 @@
 struct feature {
     const char *name;
     uint16_t min, max;      /* the versions that this release supports */
-    uint16_t at[LEVEL_END]; /* the default at each feature level */
+    uint16_t at[LEVEL_END]; /* the default version, indexed by feature level */
     bool rises_only;
 };
 /* Sets *out to this release's features, and returns their number. */

@@ -96,7 +96,8 @@ void image_unindex_topic(struct image *image, struct topic_node *node);
 void image_rename_topic(struct image *image, struct topic_node *node,
                         struct text name, const struct topic_history *history);
 
-/* Clears what a dump replaces as a whole: all but topics, brokers and moves. */
+/* Clears everything except topics, brokers and moves. Loading a dump (a
+ * serialized image) replaces the cleared parts as a whole. */
 void image_clear_lists(struct image *image);
 void image_configs_free(struct image_config *configs, int n);
 void image_topic_free(struct topic_node *node);

@@ -4,8 +4,8 @@
 #include "metadata/image/image_impl.h"
 #include "metadata/limits.h"
 
-/* Whether the id was issued, or is the impossible value that corrupt input can
- * produce. */
+/* Whether the replica id was issued. Also accepts UINT64_MAX, which corrupt
+ * input can produce. */
 static bool is_issued(const struct image *image, replica_id id)
 {
     return id < image->next_replica || id == UINT64_MAX;

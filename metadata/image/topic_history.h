@@ -12,7 +12,8 @@
 #include "base/codec/fields.h"
 #include "metadata/image/image.h"
 
-/* A former name matters until the transactions that used it have ended. */
+/* Former names remembered per topic. A name is needed only until the
+ * transactions that used it have ended. */
 #define TOPIC_FORMER_NAMES_MAX 4
 
 /* Times are the controller's wall clock. */

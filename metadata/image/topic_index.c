@@ -11,7 +11,8 @@ static int id_order(const struct image_topic *a, const struct image_topic *b)
 }
 
 /* ---- former names -------------------------------------------------------- */
-/* The first entry that is not before (name, topic); `topic` may be NULL. */
+/* Returns the index of the first entry of image->holders that does not sort
+ * before (name, topic). `topic` may be NULL. */
 static int holder_place(const struct image *image, const char *name,
                         const struct image_topic *topic)
 {

@@ -18,10 +18,11 @@ enum link_action {
     LINK_PROMOTE,
     LINK_FAILOVER,
     LINK_REBUILD,
-    /* Brokers' actions. */
+    /* Actions that brokers take automatically. */
     LINK_PIN,     /* records `source_cluster`, unless it is already set */
     LINK_ADVANCE, /* applies `steps`, and needs no link */
-    LINK_CLOSE,   /* ends LINK_PHASE_DRAINING if no mirror is left */
+    /* Closes a link that is being promoted, once no mirror is left. */
+    LINK_CLOSE,
     LINK_ACTION_COUNT
 };
 

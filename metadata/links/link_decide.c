@@ -339,8 +339,8 @@ static void steer(struct decide *d, const struct image_link *link,
                    topic->name);
         } else if (c->action == LINK_RESUME &&
                    mirror_is_faulted(&topic->mirror)) {
-            /* Without topic ids, only the user can know that the source's topic
-             * is still the same, so a resume clears the fault. */
+            /* A resume clears the fault, because without topic ids only the
+             * user can know that the source's topic is still the same. */
             put_mirror(
                 d, topic,
                 (struct image_mirror){MIRROR_ACTIVE, SOURCE_FAULT_NONE,
@@ -360,8 +360,9 @@ bool decide_set_aside(struct decide *d, const struct image_topic *topic,
     _Static_assert(
         DIVERGED_STEM_MAX + sizeof DIVERGED_INFIX "4294967295" == sizeof name,
         "the longest name fits");
-    /* Take a truncated name's number from the topic id, so that two topics that
-     * are renamed in one log entry do not collide. */
+    /* Choose the N of NAME.diverged-N. If NAME must be truncated, derive N from
+     * the topic id, so that two topics renamed in one log entry do not
+     * collide. */
     uint32_t number =
         strlen(topic->name) > (size_t)room ? get_u32(topic->id.b) : 1;
     do {

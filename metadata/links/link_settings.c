@@ -44,7 +44,7 @@ static const struct link_key keys[] = {
     {"fetch.max.bytes", "", .kind = LINK_KEY_TEXT},
     {"max.partition.fetch.bytes", "", .kind = LINK_KEY_TEXT},
     {"fetch.max.wait.ms", "", .kind = LINK_KEY_TEXT},
-    /* What is synced. */
+    /* Keys that select what the link syncs. */
     {"topics", ".*", .kind = LINK_KEY_PATTERN},
     {"topics.exclude", "", .kind = LINK_KEY_PATTERN},
     {LINK_DELETED_TOPICS, "", .kind = LINK_KEY_TEXT},

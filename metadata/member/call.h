@@ -17,7 +17,7 @@ struct call {
     struct call *prev, *next;
     struct metadata *m;
     struct metadata_call *user; /* NULL: the broker's own registration */
-    /* Called instead of the callback of `user`. */
+    /* If set, this callback runs instead of the caller's callback in `user`. */
     void (*done)(struct call *call);
     struct rpc_request *joiner; /* join.c: the joining broker's request */
     struct buffer body;
@@ -53,7 +53,7 @@ void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
 void calls_free(struct metadata *m);
 /* Whether the order of two changes can matter. */
 bool changes_may_conflict(enum change_kind a, enum change_kind b);
-/* Resume waiting calls after a leader change, or after an entry is applied. */
+/* Resends the waiting calls to the current controller after a leader change. */
 void calls_kick(struct metadata *m);
 /* Fails the changes of clients if this broker is out of service. */
 void calls_tick(struct metadata *m);
@@ -62,7 +62,8 @@ void calls_applied(struct metadata *m);
  * iteration. */
 void calls_finish(struct metadata *m);
 void call_drop(struct call *call);
-/* A new position in the order of this broker's changes. */
+/* Returns the next sequence number for ordering this broker's metadata
+ * changes. */
 uint64_t calls_next_order(struct calls *calls);
 bool calls_are_full(const struct calls *calls);
 bool calls_are_stopped(const struct calls *calls);

@@ -22,10 +22,11 @@ struct heartbeat {
     struct call *registering;
     log_index registered; /* index of the registration; 0: none yet */
     uint64_t begun_ms;    /* time of heartbeat_start */
-    uint64_t outcast_ms;  /* since when most seeds reject this broker; or 0 */
-    bool ready_told;      /* the owner's `ready` has been called */
-    bool heard;           /* the controller accepted the last heartbeat */
-    uint64_t heard_ms;    /* time of the controller's last response */
+    /* When a majority of the seeds began to reject this broker; or 0. */
+    uint64_t outcast_ms;
+    bool ready_told;   /* the owner's `ready` has been called */
+    bool heard;        /* the controller accepted the last heartbeat */
+    uint64_t heard_ms; /* time of the controller's last response */
     struct env_timer timer;
     bool wanted; /* a heartbeat is due in this event loop iteration */
     struct rpc_call rpc;

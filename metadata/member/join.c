@@ -154,7 +154,8 @@ void join_serve(void *arg, struct rpc_request *request, node_id from,
         rpc_respond(request, ERR_INVALID, NULL, 0);
         return;
     }
-    /* a new cluster has no feature level until its first entry is applied */
+    /* Also make the joining broker retry while there is no cluster id: a new
+     * cluster has no feature level until its first entry is applied. */
     if (m->group == NULL || m->refused || calls_are_full(&m->calls) ||
         uuid_is_zero(image_cluster_id(m->image))) {
         rpc_respond(request, ERR_NOT_READY, NULL, 0);

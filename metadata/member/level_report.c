@@ -15,8 +15,8 @@ static void on_response(struct rpc_call *rpc, enum err status,
     (void)body, (void)size;
     m->level_report.state = LEVEL_REPORT_DUE;
     if (status == ERR_OK || status == ERR_UNSUPPORTED) {
-        /* ERR_UNSUPPORTED means that the controller is too old for the
-         * report. */
+        /* Do not retry after ERR_UNSUPPORTED either: the controller is too old
+         * for the report. */
         m->level_report.state = LEVEL_REPORT_DONE;
     }
 }

@@ -11,13 +11,15 @@
 #include "metadata/image/record.h"
 #include "raft/membership/force_recover.h"
 
-/* Skips past any term that the lost voters could have reached. */
+/* A forced recovery adds this to the Raft term, to exceed any term that the
+ * lost voters could have reached. */
 #define TERMS_LATER 1000
-/* Skips the producer ids that the lost majority may have issued after this
- * copy's counter. */
+/* A forced recovery adds this to the next producer id, to skip the ids that the
+ * lost majority may have issued. */
 #define PRODUCERS_LATER 1000000000
 #define TEXT_MAX 32
-/* If a majority is alive, its leader contacts us within this time. */
+/* How long a forced recovery waits after startup. If a majority is alive, its
+ * leader contacts this broker within that time. */
 #define LISTEN_MS 5000
 
 static char *path_of(const char *dir)
@@ -79,7 +81,8 @@ static void remove_run(struct env_work *work)
 static void remove_done(struct env_work *work)
 {
     struct removal *r = work->arg;
-    /* A leftover marker is harmless, because its term has been reached. */
+    /* Only warn. A leftover file is harmless, because the Raft group has
+     * already reached the term stored in it. */
     if (r->e != ERR_OK) {
         log_warn("metadata", "cannot remove the forced recovery marker %s: %s",
                  r->path, err_text(r->e));
@@ -89,8 +92,8 @@ static void remove_done(struct env_work *work)
     mem_free(r);
 }
 
-/* Each forced recovery starts a new era of 2^ERA_BITS replica ids, which is
- * more than a cluster ever issues. */
+/* Each forced recovery starts a new era: an unused range of 2^ERA_BITS replica
+ * ids, which is more than a cluster ever issues. */
 #define ERA_BITS 40
 
 bool replica_was_given(replica_id next, replica_id id)
@@ -197,7 +200,8 @@ void quorum_recovery_step(struct metadata *m)
         }
     } else if (m->quorum_recovery.first_id != 0 &&
                image_next_replica(m->image) >= m->quorum_recovery.first_id) {
-        /* The controller has advanced the ids, so the marker can be removed. */
+        /* The id counters are now past any id of the lost majority. The
+         * recovery is complete, so remove QUORUM_RECOVERY_FILE. */
         file_remove(m);
     }
 }

@@ -28,14 +28,16 @@ struct buffer;
 void quorum_recovery_load(struct metadata *m);
 /* Advances the recovery; called on every heartbeat interval. */
 void quorum_recovery_step(struct metadata *m);
-/* Whether the controller may issue ids; checked before every decision. The lost
- * majority may have issued ids that this copy does not know. After false, the
- * batch in `records` must be applied first. */
+/* Whether the controller may issue replica and producer ids; checked before
+ * every decision. After a forced recovery, the counters must first skip the ids
+ * that the lost majority may have issued. Until then, returns false and fills
+ * `records` with the batch that advances the counters. */
 bool quorum_recovery_ids_are_safe(struct metadata *m, struct buffer *records);
 
-/* Whether this copy of the metadata issued `id`, given its next replica id.
- * After a forced recovery, ids jump to the next *era*, a range that was never
- * used. */
+/* Replica ids are divided into ranges called eras, and each forced recovery
+ * starts a new era. `next` is the next id to issue. replica_was_given returns
+ * whether `id` was issued in the current era, and replica_next_era returns the
+ * first id of the following era. */
 bool replica_was_given(replica_id next, replica_id id);
 replica_id replica_next_era(replica_id next);
 

@@ -151,9 +151,9 @@ static bool stays_away(const struct decide *d, const struct image_broker *b)
     return !b->live && (d->awaited == NULL || !d->awaited(d->usable_arg, b));
 }
 
-/* A bit for each target replica that is not worth waiting for: its broker is
- * unregistered, or is a new destination that stays down. An original replica
- * may still return. */
+/* Returns a bit for each replica of `wanted` that is not worth waiting for: its
+ * broker is unregistered, or is a move's new destination and stays down. An
+ * original replica that is only down gets no bit, because it may return. */
 static unsigned lost_of(const struct decide *d, const struct image_move *move,
                         const struct image_partition *wanted)
 {
@@ -168,8 +168,8 @@ static unsigned lost_of(const struct decide *d, const struct image_move *move,
     return lost;
 }
 
-/* What one round may still do: start `room` new moves, and start or change
- * `changes` moves in total. */
+/* The limits left in this round: `room` new moves may start, and `changes`
+ * moves may be started or altered in total. */
 struct drain_bounds {
     int room, changes;
 };
@@ -201,7 +201,8 @@ static void drain_topic(struct decide *d, const struct image_topic *topic,
     mem_free(wanted);
 }
 
-/* Internal topics go first, because consumers depend on their offsets. */
+/* Drains internal topics first, because consumers depend on
+ * __consumer_offsets. */
 static void drain_topics(struct decide *d, struct drain_bounds bounds)
 {
     const struct image_topic *const *topics;
@@ -223,7 +224,7 @@ static bool has_replicas(const struct decide *d, node_id node)
     int n = image_moves(d->image, &moves);
     for (int i = 0; i < d->n_brokers; i++) {
         if (d->brokers[i].node == node && d->brokers[i].replicas > 0) {
-            return true; /* the count includes planned replicas */
+            return true; /* the broker has replicas, or is about to get some */
         }
     }
     for (int i = 0; i < n; i++) {

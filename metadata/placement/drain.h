@@ -11,8 +11,8 @@ extern const char DRAIN_KEY[], DRAIN_UNTIL_KEY[], CORDON_KEY[];
 enum drain {
     DRAIN_NONE,
     DRAIN_LEADERS,  /* the broker leads only where no other replica can */
-    DRAIN_REPLICAS, /* also, its replicas move to other brokers */
-    DRAIN_REMOVE    /* also, the broker is unregistered once empty and down */
+    DRAIN_REPLICAS, /* as DRAIN_LEADERS, and replicas move to other brokers */
+    DRAIN_REMOVE    /* as DRAIN_REPLICAS; unregisters once empty and down */
 };
 /* Parses a value of DRAIN_KEY. NULL means not set. */
 enum drain drain_read(const char *value);

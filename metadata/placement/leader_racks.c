@@ -12,7 +12,7 @@ const char LEADER_RACKS_KEY[] = "leader.racks";
 
 const char *leader_racks_among(const struct image_config *configs, int n)
 {
-    while (n-- > 0) { /* the last value counts */
+    while (n-- > 0) { /* search backwards: the last duplicate wins */
         if (strcmp(configs[n].name, LEADER_RACKS_KEY) == 0) {
             const char *value = configs[n].value;
             return value != NULL && value[0] != '\0' ? value : NULL;

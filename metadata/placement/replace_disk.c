@@ -102,7 +102,7 @@ static void reject_retriably(struct decide *d, const char *format, ...)
     va_start(args, format);
     vsnprintf(d->answer.sentence, sizeof d->answer.sentence, format, args);
     va_end(args);
-    /* The broker retries after this error code. */
+    /* This error code makes the joining broker retry later. */
     d->answer.error = KAFKA_DUPLICATE_RESOURCE;
 }
 
@@ -280,8 +280,8 @@ static int restore_topic(struct decide *d, const struct image_topic *topic,
     int n = 0;
     for (int32_t i = 0; i < topic->n_partitions && n < room; i++) {
         const struct partition_id id = {.topic = topic->id, .partition = i};
-        /* During a move not all listed replicas vote, so the partition may
-         * still have a majority. */
+        /* Skip the majority check during a move: not all listed replicas vote
+         * then, so the check could fail wrongly. */
         if (needs_restore(d, &wanted[i]) &&
             (image_move(d->image, &id) != NULL ||
              decide_can_move(d, &topic->partitions[i]))) {
@@ -305,7 +305,8 @@ static bool any_replaced(const struct image *image)
     return false;
 }
 
-/* Internal topics go first, because consumers depend on their offsets. */
+/* Restores internal topics first, because consumers depend on
+ * __consumer_offsets. */
 void decide_restore(struct decide *d)
 {
     const struct image_topic *const *topics;

@@ -12,7 +12,7 @@ struct replica_policy {
     enum {
         UPKEEP_NONE,
         UPKEEP_REPAIR, /* a dead broker's replicas are recreated elsewhere */
-        UPKEEP_AUTO    /* also, new brokers get their share of replicas */
+        UPKEEP_AUTO    /* as UPKEEP_REPAIR, and new brokers get replicas */
     } upkeep;
     uint64_t dead_after_ms; /* silence after which a broker is dead */
     bool paused;            /* no move begins, and nothing is copied */

@@ -281,7 +281,8 @@ static int user_order(const struct acl *acl, const struct section *s,
     return r != 0 ? r : name_order(acl->principal + 5, user);
 }
 
-/* The first ACL before `end` whose user_order is at least `order`. */
+/* Binary search: returns the index of the first ACL for which user_order() is
+ * at least `order`, or `end` if there is none. */
 static int user_bound(const struct acls *acls, const struct section *s,
                       struct wire_str user, int order, int end)
 {
@@ -392,8 +393,9 @@ static void weigh_longer_names(struct asking *a, enum acl_pattern pattern,
     }
 }
 
-/* The ACLs of a diverged topic's former name only ever restrict it: their
- * denials apply, and they replace allow.everyone.if.no.acl.found. */
+/* For a topic called NAME.diverged-N, also applies the ACLs of NAME. Those ACLs
+ * can only restrict access: their denials apply, and they take the place of
+ * allow.everyone.if.no.acl.found. */
 static void weigh_former_names(struct asking *a)
 {
     struct wire_str name = a->q->name;

@@ -46,7 +46,8 @@ struct audit_event {
     int n_repeated; /* later events with the same user, action and resource */
 };
 
-/* The latest events, oldest first. A zeroed struct is empty. */
+/* The audit log: the most recent events, oldest first. A zeroed struct is
+ * empty. */
 struct audit {
     struct audit_event *list;
     int n;

@@ -5,10 +5,11 @@
 
 #define AUDIT_ACL_ADDED "add-acl"
 #define AUDIT_ACL_REMOVED "remove-acl"
-/* The resource type, ":", the name, and "*" for a prefix. The cluster has only
- * the type. */
+/* The format of an ACL event's resource. Arguments: the resource type, ":", the
+ * name, and "*" for a prefix. The cluster has only the type. */
 #define AUDIT_ACL_RESOURCE "%s%s%.*s%s"
-/* The permission, the principal, the operation and the host. */
+/* The format of an ACL event's detail. Arguments: the permission, the
+ * principal, the operation and the host. */
 #define AUDIT_ACL_DETAIL "%s %.*s %s from %.*s"
 
 #endif

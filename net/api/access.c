@@ -11,7 +11,7 @@
 #include "net/front.h"
 #include "metadata/image/topic_history.h"
 
-/* Operations that make sense for a kind of resource, a bit each. */
+/* Bit masks of the ACL operations that apply to each resource type. */
 #define TOPIC_OPERATIONS 3576
 #define GROUP_OPERATIONS 3400
 #define CLUSTER_OPERATIONS 8096
@@ -358,7 +358,8 @@ struct wire_str access_secret(const struct request *rq)
     if (secret != NULL) {
         return wire_str_of(secret);
     }
-    /* No user has a credential, so a predictable salt reveals nothing. */
+    /* Fall back to the cluster id. Without a secret no user has a credential
+     * yet, so predictable fake salts reveal nothing. */
     const struct uuid *id = image_cluster_id(image);
     return (struct wire_str){(const char *)id->b, sizeof id->b};
 }

@@ -112,7 +112,7 @@ void audit_event_respond(struct request *rq, struct request_audit *audit,
         request_respond(rq, message, response);
         return;
     }
-    rq->abandoned = NULL; /* the handler has done its part */
+    rq->abandoned = NULL; /* a disconnect need not notify the handler now */
     audit->message = message;
     audit->response = response;
     audit->step.then = report_events;

@@ -64,8 +64,8 @@ bool authorizer_allows(const struct authorizer *a, const struct acls *acls,
            acls_decide(acls, q).allowed;
 }
 
-/* Like Kafka, first checks a dummy name. That admits super users, and everyone
- * if resources without ACLs are open. */
+/* Like Kafka, first authorizes a dummy resource name. That check allows super
+ * users, and allows everyone if allow.everyone.if.no.acl.found is set. */
 bool authorizer_allows_any(const struct authorizer *a, const struct acls *acls,
                            struct acl_question *q)
 {

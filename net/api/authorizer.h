@@ -6,7 +6,7 @@
 #include "config/keys.h"
 #include "metadata/security/acl.h"
 
-/* Immutable and thread-safe. */
+/* A broker's authorization settings. Immutable and thread-safe. */
 struct authorizer;
 /* Returns NULL if no authorizer is configured, which allows everything. */
 struct authorizer *authorizer_new(const struct broker_config *config);

@@ -56,8 +56,9 @@ bool api_avoids_broker(const struct request *rq, node_id node)
     }
     bool may_be_survivor = node == broker_node(s->broker) &&
                            (f.cause == FITNESS_ISOLATED || !f.demoted);
-    /* The broker is still shown as the controller only if no other broker is in
-     * service. It must then stay listed. */
+    /* Keep listing a possible last survivor to the flotilla command. Also keep
+     * listing the broker that is shown as the controller, which happens only if
+     * no other broker is in service. */
     if ((may_be_survivor && is_command_line(rq)) ||
         api_shown_controller(rq) == node) {
         return false;

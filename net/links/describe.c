@@ -183,7 +183,8 @@ static bool stage_select_mirrors(struct round *round)
     struct survey *s = survey_of(round);
     struct describe_links_response *r = &s->description->response;
     const struct image_topic *local = survey_next_local(s);
-    if (local == NULL) { /* all topics have been counted */
+    if (local == NULL) {
+        /* All topics have been counted, so allocate each link's list. */
         for (struct describe_links_response_link *l = r->links;
              l < r->links + r->n_links; l++) {
             l->topics = arena_array(&round->arena, (size_t)l->n_topics,

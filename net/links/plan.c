@@ -27,8 +27,9 @@ static enum source_fault find_fault(const struct image_mirror *mirror,
     return same ? SOURCE_FAULT_NONE : SOURCE_FAULT_RECREATED;
 }
 
-/* A fault ends if the topic returns with its id: the source's metadata was
- * stale, or a permission was missing for a while. */
+/* Clears the mirror's fault if the source lists the topic again with the same
+ * id: the source's metadata was stale, or a permission was missing for a
+ * while. */
 struct image_mirror plan_mirror(struct image_mirror mirror,
                                 const struct uuid *source_id)
 {
@@ -68,8 +69,8 @@ bool plan_config_is_local(const char *name)
 const char *plan_config(const char *name, const char *source_value,
                         bool source_overrides, const char *local_default)
 {
-    /* These decide which records a topic accepts and keeps, so the defaults of
-     * the source's brokers are copied too. */
+    /* Settings that decide which records a topic accepts and keeps. They are
+     * copied even if the source's topic only inherits them from its brokers. */
     static const char *const essential[] = {"cleanup.policy",
                                             "retention.",
                                             "delete.retention.ms",

@@ -44,10 +44,10 @@ enum offset_plan plan_offset(int64_t wanted, int64_t local, int64_t synced);
  * did not. */
 const char *plan_promotion(const partition_report *mirror, int64_t source_end);
 
-/* The order matters: the plan of a topic is the greatest of its partitions'
- * plans. */
+/* How to fail back a partition or a topic. The order matters: a topic gets the
+ * highest value among its partitions. */
 enum failback_plan {
-    FAILBACK_IN_PLACE, /* the local log equals the source's up to the fork */
+    FAILBACK_IN_PLACE, /* the logs are equal up to the failover point */
     FAILBACK_REPLACE,  /* the logs differ: rename the local topic */
     FAILBACK_WAIT,     /* a leader did not respond, or the source is a mirror */
     FAILBACK_UNRELATED /* the source's topic is no copy of the local one */

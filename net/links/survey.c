@@ -223,8 +223,8 @@ struct sync_topic *survey_add(struct survey *s, const char *name,
             .topic = t, .index = i, .source_leader = -1, .source_end = -1};
     }
     s->round.work += n / 64;
-    /* The array's capacity is 0, 1, 3, 7, ..., so it is full at these
-     * counts. */
+    /* Grow the array if it is full. Capacities are 0, 1, 3, 7, ...: one less
+     * than a power of two. */
     if ((s->n_topics & (s->n_topics + 1)) == 0) {
         s->topics = mem_realloc(s->topics, (2 * (size_t)s->n_topics + 1) *
                                                sizeof(struct sync_topic *));

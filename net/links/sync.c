@@ -45,7 +45,7 @@ static const round_stage sync_stages[] = {
     stage_list_groups,
     stage_read_offsets,
     stage_find_coordinator,
-    stage_catch_up, /* a failover may have happened meanwhile */
+    stage_catch_up, /* refreshes the metadata, to notice a recent failover */
     stage_read_mirrors,
     stage_write_offsets,
     /* group settings */

@@ -16,7 +16,7 @@
 
 struct acl_sync {
     const struct describe_acls_response *response;
-    int next;           /* the next ACL of the resource at the stage's cursor */
+    int next;           /* index of the next ACL within the current resource */
     struct acls source; /* all ACLs in the response */
     int n_local_only;
     const char *first_local_only;

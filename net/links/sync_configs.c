@@ -20,7 +20,8 @@
 struct comparison {
     struct survey *s;
     struct sync_topic *topic;
-    /* For a new mirror, a stand-in topic without overrides. */
+    /* The local topic or, for a mirror that does not exist yet, a stand-in
+     * without overrides. */
     const struct image_topic *local;
     struct arena *scratch;
     struct image_config changes[LIMIT_TOPIC_CONFIGS];
@@ -95,9 +96,11 @@ static const struct describe_configs_response_config *find_config(
     return NULL;
 }
 
-/* Before Kafka 4, message.timestamp.difference.max.ms applies in place of a
- * limit that is unknown (before 3.6) or unlimited. Flotilla ignores that key,
- * and lists the keys that Kafka 4 removed only where a topic sets them. */
+/* Compares the timestamp limit `name`. Before Kafka 4, the source uses
+ * message.timestamp.difference.max.ms if that limit is missing (before 3.6) or
+ * unlimited, so the old key's value is compared instead. Such a source is
+ * recognized by listing keys that Kafka 4 removed. Flotilla ignores the old
+ * key, and lists removed keys only where a topic sets them. */
 static void compare_timestamp_limit(
     struct comparison *c, const struct describe_configs_response_result *source,
     const char *name)

@@ -92,7 +92,8 @@ static void on_listed(struct round_call *call)
                       "the link's user DescribeConfigs on the source's cluster "
                       "and groups.");
     } else if (call->source.status != ERR_UNSUPPORTED) {
-        /* A real failure, not just a source older than Kafka 4.1. */
+        /* Report the failure. ERR_UNSUPPORTED is ignored, because it only means
+         * that the source is older than Kafka 4.1. */
         s->incomplete = true;
         survey_notice(s, true, "groups", WIRE_NULL_STR,
                       "Cannot list the source's group settings: %s",
@@ -130,7 +131,8 @@ bool stage_select_group_configs(struct round *round)
     return true;
 }
 
-/* Steps through the groups of `of` during one stage. */
+/* Returns the next group of the survey `of`, or NULL at the end. The position
+ * is kept in `s`, and restarts with each stage. */
 static struct configured_group *next_group(struct survey *s,
                                            const struct survey *of)
 {
@@ -152,8 +154,9 @@ bool stage_recall_group_configs(struct round *round)
         struct configured_group *g = find_or_add(s, wire_str_of(old->id));
         if (g != NULL) {
             g->copied = old->copied;
-            /* The group's coordinator may have failed to list the group in this
-             * round. */
+            /* If this round is incomplete, keep the group type from the last
+             * round, because the coordinator may have failed to list the
+             * group. */
             g->is_share |= old->is_share && s->incomplete;
         }
     }
@@ -250,8 +253,8 @@ static void on_written(struct round_call *call)
     }
 }
 
-/* Sends one item for each key, so that a value beyond this cluster's limits
- * does not hold back the others. */
+/* Sends the group's changed settings to the controller. Each key is a separate
+ * item, so that one rejected value does not block the other keys. */
 static void write_changes(const struct comparison *c)
 {
     struct metadata_config_change items[KEYS_MAX];

@@ -40,7 +40,7 @@ struct sync_topic {
     struct image_mirror mirror, next; /* the current and the planned state */
     struct uuid source_id;
     int32_t n_local, n_source; /* partition counts; 0: unknown */
-    /* The length is the greater of n_local and n_source. */
+    /* One entry per partition, up to the greater of n_local and n_source. */
     struct sync_partition *partitions;
     struct image_config *configs; /* the settings to change */
     int n_configs;
@@ -59,11 +59,12 @@ struct name_filter {
 
 /* What one round has found out about both clusters. */
 struct survey {
-    struct round round; /* first, so that stages can cast */
+    struct round round; /* must be first: stages cast their round to a survey */
     struct link_sync *sync;
     struct link_task *task; /* NULL when serving DescribeLinks */
     const char *error;      /* why the round failed, or NULL */
-    bool incomplete;        /* a part failed that may soon succeed */
+    /* Some request of this round failed, and may succeed soon. */
+    bool incomplete;
 
     struct sync_topic **topics, *by_name;
     int n_topics;
@@ -119,8 +120,8 @@ struct link_task {
     struct synced_offset *offsets; /* uthash */
     struct arena offsets_arena;
     struct acls copied_acls;
-    /* The fingerprint of the grants last looked up in the source's audit
-     * log. */
+    /* A hash of the allow ACLs that were last searched for in the source's
+     * audit log. */
     uint64_t audited_grants;
     struct {
         bool holds;
@@ -190,7 +191,8 @@ struct sync_topic *survey_add(struct survey *s, const char *name,
                               const struct image_topic *local,
                               int32_t n_source);
 struct sync_topic *survey_find(const struct survey *s, struct wire_str name);
-/* The topic at the stage's cursor, which advances; NULL at the end. */
+/* Returns the topic at index round.cursor and advances that index. Returns NULL
+ * at the end. */
 struct sync_topic *survey_next(struct survey *s);
 /* Like survey_next, but for the topics of the metadata image. */
 const struct image_topic *survey_next_local(struct survey *s);

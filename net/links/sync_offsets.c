@@ -42,8 +42,8 @@ static struct synced_offset *synced_offset(struct link_task *task, uint64_t key)
         return found;
     }
     if (task->offsets_arena.used > 2 * LIMIT_LINK_GROUP_BYTES) {
-        /* Start over: a table of this size has many entries of deleted
-         * groups. */
+        /* Clear the table, because at this size many of its entries belong to
+         * deleted groups. */
         synced_offsets_clear(task);
     }
     found = arena_alloc(&task->offsets_arena, sizeof *found);
@@ -178,8 +178,8 @@ static void take_topic(struct survey *s, struct sync_group *g,
                        struct sync_offset *out)
 {
     const struct sync_topic *t = survey_find(s, source->name);
-    /* Charge at least the size of the group's id, which is hashed, and may be
-     * reported, once for each offset. */
+    /* The cost of one offset is at least the length of the group id, because
+     * the id is hashed, and may be reported, once per offset. */
     size_t cost = (size_t)g->id.n > sizeof *out ? (size_t)g->id.n : sizeof *out;
     for (int i = 0;
          t != NULL && t->role == TOPIC_MIRROR && i < source->n_partitions;
@@ -484,8 +484,8 @@ static enum offset_plan decide_offset(struct survey *s, struct sync_group *g,
     if (plan != OFFSET_KEEP_LOCAL && o->wanted.offset != o->source.offset) {
         report_clamped(s, g, o);
     }
-    /* Share groups do not hold up a promotion: a scheduled record can hold
-     * their start offset back for years. */
+    /* Skip the promotion check for share groups: a record scheduled for later
+     * delivery can hold their start offset back for years. */
     if (promoted && !g->is_share) {
         check_promotion(s, g, o);
     }

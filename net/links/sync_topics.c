@@ -99,7 +99,8 @@ static void take_leaders(struct survey *s, struct sync_topic *t,
         if (p->partition_index >= 0 && p->partition_index < t->n_source &&
             is_broker(s->metadata, p->leader_id)) {
             t->partitions[p->partition_index].source_leader = p->leader_id;
-            /* Brokers before Kafka 2.4 may report stale epochs. */
+            /* Ignore the leader epoch before Metadata v9 (Kafka 2.4), because
+             * older brokers may report stale epochs. */
             t->partitions[p->partition_index].source_epoch =
                 s->metadata_version >= 9 ? p->leader_epoch : -1;
         }

@@ -2,8 +2,8 @@
 
 #include "schema/header.h"
 
-/* Sent in the `view` field to mark an internal client, which always has the
- * direct view. */
+/* Replaces the enum client_view in an envelope, to mark a client inside a
+ * broker. Such a client always has VIEW_DIRECT. */
 #define VIEW_INTERNAL 127
 
 void envelope_write(struct wire_writer *w, const struct envelope *e)

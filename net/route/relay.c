@@ -190,7 +190,8 @@ static void send_legs(struct api_walk *walk)
         return;
     }
     if (is_local(relay)) {
-        /* Leave space for the handler to decode the request again. */
+        /* Raise the arena's limit by what is already used, because the handler
+         * decodes the request again. */
         rq->arena.limit += rq->arena.used;
         throttle_end(rq);
         request_dispatch(rq);
@@ -227,7 +228,8 @@ void relay_begin(struct request *rq, const struct route_rule *rule,
                   &relay->response_shape);
     arena_init(&relay->responses, rq->response_max / 2);
     rq->handler_data = relay;
-    /* The API's own handler rejects a request that must not wait. */
+    /* Too much memory is held by requests that wait for other clients. Pass
+     * this request to the local handler, which rejects it. */
     if (rq->must_not_wait) {
         request_dispatch(rq);
         return;

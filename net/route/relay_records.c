@@ -137,11 +137,11 @@ void relay_fetch_prepare(struct relay *relay)
     for (struct leg *leg = relay->legs; leg != NULL; leg = leg->next) {
         struct fetch_request *part = leg->items.nodes[0];
         if (part != NULL) {
-            part->n_forgotten_topics_data = 0; /* there is no session */
+            part->n_forgotten_topics_data = 0; /* there is no fetch session */
             /* Round up: a leg with max_bytes 0 would not wait for records. */
             part->max_bytes = (total + relay->n_legs - 1) / relay->n_legs;
-            /* Whole batches seldom fill max_bytes exactly, so a leg waits for
-             * at most half of that size. */
+            /* Cap min_bytes at half of max_bytes. Whole batches seldom fill
+             * max_bytes exactly, so a higher minimum might never be reached. */
             int32_t enough = (part->max_bytes + 1) / 2;
             part->min_bytes = in->min_bytes < enough ? in->min_bytes : enough;
         }

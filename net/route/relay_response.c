@@ -206,8 +206,8 @@ void relay_leg_done(struct channel_call *call, enum err status,
     if (--relay->n_pending == 0) {
         finish(relay);
     } else if (relay->api->key == API_FETCH) {
-        /* One leader has responded, with records, with an error or after the
-         * maximum wait. The other legs therefore stop waiting. */
+        /* Make the other leaders respond now, because one leader has already
+         * returned records or an error, or has reached the maximum wait. */
         for (struct leg *other = relay->legs; other != NULL;
              other = other->next) {
             channel_hurry(&other->call);

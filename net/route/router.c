@@ -123,7 +123,8 @@ enum kafka_error router_select(struct request *rq, node_id broker)
         return KAFKA_BROKER_NOT_AVAILABLE;
     }
     struct route_client *client = route_client_of(rq);
-    /* Close the client's channels, which were opened with its previous view. */
+    /* Close the client's channels to other brokers, because they carry the
+     * client's old `view`, which changes below. */
     route_client_ended(client);
     client->selected = broker;
     connection_client(rq)->view = VIEW_TAGGED;

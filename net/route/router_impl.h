@@ -54,7 +54,8 @@ struct relay {
     struct tree_shape request_shape, response_shape;
     void *request;
     bool silent; /* a Produce with acks=0 */
-    /* The request has already waited to see whether its client is gone. */
+    /* The request was already paused once, to detect a client that disconnected
+     * right after sending it. */
     bool delayed;
     struct leg *legs;
     int n_legs, n_pending;
@@ -83,7 +84,8 @@ void relay_leg_done(struct channel_call *call, enum err status,
 void relay_release(struct request *rq);
 
 /* relay_records.c */
-/* The leg for the batch at relay->path, whose leader is `node`. */
+/* Returns the leg to `node`, the leader for the batch at relay->path. Returns
+ * the LEG_REJECTED leg instead if the batch could overtake an earlier batch. */
 struct leg *relay_produce_admit(struct relay *relay, node_id node);
 void relay_produce_done(const struct leg *leg);
 void relay_produce_release(struct relay *relay);

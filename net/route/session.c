@@ -29,8 +29,8 @@ struct route_session {
     struct connection *connection; /* NULL: the next call opens one */
     struct route_pending *pending; /* oldest first */
     unsigned n_pending;
-    /* Callbacks run from this timer, so that a chain of requests that are
-     * answered at once cannot hold the event loop. */
+    /* Callbacks run from this timer, so that a chain of requests that complete
+     * immediately cannot block the event loop. */
     struct env_timer deliver;
     bool delivering, closed;
 };

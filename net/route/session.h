@@ -28,14 +28,14 @@ struct route_session;
 struct route_identity {
     const char *principal; /* without "User:"; NULL: ANONYMOUS */
     const char *host;      /* IP address, without port or brackets */
-    /* Selects the addresses in Metadata. NULL, or a name that is not in
-     * `listeners`: each broker's first listener. */
+    /* The listener whose addresses Metadata responses show. NULL or an unknown
+     * name selects each broker's first listener. */
     const char *listener;
     const char *client_id; /* may be NULL */
     /* The broker acts for itself, and needs no ACLs. From LEVEL_LINKS on. */
     bool internal;
-    /* The caller passes on only a part of what it fetches, and counts that
-     * toward the quota with throttle_page. */
+    /* The caller returns only part of the fetched records to its client, and
+     * charges that part to the quota itself, with throttle_page. */
     bool paged;
 };
 
@@ -64,8 +64,8 @@ struct route_response {
     /* Holds the body and all that it points to, and is freed when the callback
      * returns. arena_move takes it over. */
     struct arena *arena;
-    /* The client is over a quota. The session pauses for so long; a caller that
-     * opens a session per request must enforce the pause itself. */
+    /* Nonzero if the client is over a quota. The session pauses this long; a
+     * caller that opens a session per request must enforce the pause itself. */
     uint32_t throttle_ms;
 };
 

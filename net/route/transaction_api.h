@@ -8,7 +8,7 @@
 struct transaction_step {
     struct shard_task task;
     struct request *rq;
-    /* the caller sets all but `index`, `cb` and `arg` */
+    /* The caller sets every field of `req` except `index`, `cb` and `arg`. */
     struct transaction_request req;
     /* Called on the request's shard, with the result in req.error. */
     void (*back)(struct transaction_step *step);
@@ -31,8 +31,8 @@ void transaction_api_run(struct request *rq, struct transaction_step *step,
 enum kafka_error transaction_api_locate(const struct request *rq,
                                         struct wire_str id, int32_t *index,
                                         struct broker_shard **owner);
-/* Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for requests before
- * `version`. */
+/* Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH if the request's API version
+ * is below `version`. */
 int16_t transaction_api_error(const struct request *rq, enum kafka_error error,
                               int16_t version);
 

@@ -46,7 +46,7 @@ bool tree_next(const struct tree_shape *shape, int depth,
 
 /* A copy of a message with some of its items. Starts zeroed. */
 struct tree_subset {
-    void *nodes[TREE_DEPTH_MAX];         /* [0] is the message */
+    void *nodes[TREE_DEPTH_MAX]; /* indexed by depth; [0] is the message */
     const void *sources[TREE_DEPTH_MAX]; /* private */
 };
 void tree_subset_add(struct tree_subset *subset, const struct tree_shape *shape,

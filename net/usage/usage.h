@@ -11,7 +11,8 @@
 #include "base/codec/wire.h"
 #include "base/histogram.h"
 
-/* Rows of a shard: under 1 MiB, and copied in a fraction of a millisecond. */
+/* Clients whose usage one shard tracks. Their rows take under 1 MiB, and are
+ * copied in a fraction of a millisecond. */
 #define LIMIT_USAGE_CLIENTS 1000
 /* Longer user names and client ids are truncated to this many bytes. */
 #define LIMIT_USAGE_NAME 255
@@ -36,7 +37,9 @@ struct usage_row {
     struct usage_client client;
     struct usage_traffic traffic;
     int64_t requests;
-    uint64_t throttled_ms; /* includes the time up to `throttled_until_ms` */
+    /* Total throttle time, including the rest of the current pause, which ends
+     * at throttled_until_ms. */
+    uint64_t throttled_ms;
     uint64_t throttled_until_ms;
     /* The quota that last throttled the client, or NULL. */
     const char *quota;

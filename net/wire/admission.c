@@ -17,7 +17,8 @@
 #define HOST_SIZE 64
 /* Minimum interval between warnings about one limit. */
 #define TELL_MS 30000
-/* Unused entries that may be kept, because most clients reconnect. */
+/* Client addresses that stay in the table without a connection, because most
+ * clients reconnect. */
 #define PLACES_KEPT 64
 
 struct admission_place {

@@ -12,8 +12,8 @@
 struct admission_limits {
     int64_t all, per_address;
     const char *overrides; /* per address: "10.0.0.7:100,::1:5" */
-    /* The connection's listener, numbered from 1, and its limit. 0: no such
-     * limit. */
+    /* The connection's listener, numbered from 1, and that listener's
+     * connection limit. 0: no such limit. */
     int listener;
     int64_t per_listener;
 };

@@ -37,8 +37,8 @@ void inner_submit(struct connection *c, uint8_t *frame, size_t size,
 void inner_hurry(struct connection *c);
 /* Closes the connection and abandons its requests. No callback follows. */
 void inner_close(struct connection *c);
-/* Frees memory by closing the shard's connections that hold the most in long
- * polls, as a shortage of request memory does. */
+/* Closes the shard's connections whose long polls hold the most memory. The
+ * same happens when request memory runs short. */
 void inner_evict_waiting(struct connections *all);
 
 #endif

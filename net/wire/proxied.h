@@ -11,7 +11,8 @@
 struct proxied_streams {
     struct env *env;
     struct connections *connections; /* logs rejections */
-    /* Gets a stream that is not started, and whose peer is the real client. */
+    /* Called after the PROXY header is read. The stream is not started yet, and
+     * has the real client's address as its peer. */
     env_accept_cb accept;
     void *arg;
     /* private */

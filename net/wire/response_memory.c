@@ -38,7 +38,8 @@ static void poll_queue(struct env_timer *timer)
     }
     gathering_resume(all);
     if (g->gatherer == NULL) {
-        leave_queue(g); /* no request needs the shard's turn any more */
+        /* No request of this shard needs the extra memory now. */
+        leave_queue(g);
     }
 }
 

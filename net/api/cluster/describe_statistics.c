@@ -306,7 +306,8 @@ static int allocate_rows(struct statistics_call *call)
     size_t topics = (size_t)call->topics_max * sizeof *out->topics;
     size_t clients = clients_max(call) * sizeof *out->clients;
     size_t partitions = (size_t)call->n_detailed * sizeof *out->partitions;
-    /* Names and replica lists take about as much as the rows. */
+    /* Ask for twice the size of the rows, to cover the names and replica lists
+     * that they point to. */
     if (!api_walk_may_gather(&call->walk,
                              2 * (topics + clients + partitions))) {
         return API_WALK_PAUSED;

@@ -46,8 +46,8 @@ static void respond(struct voter_call *call, enum kafka_error error,
 }
 
 /* ---- validation ---------------------------------------------------------- */
-/* The broker's index in the last quorum description, or -1 if it is absent or
- * has another directory id. */
+/* Returns the broker's index in the last quorum description, or -1 if the
+ * broker is absent or has another directory id. */
 static int place_of(const struct voter_call *call)
 {
     const struct metadata_quorum *q = &call->step.call.quorum;

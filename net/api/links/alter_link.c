@@ -12,7 +12,8 @@ struct alter_call {
     struct api_metadata_step step;
     struct alter_link_request in;
     struct link_change change;
-    /* Valid only during the checks; may be NULL. */
+    /* The existing link, or NULL. Valid only while the request is being
+     * validated. */
     const struct image_link *link;
 };
 

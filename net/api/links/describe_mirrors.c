@@ -69,7 +69,8 @@ static void part_start(struct partition_step *step, struct partition *p)
 {
     struct mirror_part *part = (struct mirror_part *)step;
     const struct group *group = p != NULL ? partition_group(p) : NULL;
-    /* A leader that is not ready may have an old high watermark. */
+    /* Treat a leader that is not ready as a non-leader, because its high
+     * watermark may be old. */
     if (group != NULL && group_role(group).ready) {
         part->out->leader_id = broker_node(step->task.to->broker);
         describe_log(p, part->out);

@@ -7,7 +7,8 @@
 
 #define EXPIRED_AT_ONCE 1000
 
-/* The group id's length, the group id, and the instance name. */
+/* An instance's hash key: the group id's length, the group id, and the instance
+ * name. */
 struct key {
     uint8_t bytes[1 + 2 * LIMIT_INSTANCE_NAME];
     size_t size;
@@ -25,7 +26,8 @@ struct copy {
     uint8_t key[];
 };
 
-/* One user's copies. The struct is freed with the last copy. */
+/* The consumer instance copies of one user. The struct is freed with the last
+ * copy. */
 struct owner {
     struct copy *by_key;
     size_t bytes;
@@ -125,8 +127,9 @@ static struct copy *insert(struct instance_copies *all, struct wire_str user,
     return c;
 }
 
-/* New instances may use only half of each limit, so that the existing ones can
- * still grow and get receipts. */
+/* Whether `c` may take `bytes` within the broker's and the user's limit. A new
+ * instance may fill only half of each limit, which leaves space for existing
+ * instances to grow and to record deliveries. */
 static bool fits(const struct instance_copies *all, const struct copy *c,
                  size_t bytes, bool is_new)
 {

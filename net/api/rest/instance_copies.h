@@ -24,7 +24,8 @@ enum instance_action { INSTANCE_READ, INSTANCE_WRITE, INSTANCE_RECEIPT };
 
 struct instance_copies *instance_copies_new(void);
 void instance_copies_free(struct instance_copies *copies);
-/* The state in the result is valid until the next call. */
+/* Applies one RestInstance request. The instance state in the response is valid
+ * until the next call. */
 struct rest_instance_response instance_copies_apply(
     struct instance_copies *copies, struct wire_str user,
     const struct rest_instance_request *request, uint64_t now_ms);

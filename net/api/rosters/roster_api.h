@@ -28,7 +28,7 @@ struct roster_reader {
     int n_groups;
     const struct codec_message *message;
     const void *response;
-    int at;                 /* the current group */
+    int at;                 /* index of the current group */
     struct env_timer timer; /* private */
 };
 void roster_reader_begin(struct roster_reader *reader);

@@ -67,8 +67,8 @@ static bool may_manage_tokens(const struct request *rq)
 {
     const struct sasl *sasl = rq->client->sasl;
     if (rq->client->forwarded) {
-        /* The client may have used a token to log in to the forwarding
-         * broker. */
+        /* Deny a forwarded request: the client may have used a token to log in
+         * to the forwarding broker. */
         return false;
     }
     return sasl != NULL
@@ -118,8 +118,8 @@ static void change_begin(struct request *rq, struct token_call *call)
     api_metadata_begin(rq, &call->step);
 }
 
-/* The requested period, capped by the key `most`. Zero or less selects that
- * maximum. */
+/* Returns the period `wanted`, capped by the broker setting whose name is
+ * `most`. Zero or less selects that maximum. */
 static int64_t period(const struct request *rq, int64_t wanted,
                       const char *most)
 {

@@ -242,8 +242,8 @@ struct login {
     size_t size;
     struct buffer answer;
     bool gone; /* the client disconnected */
-    /* The login's round, by which the queue is sorted. Each round has at most
-     * one login per address. */
+    /* The queue is sorted by this round number. Each round has at most one
+     * login per client address. */
     uint64_t turn;
     struct login *next;
 };

@@ -147,7 +147,8 @@ static bool has_enough(const struct share_request *r)
         a->n_extra >= EXTRA_PARTITIONS || atomic_load(&r->rq->client_gone)) {
         return true;
     }
-    /* Finish the round, unless slow leaders have taken too long. */
+    /* Keep going until every partition was visited, unless slow leaders have
+     * delayed the fetch well past its deadline. */
     if (a->n_visited < r->n_parts) {
         return env_now_ms(r->rq->env) >= a->deadline_ms + SHARE_WAIT_MS;
     }

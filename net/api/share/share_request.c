@@ -261,8 +261,8 @@ static void session_used(struct request *rq)
         r->lock_ms = share_lock_ms(rq->shard, r->session.group);
         add_session_parts(r);
     } else {
-        /* At the session limit the response is delayed, or the client would
-         * retry in a tight loop. */
+        /* Respond to an error at once, except at the session limit, where the
+         * client would retry in a tight loop. */
         r->acquire.done |= r->error != KAFKA_SHARE_SESSION_LIMIT_REACHED;
         r->n_parts = 0;
     }

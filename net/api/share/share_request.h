@@ -33,11 +33,12 @@ struct share_acquire {
     uint64_t deadline_ms;
     bool waits;             /* max_wait_ms is not zero */
     uint32_t n_visited;     /* partitions visited in this round */
-    uint32_t n_extra;       /* acquisitions since the first records */
+    uint32_t n_extra;       /* partitions tried after records were found */
     uint32_t n_turn_visits; /* visits in this event loop iteration */
     /* Bytes that were available in this round, but below min_bytes. */
     int64_t declined_bytes;
-    /* `again` starts another round at once, and `polls` after a short pause. */
+    /* Whether to try the partitions once more: at once (`again`), or after a
+     * short pause (`polls`). */
     bool again, polls;
     bool last_round, failed, done;
     struct share_part *asking; /* the partition with `op` in flight, or NULL */
@@ -47,10 +48,12 @@ struct share_acquire {
 
 struct share_request {
     struct request *rq;
-    /* Set by the handler. */
-    struct share_session_step session; /* group, member_id, epoch, forgotten */
+    /* The handler sets the next fields. In `session`, it sets group, member_id,
+     * epoch and forgotten. */
+    struct share_session_step session;
     bool is_fetch, is_renew;
-    struct share_acquire acquire; /* demand, min_bytes, deadline_ms, waits */
+    /* The handler sets only demand, min_bytes, deadline_ms and waits. */
+    struct share_acquire acquire;
     void (*respond)(struct share_request *r);
 
     /* For the response. There are no parts after an error. */

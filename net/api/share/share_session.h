@@ -26,8 +26,8 @@ struct share_session_step {
     int32_t epoch;
     struct share_partitions added, forgotten;
     bool lists; /* the caller wants `partitions` filled in */
-    void (*done)(
-        struct request *rq); /* on the request's shard, maybe at once */
+    /* Called on the request's shard, possibly synchronously. */
+    void (*done)(struct request *rq);
     /* Output */
     enum kafka_error error;
     const char *message;

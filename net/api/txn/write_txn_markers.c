@@ -162,7 +162,8 @@ void api_write_txn_markers(struct request *rq)
     }
     write_txn_markers_response_init(&call->out);
     call->refused = access_cluster(rq, ACCESS_CLUSTER_ACTION);
-    if (call->refused != KAFKA_NONE) { /* Alter is enough for administrators */
+    if (call->refused != KAFKA_NONE) {
+        /* Without ClusterAction, the Alter permission is enough. */
         call->refused = access_cluster(rq, ACCESS_ALTER);
     }
     int n = fill(call, rq);
