@@ -28,7 +28,7 @@ WARN := -std=c11 -D_GNU_SOURCE -Wall -Wextra -Wpedantic -Wconversion \
 # Warnings are errors for developers and in CI, but not for the goals of a user,
 # whose compiler may be newer than ours. WERROR=1 or WERROR=0 overrides this.
 USER_GOALS := all run install deps deb portable image image-archive clean \
-  console-deps
+  console-deps dist source version
 WERROR ?= $(if $(filter-out $(USER_GOALS),$(MAKECMDGOALS)),1,0)
 ifeq ($(WERROR),1)
 WARN += -Werror

@@ -2,6 +2,7 @@
 #   make lint-quick   the files that differ from main: before a commit
 #   make lint-fast    all files, all gates but cppcheck: what CI runs
 #   make lint         cppcheck as well
+#   make lint-workflows   actionlint on .github/workflows; needs Go
 #   make format       formats the C sources
 #   make compile_commands.json
 # ruff.toml lists the old Python files that ruff and mypy leave alone.
@@ -14,6 +15,7 @@ CLANG ?= clang
 CLANG_FORMAT ?= $(LINT_VENV)/bin/clang-format
 CLANG_TIDY ?= clang-tidy
 CPPCHECK ?= cppcheck
+ACTIONLINT ?= go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
 LINT_FLAGS = $(filter-out -Werror,$(WARN)) -iquote . -iquote $(B)/gen $(LIBRARY_CFLAGS) \
   $(CPPFLAGS)
 CLANG_FLAGS = $(LINT_FLAGS) -Wno-gnu-statement-expression
@@ -23,7 +25,7 @@ for_files = printf '%s\n' $(1) | xargs -r -P $$(nproc) -n 8
 
 .PHONY: lint lint-fast lint-quick lint-layers lint-headers lint-symbols \
   lint-selftest lint-warnings lint-clang lint-deps lint-format lint-cppcheck \
-  lint-tidy lint-python lint-ruff lint-mypy format compile_commands.json
+  lint-tidy lint-python lint-ruff lint-mypy lint-workflows format compile_commands.json
 # lint-tidy reports clang's warnings too, which saves lint-clang's time.
 lint-fast: lint-deps
 	@$(MAKE) --no-print-directory $(JOBS) lint-warnings lint-layers lint-headers \
@@ -86,6 +88,9 @@ lint-tidy: $(LINT_HEADERS)
 	@echo clang-tidy
 	@$(call for_files,$(LINT_C)) sh -c '$(CLANG_TIDY) --quiet \
 	  --line-filter="$$TIDY_FILES" "$$@" -- $(CLANG_FLAGS) -fno-caret-diagnostics' $@
+lint-workflows:
+	@echo actionlint
+	@$(ACTIONLINT) .github/workflows/*.yml
 lint-python: lint-ruff lint-mypy
 lint-ruff: $(LINT_VENV)/.requirements
 	@echo ruff

@@ -1,18 +1,21 @@
 # Release artifacts. `make portable` links build/portable/flotilla, which needs only
-# libc. `make dist` writes a source tarball, and `make deb` a Debian package of that
+# libc. `make source` writes a source tarball, and `make deb` a Debian package of that
 # binary. All are reproducible for a given commit. `make deb-test` installs, runs,
 # removes and purges the package in a disposable copy of this system.
+# `make dist` collects these, the image and the Helm chart in build/dist, and
+# `make dist-test` checks them. Run `make version` after editing the file VERSION.
 PORTABLE := $(B)/portable/flotilla
 PORTABLE_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tools/portable/*.c))
 # g++ for libstdc++, which snappy needs
 PACKAGES_PORTABLE := nasm g++
 PACKAGES_DEB := debhelper
-# Only libraries that every system has are linked dynamically.
-LIBS_PORTABLE = $(LDFLAGS) $(RAFT_A) $(B)/static/libisal.a $(B)/static/libsmartcols.a \
+# Only libraries that every system has are linked dynamically. ISA-L follows
+# libcrypto, because both define gf_mul and some linkers take the first one.
+LIBS_PORTABLE = $(LDFLAGS) $(RAFT_A) $(B)/static/libsmartcols.a \
   -Wl,-Bstatic $(firstword $(shell $(PKG_CONFIG) --libs-only-l libuv-static)) -lrdkafka \
   -lsnappy -ljansson -lyaml -lpcre2-8 -luring -lssl -lcrypto -llz4 -lzstd -lz \
   $(shell $(PKG_CONFIG) --silence-errors --libs-only-l libxxhash) \
-  -lstdc++ -Wl,-Bdynamic -static-libgcc -lpthread -ldl -lm
+  $(B)/static/libisal.a -lstdc++ -Wl,-Bdynamic -static-libgcc -lpthread -ldl -lm
 .PHONY: portable
 portable: deps
 	@./make/deps.sh $(PACKAGES_PORTABLE)
@@ -28,9 +31,21 @@ $(PORTABLE): $(TOOL_OBJ) $(PORTABLE_OBJ) $(B)/libflotilla.a \
 	$(Q)$(CC) $(CFLAGS_ALL) -s -pie -Wl,-z,relro,-z,now -o $@ $(TOOL_OBJ) \
 	  $(PORTABLE_OBJ) $(B)/libflotilla.a $(LIBS_PORTABLE)
 
-.PHONY: dist deb deb-test
+.PHONY: version source dist dist-test deb deb-test
 DIST = flotilla-$(RELEASE)
+version:
+	@./make/version.sh
+# The source tarball is made from HEAD, so the binaries must be too. The package
+# and the image share object files, so they are built one after the other.
 dist:
+	@changes=$$(git status --porcelain) && [ -z "$$changes" ] || { echo \
+	  "make dist needs a git clone without uncommitted files; see git status." >&2; exit 1; }
+	@$(MAKE) --no-print-directory source deb
+	@$(MAKE) --no-print-directory image-archive
+	@./make/dist.sh $(B)
+dist-test: dist $(B)/venv/.requirements
+	@cd $(B)/dist && ../venv/bin/python -m pytest -q $(CURDIR)/tests/packaging/test_dist.py
+source:
 	@mkdir -p $(B)
 	@git archive --prefix=$(DIST)/ \
 	  --add-virtual-file="$(DIST)/.released:$$(./make/released.sh)" HEAD | \

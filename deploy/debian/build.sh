@@ -20,19 +20,11 @@ install -m 755 "$binary" "$installed/usr/bin/flotilla"
 install -D -m 644 "$here/server.properties" "$installed/usr/share/flotilla/server.properties"
 install -d "$installed/etc/flotilla"
 install -D -m 644 NOTICE "$installed/usr/share/doc/flotilla/NOTICE"
+./make/bundled.sh licenses "$build" >>"$build/deb/flotilla/debian/copyright"
 
 cd "$build/deb/flotilla/debian"
 rm build.sh server.properties
 sed -i "s|@MAINTAINER@|$maintainer|" control
-for library in libuv1-dev liburing-dev libisal-dev zlib1g-dev libsnappy-dev \
-    liblz4-dev libzstd-dev libsmartcols-dev libjansson-dev libyaml-dev librdkafka-dev \
-    libpcre2-dev libssl-dev "libstdc++-$(gcc -dumpversion)-dev" uthash-dev \
-    $(pkg-config --exists libxxhash && echo libxxhash-dev); do
-    printf '\n\n==== %s ====\n\n' "$library"
-    cat "/usr/share/doc/$library/copyright"
-done >>copyright
-printf '\n\n==== libraft ====\n\n' | cat - "$build/libraft/copyright" >>copyright
-cat "$build/console/licenses.txt" >>copyright
 cat >changelog <<EOF
 flotilla ($version) unstable; urgency=medium
 

@@ -116,7 +116,7 @@ def edit(change):
 
 
 def lintian():
-    sh("lintian --allow-root --fail-on error,warning /run/flotilla.deb")
+    sh("lintian --allow-root --fail-on error,warning /run/flotilla.deb", timeout=LIMIT_S)
 
 
 def install():

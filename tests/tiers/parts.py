@@ -183,9 +183,11 @@ PARTS = [
          f"{{make}} -j1 fuzz-corpus fuzz FUZZ_SEED=1 TIME={FUZZ_SECONDS or 10}"),
     target("flips", COMPUTE, "every byte of every kind of file flipped"),
     target("lint-cppcheck", COMPUTE, "cppcheck"),
+    target("lint-workflows", COMPUTE, "actionlint on the CI and release workflows"),
     target("schema-check", COMPUTE, "our message schemas equal Kafka's", "KAFKA_VERSION=4.4.0"),
 
     target("lifecycle", ALONE, "random operations on two clusters against a model", "N=200"),
+    target("dist-test", ALONE, "the artifacts of a release; needs a clean clone", root=True),
     target("deb-test", ALONE, "the Debian package under systemd", root=True),
     target("distro-test", ALONE, "the README in fresh Debian 12 and 13 systems", root=True),
     target("image-test", ALONE, "containers killed and recreated", "PATIENCE=3", root=True),
