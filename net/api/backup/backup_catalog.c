@@ -27,6 +27,32 @@ struct catalog_call {
     struct request_audit audit;
 };
 
+/* The permission on the cluster that the request needs. */
+static enum access needed_access(const struct catalog_call *call)
+{
+    if (!call->out.filtered) {
+        return ACCESS_CLUSTER_ACTION;
+    }
+    return call->in.section == CONFIG_USER     ? ACCESS_DESCRIBE
+           : call->in.section == CONFIG_CLIENT ? ACCESS_DESCRIBE_CONFIGS
+                                               : ACCESS_GRANTED;
+}
+
+/* A filtered response authorizes each topic and group separately. */
+static bool is_visible(const struct catalog_call *call, const char *text)
+{
+    const struct request *rq = call->step.rq;
+    struct wire_str name = wire_str_of(text);
+    if (needed_access(call) != ACCESS_GRANTED) {
+        return true;
+    }
+    if (call->in.section == CONFIG_GROUP) {
+        return access_group(rq, ACCESS_DESCRIBE_CONFIGS, name) == KAFKA_NONE;
+    }
+    return access_topic_name(rq, ACCESS_DESCRIBE, name) == KAFKA_NONE &&
+           access_topic_name(rq, ACCESS_DESCRIBE_CONFIGS, name) == KAFKA_NONE;
+}
+
 /* Returns NULL if the page is full. */
 static struct backup_catalog_response_entry *add_entry(
     struct catalog_call *call, const char *name,
@@ -43,9 +69,10 @@ static struct backup_catalog_response_entry *add_entry(
     e->name = api_copy(rq, name);
     e->configs = api_alloc(rq, (size_t)n + N_INHERITED, sizeof *e->configs);
     e->n_configs = n;
+    bool secret = call->in.describe && call->in.section == CONFIG_USER;
     for (int i = 0; i < n; i++) {
         e->configs[i].name = api_copy(rq, configs[i].name);
-        e->configs[i].value = api_copy(rq, configs[i].value);
+        e->configs[i].value = api_copy(rq, secret ? "" : configs[i].value);
     }
     return e;
 }
@@ -87,7 +114,8 @@ static void list_topics(struct catalog_call *call, const char *after)
     int n = access_topics(rq, ACCESS_GRANTED, &topics);
     for (int i = image_topics_place(rq->shard->image, after); i < n; i++) {
         const struct image_topic *topic = topics[i];
-        if (strcmp(topic->name, after) == 0 || topic->n_partitions == 0) {
+        if (strcmp(topic->name, after) == 0 || topic->n_partitions == 0 ||
+            !is_visible(call, topic->name)) {
             continue;
         }
         struct backup_catalog_response_entry *e =
@@ -98,6 +126,9 @@ static void list_topics(struct catalog_call *call, const char *after)
         e->topic_id = topic->id;
         e->internal = topic->internal;
         e->restoring = topic->mirror.state == MIRROR_RESTORING;
+        e->mirror =
+            call->out.filtered && (mirror_follows_link(topic->mirror.state) ||
+                                   mirror_is_ending(topic->mirror.state));
         e->partition_count = topic->n_partitions;
         e->replication_factor =
             (int16_t)replication_factor(rq->shard->image, topic);
@@ -111,7 +142,7 @@ static void list_resources(struct catalog_call *call, const char *after)
     int n = access_resources(call->step.rq, (enum config_scope)call->in.section,
                              &all);
     for (int i = 0; i < n && !call->out.more; i++) {
-        if (strcmp(all[i].name, after) > 0) {
+        if (strcmp(all[i].name, after) > 0 && is_visible(call, all[i].name)) {
             (void)add_entry(call, all[i].name, all[i].configs,
                             all[i].n_configs);
         }
@@ -131,7 +162,7 @@ static void list_page(struct catalog_call *call)
     }
     /* Audit the users section: every backup begins with it, and every export of
      * credentials must be recorded. */
-    if (call->in.section == CONFIG_USER) {
+    if (call->in.section == CONFIG_USER && !call->in.describe) {
         char id[UUID_TEXT_SIZE];
         uuid_format(&call->in.snapshot_id, id);
         audit_event_add(rq, &call->audit, AUDIT_BACKUP, ACL_CLUSTER,
@@ -162,7 +193,10 @@ void api_backup_catalog(struct request *rq)
     if (!request_decode(rq, &backup_catalog_request_message, &call->in)) {
         return;
     }
-    enum kafka_error error = backup_api_admit(rq, ACCESS_CLUSTER_ACTION);
+    call->out.filtered =
+        call->in.describe &&
+        access_cluster(rq, ACCESS_CLUSTER_ACTION) != KAFKA_NONE;
+    enum kafka_error error = backup_api_admit(rq, needed_access(call));
     int8_t section = call->in.section;
     if (error == KAFKA_NONE && section != CONFIG_TOPIC &&
         (section < CONFIG_GROUP || section > CONFIG_USER)) {

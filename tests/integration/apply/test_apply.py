@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pty
+import re
 import signal
 import subprocess
 
@@ -12,6 +13,7 @@ from command_line import tool
 from gateway_cluster import GatewayCluster
 from harness import until
 from members import TOLERATE_STALLS, Members
+from wire_client import WireClient
 
 SECURE = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -209,9 +211,31 @@ def test_partitions_and_replication_factor_change_together(start_cluster):
     wait_for_replicas([3, 3, 3])
 
 
+def test_a_move_in_progress_is_not_drift(start_cluster):
+    cluster = start_cluster(3, TOLERATE_STALLS)
+    text = "topics: [{name: a, partitions: %d, replication-factor: %d}]"
+    apply(cluster, text % (2, 1))
+    cluster.call("plan pause")
+    for partitions, factor in [(2, 3), (3, 3), (4, 1)]:
+        apply(cluster, text % (partitions, factor), "--yes")
+        assert "No changes" in apply(cluster, text % (partitions, factor))
+        assert f"replication-factor: {factor}" in export(cluster)
+        if factor == 3:
+            until(lambda: cluster.ask("plan list"), cluster.logs)
+
+
+def test_dead_letters_keep_their_contents_until_confirmed(start_cluster):
+    cluster = start_cluster(1)
+    text = "groups: [{name: g, config: {errors.deadletterqueue.copy.record.enable: %s}}]"
+    apply(cluster, text % "true")
+    assert "--yes" in apply(cluster, text % "false", status=4)
+    assert "--yes" in apply(cluster, "groups: []", "--prune groups --all", status=4)
+
+
 def test_pruning_keeps_to_its_scope_and_prompts(start_cluster, tmp_path):
     cluster, path = start_cluster(1), tmp_path / "f.yaml"
     topics = [{"name": name} for name in ("shop.old", "other", "_schemas", "a.diverged-1")]
+    topics += [{"name": f"shop.app-counts-{suffix}"} for suffix in ("changelog", "repartition")]
     topics.append({"name": "dlq.a", "config": {"errors.deadletterqueue.group.enable": True}})
     apply(cluster, json.dumps({"topics": topics}, indent="\t"))
     cluster.call("produce other", stdin=b"a\n")
@@ -226,6 +250,7 @@ def test_pruning_keeps_to_its_scope_and_prompts(start_cluster, tmp_path):
         os.close(keyboard)
         os.close(terminal)
         assert ("shop.old" in export(cluster)) == (status != 0)
+        assert export(cluster).count("shop.app-counts") == 2
     for scope, deleted in [("--all", ["other"]), ("--prefix _", ["_schemas"])]:
         result = json.loads(apply(cluster, "topics: []", f"--prune topics {scope} --yes -o json"))
         assert [change["name"] for change in result["changes"]] == deleted
@@ -271,6 +296,67 @@ def test_passwords_and_lockouts(build, port, monkeypatch):
         check_on_every_broker()
         assert "Authentication" in apply(cluster, users, f"{login}first", status=1)
         assert "No changes" in apply(cluster, users, f"{login}second")
+
+
+TEAMS = """
+topics: [{name: shop.old}, {name: bank.a}, {name: bank.b}, {name: bank.c}]
+groups: [{name: bank.g, config: {share.delivery.count.limit: 3}}]
+quotas: [{user: bank, config: {producer_byte_rate: 1000}}]
+users: [{name: shop, password-env: SECRET}, {name: ci, password-env: SECRET}]
+acls:
+  - {user: shop, topic: shop.*, operations: all}
+  - {user: shop, group: shop.*, operations: all}
+  - {user: shop, topic: bank.b, operations: describe}
+  - {user: shop, topic: bank.c, operations: describe-configs}
+  - {user: ci, topic: "*", operations: [describe, describe-configs]}
+  - {user: ci, group: "*", operations: describe-configs}
+  - {user: ci, cluster: true, operations: [describe, describe-configs]}
+"""
+
+
+def test_a_team_and_a_read_only_check_need_no_cluster_action(build, port, monkeypatch):
+    settings = [*SECURE, "sasl.enabled.mechanisms=SCRAM-SHA-256", TOLERATE_STALLS]
+    with (
+        GatewayCluster(build, port, settings, "SASL_PLAINTEXT", balanced=False) as cluster,
+        Members(build, 1, port + 14) as source,
+    ):
+        shop, ci = (
+            f"-b {cluster.gateway} -X security.protocol=SASL_PLAINTEXT -X sasl.password=secret"
+            f" -X sasl.mechanism=SCRAM-SHA-256 -X sasl.username={user}"
+            for user in ("shop", "ci")
+        )
+        source.call("topic create shop.mirror -p 1")
+        cluster.call(f"link create east --from {source.bootstrap} --topics shop.mirror")
+        until(lambda: "shop.mirror" in tool(cluster, "topic list").stdout, cluster.logs)
+        monkeypatch.setenv("SECRET", "secret")
+        apply(cluster, TEAMS)
+        for node in cluster.ports:
+            apply(cluster, TEAMS, f"--check -b {cluster.address(node)}")
+        assert "--skip-passwords" in apply(cluster, TEAMS, f"{ci} --check", status=1)
+        monkeypatch.delenv("SECRET")
+        check = f"{ci} --check --skip-passwords {PRUNE_ALL}"
+        apply(cluster, TEAMS, check)
+        assert tool(cluster, f"export {ci}").stdout == export(cluster)
+        users = WireClient(cluster).request("backup_catalog", 0, section=4, after="", describe=True)
+        assert {c["value"] for user in users["entries"] for c in user["configs"]} == {""}
+
+        own = "topics: [{name: shop.new}]\n"
+        own += "groups: [{name: shop.g, config: {share.delivery.count.limit: 4}}]"
+        assert "Applied 3" in apply(cluster, own, f"{shop} --prune topics,groups --all --yes")
+        assert "No changes" in apply(cluster, own, shop)
+        assert "by 3 changes" in apply(cluster, TEAMS, check, status=1)
+        apply(cluster, "topics: [{name: shop.new, config: {retention.ms: 1}}]", shop, status=4)
+        for text in (
+            *(f"topics: [{{name: bank.{name}}}]" for name in "abcd"),
+            "groups: [{name: bank.g}]",
+            "quotas: [{user: bank}]",
+            "users: [{name: ci}]",
+        ):
+            assert "user needs describe" in apply(cluster, text, f"{shop} --check", status=1)
+        partial = tool(cluster, f"export {shop}")
+        assert partial.returncode == 5
+        assert re.findall("name: (.*)", partial.stdout) == ["shop.new", "shop.g"]
+        assert re.findall(r"(?m)^\w+", partial.stdout) == ["topics", "groups"]
 
 
 def test_changes_during_the_prompt_are_compared_and_confirmed_again(start_cluster, tmp_path):

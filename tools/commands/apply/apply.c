@@ -16,6 +16,7 @@ const struct cli_option apply_options[] = {
     {"prefix", 0, "PREFIX", "prune only names that begin with this"},
     {"all", 0, NULL, "prune in the whole cluster"},
     {"password-dir", 0, "DIR", "read missing passwords from DIR/USER"},
+    {"skip-passwords", 0, NULL, "do not read, compare or set passwords"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     {"wait", 0, "SECONDS", "timeout of each request (default 30)"},
@@ -272,7 +273,7 @@ static int attempt(struct apply *a)
             a->prune.kinds[kind] || spec_count(&a->wanted, kind) > 0;
     }
     client_restart_timeout();
-    int status = spec_load_cluster(a->cli, &current);
+    int status = spec_load_cluster(a->cli, &a->wanted, &current);
     if (status == EXIT_DONE) {
         diff_compute(&d);
         client_restart_timeout();

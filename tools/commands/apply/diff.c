@@ -9,6 +9,7 @@
 
 #define DEAD_LETTER_TOPIC "errors.deadletterqueue.topic.name"
 #define DEAD_LETTER_ENABLE "errors.deadletterqueue.group.enable"
+#define DEAD_LETTER_COPY "errors.deadletterqueue.copy.record.enable"
 
 size_t diff_count(const struct diff *d, enum diff_action action)
 {
@@ -101,6 +102,9 @@ static bool loses_data(const struct spec_item *current,
     if (strcmp(e->key, "delete.retention.ms") == 0 ||
         strcmp(e->key, "min.compaction.lag.ms") == 0) {
         return strstr(policy, "compact") != NULL && lowers(e);
+    }
+    if (strcmp(e->key, DEAD_LETTER_COPY) == 0) {
+        return e->from != NULL && strcmp(e->from, "true") == 0;
     }
     return strcmp(e->key, DEAD_LETTER_TOPIC) == 0 && e->from != NULL &&
            (e->to == NULL || e->to[0] == '\0');
@@ -228,10 +232,27 @@ static bool is_dead_letter_topic(const struct spec *s, const char *name)
     return false;
 }
 
+/* Kafka Streams keeps an application's state in topics that begin with its id,
+ * and so usually with its team's prefix. */
+static bool is_streams_topic(const char *name)
+{
+    static const char *const suffixes[] = {"-changelog", "-repartition",
+                                           "-subscription-registration-topic",
+                                           "-subscription-response-topic"};
+    size_t length = strlen(name);
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        size_t n = strlen(suffixes[i]);
+        if (length > n && strcmp(name + length - n, suffixes[i]) == 0) {
+            return true;
+        }
+    }
+    return strstr(name, "-KTABLE-FK-JOIN-SUBSCRIPTION-") != NULL;
+}
+
 /* Brokers and other systems create these topics, so files rarely list them. */
 static bool is_protected(const struct diff *d, const struct spec_item *topic)
 {
-    return topic->unmanaged != NULL ||
+    return topic->unmanaged != NULL || is_streams_topic(topic->name) ||
            (topic->name[0] == '_' && d->prune->prefix[0] != '_') ||
            strstr(topic->name, DIVERGED_INFIX) != NULL ||
            strcmp(value_of(topic, DEAD_LETTER_ENABLE), "true") == 0 ||
@@ -286,7 +307,8 @@ static void compare_credential(struct diff *d, struct diff_step *step,
         if (password == NULL) {
             step->error =
                 "A new user or mechanism needs a password. Add password-file "
-                "or password-env, or use --password-dir.";
+                "or password-env, or use --password-dir, and omit "
+                "--skip-passwords.";
         }
     } else if (stored != NULL && !listed && prunes_settings(d, step)) {
         add_edit(d, step, (struct diff_edit){key, "(password)", NULL});

@@ -10,9 +10,13 @@ const char export_more[] =
     "Example:\n"
     "  flotilla export > cluster.yaml\n";
 
-static int report_omitted(const struct cli *cli, struct spec *s)
+static int report_omitted(const struct cli *cli, struct spec *s, int status)
 {
-    int status = EXIT_DONE;
+    if (s->filtered) {
+        cli_fail(cli, status,
+                 "Only the topics and groups that this user may describe were "
+                 "exported.");
+    }
     for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
         for (size_t i = 0; i < spec_count(s, kind); i++) {
             if (!spec_is_writable(spec_at(s, kind, i), &s->arena)) {
@@ -32,11 +36,11 @@ int export_run(struct cli *cli)
     for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
         s.has_section[kind] = true;
     }
-    int status = spec_load_cluster(cli, &s);
-    if (status == EXIT_DONE) {
+    int status = spec_load_cluster(cli, NULL, &s);
+    if (status == EXIT_DONE || status == EXIT_PARTLY) {
         spec_write(&s, &text);
         fwrite(text.data, 1, text.size, stdout);
-        status = report_omitted(cli, &s);
+        status = report_omitted(cli, &s, status);
     }
     buffer_free(&text);
     spec_free(&s);

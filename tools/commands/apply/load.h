@@ -10,8 +10,10 @@
 int spec_load_file(const struct cli *cli, struct spec *s);
 /* Reads the sections that s->has_section selects, with every change that was
  * committed before the call. Clears the ACL section if there is no authorizer.
- */
-int spec_load_cluster(const struct cli *cli, struct spec *s);
+ * Fails if the user may not read all that `file` declares. If `file` is NULL,
+ * it clears the sections that are denied, and returns EXIT_PARTLY. */
+int spec_load_cluster(const struct cli *cli, const struct spec *file,
+                      struct spec *s);
 /* Prints "FILE:LINE: topic NAME: why", and returns `status`. */
 int spec_fail(const struct cli *cli, int status, const struct spec_item *item,
               const char *why);

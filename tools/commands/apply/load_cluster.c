@@ -1,20 +1,25 @@
 /* Reads a cluster's spec from the catalog that backups use. Unlike Kafka's
- * describe requests, it is never stale, never hides a topic, and has the
- * credentials with which a password can be compared. */
+ * describe requests, it is never stale, and has the credentials with which a
+ * password can be compared. */
 #include <sys/param.h>
 
 #include "base/mem.h"
 #include "net/api/security/acl_wire.h"
 #include "schema/backup_catalog.h"
+#include "schema/describe_configs.h"
 #include "tools/cli/row.h"
 #include "tools/client/metadata.h"
 #include "tools/commands/apply/load.h"
 #include "tools/query/links.h"
 #include "tools/query/move_list.h"
-#include "tools/query/permissions.h"
 
 #define PARTITION_KEY_SIZE (TOPIC_NAME_MAX + 16)
 #define NOT_READ "The cluster's metadata could not be read"
+#define MIRROR "a mirror of a cluster link"
+#define DESCRIBE_BATCH 500
+#define RESOURCE_GROUP 32 /* Kafka's number in DescribeConfigs */
+/* In place of an exit status: the user may not read the section. */
+#define DENIED (-1)
 
 static void add_entry(struct spec *s, enum spec_kind kind,
                       const struct backup_catalog_response_entry *e)
@@ -30,6 +35,7 @@ static void add_entry(struct spec *s, enum spec_kind kind,
         .topic_id = e->topic_id,
         .unmanaged = e->internal    ? "internal"
                      : e->restoring ? "being restored"
+                     : e->mirror    ? MIRROR
                                     : NULL};
     for (int i = 0; i < e->n_configs; i++) {
         const char *key = client_text(a, e->configs[i].name);
@@ -57,8 +63,17 @@ static int read_page(const struct cli *cli,
             return EXIT_DONE;
         }
         if (out->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
-            return permissions_lacking(cli, EXIT_FAILED, ACL_CLUSTER_ACTION,
-                                       ACL_CLUSTER, NULL);
+            return out->filtered
+                       ? DENIED
+                       : cli_fail(
+                             cli, EXIT_FAILED, "%s",
+                             in->describe
+                                 ? "With brokers that run Flotilla 0.3, this "
+                                   "command needs the permission "
+                                   "cluster-action on the cluster."
+                                 : "Comparing passwords needs the permission "
+                                   "cluster-action on the cluster. Grant it, "
+                                   "or add --skip-passwords.");
         }
         if (out->error_code != KAFKA_REQUEST_TIMED_OUT &&
             out->error_code != KAFKA_NOT_CONTROLLER) {
@@ -70,15 +85,16 @@ static int read_page(const struct cli *cli,
 }
 
 static int read_section(const struct cli *cli, struct spec *s,
-                        enum spec_kind kind)
+                        enum spec_kind kind, bool credentials)
 {
-    struct backup_catalog_request in = {.section =
-                                            (int8_t)spec_sections[kind].scope};
+    struct backup_catalog_request in = {
+        .describe = !credentials, .section = (int8_t)spec_sections[kind].scope};
     struct backup_catalog_response out = {0};
     int status;
     do {
         struct arena page = {0};
         status = read_page(cli, &in, &page, &out);
+        s->filtered |= out.filtered;
         for (int i = 0; status == EXIT_DONE && i < out.n_entries; i++) {
             add_entry(s, kind, &out.entries[i]);
             in.after =
@@ -99,8 +115,8 @@ static void add_acl(void *spec, const struct acl *acl)
  * so both requests are repeated. */
 static int read_acls(const struct cli *cli, struct spec *s)
 {
-    const struct backup_catalog_request barrier = {.section = CONFIG_TOPIC,
-                                                   .after = WIRE_STR("~")};
+    const struct backup_catalog_request barrier = {
+        .section = CONFIG_TOPIC, .after = WIRE_STR("~"), .describe = true};
     const struct describe_acls_request in = acl_describe_request(NULL);
     struct backup_catalog_response page;
     struct describe_acls_response out = {0};
@@ -115,6 +131,9 @@ static int read_acls(const struct cli *cli, struct spec *s)
              client_lost_response());
     if (status == EXIT_DONE && out.error_code == KAFKA_SECURITY_DISABLED) {
         s->has_section[SPEC_ACL] = false;
+    } else if (status == EXIT_DONE &&
+               out.error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
+        status = DENIED;
     } else if (status == EXIT_DONE && out.error_code != KAFKA_NONE) {
         status = admin_rejected(cli, "The ACLs could not be listed",
                                 out.error_code, out.error_message);
@@ -137,7 +156,7 @@ static int mark_mirrors(const struct cli *cli, struct spec *s)
             struct spec_item *topic =
                 spec_find(s, SPEC_TOPIC, row_text(mirror, "topic"));
             if (topic != NULL && !links_topic_is_writable(mirror)) {
-                topic->unmanaged = "a mirror of a cluster link";
+                topic->unmanaged = MIRROR;
             }
         }
     }
@@ -152,7 +171,7 @@ static int add_move_targets(const struct cli *cli, json_t *targets)
     json_t *moves;
     while ((moves = move_list_query(cli, NULL, 0, &error)) == NULL) {
         if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
-            return admin_rejected(cli, NOT_READ, error, WIRE_NULL_STR);
+            return DENIED;
         }
         if (!client_pause(cli)) {
             return client_no_answer(cli, NOT_READ);
@@ -171,7 +190,9 @@ static int add_move_targets(const struct cli *cli, json_t *targets)
 
 /* The catalog has only the first partition's replication factor. Metadata has
  * them all, but includes the extra replicas of a move. So for a partition that
- * is moving before or after that request, the move's target counts. */
+ * is moving before or after that request, the move's target counts. A user
+ * who may not list moves cannot start any, and sees only the first partition.
+ */
 static int mark_uneven(const struct cli *cli, struct spec *s)
 {
     json_t *targets = json_object();
@@ -179,7 +200,7 @@ static int mark_uneven(const struct cli *cli, struct spec *s)
     const struct rd_kafka_metadata *m =
         status == EXIT_DONE ? client_metadata(cli, &status) : NULL;
     status = m != NULL ? add_move_targets(cli, targets) : status;
-    for (int i = 0; m != NULL && i < m->topic_cnt; i++) {
+    for (int i = 0; m != NULL && status == EXIT_DONE && i < m->topic_cnt; i++) {
         const struct rd_kafka_metadata_topic *t = &m->topics[i];
         struct spec_item *topic = spec_find(s, SPEC_TOPIC, t->topic);
         for (int k = 0; topic != NULL && k < t->partition_cnt; k++) {
@@ -194,10 +215,112 @@ static int mark_uneven(const struct cli *cli, struct spec *s)
     }
     client_metadata_free(m);
     json_decref(targets);
+    return status == DENIED ? EXIT_DONE : status;
+}
+
+static bool is_hidden(const struct cli *cli, const struct spec_item *item,
+                      int16_t code, struct arena *a)
+{
+    if (item->kind == SPEC_TOPIC && code == KAFKA_NONE) {
+        const struct client_request call = {.cli = cli, .patient = true};
+        struct metadata_response out;
+        const struct metadata_response_topic *t =
+            client_topic(call, item->name, a, &out);
+        return t != NULL && t->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    }
+    return code == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
+           code == KAFKA_GROUP_AUTHORIZATION_FAILED;
+}
+
+static int check_batch(const struct cli *cli, const struct spec_item **items,
+                       int n)
+{
+    struct describe_configs_request_resource resources[DESCRIBE_BATCH];
+    const struct describe_configs_request in = {.resources = resources,
+                                                .n_resources = n};
+    struct describe_configs_response out;
+    struct arena a;
+    int status = EXIT_DONE;
+    bool topics = items[0]->kind == SPEC_TOPIC;
+    for (int i = 0; i < n; i++) {
+        resources[i] = (struct describe_configs_request_resource){
+            topics ? RD_KAFKA_RESOURCE_TOPIC : RESOURCE_GROUP,
+            wire_str_of(items[i]->name), NULL, -1};
+    }
+    client_restart_timeout();
+    bool ok = admin_call(cli, API_DESCRIBE_CONFIGS, 1, NOT_READ, &in, &a, &out,
+                         &status);
+    for (int i = 0; ok && i < MIN(n, out.n_results); i++) {
+        if (is_hidden(cli, items[i], out.results[i].error_code, &a)) {
+            status = spec_fail(
+                cli, EXIT_FAILED, items[i],
+                topics ? "This user needs describe and describe-configs on the "
+                         "topic."
+                       : "This user needs describe-configs on the group.");
+        }
+    }
+    arena_free(&a);
     return status;
 }
 
-int spec_load_cluster(const struct cli *cli, struct spec *s)
+/* An entry that a filtered catalog lacks may be hidden. Treating it as new
+ * would report false drift, and overwrite its settings without confirmation. */
+static int check_absent(const struct cli *cli, const struct spec *file,
+                        const struct spec *s, enum spec_kind kind)
+{
+    const struct spec_item *absent[DESCRIBE_BATCH];
+    int status = EXIT_DONE, n = 0;
+    size_t count = spec_count(file, kind);
+    for (size_t i = 0; i < count && status == EXIT_DONE; i++) {
+        if (spec_find(s, kind, spec_at(file, kind, i)->name) == NULL) {
+            absent[n++] = spec_at(file, kind, i);
+        }
+        if (n == DESCRIBE_BATCH || (n > 0 && i + 1 == count)) {
+            status = check_batch(cli, absent, n);
+            n = 0;
+        }
+    }
+    return status;
+}
+
+static bool has_passwords(const struct spec *file, enum spec_kind kind)
+{
+    for (size_t i = 0; file != NULL && i < spec_count(file, kind); i++) {
+        if (spec_at(file, kind, i)->password != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int load_section(const struct cli *cli, const struct spec *file,
+                        struct spec *s, enum spec_kind kind)
+{
+    int status = kind == SPEC_ACL
+                     ? read_acls(cli, s)
+                     : read_section(cli, s, kind, has_passwords(file, kind));
+    spec_sort(s);
+    if (status == DENIED) {
+        s->has_section[kind] = false;
+        return cli_fail(
+            cli, file != NULL ? EXIT_FAILED : EXIT_PARTLY,
+            "Cannot read the %s: this user needs %s on the cluster.",
+            spec_sections[kind].key,
+            kind == SPEC_QUOTA ? "describe-configs" : "describe");
+    }
+    if (status == EXIT_DONE && s->filtered && file != NULL &&
+        (kind == SPEC_TOPIC || kind == SPEC_GROUP)) {
+        status = check_absent(cli, file, s, kind);
+    }
+    if (status != EXIT_DONE || kind != SPEC_TOPIC || spec_count(s, kind) == 0) {
+        return status;
+    }
+    status = s->filtered ? EXIT_DONE : mark_mirrors(cli, s);
+    return status == EXIT_DONE ? mark_uneven(cli, s) : status;
+}
+
+int spec_load_cluster(const struct cli *cli, const struct spec *file,
+                      struct spec *s)
 {
     int status = EXIT_DONE;
     if (client_meet(cli, &status) && admin_broker_predates(cli, LEVEL_LINKS)) {
@@ -205,17 +328,12 @@ int spec_load_cluster(const struct cli *cli, struct spec *s)
             cli, EXIT_FAILED,
             "This command needs brokers that run Flotilla 0.3 or later.");
     }
-    for (enum spec_kind kind = 0; kind < SPEC_KINDS && status == EXIT_DONE;
-         kind++) {
-        if (s->has_section[kind]) {
-            status = kind == SPEC_ACL ? read_acls(cli, s)
-                                      : read_section(cli, s, kind);
+    for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
+        if (s->has_section[kind] &&
+            (status == EXIT_DONE || status == EXIT_PARTLY)) {
+            int result = load_section(cli, file, s, kind);
+            status = result != EXIT_DONE ? result : status;
         }
     }
-    spec_sort(s);
-    if (status != EXIT_DONE || spec_count(s, SPEC_TOPIC) == 0) {
-        return status;
-    }
-    status = mark_mirrors(cli, s);
-    return status == EXIT_DONE ? mark_uneven(cli, s) : status;
+    return status;
 }

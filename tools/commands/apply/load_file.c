@@ -171,5 +171,5 @@ int spec_load_file(const struct cli *cli, struct spec *s)
                       arena_printf(&s->arena, "Warning: %s", why));
         }
     }
-    return read_passwords(cli, s);
+    return cli_has(cli, "skip-passwords") ? EXIT_DONE : read_passwords(cli, s);
 }

@@ -51,8 +51,8 @@ static void check_login(const struct cli *cli, struct diff_step *step)
 static bool can_apply(const struct trial *t, const struct acls *acls,
                       const char *user, const char *host)
 {
-    static const enum acl_operation needed[] = {
-        ACL_ALTER, ACL_CLUSTER_ACTION, ACL_DESCRIBE, ACL_DESCRIBE_CONFIGS};
+    static const enum acl_operation needed[] = {ACL_ALTER, ACL_DESCRIBE,
+                                                ACL_DESCRIBE_CONFIGS};
     struct acl_question q = {.user = wire_str_of(user),
                              .host = host,
                              .resource = ACL_CLUSTER,
@@ -134,7 +134,7 @@ int lockout_check(const struct cli *cli, struct diff *d)
             step->error = arena_printf(
                 &d->arena,
                 "The changes to ACLs on the cluster would lock you out. Allow "
-                "%s alter, cluster-action and describe-configs on the cluster, "
+                "%s alter and describe-configs on the cluster, "
                 "or apply the file as a super user.",
                 t.user);
         } else if (t.some_lose) {

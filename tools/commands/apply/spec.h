@@ -52,6 +52,7 @@ struct spec {
     struct arena arena;
     struct buffer items[SPEC_KINDS];
     bool has_section[SPEC_KINDS];
+    bool filtered; /* it has only the topics and groups that the user may see */
 };
 
 void spec_free(struct spec *s);
