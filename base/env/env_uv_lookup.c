@@ -454,8 +454,8 @@ void uv_lookup_cancel(struct uv_lookup *l)
     env_timer_stop(&l->late);
     l->done = NULL;
     if (!posted || l->env->dying) {
-        /* Free the lookup here, because a loop that is shutting down would
-         * never deliver the result. */
+        /* Free the lookup here, because no result will be delivered: none was
+         * posted, or the loop is shutting down. */
         mem_free(l);
     }
 }

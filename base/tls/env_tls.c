@@ -696,7 +696,7 @@ void env_tls_move(struct env_stream *stream, struct env_tls *to,
     *m = (struct moving){.to = to, .accept = accept, .arg = arg};
     snprintf(m->peer, sizeof m->peer, "%s", stream->peer);
     /* Hand over the TLS session only if it is healthy and has no unsent output.
-     * Otherwise only the inner stream moves. */
+     * Otherwise the connection is closed, and `accept` gets NULL. */
     if (!s->writing && !s->failed && tls_session_out(s->session)->size == 0) {
         tls_session_keep(s->session);
         m->session = s->session;

@@ -153,7 +153,8 @@ struct feed {
     struct exchange *exchange;         /* in flight, or NULL */
     struct env_timer timer;            /* the next request */
     int32_t session_id, session_epoch; /* KIP-227; epoch 0: a full request */
-    /* Partitions were added or removed; send a full Fetch. */
+    /* The next Fetch must be a full request, as after a failure or after
+     * partitions were added or removed. */
     bool session_stale;
     uint32_t quota_bytes; /* a smaller fetch size, under a quota; 0: none */
     uint64_t

@@ -17,7 +17,7 @@ struct call {
     struct call *prev, *next;
     struct metadata *m;
     struct metadata_call *user; /* NULL: the broker's own registration */
-    /* If set, this callback runs instead of the caller's callback in `user`. */
+    /* The completion callback if `user` is NULL; otherwise NULL. */
     void (*done)(struct call *call);
     struct rpc_request *joiner; /* join.c: the joining broker's request */
     struct buffer body;

@@ -65,7 +65,8 @@ bool authorizer_allows(const struct authorizer *a, const struct acls *acls,
 }
 
 /* Like Kafka, first authorizes a dummy resource name. That check allows super
- * users, and allows everyone if allow.everyone.if.no.acl.found is set. */
+ * users. It allows everyone if allow.everyone.if.no.acl.found is set and no ACL
+ * matches that name. */
 bool authorizer_allows_any(const struct authorizer *a, const struct acls *acls,
                            struct acl_question *q)
 {

@@ -63,7 +63,7 @@ struct survey {
     struct link_sync *sync;
     struct link_task *task; /* NULL when serving DescribeLinks */
     const char *error;      /* why the round failed, or NULL */
-    /* Some request of this round failed, and may succeed soon. */
+    /* Part of this round failed or was skipped, and may succeed soon. */
     bool incomplete;
 
     struct sync_topic **topics, *by_name;

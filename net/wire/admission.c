@@ -17,8 +17,9 @@
 #define HOST_SIZE 64
 /* Minimum interval between warnings about one limit. */
 #define TELL_MS 30000
-/* Client addresses that stay in the table without a connection, because most
- * clients reconnect. */
+/* Addresses without a connection stay in the table, because most clients
+ * reconnect. They are removed when the table has this many entries plus two per
+ * connection. */
 #define PLACES_KEPT 64
 
 struct admission_place {
