@@ -217,6 +217,20 @@ static void compaction_backlog(struct page *p, const struct broker_stats *n)
     }
 }
 
+static void segment_reads(struct page *p, const struct broker_stats *n)
+{
+    page_count(p, n->partitions.cached_bytes, "cache");
+    page_count(p, n->partitions.device_bytes, "device");
+}
+
+static void slow_requests(struct page *p, const struct broker_stats *n)
+{
+    for (enum wait_cause cause = 0; cause < N_WAIT_CAUSES; cause++) {
+        page_count(p, n->partitions.slow_requests[cause],
+                   wait_cause_label(cause));
+    }
+}
+
 /* ---- corruption ---------------------------------------------------------- */
 static void corruptions_found(struct page *p, const struct broker_stats *n)
 {
@@ -702,6 +716,13 @@ const struct metric metrics[] = {
      disk_available},
     {"flotilla_offline_directories", GAUGE, {0}, EACH, NULL,
      "Directories in log.dirs that have failed.", offline_dirs},
+    {"flotilla_segment_read_bytes_total", COUNTER, {"source"}, EACH,
+     "Segment reads",
+     "Bytes that fetches read from segments, from the page cache or from the "
+     "device.", segment_reads},
+    {"flotilla_slow_requests_total", COUNTER, {"cause"}, EACH, "Slow requests",
+     "Writes and reads of a partition that took over a second, by what they "
+     "waited for.", slow_requests},
     {"flotilla_corruptions_found_total", COUNTER, {"file"}, EACH,
      "Corruption found",
      "Times that corruption was found in a segment, or in a shard's WAL at "

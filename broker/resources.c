@@ -53,21 +53,25 @@ static bool memory_suffices(const struct machine *m,
            m->memory / 8 * BOUNDS_EIGHTHS;
 }
 
+static void set_fitted(struct broker_config *c, const char *key, int64_t value)
+{
+    char text[32], why[256];
+    snprintf(text, sizeof text, "%" PRId64, value);
+    enum err e = broker_config_set(c, key, text,
+                                   "automatic sizing to the available memory",
+                                   NULL, why, sizeof why);
+    ASSERT(e == ERR_OK); /* the value never exceeds the key's default */
+}
+
 /* Sets a key to steps/STEPS of its default, but not below its minimum. */
 static void fit_one(struct broker_config *c, int i, int64_t whole, int steps)
 {
-    char text[32], why[256];
     int64_t least =
         fitted[i].batches * broker_config_int(c, "message.max.bytes");
     int64_t value = whole / STEPS * steps;
     least = least > fitted[i].least ? least : fitted[i].least;
     value = value > least ? value : least;
-    value = value < whole ? value : whole;
-    snprintf(text, sizeof text, "%" PRId64, value);
-    enum err e = broker_config_set(c, fitted[i].key, text,
-                                   "automatic sizing to the available memory",
-                                   NULL, why, sizeof why);
-    ASSERT(e == ERR_OK); /* the value never exceeds the key's default */
+    set_fitted(c, fitted[i].key, value < whole ? value : whole);
 }
 
 #define RESPONSE_LEAST (32 * MIB)
@@ -78,7 +82,6 @@ static void response_fit(const struct machine *m, struct broker_config *c,
                          unsigned n_shards)
 {
     static const char key[] = "response.memory.bytes";
-    char text[32], why[256];
     uint64_t there = m->memory / 8 * (8 - CONNECTIONS_EIGHTHS);
     uint64_t bound = memory_bound(c, n_shards, memory_peers(c), 0, 0);
     if (broker_config_is_set(c, key) || bound <= there) {
@@ -89,17 +92,32 @@ static void response_fit(const struct machine *m, struct broker_config *c,
     int64_t least = broker_config_int(c, "request.memory.bytes");
     least = least > RESPONSE_LEAST ? least : RESPONSE_LEAST;
     value = value > least ? value : least;
-    snprintf(text, sizeof text, "%" PRId64, value < whole ? value : whole);
-    enum err e = broker_config_set(c, key, text,
-                                   "automatic sizing to the available memory",
-                                   NULL, why, sizeof why);
-    ASSERT(e == ERR_OK);
+    set_fitted(c, key, value < whole ? value : whole);
+}
+
+static void read_cache_fit(const struct machine *m, struct broker_config *c)
+{
+    static const char key[] = "read.cache.replay.bytes";
+    int64_t most = (int64_t)(m->memory / 8);
+    if (!broker_config_is_set(c, key) && broker_config_int(c, key) > most) {
+        set_fitted(c, key, most);
+    }
+    /* Writeback of a larger page could rewrite, and tear, durable blocks. */
+    if (m->page_bytes > ENV_BLOCK_SIZE &&
+        !broker_config_is_set(c, "read.cache.writes")) {
+        char why[256];
+        enum err e =
+            broker_config_set(c, "read.cache.writes", "false",
+                              "the kernel's page size", NULL, why, sizeof why);
+        ASSERT(e == ERR_OK);
+    }
 }
 
 static void memory_fit(const struct machine *m, struct broker_config *c,
                        unsigned n_shards)
 {
     int64_t whole[N_FITTED];
+    read_cache_fit(m, c);
     for (int i = 0; i < N_FITTED; i++) {
         whole[i] = broker_config_is_set(c, fitted[i].key)
                        ? -1

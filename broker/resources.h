@@ -8,7 +8,7 @@
 
 struct machine {
     unsigned processors;
-    uint64_t memory, descriptors;
+    uint64_t memory, descriptors, page_bytes;
 };
 
 /* Chooses the number of shards. The `shards` setting takes precedence. Without

@@ -1092,6 +1092,13 @@ const struct config_key config_broker_table[] = {
         "never."),
     STATIC("raft.tick.interval.ms", INT, "50", 5, 1000, NULL,
         "Resolution of the Raft timers."),
+    STATIC("read.cache.replay.bytes", LONG, "1073741824", 0, INT64_MAX, NULL,
+        "Bytes that reads of old records may add to the page cache at once, "
+        "and again every five minutes. Unless set, at most an eighth of the "
+        "memory."),
+    STATIC("read.cache.writes", BOOLEAN, "true", INT64_MIN, INT64_MAX, NULL,
+        "Keep new records in the page cache of the replicas that consumers "
+        "read. Otherwise all segments are written with direct I/O."),
     STATIC("read.memory.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,
         "Memory for fetches from disk, per shard. Up to twice this can be in "
         "use."),

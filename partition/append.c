@@ -23,6 +23,61 @@ struct produce_room {
     struct partition *partition; /* NULL: closed meanwhile */
 };
 
+/* ---- slow requests ------------------------------------------------------- */
+static void report_if_slow(struct partition_produce *req, enum wait_cause cause)
+{
+    req->slow = req->slow || slow_request_check(req->partition, "Produce",
+                                                cause, req->came_ms);
+}
+
+/* Makes the timer fire no later than when this queued request becomes slow. */
+static void watch_request(const struct partition_produce *req)
+{
+    struct produce_queues *q = &req->partition->produces;
+    uint64_t now = env_now_ms(req->partition->env);
+    uint64_t due = req->came_ms + SLOW_REQUEST_MS;
+    if (!req->slow &&
+        (!env_timer_running(&q->slow_timer) || due < q->slow_due_ms)) {
+        q->slow_due_ms = due > now ? due : now;
+        env_timer_start(&q->slow_timer, q->slow_due_ms - now);
+    }
+}
+
+/* A late timer shows that the event loop itself did not run. */
+static bool was_paused(const struct partition *p)
+{
+    return env_now_ms(p->env) > p->produces.slow_due_ms + SLOW_REQUEST_MS / 10;
+}
+
+static void check_queue(struct partition *p, struct partition_link *list,
+                        bool paused)
+{
+    for (struct partition_link *l = list->next; l != list; l = l->next) {
+        struct partition_produce *req =
+            LINK_OF(struct partition_produce, link, l);
+        if (req->slow) {
+            continue;
+        }
+        if (env_now_ms(p->env) < req->came_ms + SLOW_REQUEST_MS) {
+            watch_request(req);
+            return;
+        }
+        report_if_slow(req, paused ? WAIT_EVENT_LOOP
+                            : req->index.v > 0
+                                ? group_commit_wait(p->group, req->index)
+                                : group_propose_wait(p->group, req->size));
+    }
+}
+
+static void check_queues(struct env_timer *timer)
+{
+    struct partition *p = timer->arg;
+    bool paused = was_paused(p);
+    check_queue(p, &p->produces.wait_commit, paused);
+    check_queue(p, &p->produces.wait_durable, paused);
+    check_queue(p, &p->produces.wait_room, paused);
+}
+
 /* ---- answers ------------------------------------------------------------- */
 static void produce_done(struct partition_produce *req)
 {
@@ -62,6 +117,9 @@ void produce_turn_away(struct partition_produce *req, enum kafka_error error,
 static void produce_succeed(struct partition_produce *req)
 {
     struct partition *p = req->partition;
+    if (was_paused(p)) { /* the commit came before the overdue timer */
+        report_if_slow(req, WAIT_EVENT_LOOP);
+    }
     p->activity.batches++;
     p->activity.batches_ms += env_now_ms(p->env) - req->came_ms;
     req->error = KAFKA_NONE;
@@ -143,6 +201,7 @@ static void wait_for(struct partition_link *list, struct partition_produce *req)
         at = at->prev;
     }
     link_add(at->next, &req->link);
+    watch_request(req);
 }
 
 static void wait_for_entry(struct partition *p, struct partition_produce *req)
@@ -481,6 +540,7 @@ static void wait_for_room(struct partition *p, struct partition_produce *req)
     ASSERT(req->link.next == NULL);
     req->keeps = true;
     link_add(&p->produces.wait_room, &req->link);
+    watch_request(req);
     p->produces.n_wait_room++;
     ask_for_room(p);
 }
@@ -512,6 +572,7 @@ static void room_made(struct group_room_wait *wait)
 
 void produce_checked(struct partition *p, struct partition_produce *req)
 {
+    report_if_slow(req, req->held_ms > 0 ? WAIT_TRANSACTION : WAIT_VALIDATION);
     if (req->given_up) {
         produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT,
                           "The request timed out before the record batch was "
@@ -528,7 +589,7 @@ void produce_checked(struct partition *p, struct partition_produce *req)
 void produce_begin(struct partition *p, struct partition_produce *req)
 {
     req->partition = p;
-    req->keeps = false;
+    req->keeps = req->slow = false;
     req->doubt = NULL;
     req->index.v = 0;
     req->came_ms = env_now_ms(p->env);
@@ -608,10 +669,12 @@ void produce_init(struct partition *p)
     link_init(&p->produces.wait_durable);
     link_init(&p->produces.wait_room);
     link_init(&p->produces.done);
+    env_timer_init(p->env, &p->produces.slow_timer, check_queues, p);
 }
 
 void produce_closed(struct partition *p)
 {
+    env_timer_stop(&p->produces.slow_timer);
     if (p->produces.room != NULL) {
         p->produces.room->partition = NULL; /* the host may still call it */
         p->produces.room = NULL;

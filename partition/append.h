@@ -18,6 +18,8 @@ struct produce_queues {
     struct partition_link done; /* requests that await their callback */
     struct produce_room *room;  /* the registered wait for WAL space, or NULL */
     uint64_t turned_away_ms;    /* time of the last retriable error */
+    struct env_timer slow_timer; /* fires when a queued request becomes slow */
+    uint64_t slow_due_ms;
     uint32_t n_wait_room;
     bool turned_away; /* turned_away_ms is set */
 };

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
+#include "partition/read/read_source.h"
 
 /* What an answer keeps alive, in one piece of memory with its iovecs. */
 struct fetch_pins {
@@ -30,29 +31,20 @@ struct fetch_pins {
 
 /* A read of a file, waiting or under way; or read ahead, p->read_ahead.next. */
 struct fetch_read {
-    struct env_work work;
+    struct source_read io;
     struct partition_link
         link; /* in shard->fetch.reads, or shard->fetch.aheads */
     struct partition *partition;
     struct partition_fetch *req; /* NULL: read ahead, nobody asked for it yet */
-    struct segment_view view;
-    struct env_timer unwanted; /* read ahead */
+    struct env_timer unwanted;   /* read ahead */
     uint64_t budget;
-    kafka_offset offset;
-    size_t max_bytes;
+    uint64_t since_ms; /* when the request began its current wait */
     size_t limit;      /* of the answer */
-    bool at_least_one; /* of the read; its worker looks at it */
     bool follows;      /* its reader comes back at once for what comes next */
     bool ready;        /* read ahead and waiting */
-    uint8_t *memory, *data; /* the one holds the other */
-    size_t size;            /* of what is answered */
-    size_t held;            /* of what was read */
-    kafka_offset end;       /* behind what is answered */
-    bool transactions;      /* some of it belongs to any */
-    uint32_t era;           /* of the segments that it was read from */
+    size_t held;       /* of what was read */
+    uint32_t era;      /* of the segments that it was read from */
     struct aborted_search aborted;
-    kafka_offset bad;
-    enum err status;
 };
 
 static void aheads_give_up(struct partition_shard *shard);
@@ -231,54 +223,6 @@ static void fetch_memory(struct partition *p, struct partition_fetch *req,
 }
 
 /* ---- from files ---------------------------------------------------------- */
-/* The offset behind the batches that were read, and found whole. */
-static kafka_offset batches_end(const uint8_t *data, size_t size,
-                                kafka_offset from, bool *transactions)
-{
-    struct batch_header head;
-    kafka_offset end = from;
-    *transactions = false;
-    for (size_t at = 0;
-         at < size && batch_header_read(data + at, size - at, &head) == ERR_OK;
-         at += batch_size(&head)) {
-        end.v = batch_last_offset(&head).v + 1;
-        *transactions =
-            *transactions || (head.attributes & BATCH_TRANSACTIONAL) != 0;
-    }
-    return end;
-}
-
-static void read_run(struct env_work *work)
-{
-    struct fetch_read *r = work->arg;
-    struct side_entry e;
-    uint64_t slot;
-    r->bad = r->offset;
-    r->status = segment_view_open(&r->view, true);
-    if (r->status == ERR_OK) {
-        r->status = segment_find_offset(&r->view, r->offset, &slot, &e);
-    }
-    if (r->status == ERR_OK && r->view.past_cache) {
-        r->status =
-            segment_read_direct(&r->view, slot, r->max_bytes, r->at_least_one,
-                                &r->memory, &r->data, &r->size, &r->bad);
-    } else if (r->status == ERR_OK) {
-        r->status = segment_read(&r->view, slot, r->max_bytes, r->at_least_one,
-                                 &r->data, &r->size, &r->bad);
-        r->memory = r->data;
-    }
-    r->end = batches_end(r->data, r->size, r->offset, &r->transactions);
-    r->held = r->size;
-}
-
-/* All that was settled has been deleted while this one waited. */
-static void read_none(struct env_work *work)
-{
-    struct fetch_read *r = work->arg;
-    r->end = r->offset;
-    r->bad.v = -1;
-}
-
 static void fetch_describe(const struct partition *p,
                            struct partition_fetch *req)
 {
@@ -319,25 +263,25 @@ static void read_drop(struct fetch_read *r)
 {
     ASSERT(r->partition->shard->fetch.read_bytes >= r->budget);
     r->partition->shard->fetch.read_bytes -= r->budget;
-    mem_free(r->memory);
+    mem_free(r->io.memory);
 }
 
 static void read_keep(struct fetch_read *r)
 {
     struct partition_fetch *req = r->req;
     struct partition_shard *shard = r->partition->shard;
-    ASSERT(r->size <= r->held && shard->fetch.read_bytes >= r->budget);
+    ASSERT(r->io.size <= r->held && shard->fetch.read_bytes >= r->budget);
     struct fetch_pins *pins = pins_new(shard, 1);
-    pins->memory = r->memory;
+    pins->memory = r->io.memory;
     pins->budget = r->held; /* a first batch may be larger than was asked */
     shard->fetch.read_bytes = shard->fetch.read_bytes - r->budget + r->held;
-    pins->iov[0] = (struct iovec){r->data, r->size};
+    pins->iov[0] = (struct iovec){r->io.data, r->io.size};
     req->pins = pins;
     req->iov = pins->iov;
     req->n_iov = 1;
-    req->bytes = (int32_t)r->size;
-    count_fetched(r->partition, req, r->end);
-    r->partition->activity.segment_bytes_out += r->size;
+    req->bytes = (int32_t)r->io.size;
+    count_fetched(r->partition, req, r->io.end);
+    r->partition->activity.segment_bytes_out += r->io.cached ? 0 : r->io.size;
 }
 
 /* What was read ahead for another answer may be too much for this one, and a
@@ -347,12 +291,12 @@ static void read_fit(struct fetch_read *r)
     size_t size = 0;
     struct batch_header head;
     kafka_offset upto = partition_limit(r->partition, r->req->isolation);
-    if (r->size <= r->limit && r->end.v <= upto.v) {
+    if (r->io.size <= r->limit && r->io.end.v <= upto.v) {
         return;
     }
-    while (size < r->size) {
+    while (size < r->io.size) {
         enum err status =
-            batch_header_read(r->data + size, r->size - size, &head);
+            batch_header_read(r->io.data + size, r->io.size - size, &head);
         ASSERT(status == ERR_OK); /* it was found whole */
         if (batch_last_offset(&head).v >= upto.v ||
             (size + batch_size(&head) > r->limit &&
@@ -361,10 +305,11 @@ static void read_fit(struct fetch_read *r)
         }
         size += batch_size(&head);
     }
-    if (size < r->size) {
-        r->size = size;
-        r->end = batches_end(r->data, size, r->offset, &r->transactions);
-        r->bad.v = -1; /* it lies behind */
+    if (size < r->io.size) {
+        r->io.size = size;
+        r->io.end =
+            batches_end(r->io.data, size, r->io.offset, &r->io.transactions);
+        r->io.bad.v = -1; /* it lies behind */
     }
 }
 
@@ -374,24 +319,24 @@ static void read_answer(struct fetch_read *r)
     struct partition *p = r->partition;
     read_fit(r);
     fetch_describe(p, r->req);
-    if (partition_is_closed(p) || r->offset.v < p->log_start.v) {
+    if (partition_is_closed(p) || r->io.offset.v < p->log_start.v) {
         /* Given up or removed while it was read. */
         read_drop(r);
         fetch_refuse(r->req, partition_is_closed(p)
                                  ? KAFKA_NOT_LEADER_OR_FOLLOWER
                                  : KAFKA_OFFSET_OUT_OF_RANGE);
-    } else if (r->status != ERR_OK) {
+    } else if (r->io.status != ERR_OK) {
         read_drop(r);
-        if (!err_is_shortage(r->status)) {
-            partition_tell_damage(p, r->bad);
+        if (!err_is_shortage(r->io.status)) {
+            partition_tell_damage(p, r->io.bad);
         }
         fetch_refuse(r->req, KAFKA_KAFKA_STORAGE_ERROR);
-    } else if (r->size == 0) {
+    } else if (r->io.size == 0) {
         read_drop(r);
     } else {
         read_keep(r);
-        if (r->bad.v >= 0) {
-            partition_tell_damage(p, r->bad);
+        if (r->io.bad.v >= 0) {
+            partition_tell_damage(p, r->io.bad);
         }
     }
 }
@@ -415,13 +360,13 @@ static bool read_is_outdated(struct fetch_read *r)
 /* Which of what was read was aborted? True: the answer is complete. */
 static bool read_aborted(struct fetch_read *r)
 {
-    if (r->req->isolation == 0 || !r->transactions || r->req->bytes == 0 ||
+    if (r->req->isolation == 0 || !r->io.transactions || r->req->bytes == 0 ||
         read_is_outdated(r)) {
         return true;
     }
     r->aborted = (struct aborted_search){.partition = r->partition,
-                                         .from = r->offset,
-                                         .upto = r->end,
+                                         .from = r->io.offset,
+                                         .upto = r->io.end,
                                          .cb = aborted_done,
                                          .arg = r};
     if (!aborted_search(&r->aborted)) {
@@ -442,7 +387,7 @@ static void aborted_done(struct aborted_search *s)
     tell_aborted(req);
     if (partition_is_closed(p)) {
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
-    } else if (r->offset.v < p->log_start.v) {
+    } else if (r->io.offset.v < p->log_start.v) {
         error = KAFKA_OFFSET_OUT_OF_RANGE; /* and so may be what was found */
     } else if (s->status != ERR_OK) {
         error = KAFKA_KAFKA_STORAGE_ERROR;
@@ -460,30 +405,14 @@ static void aborted_done(struct aborted_search *s)
     read_over(r);
 }
 
-/* Who reads a backlog reads it once mostly, at more than the page cache is
- * worth: finding and filling its pages costs more than the reading. So what is
- * read for the first time goes past it, in large pieces, and what is read again
- * right after (there are several consumers) through it. */
-static bool is_first_read(const struct fetch_read *r)
-{
-    const struct partition *p = r->partition;
-    return r->max_bytes >= LIMIT_FETCH_READ_CACHED &&
-           (r->offset.v < p->read_ahead.from.v ||
-            r->offset.v >= p->read_ahead.to.v);
-}
-
 static void read_remember(const struct fetch_read *r)
 {
     struct partition *p = r->partition;
-    if (r->offset.v != p->read_ahead.to.v) {
-        p->read_ahead.from = r->offset;
-    }
-    p->read_ahead.to = r->end;
+    p->read_ahead.to = r->io.end;
     p->read_ahead.served_ms = env_now_ms(p->env);
 }
 
 static void read_segment(struct fetch_read *r);
-static void read_done(struct env_work *work);
 
 /* ---- reading ahead ------------------------------------------------------- */
 static void ahead_drop(struct fetch_read *a)
@@ -550,28 +479,25 @@ static void ahead_begin(const struct fetch_read *r)
     struct partition *p = r->partition;
     struct partition_shard *shard = p->shard;
     size_t max = r->limit < LIMIT_FETCH_READ ? r->limit : LIMIT_FETCH_READ;
-    if (!r->follows || !r->view.past_cache || p->read_ahead.next != NULL ||
-        partition_is_closed(p) || max < LIMIT_FETCH_READ_CACHED ||
-        r->size == 0 || !list_empty(&shard->fetch.reads) ||
+    if (!r->follows || p->read_ahead.next != NULL || partition_is_closed(p) ||
+        max < LIMIT_FETCH_AHEAD_BYTES || r->io.size == 0 ||
+        !list_empty(&shard->fetch.reads) ||
         shard->fetch.read_bytes + max > shard->options.read_bytes_max / 2 ||
-        r->end.v < p->log_start.v ||
-        r->end.v >= flush_state(&p->flush)->next.v ||
-        memory_find(p, r->end) < ring_count(&p->ring)) {
+        r->io.end.v < p->log_start.v ||
+        r->io.end.v >= flush_state(&p->flush)->next.v ||
+        memory_find(p, r->io.end) < ring_count(&p->ring)) {
         return;
     }
     struct fetch_read *a = mem_zalloc(sizeof *a);
     a->partition = p;
-    a->offset = r->end;
-    a->max_bytes = a->budget = max;
-    a->at_least_one = true;
+    a->io.offset = r->io.end;
+    a->io.max_bytes = a->budget = max;
+    a->io.at_least_one = true;
     env_timer_init(p->env, &a->unwanted, ahead_unwanted, a);
     shard->fetch.read_bytes += a->budget;
     p->read_ahead.next = a;
     partition_ref(p);
-    a->era = segments_era(&p->segments);
-    partition_view_take_direct(p, partition_segment_find(p, a->offset),
-                               &a->view);
-    partition_work(p->env, &a->work, read_run, read_done, a);
+    read_segment(a);
 }
 
 /* Nobody asked for it meanwhile. */
@@ -579,7 +505,7 @@ static void ahead_done(struct fetch_read *a)
 {
     struct partition *p = a->partition;
     struct partition_shard *shard = p->shard;
-    if (partition_is_closed(p) || a->status != ERR_OK || a->size == 0 ||
+    if (partition_is_closed(p) || a->io.status != ERR_OK || a->io.size == 0 ||
         !list_empty(&shard->fetch.reads)) {
         ahead_drop(a);
         fetch_next_waiting(shard);
@@ -597,7 +523,7 @@ static bool ahead_has_for(const struct fetch_read *a,
 {
     struct batch_header head;
     return req->at_least_one || !a->ready ||
-           (batch_header_read(a->data, a->size, &head) == ERR_OK &&
+           (batch_header_read(a->io.data, a->io.size, &head) == ERR_OK &&
             (int64_t)batch_size(&head) <= req->max_bytes);
 }
 
@@ -607,11 +533,13 @@ static bool ahead_take(struct partition *p, struct partition_fetch *req,
                        bool *at_once)
 {
     struct fetch_read *a = p->read_ahead.next;
-    if (a == NULL || a->offset.v != req->offset.v || !ahead_has_for(a, req)) {
+    if (a == NULL || a->io.offset.v != req->offset.v ||
+        !ahead_has_for(a, req)) {
         return false;
     }
     p->read_ahead.next = NULL;
     a->req = req;
+    a->since_ms = env_now_ms(p->env);
     a->limit = req->max_bytes > 0 ? (size_t)req->max_bytes : 0;
     a->follows = true;
     *at_once = a->ready;
@@ -661,17 +589,17 @@ static bool read_behind_gap(struct fetch_read *r)
 {
     struct partition *p = r->partition;
     struct partition_fetch *req = r->req;
-    r->offset = r->view.segment.end;
+    r->io.offset = r->io.end;
     kafka_offset limit = partition_limit(p, req->isolation);
-    uint32_t at = memory_find(p, r->offset);
-    if (r->offset.v < limit.v && at == ring_count(&p->ring) &&
-        r->offset.v < flush_state(&p->flush)->next.v) {
+    uint32_t at = memory_find(p, r->io.offset);
+    if (r->io.offset.v < limit.v && at == ring_count(&p->ring) &&
+        r->io.offset.v < flush_state(&p->flush)->next.v) {
         read_segment(r);
         return true;
     }
     read_drop(r);
     fetch_describe(p, req);
-    if (r->offset.v >= limit.v) {
+    if (r->io.offset.v >= limit.v) {
         fetch_nothing_left(p, req, limit);
     } else if (at < ring_count(&p->ring)) {
         fetch_memory(p, req, at);
@@ -684,32 +612,33 @@ static void read_over(struct fetch_read *r)
 {
     struct partition *p = r->partition;
     struct partition_fetch *req = r->req;
-    ASSERT(r->link.next == NULL && r->view.era == 0);
+    ASSERT(r->link.next == NULL);
     mem_free(r);
     req->cb(req);
     fetch_next_waiting(p->shard);
     partition_unref(p);
 }
 
-static void read_done(struct env_work *work)
+static void read_done(struct source_read *io)
 {
-    struct fetch_read *r = work->arg;
+    struct fetch_read *r = io->arg;
     struct partition *p = r->partition;
     struct partition_fetch *req = r->req;
-    bool gap = r->status == ERR_NOT_FOUND && !partition_is_closed(p) &&
-               r->offset.v >= p->log_start.v;
-    partition_view_give(p, &r->view);
+    bool gap = r->io.status == ERR_NOT_FOUND && !partition_is_closed(p) &&
+               r->io.offset.v >= p->log_start.v;
+    r->held = r->io.size;
     if (req == NULL) {
         ahead_done(r);
         partition_unref(p);
         return;
     }
+    (void)slow_request_check(p, "Fetch", WAIT_DISK_READ, r->since_ms);
     if (!gap) {
         read_answer(r);
     } else if (read_behind_gap(r)) {
         return;
     }
-    if (!gap && r->view.past_cache && r->size > 0) {
+    if (!gap && r->io.max_bytes >= LIMIT_FETCH_AHEAD_BYTES && r->io.size > 0) {
         read_remember(r);
         ahead_begin(r);
     }
@@ -724,21 +653,21 @@ static bool read_reserve(struct fetch_read *r)
 {
     struct partition_shard *shard = r->partition->shard;
     uint64_t max = shard->options.read_bytes_max;
-    if (shard->fetch.read_bytes + r->max_bytes > max) {
+    if (shard->fetch.read_bytes + r->io.max_bytes > max) {
         aheads_give_up(shard);
     }
     if (shard->fetch.read_bytes > 0 &&
-        shard->fetch.read_bytes + r->max_bytes > max) {
-        if (r->max_bytes > LIMIT_FETCH_READ_SHORT) {
-            r->max_bytes = LIMIT_FETCH_READ_SHORT;
+        shard->fetch.read_bytes + r->io.max_bytes > max) {
+        if (r->io.max_bytes > LIMIT_FETCH_READ_SHORT) {
+            r->io.max_bytes = LIMIT_FETCH_READ_SHORT;
         }
         shard->fetch.is_short = true;
-        if (shard->fetch.read_bytes + r->max_bytes > 2 * max) {
+        if (shard->fetch.read_bytes + r->io.max_bytes > 2 * max) {
             return false;
         }
     }
     ASSERT(r->budget == 0);
-    r->budget = r->max_bytes;
+    r->budget = r->io.max_bytes;
     shard->fetch.read_bytes += r->budget;
     return true;
 }
@@ -746,19 +675,12 @@ static bool read_reserve(struct fetch_read *r)
 static void read_segment(struct fetch_read *r)
 {
     struct partition *p = r->partition;
-    if (partition_segment_count(p) == 0) {
-        ASSERT(r->offset.v < p->log_start.v); /* not in memory: was settled */
-        partition_work(p->env, &r->work, read_none, read_done, r);
-        return;
-    }
-    size_t i = partition_segment_find(p, r->offset);
     r->era = segments_era(&p->segments);
-    if (is_first_read(r)) {
-        partition_view_take_direct(p, i, &r->view);
-    } else {
-        partition_view_take(p, i, &r->view);
-    }
-    partition_work(p->env, &r->work, read_run, read_done, r);
+    r->since_ms = env_now_ms(p->env);
+    r->io.partition = p;
+    r->io.done = read_done;
+    r->io.arg = r;
+    segment_source.read(&r->io);
 }
 
 /* Begins a read if the memory for it is there. */
@@ -767,6 +689,8 @@ static bool read_begin(struct fetch_read *r)
     if (!read_reserve(r)) {
         return false;
     }
+    (void)slow_request_check(r->partition, "Fetch", WAIT_READ_MEMORY,
+                             r->since_ms);
     read_segment(r);
     return true;
 }
@@ -798,10 +722,11 @@ static bool fetch_file(struct partition *p, struct partition_fetch *req)
         req->max_bytes < LIMIT_FETCH_READ ? req->max_bytes : LIMIT_FETCH_READ;
     r->partition = p;
     r->req = req;
-    r->offset = req->offset;
-    r->max_bytes = max > 0 ? (size_t)max : 0;
-    r->limit = r->max_bytes;
-    r->at_least_one = req->at_least_one;
+    r->since_ms = env_now_ms(p->env);
+    r->io.offset = req->offset;
+    r->io.max_bytes = max > 0 ? (size_t)max : 0;
+    r->limit = r->io.max_bytes;
+    r->io.at_least_one = req->at_least_one;
     r->follows =
         req->offset.v == p->read_ahead.to.v && req->offset.v > 0 &&
         env_now_ms(p->env) - p->read_ahead.served_ms <= LIMIT_FETCH_AHEAD_MS;
@@ -922,6 +847,7 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
         fetch_refuse(req, req->error);
         return true;
     }
+    page_cache_note_consumer(p);
     if (req->diverging_epoch >= 0 ||
         req->offset.v >= partition_limit(p, req->isolation).v ||
         (req->max_bytes <= 0 && !req->at_least_one)) {

@@ -11,8 +11,8 @@
 struct fetch_read;
 
 struct read_ahead {
-    kafka_offset from, to;   /* the range last read with direct I/O */
-    uint64_t served_ms;      /* when the fetch of that range completed */
+    kafka_offset to;         /* where the last large read ended */
+    uint64_t served_ms;      /* when the fetch of that read completed */
     struct fetch_read *next; /* the read of the next range, or NULL */
 };
 

@@ -48,9 +48,8 @@
 /* Bytes that one fetch reads from a partition's file. Larger reads are no
  * faster. */
 #define LIMIT_FETCH_READ ((int32_t)4 << 20)
-/* The first read of a range bypasses the page cache if it is at least this
- * large. Smaller reads benefit from the kernel's readahead. */
-#define LIMIT_FETCH_READ_CACHED ((size_t)256 << 10)
+/* Only fetches of at least this size are read ahead. */
+#define LIMIT_FETCH_AHEAD_BYTES ((size_t)256 << 10)
 /* A consumer that fetches the next range within this time triggers readahead.
  * The data read ahead is kept equally long. */
 #define LIMIT_FETCH_AHEAD_MS 1000

@@ -73,6 +73,9 @@ struct partition_shard_options {
     uint64_t lent_bytes_max;    /* of the log buffer, lent to fetches; beyond it
                                  * they get copies. 0: as read_bytes_max */
     size_t compaction_bytes;    /* memory of a compaction's keys; 0: as usual */
+    /* The read cache (read/page_cache.h). */
+    bool direct_writes;
+    uint64_t cache_replay_bytes;
     /* Longest time between two looks for segments to delete or to compact, and
      * for producers to forget; 0: as usual, which is never exceeded. */
     uint32_t retention_check_ms;
@@ -249,6 +252,7 @@ struct partition_produce {
     enum batch_codec codec;
     int codec_level;
     bool checked, on_worker, given_up, held;
+    bool slow;            /* it was reported as a slow request */
     struct buffer packed; /* takes the place of `batch` if there is something */
     const struct partition_end *ends; /* it is this marker; or NULL */
     struct partition *partition;

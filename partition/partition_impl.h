@@ -19,12 +19,14 @@
 #include "partition/mirror/mirror_replica.h"
 #include "partition/offset_timestamp.h"
 #include "partition/partition.h"
+#include "partition/read/page_cache.h"
 #include "partition/repair/catchup.h"
 #include "partition/repair/corruption.h"
 #include "partition/repair/refetch.h"
 #include "partition/repair/repair.h"
 #include "partition/repair/salvage.h"
 #include "partition/share/share_leader.h"
+#include "partition/slow_requests.h"
 #include "partition/stats.h"
 #include "partition/storage/leftovers.h"
 #include "partition/storage/relocate.h"
@@ -60,6 +62,8 @@ struct partition_shard {
     struct shard_scrub scrub;
     struct shard_refetch refetch;
     struct shard_fetch fetch;
+    struct shard_cache cache;
+    struct slow_requests slow;
     struct shard_validation validation;
     struct shard_mirrors mirrors;
 };
@@ -123,6 +127,7 @@ struct partition {
     struct segment_flush flush;
     struct segment_list segments;
     struct bypass bypass;
+    struct partition_cache cache;
     struct retention retention;
     struct partition_compaction compaction;
     struct partition_catchup catchup;

@@ -32,6 +32,11 @@ void partition_shard_add_stats(const struct partition_shard *shard,
 {
     sum->corruptions_found += shard->scrub.n_found;
     sum->corruptions_repaired += shard->scrub.n_repaired;
+    sum->cached_bytes += shard->cache.cached_bytes;
+    sum->device_bytes += shard->cache.device_bytes;
+    for (int i = 0; i < N_WAIT_CAUSES; i++) {
+        sum->slow_requests[i] += shard->slow.counts[i];
+    }
     sum->read_bytes += fetch_read_bytes(&shard->fetch);
     sum->read_bytes_max += 2 * shard->options.read_bytes_max;
 }

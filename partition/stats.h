@@ -3,10 +3,13 @@
 #define PARTITION_STATS_H
 
 #include "partition/partition.h"
+#include "partition/slow_requests.h"
 
 struct partition_shard_stats {
     uint64_t read_bytes, read_bytes_max; /* memory of fetches from files */
     uint64_t corruptions_found, corruptions_repaired; /* in segments */
+    uint64_t cached_bytes, device_bytes; /* read from segments for fetches */
+    uint64_t slow_requests[N_WAIT_CAUSES];
 };
 /* A partition's client traffic since it was opened on this broker. */
 struct partition_traffic {
@@ -20,7 +23,7 @@ struct partition_activity {
     uint64_t batches, batches_ms;
     uint64_t rejected_batches;
     enum kafka_error last_rejection;
-    uint64_t segment_bytes_out; /* fetched from files, not the log buffer */
+    uint64_t segment_bytes_out; /* fetched from the device, not from memory */
 };
 struct partition_activity partition_activity(const struct partition *p);
 /* The age of the oldest batch that waits for its commit, and of the oldest that

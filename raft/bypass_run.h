@@ -37,6 +37,7 @@ struct bypass_run {
     uint64_t allocate_to;  /* first extend the file to this size; 0: do not */
     /* The run was rejected, because a flush must first create the file. */
     bool needs_flush;
+    bool cached; /* write through the page cache */
 };
 
 #endif

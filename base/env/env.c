@@ -336,9 +336,15 @@ enum err env_file_batch(struct env *env, struct env_file_op *ops, unsigned n)
     return ERR_OK;
 }
 
+uint64_t env_file_uncached(struct env_file *file, uint64_t offset,
+                           uint64_t size)
+{
+    return size == 0 ? 0 : file->env->ops->file_uncached(file, offset, size);
+}
+
 void env_file_evict(struct env_file *file, uint64_t offset, uint64_t size)
 {
-    if (file->env->ops->file_evict != NULL && size > 0) {
+    if (size > 0) {
         file->env->ops->file_evict(file, offset, size);
     }
 }

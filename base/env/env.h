@@ -117,6 +117,8 @@ enum env_file_flags {
     ENV_FILE_DIRECT = 16,   /* O_DIRECT: memory, offset and size in blocks of
                              * ENV_BLOCK_SIZE; where it is refused (tmpfs) the
                              * file is opened buffered */
+    ENV_FILE_CACHED = 32,   /* the page cache gets only the bytes that are read
+                             * or written, and writeback starts at once */
 };
 #define ENV_BLOCK_SIZE 4096
 
@@ -137,7 +139,11 @@ MUST_USE enum err env_file_truncate(struct env_file *file, uint64_t size);
 /* Allocates this range, and extends the file with zeros to cover it. Later
  * writes there are cheaper. Only a hint: it may do nothing. */
 void env_file_allocate(struct env_file *file, uint64_t offset, uint64_t size);
-/* These bytes will not be read soon: those that are synced need no memory. */
+/* How many bytes of this range are not in the page cache; all, if unknown. */
+uint64_t env_file_uncached(struct env_file *file, uint64_t offset,
+                           uint64_t size);
+/* Drops this range from the page cache, except for bytes that are not written
+ * back yet. Bytes near the range may be dropped too. */
 void env_file_evict(struct env_file *file, uint64_t offset, uint64_t size);
 /* When it was last written, in wall-clock milliseconds; and what is to be told
  * of it until it is written again: of a copy, the time of the original. Neither

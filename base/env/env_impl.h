@@ -41,7 +41,8 @@ struct env_ops {
                           uint64_t size);
     /* NULL: one operation after the other */
     void (*file_batch)(struct env *env, struct env_file_op *ops, unsigned n);
-    /* NULL: there is no cache */
+    uint64_t (*file_uncached)(struct env_file *file, uint64_t offset,
+                              uint64_t size);
     void (*file_evict)(struct env_file *file, uint64_t offset, uint64_t size);
     enum err (*file_rename)(struct env *env, const char *from, const char *to);
     enum err (*file_unlink)(struct env *env, const char *path);

@@ -39,6 +39,7 @@ struct env_uv_machine {
     unsigned processors;
     uint64_t memory; /* bytes */
     uint64_t descriptors;
+    uint64_t page_bytes;
     uint64_t file_bytes; /* of one file; UINT64_MAX: any */
 };
 struct env_uv_machine env_uv_machine(const char *root);

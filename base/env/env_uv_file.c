@@ -25,6 +25,7 @@ struct uv_file {
     struct env_file base;
     int fd;
     atomic_bool direct;
+    bool cached;   /* opened with ENV_FILE_CACHED */
     bool no_dsync; /* the file system does not know RWF_DSYNC */
 };
 
@@ -99,6 +100,10 @@ enum err uv_file_open(struct env *env, const char *path, int flags,
     file->base.env = env;
     file->fd = fd;
     file->direct = direct;
+    file->cached = (flags & ENV_FILE_CACHED) != 0;
+    if (file->cached && (flags & ENV_FILE_READ) != 0) {
+        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM);
+    }
     *out = &file->base;
     return ERR_OK;
 }
@@ -208,6 +213,11 @@ enum err uv_file_pwritev(struct env_file *base, const struct iovec *iov,
     if (e == ERR_OK && durable && file->no_dsync) {
         e = uv_file_sync(base);
     }
+    if (e == ERR_OK && !durable && file->cached) {
+        /* This call does not wait, so it leaves errors to the next fsync. */
+        (void)sync_file_range(file->fd, (off_t)offset, 0,
+                              SYNC_FILE_RANGE_WRITE);
+    }
     return e;
 }
 
@@ -264,22 +274,10 @@ enum err uv_file_set_time(struct env_file *base, int64_t wall_ms)
                                                       : err_of_write(errno);
 }
 
-void uv_file_evict(struct env_file *base, uint64_t offset, uint64_t size)
-{
-    (void)posix_fadvise(uv_file_of(base)->fd, (off_t)offset, (off_t)size,
-                        POSIX_FADV_DONTNEED);
-}
-
 enum err uv_file_rename(struct env *env, const char *from, const char *to)
 {
     (void)env;
     return rename(from, to) == 0 ? ERR_OK : err_from_errno(errno);
-}
-
-enum err uv_file_unlink(struct env *env, const char *path)
-{
-    (void)env;
-    return unlink(path) == 0 ? ERR_OK : err_from_errno(errno);
 }
 
 /* ---- directories --------------------------------------------------------- */

@@ -278,6 +278,7 @@ struct env_uv_machine env_uv_machine(const char *root)
     struct env_uv_machine m = {.processors = uv_available_parallelism(),
                                .memory = uv_get_total_memory(),
                                .descriptors = descriptors(),
+                               .page_bytes = (uint64_t)sysconf(_SC_PAGESIZE),
                                .file_bytes = file_bytes()};
     uint64_t thousandths = UINT64_MAX;
     apply_cgroup_limits(root, &m.memory, &thousandths);

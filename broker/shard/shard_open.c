@@ -202,6 +202,10 @@ enum err shard_open(struct broker_shard *s)
         .corrupt_replicas = &b->corrupt_replicas,
         .open_files_max = (uint32_t)broker_config_int(c, "open.files.max"),
         .read_bytes_max = (uint64_t)broker_config_int(c, "read.memory.bytes"),
+        .direct_writes = !broker_config_bool(c, "read.cache.writes"),
+        .cache_replay_bytes =
+            (uint64_t)broker_config_int(c, "read.cache.replay.bytes") /
+            b->options.n_shards,
         .lent_bytes_max = memory_lent_max(c),
         .retention_check_ms = interval_ms(c, "log.retention.check.interval.ms"),
         .scrub_bytes_per_s =

@@ -272,7 +272,7 @@ static enum err scan_entry(struct repair *r)
     return status;
 }
 
-/* The scrub checks the disk, not the page cache. That also avoids the kernel's
+/* A scan checks the disk, not the page cache. That also avoids the kernel's
  * large read-ahead, behind which the WAL's writes would wait. NULL on errors.
  */
 static struct env_file *open_direct(const struct segment_view *v)
@@ -300,7 +300,7 @@ static void scan_run(struct env_work *work)
     struct scan *s = &r->scan;
     s->bytes = 0;
     r->status = open_files(r);
-    struct env_file *direct = r->scrubs ? open_direct(&r->view) : NULL;
+    struct env_file *direct = open_direct(&r->view);
     s->log.file = direct != NULL ? direct : r->view.log.file;
     s->side.file = r->view.side.file;
     if (r->snapshot.v != 0 && s->slot == 0) {

@@ -60,6 +60,8 @@ static struct on_disk on_disk_read(struct block_writer *w, size_t size)
     }
     /* Fsync even if nothing is rewritten: the bytes may not be durable yet. */
     w->dirty = true;
+    /* A failed fsync leaves pages in the cache that are not on the disk. */
+    env_file_evict(w->file, w->from, size);
     old.data = mem_alloc_aligned(BLOCK, size);
     if (env_file_pread(w->file, old.data, size, w->from, &old.size) != ERR_OK) {
         old.size = 0; /* writing may repair an unreadable block */

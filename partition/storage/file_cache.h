@@ -7,8 +7,16 @@
 
 #include "base/env/env.h"
 
-/* FILE_LOG goes through the page cache, FILE_LOG_DIRECT past it. */
-enum file_kind { FILE_LOG, FILE_SIDE, FILE_LOG_DIRECT };
+/* FILE_LOG goes through the page cache, FILE_LOG_DIRECT past it. A flush has
+ * descriptors of its own: Linux reports a writeback error once per descriptor,
+ * and a repair's fsync must not consume it. */
+enum file_kind {
+    FILE_LOG,
+    FILE_SIDE,
+    FILE_LOG_DIRECT,
+    FILE_LOG_FLUSH,
+    FILE_SIDE_FLUSH
+};
 
 struct file_key {
     uint64_t owner; /* number of the partition in the shard */

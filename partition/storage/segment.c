@@ -56,7 +56,11 @@ static enum err open_file(struct env *env, const char *dir, kafka_offset base,
 }
 
 /* ---- settling ------------------------------------------------------------ */
-/* Batches go past the page cache. Slots are small: they go through it. */
+static int log_mode(const struct settle *s)
+{
+    return s->cached ? ENV_FILE_CACHED : ENV_FILE_DIRECT;
+}
+
 struct writer {
     struct settle *s;
     struct env_file *log, *side;
@@ -158,7 +162,7 @@ static enum err writer_begin_segment(struct writer *w,
     s->to.aborted_slot = 0;
     s->created = true;
     enum err status = open_file(s->env, s->dir, s->to.base, "log",
-                                flags | ENV_FILE_DIRECT, &s->new_log);
+                                flags | log_mode(s), &s->new_log);
     if (status == ERR_OK) {
         status =
             open_file(s->env, s->dir, s->to.base, "side", flags, &s->new_side);
@@ -189,7 +193,7 @@ static enum err writer_resume(struct writer *w)
     int flags = ENV_FILE_READ | ENV_FILE_WRITE;
     if (s->log.file == NULL) {
         status = open_file(s->env, s->dir, s->from.base, "log",
-                           flags | ENV_FILE_DIRECT, &s->log.file);
+                           flags | log_mode(s), &s->log.file);
     }
     if (status == ERR_OK && s->side.file == NULL) {
         status = open_file(s->env, s->dir, s->from.base, "side", flags,
@@ -455,7 +459,7 @@ enum err segment_view_open(struct segment_view *v, bool need_log)
         status = env_file_open(v->env, path, flags, &v->side.file);
     }
     if (status == ERR_OK && need_log && v->log.file == NULL) {
-        flags |= v->past_cache ? ENV_FILE_DIRECT : 0;
+        flags |= v->past_cache ? ENV_FILE_DIRECT : ENV_FILE_CACHED;
         segment_file(path, v->dir, &v->segment, "log");
         status = env_file_open(v->env, path, flags, &v->log.file);
     }
@@ -764,32 +768,83 @@ static enum err check_batches(const struct read_plan *plan, const uint8_t *data,
     return ERR_OK;
 }
 
-static enum err read_batches(struct segment_view *v, uint64_t slot,
-                             size_t max_bytes, bool at_least_one,
-                             uint8_t **memory, uint8_t **data, size_t *size,
-                             kafka_offset *bad)
+/* Opens the segment for direct I/O if the read must not fill the page cache.
+ * Returns NULL otherwise, and also if the file cannot be opened. */
+static struct env_file *open_for_miss(const struct segment_view *v,
+                                      const struct read_plan *plan,
+                                      const struct segment_fetch *read)
+{
+    char path[LIMIT_PATH];
+    struct env_file *file;
+    if (read->fills_cache || read->device_bytes <= plan->bytes / 2) {
+        return NULL;
+    }
+    segment_file(path, v->dir, &v->segment, "log");
+    int flags = ENV_FILE_READ | ENV_FILE_DIRECT;
+    return env_file_open(v->env, path, flags, &file) == ERR_OK ? file : NULL;
+}
+
+/* A smaller read that misses the page cache loads this many bytes into it. */
+#define FILL_BYTES_MIN ((uint64_t)256 << 10)
+
+static void fill_cache(const struct segment_view *v, uint64_t from,
+                       struct segment_fetch *read)
+{
+    uint64_t size = v->segment.bytes - from;
+    size = size < FILL_BYTES_MIN ? size : FILL_BYTES_MIN;
+    uint8_t *scratch = mem_alloc(size);
+    read->device_bytes = env_file_uncached(v->log.file, from, size);
+    /* The read that follows reports errors within its own range. */
+    (void)!read_whole(v->log.file, scratch, size, from);
+    mem_free(scratch);
+}
+
+static enum err read_planned(const struct segment_view *v,
+                             const struct read_plan *plan,
+                             struct segment_fetch *read)
+{
+    read->device_bytes =
+        env_file_uncached(v->log.file, plan->from, plan->bytes);
+    struct env_file *direct = open_for_miss(v, plan, read);
+    if (direct != NULL) {
+        enum err status = read_blocks(direct, plan, &read->memory, &read->data);
+        read->direct = true;
+        read->device_bytes = plan->bytes;
+        env_file_close(direct);
+        return status;
+    }
+    if (read->fills_cache && read->device_bytes > 0 && read->max_bytes > 0 &&
+        read->max_bytes < FILL_BYTES_MIN && plan->bytes < FILL_BYTES_MIN) {
+        fill_cache(v, plan->from, read);
+    }
+    read->memory = read->data = mem_alloc(plan->bytes);
+    return read_whole(v->log.file, read->data, plan->bytes, plan->from);
+}
+
+enum err segment_fetch(struct segment_view *v, uint64_t slot,
+                       struct segment_fetch *read)
 {
     struct read_plan plan = {0};
-    *memory = *data = NULL;
-    *size = 0;
-    bad->v = -1;
-    enum err status = plan_make(v, slot, max_bytes, at_least_one, &plan);
+    ASSERT(!v->past_cache && read->memory == NULL && read->size == 0);
+    read->bad.v = -1;
+    enum err status =
+        plan_make(v, slot, read->max_bytes, read->at_least_one, &plan);
     if (status == ERR_OK && plan.n > 0) {
-        if (v->past_cache) {
-            status = read_blocks(v->log.file, &plan, memory, data);
-        } else {
-            *memory = *data = mem_alloc(plan.bytes);
-            status = read_whole(v->log.file, *data, plan.bytes, plan.from);
-        }
-        bad->v = status == ERR_CORRUPT ? plan.entries[0].base_offset.v : -1;
+        status = read_planned(v, &plan, read);
+        read->bad.v =
+            status == ERR_CORRUPT ? plan.entries[0].base_offset.v : -1;
     }
     if (status == ERR_OK) {
-        status = check_batches(&plan, *data, size, bad);
+        status = check_batches(&plan, read->data, &read->size, &read->bad);
+    }
+    if (read->bad.v >= 0) {
+        /* Only the cached copy may be corrupt, which no repair would find. */
+        env_file_evict(v->log.file, plan.from, plan.bytes);
     }
     mem_free(plan.entries);
-    if (*size == 0) {
-        mem_free(*memory);
-        *memory = *data = NULL;
+    if (read->size == 0) {
+        mem_free(read->memory);
+        read->memory = read->data = NULL;
     }
     return status;
 }
@@ -798,20 +853,15 @@ enum err segment_read(struct segment_view *v, uint64_t slot, size_t max_bytes,
                       bool at_least_one, uint8_t **data, size_t *size,
                       kafka_offset *bad)
 {
-    uint8_t *memory;
-    ASSERT(!v->past_cache);
-    return read_batches(v, slot, max_bytes, at_least_one, &memory, data, size,
-                        bad);
-}
-
-enum err segment_read_direct(struct segment_view *v, uint64_t slot,
-                             size_t max_bytes, bool at_least_one,
-                             uint8_t **memory, uint8_t **data, size_t *size,
-                             kafka_offset *bad)
-{
-    ASSERT(v->past_cache);
-    return read_batches(v, slot, max_bytes, at_least_one, memory, data, size,
-                        bad);
+    struct segment_fetch read = {.max_bytes = max_bytes,
+                                 .at_least_one = at_least_one,
+                                 .fills_cache = true};
+    enum err status = segment_fetch(v, slot, &read);
+    ASSERT(read.data == read.memory);
+    *data = read.data;
+    *size = read.size;
+    *bad = read.bad;
+    return status;
 }
 
 /* Bytes that are read at once to be checked. */

@@ -126,7 +126,8 @@ struct settle {
     size_t n_closed, n_closed_before;
     kafka_offset compacted; /* for the list, as is frames_good */
     bool frames_good;
-    struct file_use log, side; /* of from.base, taken along; log is direct */
+    struct file_use log, side; /* of from.base, taken along */
+    bool cached;               /* the log is written through the page cache */
     struct env_file *new_log, *new_side; /* of to.base, when it rolled */
     struct prewritten prewritten;        /* of from.base */
     bool log_dirty;   /* the .log of to.base needs an fsync */
@@ -149,7 +150,7 @@ struct segment_view {
     const char *dir;
     struct segment segment;    /* for the active one: as far as settled */
     struct file_use log, side; /* opened here when they are not */
-    bool past_cache;           /* log is for segment_read_direct only */
+    bool past_cache;           /* log is opened for direct I/O */
     uint32_t era;              /* private to partition.c; 0: not taken */
 };
 /* Are these e->size bytes the batch that the entry names, unharmed? */
@@ -194,13 +195,20 @@ void side_cursor_free(struct side_cursor *c);
 MUST_USE enum err segment_read(struct segment_view *v, uint64_t slot,
                                size_t max_bytes, bool at_least_one,
                                uint8_t **data, size_t *size, kafka_offset *bad);
-/* The same past the page cache, of a view with past_cache: *data lies somewhere
- * in *memory, which is mem_alloc'ed. For long reads of what will hardly be read
- * again: pages need not be found for it, nor filled. */
-MUST_USE enum err segment_read_direct(struct segment_view *v, uint64_t slot,
-                                      size_t max_bytes, bool at_least_one,
-                                      uint8_t **memory, uint8_t **data,
-                                      size_t *size, kafka_offset *bad);
+/* The same for a consumer: batches that the page cache does not have are read
+ * with direct I/O, unless `fills_cache` is set. */
+struct segment_fetch {
+    size_t max_bytes;
+    bool at_least_one, fills_cache;
+    /* The result. `data` points into `memory`, which the caller frees. */
+    uint8_t *memory, *data;
+    size_t size;
+    kafka_offset bad;
+    uint64_t device_bytes; /* read from the device */
+    bool direct;           /* the read bypassed the page cache */
+};
+MUST_USE enum err segment_fetch(struct segment_view *v, uint64_t slot,
+                                struct segment_fetch *read);
 /* Checks the batches from *slot on that end within so many bytes of the log;
  * *slot is behind them then. */
 MUST_USE enum err segment_verify(struct segment_view *v, uint64_t bytes,

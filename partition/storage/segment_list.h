@@ -100,7 +100,7 @@ size_t segments_listed_at(const struct partition *p, const struct segment *s);
 /* Takes a view of segment `i`, with its files from the shard's cache. */
 void partition_view_take(struct partition *p, size_t i,
                          struct segment_view *view);
-/* Like partition_view_take, but for segment_read_direct. */
+/* Like partition_view_take, but for direct I/O. */
 void partition_view_take_direct(struct partition *p, size_t i,
                                 struct segment_view *view);
 void partition_view_give(struct partition *p, struct segment_view *view);

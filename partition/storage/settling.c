@@ -208,6 +208,10 @@ static enum err check_active(struct partition *p)
             env_file_truncate(v.side.file, side_offset(p->flush.state.slots));
     }
     if (status == ERR_OK) {
+        /* After a failed fsync, a cached last block may hide a torn one. */
+        uint64_t end = p->flush.state.position;
+        env_file_evict(v.log.file, end, log_size - end + 1);
+        env_file_evict(v.side.file, side_offset(p->flush.state.slots), 1);
         status = tail_repair(v.log.file, v.side.file, &p->flush.state, p->name);
     }
     if (status == ERR_OK) {
@@ -666,6 +670,11 @@ static enum err settle_run(struct settle_job *job)
     return ERR_OK;
 }
 
+static enum file_kind log_kind(const struct settle *s)
+{
+    return s->cached ? FILE_LOG_FLUSH : FILE_LOG_DIRECT;
+}
+
 bool settle_begin(void *sm, struct settle_job *job)
 {
     struct partition *p = sm;
@@ -691,6 +700,8 @@ bool settle_begin(void *sm, struct settle_job *job)
     s->stable = partition_last_stable(p);
     s->tells_stable = group_level(p->group) >= LEVEL_TRANSACTIONS;
     s->prewritten = *bypass_prewritten(&p->bypass);
+    page_cache_choose_writes(p); /* no flush begins while runs are written */
+    s->cached = page_cache_takes_writes(&p->cache);
     plan_entries(p, s);
     s->n_closed = s->n_closed_before = segments_closed_count(&p->segments);
     s->compacted = segments_compacted(&p->segments);
@@ -704,9 +715,9 @@ bool settle_begin(void *sm, struct settle_job *job)
     }
     epochs_append_all(&c->epochs, &p->epochs);
     if (s->from.slots > 0 && !s->anew) {
-        struct file_key key = {p->number, s->from.base.v, FILE_LOG_DIRECT, 0};
+        struct file_key key = {p->number, s->from.base.v, log_kind(s), 0};
         file_cache_take(p->shard->files, &key, &s->log);
-        key.kind = FILE_SIDE;
+        key.kind = FILE_SIDE_FLUSH;
         file_cache_take(p->shard->files, &key, &s->side);
     }
     job->upto = p->applied;
@@ -726,7 +737,7 @@ bool settle_begin(void *sm, struct settle_job *job)
 /* Files that a roll made go to the cache under their own segment. */
 static void keep_new_files(struct partition *p, struct settle *s)
 {
-    struct file_key key = {p->number, s->to.base.v, FILE_LOG_DIRECT, 0};
+    struct file_key key = {p->number, s->to.base.v, log_kind(s), 0};
     struct file_use use;
     if (s->new_log == NULL) {
         return;
@@ -734,7 +745,7 @@ static void keep_new_files(struct partition *p, struct settle *s)
     file_cache_take(p->shard->files, &key, &use);
     use.file = s->new_log;
     file_cache_give(p->shard->files, &use);
-    key.kind = FILE_SIDE;
+    key.kind = FILE_SIDE_FLUSH;
     file_cache_take(p->shard->files, &key, &use);
     use.file = s->new_side;
     file_cache_give(p->shard->files, &use);

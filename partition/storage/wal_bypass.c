@@ -172,6 +172,7 @@ bool bypass_begin(void *sm, struct bypass_run *run)
     p->bypass.end = run->to;
     collect_pieces(p, run, ring_find(&p->ring, p->bypass.last));
     plan_allocation(p, run);
+    run->cached = page_cache_takes_writes(&p->cache);
     segment_path(run->path, p->dir, flushed->base.v, "log");
     return true;
 }

@@ -7,6 +7,7 @@
 #include "raft/group/rest.h"
 #include "raft/limits.h"
 #include "raft/group/long_link.h"
+#include "raft/wait_cause.h"
 
 static void apply_done(struct raft_apply *req, int status, void *result)
 {
@@ -102,6 +103,39 @@ static enum err propose_allowed(struct group *g, enum entry_type type,
         return ERR_BUSY;
     return g->host->backend.reserve(g->host->backend_arg, size, 1) ? ERR_OK
                                                                    : ERR_BUSY;
+}
+
+static bool wal_is_out_of_space(const struct raft_host *host)
+{
+    return host->wal != NULL && wal_waits_for_space(host->wal);
+}
+
+enum wait_cause group_commit_wait(const struct group *g, log_index index)
+{
+    if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER)
+        return WAIT_LEADER_CHANGE;
+    if (wal_is_out_of_space(g->host))
+        return WAIT_DISK_FULL;
+    return group_durable_index(g).v < index.v ? WAIT_WAL_WRITE
+                                              : WAIT_REPLICATION;
+}
+
+enum wait_cause group_propose_wait(struct group *g, uint64_t size)
+{
+    if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER ||
+        !g->role.ready || leader_transfer_in_progress(&g->leader_transfer))
+        return WAIT_LEADER_CHANGE;
+    if (wal_is_out_of_space(g->host) || group_disk_is_full(g, ENTRY_DATA))
+        return WAIT_DISK_FULL;
+    if (!uncommitted_allowed(g, size))
+        return group_commit_wait(
+            g, (log_index){g->raft.commit_index + (g->uncommitted > 0)});
+    if (group_last(g) >= g->settled + LIMIT_RAFT_ENTRIES || settle_is_late(g))
+        return WAIT_SEGMENT_FLUSH;
+    return g->table.count >= LIMIT_RAFT_ENTRIES ||
+                   (g->host->wal != NULL && !wal_has_headroom(g->host->wal))
+               ? WAIT_SLOW_FOLLOWER
+               : WAIT_SEGMENT_FLUSH;
 }
 
 enum err group_propose(struct group *g, enum entry_type type,

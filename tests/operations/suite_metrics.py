@@ -14,6 +14,7 @@ import time
 import delayed_end
 import messages
 from harness import comes_to, expect, free_ports, run, until
+from members import TOLERATE_STALLS
 from suite_monitoring import Monitoring
 from suite_wire import batch
 
@@ -63,6 +64,7 @@ class Metrics(Monitoring):
                 check("HTTP requests", self.rest)
                 check("a cluster link", self.mirror)
                 check("corruption, before and after its repair", self.corruption)
+                check("segment reads and slow requests", self.reads_and_waits)
                 check("the compaction backlog", self.compaction)
                 check("failed logins and an offline directory", self.failures)
                 check("no metric is left out", self.complete)
@@ -440,6 +442,27 @@ class Metrics(Monitoring):
         self.agree(2, lambda: counts(2, 1))
         self.tool("topic", "delete", "copies-1", "--yes")
         self.agree(2, lambda: {"flotilla_corrupt_replicas": 0})
+
+    def reads_and_waits(self):
+        cache, device = (("flotilla_segment_read_bytes_total", s) for s in ("cache", "device"))
+        self.fill_segments("backlog", [2, 1])
+        self.restart(2, TOLERATE_STALLS)
+        comes_to(lambda: self.partitions("backlog"), lambda p: p[0]["leader_id"] == 2)
+        before = self.metrics(2)
+        size = len(self.tool("consume", "backlog", "--exit"))
+        self.agree(2, lambda: {cache: (size / 2, 2 * size), device: (0, size / 10)}, before)
+
+        c = self.connect(node=2)
+        data = [{"index": 0, "records": batch(b"late")}]
+        topics = [{"name": "backlog", "partition_data": data}]
+        self.cluster.kill(1, signal.SIGSTOP)
+        try:
+            c.ask("produce", 9, {"acks": -1, "timeout_ms": 1500, "topic_data": topics})
+        finally:
+            self.cluster.kill(1, signal.SIGCONT)
+            c.close()
+        self.agree(2, lambda: {("flotilla_slow_requests_total", "replication"): 1}, before)
+        self.cluster.wait_log(2, "backlog-0: slow request")
 
     def compaction(self):
         series = ("flotilla_topic_compaction_backlog_bytes", "table")

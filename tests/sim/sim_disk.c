@@ -30,6 +30,9 @@
 struct inode {
     uint64_t id;
     struct sim_image seen, durable;
+    /* One byte per page: whether an ENV_FILE_CACHED file has cached it. */
+    struct sim_image cached;
+    bool stale; /* a flipped bit is only in the cache, or only on the device */
     int64_t written_ms;      /* wall clock; outlives whatever happens */
     uint32_t refs;           /* of names and of the journal */
     uint32_t opens;          /* of handles; gone with the process */
@@ -66,6 +69,7 @@ struct op {
     uint8_t *data; /* NULL: zeros */
     char *path, *to;
     bool durable;        /* a write that is its own sync */
+    bool cached;         /* written through an ENV_FILE_CACHED file */
     bool lost;           /* a sync of it failed: no later one covers it */
     bool mounted;        /* of OP_SYNC_ALL: of the other file system */
     struct sim_job *job; /* running; NULL: done */
@@ -158,6 +162,7 @@ static void inode_free_if_unused(struct sim_disk *disk, struct inode *inode)
         inode->next->prev = inode->prev;
     }
     sim_image_free(&inode->seen);
+    sim_image_free(&inode->cached);
     sim_image_free(&inode->durable);
     mem_free(inode);
 }
@@ -706,6 +711,7 @@ static void seen_rebuild(struct sim_disk *disk)
 {
     for (struct inode *i = disk->inodes; i != NULL; i = i->next) {
         sim_image_copy(&i->seen, &i->durable);
+        sim_image_truncate(&i->cached, 0);
     }
     names_clear(disk, &disk->seen);
     names_copy(disk, &disk->seen, &disk->durable);
@@ -1029,6 +1035,12 @@ uint64_t sim_disk_unsynced(const struct sim_node *node)
 bool sim_disk_flip(struct sim_node *node, const char *path, uint64_t offset,
                    unsigned bit)
 {
+    return sim_disk_flip_in(node, path, offset, bit, SIM_CACHE | SIM_DEVICE);
+}
+
+bool sim_disk_flip_in(struct sim_node *node, const char *path, uint64_t offset,
+                      unsigned bit, unsigned where)
+{
     char clean[LIMIT_PATH];
     path_clean(path, clean);
     struct name *name = names_find(&node->disk->seen, clean);
@@ -1037,9 +1049,11 @@ bool sim_disk_flip(struct sim_node *node, const char *path, uint64_t offset,
     }
     struct sim_image *images[2] = {&name->inode->seen, &name->inode->durable};
     bool flipped = false;
+    name->inode->stale |= where != (SIM_CACHE | SIM_DEVICE);
     for (int i = 0; i < 2; i++) {
         uint8_t byte;
-        if (sim_image_read(images[i], offset, &byte, 1) == 1) {
+        if ((where & (i == 0 ? SIM_CACHE : SIM_DEVICE)) != 0 &&
+            sim_image_read(images[i], offset, &byte, 1) == 1) {
             byte ^= (uint8_t)(1U << bit);
             sim_image_write(images[i], offset, &byte, 1);
             flipped = true;
@@ -1267,6 +1281,83 @@ static void read_rot(struct sim_disk *disk, const struct inode *inode,
     sim_note(disk->node->sim, "a read of %zu bytes is wrong at %zu", size, at);
 }
 
+static void mark_pages(struct inode *inode, uint64_t offset, uint64_t size,
+                       uint8_t cached)
+{
+    for (uint64_t page = offset / SIM_PAGE;
+         page * SIM_PAGE < offset + size &&
+         (cached || page < inode->cached.size);
+         page++) {
+        sim_image_write(&inode->cached, page, &cached, 1);
+    }
+}
+
+uint64_t sim_file_uncached(struct env_file *file, uint64_t offset,
+                           uint64_t size)
+{
+    uint64_t missing = 0;
+    for (uint64_t page = offset / SIM_PAGE; page * SIM_PAGE < offset + size;
+         page++) {
+        uint8_t cached = 0;
+        sim_image_read(&sim_file_of(file)->inode->cached, page, &cached, 1);
+        missing += cached ? 0 : SIM_PAGE;
+    }
+    return missing < size ? missing : size;
+}
+
+/* The file as the device has it, including the writes that are not durable. */
+static void device_image(const struct inode *inode, struct sim_image *out)
+{
+    sim_image_copy(out, &inode->durable);
+    for (const struct op *op = inode->first; op != NULL; op = op->inode_next) {
+        if (op->kind == OP_WRITE) {
+            sim_image_write(out, op->offset, op->data, op->size);
+        } else if (op->kind == OP_TRUNCATE) {
+            sim_image_truncate(out, op->size);
+        }
+    }
+    sim_image_truncate(out, inode->seen.size);
+}
+
+/* Eviction reveals that the cached writes of a failed fsync are gone. */
+void sim_file_evict(struct env_file *file, uint64_t offset, uint64_t size)
+{
+    struct inode *inode = sim_file_of(file)->inode;
+    mark_pages(inode, offset, size, 0);
+    for (struct op *op = inode->first, *next; op != NULL; op = next) {
+        next = op->inode_next;
+        if (op->lost && op->cached && op->job == NULL &&
+            op->offset < offset + size && offset < op->offset + op->size) {
+            op_free(disk_of(file->env), op);
+            inode->stale = true;
+        }
+    }
+    if (inode->stale) {
+        struct sim_image device = {0};
+        device_image(inode, &device);
+        sim_image_free(&inode->seen);
+        inode->seen = device;
+        inode->stale = false;
+    }
+}
+
+static size_t file_read(struct sim_file *file, void *buf, size_t size,
+                        uint64_t offset)
+{
+    struct sim_image device = {0};
+    bool bypasses = (file->flags & ENV_FILE_DIRECT) != 0 && file->inode->stale;
+    if (bypasses) {
+        device_image(file->inode, &device);
+    }
+    size_t got = sim_image_read(bypasses ? &device : &file->inode->seen, offset,
+                                buf, size);
+    sim_image_free(&device);
+    if ((file->flags & ENV_FILE_CACHED) != 0) {
+        mark_pages(file->inode, offset, got, 1);
+    }
+    return got;
+}
+
 enum err sim_file_pread(struct env_file *base, void *buf, size_t size,
                         uint64_t offset, size_t *got)
 {
@@ -1278,7 +1369,7 @@ enum err sim_file_pread(struct env_file *base, void *buf, size_t size,
     enum err e = op_begin(disk, file->inode->mounted, SIM_DISK_READ,
                           disk->read_ns, size);
     if (e == ERR_OK) {
-        *got = sim_image_read(&file->inode->seen, offset, buf, size);
+        *got = file_read(file, buf, size, offset);
         read_rot(disk, file->inode, buf, *got);
     }
     return e;
@@ -1352,6 +1443,8 @@ enum err sim_file_pwritev(struct env_file *base, const struct iovec *iov,
     op->size = size;
     op->data = iov_gather(iov, n_iov, size);
     op->durable = durable;
+    op->cached = (file->flags & ENV_FILE_CACHED) != 0;
+    mark_pages(file->inode, offset, size, op->cached);
     sim_hash_add(disk->node->sim, crc32c((uint32_t)offset, op->data,
                                          op->data == NULL ? 0 : (size_t)size));
     file->inode->written_ms = env_wall_ms(base->env);

@@ -193,6 +193,10 @@ uint64_t sim_disk_unsynced(const struct sim_node *node);
  * file or byte. */
 bool sim_disk_flip(struct sim_node *node, const char *path, uint64_t offset,
                    unsigned bit);
+/* The same, only in the page cache or only on the device. */
+enum { SIM_CACHE = 1, SIM_DEVICE = 2 };
+bool sim_disk_flip_in(struct sim_node *node, const char *path, uint64_t offset,
+                      unsigned bit, unsigned where);
 /* The n-th read of this file from now on (n >= 1) that gives anything gives one
  * bit flipped; what lies on the disk stays as it is. false: no such file. */
 bool sim_disk_rot_read(struct sim_node *node, const char *path, uint64_t n);

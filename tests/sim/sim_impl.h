@@ -189,6 +189,9 @@ enum err sim_file_pwritev(struct env_file *file, const struct iovec *iov,
                           int n_iov, uint64_t offset, bool durable);
 enum err sim_file_sync(struct env_file *file);
 enum err sim_file_size(struct env_file *file, uint64_t *size);
+uint64_t sim_file_uncached(struct env_file *file, uint64_t offset,
+                           uint64_t size);
+void sim_file_evict(struct env_file *file, uint64_t offset, uint64_t size);
 void sim_file_allocate(struct env_file *file, uint64_t offset, uint64_t size);
 enum err sim_file_truncate(struct env_file *file, uint64_t size);
 enum err sim_file_time(struct env_file *file, int64_t *wall_ms);

@@ -262,7 +262,8 @@ unsigned server_fit(struct env *env, struct broker_config *config)
 {
     struct layout layout = {0};
     struct env_uv_machine has = env_uv_machine("");
-    struct machine m = {has.processors, has.memory, has.descriptors};
+    struct machine m = {has.processors, has.memory, has.descriptors,
+                        has.page_bytes};
     const char *why;
     char first[LIMIT_PATH];
     if (!config_log_dir(config, 0, first) ||

@@ -52,18 +52,39 @@ static enum err batch_put(struct batch *b, struct env_file *file,
     return e;
 }
 
+/* A write through the page cache needs no aligned memory. */
+static enum err write_cached(struct env_file *file,
+                             const struct bypass_run *run)
+{
+    struct iovec *iov = mem_alloc(run->n_pieces * sizeof *iov);
+    uint64_t size = 0;
+    for (uint32_t k = 0; k < run->n_pieces; k++) {
+        const struct bypass_piece *piece = &run->pieces[k];
+        iov[k] = (struct iovec){(void *)(uintptr_t)piece->data, piece->size};
+        size += piece->size;
+    }
+    ASSERT(size == run->to - run->from);
+    enum err e =
+        env_file_pwritev(file, iov, (int)run->n_pieces, run->from, false);
+    mem_free(iov);
+    return e;
+}
+
 static enum err batch_add(struct batch *b, const struct bypass_run *run)
 {
     struct env_file *file;
     uint64_t offset = run->from;
-    enum err e = env_file_open(b->env, run->path,
-                               ENV_FILE_WRITE | ENV_FILE_DIRECT, &file);
+    int mode = run->cached ? ENV_FILE_CACHED : ENV_FILE_DIRECT;
+    enum err e = env_file_open(b->env, run->path, ENV_FILE_WRITE | mode, &file);
     if (e != ERR_OK) {
         return e;
     }
     b->syncs[++b->n_files] = (struct env_file_op){.file = file};
     if (run->allocate_to > 0) {
         env_file_allocate(file, run->from, run->allocate_to - run->from);
+    }
+    if (run->cached) {
+        return write_cached(file, run);
     }
     for (uint32_t k = 0; k < run->n_pieces && e == ERR_OK; k++) {
         e = batch_put(b, file, offset, &run->pieces[k]);

@@ -425,6 +425,38 @@ START_TEST(test_file__batch)
 }
 END_TEST
 
+static uint64_t descriptors_open(void)
+{
+    struct env_usage usage;
+    env_usage(env, &usage);
+    return usage.files;
+}
+
+/* A large deleted file is truncated in the background. That must spare a file
+ * that has a hard link (case 1) or a reader (case 2). */
+START_TEST(test_file__unlink_large)
+{
+    enum { SIZE = 20 << 20 };
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "%s", path_of("large"));
+    int fd = open(path, O_RDWR | O_CREAT, 0600);
+    ck_assert_int_eq(ftruncate(fd, SIZE), 0);
+    ck_assert(_i != 1 || link(path, path_of("copy")) == 0);
+    ck_assert(_i == 2 || close(fd) == 0);
+    uint64_t before = descriptors_open();
+    ck_assert_int_eq(env_file_unlink(env, path), ERR_OK);
+    ck_assert_int_eq(access(path, F_OK), -1);
+    while (descriptors_open() > before) {
+        usleep(1000);
+    }
+    if (_i > 0) {
+        fd = _i == 1 ? open(path_of("copy"), O_RDONLY) : fd;
+        ck_assert_int_eq(lseek(fd, 0, SEEK_END), SIZE);
+        close(fd);
+    }
+}
+END_TEST
+
 START_TEST(test_file__time)
 {
     struct env_file *f;
@@ -1265,6 +1297,7 @@ int main(void)
     tcase_add_loop_test(tc, test_file__batch, 0, 3);
     tcase_add_test(tc, test_file__time);
     tcase_add_test(tc, test_file__direct);
+    tcase_add_loop_test(tc, test_file__unlink_large, 0, 3);
     tcase_add_test(tc, test_file__write_whole_and_read_whole);
     tcase_add_test(tc, test_dir__make_list_remove_lock);
     tcase_add_test(tc, test_file__no_descriptor_is_a_shortage);

@@ -558,7 +558,7 @@ END_TEST
 
 START_TEST(test_fit__more_request_memory_does_not_shrink_responses)
 {
-    struct machine m = {8, (uint64_t)4 << 30, 1 << 20};
+    struct machine m = {8, (uint64_t)4 << 30, 1 << 20, 4096};
     char why[256];
     struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
     ck_assert_int_eq(broker_config_set(c, "request.memory.bytes", "536870912",
@@ -582,7 +582,7 @@ START_TEST(test_fit__shards)
     m.processors = 9;
     ck_assert_uint_eq(resources_shards(&m, c, 0), 4);
     /* a pod whose memory is limited, on a large machine */
-    m = (struct machine){64, (uint64_t)2 << 30, 1 << 20};
+    m = (struct machine){64, (uint64_t)2 << 30, 1 << 20, 4096};
     ck_assert_uint_eq(resources_shards(&m, c, 0), 7);
     ck_assert_uint_eq(resources_shards(&m, c, 7), 7);
     resources_fit(&m, c, 7);

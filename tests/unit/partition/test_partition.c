@@ -1330,17 +1330,18 @@ START_TEST(test_partition__read_once_and_again)
 {
     struct fetched once, again;
     world_begin(22);
+    w.shard->options.direct_writes = true;
     for (int i = 0; i < 30; i++) {
         (void)produce_plain(1, 1000, 49999 + (size_t)i);
     }
     settle_and_evict();
     for (int64_t from = 0; from < 30; from = once.last + 1) {
-        int64_t before = w.p->read_ahead.to.v;
+        int64_t before = w.p->cache.direct_to.v;
         once = fetch(from, 400000);
-        ck_assert_int_eq(w.p->read_ahead.from.v, 0);
-        ck_assert_int_eq(w.p->read_ahead.to.v, once.last + 1);
+        ck_assert_int_eq(w.p->cache.direct_from.v, 0);
+        ck_assert_int_eq(w.p->cache.direct_to.v, once.last + 1);
         again = fetch(from, 400000);
-        ck_assert_int_eq(w.p->read_ahead.to.v, once.last + 1);
+        ck_assert_int_eq(w.p->cache.direct_to.v, once.last + 1);
         ck_assert_int_eq(before, from);
         ck_assert(!once.at_once && !again.at_once);
         ck_assert_int_eq(once.error, KAFKA_NONE);
@@ -1350,9 +1351,9 @@ START_TEST(test_partition__read_once_and_again)
         ck_assert_int_eq(again.last, once.last);
     }
     (void)fetch(9, 400000); /* somebody else, who is slower */
-    ck_assert_int_eq(w.p->read_ahead.to.v, 30);
-    (void)fetch(9, 1000); /* little is read ahead by the kernel */
-    ck_assert_int_eq(w.p->read_ahead.to.v, 30);
+    ck_assert_int_eq(w.p->cache.direct_to.v, 30);
+    (void)fetch(9, 1000); /* small reads use the page cache */
+    ck_assert_int_eq(w.p->cache.direct_to.v, 30);
     ck_assert_uint_eq(w.shard->fetch.read_bytes, 0);
     world_end();
 }
@@ -1366,6 +1367,7 @@ START_TEST(test_partition__read_ahead)
     struct fetched f;
     bool done = false;
     world_begin(23);
+    w.shard->options.direct_writes = true;
     for (int i = 0; i < 60; i++) {
         (void)produce_plain(1, 1000, 49999 + (size_t)i);
     }
@@ -1381,7 +1383,7 @@ START_TEST(test_partition__read_ahead)
         ck_assert(f.at_once);
         ck_assert_int_eq(f.first, from);
         ck_assert_int_eq(f.n_batches, 5);
-        ck_assert_int_eq(w.p->read_ahead.from.v, 0);
+        ck_assert_int_eq(w.p->cache.direct_from.v, 0);
         ck_assert_int_eq(w.p->read_ahead.to.v, from + 5);
     }
     /* less is asked for than was read ahead */

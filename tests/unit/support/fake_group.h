@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "raft/recovery/catchup.h"
 #include "raft/recovery/unusable.h"
+#include "raft/wait_cause.h"
 #include "raft/host/disk.h"
 #include "raft/group.h"
 
@@ -640,6 +641,17 @@ enum err group_force_recover(struct group *g, raft_term_t term)
 {
     (void)g, (void)term;
     return ERR_UNSUPPORTED;
+}
+
+enum wait_cause group_commit_wait(const struct group *g, log_index index)
+{
+    return g->durable.v < index.v ? WAIT_WAL_WRITE : WAIT_REPLICATION;
+}
+
+enum wait_cause group_propose_wait(struct group *g, uint64_t size)
+{
+    (void)g, (void)size;
+    return WAIT_SEGMENT_FLUSH;
 }
 
 log_index group_durable_index(const struct group *g)

@@ -1,0 +1,72 @@
+#include "partition/read/page_cache.h"
+
+#include "base/assert.h"
+#include "partition/partition_impl.h"
+
+/* A follower caches its writes for this long after a consumer's fetch. */
+#define FOLLOWER_READ_MS 300000
+/* A used-up replay budget is restored over this many seconds. */
+#define REFILL_SECONDS 300
+/* Smaller fetches always use the cache. With direct I/O, each would cost a
+ * device operation for only a few records. */
+#define DIRECT_BYTES_MIN ((size_t)32 << 10)
+
+void page_cache_choose_writes(struct partition *p)
+{
+    ASSERT(!flush_is_running(&p->flush));
+    /* A flush that compares blocks with the disk must not read the cache. */
+    bool compares = bypass_prewritten(&p->bypass)->unverified_end >
+                    flush_state(&p->flush)->position;
+    p->cache.writes = !p->shard->options.direct_writes && !compares &&
+                      (partition_role(p).is_leader ||
+                       env_now_ms(p->env) < p->cache.read_until_ms);
+}
+
+void page_cache_note_consumer(struct partition *p)
+{
+    p->cache.read_until_ms = env_now_ms(p->env) + FOLLOWER_READ_MS;
+}
+
+static bool has_budget(struct partition_shard *shard)
+{
+    struct shard_cache *c = &shard->cache;
+    uint64_t budget = shard->options.cache_replay_bytes;
+    uint64_t seconds = (env_now_ms(shard->options.env) - c->refilled_ms) / 1000;
+    uint64_t refill = seconds < REFILL_SECONDS
+                          ? budget / REFILL_SECONDS * seconds
+                          : c->replayed;
+    c->refilled_ms += seconds * 1000;
+    c->replayed -= refill < c->replayed ? refill : c->replayed;
+    return c->replayed < budget;
+}
+
+static bool is_second_read(const struct partition *p, kafka_offset offset)
+{
+    return offset.v >= p->cache.direct_from.v &&
+           offset.v < p->cache.direct_to.v;
+}
+
+bool page_cache_admits(struct partition *p, kafka_offset offset,
+                       size_t max_bytes)
+{
+    return has_budget(p->shard) || max_bytes < DIRECT_BYTES_MIN ||
+           is_second_read(p, offset);
+}
+
+void page_cache_note_read(struct partition *p, kafka_offset from,
+                          kafka_offset to, const struct segment_fetch *read)
+{
+    struct shard_cache *c = &p->shard->cache;
+    c->device_bytes += read->device_bytes;
+    if (read->size > read->device_bytes) {
+        c->cached_bytes += read->size - read->device_bytes;
+    }
+    if (read->direct) {
+        if (from.v != p->cache.direct_to.v) {
+            p->cache.direct_from = from;
+        }
+        p->cache.direct_to = to;
+    } else if (has_budget(p->shard)) {
+        c->replayed += read->device_bytes;
+    }
+}

@@ -1,0 +1,92 @@
+/* Reads the batches of a fetch from one local segment, on a worker. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "partition/partition_impl.h"
+#include "partition/read/read_source.h"
+
+struct segment_job {
+    struct env_work work;
+    struct source_read *read;
+    struct segment_view view;
+    struct segment_fetch fetch;
+};
+
+kafka_offset batches_end(const uint8_t *data, size_t size, kafka_offset from,
+                         bool *transactions)
+{
+    struct batch_header head;
+    kafka_offset end = from;
+    *transactions = false;
+    for (size_t at = 0;
+         at < size && batch_header_read(data + at, size - at, &head) == ERR_OK;
+         at += batch_size(&head)) {
+        end.v = batch_last_offset(&head).v + 1;
+        *transactions =
+            *transactions || (head.attributes & BATCH_TRANSACTIONAL) != 0;
+    }
+    return end;
+}
+
+static void job_run(struct env_work *work)
+{
+    struct segment_job *job = work->arg;
+    struct source_read *r = job->read;
+    struct side_entry first;
+    uint64_t slot;
+    r->status = segment_view_open(&job->view, true);
+    if (r->status == ERR_OK) {
+        r->status = segment_find_offset(&job->view, r->offset, &slot, &first);
+    }
+    if (r->status == ERR_OK) {
+        r->status = segment_fetch(&job->view, slot, &job->fetch);
+    }
+    r->end = r->status == ERR_NOT_FOUND
+                 ? job->view.segment.end
+                 : batches_end(job->fetch.data, job->fetch.size, r->offset,
+                               &r->transactions);
+}
+
+/* All segments were deleted while the read waited for memory. */
+static void job_run_empty(struct env_work *work)
+{
+    struct segment_job *job = work->arg;
+    job->read->status = ERR_OK;
+    job->read->end = job->read->offset;
+    job->fetch.bad.v = -1;
+}
+
+static void job_done(struct env_work *work)
+{
+    struct segment_job *job = work->arg;
+    struct source_read *r = job->read;
+    r->memory = job->fetch.memory;
+    r->data = job->fetch.data;
+    r->size = job->fetch.size;
+    r->bad = job->fetch.bad;
+    r->cached = job->fetch.device_bytes == 0;
+    partition_view_give(r->partition, &job->view);
+    page_cache_note_read(r->partition, r->offset, r->end, &job->fetch);
+    mem_free(job);
+    r->done(r);
+}
+
+static void read_segment(struct source_read *r)
+{
+    struct partition *p = r->partition;
+    struct segment_job *job = mem_zalloc(sizeof *job);
+    job->read = r;
+    job->fetch = (struct segment_fetch){
+        .max_bytes = r->max_bytes,
+        .at_least_one = r->at_least_one,
+        .fills_cache = page_cache_admits(p, r->offset, r->max_bytes),
+        .bad = r->offset};
+    if (partition_segment_count(p) == 0) {
+        ASSERT(r->offset.v < p->log_start.v);
+        partition_work(p->env, &job->work, job_run_empty, job_done, job);
+        return;
+    }
+    partition_view_take(p, partition_segment_find(p, r->offset), &job->view);
+    partition_work(p->env, &job->work, job_run, job_done, job);
+}
+
+const struct read_source segment_source = {.read = read_segment};
