@@ -15,7 +15,9 @@ from timed import clients, machine, plan, reader
 
 RETENTION_CHECK_S = 5  # in both Flotilla and the benchmark's Kafka
 REPEATED_PASSES = 3  # of the reads whose starting state can be repeated
-FAILOVER_LOAD_S = 6  # the broker is killed after a third of this time
+# The broker is killed after a third of this time. A pause counts only if its partition has
+# acknowledged a record by then, which can take a new Kafka cluster several seconds.
+FAILOVER_LOAD_S = 15
 
 
 def retention(partition_bytes):
