@@ -127,7 +127,7 @@ static void validate_run(struct env_work *work)
     }
 }
 
-/* Passes on validated batches in order of arrival. */
+/* Passes the validated batches to produce_checked, in order of arrival. */
 static void queue_drain(struct partition *p)
 {
     while (!list_empty(&p->validation.queue)) {

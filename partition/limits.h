@@ -3,11 +3,12 @@
 #ifndef PARTITION_LIMITS_H
 #define PARTITION_LIMITS_H
 
-/* Decompressed size of one record, and of a batch that must be held in memory
- * as a whole: 64 times the default batch size. */
+/* The maximum decompressed size of one record, and of a batch that must be held
+ * in memory as a whole. This is 64 times the default batch size limit. */
 #define LIMIT_BATCH_PLAIN ((size_t)64 << 20)
-/* Decompressed size of a produced batch, which is validated as a stream in at
- * most a second of a worker's time. librdkafka reads no more than 100 MB. */
+/* The maximum decompressed size of a produced batch. Validating a batch this
+ * large takes a worker up to a second. The limit is generous: librdkafka reads
+ * no more than 100 MB. */
 #define LIMIT_BATCH_CHECKED ((size_t)256 << 20)
 /* Leader epoch changes kept in a partition's checkpoint, 20 bytes each. For
  * older epochs, clients get a response that leaves their position unchanged. */
@@ -18,10 +19,11 @@
 /* Bytes of recompressed batches per shard that wait for space in the log.
  * Beyond this, producers get a retriable error. */
 #define LIMIT_PACKED_BYTES ((size_t)64 << 20)
-/* Size of a partition's list of closed segments, at 64 bytes each. A million
- * segments is already too many for one directory. */
+/* The maximum size of a partition's list of closed segments. At 64 bytes per
+ * segment it allows a million segments, already too many for one directory. */
 #define LIMIT_MANIFEST_BYTES ((size_t)64 << 20)
-/* Bytes of a snapshot of producer state: 300,000 producers of 5 batches. */
+/* The maximum size of a producer state snapshot: enough for 300,000 producers,
+ * each with its last 5 batches. */
 #define LIMIT_PRODUCERS_BYTES ((size_t)64 << 20)
 /* Producers tracked per partition, 0.5 KiB each. Beyond this, the leader
  * expires those that have been idle longest. */
@@ -33,8 +35,9 @@
 /* Longest wait of a produce request for the previous transaction to end, unless
  * its own timeout is shorter. Matches the clients' request timeout. */
 #define LIMIT_PRODUCE_HELD_MS 30000
-/* When LIMIT_PRODUCE_WAITING requests are held, a producer that has waited this
- * long is evicted, so that one unresponsive coordinator blocks no others. */
+/* When LIMIT_PRODUCE_WAITING requests wait for transactions, the requests of a
+ * producer that has waited this long are rejected to free their places. So one
+ * unresponsive coordinator cannot block all producers. */
 #define LIMIT_PRODUCE_HELD_ALONE_MS 1000
 /* After a produce request is rejected, the client's requests pipelined behind
  * it are rejected for this long: enough to find the new leader and resend. */
@@ -45,8 +48,8 @@
 /* Batches per partition in a fetch response served from memory. Each is one
  * buffer of a vectored write. */
 #define LIMIT_FETCH_PIECES 512
-/* Bytes that one fetch reads from a partition's file. Larger reads are no
- * faster. */
+/* The most bytes that one fetch reads from a partition's file. Larger reads are
+ * no faster. */
 #define LIMIT_FETCH_READ ((int32_t)4 << 20)
 /* Only fetches of at least this size are read ahead. */
 #define LIMIT_FETCH_AHEAD_BYTES ((size_t)256 << 10)
@@ -62,9 +65,11 @@
 /* Segments merged into one compacted segment. This bounds the data that is on
  * disk twice during compaction. */
 #define LIMIT_COMPACTION_SEGMENTS 64
-/* Segment index slots replayed at startup to rebuild producer state: 3.4 MB. */
+/* A flush writes a new producer snapshot once the segment index has grown by
+ * this many slots (3.4 MB). That bounds the replay at startup. */
 #define LIMIT_PRODUCER_SLOTS 32768
-/* Aborted transactions tracked by one compaction, 24 bytes each. */
+/* The most aborted transactions that one compaction tracks, 24 bytes each. If
+ * there are more, the compaction leaves all transactional batches unchanged. */
 #define LIMIT_COMPACTION_ABORTED (1u << 20)
 
 /* Copy requests queued for one mirror. The callers own the requests' memory,
@@ -86,7 +91,8 @@
 /* Share groups with state in one partition. The same number of deleted groups
  * is remembered, to fence late initializations. */
 #define LIMIT_SHARE_GROUPS 256
-/* Bytes of a share group's id, which is part of each control entry. */
+/* The maximum length of a share group's id, which is repeated in each of the
+ * group's log entries. */
 #define LIMIT_SHARE_GROUP_ID 1024
 /* A share-partition with this many unfinished offset ranges stops delivering
  * new records. Redelivery can still split ranges, so at twice this number only
@@ -104,11 +110,11 @@
 /* Offset ranges in one acknowledgement or one control entry (26 bytes each).
  * Acquisitions also pause when this many changes wait to be proposed. */
 #define LIMIT_SHARE_CHANGES 20000
-/* Ranges that one acquisition or one redrive changes. */
+/* The most offset ranges that one acquisition or one redrive may change. */
 #define LIMIT_SHARE_STEP_RANGES 1000
 /* Extra records that an acquisition may take to reach the end of a batch. */
 #define LIMIT_SHARE_ROUNDING 10000
-/* Bytes of a snapshot of producer state and delivery state. */
+/* The maximum size of a snapshot of producer state and share group state. */
 #define LIMIT_SNAPSHOT_BYTES (LIMIT_PRODUCERS_BYTES + ((size_t)256 << 20))
 
 #endif

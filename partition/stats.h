@@ -14,7 +14,7 @@ struct partition_shard_stats {
 /* A partition's client traffic since it was opened on this broker. */
 struct partition_traffic {
     uint64_t records_in, bytes_in, bytes_out;
-    uint64_t records_out; /* counted in offsets */
+    uint64_t records_out; /* offsets spanned by the fetched batches */
 };
 struct partition_traffic partition_traffic(const struct partition *p);
 /* Request statistics of a partition since it was opened on this broker. */

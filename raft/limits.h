@@ -27,17 +27,19 @@
 /* After the WAL has been idle this long, it writes a further flush to show
  * recovery that the previous flush was complete. */
 #define LIMIT_WAL_ATTEST_MS 100
-/* The size of a checkpoint file: about 300 bytes for each of 100,000 Raft
- * groups, plus their state machines' data. */
+/* The maximum size of a checkpoint file: about 300 bytes for each of 100,000
+ * Raft groups, plus their state machines' data. */
 #define LIMIT_CHECKPOINT_BYTES ((size_t)256 << 20)
-/* The size of a block of copied messages queued for a peer. It holds a few
- * hundred small ones, a typical event loop iteration's worth. */
+/* Messages that are copied into a peer's send queue share blocks of this size.
+ * A block holds a few hundred small messages, typical for one event loop
+ * iteration. */
 #define LIMIT_PEER_BLOCK 16384
 /* The initial and the maximum receive buffer of a peer connection. It doubles
  * while reads fill it. A larger frame gets a buffer of its own size. */
 #define LIMIT_PEER_BUFFER_FIRST 16384
 #define LIMIT_PEER_BUFFER (256 << 10)
-/* Peers a broker knows, seeds included: larger clusters are not planned. */
+/* The most peers that a broker can know, including seeds. Larger clusters are
+ * not planned. */
 #define LIMIT_PEERS 512
 /* Incoming peer connections: two lanes from a few shards of each of LIMIT_PEERS
  * peers, plus unidentified connections. */
@@ -67,22 +69,23 @@
  * so 100,000 partitions need 100 iterations. */
 #define LIMIT_TURN_STEPS 1000
 #define LIMIT_TURN_STRUCTS 8000
-/* The maximum entry size before LEVEL_LARGE (base/feature_level.h). */
+/* The maximum entry size while the cluster's feature level is below LEVEL_LARGE
+ * (base/feature_level.h). */
 #define LIMIT_ENTRY_BYTES_BEFORE ((uint32_t)8 << 20)
 /* Entries and payload bytes in one append message; a single entry may be
  * larger. This is what a peer buffers while it writes, and the unit of flow
  * control. */
 #define LIMIT_RAFT_APPEND_ENTRIES 256
 #define LIMIT_RAFT_APPEND_BYTES ((uint64_t)1 << 20)
-/* Unacknowledged data per follower and Raft group. It covers a LAN's
- * bandwidth-delay product, and a slow follower gets no more. */
+/* The most unacknowledged data that a leader sends to one follower, per Raft
+ * group. This covers a LAN's bandwidth-delay product. */
 #define LIMIT_RAFT_WINDOW_BYTES ((uint64_t)4 << 20)
 #define LIMIT_RAFT_WINDOW_ENTRIES 2048
 /* Entries of one Raft group in memory; libraft's arrays never shrink. Appends
  * wait when this many are not flushed to segments. */
 #define LIMIT_RAFT_ENTRIES 8192
-/* Uncommitted payload per Raft group. A follower must be able to accept it,
- * whatever other groups it follows. */
+/* The most uncommitted payload per Raft group. It is small because a follower
+ * must be able to accept this much, however many other groups it follows. */
 #define LIMIT_RAFT_UNCOMMITTED_BYTES ((uint64_t)1 << 20)
 /* On a high-latency link, the limit on uncommitted bytes and a follower's
  * window grow with the round-trip time: enough for 250 MiB/s up to 64 ms. The
@@ -94,7 +97,8 @@
  * dropped. */
 #define LIMIT_RAFT_HELD 256
 #define LIMIT_RAFT_HELD_BYTES ((size_t)4 << 20)
-/* Messages of a group that wait for its term and vote to be durable. */
+/* The most outgoing messages that a Raft group queues until its term and vote
+ * are durable. Further messages are dropped. */
 #define LIMIT_RAFT_GATED 64
 /* Messages kept for Raft groups that are about to be created here: their
  * number, the size of one (a vote request is small), and their lifetime. */

@@ -23,7 +23,9 @@ struct mirror_leader {
     uint32_t n_copies;
     struct copy_job job; /* progress of the first queued copy */
     raft_term_t term;
-    log_index awaited;          /* the last control entry of `term` */
+    /* Copying waits until this entry, the last control entry proposed in
+     * `term`, is applied. */
+    log_index awaited;
     uint64_t election_until_ms; /* 0: the term is not being raised */
     struct env_timer retry;
     struct group_room_wait room;

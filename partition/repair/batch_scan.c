@@ -28,7 +28,8 @@ static enum err read_batch(struct batch_scan *s, bool may_jump,
         return e;
     }
     if (got < BATCH_HEADER_SIZE) {
-        s->position = s->end_position - 1; /* the file ends early */
+        /* The file ends early, so skip the rest of the range. */
+        s->position = s->end_position - 1;
         return ERR_CORRUPT;
     }
     if (batch_header_read(bytes, got, &h) != ERR_OK ||

@@ -356,7 +356,9 @@ void transfer_end(void *sm, bool switched)
     }
     transfer_free(p->catchup.transfer);
     p->catchup.transfer = NULL;
-    if (switched) { /* no compaction: the segments are being replaced */
+    /* After a switch, do not resume compaction: the segments are being
+     * replaced. */
+    if (switched) {
         log_info("partition", "%s: caught up by state transfer from the leader",
                  p->name);
     } else {

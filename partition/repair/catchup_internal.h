@@ -16,7 +16,7 @@ enum transfer_file {
     TRANSFER_LOG = 0,
     TRANSFER_SIDE = 1,
     TRANSFER_SNAPSHOT = 2,
-    TRANSFER_ENTRY = 3, /* one entry, for repair (repair.c) */
+    TRANSFER_ENTRY = 3, /* a single log entry, which repair.c requests */
 };
 
 /* One file of the transfer. Its bytes [from, size) are requested in order. */
@@ -42,9 +42,11 @@ struct partition_transfer {
     struct segment *segments;
     size_t n_segments;
     kafka_offset compacted;
-    uint32_t generation; /* for files whose names would collide */
-    size_t joint;        /* index of the first received segment */
-    bool replaces_all;   /* no local segment is kept */
+    /* The generation (part of the file name) that a received segment gets if
+     * its files could otherwise overwrite local files. */
+    uint32_t generation;
+    size_t joint;      /* index of the first received segment */
+    bool replaces_all; /* no local segment is kept */
     struct here {
         uint64_t bytes, slots;
     } * here; /* per segment: the prefix that is already stored locally */

@@ -116,7 +116,9 @@ static bool choose_names(const struct partition *p,
             t->here[i] = (struct here){ours.bytes, ours.slots};
         } else if (theirs->compaction != 0 || ours.generation == 0) {
             if (last) {
-                return false; /* the leader's active segment is shorter */
+                /* The leader's active segment does not extend the local segment
+                 * of the same name. */
+                return false;
             }
             theirs->generation = t->generation;
         }

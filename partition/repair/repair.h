@@ -13,14 +13,15 @@ struct repair;
 
 struct partition_repair {
     struct repair *job;      /* a repair or scrub in progress, or NULL */
-    kafka_offset offset;     /* where a repair is wanted */
+    kafka_offset offset;     /* an offset in the segment to repair */
     kafka_offset scrub_next; /* an offset in the next segment to scrub */
     uint64_t not_before_ms;  /* backoff after a failure */
     uint32_t failures;       /* consecutive failed repairs */
     bool wanted;
     /* The metrics count a corruption as found, but not yet as repaired. */
     bool corrupt;
-    bool corruption_logged; /* since the last successful repair */
+    /* Corruption was logged since the last successful repair. */
+    bool corruption_logged;
     /* All segments are being verified, newest first, without the rate limit. */
     bool verifying;
     /* An offset in the next segment to verify; -1: no segment is left. */
@@ -65,7 +66,7 @@ void repair_succeeded(struct partition *p);
 /* Cancels the repair or scrub, when the Raft group closes or the replica's
  * state is replaced. */
 void repair_stop(struct partition *p);
-/* Call when the partition leaves the shard. */
+/* Drops the pending repair and scrub of a partition that leaves the shard. */
 void repair_forget(struct partition *p);
 void repair_check(const struct partition *p);
 

@@ -14,7 +14,7 @@ struct share_queue;
 struct dead_letters {
     struct dead_letter_job *job; /* in progress, or NULL */
     int64_t retry_ms, warn_ms;   /* earliest next retry and next warning */
-    uint32_t n_failures;         /* since the last success */
+    uint32_t n_failures;         /* failed attempts since the last success */
 };
 
 /* Continues writing dead letters. Call before the queue proposes its

@@ -125,7 +125,8 @@ static enum kafka_error plan_ack(const struct delivery *d, uint64_t member,
     if (ack->type == SHARE_ACK_RENEW && !d->policy.may_renew) {
         return KAFKA_INVALID_RECORD_STATE;
     }
-    if (ack->last >= d->map.tail) { /* never delivered */
+    /* The acknowledgement includes offsets that were never delivered. */
+    if (ack->last >= d->map.tail) {
         return d->map.n > 1 ? KAFKA_INVALID_REQUEST
                             : KAFKA_INVALID_RECORD_STATE;
     }

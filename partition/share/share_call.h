@@ -53,7 +53,9 @@ struct share_stats {
      * them. */
     int64_t invalid_times; /* first attempts that ignored an invalid header */
     int64_t limits;        /* a bit for each enum share_limit that is reached */
-    int64_t retention_needed_ms; /* with SHARE_LIMIT_RETENTION_MS */
+    /* The retention time that the waiting records need. Set only if `limits`
+     * has SHARE_LIMIT_RETENTION_MS. */
+    int64_t retention_needed_ms;
 };
 
 /* The caller keeps the call, and all memory that it points to, valid until `cb`

@@ -31,7 +31,8 @@ struct share_map {
 
 struct share_summary {
     int64_t available, acquired, waiting, archiving; /* offsets per state */
-    int64_t scheduled;                               /* part of `waiting` */
+    /* The waiting offsets that are scheduled for their first delivery. */
+    int64_t scheduled;
     /* Minimums over the ranges; SHARE_NEVER if no range applies. */
     int64_t first_available, lock_expiry_ms, wait_end_ms;
     int64_t last_wait_end_ms; /* 0 if nothing waits */

@@ -8,8 +8,9 @@
 #include "partition/partition.h"
 #include "partition/share/delivery.h"
 
-/* The longest time that an operation takes on the leader. */
-#define SHARE_WAIT_MS 2000 /* ACQUIRE and WATCH then succeed with nothing */
+/* ACQUIRE and WATCH wait at most this long on the leader, and then succeed
+ * without records. */
+#define SHARE_WAIT_MS 2000
 /* Other operations fail with REQUEST_TIMED_OUT after this time. */
 #define SHARE_COMMIT_MS 15000
 

@@ -29,8 +29,9 @@ struct share_queue {
     /* Where the sweep continues. The sweep cycles through all offsets so that
      * low offsets do not starve the others (share_serve.c). */
     int64_t sweep_offset;
-    bool sweeps;             /* the next acquisition continues the sweep */
-    int64_t drained_wall_ms; /* when no record was last available; 0: never */
+    bool sweeps; /* the next acquisition continues the sweep */
+    /* The last time at which no record was available; 0: never. */
+    int64_t drained_wall_ms;
     struct share_scan {
         struct share_window *window; /* being read, or NULL */
         int64_t offset, next_ms;
@@ -84,7 +85,7 @@ void share_warnings_find(const struct share_queue *q, struct share_stats *out);
 void share_warnings_log(struct share_queue *q);
 
 /* ---- share_describe.c ---------------------------------------------------- */
-/* `q` is NULL if the group has no state. */
+/* Handles SHARE_CALL_DESCRIBE. `q` is NULL if the group has no state. */
 void share_describe(struct partition *p, const struct share_queue *q,
                     struct share_op *op);
 

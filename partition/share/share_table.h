@@ -20,7 +20,7 @@
 #include "base/err.h"
 #include "partition/share/share_map.h"
 
-/* See struct share_stats. */
+/* The running totals that struct share_stats reports under the same names. */
 struct share_totals {
     uint64_t accepted, redeliveries, dead_letters, discarded, expired;
     uint64_t invalid_times;

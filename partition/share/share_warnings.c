@@ -16,7 +16,9 @@ static int64_t longest_wait_ms(const struct share_queue *q)
     size_t n = partition_segment_count(p);
     int64_t longest = 0, first = p->log_start.v;
     for (size_t i = 0; i <= n; i++) {
-        struct segment s = {.end = p->end, .max_timestamp = -1}; /* unflushed */
+        /* The last iteration treats the unflushed records as one more
+         * segment. */
+        struct segment s = {.end = p->end, .max_timestamp = -1};
         if (i < n) {
             s = partition_segment_at(p, i);
         }

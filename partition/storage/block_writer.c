@@ -64,7 +64,9 @@ static struct on_disk on_disk_read(struct block_writer *w, size_t size)
     env_file_evict(w->file, w->from, size);
     old.data = mem_alloc_aligned(BLOCK, size);
     if (env_file_pread(w->file, old.data, size, w->from, &old.size) != ERR_OK) {
-        old.size = 0; /* writing may repair an unreadable block */
+        /* Treat the bytes as missing, because writing them again may repair an
+         * unreadable block. */
+        old.size = 0;
     }
     return old;
 }

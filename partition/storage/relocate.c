@@ -317,7 +317,8 @@ static void finish_one(void *arg, const char *name)
     if (e == ERR_OK) {
         e = copy_bytes(f->r, &c, done, size);
     }
-    if (e == ERR_OK) { /* retention may use the modification time */
+    /* Copy the modification time too, because retention may use it. */
+    if (e == ERR_OK) {
         e = env_file_time(c.from, &ms);
     }
     if (e == ERR_OK) {

@@ -21,11 +21,13 @@ struct segment_list {
     struct segment *retired;
     size_t n_retired;
     uint32_t era, views, views_before;
-    uint32_t next_generation; /* for files that replace others */
-    uint32_t rewritten;       /* how often the list was replaced */
-    uint32_t removals;        /* jobs that are removing files */
-    bool switching;           /* a worker is writing a new list */
-    bool frames_good;         /* no compacted segment has linked lz4 blocks */
+    /* The generation (part of the file name) for the next segment files that
+     * replace existing files. */
+    uint32_t next_generation;
+    uint32_t rewritten; /* how often the list was replaced */
+    uint32_t removals;  /* jobs that are removing files */
+    bool switching;     /* a worker is writing a new list */
+    bool frames_good;   /* no compacted segment has linked lz4 blocks */
 };
 
 static inline const struct segment *segments_closed(

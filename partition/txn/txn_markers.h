@@ -36,7 +36,7 @@ void hold_marker(struct partition *p, int64_t producer_id);
 void hold_turn(struct partition *p);
 /* Fails all held requests. */
 void hold_fail(struct partition *p, enum kafka_error error);
-/* Releases the request, if it is held. */
+/* Removes the request from the held requests, if it is among them. */
 void hold_cancel(struct partition_produce *req);
 void hold_check(const struct partition *p);
 

@@ -25,7 +25,7 @@ struct message_queue {
 /* Adds a message to the end; the queue owns it. */
 void message_queue_link(struct message_queue *queue,
                         struct queued_message *message);
-/* Adds a copy of a body. */
+/* Queues a copy of the message body. */
 void message_queue_push(struct message_queue *queue, node_id node,
                         const uint8_t *body, size_t size);
 struct queued_message *message_queue_pop(struct message_queue *queue);

@@ -47,7 +47,8 @@ static inline uint64_t election_leader_since_ms(
     return election->leader_since_ms;
 }
 
-/* Call when libraft restarts its election timer. */
+/* Picks a new random election timeout. Call when libraft restarts its election
+ * timer. */
 void election_draw_timeout(struct group *group);
 /* Called when this replica has become leader. */
 void election_on_elected(struct group *group);

@@ -172,7 +172,7 @@ static void preferred_tick(struct group *g)
         return;
     g->leader_transfer.preferred_since_ms = now;
     if (group_transfer(g, to->node) != ERR_OK)
-        return; /* retried later */
+        return; /* a later tick retries the transfer */
 }
 
 void leader_transfer_resign(struct group *g)

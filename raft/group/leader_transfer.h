@@ -14,7 +14,9 @@ struct leader_transfer {
     uint64_t until_ms, sent_ms;
     /* Since when a preferred replica has been eligible to lead; 0: none is. */
     uint64_t preferred_since_ms;
-    bool in_order; /* set by group_lead_in_order */
+    /* While the preferred replica cannot lead, the next eligible replica takes
+     * over. */
+    bool in_order;
 };
 
 struct host_leader_transfers {

@@ -105,7 +105,8 @@ static bool is_outnumbered(const struct group *g, node_id node,
                            enum demotion least)
 {
     enum demotion how = group_demotion(g, node);
-    /* To an isolated broker, all others seem to be down. */
+    /* An isolated broker sees all others as down, so it ignores their
+     * status. */
     bool blind = how == DEMOTION_ISOLATED && node == g->host->options.node;
     int voters = 0, able = 0;
 

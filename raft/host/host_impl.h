@@ -62,7 +62,7 @@ struct raft_host {
     char *dir;
     struct env *env;
     enum raft_host_life life;
-    bool held; /* set by raft_host_hold */
+    bool held; /* ticks and messages are paused by raft_host_hold */
 
     /* storage */
     struct raft_backend backend;

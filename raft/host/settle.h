@@ -71,7 +71,7 @@ void flush_for_wal(struct group *group);
 void flush_found_checkpoint(struct raft_host *host, uint64_t seq);
 void flush_check_invariants(const struct group *group);
 
-/* Notes that the Raft group has applied entries. */
+/* Call after the Raft group has applied entries, so that they get flushed. */
 void settle_mark(struct group *group);
 /* Begins a flush round if one is due. */
 void settle_poll(struct raft_host *host);

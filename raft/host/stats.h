@@ -9,14 +9,15 @@
 #include "raft/limits.h"
 
 struct raft_stats {
-    uint64_t groups, leaders;  /* `leaders` omits single-replica groups */
-    uint64_t elections, terms; /* elections won, and terms entered, here */
+    uint64_t groups, leaders; /* `leaders` omits single-replica groups */
+    /* Elections won and terms entered by this broker's replicas. */
+    uint64_t elections, terms;
     /* Raft groups led here that have an out-of-sync replica. */
     uint64_t lagging;
     /* the write-ahead log */
     struct histogram flush; /* time from a write's start until it is durable */
     uint64_t log_written, log_bypassed, log_files, log_bytes, log_bytes_max;
-    uint64_t corrupt_logs; /* as found at startup */
+    uint64_t corrupt_logs; /* WALs that were found corrupt at startup */
     uint64_t buffer_bytes, buffer_bytes_max;
     /* other brokers */
     int n_peers;

@@ -242,7 +242,7 @@ void wal_buffer_check(const struct wal *wal)
         n_free++;
         ASSERT(c->refs == 0 && c->lent == 0);
     }
-    /* evicted chunks live until their readers are done */
+    /* bytes_live also counts evicted chunks that still have readers. */
     ASSERT(bytes <= buffer->bytes_live);
     ASSERT(buffer->bytes_lent <= buffer->bytes_live);
     ASSERT(buffer->bytes_count <= buffer->bytes_live);

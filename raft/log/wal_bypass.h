@@ -112,7 +112,8 @@ static inline uint32_t wal_bypass_gap_bytes(const struct wal_bypass *b)
 size_t wal_bypass_root_bytes(const struct wal *wal);
 
 /* ---- planning (bypass/plan.c) -------------------------------------------- */
-/* Notes the entry that was just appended. */
+/* Makes the entry that was just appended a candidate for the bypass, if it is a
+ * large enough data entry. */
 void wal_bypass_note(struct wal *wal, const struct wal_frame *frame);
 /* The group's log is truncated or deleted. Its entries that are in no round yet
  * are logged in full. */

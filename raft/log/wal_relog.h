@@ -15,10 +15,12 @@ struct wal_group;
 
 struct wal_relog {
     bool wanted;
-    bool forced;              /* relog even if the newest file must grow */
-    bool appending;           /* a relogged entry is being appended */
-    uint64_t mark, file_mark; /* the current marks in struct wal_group */
-    uint64_t moved_from;      /* the last chunk that wal_move examined */
+    bool forced;    /* relog even if the newest file must grow */
+    bool appending; /* a relogged entry is being appended */
+    /* Counters of the scans of chunks and of files. A wal_group's `marked` or
+     * `file_marked` is valid only while it equals its counter. */
+    uint64_t mark, file_mark;
+    uint64_t moved_from; /* the last chunk that wal_move examined */
     uint64_t bytes_relogged, entries_moved;
 };
 

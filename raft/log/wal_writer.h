@@ -36,7 +36,8 @@ struct wal_flush {
 
 struct wal_writer {
     uint64_t next_position, durable;
-    uint64_t progress;      /* see wal_progress */
+    /* The position of the last durable record that is not an attestation. */
+    uint64_t progress;
     uint64_t prev_position; /* where the last durable flush starts */
     uint32_t prev_crc;
     struct wal_flush *open;

@@ -291,7 +291,8 @@ static bool fill_needed(const struct wal *wal)
         wal->zero_fill.requested_bytes == 0 &&
         wal_files_offset(&wal->files) < current->bytes / 4 &&
         current->bytes >= wal->options.file_bytes) {
-        return false; /* the previous file may be free soon */
+        /* No new file is needed yet: the previous file may be free soon. */
+        return false;
     }
     if (wal_files_count(&wal->files) == 1 &&
         wal->zero_fill.requested_bytes == 0 && !wal->zero_fill.due &&

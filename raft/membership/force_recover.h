@@ -20,7 +20,8 @@ struct force_recover {
     bool contradicted; /* a leader's log differs from what is committed here */
 };
 
-/* Call for each message from another replica. */
+/* Notes whether a candidate has a longer log than ours. Call for each message
+ * from another replica. */
 void force_recover_note(struct group *group, node_id from,
                         const struct message *message);
 /* True: the append would replace committed entries, and must be dropped. */

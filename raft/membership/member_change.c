@@ -135,7 +135,7 @@ raft_term_t group_seats_term(const struct group *g)
     return (raft_term_t){config.term};
 }
 
-/* ---- G13 ----------------------------------------------------------------- */
+/* ---- one change at a time (guard G13) ------------------------------------ */
 
 /* Allows one change at a time, and none before an entry of the current term is
  * committed. Otherwise two disjoint majorities could form. */

@@ -286,7 +286,8 @@ static void peers_unvoted(struct group *g)
 
     for (int i = 0; i < g->n_peers; i++)
         g->peers[i].unvoted = 0;
-    /* The newest configuration entry is already flushed. */
+    /* Mark no peer if the newest configuration entry is already flushed to
+     * segments. */
     if (g->members.index <= g->config.index)
         return;
     group_config_at(g, g->members.index - 1, &before);

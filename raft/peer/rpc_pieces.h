@@ -7,7 +7,7 @@
 
 #define RPC_PIECES_MAX (ENV_IOV_MAX / 2 - 1)
 
-/* As rpc_respond with ERR_OK. */
+/* Like rpc_respond with ERR_OK, but takes the response body in pieces. */
 void rpc_respond_pieces(struct rpc_request *request,
                         const struct transport_piece *pieces, int n_pieces);
 

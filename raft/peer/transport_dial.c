@@ -11,8 +11,10 @@
 #define DIAL_MS 1000 /* timeout for connecting and the hello */
 #define BACKOFF_FIRST_MS 50
 #define BACKOFF_MAX_MS 1000
-#define LOG_AGAIN_MS 10000    /* between identical messages about a peer */
-#define SEED_AGAIN_MS 3600000 /* the interval for a seed that is not needed */
+/* The minimum interval between identical log messages about a peer. */
+#define LOG_AGAIN_MS 10000
+/* Replaces LOG_AGAIN_MS for a seed that is no longer needed. */
+#define SEED_AGAIN_MS 3600000
 
 static void link_dial(struct link *link);
 
@@ -127,7 +129,9 @@ static void link_misled(struct link *link, const char *why)
 {
     struct peer *peer = link->peer;
     bool has_other = link->lane == LANE_MAIN && peer->spare[0] != 0;
-    link_rejected(link, why); /* swaps the two addresses */
+    /* This call swaps the peer's addresses, so the wrong address becomes the
+     * spare. */
+    link_rejected(link, why);
     if (has_other)
         peer->spare[0] = 0;
 }

@@ -47,7 +47,8 @@ struct poll_options {
     /* A further broker to poll, which may have joined after the end of the
      * local log; or -1. */
     node_id extra_node;
-    bool intact_only; /* corrupt and restored replicas count as silent */
+    /* Ignore the responses of corrupt and restored replicas. */
+    bool intact_only;
     void (*done)(struct group *group, const struct poll_result *result);
 };
 
@@ -55,7 +56,7 @@ struct poll_options {
  * once. */
 void replica_poll_start(struct group *group, const struct poll_options *options,
                         struct replica_poll **poll);
-/* No callback follows. `*poll` may be NULL. */
+/* Cancels the poll without calling `done`. `*poll` may be NULL. */
 void replica_poll_cancel(struct replica_poll **poll);
 /* Responds to another replica's poll. */
 void replica_poll_serve(struct group *group, struct rpc_request *request);

@@ -48,7 +48,8 @@ void rollback_tick(struct group *group);
 /* Clears the rolled-back mark once the durable log reaches as far as the
  * longest log that the poll found. */
 void rollback_check(struct group *group);
-/* Whether a message may be passed to libraft. */
+/* Whether a message may be passed to libraft. Always true unless the replica is
+ * marked as rolled back. */
 bool rollback_admits(struct group *group, const struct message *message);
 void rollback_check_invariants(const struct group *group);
 

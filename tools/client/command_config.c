@@ -35,8 +35,9 @@ struct reading {
     const char *keystore;
     char *truststore_password, *provider_password; /* NULL: not set */
     struct providers *providers;
-    char extensions[2 * OAUTH_EXTENSIONS_SIZE]; /* a truncated value is still
-                                                   too long */
+    /* Twice the allowed size, so that a truncated value is still rejected as
+     * too long. */
+    char extensions[2 * OAUTH_EXTENSIONS_SIZE];
 };
 
 static void add_property(struct reading *r, const char *key, const char *value)

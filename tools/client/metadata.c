@@ -108,7 +108,7 @@ const struct metadata_response_topic *client_topic(
     struct metadata_request_topic topic = {.name = wire_str_of(name)};
     const struct metadata_request in = {.topics = &topic, .n_topics = 1};
     to.api = API_METADATA;
-    to.version = 7; /* Kafka 2.1 */
+    to.version = 7; /* the newest version that Kafka 2.1 supports */
     return client_request(&to, &in, arena, out) && out->n_topics == 1
                ? out->topics
                : NULL;

@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <string.h>
 
-/* As in <curl/curl.h>. */
+/* Declarations that match <curl/curl.h>. */
 enum { CURLE_OK = 0, CURL_GLOBAL_ALL = 3 };
 int curl_global_init(long flags);
 void *curl_easy_init(void);

@@ -72,7 +72,7 @@ static void check_keystore(struct found *f, const char *path)
     check_file(f, path);
 }
 
-/* False for a reference such as ${file:...}. */
+/* Whether the value is not empty and has no reference such as ${file:...}. */
 static bool is_literal(const char *value)
 {
     return value[0] != '\0' && strstr(value, "${") == NULL;

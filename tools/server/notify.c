@@ -30,7 +30,7 @@ void notify(const char *format, ...)
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd >= 0) {
         size_t size = offsetof(struct sockaddr_un, sun_path) + strlen(path);
-        /* best effort */
+        /* A notification that cannot be sent is dropped. */
         (void)sendto(fd, text, strlen(text), MSG_NOSIGNAL,
                      (struct sockaddr *)&to, (socklen_t)size);
         close(fd);

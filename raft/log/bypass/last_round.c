@@ -56,7 +56,8 @@ static enum err run_recover(struct wal *wal, const struct wal_reference *r,
         }
         env_file_close(file);
     } else if (!err_is_shortage(e)) {
-        return ERR_OK; /* the segment was deleted, or is corrupt */
+        /* Skip the run, because its segment was deleted or is corrupt. */
+        return ERR_OK;
     }
     if (e != ERR_OK) {
         log_error("wal",

@@ -52,7 +52,7 @@ static enum err batch_put(struct batch *b, struct env_file *file,
     return e;
 }
 
-/* A write through the page cache needs no aligned memory. */
+/* Writes the run through the page cache, which needs no aligned copy. */
 static enum err write_cached(struct env_file *file,
                              const struct bypass_run *run)
 {

@@ -20,7 +20,7 @@
 #define SILENCE_S 30.0
 
 struct connection {
-    size_t started, acked; /* numbers of messages */
+    size_t started, acked; /* messages started and acknowledged so far */
     size_t unsent;         /* the unsent bytes of the last message */
     double due[IN_FLIGHT_MAX];
 };

@@ -36,7 +36,7 @@ struct log {
     aio_context_t context;
     off_t offset;
     struct group groups[GROUPS];
-    uint64_t submitted, durable; /* numbers of writes */
+    uint64_t submitted, durable; /* writes submitted and completed so far */
     uint64_t bytes;
     uint32_t crc;
 };
@@ -60,7 +60,7 @@ struct leader {
     struct replica replicas[FOLLOWERS];
     struct input inputs[CONNECTIONS_MAX];
     size_t n_inputs, input_capacity, message_size;
-    uint64_t committed; /* number of groups */
+    uint64_t committed; /* writes committed so far */
 };
 
 /* ---- the log ------------------------------------------------------------- */

@@ -58,7 +58,7 @@ void member_rejoin(struct member *m, bool forget_id);
 bool member_take_error(struct member *m, enum kafka_error e);
 bool member_responded(struct member *m, const struct answer *a);
 void member_request(struct member *m, int16_t api, const void *q, answer_cb cb);
-/* False: there is nothing to commit. */
+/* Commits the member's offsets. Returns false if there is nothing to commit. */
 bool member_commit(struct member *m);
 /* Called when the member's leave request completes. */
 void member_left(void *arg, const struct answer *a);

@@ -260,7 +260,7 @@ static void beat_done(void *arg, const struct answer *a)
     }
     const struct heartbeat_response *in = a->response;
     enum kafka_error e = (enum kafka_error)in->error_code;
-    /* commit before rejoining */
+    /* In a rebalance, sometimes commit before rejoining. */
     if (e == KAFKA_REBALANCE_IN_PROGRESS && m->state == MEMBER_READS &&
         prng_chance(&m->coord.prng, 1, 2) && member_commit(m)) {
         return;

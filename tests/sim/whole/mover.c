@@ -46,7 +46,7 @@ static void done(void *arg, const struct answer *answer)
             w->result.moves++;
         } else if (e == KAFKA_INVALID_REPLICA_ASSIGNMENT &&
                    w->drainer != NULL) {
-            /* The move named a drained broker. */
+            /* Tolerate this error: the move may have named a drained broker. */
         } else if (e != KAFKA_REQUEST_TIMED_OUT && e != KAFKA_NOT_CONTROLLER &&
                    e != KAFKA_NO_REASSIGNMENT_IN_PROGRESS) {
             sim_fail(w->sim, "%s: a move: %s, %d", m->client.name,

@@ -285,7 +285,9 @@ static void added(void *arg, const struct answer *a)
                             .results_by_partition[k]
                             .partition_error_code;
             if (e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
-                transactor_find_again(t); /* the broker has just started */
+                /* Retry, because a broker that has just started may not know
+                 * the topic. */
+                transactor_find_again(t);
                 return;
             }
             if (e != KAFKA_NONE) {

@@ -8,7 +8,8 @@
 
 #include "tests/sim/whole/transactor.h"
 
-/* -1: the record's key is unique. */
+/* The number of the shared key that record `index` uses, or -1 if the record's
+ * key is unique. */
 static int shared_key(const struct world *w, uint32_t index)
 {
     return w->plan.txn_compacted && index % 2 == 1

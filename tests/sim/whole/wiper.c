@@ -74,7 +74,9 @@ static void replace(struct wiper *w)
 
 static void recovered(void *arg, const struct answer *answer)
 {
-    (void)answer; /* the Raft groups' state shows the result */
+    /* The response is ignored, because the Raft groups' state shows the
+     * result. */
+    (void)answer;
     again(arg);
 }
 

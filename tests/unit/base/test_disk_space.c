@@ -65,7 +65,8 @@ START_TEST(test_disk_space__what_is_taken_needs_room)
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
     disk_space_take(space, 1, 4 * MIB);
     ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
-    disk_space_take(space, 1, 1 * MIB); /* takes effect immediately */
+    /* The level changes at once, without any time passing. */
+    disk_space_take(space, 1, 1 * MIB);
     ck_assert_int_eq(disk_space_level(space), DISK_LOW);
     disk_space_take(space, 0, PART / 2);
     ck_assert_int_eq(disk_space_level(space), DISK_FULL);
@@ -83,7 +84,7 @@ START_TEST(test_disk_space__what_is_taken_needs_room)
 }
 END_TEST
 
-static unsigned long long needed; /* from the log message */
+static unsigned long long needed; /* a byte count parsed from the log message */
 
 static void hear(void *arg, enum log_level level, const char *component,
                  const char *message)

@@ -223,7 +223,7 @@ static bool reaches_partitions(const struct config_key *key)
 {
     char value[64];
     if (key->values != NULL && strcmp(key->values, "false") == 0) {
-        ck_assert(!is_usable(key, "true")); /* the key is fixed */
+        ck_assert(!is_usable(key, "true")); /* the key accepts only "false" */
         return false;
     }
     set_codec_of(key);

@@ -79,7 +79,8 @@ START_TEST(test_copy_rate__others_count_and_silence_does_not)
         sample(0, 0, true, false);
     }
     ck_assert_uint_eq(copy_rate.rate, 128 * MIB);
-    sample(3, 5000, true, false); /* too few samples */
+    /* Three slow requests are too few to count. */
+    sample(3, 5000, true, false);
     ck_assert(!copy_rate.slow);
 }
 END_TEST

@@ -58,7 +58,8 @@ static void end(void)
     arena_free(&arena);
 }
 
-enum asked { ALL = -1, NONE = 0, NAMED = 1 }; /* how many topics */
+/* A Metadata request's n_topics. */
+enum asked { ALL = -1, NONE = 0, NAMED = 1 };
 struct told {
     bool listed;
     int leads, in_sync; /* numbers of partitions */

@@ -86,7 +86,9 @@ START_TEST(test_fitness__a_disk_is_compared_with_its_peers)
     stall(1, 2000);
     ck_assert_str_eq(judge(0), ".S.");
     ck_assert(verdicts[1].out_of_service);
-    reports[2].disk.peak_ms = 1500; /* shared storage, which has just resumed */
+    /* A second disk has just stalled too, as on shared storage, so no broker is
+     * blamed. */
+    reports[2].disk.peak_ms = 1500;
     ck_assert_str_eq(judge(0), "...");
 }
 END_TEST
@@ -330,7 +332,9 @@ START_TEST(test_fitness__only_repeated_unclean_failures_count)
     ck_assert(!fails_after(&m, 5, true, false));
     ck_assert(!fails_after(&m, 60, true, true));
     ck_assert(fails_after(&m, 20, true, true));
-    ck_assert(fails_after(&m, 20, false, true)); /* the peer is demoted */
+    /* The peer led nothing, but its failure counts because it is already
+     * unstable. */
+    ck_assert(fails_after(&m, 20, false, true));
     ck_assert(!run_link(&m, 40, 0, 0).unstable);
 }
 END_TEST

@@ -170,7 +170,8 @@ START_TEST(test_names__are_asked_for_again)
     connect_to("moves", first);
     env_uv_run(env);
     ck_assert_str_eq(accepted_at, there);
-    silent = true; /* the cached address is used */
+    /* While the name server is silent, the cached address is used. */
+    silent = true;
     connect_to("moves", first);
     env_uv_run(env);
     ck_assert_str_eq(accepted_at, there);
@@ -380,7 +381,8 @@ START_TEST(test_disk__with_large_blocks_is_written_through_the_cache)
             env_file_pwritev(file, &iov, 1, (uint64_t)i * ENV_BLOCK_SIZE, true),
             ERR_OK);
     }
-    ck_assert_int_le(n_refused, 1); /* 0 if all I/O is buffered */
+    /* At most one direct write is tried, and none if all I/O is buffered. */
+    ck_assert_int_le(n_refused, 1);
     ck_assert_int_eq(
         env_file_pread(file, block, ENV_BLOCK_SIZE, ENV_BLOCK_SIZE, &got),
         ERR_OK);
@@ -412,7 +414,8 @@ static void machine_begin(const char *mounts, const char *groups)
 {
     memcpy(root + sizeof root - 7, "XXXXXX", 6);
     ck_assert_ptr_nonnull(mkdtemp(root));
-    here = env_uv_machine(root); /* without cgroups */
+    /* Measure the machine before the cgroup files exist. */
+    here = env_uv_machine(root);
     put("/proc/self/mountinfo", mounts);
     put("/proc/self/cgroup", groups);
 }

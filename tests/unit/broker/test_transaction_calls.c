@@ -168,7 +168,8 @@ START_TEST(test_transaction_calls__topic_is_not_known_yet)
     ck_assert_int_eq(partition_end(led(&late)).v, 0);
     sim_net_heal_all(sim);
     sim_run_for(sim, 30 * SIM_S);
-    ck_assert_int_eq(partition_end(led(&late)).v, 1); /* the marker */
+    /* The transaction marker has now been written. */
+    ck_assert_int_eq(partition_end(led(&late)).v, 1);
     sim_free(sim);
 }
 END_TEST

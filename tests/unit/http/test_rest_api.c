@@ -244,7 +244,8 @@ START_TEST(test_rest__slow_senders_time_out_and_free_their_connections)
     ck_assert_int_eq(status_of(body), 408);
     size_t before = idle->n_in;
     sim_run_for(sim, (LIMIT_HTTP_IDLE_MS + 5000) * SIM_MS);
-    ck_assert(!idle->ended && idle->n_in > before); /* heartbeats */
+    /* The idle stream stays open, and receives heartbeats. */
+    ck_assert(!idle->ended && idle->n_in > before);
     ck_assert_int_eq(status_of(produce(0, 4711, 4)), 200);
     sim_run_for(sim, 100 * SIM_MS);
     ck_assert_ptr_nonnull(strstr(idle->in, "\"4711\""));
@@ -282,7 +283,8 @@ START_TEST(test_rest__memory_of_bodies_and_pages_is_bounded)
 {
     begin(_i, 1, "");
     ck_assert_int_eq(status_of(produce(0, 0, 1000000)), 200);
-    for (int i = 0; i < 16; i++) { /* one byte is missing */
+    /* Each body lacks its last byte, so its request stays incomplete. */
+    for (int i = 0; i < 16; i++) {
         send_to(0, POST "Content-Length: %d\r\n\r\n%*s", 4 << 20, (4 << 20) - 1,
                 "");
     }
@@ -356,7 +358,8 @@ END_TEST
 START_TEST(test_rest__memory_limits_follow_the_configuration)
 {
     begin(_i, 1, "request.memory.bytes=16777216\n");
-    for (int i = 0; i < 2; i++) { /* one byte is missing */
+    /* Each body lacks its last byte, so its request stays incomplete. */
+    for (int i = 0; i < 2; i++) {
         send_to(0, POST "Content-Length: %d\r\n\r\n%*s", 4 << 20, (4 << 20) - 1,
                 "");
     }

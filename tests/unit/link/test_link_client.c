@@ -266,9 +266,11 @@ static const struct damage {
     {API_API_VERSIONS, 0, 0x15, ERR_INVALID, "security.protocol"},
     {API_METADATA, 0, 0xff, ERR_TOO_LARGE, "the limit"},
     {API_METADATA, 1, 1, ERR_TIMEOUT, "request.timeout.ms"},
-    {API_METADATA, 3, 20, ERR_INVALID, "unusable"},   /* cut short */
-    {API_METADATA, 7, 99, ERR_INVALID, "unusable"},   /* correlation id */
-    {API_METADATA, 13, 127, ERR_INVALID, "unusable"}, /* number of brokers */
+    /* The next rows corrupt the frame's length, the correlation id and the
+     * number of brokers. */
+    {API_METADATA, 3, 20, ERR_INVALID, "unusable"},
+    {API_METADATA, 7, 99, ERR_INVALID, "unusable"},
+    {API_METADATA, 13, 127, ERR_INVALID, "unusable"},
 };
 static const struct damage *damage;
 
@@ -368,7 +370,7 @@ static void run_request(int16_t api, struct source_request route)
 static void lose_five_responses(int16_t api, struct buffer *frame)
 {
     if (api == routed.call.api && ++n_received <= 5) {
-        frame->data[4] ^= 1; /* the correlation id */
+        frame->data[4] ^= 1; /* corrupts the correlation id */
     }
 }
 

@@ -56,7 +56,7 @@ static void add(const char *line)
     char name[64], principal[64], host[64];
     const struct acl acl = acl_of(line, name, principal, host);
     ck_assert(acls_add(&acls, &acl));
-    ck_assert(!acls_add(&acls, &acl)); /* no duplicates */
+    ck_assert(!acls_add(&acls, &acl)); /* a duplicate is not added */
     ck_assert(acls_have(&acls, &acl));
 }
 

@@ -551,7 +551,8 @@ START_TEST(test_upkeep__repairs)
     ck_assert_int_eq(create("one", 10, 1), KAFKA_NONE);
     int alone = replicas_on(4, image_topic(image, "one", 3));
     set_live(4, false);
-    ck_assert(!drain()); /* not dead yet */
+    /* Broker 4 is down but not yet declared dead, so nothing moves. */
+    ck_assert(!drain());
     dead = 1u << 4;
     paused = true;
     ck_assert(!drain());

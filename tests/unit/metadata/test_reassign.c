@@ -164,7 +164,8 @@ START_TEST(test_move__ends_when_its_group_has_what_is_wanted)
 {
     const node_id same[] = {1, 2, 3}, other[] = {4, 2, 1};
     ck_assert_int_eq(move(3, same, true), KAFKA_NONE);
-    ck_assert_ptr_null(image_move(image, &P0)); /* nothing to do */
+    /* The replicas are unchanged, so no move starts. */
+    ck_assert_ptr_null(image_move(image, &P0));
     ck_assert_int_eq(move(3, other, true), KAFKA_NONE);
     const struct image_move *m = image_move(image, &P0);
     ck_assert_ptr_nonnull(m);
@@ -209,7 +210,8 @@ START_TEST(test_move__goes_back)
     ck_assert_int_eq(m->target[1].node, 2);
     ck_assert_uint_gt(m->target[1].id, 5); /* a new id replaces the old one */
     ck_assert_uint_eq(m->target[2].id, 3);
-    ck_assert_int_eq(move(-1, NULL, true), KAFKA_NONE); /* already cancelled */
+    /* Cancelling a second time also succeeds. */
+    ck_assert_int_eq(move(-1, NULL, true), KAFKA_NONE);
     struct group_replica back[3];
     memcpy(back, m->target, sizeof back);
     ck_assert(send_report(3, 20, 3, back));

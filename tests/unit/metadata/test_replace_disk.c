@@ -169,8 +169,9 @@ START_TEST(test_replace__is_asked_for)
     ck_assert_uint_eq(image_broker(image, 2)->directory.b[0], 9);
     ck_assert_str_eq(image_broker(image, 2)->peer_address, "new:1");
     ck_assert(!image_broker(image, 2)->live);
-    ck_assert_int_eq(join(2, 9), replica); /* a repeated request */
-    ck_assert_int_eq(join(2, 2), 0);       /* the old disk */
+    /* A repeated request gets the same replica id. */
+    ck_assert_int_eq(join(2, 9), replica);
+    ck_assert_int_eq(join(2, 2), 0); /* the old disk is rejected */
 }
 END_TEST
 
@@ -245,7 +246,8 @@ START_TEST(test_replace__of_who_was_unregistered)
     ck_assert_int_gt(join(3, 9), 0);
     ck_assert(has_lost("a", 3));
     ck_assert(!has_lost("a", 2));
-    ck_assert_int_eq(enlist(3, 3), KAFKA_INVALID_REQUEST); /* the old disk */
+    /* The broker cannot register with its old disk. */
+    ck_assert_int_eq(enlist(3, 3), KAFKA_INVALID_REQUEST);
     ck_assert_int_eq(enlist(3, 9), KAFKA_NONE);
     restore();
     const struct image_move *const *moves;
@@ -401,7 +403,8 @@ START_TEST(test_recover__is_refused_while_others_may_come_back)
         ck_assert_int_eq(moves[0]->alone == p->replicas[k].id, left);
     }
     ck_assert_int_gt(moves[0]->alone_term, p->leader_epoch);
-    ck_assert_int_eq(recover("a"), KAFKA_NONE); /* already recovering */
+    /* Repeating the request succeeds, and adds no move. */
+    ck_assert_int_eq(recover("a"), KAFKA_NONE);
     ck_assert_int_eq(image_moves(image, &moves), 1);
 }
 END_TEST

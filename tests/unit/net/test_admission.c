@@ -71,7 +71,8 @@ START_TEST(test_admission__overrides)
     ck_assert_ptr_nonnull(enter("::1"));
     ck_assert_ptr_nonnull(enter("::1"));
     ck_assert_ptr_null(enter("::1"));
-    ck_assert_ptr_nonnull(enter("2001:db8::5")); /* another spelling */
+    /* The override matches although it spells this address differently. */
+    ck_assert_ptr_nonnull(enter("2001:db8::5"));
 }
 END_TEST
 

@@ -59,7 +59,7 @@ START_TEST(test_header__is_read_exactly_and_within_its_limit)
                          valid ? (int)cases[i].size : -1);
         ck_assert_str_eq(address, valid ? cases[i].address : "");
         for (size_t k = 0; k < 256 * cases[i].size; k++) {
-            bytes[k / 256]++; /* every value of every byte */
+            bytes[k / 256]++; /* tries every value at every position */
             (void)read_header(bytes, address);
         }
     }

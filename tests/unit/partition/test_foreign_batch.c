@@ -12,7 +12,8 @@ static int64_t expected_timestamp(const struct legacy *m, int64_t i)
     return m->append_time && m->codec != CODEC_NONE ? 500 : 100 + i;
 }
 
-/* Returns the number of the next message. */
+/* Checks a converted batch that begins with message `i`. Returns the index of
+ * the message after the batch. */
 static int64_t check_converted(const struct legacy *m, const uint8_t *batch,
                                size_t size, int64_t i)
 {
@@ -88,7 +89,8 @@ END_TEST
 /* Compaction and share groups rely on the offsets of the records they read. */
 START_TEST(test_foreign__readers_reject_offsets_out_of_order)
 {
-    static const uint8_t zigzag[] = {1, 2, 4}; /* -1, a duplicate, too large */
+    /* Encoded offset deltas: -1, a duplicate, and a delta that is too large. */
+    static const uint8_t zigzag[] = {1, 2, 4};
     struct buffer in = {0};
     struct batch_records r;
     struct batch_record record;

@@ -308,7 +308,9 @@ START_TEST(test_transaction__older_release_gets_none_kafka_16692)
     ck_assert_int_eq(partition_end(w.p).v, 0);
     fake_level = LEVEL_TRANSACTIONS;
     write(7, 0, 0, 1);
-    produce_as(7, 0, 1, 1, KAFKA_INVALID_TXN_STATE); /* non-transactional */
+    /* A non-transactional batch is rejected while the producer's transaction is
+     * open. */
+    produce_as(7, 0, 1, 1, KAFKA_INVALID_TXN_STATE);
     world_end();
 }
 END_TEST
@@ -639,7 +641,9 @@ START_TEST(test_transaction__nobody_waits_for_ever)
     agree(KAFKA_NONE);
     answered(a, KAFKA_NONE, 0);
     for (int i = 0; i < LIMIT_PRODUCE_WAITING; i++) {
-        held[i] = txn_batch(7, 1, i, 1); /* the marker does not come */
+        /* The batch waits for the previous epoch's marker, which never
+         * comes. */
+        held[i] = txn_batch(7, 1, i, 1);
         held[i]->req.acks = 0;
         send(held[i]);
     }

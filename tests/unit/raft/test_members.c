@@ -6,7 +6,7 @@
 
 #include "tests/sim/raft_lab_impl.h"
 
-enum { A, B, C, D }; /* D joins */
+enum { A, B, C, D }; /* D is the replica that joins later */
 #define D_ID ((replica_id)D + 1)
 
 static struct lab *lab;

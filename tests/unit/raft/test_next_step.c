@@ -222,7 +222,7 @@ static void play_all(const struct play *begin)
 static void play_leaders(struct play *p)
 {
     if (!has_majority(p, p->members, p->n))
-        return; /* nobody leads */
+        return; /* without a majority there is no leader */
     for (int i = 0; i < p->n; i++) {
         p->leader = p->members[i].id;
         if (p->members[i].role == MEMBER_VOTER &&

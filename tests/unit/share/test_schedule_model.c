@@ -128,8 +128,8 @@ START_TEST(test_schedule__matches_the_model)
     d.policy.max_locks = 2000;
     d.policy.backoff_ms = 2000;
     extent.end = log_start = 0;
-    for (int i = 0; i < JOBS;
-         i++) { /* neighbours differ, and so do not merge */
+    /* Adjacent jobs get different due times, so their ranges do not merge. */
+    for (int i = 0; i < JOBS; i++) {
         int64_t ms = below(4) > 0 ? d.wall_ms + 2 * below(SPAN_MS) : 0;
         jobs[i] = committed[i] = (struct job){.due_ms = ms + i % 2};
         share_ranges_push(&extent.times,

@@ -159,7 +159,8 @@ START_TEST(test_locks__expire_on_an_idle_partition_unless_renewed)
     member_ack(a, 0, 1, SHARE_ACK_RENEW);
     ck_assert_str_eq(receive_within(b, 550), "2-3:2");
     ck_assert_int_eq(member_try_ack(a, 0, 3, 1), KAFKA_INVALID_RECORD_STATE);
-    member_piggyback(a, 0, 1, SHARE_ACK_RENEW); /* without is_renew_ack */
+    /* A renewal is rejected unless the request sets is_renew_ack. */
+    member_piggyback(a, 0, 1, SHARE_ACK_RENEW);
     ck_assert_str_eq(member_fetch(a, 1), "INVALID_REQUEST");
     member_ack(a, 0, 1, SHARE_ACK_ACCEPT);
 }

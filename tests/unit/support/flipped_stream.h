@@ -5,7 +5,7 @@
 
 #include "base/env/env.h"
 
-/* As env_stream_connect. */
+/* Like env_stream_connect, but the stream inverts all bytes. */
 struct env_stream *flipped_connect(struct env *env, const char *address,
                                    const struct env_stream_ops *ops, void *arg);
 /* Wraps an accepted stream. The caller must start or close the result. */

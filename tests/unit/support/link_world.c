@@ -109,7 +109,7 @@ struct exchange {
     struct route_session *session;
     struct broker *broker;
     const void *request;
-    size_t size; /* of the response */
+    size_t size; /* the response's size */
 };
 
 /* The response is copied here, because a broker's memory is freed when the

@@ -49,7 +49,7 @@ START_TEST(test_secrets__within_values)
     expect_hidden("wonderland", "[hidden]");
     ck_assert(secrets_collect(&secrets, "proxy", "http://eve:apple@host/a"));
     ck_assert(!secrets_collect(&secrets, "proxy", "http://host:80/a@b"));
-    /* too short to redact */
+    /* This password is too short to be redacted from text. */
     ck_assert(secrets_collect(&secrets, "a.password", "abc"));
     expect_hidden("adam said open sesame, eve apple; abc",
                   "adam said [hidden], eve [hidden]; abc");

@@ -41,7 +41,8 @@ static int16_t heartbeat(struct share_client *c)
                                     .response = &out};
     client_restart_timeout();
     if (!coordinator_try(c->cli, &call)) {
-        c->epoch = 0; /* joining again also recovers a lost assignment */
+        /* Rejoin with the next heartbeat, in case an assignment was lost. */
+        c->epoch = 0;
         return call.error;
     }
     c->epoch = out.member_epoch;

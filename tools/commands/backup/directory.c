@@ -245,7 +245,7 @@ static int take_lock(struct directory *d, enum directory_use use)
     return EXIT_FAILED;
 }
 
-/* Returns an exit status. */
+/* Opens the directory, and returns an exit status. */
 static int open_path(struct directory *d, bool creates)
 {
     bool created = creates && mkdir(d->path, 0700) == 0;

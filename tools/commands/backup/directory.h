@@ -40,7 +40,7 @@ void directory_close(struct directory *d);
  * missing. */
 int64_t directory_choose(const struct directory *d);
 bool directory_has(const struct directory *d, int64_t number);
-/* `out` lives in `arena`. */
+/* Reads the manifest with this number. `out` points into `arena`. */
 bool directory_load(const struct directory *d, int64_t number,
                     struct arena *arena, struct backup_manifest *out);
 bool directory_save(const struct directory *d, int64_t number,
@@ -70,9 +70,9 @@ bool directory_write(const struct directory *d, const char *name,
  * the file unchanged, this sets `unsupported` and prints nothing. */
 bool directory_append(const struct directory *d, const char *name, int64_t size,
                       const struct buffer *data, bool *unsupported);
-/* -1 after an error, which is not printed. */
+/* Returns -1 after an error, and does not print the error. */
 int64_t directory_file_size(const struct directory *d, const char *name);
-/* Prints nothing. */
+/* Does not print an error if it fails. */
 bool directory_truncate(const struct directory *d, const char *name,
                         int64_t size);
 bool directory_sync(const struct directory *d, const char *name);

@@ -7,13 +7,13 @@
 #include "schema/backup_manifest.h"
 
 #define MANIFEST_VERSION 1
-/* Enough for twenty million data files. */
+/* The maximum size of a manifest: enough for twenty million data files. */
 #define MANIFEST_BYTES_MAX ((size_t)1 << 30)
 /* A data file is closed at this size, which the last fetch may exceed. */
 #define DATA_FILE_BYTES ((int64_t)64 << 20)
 #define DATA_FILE_BYTES_MAX (3 * DATA_FILE_BYTES)
 
-/* For printf's %.*s. */
+/* Expands a wire_str to the two arguments of printf's %.*s. */
 #define STR_ARG(s) ((s).n > 0 ? (int)(s).n : 0), ((s).n > 0 ? (s).p : "")
 
 void manifest_encode(const struct backup_manifest *manifest,

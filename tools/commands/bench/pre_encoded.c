@@ -369,7 +369,9 @@ static void step(struct producer *p)
 {
     if (bench_now_ns() >= p->refresh_ns) {
         refresh(p);
-        env_uv_stop(loop_env()); /* responses may have arrived meanwhile */
+        /* Make the next wait return at once, because responses may have arrived
+         * during the refresh. */
+        env_uv_stop(loop_env());
     }
     p->wake_ns = p->refresh_ns;
     send_requests(p);

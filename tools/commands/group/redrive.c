@@ -185,7 +185,8 @@ static int fill_batch(struct redrive *r, rd_kafka_topic_t *topic,
     return status;
 }
 
-/* `p` is an element of `positions`. */
+/* Redrives the dead letters of `p` up to `end`. `p` is an element of
+ * `positions`, which is stored after each batch. */
 static int redrive_partition(struct redrive *r,
                              const rd_kafka_topic_partition_list_t *positions,
                              rd_kafka_topic_partition_t *p, int64_t end)

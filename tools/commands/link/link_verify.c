@@ -377,7 +377,8 @@ static int open_source(struct log_reader *reader, const struct cli *cli,
                                : status;
 }
 
-/* v->rows stays NULL if a cluster cannot be reached. */
+/* Compares the topics into v->rows, which stays NULL if a cluster cannot be
+ * reached. */
 static int verify_link(struct verification *v, const json_t *link,
                        const json_t *topics)
 {

@@ -114,7 +114,8 @@ static int64_t offset_of(const struct compared_record *record)
     return record != NULL ? record->offset : INT64_MAX;
 }
 
-/* False: there are too many keys for this number of passes. */
+/* Compares both logs in offset order. Returns false if this pass has more than
+ * keys_max keys. */
 static bool merge_logs(struct pass *p)
 {
     const struct log_comparison *c = p->c;

@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define LIMIT_COMPARED_KEYS 2000000 /* about 220 MB */
+#define LIMIT_COMPARED_KEYS 2000000 /* this many keys take about 220 MB */
 
 enum log_side { SIDE_SOURCE, SIDE_MIRROR, SIDE_COUNT };
 

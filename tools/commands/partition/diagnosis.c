@@ -336,7 +336,8 @@ json_t *diagnosis_of(const struct diagnosis *d, int32_t partition)
         s.findings);
 }
 
-/* Returns the highest partition number, or -1. */
+/* Sorts each broker's partitions. Returns the highest partition number, or
+ * -1. */
 static int32_t sort_partitions(struct statistics *sample)
 {
     int32_t highest = -1;

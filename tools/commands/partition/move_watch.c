@@ -102,7 +102,7 @@ static json_t *why_throttled(const struct look *l, const json_t *row,
     json_t *why = held_by("follower.replication.throttled.rate",
                           to->settings.receives, ms);
     for (int i = 0; why == NULL && i < l->nodes->n;
-         i++) { /* the lowest rate applies */
+         i++) { /* any broker's throttle may be the cause */
         why = held_by("leader.replication.throttled.rate",
                       l->nodes->list[i].settings.sends, ms);
     }

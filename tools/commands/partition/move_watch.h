@@ -5,7 +5,7 @@
 
 #include "tools/query/nodes.h"
 
-/* Begins as {0}. */
+/* Zero-initialize before use. */
 struct move_watch {
     json_t *seen; /* by partition: the most that was copied, and when */
     struct move_mark {

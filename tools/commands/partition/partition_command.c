@@ -495,7 +495,8 @@ static int reject_if_moving(const struct cli *cli, const json_t *rows)
     return status;
 }
 
-/* Predicts the cluster's error for cancelling when nothing is moving. */
+/* For a dry run of a cancellation: fails, as the cluster would, if none of the
+ * rows' partitions is being moved. */
 static int reject_if_idle(const struct cli *cli, const json_t *rows)
 {
     int status = EXIT_DONE;

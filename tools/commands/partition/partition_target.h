@@ -17,7 +17,8 @@ int partition_target_place(const struct cli *cli, json_t *rows, int32_t off,
 /* Sets "to" to the same brokers with `leader` first (-1: the next in-sync
  * follower). */
 int partition_target_lead(const struct cli *cli, json_t *rows, int32_t leader);
-/* Predicts whether the cluster would reject "to". */
+/* For a dry run: fails if the cluster would reject a row's target replicas
+ * ("to"). */
 int partition_target_check(const struct cli *cli, const json_t *rows);
 
 /* The metadata of a row's partition, or NULL if it no longer exists. */

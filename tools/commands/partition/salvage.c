@@ -71,7 +71,8 @@ static bool pause_before(int64_t deadline_ms)
 }
 
 /* ---- requests ------------------------------------------------------------ */
-/* Returns whether to retry. A failure is kept in the row's "error". */
+/* Sends one salvage request to the replica, and returns whether to retry. A
+ * failure is stored in the row's "error". */
 static bool request_once(const struct cli *cli, json_t *row,
                          const json_t *replica, enum salvage_mode mode)
 {

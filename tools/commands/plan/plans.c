@@ -42,7 +42,8 @@ static int find(const json_t *moving, const json_t *of)
     return -1;
 }
 
-/* Takes the move out of the list. */
+/* Removes the partition's move from `moving` and returns it, or returns
+ * NULL. */
 static json_t *take(json_t *moving, const json_t *of)
 {
     int at = find(moving, of);

@@ -69,7 +69,7 @@ int names_of_topics(const struct cli *cli)
     return EXIT_DONE;
 }
 
-/* Each broker lists only the groups that it coordinates. */
+/* Prints the groups that broker `b` coordinates. */
 static void print_groups(const struct cli *cli,
                          const struct metadata_response_broker *b)
 {

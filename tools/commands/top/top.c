@@ -133,7 +133,7 @@ static void print_table(const struct top *top, int n_brokers, json_t *rows)
     output_table(top->cli, rows, columns[top->view]);
 }
 
-/* Returns the exit status. */
+/* Prints one report, and returns the exit status. */
 static int report(const struct top *top, const struct statistics *before,
                   const struct statistics *after, bool first)
 {

@@ -128,7 +128,8 @@ static void merge_into(struct row *sum, const struct row *more)
     sum->bytes_out += more->bytes_out;
     sum->records_out += more->records_out;
     sum->requests += more->requests;
-    if (more->throttled > sum->throttled) { /* quotas apply per broker */
+    /* Quotas apply per broker, so keep the highest throttle and not the sum. */
+    if (more->throttled > sum->throttled) {
         sum->throttled = more->throttled;
         sum->quota = more->quota;
     }

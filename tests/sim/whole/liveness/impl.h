@@ -10,7 +10,7 @@
 #define TOPIC "t0"
 #define CANARIES_MAX (2 * PARTITIONS + 2 * COORDINATORS + 1 + BROKERS_MAX)
 #define VICTIMS_MAX 2
-/* An operation that takes longer is slow. */
+/* An operation that takes longer than this counts as slow. */
 #define SLOW_NS (100 * SIM_MS)
 
 /* ---- faults.c ------------------------------------------------------------ */

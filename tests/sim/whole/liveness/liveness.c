@@ -154,7 +154,8 @@ void trial_measure(struct trial *t, const struct canary *c)
     }
 }
 
-/* A canary whose operation has outlasted its bound and the recovery time. */
+/* Once the recovery time is over, returns a canary whose operation has taken
+ * longer than OPERATION_NS. Otherwise NULL. */
 static const struct canary *overdue(const struct trial *t)
 {
     uint64_t now = sim_now_ns(t->world.sim);

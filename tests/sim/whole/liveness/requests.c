@@ -32,7 +32,8 @@ static void on_coordinator(void *arg, const struct answer *a)
     const struct find_coordinator_response *r = a->response;
     if (canary_accept(c, a, r ? r->error_code : 0)) {
         c->coordinator = client_broker_of(r->node_id);
-        /* FindCoordinator gave the address. */
+        /* Count the coordinator as listed, because FindCoordinator gave its
+         * address. */
         c->listed |= 1u << c->coordinator;
         canary_continue(c);
     }
@@ -207,7 +208,7 @@ static void on_created(void *arg, const struct answer *a)
     }
 }
 
-/* The first topic is the one that the other canaries use. */
+/* Creates the next topic. The other canaries use the first topic created. */
 static void create_topic(struct canary *c)
 {
     char name[16];

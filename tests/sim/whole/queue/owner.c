@@ -59,7 +59,9 @@ static void fetched(void *arg, const struct answer *a)
                           &in->responses[0].partitions[0].records, read_letter,
                           o);
     }
-    if (o->position == before) { /* the broker may not be the leader */
+    /* Nothing was read, so try another broker: this one may not be the
+     * leader. */
+    if (o->position == before) {
         o->broker = client_any_broker(&o->client);
     }
     env_timer_start(&o->timer, o->position == before ? READ_INTERVAL_MS : 1);

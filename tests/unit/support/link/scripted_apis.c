@@ -303,7 +303,7 @@ static void authenticate(struct script_peer *p,
     if (!accepted) {
         r->error_code = KAFKA_SASL_AUTHENTICATION_FAILED;
         r->error_message =
-            (struct wire_str){in.p + 6, in.n - 6}; /* PLAIN's password */
+            (struct wire_str){in.p + 6, in.n - 6}; /* echoes the password */
     } else if (!p->challenged) {
         s->n_logins++;
         r->session_lifetime_ms = s->login_lifetime_ms;

@@ -10,7 +10,7 @@ log_index group_settled_index(const struct group *group);
 const char *transport_listen_address(const struct transport *transport);
 /* Closes all connections to the peer, without calling peer_down. */
 void transport_remove_peer(struct transport *transport, node_id node);
-/* As transport_seed_refusal, for a known broker. */
+/* Why the latest attempt to connect to this broker failed, or "". */
 const char *transport_refusal(const struct transport *transport, node_id node);
 
 #endif
