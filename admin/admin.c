@@ -106,7 +106,8 @@ struct admin *admin_new(const struct admin_options *options)
         listen_at(a, options->address, "HTTP metrics and health checks",
                   "; to use another address, change `admin.listener`");
     }
-    a->options.address = a->options.socket = NULL; /* owned by the caller */
+    /* Do not keep these strings, which the caller owns. */
+    a->options.address = a->options.socket = NULL;
     return a;
 }
 

@@ -16,13 +16,13 @@ struct admin_options {
     struct env *const *shards; /* the envs of the broker's shards */
     const char *address;       /* "host:port"; "": no TCP listener */
     const char *socket;        /* path of a Unix socket for local processes */
-    const char *version, *commit; /* identify this Flotilla build */
+    const char *version, *commit;
 };
 
 /* The name of the Unix socket in a broker's data directory. */
 #define ADMIN_SOCKET "admin.socket"
 
-/* Starts listening. A port that is in use only causes a warning. */
+/* Starts listening. If the port is in use, only logs a warning. */
 struct admin *admin_new(const struct admin_options *options);
 /* Marks startup as complete, after which /livez checks the event loops.
  * Thread-safe. */

@@ -35,14 +35,16 @@ struct lags {
     struct end *ends; /* the end offset of each entry in `partitions` */
     struct lag_partition *partitions;
     size_t n, n_uncommitted;
-    uint64_t left_out; /* the number omitted because of the limits */
-    int64_t now_ms;    /* wall clock when the leaders had responded */
+    /* Groups and offsets omitted because of admin/limits.h. */
+    uint64_t left_out;
+    int64_t now_ms; /* wall clock when the leaders had responded */
     struct queues queues;
     /* Where lags_add resumes. */
-    int32_t index; /* partition of __consumer_offsets */
+    int32_t index; /* the __consumer_offsets partition to read next */
     struct group_stats_cursor place;
 };
-void lags_free(struct lags *lags); /* frees only the contents */
+/* Frees the contents of `lags`, but not the struct itself. */
+void lags_free(struct lags *lags);
 /* Adds the next slice of the shard's groups and offsets. Returns true when the
  * shard is done. Runs on the shard's thread. */
 bool lags_add(struct lags *lags, struct broker_shard *s);

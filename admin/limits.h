@@ -3,7 +3,8 @@
 #ifndef ADMIN_LIMITS_H
 #define ADMIN_LIMITS_H
 
-/* Bytes of an HTTP request's headers. Enough for a browser with cookies. */
+/* The maximum size of a request's headers: enough for a browser with
+ * cookies. */
 #define LIMIT_HTTP_HEAD ((size_t)8 << 10)
 /* The most connections to the admin port; enough for a few monitoring systems
  * and people. At the limit, a new connection replaces the longest-idle
@@ -14,7 +15,7 @@
  * omitted entries. */
 #define LIMIT_LAG_OFFSETS 100000
 #define LIMIT_LAG_ROWS 10000
-/* Share-partitions that a scrape queries at once. This leaves half of
+/* The most share-partitions that a scrape queries at once. This leaves half of
  * LIMIT_SHARE_CALLS to clients. LIMIT_LAG_OFFSETS and LIMIT_LAG_ROWS also apply
  * to share-partitions. */
 #define LIMIT_QUEUE_CALLS 64

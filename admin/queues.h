@@ -15,9 +15,11 @@ struct queue_row {
     struct wire_str group_id;
     struct uuid topic_id;
     int32_t n_partitions, n_reported;
-    bool assigned;              /* some member has partitions of the topic */
-    int partitions[LAG_STATES]; /* by state; unknown until reported */
-    struct share_stats sum;     /* the offset and epoch fields are unused */
+    bool assigned; /* some member has partitions of the topic */
+    /* The number of partitions in each lag state. A partition's state is
+     * unknown until it is reported. */
+    int partitions[LAG_STATES];
+    struct share_stats sum; /* the offset and epoch fields are unused */
 };
 
 /* A zeroed struct is empty. */

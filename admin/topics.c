@@ -7,10 +7,10 @@
 #include "base/mem.h"
 #include "broker/shard/traffic.h"
 
-#define PARTITIONS_AT_ONCE 1000 /* a millisecond of work */
-#define TOPIC_WORK                                             \
-    2 /* finding a topic costs as much as this many partitions \
-       */
+/* Partitions visited per step, which takes about a millisecond. */
+#define PARTITIONS_AT_ONCE 1000
+/* Finding a topic costs as much as this many partitions. */
+#define TOPIC_WORK 2
 
 static struct topic_row *row_get(struct topics *t, const char *name)
 {

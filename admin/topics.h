@@ -40,7 +40,8 @@ struct topics {
     char **names; /* the topic names of the partitions in `led` */
     size_t n_names;
 };
-void topics_free(struct topics *topics); /* frees only the contents */
+/* Frees the contents of `topics`, but not the struct itself. */
+void topics_free(struct topics *topics);
 
 /* A cursor over all partitions; starts zeroed. The cursor stores the topic's
  * name, so it stays valid when topics are created or deleted. */

@@ -29,7 +29,7 @@
 struct read {
     void *keys, *trust;
     size_t n_keys, n_trust;
-    uint32_t crc; /* covers `keys` and `trust` */
+    uint32_t crc; /* CRC of `keys` and `trust` */
     enum err status;
     char why[768];
 };
@@ -64,7 +64,9 @@ struct certificates {
     struct env_timer timer;
     struct env_work work;
     bool under_way, again, stopped;
-    bool asked; /* the current poll was requested explicitly */
+    /* A reload requested the current poll, so a rejected certificate is logged
+     * at once. */
+    bool asked;
     void (*closed)(void *arg);
     void *closed_arg;
     struct env_deferred finish;

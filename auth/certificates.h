@@ -49,7 +49,7 @@ struct tls_slot *certificates_of_peers(const struct certificates *all);
 /* A listener's certificate expiry, for monitoring. */
 struct certificate_stats {
     const char *listener; /* NULL: no certificate at this index */
-    int64_t expires_ms;   /* since 1970 */
+    int64_t expires_ms;   /* milliseconds since 1970 */
 };
 struct certificate_stats certificates_number(const struct certificates *all,
                                              int i);

@@ -6,8 +6,8 @@
 /* The maximum size of a keystore or truststore: about five times a system's
  * whole CA bundle. */
 #define LIMIT_TLS_STORE ((size_t)1 << 20)
-/* Keys in one JWK set, and its size in bytes. Providers publish a few keys,
- * each of about 1 KB, or 10 KB with its certificates. */
+/* The maximum number of keys in a JWK set, and its maximum size. Providers
+ * publish a few keys, each of about 1 KB, or 10 KB with its certificates. */
 #define LIMIT_JWS_KEYS 256
 #define LIMIT_JWS_SET ((size_t)1 << 20)
 /* The timeout of one HTTPS request, including the handshake; a healthy server

@@ -48,7 +48,9 @@ static void add_user(void *arg, const char *option, const char *password)
 {
     struct sasl_rules *r = arg;
     if (strncmp(option, "user_", 5) != 0) {
-        return; /* `username` and `password` are the broker's own login */
+        /* Skip options such as `username` and `password`, which are the
+         * broker's own login. */
+        return;
     }
     r->users =
         mem_realloc(r->users, (size_t)(r->n_users + 1) * sizeof *r->users);
@@ -239,7 +241,8 @@ static enum sasl_state token_step(struct sasl *s, const char *message,
     struct jwt token;
     bool missed = false;
     if (s->state == SASL_GOES_ON) {
-        s->refusal = NULL; /* the previous step reported the reason */
+        /* Clear the reason, which the previous step has already reported. */
+        s->refusal = NULL;
         return SASL_REFUSED;
     }
     s->refusal = "the client's message is not a valid OAUTHBEARER message";

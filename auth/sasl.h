@@ -125,7 +125,7 @@ enum sasl_state sasl_step(struct sasl *s, const void *message, size_t size,
 void sasl_work(struct sasl *s, const void *message, size_t size,
                struct buffer *out);
 enum sasl_state sasl_work_done(struct sasl *s, const struct sasl_world *world);
-/* The error message for a rejected client. */
+/* Writes the error message for a rejected client to `out`. */
 void sasl_error_message(const struct sasl *s, char *out, size_t size);
 
 #endif

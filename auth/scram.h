@@ -14,7 +14,8 @@ enum digest scram_digest(enum scram_mechanism m);
 
 #define SCRAM_ITERATIONS_MIN 4096
 #define SCRAM_ITERATIONS_MAX 16384
-#define SCRAM_ITERATIONS_OURS 8192 /* for credentials that Flotilla creates */
+/* The iteration count of the credentials that Flotilla creates. */
+#define SCRAM_ITERATIONS_OURS 8192
 #define SCRAM_SALT_MAX 256
 #define SCRAM_USER_MAX 1024
 

@@ -15,7 +15,8 @@ struct visit {
 
 struct reconfiguring {
     struct broker *broker;
-    struct broker_config *old; /* NULL: the startup configuration */
+    /* The replaced configuration; NULL: the startup configuration. */
+    struct broker_config *old;
     unsigned n_left;
     struct reconfiguring *next;
     struct visit visits[];

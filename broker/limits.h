@@ -16,7 +16,7 @@
  * (about 120 KB). Beyond the limit, as just after a restart, the report lists
  * only the lagging brokers. */
 #define LIMIT_PEER_STATUS_LAGS 4096
-/* Partitions in one end offsets request: 280 KB. */
+/* The most partitions in one end offsets request, which then takes 280 KB. */
 #define LIMIT_ENDS 10000
 /* The most partitions in all fetch sessions of one shard, at about 200 bytes
  * each: enough for 100 consumers of 10,000 partitions. Beyond the limit,
@@ -25,7 +25,8 @@
 /* Retry delay after a partition failed to open for lack of descriptors or
  * memory. */
 #define LIMIT_OPEN_AGAIN_MS 500
-/* Administrative share group calls that a shard has in flight; more wait. */
+/* The most administrative share group calls that a shard has in flight. Further
+ * calls wait. */
 #define LIMIT_SHARE_CALLS 128
 /* The most share-partitions that a shard watches on other brokers for gateway
  * clients; further share-partitions are polled. This limit plus

@@ -23,9 +23,11 @@
 /* The WAL bypass may open an extra open.files.max / BYPASS_FILES_PART files. */
 #define BYPASS_FILES_PART 8
 #define BYPASS_FILES_MIN 32
-/* Process-wide descriptors. */
+/* File descriptors reserved for the process, in addition to those of the
+ * shards. */
 #define PROCESS_DESCRIPTORS 32
-/* This many connections are always allowed, even if files then run short. */
+/* The minimum connection limit, even if too few descriptors then remain for
+ * files. */
 #define STREAMS_LEAST 32
 
 /* ---- memory -------------------------------------------------------------- */
@@ -102,7 +104,8 @@ static void read_cache_fit(const struct machine *m, struct broker_config *c)
     if (!broker_config_is_set(c, key) && broker_config_int(c, key) > most) {
         set_fitted(c, key, most);
     }
-    /* Writeback of a larger page could rewrite, and tear, durable blocks. */
+    /* Disable read.cache.writes by default if a kernel page exceeds a block.
+     * Writing back such a page could rewrite, and tear, durable blocks. */
     if (m->page_bytes > ENV_BLOCK_SIZE &&
         !broker_config_is_set(c, "read.cache.writes")) {
         char why[256];
@@ -133,7 +136,7 @@ static void memory_fit(const struct machine *m, struct broker_config *c,
     }
     if (memory_suffices(m, c, n_shards)) {
         response_fit(m, c, n_shards);
-    } else { /* the operator's limits overcommit the memory anyway */
+    } else { /* Shrinking the defaults was not enough, so warn the operator. */
         log_warn(
             "server",
             "the broker's memory limit is too high for the available memory: "
@@ -152,7 +155,8 @@ uint32_t resources_bypass_files(const struct broker_config *c)
     return n < ENV_BATCH_MAX ? (uint32_t)n : ENV_BATCH_MAX;
 }
 
-/* All descriptors except those of segments and connections. */
+/* The number of file descriptors needed, apart from segments and
+ * connections. */
 static uint64_t descriptors_fixed(const struct broker_config *c,
                                   unsigned n_shards)
 {
@@ -162,13 +166,14 @@ static uint64_t descriptors_fixed(const struct broker_config *c,
            n_shards * (SHARD_DESCRIPTORS + resources_bypass_files(c) + logs);
 }
 
-/* Segments get at most a quarter of the file descriptors. */
+/* Lowers the default open.files.max, so that segments use at most a quarter of
+ * the file descriptors. */
 static void descriptors_fit(const struct machine *m, struct broker_config *c,
                             unsigned n_shards)
 {
     char text[32], why[256];
     uint64_t most = m->descriptors / 4 / n_shards;
-    most = most < 16 ? 16 : most; /* the key's minimum */
+    most = most < 16 ? 16 : most; /* 16 is the minimum of open.files.max */
     if (broker_config_is_set(c, "open.files.max") ||
         (uint64_t)broker_config_int(c, "open.files.max") <= most) {
         return;

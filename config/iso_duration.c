@@ -5,9 +5,8 @@
 #include <string.h>
 
 #define DIGITS "0123456789"
-#define DIGITS_MAX                                             \
-    10 /* digits per number, so that the total cannot overflow \
-        */
+/* Digits per number, so that the total cannot overflow. */
+#define DIGITS_MAX 10
 
 /* If *at starts with a number followed by `unit`, consumes both and adds the
  * duration to *ms. */

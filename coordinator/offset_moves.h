@@ -21,9 +21,10 @@ struct committed_offset;
 
 struct offset_moves {
     bool due; /* some offset may be stored under an outdated topic name */
-    struct move_step *step; /* in flight, or NULL */
+    struct move_step *step; /* the write in flight, or NULL */
     struct env_timer timer;
-    struct waiting_fetch *waiting; /* bounded by the requests in flight */
+    /* Waiting fetches. The limit on requests in flight bounds this list. */
+    struct waiting_fetch *waiting;
 };
 
 #define PARKED_PREFIX '#'

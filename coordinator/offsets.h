@@ -12,7 +12,7 @@ struct committed_offset *offset_find(const struct classic_group *g,
 /* Whether an open transaction has a new value for this offset. */
 bool offset_is_unstable(const struct group_partition *gp, struct wire_str group,
                         struct wire_str topic, int32_t partition);
-/* These append tombstones to a write. */
+/* The next functions append tombstones to the write `w`. */
 void offset_put_tombstone(struct replicated_write *w,
                           const struct classic_group *g,
                           const struct committed_offset *o, int64_t now);

@@ -8,8 +8,8 @@
 /* An idle connection is closed after this time. Scrapes come at least every
  * minute, and load balancers reuse a connection for about as long. */
 #define LIMIT_HTTP_IDLE_MS 120000
-/* In this time a client must finish a request head, or move LIMIT_HTTP_PROGRESS
- * bytes of a request body or a response. */
+/* Within this time a client must send a whole request head, or transfer
+ * LIMIT_HTTP_PROGRESS bytes of a request body or a response. */
 #define LIMIT_HTTP_SLOW_MS 20000
 #define LIMIT_HTTP_PROGRESS ((size_t)64 << 10)
 /* The most header fields in a request. Each lookup scans all fields. */
@@ -22,7 +22,7 @@
 #define LIMIT_REST_HEAD ((size_t)32 << 10)
 /* The largest request body that a route may process on the event loop. */
 #define LIMIT_REST_BODY ((size_t)512 << 10)
-/* More bytes than this are parsed or formatted on a worker thread. */
+/* Data larger than this is parsed or formatted on a worker thread. */
 #define LIMIT_REST_INLINE ((size_t)64 << 10)
 /* The limit for each of two per-shard totals. If buffered request bodies exceed
  * it, large requests get status 503. If unsent records exceed it, reads pause.
@@ -36,15 +36,15 @@
 #define LIMIT_REST_PARTIAL_MS 2000
 /* How long a request waits for a topic that is being created concurrently. */
 #define LIMIT_REST_STALE_MS 300
-/* Configuration keys of one request; a topic has about 40. */
+/* The most configuration keys in one request. A topic has about 40 keys. */
 #define LIMIT_REST_CONFIGS 256
 /* The longest wait of a long poll, below the timeouts of common proxies. */
 #define LIMIT_REST_WAIT_MS 30000
 /* The deepest nesting allowed in JSON input, which is validated recursively. */
 #define LIMIT_JSON_DEPTH 128
 
-/* A produce request counts as at least this many bytes of body for each record,
- * because every record has a struct and a result. */
+/* Each record of a produce request counts as at least this many body bytes, to
+ * cover the memory for the record's struct and result. */
 #define LIMIT_REST_RECORD_COST 128
 /* The most bytes that a read with `last=N` fetches while counting back N
  * records from the end. */
@@ -53,7 +53,8 @@
  * in one record. */
 #define LIMIT_REST_RECORDS 10000
 #define LIMIT_REST_RECORD_HEADERS 100000
-/* A page ends with the record that takes it beyond this size. */
+/* The target size of a page of records. The record that crosses this size is
+ * the page's last. */
 #define LIMIT_REST_PAGE ((size_t)1 << 20)
 /* The most partitions in a cursor, which keeps the cursor within 16 KiB. */
 #define LIMIT_REST_PARTITIONS 1024
@@ -63,11 +64,12 @@
 #define LIMIT_REST_PRODUCERS 1024
 #define LIMIT_REST_SEQUENCES 200000
 
-/* Verified passwords that a shard remembers. */
+/* The most verified passwords that a shard caches. */
 #define LIMIT_REST_PASSWORDS 1024
 /* The lifetime of a session cookie: one working day. */
 #define LIMIT_REST_SESSION_MS ((int64_t)8 * 3600 * 1000)
-/* Browsers drop cookies of more than 4096 bytes. */
+/* The largest token that may be stored in a cookie. Browsers drop cookies of
+ * more than 4096 bytes. */
 #define LIMIT_REST_COOKIE 4000
 
 /* The most array elements in an admin request. The three bytes "{}," can become
@@ -76,7 +78,8 @@
 /* How long an admin request is retried: one election. After that, the console
  * shows the parts that succeeded. */
 #define LIMIT_ADMIN_RETRY_MS 1500
-/* Schema registry lookups in flight on a shard, and the size of a response. */
+/* The most schema registry lookups in flight on a shard, and the maximum size
+ * of a registry's response. */
 #define LIMIT_SCHEMA_LOOKUPS 16
 #define LIMIT_SCHEMA_BYTES ((size_t)1 << 20)
 

@@ -4,40 +4,41 @@
 
 #include "base/limits.h"
 
-/* Bytes of a sentence that explains a state or a failure. */
+/* The maximum size of a sentence that explains a state or a failure. */
 #define LIMIT_LINK_REASON 400
-/* Brokers of one source, and its bootstrap servers. */
+/* The most brokers, and the most bootstrap servers, of one source cluster. */
 #define LIMIT_SOURCE_BROKERS 1024
 #define LIMIT_SOURCE_BOOTSTRAP 64
-/* Bytes of a source's response: the largest batch that we store, plus the other
- * fields. */
+/* The maximum size of a source's response: the largest batch that we store,
+ * plus the other fields. */
 #define LIMIT_SOURCE_RESPONSE ((size_t)LIMIT_ENTRY_BYTES + ((size_t)2 << 20))
-/* Bytes of a decoded response: Metadata for about 300,000 partitions. */
+/* The maximum size of a decoded response: enough for the Metadata of about
+ * 300,000 partitions. */
 #define LIMIT_SOURCE_DECODED ((size_t)32 << 20)
 /* The maximum raw and decoded size of a response in the command-line tool,
  * which shares its memory with no broker. */
 #define LIMIT_COMMAND_RESPONSE ((size_t)64 << 20)
 #define LIMIT_COMMAND_DECODED ((size_t)256 << 20)
-/* Bytes of a response during version negotiation and login. */
+/* The maximum size of a response during version negotiation and login. */
 #define LIMIT_SOURCE_LOGIN_RESPONSE ((size_t)64 << 10)
-/* Bytes of responses that one shard holds, for all links. Beyond this limit,
- * Fetch responses and responses above LIMIT_SOURCE_LOGIN_RESPONSE wait in their
- * sockets. */
+/* The most response bytes that one shard holds, for all links. Beyond this
+ * limit, Fetch responses and responses above LIMIT_SOURCE_LOGIN_RESPONSE wait
+ * in their sockets. */
 #define LIMIT_SOURCE_MEMORY ((size_t)64 << 20)
-/* Unfinished writes of a connection. More than one occur only if the source
+/* The most unfinished writes on a connection. Writes pile up only if the source
  * responds to requests that it has not read. */
 #define LIMIT_SOURCE_WRITES 8
-/* SCRAM iterations that a source may demand of a worker. Kafka allows
+/* The most SCRAM iterations that a source may demand at login. Kafka allows
  * 16,384. */
 #define LIMIT_SOURCE_SCRAM_ITERATIONS 131072
-/* Partitions in one request for leaders, epochs or offsets: about a
+/* The most partitions in one request for leaders, epochs or offsets: about a
  * millisecond of work. */
 #define LIMIT_LOOKUP_PARTITIONS 2048
 /* The most Fetch responses that one mirror partition holds: one is appended
  * while the next waits. */
 #define LIMIT_PARTITION_COPIES 2
-/* Warnings about partitions, per minute, link and shard. The link's status
- * still shows every problem. */
+/* The most partition warnings logged per minute, link and shard. The link's
+ * status still shows every problem. */
 #define LIMIT_LINK_LOG_LINES 20
 
 #endif

@@ -161,7 +161,8 @@ const struct net_stats *front_stats(const struct broker_shard *s)
 
 static const struct histogram *front_produced(const struct broker_shard *s)
 {
-    /* creates the entry if there was no Produce request yet */
+    /* Cast away const: net_stats_of creates the entry if there was no Produce
+     * request yet. */
     struct net_stats *numbers = (struct net_stats *)(uintptr_t)front_stats(s);
     return &net_stats_of(numbers, API_PRODUCE)->seconds;
 }
@@ -271,7 +272,8 @@ static void front_shard_open(struct broker_shard *s)
     struct shared *shared = broker_front_shared(s->broker);
     s->clients->connections = connections_new(s, &shared->large_responses);
     s->clients->router = router_new(s);
-    /* The console may reach its schema registry over TLS. */
+    /* Set up TLS if a listener uses it, or if the console may need it for a
+     * schema registry. */
     const char *registry = broker_config_get(c, "console.schema.registry.url");
     if ((registry != NULL && registry[0] != '\0') ||
         certificates_number(front_certificates(s->broker), 0).listener !=

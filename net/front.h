@@ -17,7 +17,7 @@ struct shard_clients {
     struct env_tls *tls;         /* NULL: no listener uses TLS */
     struct fetch_sessions *fetch_sessions;
     struct share_sessions *share_sessions;
-    struct usage *usage;  /* net/usage/usage.h */
+    struct usage *usage;  /* per-client traffic (net/usage/usage.h) */
     struct login *logins; /* the queue of slow logins */
     /* HTTP state (http/front.h); NULL without an HTTP listener. */
     struct rest_shard *rest;

@@ -3,33 +3,35 @@
 #ifndef NET_LIMITS_H
 #define NET_LIMITS_H
 
-/* Partitions in one share session, and in all of a shard's (20 bytes each). */
+/* The most partitions in one share session, and in all share sessions of a
+ * shard. Each partition takes 20 bytes. */
 #define LIMIT_SHARE_SESSION_PARTITIONS 10000
 #define LIMIT_SHARE_SHARD_PARTITIONS 1000000
-/* Acknowledgement types in one request: a few milliseconds of work. */
+/* The most acknowledgement types in one request: a few milliseconds of work. */
 #define LIMIT_SHARE_ACK_TYPES 500000
 
-/* Connections over connection_creation_rate whose close is delayed, so that
- * their clients do not reconnect at once. Any more are closed immediately.
- * Connections that wait for max.connection.creation.rate count too, and wait at
- * most LIMIT_LATE_MS, by when their clients have timed out. */
+/* A connection that exceeds connection_creation_rate is closed after a delay,
+ * so that its client does not reconnect at once. LIMIT_LATE_CLOSES bounds the
+ * delayed connections; any more are closed immediately. Connections that wait
+ * for max.connection.creation.rate count too, and wait at most LIMIT_LATE_MS,
+ * by when their clients have timed out. */
 #define LIMIT_LATE_CLOSES 1000
 #define LIMIT_LATE_MS 10000
 /* The delay of a SASL failure response, which slows password guessing. It is
  * Kafka's connection.failed.authentication.delay.ms. */
 #define LIMIT_REFUSAL_MS 100
-/* Total time from connecting to the end of authentication. A busy client needs
- * about a second. */
+/* The time allowed from connecting to the end of authentication. A busy client
+ * needs about a second. */
 #define LIMIT_LOGIN_MS 30000
-/* Request size before authentication, like Kafka's
+/* The maximum request size before authentication, like Kafka's
  * sasl.server.max.receive.size. A Kerberos token is about a tenth of this. */
 #define LIMIT_SASL_REQUEST ((size_t)64 << 10)
-/* Bytes per read from a client, into one buffer that a shard's connections
- * share. At 10 Gbit/s they arrive in 50 us. */
+/* The size of the read buffer that a shard's client connections share. At 10
+ * Gbit/s it fills in 50 us. */
 #define LIMIT_READ_PIECE ((size_t)64 << 10)
 /* The initial buffer for a partly received request. It grows fourfold as bytes
  * arrive, so clients that announce much and send little hold little memory: 160
- * MiB for 10,000 of them. */
+ * MiB for 10,000 such clients. */
 #define LIMIT_FRAME_FIRST ((size_t)16 << 10)
 /* The initial buffer and the read size when memory is scarce. A heartbeat, a
  * fetch or a small produce request fits. */
@@ -44,56 +46,58 @@
 /* Bytes that waiting JoinGroup and SyncGroup requests may always hold, however
  * low the limit on request memory is. */
 #define LIMIT_PARKED_LEAST ((size_t)2 << 20)
-/* Requests of one connection that are worked on at a time; clients keep 5 to
- * 100 in flight. */
+/* The most requests of one connection that are processed at a time. Clients
+ * keep 5 to 100 in flight. */
 #define LIMIT_REQUESTS_IN_FLIGHT 128
 /* Unsent response bytes above which a connection's next request is not started.
  * A single response may be larger. */
 #define LIMIT_CONNECTION_OUTPUT ((size_t)1 << 20)
 /* While other requests wait for memory, a connection is closed if its request
  * or response advances by less than LIMIT_FRAME_PROGRESS bytes in
- * LIMIT_FRAME_STALL_MS. Any client can do 256 kbit/s. */
+ * LIMIT_FRAME_STALL_MS. That is 256 kbit/s, which any client can sustain. */
 #define LIMIT_FRAME_PROGRESS ((size_t)64 << 10)
 #define LIMIT_FRAME_STALL_MS 2000
-/* Once a socket has accepted this many response bytes, the client must be
- * reading them, because the kernel's buffers hold less. */
+/* A client is known to read its responses once its socket has accepted this
+ * many bytes, because the kernel's buffers hold less. */
 #define LIMIT_TAKER_BYTES ((uint64_t)4 << 20)
-/* Offsets of one request that a coordinator commits or deletes per event loop
- * iteration, in about 5 ms. */
+/* The most offsets of one request that a coordinator commits or deletes per
+ * event loop iteration, in about 5 ms. */
 #define LIMIT_TURN_OFFSETS 2000
-/* Response bytes per event loop iteration, about 10 ms of work. Beyond it,
- * requests that may have large responses wait for the next iteration. */
+/* The budget of response bytes per event loop iteration, about 10 ms of work.
+ * Once the budget is spent, requests that may have large responses wait for the
+ * next iteration. */
 #define LIMIT_TURN_ANSWERS ((size_t)1 << 20)
-/* Connections per shard. Further connections are closed at once. Each costs
- * about 1 KiB in this layer, and 1 KiB in the event loop. */
+/* The most connections per shard; any more are closed at once. A connection
+ * costs about 1 KiB in this layer, and 1 KiB in the event loop. */
 #define LIMIT_CONNECTIONS 100000
 /* While a broker lacks descriptors or memory for new connections, it closes the
  * connections that were idle for this long. Their clients reconnect when they
  * need to. */
 #define LIMIT_CONNECTION_IDLE_MS 10000
-/* Log lines about client errors, per second and shard. The rest are only
+/* The most client errors logged per second and shard. Further errors are only
  * counted. */
 #define LIMIT_CLIENT_LOG_LINES 5
-/* Clients whose rates a broker tracks for quotas, about 400 bytes each with the
- * usual windows. Beyond it, the longest idle are forgotten. */
+/* The most clients whose rates a broker tracks for quotas, at about 400 bytes
+ * each with the usual windows. Beyond the limit, the longest-idle clients are
+ * forgotten. */
 #define LIMIT_QUOTA_CLIENTS 20000
 
-/* Bytes of one client's requests that a broker has forwarded to another without
- * a response yet. One request may be larger. */
+/* The most bytes of one client's forwarded requests that may await another
+ * broker's response. A single request may be larger. */
 #define LIMIT_ROUTE_WINDOW ((size_t)8 << 20)
-/* How long a forwarded request is offered again to a broker that is busy:
- * clients' default request timeout. */
+/* How long a forwarded request is retried while the target broker is busy. This
+ * equals the clients' default request timeout. */
 #define LIMIT_ROUTE_BUSY_MS 30000
 /* How long a Produce with acks=0 is still forwarded after its client has
  * disconnected. */
 #define LIMIT_ROUTE_LINGER_MS 2000
-/* A broker forgets a forwarded client that has been idle for so long. */
+/* A broker forgets a forwarded client that has been idle for this long. */
 #define LIMIT_ROUTE_IDLE_MS 30000
-/* Bytes of records that one Fetch collects from several brokers: copying them
- * takes a few milliseconds. */
+/* The most record bytes that one Fetch collects from several brokers. Copying
+ * this much takes a few milliseconds. */
 #define LIMIT_ROUTE_FETCH ((size_t)8 << 20)
-/* Partitions of one connection whose failed batch has not been retried yet;
- * beyond it the connection is closed. */
+/* The most partitions of one connection that may wait for the retry of a failed
+ * batch. Beyond the limit, the connection is closed. */
 #define LIMIT_ROUTE_BLOCKED 50000
 /* Limits of a cluster link's sync (net/links), in order: calls in flight,
  * notices in the status, clamped offsets in the status, and bytes of group
@@ -102,7 +106,7 @@
 #define LIMIT_LINK_NOTICES 200
 #define LIMIT_LINK_CLAMPED 10000
 #define LIMIT_LINK_GROUP_BYTES ((size_t)32 << 20)
-/* DescribeLinks requests that a broker works on at a time. */
+/* The most DescribeLinks requests that a broker processes at a time. */
 #define LIMIT_LINK_DESCRIPTIONS 16
 
 #endif

@@ -16,7 +16,7 @@ struct gss;
 struct gss_service {
     const char *keytab;    /* path; NULL: the system's keytab */
     const char *principal; /* kafka/host@REALM; NULL: any key of `service` */
-    const char *service;   /* "kafka" */
+    const char *service;   /* the service name, such as "kafka" */
     const char *replays;   /* replay cache; NULL: the system's */
 };
 /* Returns ERR_INVALID with a message if the library or the key is missing. */

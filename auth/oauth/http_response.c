@@ -64,7 +64,8 @@ static bool length_read(struct at text, unsigned base, size_t *out)
             return false;
         }
     }
-    /* extensions may follow a chunk size */
+    /* Nothing may follow the digits, except extensions after a chunk size (base
+     * 16). */
     return text.p > begin &&
            (text.p == text.end || (base == 16 && strchr("; \t", *text.p)));
 }

@@ -11,7 +11,7 @@ enum http_progress {
     HTTP_WRONG /* malformed or truncated */
 };
 struct http_response {
-    int status; /* 200, ... */
+    int status;
     /* The Location header, or NULL. Points into the input, and is not
      * NUL-terminated. */
     const char *location;

@@ -364,14 +364,15 @@ static void on_fetched(struct https_get *get, const void *data, size_t size,
         memcpy(set->came, data, size);
         set->n_came = size;
         if (set->unreached) {
-            /* The outage is over, so a new failure is logged. */
+            /* The outage is over. Reset its state, so that the next failure is
+             * logged. */
             set->failed = 0;
             set->unreached = false;
         }
         if (!all->under_way) {
             env_timer_start(&all->timer, 0);
         }
-    } else if (!set->unreached) { /* logged once per outage */
+    } else if (!set->unreached) { /* Log only the first failure of an outage. */
         set->failed++;
         set->unreached = true;
         log_error("net",

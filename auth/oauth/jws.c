@@ -15,7 +15,7 @@
 #include "base/digest.h"
 #include "base/mem.h"
 
-#define NUMBER_MAX 2048 /* OpenSSL's limit for an RSA modulus, in bytes */
+#define NUMBER_MAX 2048 /* OpenSSL's maximum RSA modulus, in bytes */
 #define RSA_BITS_MIN 2048
 
 struct jws_key {
@@ -291,7 +291,8 @@ static bool verify_curve(EVP_PKEY *key, const struct algorithm *a,
     ASSERT(signature != NULL); /* fails only when out of memory */
     BIGNUM *r = BN_bin2bn(bytes, (int)a->half, NULL);
     BIGNUM *s = BN_bin2bn(bytes + a->half, (int)a->half, NULL);
-    int set = ECDSA_SIG_set0(signature, r, s); /* takes ownership */
+    /* `signature` takes ownership of r and s. */
+    int set = ECDSA_SIG_set0(signature, r, s);
     int der_size = i2d_ECDSA_SIG(signature, &der);
     ASSERT(set == 1 && der_size > 0);
     bool right = verify(key, a, text, size, der, (size_t)der_size);

@@ -9,7 +9,7 @@
  * cannot overflow. */
 #define SECONDS_MAX 253402300799.0
 
-/* HEADER.CLAIMS.SIGNATURE, each in base64url. */
+/* The parts of a token, HEADER.CLAIMS.SIGNATURE, each in base64url. */
 struct parts {
     const char *header, *claims, *signature;
     size_t n_header, n_claims, n_signature, n_signed;

@@ -8,10 +8,11 @@
 #include "base/mem.h"
 #include "auth/principal/pattern.h"
 
-#define PARTS_MAX 2 /* Kafka also rejects principals with more components */
+#define PARTS_MAX 2 /* The most components in a principal, as in Kafka. */
 
 struct rule {
-    /* Components that the principal must have; 0: the DEFAULT rule. */
+    /* The number of components that the principal must have; 0: the DEFAULT
+     * rule. */
     int n_parts;
     char *format;
     struct pattern *only; /* the rule's (PATTERN); NULL: match anything */

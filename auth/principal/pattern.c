@@ -177,7 +177,9 @@ static void put_replacement(struct buffer *out, const struct pattern *p,
             continue;
         }
         if (c == '\\') {
-            c = *at++; /* validation rejects a trailing backslash */
+            /* A character must follow, because validation rejects a trailing
+             * backslash. */
+            c = *at++;
         }
         buffer_append(out, &c, 1);
     }
@@ -192,7 +194,7 @@ static size_t character_size(const char *at)
     return n;
 }
 
-/* Also finds an empty match at the end of the text. */
+/* An empty match at the very end of the text is replaced too. */
 bool pattern_replace(const struct pattern *p, const char *text,
                      const char *replacement, bool all, struct buffer *out)
 {

@@ -273,7 +273,7 @@ const char *config_url_file(const char *url)
 {
     const char *path = strncmp(url, "file:", 5) == 0 ? url + 5 : NULL;
     if (path != NULL && strncmp(path, "//", 2) == 0) {
-        path += 2; /* the host must be empty */
+        path += 2; /* accept file:///path, but not file://host/path */
     }
     return path != NULL && path[0] == '/' ? path : NULL;
 }

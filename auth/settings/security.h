@@ -22,7 +22,8 @@ struct config_tls {
     const char *client_auth; /* "none", "requested", "required" */
     const char *protocols;   /* "TLSv1.2,TLSv1.3" */
     const char *ciphers;
-    const char *principals; /* rules (auth/principal/principal.h) */
+    /* Rules that map certificates to users (auth/principal/principal.h). */
+    const char *principals;
     /* For peer connections; see struct tls_options in base/tls/tls.h. */
     bool server_certificates, any_host;
 };
@@ -59,8 +60,9 @@ const char *config_url_file(const char *url);
 struct config_kerberos {
     char keytab[1024];    /* "": the system's keytab */
     char principal[1024]; /* "": any principal of `service` */
-    char service[256];    /* "kafka" */
-    const char *rules;    /* auth/principal/kerberos_names.h */
+    char service[256];    /* the service name, such as "kafka" */
+    /* Rules that map principals to users (auth/principal/kerberos_names.h). */
+    const char *rules;
 };
 /* Returns false if the listener's JAAS line is not a valid Kerberos login
  * configuration. */

@@ -1,7 +1,8 @@
 /* Finds all error codes in a response, by walking its schema. */
 #include "base/codec/codec.h"
 
-#define FIELDS_MAX 8 /* fields per struct that are or contain error codes */
+/* The most fields in one struct that are, or contain, error codes. */
+#define FIELDS_MAX 8
 
 static bool has_errors(const struct codec_struct *s);
 

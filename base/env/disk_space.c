@@ -33,7 +33,7 @@ struct disk_look {
 
 struct disk_shard {
     atomic_uint_fast64_t taken; /* total bytes appended to the WAL */
-    /* Add `taken` to get the shard's unflushed bytes. */
+    /* `taken` + `less` is the number of the shard's unflushed bytes. */
     atomic_int_fast64_t less;
 };
 
@@ -48,7 +48,8 @@ struct disk_space {
     atomic_int_fast64_t margin;
     atomic_bool low; /* set when space runs low, and cleared with hysteresis */
     atomic_bool ran_out;
-    atomic_uint_fast64_t total, available; /* at the last check */
+    /* The disk's size and free space at the last check. */
+    atomic_uint_fast64_t total, available;
     struct disk_shard *shards;
     struct env_timer timer;
     struct env_work work;
@@ -125,7 +126,7 @@ static void measure_space(struct disk_space *s)
         return;
     }
     enum err e = env_fs_reserve(s->env, s->path, look->kept);
-    if (e != ERR_OK) { /* retry later, when there is plenty of space */
+    if (e != ERR_OK) { /* Run without a reserve. A later check tries again. */
         look->kept = 0;
     }
     look->status = env_fs_space(s->env, s->dir, &look->total, &look->available);

@@ -1,4 +1,4 @@
-/* How the process resolves host names. Any thread. */
+/* Configures how the process resolves host names. Thread-safe. */
 #ifndef BASE_ENV_ENV_LOOKUP_H
 #define BASE_ENV_ENV_LOOKUP_H
 

@@ -327,7 +327,9 @@ struct uv_lookup *uv_lookup_begin(struct uv_env *env, const char *host,
         DL_APPEND(n->waiting, l);
         thread_begin();
     }
-    if (n == NULL || n_threads == 0) { /* the caller will retry */
+    if (n == NULL || n_threads == 0) {
+        /* No table entry or thread is available, so complete the lookup without
+         * resolving. The caller will retry. */
         if (n != NULL) {
             n->queued = false;
             address_take(l);

@@ -79,7 +79,9 @@ static void memory_of_group(const struct hierarchy *h, const char *dir,
             lower_limit(text, bytes);
         }
         if (read_text(dir, "memory.high", text, sizeof text)) {
-            lower_limit(text, bytes); /* the kernel throttles at memory.high */
+            /* memory.high is a limit too: the kernel throttles the process
+             * there. */
+            lower_limit(text, bytes);
         }
         return;
     }

@@ -15,8 +15,8 @@
 
 static struct {
     pthread_mutex_t mutex;
-    pthread_cond_t wake;  /* a job was queued */
-    pthread_cond_t ended; /* an env's last job finished */
+    pthread_cond_t wake;  /* signalled when a job is queued */
+    pthread_cond_t ended; /* signalled when an env's last job finishes */
     struct env_work *first, *last;
     unsigned n_threads, n_idle;
     atomic_uint n_waiting;
@@ -74,7 +74,7 @@ static void thread_add(void)
         pthread_detach(thread);
         pool.n_threads++;
     }
-    ASSERT(pool.n_threads > 0); /* otherwise no job would ever run */
+    ASSERT(pool.n_threads > 0); /* without a thread, no job would ever run */
 }
 
 void env_worker_leave_pool(void)

@@ -10,7 +10,8 @@
 
 /* The most digits that every JSON parser reads without losing precision. */
 #define DIGITS_MAX 15
-#define ENDING 4 /* `"}`, newline and NUL */
+/* Bytes reserved for the closing `"}`, the newline and the NUL. */
+#define ENDING 4
 
 struct writer {
     char *out;

@@ -34,7 +34,7 @@ struct tls_stream {
     struct tls_session *session;
 
     bool shaking;
-    struct tls_stream *prev, *next; /* in the list of handshakes */
+    struct tls_stream *prev, *next; /* links in env_tls.shaking */
     bool queued; /* the handshake waits for a later loop iteration */
     struct tls_stream *queue_prev, *queue_next;
     struct env_timer deadline;
@@ -49,8 +49,8 @@ struct tls_stream {
      * generated. */
     bool held;
 
-    struct plain_write *writes; /* not fully encrypted yet */
-    struct env_write *sent;     /* encrypted, and being written */
+    struct plain_write *writes; /* writes that are not fully encrypted yet */
+    struct env_write *sent;     /* encrypted writes that are being sent */
     size_t plain_bytes;         /* unencrypted bytes left in `writes` */
     struct env_write write;     /* the write to the inner stream */
     struct buffer sending;
@@ -295,7 +295,7 @@ static void deliver(struct tls_stream *s)
             s->base.ops->read(&s->base, got, ERR_OK);
             continue;
         }
-        flush(s); /* OpenSSL may have produced output */
+        flush(s); /* send any output that the read produced */
         if (r == TLS_WANTS_MORE) {
             return;
         }
@@ -503,7 +503,8 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
     } else {
         deliver(s);
     }
-    if (s->session != NULL) { /* NULL after a move to another shard */
+    if (s->session != NULL) {
+        /* The session is NULL if the stream has moved to another shard. */
         tls_session_keep(s->session);
     }
 }

@@ -20,7 +20,8 @@ enum tls_format {
 /* A store's contents, from a file or a setting. `data` is NULL if it is
  * absent. */
 struct tls_store {
-    const char *name; /* for messages: the file or the configuration key */
+    /* The file name or configuration key, for error messages. */
+    const char *name;
     enum tls_format format;
     const void *data;
     size_t size;
@@ -29,7 +30,7 @@ struct tls_store {
     const char *key_password;
     bool truststore; /* read only the certificates */
 };
-/* Detect the format from the first bytes. */
+/* These two functions detect the format from the store's first bytes. */
 bool tls_store_is_jks(const struct tls_store *store);
 bool tls_store_is_pkcs12(const struct tls_store *store);
 

@@ -271,7 +271,8 @@ enum tls_result tls_session_read(struct tls_session *s, void *to, size_t size,
     }
     if (s->n_came == 0 && s->kept.size == 0 && SSL_pending(s->ssl) == 0 &&
         !s->failure.any && SSL_get_shutdown(s->ssl) == 0) {
-        return TLS_WANTS_MORE; /* much faster than calling OpenSSL */
+        /* There is no input, so skip the slow call into OpenSSL. */
+        return TLS_WANTS_MORE;
     }
     clear_errors();
     int status = SSL_read_ex(s->ssl, to, size, got);

@@ -17,7 +17,8 @@
 #define BEGIN "-----BEGIN "
 #define END "-----END "
 #define DASHES "-----"
-#define LINE 64 /* some PEM parsers reject longer lines */
+/* Characters per base64 line. Some PEM parsers reject longer lines. */
+#define LINE 64
 
 void tls_found_free(struct tls_found *found)
 {
@@ -165,7 +166,9 @@ static enum err pem_read(const struct tls_store *store, struct tls_found *found,
             store->name);
         return ERR_INVALID;
     }
-    if (!whole) { /* the file may be partly written */
+    if (!whole) {
+        /* Reject the whole store, because the file may be only partly
+         * written. */
         snprintf(why, why_size,
                  "A certificate or key in %.300s is corrupt or truncated: "
                  "replace it with a complete copy.",

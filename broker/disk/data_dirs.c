@@ -33,7 +33,7 @@ struct replica_files {
 struct listed_dir {
     struct uuid id;
     char *path;
-    bool seen; /* found at this start */
+    bool seen; /* the directory was found at this startup */
 };
 
 struct data_dirs {

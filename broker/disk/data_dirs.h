@@ -52,7 +52,7 @@ MUST_USE enum err data_dirs_open(struct env *env, const struct broker_config *c,
                                  const struct identity *first,
                                  unsigned n_shards, struct data_dirs **out,
                                  char *why, size_t why_size);
-void data_dirs_free(struct data_dirs *dirs); /* NULL is fine */
+void data_dirs_free(struct data_dirs *dirs); /* accepts NULL */
 
 int data_dirs_count(const struct data_dirs *dirs);
 struct data_dir *data_dir(struct data_dirs *dirs, int i);

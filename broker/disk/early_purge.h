@@ -11,7 +11,7 @@ struct broker_shard;
 
 /* Call when a topic has been deleted with a grace period. */
 void early_purge_watch(struct broker_shard *s);
-/* Idempotent. */
+/* Stops purging early. Idempotent. */
 void early_purge_stop(struct broker_shard *s);
 
 #endif

@@ -248,7 +248,7 @@ static void leave(struct relocating *m)
 static bool is_free(const struct relocating *m)
 {
     struct raft_host *host = m->shard->host;
-    /* The replica was deleted meanwhile. */
+    /* raft_host_find returns NULL if the replica was deleted meanwhile. */
     return raft_host_find(host, &m->id) == NULL ||
            raft_host_may_open(host, &m->id);
 }

@@ -18,7 +18,7 @@
 #define HISTORY_BYTES_MAX \
     (64 + PARTITION_FILTER_BYTES + 24 * HISTORY_RUNS + 44 * HISTORY_PEERS)
 
-struct reader; /* base/codec/fields.h */
+struct reader; /* defined in base/codec/fields.h */
 
 struct run_mark {
     uint64_t number; /* counts the starts; 0: no mark */

@@ -278,7 +278,7 @@ static void on_response(struct rpc_call *rpc, enum err status,
     struct reader r = codec_reader(body, size);
     r.bad = status != ERR_OK || codec_get_u8(&r) != FORMAT;
     uint32_t n = codec_get_count(&r, RESPONSE_ENTRY_BYTES, LIMIT_ENDS);
-    /* codec_get_count checked that these bytes are present. */
+    /* codec_get_count has checked that `offset_bytes` bytes remain in `r`. */
     size_t offset_bytes = (size_t)n * RESPONSE_ENTRY_BYTES;
     struct reader logs =
         codec_reader(r.at + offset_bytes, r.left - offset_bytes);

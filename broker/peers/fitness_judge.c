@@ -71,7 +71,7 @@ static const struct fitness_entry *entry(const struct fitness_cluster *c,
     return &nothing;
 }
 
-/* A present fault is more severe than any that has ended. */
+/* Ranks a fault. An ongoing fault ranks above every fault that has ended. */
 static int severity(enum fitness_cause cause, bool recovering)
 {
     return (int)cause +

@@ -29,7 +29,7 @@ static uint64_t count_down(uint64_t ms)
 }
 
 /* ---- the disk ------------------------------------------------------------ */
-/* The k-th smallest mean, from 0. */
+/* Returns the k-th smallest mean write time; k = 0 is the smallest. */
 static uint32_t ranked_mean(const struct disk_meter *m, uint32_t k)
 {
     uint32_t result = 0;
@@ -47,8 +47,8 @@ static uint32_t ranked_mean(const struct disk_meter *m, uint32_t k)
 
 static void disk_end_second(struct disk_meter *m, const struct wal_sample *now)
 {
-    /* A closed WAL reports zeros, which would make the subtraction wrap
-     * around. */
+    /* Count no writes for a closed WAL. It reports zeros, so the subtraction
+     * would wrap around. */
     uint64_t writes =
         now->writes == 0 ? 0 : now->writes - m->second_start.writes;
     uint64_t ns = now->write_ns - m->second_start.write_ns;

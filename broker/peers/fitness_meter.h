@@ -35,7 +35,7 @@ struct link_meter {
     uint32_t lossy;
     /* State of the peer's failures. `led`: the peer was a leader when it
      * failed. `blind`: the fault may be in this broker instead. */
-    bool led, blind; /* both describe the current failure */
+    bool led, blind;
     bool has_failed;
     uint64_t uptime_ms; /* the peer's uptime since its last counted failure */
     uint64_t unstable_ms;

@@ -16,7 +16,8 @@ static inline bool fitness_is_faulty(struct fitness f)
     return f.cause > FITNESS_UNSTABLE && !f.recovering;
 }
 
-/* The cause and its effect, as a clause about the broker ("it"). */
+/* Writes the fault's cause and effect as a clause that calls the broker
+ * "it". */
 void fitness_describe(struct fitness f, char *out, size_t size);
 
 #endif

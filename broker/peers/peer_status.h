@@ -46,7 +46,7 @@ struct peer_status_nodes {
 struct peer_report {
     uint64_t version;
     struct peer_status_nodes reaches;
-    /* brokers that lag in partitions not in `lags` */
+    /* Brokers that lag in some partition that `lags` does not list. */
     struct peer_status_nodes vague;
     int n_lags; /* at most LIMIT_PEER_STATUS_LAGS */
     struct peer_status_lag *lags;
@@ -55,7 +55,8 @@ struct peer_report {
     bool busy; /* the broker has active producers */
     bool corrupt; /* the broker has corrupt replicas that cannot be repaired */
 };
-void peer_report_free(struct peer_report *word); /* frees only the contents */
+/* Frees the contents of the report, but not the struct itself. */
+void peer_report_free(struct peer_report *word);
 void peer_status_nodes_add(struct peer_status_nodes *nodes, node_id node);
 bool peer_status_nodes_have(const struct peer_status_nodes *nodes,
                             node_id node);
@@ -72,7 +73,7 @@ MUST_USE enum err peer_report_decode(const uint8_t *in, size_t size,
 struct peer_status_broker {
     node_id node;
     bool reached; /* the local broker can reach `node` */
-    bool silent;  /* an older release, which sends no reports */
+    bool silent;  /* the broker runs an older release, which sends no reports */
     /* NULL: the broker has sent no report since it came up */
     const struct peer_report *word;
     struct fitness fitness;
@@ -83,7 +84,7 @@ struct peer_status_view;
 struct peer_status_view *peer_status_view_new(
     const struct peer_status_broker *brokers, int n);
 struct peer_status_view *peer_status_view_ref(struct peer_status_view *view);
-void peer_status_view_unref(struct peer_status_view *view); /* NULL is fine */
+void peer_status_view_unref(struct peer_status_view *view); /* accepts NULL */
 /* Whether `node` is down, even if its session has not expired: a majority of
  * the brokers, including the local broker, cannot reach `node`, and no broker
  * reports reaching it. */

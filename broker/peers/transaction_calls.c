@@ -41,7 +41,7 @@ struct call {
     enum kafka_error error;
     uint64_t deadline_ms;
     bool over, sent;
-    struct lookup *lookup; /* in flight, or NULL */
+    struct lookup *lookup; /* the metadata sync in flight, or NULL */
     bool looked;           /* the image was synced after the request began */
     struct call *prev, *next;
 };
@@ -53,7 +53,8 @@ struct transaction_calls {
 };
 
 /* ---- sending requests ---------------------------------------------------- */
-/* Maps an error for the client. INVALID_TXN_STATE is fatal to a producer. */
+/* Converts the error for the client. INVALID_TXN_STATE is fatal to a producer,
+ * so clients that support TRANSACTION_ABORTABLE get that instead. */
 static enum kafka_error query_error(const struct transaction_query *ask,
                                     enum kafka_error error)
 {

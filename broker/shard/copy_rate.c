@@ -7,7 +7,7 @@
 
 #define RATE_MIN (UINT64_C(4) << 20)
 #define RATE_MAX ((uint64_t)LIMIT_CATCHUP_BYTES_PER_S)
-/* Latency below this never slows copying. */
+/* A produce latency below this value never lowers the copy rate. */
 #define FAST_NS UINT64_C(10000000)
 /* The minimum number of samples for a 99th percentile. */
 #define REQUESTS_MIN 20

@@ -232,7 +232,7 @@ bool shard_try_close_replica(struct broker_shard *s, struct shard_partition *sp,
     if (sp->log != NULL) {
         replicated_partition_closed(sp->log, sp->partition, id.partition);
     }
-    if (led) { /* the leader is unknown until a later term is reported */
+    if (led) { /* Mark the leader as unknown, until a later term is reported. */
         shard_leader_tell(s, &id, -1, 0);
     }
     return false;

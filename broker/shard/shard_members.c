@@ -148,7 +148,8 @@ void shard_partition_want(struct broker_shard *s, struct partition *p,
     }
     if (move == NULL ? is_unrecorded(s, id, ip)
                      : is_outdated(partition_group(p), move, ip)) {
-        return; /* the leader must report the current members first */
+        /* Change nothing until the leader has reported the current members. */
+        return;
     }
     enum err e = move != NULL ? group_want(partition_group(p), move->target,
                                            move->n_target, move->n_target)
@@ -330,7 +331,7 @@ static bool read_members(const struct shard_partition *sp,
                          struct replica_report *out)
 {
     struct group_seat seats[GROUP_MEMBERS_MAX];
-    /* NULL if the Raft group is closed. */
+    /* `g` is NULL if the Raft group is closed. */
     const struct group *g = partition_group(sp->partition);
     log_index index = {0};
     int n = g == NULL ? 0 : group_seats(g, &index, seats);

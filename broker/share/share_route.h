@@ -11,7 +11,7 @@
 /* broker_shard.shares: the state of this folder's modules. */
 struct shard_shares {
     bool stopping;
-    unsigned n_busy;              /* operations, calls and shard tasks */
+    unsigned n_busy; /* pending operations, calls and shard tasks */
     struct share_transit *remote; /* operations sent to other brokers */
     struct share_watch *watches;  /* uthash */
     unsigned n_remote_watches;

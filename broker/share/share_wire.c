@@ -10,7 +10,8 @@
 #define FORMAT 1
 #define SPAN_BYTES 16
 #define N_RESULTS 18
-#define N_OLD_RESULTS 15 /* the number of results below LEVEL_RECOVERY */
+/* The number of results in a response to a peer below LEVEL_RECOVERY. */
+#define N_OLD_RESULTS 15
 
 static void put_span(struct buffer *b, int64_t first, int64_t last)
 {

@@ -17,7 +17,7 @@
 struct share {
     struct uuid topic;
     int32_t partition;
-    int32_t epoch; /* the member epoch at which it was assigned */
+    int32_t epoch; /* the member epoch when the partition was assigned */
 };
 /* Orders by topic and partition, and ignores the epoch. */
 int share_compare(const void *a, const void *b);

@@ -323,7 +323,8 @@ static enum kafka_error leave_one(struct replicated_write *w,
     const struct consumer_member *m = NULL;
     struct consumer_member *own = NULL;
     enum kafka_error e = KAFKA_NONE;
-    if (who->member_id.n > 0) { /* sent by the member or an administrator */
+    if (who->member_id.n > 0) {
+        /* The member itself, or an administrator, gave the member id. */
         e = find_any(g->consumer, who->member_id, who->instance_id, &own);
         m = own;
     } else {

@@ -28,19 +28,18 @@ enum consumer_phase { /* the values match Kafka's records */
                       CONSUMER_WAITS = 2
 };
 #define CONSUMER_LEAVES (-1) /* the member epoch in a request to leave */
-#define CONSUMER_AWAY                                      \
-    (-2) /* the epoch of a static member's temporary leave \
-          */
+/* The epoch of a static member's temporary leave. */
+#define CONSUMER_AWAY (-2)
 
 struct consumer_subscription {
     struct wire_str instance_id, rack_id, client_id, client_host, regex,
-        assignor; /* null: n = -1 */
+        assignor; /* Each of these strings may be null (n = -1). */
     int32_t rebalance_timeout_ms;
     int n_topics;
     const struct wire_str *topics; /* names, sorted */
     /* Only for members that use the classic protocol (classic_members.c): */
     int32_t session_timeout_ms;
-    int n_protocols; /* 0: uses the consumer protocol */
+    int n_protocols; /* 0: the member uses the consumer protocol */
     const struct coordinator_protocol *protocols;
 };
 struct shares {
@@ -160,7 +159,7 @@ struct consumer_record {
     struct wire_str group, member; /* views into the record */
     int32_t epoch;                 /* set in GROUP and TARGET_EPOCH records */
     int64_t hash;
-    /* this and the fields below point into the arena */
+    /* The fields from here on point into the arena. */
     struct consumer_subscription subscription;
     struct consumer_current current;
     struct shares target;

@@ -268,7 +268,9 @@ static void set_subscription(struct consumer_member *m,
 static void replay_member(struct consumer_group *cg,
                           const struct consumer_record *r)
 {
-    if (r->tombstone) { /* a member's three records are deleted together */
+    if (r->tombstone) {
+        /* A member's three records are deleted together, so act only on the
+         * subscription's tombstone. */
         struct consumer_member *m = consumer_find(cg, r->member);
         if (m != NULL && r->kind == CONSUMER_SUBSCRIPTION) {
             member_free(m);
@@ -436,7 +438,8 @@ enum kafka_error consumer_check_commit(const struct consumer_group *cg,
         return KAFKA_NONE;
     }
     if (epoch < 0 && req->transactional && req->member_id.n <= 0) {
-        return KAFKA_NONE; /* older clients send no member id */
+        /* Accept the commit: older transactional clients send no member id. */
+        return KAFKA_NONE;
     }
     const struct consumer_member *m = consumer_find(cg, req->member_id);
     if (m == NULL) {

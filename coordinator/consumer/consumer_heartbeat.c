@@ -69,7 +69,9 @@ static enum kafka_error check_classic(const struct draft *d)
 {
     const struct coordinator_join *join = d->req->classic;
     if (d->cg == NULL || d->cg->members == NULL) {
-        return KAFKA_REBALANCE_IN_PROGRESS; /* no longer a consumer group */
+        /* The group is no longer a consumer group, so make the member
+         * rejoin. */
+        return KAFKA_REBALANCE_IN_PROGRESS;
     }
     if (join->instance_id.n >= 0 && join->member_id.n > 0 &&
         (d->was == NULL || !bytes_is(&d->was->id, join->member_id))) {

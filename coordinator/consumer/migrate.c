@@ -95,7 +95,7 @@ static bool read_assignment(struct arena *a, const struct image *image,
     struct wire_reader r;
     *out = (struct shares){0};
     if (b.n <= 0) {
-        return true; /* no assignment yet */
+        return true; /* the member has no assignment yet */
     }
     wire_reader_init(&r, b.p, (size_t)b.n);
     int version = version_of(&r, &consumer_protocol_assignment_message);

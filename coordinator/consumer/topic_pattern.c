@@ -13,7 +13,7 @@
 #define WORK_MAX (4 * PROGRAM_MAX)
 #define READ_MAX 1000000
 #define DEPTH_MAX 1000
-#define REPEAT_MAX 1000 /* the same as in RE2 */
+#define REPEAT_MAX 1000 /* the largest n in {n}, as in RE2 */
 #define INFINITE (-1)
 
 /* set.beyond describes the set's non-ASCII characters. Its value is a single
@@ -830,7 +830,7 @@ enum pattern_verdict topic_pattern_test(const struct topic_pattern *p,
     int32_t *next = memory + room, *stack = memory + 3 * room;
     bool matches = false, unknown = false;
     size_t at = 0;
-    *work += room; /* the cost of the allocation */
+    *work += room; /* count the allocation as matching work */
     reach(p, &now, stack, 0, name, size, 0, work);
     while (at < size && now.n > 0 && *work <= work_max) {
         struct threads then = {.at = next, .seen = now.seen};

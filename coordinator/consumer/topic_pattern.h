@@ -17,7 +17,7 @@ struct topic_pattern;
 struct topic_pattern *topic_pattern_new(struct wire_str text);
 /* Like topic_pattern_new, but the pattern may match any part of a name. */
 struct topic_pattern *topic_pattern_new_unanchored(struct wire_str text);
-/* Why topic_pattern_new rejected `text`, as a clause. */
+/* Writes a clause to `why` that says why topic_pattern_new rejected `text`. */
 void topic_pattern_explain(struct wire_str text, char *why, size_t why_size);
 void topic_pattern_free(struct topic_pattern *p);
 /* Adds the number of matching steps to `*work`. */

@@ -2,20 +2,21 @@
 #ifndef COORDINATOR_REPLICATED_LIMITS_H
 #define COORDINATOR_REPLICATED_LIMITS_H
 
-/* Bytes of offsets in open transactions: per transaction (about 100,000
- * offsets), and per partition of __consumer_offsets. */
+/* The maximum size of the offsets in open transactions: per transaction (about
+ * 100,000 offsets), and per partition of __consumer_offsets. */
 #define LIMIT_TRANSACTION_OFFSETS ((size_t)16 << 20)
 #define LIMIT_PENDING_OFFSETS ((size_t)64 << 20)
-/* Offsets of a committed transaction that are replayed in one event loop
- * iteration, some 5 ms. A batch is not split. */
+/* The most offsets of a committed transaction that are replayed in one event
+ * loop iteration (about 5 ms). A batch is always replayed whole, even beyond
+ * the limit. */
 #define LIMIT_TURN_REPLAYED 2000
-/* Requests per partition that wait for space in the log. */
+/* The most requests per partition that may wait for space in the log. */
 #define LIMIT_REPLICATED_WAITING 256
 /* The batch size for records that need not be written atomically. It is far
  * below the log's maximum. */
 #define LIMIT_REPLICATED_BATCH ((size_t)256 << 10)
-/* Memory for the structs decoded from one request, excluding its frame. A
- * Metadata request with 100,000 topics needs 4 MiB. */
+/* The most memory for the structs decoded from one request, excluding its
+ * frame. A Metadata request with 100,000 topics needs 4 MiB. */
 #define LIMIT_REQUEST_DECODED ((size_t)64 << 20)
 
 #endif

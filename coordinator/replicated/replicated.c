@@ -316,7 +316,9 @@ static void load_step(struct env_timer *timer)
     struct replicated *r = timer->arg;
     ASSERT(r->phase == REPLICATED_LOADS && r->topic != NULL);
     if (r->fetching) {
-        return; /* a fetch from an earlier term; its callback resumes loading */
+        /* An earlier term's fetch is still in flight. Its callback resumes
+         * loading. */
+        return;
     }
     if (load_is_torn(r)) {
         leave(r);
@@ -393,7 +395,9 @@ void replicated_appended(struct replicated_topic *t, int32_t index,
         return;
     }
     ASSERT(base.v == r->replayed.v); /* no batch was skipped */
-    replicated_commit_finish(r);     /* batches are replayed in order */
+    /* Finish replaying any committed transaction first, to keep the log's
+     * order. */
+    replicated_commit_finish(r);
     r->replayed.v = base.v + h.last_offset_delta + 1;
     struct replicated_tail *tail = tail_push(r, base);
     if (!replicated_transaction(r, &h, batch, size, tail)) {

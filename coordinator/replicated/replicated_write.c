@@ -54,7 +54,7 @@ static struct batch_builder *batch_begin(struct replicated_write *w)
     struct replicated_batch *b = mem_zalloc(sizeof *b);
     b->write = w;
     batch_builder_init(&b->records, CODEC_NONE);
-    LL_PREPEND(w->batches, b); /* reversed before writing */
+    LL_PREPEND(w->batches, b); /* the list is reversed before writing */
     return &b->records;
 }
 
@@ -323,7 +323,9 @@ void replicated_writes_leave(struct replicated *r)
     reject_all(r, &r->queue);
     reject_all(r, &r->parked);
     r->n_queue = 0;
-    r->waiting = NULL; /* already submitted, so the partition completes it */
+    /* The waiting write is already submitted, so the partition will complete
+     * it. */
+    r->waiting = NULL;
 }
 
 /* ---- reading ------------------------------------------------------------- */

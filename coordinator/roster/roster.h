@@ -72,7 +72,8 @@ struct roster {
      * group. */
     uint64_t checked;
     uint64_t first_join_ms, assigned_ms;
-    uint64_t failed_ms; /* share: when initializing partitions failed */
+    /* Share groups: the time at which initializing partitions failed. */
+    uint64_t failed_ms;
     /* Share groups: added to a job's log offset to form its state epoch
      * (share_jobs.h). */
     int64_t epoch_base;

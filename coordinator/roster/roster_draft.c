@@ -178,7 +178,9 @@ static void removal_done(struct replicated_write *w, void *state)
         roster_find(state, bytes_text(&removal->group), removal->type),
         bytes_text(&removal->member));
     if (m != NULL && !env_timer_running(&m->session)) {
-        roster_touch(m); /* the write failed: retry after another session */
+        /* The removal failed. Restart the session timer, whose expiry retries
+         * the removal. */
+        roster_touch(m);
     }
     bytes_free(&removal->group);
     bytes_free(&removal->member);

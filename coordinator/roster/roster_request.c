@@ -87,7 +87,8 @@ enum kafka_error roster_check_ids(struct roster_request *req,
                        LIMIT_ROSTER_ID);
 }
 
-/* A streams group may replace an empty classic group. */
+/* Whether the group id is available. A streams group may replace an empty
+ * classic group. */
 static bool may_create(const struct roster_draft *d)
 {
     const struct classic_group *g = d->group;

@@ -10,10 +10,10 @@ struct roster_request {
     int32_t index; /* partition of __consumer_offsets */
     struct wire_str group_id;
     struct wire_str member_id, client_id, client_host; /* heartbeats only */
-    struct arena *arena;                               /* receives the output */
+    struct arena *arena; /* the output is allocated here */
     void (*cb)(struct roster_request *req);
     void *arg;
-    /* Output. Any other output is valid only without an error. */
+    /* Output. If `error` is set, the request's other outputs are invalid. */
     enum kafka_error error;
     const char *message; /* NULL: none */
     /* Private. */

@@ -15,7 +15,7 @@ struct share_group_heartbeat {
     struct roster_request request;
     struct share_group_heartbeat_request in;
     struct share_group_heartbeat_response out;
-    bool initializes; /* private */
+    bool initializes; /* private: some partitions still need initializing */
 };
 void share_group_heartbeat(struct coordinator *c,
                            struct share_group_heartbeat *beat);
@@ -44,7 +44,8 @@ struct share_group_change {
     struct share_group_item {
         struct partition_id partition;
         int64_t start_offset;
-        /* output; the item is skipped if this is already set */
+        /* Output. If the caller has already set an error, the item is
+         * skipped. */
         enum kafka_error error;
     } * items;
     int n_items; /* at most LIMIT_SHARE_GROUP_PARTITIONS */

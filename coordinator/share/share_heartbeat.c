@@ -303,7 +303,8 @@ static enum kafka_error update_target(struct decision *d, bool resubscribed)
 }
 
 /* ---- the member ---------------------------------------------------------- */
-/* Moves the member to its target. Returns whether its partitions change. */
+/* Moves the member to its target assignment. Returns whether its partitions
+ * change. */
 static bool advance(struct decision *d, current_assignment current)
 {
     struct wire_str id = d->beat->request.member_id;

@@ -25,8 +25,9 @@ struct share_job {
     enum job_phase phase;
     struct group_partition *gp; /* NULL: leadership was lost */
     struct bytes group;
-    struct share_group_change *change;   /* JOB_RESET, JOB_DELETE_TOPICS */
-    struct coordinator_delete *deletion; /* JOB_DELETE_GROUP */
+    /* Set for JOB_RESET and JOB_DELETE_TOPICS. */
+    struct share_group_change *change;
+    struct coordinator_delete *deletion; /* set for JOB_DELETE_GROUP */
     int *item_calls; /* by item: the index of its first call */
     int64_t state_epoch;
     /* This round only completes an earlier, unfinished deletion. */

@@ -22,7 +22,7 @@ struct pool {
     int begin, end;
     struct candidate **members;
     int n_members;
-    int copies; /* members for each partition */
+    int copies; /* the number of members that share each partition */
     /* Each member gets `base` partitions, and `extra` members get one more. */
     int base, extra;
     /* The fields below are kept from one pool to the next. */

@@ -111,8 +111,9 @@ enum kafka_error streams_check_commit(const struct roster *r,
     int32_t sent = req->generation_id;
     if (sent < 0 &&
         (r->members == NULL || (req->transactional && req->member_id.n <= 0))) {
-        return KAFKA_NONE; /* an administrator, or a producer without a consumer
-                            */
+        /* The sender is not a member, but an administrator or a producer
+         * without a consumer. */
+        return KAFKA_NONE;
     }
     const struct roster_member *m = roster_member(r, req->member_id);
     if (m == NULL) {
@@ -125,7 +126,8 @@ enum kafka_error streams_check_commit(const struct roster *r,
     if (sent == epoch || (sent < epoch && has_owned_all(m, req))) {
         return KAFKA_NONE;
     }
-    /* STALE_MEMBER_EPOCH would be fatal to a producer. */
+    /* A producer gets ILLEGAL_GENERATION, because it treats STALE_MEMBER_EPOCH
+     * as fatal. */
     return req->transactional ? KAFKA_ILLEGAL_GENERATION
                               : KAFKA_STALE_MEMBER_EPOCH;
 }

@@ -14,7 +14,7 @@
 
 /* The status codes of StreamsGroupHeartbeat responses. */
 enum streams_status {
-    STREAMS_READY = -1, /* never sent */
+    STREAMS_READY = -1, /* internal; never sent to clients */
     STREAMS_STALE_TOPOLOGY = 0,
     STREAMS_MISSING_SOURCE_TOPICS = 1,
     STREAMS_WRONG_PARTITION_COUNTS = 2,

@@ -9,7 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Connections remembered per transaction. The oldest is evicted. */
+/* The most connections remembered per transaction. A further connection evicts
+ * the oldest. */
 #define END_GUARD_CONNECTIONS 8
 
 /* The connection on which a request arrived. */

@@ -4,8 +4,8 @@
 
 #include "coordinator/replicated/limits.h"
 
-/* Partitions per transaction, and how long a producer's request waits for its
- * previous transaction to complete. */
+/* The most partitions per transaction, and how long a producer's request waits
+ * for its previous transaction to complete. */
 #define LIMIT_TRANSACTION_PARTITIONS 100000
 #define LIMIT_TRANSACTION_WAIT_MS 5000
 /* How long a backup may delay commit markers; far below clients' timeouts. */

@@ -150,7 +150,8 @@ static enum err read_value(const struct batch_record *from, struct arena *a,
     if (r.err != ERR_OK || version < 0) {
         return ERR_CORRUPT;
     }
-    /* Newer versions only add tagged fields. */
+    /* Decode a newer version as VALUE_VERSION: newer versions only add tagged
+     * fields. */
     transaction_log_value_decode(
         &r, version > VALUE_VERSION ? VALUE_VERSION : version, a, &v);
     if (r.err != ERR_OK || v.transaction_status < 0 ||

@@ -9,7 +9,7 @@ struct transaction_record {
     struct wire_str id;
     bool tombstone; /* if set, the fields below are unused */
     struct transaction_state state;
-    int n_partitions; /* sorted by topic */
+    int n_partitions; /* `partitions` is sorted by topic */
     const struct transaction_partition *partitions;
 };
 /* Builds the record key for a transactional id, allocated in `a`. */

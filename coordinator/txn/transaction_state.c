@@ -96,7 +96,8 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
     if (s->phase == TRANSACTION_ONGOING) {
         *out = transaction_fence(s, now_ms);
         if (expected.id >= 0) {
-            out->before = expected; /* so that the client's retry is accepted */
+            /* Remember the client's identity, so that its retry is accepted. */
+            out->before = expected;
         }
         return KAFKA_CONCURRENT_TRANSACTIONS;
     }
@@ -105,7 +106,7 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
      * producers, so each such request gets a new epoch. */
     if (s->phase == TRANSACTION_EMPTY && s->producer.id >= 0 &&
         precedes(expected, s->producer)) {
-        return KAFKA_NONE; /* the response was lost: repeat it */
+        return KAFKA_NONE; /* repeat the response that the client missed */
     }
     ASSERT(transaction_is_over(s));
     struct producer_identity next = successor(s->producer, spare);
@@ -228,7 +229,8 @@ enum kafka_error transaction_end(const struct transaction_state *s,
         same(producer, s->before)) {
         enum kafka_error again = repeat_end(s, commits);
         if (commits && again == KAFKA_INVALID_TXN_STATE) {
-            /* The coordinator aborted the transaction. */
+            /* The commit is too late: the coordinator has aborted the
+             * transaction. */
             return KAFKA_PRODUCER_FENCED;
         }
         return again == KAFKA_NONE &&

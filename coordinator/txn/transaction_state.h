@@ -100,7 +100,7 @@ struct producer_identity transaction_skip_epochs(
 enum kafka_error transaction_add(const struct transaction_state *s,
                                  struct producer_identity producer, bool bumps,
                                  int64_t now_ms, struct transaction_state *out);
-/* EndTxn. */
+/* Computes the state after an EndTxn request into `out`. */
 enum kafka_error transaction_end(const struct transaction_state *s,
                                  struct producer_identity producer,
                                  bool commits, bool bumps, int64_t spare,

@@ -40,7 +40,7 @@ struct transaction {
     struct transaction_ending *ending; /* set while markers are written */
     /* Requests that wait for the transaction to complete. */
     struct transaction_request *waiting;
-    bool active; /* in owner->active */
+    bool active; /* the transaction is in the list owner->active */
     /* An InitProducerId has given this transactional id a new epoch since the
      * log was loaded. */
     bool begun_here;
@@ -54,7 +54,7 @@ struct id_partition {
     struct replicated *log;
     bool live;
     struct transaction *ids;    /* uthash */
-    struct transaction *active; /* ongoing or ending */
+    struct transaction *active; /* list of ongoing and ending transactions */
     struct uuid hold_id;        /* id of the latest commit_hold */
     uint64_t hold_until_ms;     /* 0: the latest hold has ended */
 };
@@ -356,7 +356,8 @@ static enum kafka_error complete_decide(struct replicated_write *w,
         return KAFKA_NOT_COORDINATOR;
     }
     if (!transaction_is_ending(&t->state)) {
-        return KAFKA_NONE; /* an administrator has written another state */
+        /* Write nothing: an administrator has changed the state meanwhile. */
+        return KAFKA_NONE;
     }
     struct transaction_state next = transaction_complete(&t->state, now_ms);
     put_record(w, t, id_text(t), &next, NULL, 0, now_ms);

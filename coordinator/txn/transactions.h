@@ -112,8 +112,10 @@ struct transaction_request {
     uint64_t deadline_ms;
     /* The request wrote a PrepareCommit or PrepareAbort. */
     bool ends;
-    bool fenced;  /* the request's PrepareAbort fenced the previous producer */
-    bool doubted; /* an END that may belong to an earlier transaction */
+    bool fenced; /* the request's PrepareAbort fenced the previous producer */
+    /* The EndTxn was rejected, because it may belong to an earlier
+     * transaction. */
+    bool doubted;
     struct replicated_write write;
     struct env_deferred deferred;
 };

@@ -39,7 +39,7 @@ static bool is_own_host(const struct rest_settings *s, const char *host)
 static bool check_host(struct rest_call *call, const struct rest_settings *s)
 {
     if (call->request.host.p == NULL) {
-        return true; /* HTTP/1.0, so not a browser */
+        return true; /* Allow the request: browsers always send Host. */
     }
     const char *host = copy(call, without_port(call->request.host));
     if (!is_own_host(s, host)) {

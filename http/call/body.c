@@ -27,8 +27,9 @@ static bool admit(struct call *c, uint64_t size)
     }
     if (size > most && c->pub.request.chunked &&
         (c->route->flags & REST_STREAMED_BODY) != 0) {
-        return check_memory(c,
-                            most); /* the route is about to drop the excess */
+        /* Count only `most` bytes, because the route is about to drop the
+         * excess. */
+        return check_memory(c, most);
     }
     if (size > most) {
         rest_fail(

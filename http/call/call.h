@@ -39,7 +39,7 @@ struct rest_route {
 };
 struct rest_error {
     enum http_status status;
-    enum kafka_error kafka; /* or KAFKA_NONE */
+    enum kafka_error kafka; /* the underlying Kafka error, or KAFKA_NONE */
     const char *message;
 };
 /* A set of routes with common conventions. http/routes.c lists all sets. */
@@ -62,10 +62,12 @@ struct rest_call {
     struct http_request request;
     /* The prefix that was removed from request.path, or "". */
     const char *path_prefix;
-    const char *user;    /* without "User:"; NULL on a public route */
-    bool tls;            /* the connection is encrypted */
-    struct buffer body;  /* application/json or any "+json" type */
-    struct json_in json; /* the body; absent if it is empty or streamed */
+    /* The user name without "User:"; NULL on a public route. */
+    const char *user;
+    bool tls; /* the connection is encrypted */
+    /* The request body, of type application/json or any "+json" type. */
+    struct buffer body;
+    struct json_in json; /* the parsed body; absent if empty or streamed */
     bool body_ended;     /* the whole body has arrived; see rest_body_more */
     struct json_out out; /* the response */
     const char *content_type; /* the response's type; the route may change it */
@@ -99,10 +101,11 @@ bool rest_accepts(const struct rest_call *call, const char *type);
 enum rest_need { REST_OPTIONAL, REST_REQUIRED };
 bool rest_query_int(struct rest_call *call, const char *name, int64_t min,
                     int64_t max, int64_t *out);
-/* `choices` is like "auto|base64"; `out` is the index. */
+/* Reads a query parameter that must be one of `choices`, such as "auto|base64".
+ * Sets *out to the index of the choice. */
 bool rest_query_choice(struct rest_call *call, const char *name,
                        const char *choices, int *out);
-/* Checks that the query has no parameters but `names`, like "a|b". */
+/* Checks that every query parameter is listed in `names`, such as "a|b". */
 bool rest_query_is(struct rest_call *call, const char *names);
 bool rest_field(struct rest_call *call, struct json_in object, const char *name,
                 enum rest_need need, enum json_in_type type,
@@ -169,7 +172,7 @@ void rest_fail(struct rest_call *call, enum http_status status,
 bool rest_failed(struct rest_call *call, int16_t code, struct wire_str detail,
                  const char *action, ...) __attribute__((format(printf, 4, 5)));
 enum http_status rest_status_of(int16_t code);
-/* A static sentence about a Kafka error, with what to do. */
+/* Returns a sentence that explains a Kafka error and says what to do. */
 const char *rest_reason_of(int16_t code);
 
 #define REST_EVENT_STREAM "text/event-stream"

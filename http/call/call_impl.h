@@ -43,8 +43,9 @@ enum rest_method {
     REST_BY_CERTIFICATE
 };
 struct rest_identity {
-    const char *host;             /* the client's IP address */
-    const char *certificate_user; /* or NULL */
+    const char *host; /* the client's IP address */
+    /* The user that the TLS certificate names, or NULL. */
+    const char *certificate_user;
     enum rest_method method;
     int64_t expires_ms; /* wall clock; 0: never */
     /* The MAC key derived from the user's credentials

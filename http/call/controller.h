@@ -16,7 +16,7 @@ void rest_metadata_sync(struct rest_call *call, rest_step next);
 
 /* The cluster's random secret, or NULL if it has none yet. */
 const char *rest_secret(const struct rest_call *call);
-/* Creates the secret if there is none. */
+/* Creates the cluster's secret if it is missing, then runs `next`. */
 void rest_secret_ensure(struct rest_call *call, rest_step next);
 
 #endif

@@ -24,8 +24,8 @@ struct rest_kafka_options {
     int16_t api_key, version;
     const void *request;
     rest_kafka_done done;
-    int32_t retry_ms;    /* 0: LIMIT_REST_TIMEOUT_MS */
-    struct arena *arena; /* for the response; NULL: the call's */
+    int32_t retry_ms;    /* how long to retry; 0: LIMIT_REST_TIMEOUT_MS */
+    struct arena *arena; /* holds the response; NULL: use the call's arena */
     bool to_broker; /* send to `broker`, not to the leader or coordinator */
     node_id broker;
     bool optional; /* without a response, `done` gets NULL */

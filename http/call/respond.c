@@ -18,7 +18,8 @@ void rest_header(struct rest_call *call, const char *name, const char *value)
     }
 }
 
-/* Records are untrusted: a browser must never run or embed a response. */
+/* Forbids browsers to run or embed the response, because records are
+ * untrusted. */
 static void add_safety_headers(struct rest_call *call)
 {
     rest_header(call, "X-Content-Type-Options", "nosniff");

@@ -66,7 +66,9 @@ bool rest_settings_read(const struct broker_config *c,
     why[0] = '\0';
     if (out->address[0] == '\0' ||
         config_listeners_read(c, &out->listeners, why, why_size) != ERR_OK ||
-        out->listeners.n == 0) { /* a dedicated controller serves no clients */
+        out->listeners.n == 0) {
+        /* A dedicated controller has no client listeners, and so no REST
+         * API. */
         return false;
     }
     if (!config_address_split(out->address, out->host, sizeof out->host,

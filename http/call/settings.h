@@ -7,7 +7,7 @@
 
 #include "config/listeners.h"
 
-/* Lives as long as the configuration. */
+/* The REST API's settings. The strings live as long as the configuration. */
 struct rest_settings {
     const char *address;
     char host[LIMIT_ADDRESS];
@@ -27,7 +27,8 @@ struct rest_settings {
  * misconfigured (`why` has the reason). */
 bool rest_settings_read(const struct broker_config *c,
                         struct rest_settings *out, char *why, size_t why_size);
-/* Writes a sentence if the listener is misconfigured or exposed. */
+/* Writes a warning to `why` if the HTTP listener is misconfigured or
+ * exposed. */
 bool rest_settings_warning(const struct broker_config *c, char *why,
                            size_t why_size);
 

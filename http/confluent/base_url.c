@@ -6,7 +6,7 @@
 
 #include "http/confluent/proxy.h"
 
-#define PART_MAX 262 /* a DNS name and a port */
+#define PART_MAX 262 /* fits a DNS name and a port */
 
 /* The first item of a comma-separated header. Each proxy appends an item, so
  * the first describes the client's request. */
@@ -17,7 +17,8 @@ static struct http_text first_item(const struct http_request *request,
     return list.n > 0 ? http_text_trim(http_text_take(&list, ',')) : list;
 }
 
-/* A parameter of Forwarded (RFC 7239), or else the older header. */
+/* Returns `parameter` from the Forwarded header (RFC 7239), or else the first
+ * value of the legacy header `header`. */
 static struct http_text forwarded(const struct http_request *request,
                                   const char *parameter, const char *header)
 {

@@ -10,7 +10,8 @@
 
 #include "http/confluent/record_format.h"
 
-/* Names in a subscription, and bytes of its pattern. */
+/* The most topic names in a subscription, and the maximum size of its
+ * pattern. */
 #define LIMIT_INSTANCE_TOPICS 256
 #define LIMIT_INSTANCE_PATTERN 4096
 
@@ -37,7 +38,8 @@ struct instance_topic {
     struct instance_partition *partitions;
     int32_t n_partitions;
     int32_t first; /* index of the partition to read first; rotates */
-    /* The topic was deleted; rechecked by each request, not encoded. */
+    /* The topic was deleted. This flag is not saved; each request checks
+     * again. */
     bool deleted;
 };
 

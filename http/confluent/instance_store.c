@@ -8,7 +8,8 @@
 #include "net/api/rest/instance_copies.h"
 
 #define HOLDERS 3
-#define CONFLICTS_MAX 20 /* save conflicts per request */
+/* The most save conflicts that a request tolerates. */
+#define CONFLICTS_MAX 20
 
 struct holder {
     node_id node;

@@ -3,7 +3,7 @@
 #include "http/records/topic.h"
 
 #define DESCRIBE_CONFIGS_VERSION 4
-#define ITEM_BYTES 500 /* roughly the JSON of one topic or partition */
+#define ITEM_BYTES 500 /* roughly the JSON size of a topic or partition */
 
 bool proxy_is_in_sync(const struct metadata_response_partition *p, int32_t node)
 {

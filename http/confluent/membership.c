@@ -226,8 +226,8 @@ static void check_topics(struct rest_call *call)
     for (int i = 0; i < c->instance.n_topics; i++) {
         if (image_topic_by_id(call->shard->image, &c->instance.topics[i].id) ==
             NULL) {
-            /* Either the topic was deleted, or this broker's metadata is
-             * stale. */
+            /* Refresh the metadata, to tell a deleted topic from stale
+             * metadata. */
             rest_metadata_sync(call, mark_deleted);
             return;
         }

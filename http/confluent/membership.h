@@ -19,7 +19,7 @@ enum consumer_update {
     UPDATE_AFTER_SEEK,
     /* Renews the membership, and keeps the assignment. */
     UPDATE_FOR_COMMIT,
-    /* Auto-commits if it can, before all partitions are released. */
+    /* Tries to auto-commit, because all partitions are about to be released. */
     UPDATE_FOR_RELEASE,
 };
 void consumer_update(struct rest_call *call, enum consumer_update purpose,

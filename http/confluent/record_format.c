@@ -5,7 +5,7 @@
 #include "http/confluent/stored_json.h"
 #include "http/limits.h"
 
-#define HEADER_BYTES_MIN 10 /* {"key":""} */
+#define HEADER_BYTES_MIN 10 /* the size of the shortest header, {"key":""} */
 
 const struct format_names format_names[N_FORMATS] = {
     {"binary", "BINARY", "application/vnd.kafka.binary.v2+json"},

@@ -86,7 +86,7 @@ static void rewrite_number(struct rewriter *w)
 {
     struct buffer *digits = &w->scratch;
     if (w->p[0] == '-' && w->p[1] == '0' && strspn(w->p + 2, ".eE") == 0) {
-        w->p++; /* integers have no negative zero */
+        w->p++; /* write the integer -0 as 0 */
     }
     copy(w, *w->p == '-');
     size_t whole = strspn(w->p, "0123456789");

@@ -3,7 +3,7 @@
 #include "http/confluent/record_format.h"
 #include "http/confluent/routes.h"
 
-#define RESULT_BYTES 64 /* roughly the JSON for one record */
+#define RESULT_BYTES 64 /* roughly the size of one record's JSON result */
 
 struct producing {
     struct rest_produce produce;

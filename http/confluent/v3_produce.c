@@ -8,7 +8,7 @@
 #include "http/confluent/v3_resource.h"
 #include "http/limits.h"
 
-#define REPORT_BYTES 256 /* roughly the JSON result of one record */
+#define REPORT_BYTES 256 /* roughly the size of one record's JSON result */
 /* Each round waits for a commit, so a fast sender needs large rounds. While
  * pieces of at least PIECE_BYTES arrive, a round collects up to ROUND_BYTES. */
 #define PIECE_BYTES 4096

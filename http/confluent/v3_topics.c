@@ -11,7 +11,9 @@
 #define CREATE_PARTITIONS_VERSION 3
 #define DELETE_TOPICS_VERSION 5
 #define ALTER_CONFIGS_VERSION 1
-#define CHANGES_MAX 200 /* more than a topic has configuration keys */
+/* The most configuration changes in a request. A topic has fewer keys than
+ * this. */
+#define CHANGES_MAX 200
 
 enum { OPERATION_SET, OPERATION_DELETE }; /* Kafka's protocol values */
 

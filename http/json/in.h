@@ -23,7 +23,7 @@ enum json_in_type {
     JSON_IN_OBJECT,
 };
 struct json_in_error {
-    const char *why; /* a static phrase */
+    const char *why; /* what is wrong, as a phrase */
     size_t at;
     bool incomplete; /* more input could make the text valid */
     bool too_deep;

@@ -15,7 +15,8 @@
 #include "schema/produce.h"
 
 #define BATCH_BYTES_MAX (1 << 20)
-/* Upper bounds of the encoded lengths and deltas. */
+/* The most bytes that the length and delta fields add to a record, and to a
+ * record header. */
 #define RECORD_OVERHEAD 36
 #define HEADER_OVERHEAD 10
 /* The cost of setting up a compressor, expressed in bytes copied. */
@@ -23,7 +24,7 @@
 #define ATTEMPT_MS 5000
 
 struct lane {
-    int32_t partition; /* must be the first field */
+    int32_t partition; /* must be first, for rest_partition_order */
     int32_t *sequence;
     struct rest_record **records; /* the records without a result yet */
     int32_t n_left, n_batched;

@@ -28,10 +28,12 @@ struct rest_record {
 
 struct rest_produce {
     struct wire_str topic;
-    struct rest_record *records; /* first count them with rest_admit_records */
+    /* The caller must first pass the record count to rest_admit_records. */
+    struct rest_record *records;
     int32_t n_records;
     enum batch_codec codec;
-    bool auto_create;   /* if auto.create.topics.enable allows it */
+    /* Create a missing topic, if auto.create.topics.enable allows it. */
+    bool auto_create;
     int32_t timeout_ms; /* 0: LIMIT_REST_TIMEOUT_MS */
     /* If set, a record that the leader rejects for its size, key or timestamp
      * fails alone. If not set, the later records for the same partition are not

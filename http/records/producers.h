@@ -17,7 +17,7 @@ struct rest_producer {
     struct rest_producer *next;
 };
 struct rest_producer *rest_producer_new(int64_t id, int16_t epoch);
-void rest_producer_free(struct rest_producer *p); /* may be NULL */
+void rest_producer_free(struct rest_producer *p); /* accepts NULL */
 /* The next sequence number; lives as long as the producer. */
 int32_t *rest_producer_sequence(struct rest_producer *p,
                                 const struct uuid *topic, int32_t partition);

@@ -17,7 +17,7 @@
 /* What a record and a header add to a page, besides their bytes. */
 #define RECORD_COST 64
 #define HEADER_COST 16
-/* Roughly a stored record's lengths and deltas. */
+/* The approximate size of a stored record's length and delta fields. */
 #define RECORD_FRAMING 12
 /* The longest wait of one Fetch. New partitions are noticed only between
  * fetches. */

@@ -38,7 +38,7 @@ struct rest_read_record {
 /* The state of one read, which must live as long as the call. */
 struct rest_read {
     struct wire_str topic;
-    struct uuid topic_id; /* zero: set by rest_read_open */
+    struct uuid topic_id; /* if zero, rest_read_open fills it in */
     /* The read position in each partition, sorted by partition. The route may
      * change the offsets between pages. */
     struct rest_position *positions;

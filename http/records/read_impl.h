@@ -49,7 +49,8 @@ struct reading {
     rest_step resolved;
 };
 
-/* Starts an operation. */
+/* Sets up the call's state for one operation on `read`, which ends by calling
+ * `done`. */
 struct reading *reading_begin(struct rest_call *call, struct rest_read *read,
                               rest_step done);
 /* Frees the current request and its response. */

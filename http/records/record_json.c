@@ -137,7 +137,8 @@ static bool read_fields(struct record_reader *r, struct json_in object,
     return true;
 }
 
-/* `prefixed`: unless an encoding is named, "base64:" marks binary data. */
+/* Reads a key or value. If `prefixed` is set and no encoding is named, the
+ * prefix "base64:" marks binary data. */
 static bool read_data(struct record_reader *r, const struct json_in *fields,
                       enum field field, bool prefixed, struct wire_bytes *out)
 {
@@ -165,7 +166,8 @@ static bool read_data(struct record_reader *r, const struct json_in *fields,
         return invalid(r, field, "a string");
     } else if (r->command_line &&
                !json_in_parse_with(value.p, value.n, 1, true, &value, NULL)) {
-        /* UTF-8 cannot hold the surrogate. A JSON value keeps its escape. */
+        /* Reject the text, because UTF-8 cannot encode an unpaired surrogate.
+         * The JSON encoding above accepts it, and stores the escape. */
         return invalid(r, field, "text without an unpaired UTF-16 surrogate");
     } else if (prefixed && !named &&
                base64_has_prefix(text.p, (size_t)text.n)) {

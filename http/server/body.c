@@ -63,7 +63,7 @@ static bool is_trailer(struct http_text line)
            !http_text_is_word(name, "connection");
 }
 
-/* `line` is without its LF. */
+/* The caller has removed the final LF from `line`. */
 static enum http_body_state read_line(struct http_body *b,
                                       struct http_text line)
 {

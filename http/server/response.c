@@ -138,7 +138,8 @@ void http_response(struct http_exchange *c, enum http_status status,
     exchange_release(c);
 }
 
-/* A stream that is not chunked is ended by closing the connection. */
+/* Whether a streamed response is chunked. If not, closing the connection ends
+ * the response. */
 static bool is_chunked(const struct http_exchange *c)
 {
     return !c->rq.v1_0 && !c->rq.head;

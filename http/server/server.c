@@ -181,7 +181,8 @@ enum http_body_state http_body_take(struct http_exchange *c,
     return body->state;
 }
 
-/* When the buffer is full, reading pauses. */
+/* Returns the free part of the input buffer. Reading pauses when there is
+ * none. */
 static struct iovec on_alloc(struct env_stream *stream)
 {
     struct http_exchange *c = env_stream_arg(stream);

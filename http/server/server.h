@@ -55,10 +55,13 @@ void http_server_free(struct http_server *server);
 /* These callbacks never run after the exchange has ended, or from within the
  * functions below. */
 struct http_events {
-    void (*readable)(void *arg); /* http_body_take has more */
-    void (*stalled)(void *arg);  /* the body is too slow; end the exchange */
-    void (*drained)(void *arg);  /* all streamed output has been written */
-    void (*gone)(void *arg);     /* the client is gone; end the exchange */
+    void (*readable)(void *arg); /* more body is ready for http_body_take */
+    /* The request body arrives too slowly. The handler must end the
+     * exchange. */
+    void (*stalled)(void *arg);
+    void (*drained)(void *arg); /* all streamed output has been written */
+    /* The client has disconnected. The handler must end the exchange. */
+    void (*gone)(void *arg);
 };
 void http_watch(struct http_exchange *exchange,
                 const struct http_events *events, void *arg);

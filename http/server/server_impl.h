@@ -22,7 +22,7 @@ struct http_exchange {
     void *peer;
     enum exchange_state state;
     bool closed, input_ended;
-    bool surplus; /* accepted only to be rejected */
+    bool surplus; /* over the connection limit; gets only a 503 response */
     /* Time of the last state change or request body progress. */
     uint64_t since_ms;
 

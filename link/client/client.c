@@ -12,7 +12,8 @@
 #include "schema/find_coordinator.h"
 #include "schema/metadata.h"
 
-/* Known brokers that SOURCE_ANY_BROKER tries besides the bootstrap servers. */
+/* The number of known brokers that a SOURCE_ANY_BROKER call tries besides the
+ * bootstrap servers. */
 #define ANY_EXTRA_ATTEMPTS 3
 
 /* ---- the pool ------------------------------------------------------------ */
@@ -81,7 +82,8 @@ static void back_off(struct source_broker *broker)
     env_timer_stop(&broker->timer);
 }
 
-/* Fails the first call, or all. A callback may free the client. */
+/* Fails the broker's first queued call, or every call if `all` is set. A call's
+ * callback may free the client. */
 static void fail_calls(struct source_broker *broker, bool all, enum err status,
                        const char *why)
 {

@@ -63,7 +63,7 @@ struct source_call {
      * or ID@HOST:PORT behind a gateway. A Metadata response then updates the
      * known brokers only if `node` is SOURCE_ANY_BROKER. */
     const char *address;
-    bool session; /* uses a second connection to that address */
+    bool session; /* use a separate connection to `address` */
     /* The API's request struct, valid for every version in the range. It is
      * encoded later, so it must not point into the metadata image. */
     const void *request;
@@ -83,7 +83,7 @@ struct source_call {
     bool sent;                   /* the broker may have received the request */
     int version;
     const void *response; /* the API's response struct, or NULL */
-    size_t response_size; /* on the wire */
+    size_t response_size; /* the response's encoded size */
     /* The id of the connection that carried the call; unique in the pool, and
      * not 0. */
     uint64_t connection;

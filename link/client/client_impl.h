@@ -32,11 +32,11 @@ struct source_broker {
     struct source_client *client;
     char address[LIMIT_ADDRESS];
     struct source_connection *connection;
-    struct source_call *calls; /* the first may be in flight */
-    struct env_timer timer;    /* the next attempt */
+    struct source_call *calls; /* queued calls; the first may be in flight */
+    struct env_timer timer;    /* schedules the next attempt */
     uint64_t retry_ms;
     unsigned n_failures; /* failures since the last response */
-    bool listed;         /* in the latest Metadata response */
+    bool listed;         /* the latest Metadata response listed this broker */
     bool session;
     struct source_broker *next; /* in client->addressed */
     UT_hash_handle hh;
@@ -48,7 +48,7 @@ struct source_client {
     unsigned references;
     bool freed;                    /* the owner has called source_client_free */
     struct source_broker *brokers; /* uthash */
-    struct source_broker any;      /* SOURCE_ANY_BROKER */
+    struct source_broker any;      /* queues the SOURCE_ANY_BROKER calls */
     struct source_broker unknown;  /* fails calls to nodes without an address */
     struct source_broker *addressed; /* for calls that name an address */
     unsigned any_position, any_attempts;

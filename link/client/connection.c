@@ -311,7 +311,9 @@ static int choose_version(const struct source_connection *c,
         return 0;
     }
     if (api->offer_min < 0) {
-        return (uint8_t)call->min_version; /* our own APIs are not advertised */
+        /* Brokers do not advertise Flotilla's own APIs, so there is nothing to
+         * negotiate. */
+        return (uint8_t)call->min_version;
     }
     int version = call->pinned ? call->min_version : api->offer_max;
     if (call->max_version > 0 && call->max_version < version) {

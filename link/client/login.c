@@ -201,8 +201,9 @@ static void on_token_verdict(struct source_call *call)
     struct source_connection *c = call->arg;
     const struct sasl_authenticate_response *r = call->response;
     if (r->error_code == KAFKA_NONE && r->auth_bytes.n > 0) {
-        buffer_append(&c->login.message, "\1",
-                      1); /* acknowledges a rejection */
+        /* The server rejected the token, and expects this byte as an
+         * acknowledgement. */
+        buffer_append(&c->login.message, "\1", 1);
         send_message(c, on_outcome);
     } else {
         on_outcome(call);
@@ -265,7 +266,8 @@ static bool kerberos_open(struct source_connection *c)
     struct source_kerberos *k = &c->login.kerberos;
     char host[LIMIT_ADDRESS], service[2 * LIMIT_ADDRESS];
     int32_t port;
-    env_worker_leave_pool(); /* only the first step contacts the KDC */
+    /* Leave the worker pool, because this first step may block on the KDC. */
+    env_worker_leave_pool();
     enum err e =
         s->for_command
             ? gss_client_new(s->principal, s->command.keytab_path,

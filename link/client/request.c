@@ -12,7 +12,8 @@
 #include "schema/metadata.h"
 
 #define PAUSE_MS 100
-/* The initial ApiVersions timeout. It doubles while it proves too short. */
+/* The initial ApiVersions timeout. It doubles after each pass over the brokers
+ * in which it expired. */
 #define GREETING_MS 1000
 /* A connection that was idle this long is replaced before the next request,
  * because its broker may have hung meanwhile. */

@@ -28,7 +28,8 @@ struct source_settings {
     uint32_t backoff_ms, backoff_max_ms;
     uint32_t fetch_wait_ms, fetch_bytes, fetch_partition_bytes;
     bool uses_tls;
-    struct tls_options tls; /* without trust.data: the system's CAs */
+    /* If trust.data is NULL, the system's CAs are trusted. */
+    struct tls_options tls;
     enum source_mechanism mechanism;
     const char *user, *password;
     /* `user` and `password` are a delegation token's id and HMAC. */

@@ -215,7 +215,7 @@ void anchor_compare(struct cursor *c, const struct fetch_response_partition *r)
                      ". If this lasts, rebuild the mirror or fail over.",
                      r->high_watermark, c->at.offset);
     } else if (status == ERR_NOT_FOUND) {
-        return; /* the response had no space for this partition */
+        return; /* fetch again: the response had no space for this partition */
     } else if (status == ERR_OK && frame.magic < BATCH_MAGIC) {
         c->notice =
             "The source uses message format v0 or v1, so a truncation of its "

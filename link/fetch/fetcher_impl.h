@@ -22,8 +22,9 @@
 
 /* The request that an attached cursor needs next, most urgent first. */
 enum cursor_step {
-    STEP_RETENTION,  /* read the source's compaction settings */
-    STEP_VALIDATE,   /* check that the source's log still contains ours */
+    STEP_RETENTION, /* read the source's compaction settings */
+    /* Check that the source's log still contains the mirror's records. */
+    STEP_VALIDATE,
     STEP_FIND_START, /* after OFFSET_OUT_OF_RANGE: read the log start */
     STEP_FIND_END,   /* then read the log end, to detect a truncation */
     STEP_FETCH
@@ -104,7 +105,7 @@ struct cursor {
 
     uint64_t lookup_ms; /* when to send the next Metadata request */
     bool in_lookup;
-    uint64_t regressed_ms; /* since when the source's epoch is too low, or 0 */
+    uint64_t regressed_ms; /* when the source's epoch was first too low, or 0 */
     bool isolated; /* fetched alone, to find the cause of an oversized response
                     */
     uint64_t
@@ -150,15 +151,16 @@ struct feed {
     node_id node;
     struct cursor *cursors;            /* least recently served first */
     struct cursor *by_source_id;       /* the same cursors, as a uthash table */
-    struct exchange *exchange;         /* in flight, or NULL */
-    struct env_timer timer;            /* the next request */
+    struct exchange *exchange;         /* the request in flight, or NULL */
+    struct env_timer timer;            /* schedules the next request */
     int32_t session_id, session_epoch; /* KIP-227; epoch 0: a full request */
     /* The next Fetch must be a full request, as after a failure or after
      * partitions were added or removed. */
     bool session_stale;
     uint32_t quota_bytes; /* a smaller fetch size, under a quota; 0: none */
-    uint64_t
-        withheld_ms; /* since when a quota has emptied every response, or 0 */
+    /* When a quota began to empty every response; 0: the last response was not
+     * emptied. */
+    uint64_t withheld_ms;
     /* The id of the connection that carried the last response; 0 after a
      * failure. */
     uint64_t connection;

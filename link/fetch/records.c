@@ -7,14 +7,14 @@
 #include "link/fetch/fetcher_impl.h"
 #include "schema/fetch.h"
 
-#define MAGIC_AT 16 /* in every message format */
+#define MAGIC_AT 16 /* offset of the magic byte, in every message format */
 
 /* ---- batch headers ------------------------------------------------------- */
 struct preview {
     int64_t end;
     int32_t last_epoch;
     bool has_gaps;
-    bool opaque; /* an old format, or malformed */
+    bool opaque; /* the records are in an old format, or malformed */
 };
 
 static struct preview preview_records(const struct attachment *at,

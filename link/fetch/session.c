@@ -13,7 +13,7 @@
  * and the minimum interval between Fetch requests that return nothing. */
 #define SHORT_WAIT_MS 10
 #define THROTTLE_MAX_MS 30000
-#define QUOTA_WINDOW_MS 10000 /* Kafka's default */
+#define QUOTA_WINDOW_MS 10000 /* the default length of Kafka's quota window */
 #define QUOTA_BYTES_MIN 1024
 
 /* ---- the request --------------------------------------------------------- */
@@ -38,7 +38,8 @@ static struct plan plan_request(struct feed *feed)
     struct plan plan = {0};
     if (feed->session_stale) {
         feed->session_stale = false;
-        feed->session_epoch = 0; /* also closes the old session */
+        /* Epoch 0 closes the old fetch session and opens a new session. */
+        feed->session_epoch = 0;
     }
     for (struct cursor *c = feed->cursors; c != NULL; c = c->at.next) {
         c->at.in_session &= feed->session_epoch != 0;

@@ -39,7 +39,7 @@ struct fetcher_status {
      * unknown. */
     int64_t lag_ms;
     int64_t skipped_offsets; /* deleted on the source before they were copied */
-    uint64_t bytes;          /* copied by this leader */
+    uint64_t bytes;          /* bytes that this leader has copied */
 };
 
 /* Returns false if this shard does not lead the partition, or the partition is

@@ -13,7 +13,7 @@ struct auto_finalize {
     uint64_t finished_ms; /* when the last change completed; 0: never */
 };
 
-/* Starts to raise the feature level if the time has come. */
+/* Starts raising the feature level if automatic finalization is due. */
 void auto_finalize_tick(struct metadata *m);
 /* The time until the feature level is raised; -1 if automatic finalization is
  * off. */

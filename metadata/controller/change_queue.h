@@ -18,8 +18,9 @@ struct change_queue {
     /* The end of the last producer id block that this controller decided; 0:
      * none. */
     int64_t producer_ids_end;
-    struct work *works;    /* the queued changes, oldest first */
-    struct work *proposed; /* in the log and not applied yet; or NULL */
+    struct work *works; /* the queued changes, oldest first */
+    /* The change in the log but not applied yet, or NULL. */
+    struct work *proposed;
     int n_works;
 };
 

@@ -9,7 +9,7 @@
 #include "metadata/placement/replica_policy.h"
 #include "metadata/placement/leader_racks.h"
 
-/* The time between two rounds. */
+/* The time between two maintenance rounds. */
 #define ROUND_MS 250
 /* The time until the balance is checked again after it was found even. */
 #define BALANCE_MS 30000

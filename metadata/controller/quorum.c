@@ -14,7 +14,7 @@
 #include "metadata/controller/voters.h"
 
 #define BEHIND_MS 10000
-/* A voter is replaced after at most this much silence. */
+/* The longest time that a voter may be silent before it is replaced. */
 #define EXCHANGE_MS 300000
 
 struct candidates {

@@ -66,7 +66,7 @@ static void release_if_unlinked(struct decide *d,
     }
 }
 
-/* Repeating an undelete succeeds, as does repeating a purge. */
+/* Restores a deleted topic as `name`. A repeated request succeeds too. */
 static void undelete(struct decide *d, const struct image_topic *topic,
                      const char *name, struct metadata_topic_result *result)
 {

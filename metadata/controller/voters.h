@@ -21,9 +21,9 @@ struct voter_candidate {
     enum voter_setting setting;
     bool dedicated; /* a dedicated controller */
     bool is_new;    /* the broker has joined but not registered */
-    bool drained;   /* chosen only if there are too few others */
-    bool absent;    /* the broker is down; chosen after drained brokers */
-    bool chosen;    /* output of voters_choose */
+    bool drained; /* a drained broker votes only if there are too few others */
+    bool absent;  /* the broker is down; chosen after drained brokers */
+    bool chosen;  /* output of voters_choose */
 };
 
 /* Returns how many of the candidates should vote. */

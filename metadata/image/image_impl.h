@@ -12,7 +12,7 @@
  * convertible. */
 struct topic_node {
     struct image_topic topic;
-    bool stale; /* not named yet by the dump being loaded */
+    bool stale; /* the dump being loaded has not listed this topic yet */
     UT_hash_handle by_name;
     UT_hash_handle by_id;
 };
@@ -35,7 +35,7 @@ struct image_answer {
     log_index index;
     uint8_t *answer;
     uint32_t size;
-    UT_hash_handle hh; /* in order of insertion, as uthash keeps it */
+    UT_hash_handle hh; /* uthash iterates in insertion order */
 };
 
 struct image {

@@ -106,7 +106,8 @@ static void check_settings(const struct image *image)
     }
 }
 
-/* Once raised, the feature level is also stored as a feature. */
+/* Asserts that the features are sorted, and that FEATURE_LEVEL matches
+ * image->level. */
 static void check_features(const struct image *image)
 {
     unsigned level = 0;

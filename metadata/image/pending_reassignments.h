@@ -9,8 +9,8 @@
 
 struct reassignment_node {
     struct image_move move; /* first, so the pointers are convertible */
-    bool stale;             /* not named yet by the dump being loaded */
-    int at;                 /* position in reassignments.list */
+    bool stale; /* the dump being loaded has not listed this move yet */
+    int at;     /* position in reassignments.list */
     UT_hash_handle hh;
 };
 

@@ -25,10 +25,12 @@ struct image;
 struct image_config;
 struct reader;
 
-#define LIMIT_LINKS 32 /* each link has connections from every shard */
+/* The most links in a cluster. Each link needs connections from every shard. */
+#define LIMIT_LINKS 32
 #define LIMIT_LINK_NAME 64
 #define LIMIT_LINK_SETTINGS 64
-#define LIMIT_LINK_VALUE 32767 /* bytes of a setting, such as a PEM bundle */
+/* The maximum size of a setting's value, such as a PEM bundle. */
+#define LIMIT_LINK_VALUE 32767
 
 /* These values are stored on disk: add new ones only at the end. */
 enum link_phase {

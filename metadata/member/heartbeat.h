@@ -13,12 +13,12 @@ struct metadata;
 
 enum heartbeat_code {
     HEARTBEAT_OK,
-    HEARTBEAT_UNKNOWN, /* not registered */
+    HEARTBEAT_UNKNOWN, /* the broker is not registered */
     HEARTBEAT_REFUSED  /* another directory has this node id */
 };
 
 struct heartbeat {
-    struct uuid registration; /* request id */
+    struct uuid registration; /* the id of the registration request */
     struct call *registering;
     log_index registered; /* index of the registration; 0: none yet */
     uint64_t begun_ms;    /* time of heartbeat_start */

@@ -90,7 +90,8 @@ void decide_join(struct decide *d, const struct change *change)
                "the cluster has reached the maximum number of brokers: remove "
                "one first with `flotilla node remove`");
     } else {
-        /* ids up to LIMIT_SEEDS belong to the founders */
+        /* Skip replica ids up to LIMIT_SEEDS, which belong to the seed
+         * brokers. */
         replica_id id =
             d->next_replica > LIMIT_SEEDS ? d->next_replica : LIMIT_SEEDS + 1;
         const struct image_joined record = {.node = new->node,

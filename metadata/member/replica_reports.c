@@ -19,7 +19,7 @@ struct pending {
 };
 
 struct replica_reports {
-    struct pending *pending; /* by report.id */
+    struct pending *pending; /* uthash, by report.id */
 };
 
 struct replica_reports *replica_reports_new(void)

@@ -41,7 +41,8 @@ int image_survivors(const struct image *image, const struct partition_id *id,
     const struct image_partition *p = &topic->partitions[id->partition];
     int n = 0;
     add_survivors(image, p->replicas, p->n_replicas, out, &n);
-    /* The replicas of a reassignment may already have joined the Raft group. */
+    /* Include a reassignment's replicas, which may already have joined the Raft
+     * group. */
     if (now != NULL) {
         add_survivors(image, now->target, now->n_target, out, &n);
         add_survivors(image, now->given, now->n_given, out, &n);
@@ -166,7 +167,7 @@ static const struct group_replica *choose(const struct decide *d,
             chosen = &left[i];
         }
     }
-    if (chosen == NULL && n > 0) { /* the request's list is outdated */
+    if (chosen == NULL && n > 0) {
         decide_refuse(
             result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
             "The partition's replicas changed during the request. Retry.");

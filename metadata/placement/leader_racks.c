@@ -67,7 +67,8 @@ enum err leader_racks_check(const struct image *image,
     return ERR_INVALID;
 }
 
-/* `moving` counts the reassignments in progress. */
+/* Starts the reassignments that the topic's leader.racks requires. *moving
+ * counts the reassignments in progress. */
 static void pin_topic(struct decide *d, const struct image_topic *topic,
                       int *moving)
 {

@@ -170,7 +170,7 @@ static void cancel_move(struct decide *d, const struct image_partition *p,
     }
     struct image_move back = *now;
     if (same_nodes(now->target, now->n_target, now->origin, now->n_origin)) {
-        return; /* already cancelled */
+        return; /* the reassignment is already cancelled */
     }
     back.n_target = now->n_origin;
     for (int i = 0; i < now->n_origin; i++) {

@@ -222,7 +222,9 @@ void decide_replace(struct decide *d, const struct image_broker *new)
         broker.directory = new->directory;
         broker.peer_address = new->peer_address;
         broker.live = false;
-        broker.epoch = 0; /* 0 stands for the index of this log entry */
+        /* Epoch 0 is replaced by the log entry's index when the record is
+         * applied. */
+        broker.epoch = 0;
         record_put_broker(decide_records(d), &broker);
         if (broker.listeners != NULL) {
             record_put_broker_listeners(decide_records(d), &broker);

@@ -225,8 +225,8 @@ static bool is_of_client(const struct asking *a, const struct acl *acl)
     return is_of_host(a, acl) && is_of_user(acl, a->q->user);
 }
 
-/* Allowing some operations implies Describe or DescribeConfigs. Denying them
- * implies nothing. */
+/* Whether the ACL covers `operation`. Allowing some operations also allows
+ * Describe or DescribeConfigs; a deny ACL has no such effect. */
 static bool is_of_operation(const struct acl *acl, enum acl_operation operation)
 {
     uint8_t of = acl->operation;

@@ -74,7 +74,7 @@ struct acl_word {
     int8_t number;
 };
 extern const struct acl_word acl_operations[], acl_resources[];
-/* The name of a number, or "unknown". */
+/* Returns the name that `words` has for `number`, or "unknown". */
 const char *acl_word(const struct acl_word *words, int number);
 
 /* Whether the ACL's enum values are all valid, and none is a filter-only value

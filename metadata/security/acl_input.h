@@ -10,7 +10,7 @@
 
 /* The principal without "User:". */
 const char *acl_user(const struct acl *acl);
-/* Adds "User:" unless the name begins with it. */
+/* Prepends "User:" to `user`, unless the prefix is already there. */
 char *acl_input_principal(const char *user, struct arena *a);
 /* Turns typed text into the ACL that it means: the principal is a user, and a
  * name that ends with * is a prefix. Returns NULL, or a sentence that says why

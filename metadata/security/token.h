@@ -21,9 +21,9 @@ struct token {
     char *scram[2];
 };
 struct buffer;
-struct reader; /* base/codec/fields.h */
+struct reader; /* defined in base/codec/fields.h */
 void token_put(struct buffer *b, const struct token *token);
-/* The caller calls token_clear, even if r->bad is set. */
+/* The caller must call token_clear on `out`, even if r->bad is set. */
 void token_get(struct reader *r, struct token *out);
 void token_clear(struct token *token);
 /* The token's memory use. */

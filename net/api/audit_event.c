@@ -112,7 +112,8 @@ void audit_event_respond(struct request *rq, struct request_audit *audit,
         request_respond(rq, message, response);
         return;
     }
-    rq->abandoned = NULL; /* a disconnect need not notify the handler now */
+    /* The handler has finished, so do not notify it of a disconnect. */
+    rq->abandoned = NULL;
     audit->message = message;
     audit->response = response;
     audit->step.then = report_events;

@@ -34,7 +34,7 @@ static void next_piece(struct env_timer *timer)
     /* The request stays valid until the end of this event loop iteration, even
      * if the walk completes. */
     struct request *rq = walk->rq;
-    ASSERT(rq->in_pieces); /* later requests have waited */
+    ASSERT(rq->in_pieces); /* the client's later requests are still held back */
     throttle_begin(rq);
     run_piece(walk);
     throttle_end(rq);

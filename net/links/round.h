@@ -31,7 +31,7 @@ struct round_call {
     struct arena arena; /* holds the request, and a local response */
     bool keep;          /* the response stays valid until the round ends */
 
-    const void *response; /* NULL after a failure, and for a change */
+    const void *response; /* NULL after a failure, or for a metadata change */
     const char *why;      /* why the call failed, or NULL */
     struct source_call source;
     struct metadata_call change;

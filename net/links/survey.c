@@ -353,7 +353,8 @@ static bool may_advance(enum mirror_state from, enum mirror_state to)
         return to == (from == MIRROR_PROMOTING ? MIRROR_PROMOTED
                                                : MIRROR_FAILED_OVER);
     }
-    return !mirror_is_read_only(from) && to == MIRROR_ACTIVE; /* a failback */
+    /* A failback turns a writable topic into a mirror again. */
+    return !mirror_is_read_only(from) && to == MIRROR_ACTIVE;
 }
 
 bool stage_record_states(struct round *round)

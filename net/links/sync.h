@@ -13,7 +13,7 @@
 #include "schema/describe_links.h"
 
 struct link_sync *link_sync_new(struct broker_shard *first);
-/* Ends all work. */
+/* Stops syncing all links. */
 void link_sync_close(struct link_sync *sync);
 void link_sync_free(struct link_sync *sync);
 
@@ -34,7 +34,7 @@ struct link_description {
 };
 void link_sync_describe(struct link_sync *sync,
                         struct link_description *description);
-/* Why a whole topic is faulted, or NULL. Any thread. */
+/* Returns why the whole topic is faulted, or NULL. Thread-safe. */
 const char *link_fault_text(const struct image_mirror *mirror);
 
 #endif

@@ -11,7 +11,8 @@
  * large link spreads its topics over several rounds. */
 #define TOPICS_PER_ROUND 500
 #define SOURCE_TOPIC_OVERRIDE 1 /* config_source in DescribeConfigs */
-#define VALUE_MAX 256           /* synced settings are numbers and keywords */
+/* The longest value of a synced setting, which is a number or a keyword. */
+#define VALUE_MAX 256
 #define BEFORE_KEY "message.timestamp.before.max.ms"
 #define AFTER_KEY "message.timestamp.after.max.ms"
 #define UNLIMITED "9223372036854775807"

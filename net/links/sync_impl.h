@@ -44,8 +44,10 @@ struct sync_topic {
     struct sync_partition *partitions;
     struct image_config *configs; /* the settings to change */
     int n_configs;
-    bool configs_unsettled; /* a notice concerns the topic's settings */
-    const char *obstacle;   /* what blocks the topic's promotion, or NULL */
+    /* Some setting could not be synced, so the next round reads the settings
+     * again. */
+    bool configs_unsettled;
+    const char *obstacle; /* what blocks the topic's promotion, or NULL */
     UT_hash_handle hh;
 };
 

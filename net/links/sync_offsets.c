@@ -249,7 +249,8 @@ static const struct offset_fetch_response_group *convert_old(
     return g;
 }
 
-/* The group's part of an OffsetFetch response, or NULL and the reason. */
+/* Returns the group's part of an OffsetFetch response, or NULL with the reason
+ * in *why. */
 static const struct offset_fetch_response_group *find_group(
     struct round_call *call, int version, struct wire_str id, const char **why)
 {

@@ -17,7 +17,7 @@
 #include "raft/peer/transport.h"
 
 struct channel_call {
-    struct wire_writer frame; /* the Kafka request without its size */
+    struct wire_writer frame; /* the Kafka request without its size prefix */
     bool lingers; /* the call outlives its client (Produce with acks=0) */
     /* Called once, and never from channel_submit. Must not call channel_submit.
      * The status is:

@@ -21,8 +21,8 @@
 
 enum envelope_kind {
     ENVELOPE_REQUEST,
-    ENVELOPE_HURRY, /* waiting fetches respond now */
-    ENVELOPE_CLOSE, /* pending requests are abandoned */
+    ENVELOPE_HURRY, /* makes waiting fetches respond now */
+    ENVELOPE_CLOSE, /* abandons the client's pending requests */
     ENVELOPE_KINDS
 };
 

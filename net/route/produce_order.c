@@ -12,7 +12,7 @@ struct order_partition {
     node_id node; /* where the batches in flight were sent */
     unsigned n_in_flight;
     bool blocked;
-    struct order_batch failed; /* the batch that has to come next */
+    struct order_batch failed; /* the failed batch, to be retried next */
     uint64_t failed_ms;
 };
 

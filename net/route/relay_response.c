@@ -133,7 +133,9 @@ static enum err decode(struct leg *leg, const uint8_t *frame, size_t size)
         return ERR_UNREACHABLE;
     }
     if (relay->api->key == API_FETCH) {
-        relay->responses.limit += size; /* has_room limits the records */
+        /* Exempt fetched records from the arena's limit. has_space has already
+         * limited them. */
+        relay->responses.limit += size;
     }
     leg->response = envelope_read_response(
         relay->api, relay->rq->api_version,

@@ -26,7 +26,7 @@ struct route_session {
     struct request_client client;
     char listener[CONFIG_LISTENER_NAME_MAX];
     char *principal, *client_id;
-    struct connection *connection; /* NULL: the next call opens one */
+    struct connection *connection; /* NULL: the next call opens a connection */
     struct route_pending *pending; /* oldest first */
     unsigned n_pending;
     /* Callbacks run from this timer, so that a chain of requests that complete

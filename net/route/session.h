@@ -57,7 +57,7 @@ struct route_response {
      *                  session's other pending calls fail too, but it can be
      *                  used again. */
     enum err status;
-    const char *why; /* a static sentence; NULL with ERR_OK */
+    const char *why; /* the reason for a failure; NULL with ERR_OK */
     /* The API's response struct, such as struct fetch_response. NULL after an
      * error, and for a Produce with acks=0. */
     void *body;

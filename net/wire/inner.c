@@ -33,7 +33,9 @@ struct connection *inner_open(struct connections *all,
 void inner_submit(struct connection *c, uint8_t *frame, size_t size,
                   node_id target)
 {
-    if (c->doomed) { /* the `ended` callback will follow */
+    if (c->doomed) {
+        /* The connection is closing, so drop the request. The `ended` callback
+         * will notify the caller. */
         mem_free(frame);
         return;
     }

@@ -88,7 +88,7 @@ static void on_read(struct env_stream *stream, size_t size, enum err status)
         return;
     }
     if (status != ERR_OK) {
-        drop(p); /* a health check, usually */
+        drop(p); /* closed before the header, usually by a health check */
         return;
     }
     p->size += size;

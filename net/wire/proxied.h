@@ -10,7 +10,7 @@
 
 struct proxied_streams {
     struct env *env;
-    struct connections *connections; /* logs rejections */
+    struct connections *connections; /* used to log rejections */
     /* Called after the PROXY header is read. The stream is not started yet, and
      * has the real client's address as its peer. */
     env_accept_cb accept;

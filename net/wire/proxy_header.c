@@ -29,7 +29,7 @@ static void format(bool v6, const uint8_t *ip, unsigned long port,
              (unsigned)port);
 }
 
-/* "PROXY TCP4 SOURCE DESTINATION SOURCE_PORT DESTINATION_PORT\r\n" */
+/* Parses "PROXY TCP4 SOURCE DESTINATION SOURCE_PORT DESTINATION_PORT\r\n". */
 static int parse_v1(const uint8_t *bytes, size_t size,
                     char address[PROXY_ADDRESS_SIZE])
 {

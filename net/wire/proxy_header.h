@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define PROXY_HEADER_MAX 2048 /* with the extensions of version 2 */
+#define PROXY_HEADER_MAX 2048 /* includes space for version 2 extensions */
 #define PROXY_ADDRESS_SIZE 64
 
 /* Parses the first bytes of a connection. Returns how many more bytes can be

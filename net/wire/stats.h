@@ -11,9 +11,10 @@
 #define STATS_ERROR_FIRST (-1)
 
 struct api_stats {
-    struct histogram seconds; /* from the complete request to its response */
+    struct histogram seconds; /* time from full request to response */
     uint64_t n_errors;
-    uint32_t errors[STATS_ERRORS]; /* by code, from STATS_ERROR_FIRST */
+    /* Counts, indexed by error code - STATS_ERROR_FIRST. */
+    uint32_t errors[STATS_ERRORS];
 };
 struct net_stats {
     uint64_t connections, opened;

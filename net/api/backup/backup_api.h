@@ -7,8 +7,8 @@
 
 #include "net/api/access.h"
 
-/* Topics or resources of one restore request: one event loop iteration's work.
- */
+/* The most topics or resources in a restore request, so that it takes only one
+ * event loop iteration. */
 #define LIMIT_RESTORE_ITEMS 100
 /* How long one request may delay compaction. */
 #define LIMIT_BACKUP_COMPACTION_DELAY_MS 60000

@@ -38,7 +38,8 @@ static enum access needed_access(const struct catalog_call *call)
                                                : ACCESS_GRANTED;
 }
 
-/* A filtered response authorizes each topic and group separately. */
+/* Whether the client may see this topic or group. Only a filtered response
+ * checks each name. */
 static bool is_visible(const struct catalog_call *call, const char *text)
 {
     const struct request *rq = call->step.rq;

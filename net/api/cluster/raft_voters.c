@@ -8,7 +8,9 @@
 #include "schema/remove_raft_voter.h"
 
 #define POLL_MS 50
-#define REMOVE_WAIT_MS 25000 /* the request has no timeout field */
+/* The timeout for removing a voter, because that request has no timeout
+ * field. */
+#define REMOVE_WAIT_MS 25000
 
 struct voter_call {
     struct request *rq;
@@ -162,7 +164,7 @@ static void step_back(struct api_metadata_step *step)
 static void step_start(struct api_metadata_step *step, struct metadata *m)
 {
     struct voter_call *call = step->rq->handler_data;
-    if (m == NULL) { /* the broker stops */
+    if (m == NULL) { /* the broker is shutting down */
         step->call.error = KAFKA_REQUEST_TIMED_OUT;
         api_metadata_done(&step->call);
     } else if (call->state == VOTER_SETTING) {

@@ -5,7 +5,7 @@
 #include "net/api/api.h"
 #include "schema/update_features.h"
 
-#define WAIT_MS 60000 /* for a request without a timeout */
+#define WAIT_MS 60000 /* the timeout if the request specifies none */
 
 struct features_call {
     struct update_features_request in;

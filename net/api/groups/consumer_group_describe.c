@@ -177,7 +177,7 @@ static void back(struct group_step *step)
     for (int i = 0; i < out->n_members; i++) {
         if (!name_topics(step->rq, &out->members[i].assignment) ||
             !name_topics(step->rq, &out->members[i].target_assignment)) {
-            hide(out); /* hides the whole group, with all its members */
+            hide(out);
         }
     }
     next(call, step->rq);

@@ -13,7 +13,8 @@ struct heartbeat_call {
     struct coordinator_consumer_heartbeat beat;
 };
 
-#define QUOTED_MAX 200 /* bytes of a regular expression in a message */
+/* The most bytes of a regular expression that an error message quotes. */
+#define QUOTED_MAX 200
 
 static const char *regex_message(struct request *rq, struct wire_str regex)
 {

@@ -22,7 +22,7 @@ struct explain_call {
     int32_t index;
     enum kafka_error error;
     int members_room, offsets_room;
-    struct shard_task task; /* to shard 0, which queries the leaders */
+    struct shard_task task; /* runs on shard 0, which queries the leaders */
     struct end_offsets_query asked;
 };
 

@@ -52,7 +52,8 @@ static void add_link(struct request *rq, const struct image_link *link,
     }
 }
 
-/* Leaves out topics that are unknown, denied or without a link. */
+/* Responds with the links of the requested topics. Omits topics that are
+ * unknown, unauthorized or without a link. */
 static void describe_topics(struct request *rq,
                             const struct describe_links_request *in)
 {

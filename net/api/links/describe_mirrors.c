@@ -5,7 +5,8 @@
 #include "net/route/partition_api.h"
 #include "partition/mirror/mirror.h"
 
-/* Partitions per request. Brokers always request fewer. */
+/* The most partitions in a request. Requests from brokers stay below this
+ * limit. */
 #define PARTITIONS_MAX 20000
 
 struct mirror_part {

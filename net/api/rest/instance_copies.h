@@ -8,9 +8,10 @@
 
 #include "schema/rest_instance.h"
 
-/* Confluent's default consumer.instance.timeout.ms. */
+/* An idle instance expires after this time, Confluent's default
+ * consumer.instance.timeout.ms. */
 #define LIMIT_INSTANCE_IDLE_MS 300000
-/* Bytes of a group id or an instance name. */
+/* The maximum size of a group id or an instance name. */
 #define LIMIT_INSTANCE_NAME 255
 /* Bytes of one instance's state: enough for the maximum number of topics and
  * partitions, with the longest names. */

@@ -48,7 +48,8 @@ static void add_call(struct describe_call *call, const topic_result *topic,
                             .partition = {topic->topic_id, p->partition_index}};
 }
 
-/* Topics that the client may not describe are left out. */
+/* Lists all of the group's partitions in `out`, except for topics that the
+ * client may not describe. */
 static void plan_all(struct describe_call *call, group_result *out)
 {
     struct request *rq = call->reader.step.rq;

@@ -15,7 +15,7 @@
 
 #define WAIT_MS 30000
 #define TYPE "User"
-#define SECRET_SIZE 64 /* HMAC-SHA-512 */
+#define SECRET_SIZE 64 /* the size of an HMAC-SHA-512 */
 #define ITERATIONS SCRAM_ITERATIONS_MIN
 
 /* NULL if delegation tokens are disabled. */

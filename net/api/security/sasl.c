@@ -114,7 +114,8 @@ static bool is_token(void *arg, enum scram_mechanism m, const char *name)
            tokens_find(access_tokens(rq), name) != NULL;
 }
 
-/* Expired tokens stay stored for a while, but do not authenticate. */
+/* Finds a token's credential. An unknown or expired token gets a fake
+ * credential, so the login fails. */
 static void find_token(void *arg, enum scram_mechanism m, const char *id,
                        struct scram_credential *out,
                        char owner[SCRAM_USER_MAX + 1], int64_t *expires_ms)
@@ -319,7 +320,7 @@ static void work_later(struct request *rq, const void *message, size_t size)
                         .size = size};
     rq->handler_data = l;
     rq->abandoned = abandoned;
-    request_in_pieces(rq, true); /* later requests wait */
+    request_in_pieces(rq, true); /* hold back the client's later requests */
     enqueue_login(first, l);
     if (*first == l) {
         begin_next(rq->shard);

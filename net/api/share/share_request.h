@@ -28,7 +28,7 @@ struct share_part {
 
 /* The progress of a fetch through the partitions of its session. */
 struct share_acquire {
-    struct share_demand demand; /* what is still wanted */
+    struct share_demand demand; /* how much the fetch still wants to acquire */
     int32_t min_bytes;
     uint64_t deadline_ms;
     bool waits;             /* max_wait_ms is not zero */
@@ -56,7 +56,7 @@ struct share_request {
     struct share_acquire acquire;
     void (*respond)(struct share_request *r);
 
-    /* For the response. There are no parts after an error. */
+    /* Results for the response. If `error` is set, `parts` is empty. */
     enum kafka_error error;
     const char *message;
     int32_t lock_ms;

@@ -32,7 +32,9 @@ struct share_session_step {
     enum kafka_error error;
     const char *message;
     struct share_partitions partitions; /* in the request's arena */
-    uint32_t rotation;                  /* counts the session's fetches */
+    /* Counts the session's fetches, so that each fetch starts at a different
+     * partition. */
+    uint32_t rotation;
     /* private */
     struct shard_task task;
 };

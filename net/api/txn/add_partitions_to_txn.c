@@ -25,7 +25,8 @@ struct add_call {
     int n, outstanding;
 };
 
-/* One partition's result. If any is rejected, the others are not attempted. */
+/* Returns the result for partition `i`. If a local check rejects any partition,
+ * the remaining partitions get OPERATION_NOT_ATTEMPTED. */
 static enum kafka_error outcome(const struct adding *a, int i)
 {
     const struct transaction_request *req = &a->step.req;

@@ -1,4 +1,5 @@
-/* ListTransactions: those coordinated by this broker, shard by shard. */
+/* ListTransactions: lists the transactions that this broker coordinates, shard
+ * by shard. */
 #include "coordinator/consumer/topic_pattern.h"
 #include "coordinator/limits.h"
 #include "net/route/group_api.h"
@@ -33,7 +34,7 @@ static bool is_state(struct wire_str name)
             return true;
         }
     }
-    /* Kafka's other states, which never occur here. */
+    /* Also accept the names of Kafka's states that Flotilla never uses. */
     return wire_str_is(name, "Dead") || wire_str_is(name, "PrepareEpochFence");
 }
 

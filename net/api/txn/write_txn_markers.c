@@ -104,7 +104,8 @@ static void part_next(struct partition_fan *fan, int t, int p)
         partition_api_find(call->error, call->topic, out->partition_index, &id);
     if (error == KAFKA_NONE &&
         (marker->producer_id < 0 || marker->producer_epoch < 0)) {
-        error = KAFKA_INVALID_REQUEST; /* no log may hold such a marker */
+        /* A marker without a valid producer must never reach a log. */
+        error = KAFKA_INVALID_REQUEST;
     }
     if (error != KAFKA_NONE) {
         out->error_code = (int16_t)error;
