@@ -52,6 +52,12 @@ def bad_values():
         ("fullnameOverride=" + "a" * 46, "at most 45"),
     ):
         fails([*TEMPLATE, "--set", setting], reason)
+    fails([*TEMPLATE, *PRODUCTION, r"--set=config.peer\.tls=accept"], "needs peer.tls=required")
+    for setting in (
+        'config={"log.retention.ms": 9223372036854775807}',
+        'topics=[{"name": "a", "config": {"retention.ms": 9223372036854775807}}]',
+    ):
+        fails([*TEMPLATE, "--set-json", setting], "in quotes")
 
 
 def openshift():
@@ -75,6 +81,10 @@ def network_policy():
     backup = objects["CronJob-backup"]["spec"]["jobTemplate"]
     for job in (objects["Job-resize"], objects["Job-configure"], backup):
         expect(allows(job, 9092) and not allows(job, 9093), repr(job))
+    for app, allowed in (("a", True), ("b", False)):
+        client = {"spec": {"template": {"metadata": {"labels": {"app": app}}}}}
+        for port in (9092, 9094, 8082):
+            expect(allows(client, port) == allowed, f"wrong access for {app} to port {port}")
 
 
 def monitoring():

@@ -252,7 +252,7 @@ class HelmTest:
     def secured_later(self):
         kubectl("exec", "-i", "flotilla-0", "--", "flotilla-admin", "user", "create", "admin",
                 stdin=ADMIN_PASSWORD.encode() + b"\n")  # fmt: skip
-        helm(*UPGRADE, r"--set=config.peer\.tls=accept")
+        helm(*UPGRADE, r"--set=config.peer\.tls=accept,gateway.enabled=false")
         helm(*UPGRADE)
         expect_brokers(3)
         admin("topic", "describe", "earlier")

@@ -16,6 +16,7 @@ fullnameOverride: ""
 clusterDomain: cluster.local
 
 # Keys of server.properties. A change restarts the brokers one at a time.
+# The values appear in the pod's spec, so pass passwords from Secrets with extraEnv.
 config:
   default.replication.factor: 3
   min.insync.replicas: 2
@@ -78,7 +79,7 @@ console:
     annotations: {}
 
 # Only brokers can reach the peer port. The lists hold NetworkPolicy peers for the other
-# ports, and an empty list allows every source.
+# ports, and an empty list allows every source. `gateway` and `console` default to `clients`.
 networkPolicy:
   enabled: true
   clients: []

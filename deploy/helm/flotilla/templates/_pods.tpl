@@ -84,14 +84,14 @@ spec:
     {{- if $values.tls.enabled }}
     - name: tls
       secret:
-        secretName: {{ include "flotilla.tlsSecret" .root }}
+        secretName: {{ include "flotilla.tlsSecret" .root | quote }}
         items: [{key: ca.crt, path: ca.crt}]
         optional: {{ .optionalSecrets | default false }}
     {{- end }}
     {{- if $values.auth.enabled }}
     - name: admin
       secret:
-        secretName: {{ $values.auth.adminSecretName }}
+        secretName: {{ $values.auth.adminSecretName | quote }}
         items: [{key: password, path: password}]
         optional: {{ .optionalSecrets | default false }}
     {{- end }}

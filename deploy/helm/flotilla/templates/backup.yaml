@@ -9,6 +9,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      # A job whose pod cannot start would block all later ones. An interrupted backup resumes.
+      activeDeadlineSeconds: 86400
       template:
         {{- include "flotilla.jobPod" (dict "root" . "script" "backup"
               "args" (list (print "/mnt/backup/" $backup.directory) (int $backup.keep))

@@ -35,7 +35,7 @@ spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 60
       {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       affinity:
         {{- with .Values.affinity }}
@@ -122,15 +122,15 @@ spec:
         {{- if .Values.tls.enabled }}
         - name: tls
           secret:
-            secretName: {{ include "flotilla.tlsSecret" . }}
+            secretName: {{ include "flotilla.tlsSecret" . | quote }}
         - name: peer-tls
           secret:
-            secretName: {{ include "flotilla.peerSecret" . }}
+            secretName: {{ include "flotilla.peerSecret" . | quote }}
         {{- end }}
         {{- if .Values.auth.enabled }}
         - name: admin
           secret:
-            secretName: {{ .Values.auth.adminSecretName }}
+            secretName: {{ .Values.auth.adminSecretName | quote }}
             items: [{key: password, path: password}]
         {{- end }}
         {{- if .Values.zones.enabled }}
@@ -147,11 +147,15 @@ spec:
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
-      metadata: {name: data}
+      metadata:
+        name: data
+        annotations:
+          # The claims inherit the instance label, by which Argo CD may select what it deletes.
+          argocd.argoproj.io/sync-options: Prune=false,Delete=false
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
+        storageClassName: {{ . | quote }}
         {{- end }}
         resources:
           requests:

@@ -1,8 +1,12 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $policy := .Values.networkPolicy }}
 {{- $sources := dict "9092" $policy.clients "9644" $policy.metrics }}
-{{- if .Values.gateway.enabled }}{{ $_ := set $sources "9094" $policy.gateway }}{{ end }}
-{{- if .Values.console.enabled }}{{ $_ := set $sources "8082" $policy.console }}{{ end }}
+{{- range $name, $port := dict "gateway" "9094" "console" "8082" }}
+  {{- if (get $.Values $name).enabled }}
+    {{- /* These ports serve the same records, so they must not bypass a limit on clients. */}}
+    {{- $_ := set $sources $port (get $policy $name | default $policy.clients) }}
+  {{- end }}
+{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {{- include "flotilla.metadata" (list . "") | nindent 2 }}

@@ -25,6 +25,17 @@
     {{- fail (printf "%s.service.type exposes the cluster, so it needs auth.enabled." $name) }}
   {{- end }}
 {{- end }}
+{{- if and .gateway.enabled .tls.enabled (eq (get (.config | default dict) "peer.tls" | toString) "accept") }}
+  {{- fail "A gateway with TLS needs peer.tls=required. Disable it while peer.tls is accept." }}
+{{- end }}
+{{- range concat (list .) (.topics | default list) }}
+  {{- range $key, $value := .config }}
+    {{- /* Helm reads numbers as floats, which are exact only up to 2^53. */}}
+    {{- if and (kindIs "float64" $value) (ge $value 9007199254740992.0) }}
+      {{- fail (printf "Put the value of %s in quotes, because Helm would round it." $key) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
 {{- if and .backup.enabled (not .backup.claimName) }}
   {{- fail "backup.enabled needs backup.claimName." }}
 {{- end }}
