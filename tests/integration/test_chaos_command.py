@@ -105,15 +105,15 @@ def connect(run):
 
 def test_passes_streams_arguments_and_status_through(chaos, tmp_path):
     script = 'cat; echo "[$1] $2 $KAFKA_BOOTSTRAP_SERVERS $FLOTILLA_BOOTSTRAP_SERVER"; exit 7'
-    run = chaos("--junit", tmp_path / "report", "sh", "-c", script, "sh", "", "--seed")
+    run = chaos(*CALM, "--junit", tmp_path / "report", "sh", "-c", script, "sh", "", "--seed")
     assert run.finish(7, stdin="input\n") == f"input\n[] --seed {run.address()} {run.address()}\n"
     assert outcomes(tmp_path / "report") == {"cluster": [], "sh": ["failure"]}
 
 
 def test_parallel_runs_report_a_missing_and_a_killed_command(chaos, tmp_path):
     name = '/missing<&">'
-    missing = chaos("--junit", tmp_path / "report", "--", name)
-    killed = chaos("--", "sh", "-c", "setsid sleep 1000 & kill -9 $$")
+    missing = chaos(*CALM, "--junit", tmp_path / "report", "--", name)
+    killed = chaos(*CALM, "--", "sh", "-c", "setsid sleep 1000 & kill -9 $$")
     missing.finish(127)
     killed.finish(137)
     assert outcomes(tmp_path / "report")[name] == ["failure"]
@@ -124,17 +124,17 @@ def test_rejects_invalid_options(chaos, option):
     chaos(option, "--", "true").finish(2)
 
 
-def test_ignores_the_cluster_in_the_environment(chaos, tmp_path):
-    with socket.create_server(("127.0.0.1", 0)) as other:
-        address = "%s:%d" % other.getsockname()
+def test_ignores_the_cluster_in_the_environment(chaos, tmp_path, port):
+    with socket.create_server(("127.0.0.1", port)) as other:
+        address = f"127.0.0.1:{port}"
         variables = {
             "FLOTILLA_BOOTSTRAP_SERVER": address,
             "FLOTILLA_SEEDS": address,
             "KAFKA_LOG_DIRS": str(tmp_path / "other"),
             "KAFKA_OPTS": "-Djava.security.auth.login.config=/missing",
         }
-        chaos("--", "true", **variables).finish(0)
-        chaos("--port", other.getsockname()[1], "--", "true").finish(CLUSTER_FAILED)
+        chaos(*CALM, "--", "true", **variables).finish(0)
+        chaos("--port", port, "--", "true").finish(CLUSTER_FAILED)
         assert select.select([other], [], [], 0)[0] == []
     assert not (tmp_path / "other").exists()
 
@@ -150,9 +150,7 @@ def test_serves_an_advertised_address_until_stopped(chaos, flotilla, port):
 @pytest.mark.parametrize("signo", [signal.SIGTERM, signal.SIGKILL])
 def test_signal_during_a_pause_leaves_nothing(chaos, signo):
     run = chaos("--faults", "pause", "--", "sh", "-c", "setsid sleep 1000 & wait")
-    run.address()
-    states = [Path(f"/proc/{run.broker_pid(node)}/status") for node in (1, 2, 3)]
-    until(lambda: any("State:\tT" in s.read_text() for s in states), run.timeline, TIMEOUT)
+    run.wait_for("pause +broker")  # The result is the same if the pause is already over.
     if signo == signal.SIGTERM:
         run.process.terminate()
         run.finish(128 + signo)
@@ -198,6 +196,62 @@ def test_unplanned_broker_exit_fails_the_run(chaos):
     assert "broker 2 exited unexpectedly on signal 9" in run.timeline()
 
 
+def test_broker_shutdown_by_another_process_is_an_interruption(chaos):
+    run = chaos(*CALM, "--", "sleep", 1000)
+    run.address()
+    os.kill(run.broker_pid(2), signal.SIGTERM)
+    run.finish(128 + signal.SIGTERM)
+    assert "another process shut down broker 2" in run.timeline()
+
+
+def test_other_failures_do_not_get_the_status_of_the_cluster(chaos, tmp_path):
+    chaos(*CALM, "--", "sh", "-c", "exit 125").finish(1)
+    chaos(*CALM, "--junit", tmp_path / "missing/report", "--", "true").finish(1)
+    chaos(*CALM, "--junit", "/dev/full", "--", "sh", "-c", "exit 7").finish(7)
+
+
+def test_application_may_delete_the_canary_topic(chaos, flotilla, tmp_path):
+    delete = (flotilla, "topic", "delete", "_chaos_canary", "--yes")
+    run = chaos(*CALM, "--junit", tmp_path / "report", "--", *delete)
+    run.finish(0)
+    assert "the application deleted _chaos_canary" in run.timeline()
+    assert outcomes(tmp_path / "report")["cluster"] == ["skipped"]
+
+
+def test_application_may_make_compaction_the_default(chaos, flotilla):
+    compact = (flotilla, "config", "set", "log.cleanup.policy=compact")
+    chaos(*CALM, "--", *compact).finish(0)
+
+
+@pytest.mark.slow
+def test_frozen_run_does_not_time_out(chaos):
+    run = chaos(*CALM)
+    run.address()
+    brokers = [run.broker_pid(node) for node in (1, 2, 3)]
+    runner = int(re.search(r"PPid:\s+(\d+)", Path(f"/proc/{brokers[0]}/status").read_text())[1])
+    for pid in brokers:
+        os.kill(pid, signal.SIGSTOP)
+    run.process.terminate()
+    run.wait_for("stopping")  # The runner now waits for the last canary records.
+    os.kill(runner, signal.SIGSTOP)
+    try:
+        time.sleep(61)  # This exceeds the limit of that wait.
+    finally:
+        for pid in (runner, *brokers):
+            os.kill(pid, signal.SIGCONT)
+    run.finish(0)
+
+
+@pytest.mark.slow
+def test_pause_freezes_a_broker(chaos):
+    run = chaos("--faults", "pause")
+    run.address()
+    states = [Path(f"/proc/{run.broker_pid(node)}/status") for node in (1, 2, 3)]
+    until(lambda: any("State:\tT" in s.read_text() for s in states), run.timeline, TIMEOUT)
+    run.stop()
+
+
+@pytest.mark.slow
 def test_connections_are_reset_and_slowed(chaos):
     reset, slow = chaos("--faults", "reset"), chaos("--faults", "slow")
     with pytest.raises(ConnectionResetError), connect(reset) as client:
@@ -231,6 +285,7 @@ def test_brokers_restart_and_leaders_move(chaos):
     restarts.stop()
 
 
+@pytest.mark.slow
 def test_lost_responses_expose_both_bugs(chaos):
     faults = ("--seed", 1, "--faults", "lost-response")
     buggy = {name: chaos(*faults, *example(name, "--seconds=150")) for name in BUGS}

@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "schema/apis.h"
+#include "tools/commands/chaos/canary.h"
 #include "tools/commands/chaos/fault_schedule.h"
 #include "tools/commands/chaos/frames.h"
 
@@ -68,6 +69,36 @@ START_TEST(test_frames__finds_the_write_in_pieces_of_any_size)
 }
 END_TEST
 
+START_TEST(test_frames__finds_only_a_deletion_of_the_canary)
+{
+    /* A DeleteTopics request for another topic comes first. */
+    uint8_t requests[] =
+        "\0\0\0\15\0\24\0\0\0\0\0\1other"
+        "\0\0\0\25\0?\0\0\0\0\0\2" CANARY_TOPIC;
+    const size_t size = sizeof requests - 1;
+    const bool deletes = _i == 1;
+    requests[22] = deletes ? API_DELETE_TOPICS : API_METADATA;
+    for (size_t piece = 1; piece <= size; piece++) {
+        struct frames f = {0};
+        for (size_t at = 0; at < size; at += piece) {
+            frames_scan_requests(&f, requests + at, MIN(piece, size - at));
+        }
+        ck_assert(f.deletes_canary == deletes);
+    }
+}
+END_TEST
+
+START_TEST(test_frames__counts_share_fetch_as_a_write)
+{
+    const uint8_t request[] = {0, 0, 0, 8, 0, API_SHARE_FETCH,
+                               0, 1, 0, 0, 0, 1};
+    const uint8_t response[] = {0, 0, 0, 4, 0, 0, 0, 1};
+    struct frames f = {0};
+    frames_scan_requests(&f, request, sizeof request);
+    ck_assert_uint_eq(frames_scan_responses(&f, response, sizeof response), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("chaos");
@@ -75,6 +106,9 @@ int main(void)
     tcase_add_test(tc, test_schedule__depends_only_on_the_seed);
     tcase_add_test(tc, test_schedule__has_every_kind_in_the_first_ten_faults);
     tcase_add_test(tc, test_frames__finds_the_write_in_pieces_of_any_size);
+    tcase_add_loop_test(tc, test_frames__finds_only_a_deletion_of_the_canary, 0,
+                        2);
+    tcase_add_test(tc, test_frames__counts_share_fetch_as_a_write);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -226,11 +226,20 @@ void chaos_cluster_child_exited(struct chaos_cluster *c, pid_t pid, int status)
             continue;
         }
         b->pid = 0;
-        if (WIFSIGNALED(status) && WTERMSIG(status) != b->stop_signal) {
+        /* A broker exits with 0 only after a signal. systemd and some CI
+         * systems stop a job by signalling each of its processes. */
+        if (status == 0 ||
+            (WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM)) {
+            if (b->stop_signal == 0) {
+                timeline_add(c->timeline, "stopping",
+                             "another process shut down broker %d", b->id);
+                c->interrupted = true;
+            }
+        } else if (WIFSIGNALED(status) && WTERMSIG(status) != b->stop_signal) {
             timeline_fail(c->timeline,
                           "broker %d exited unexpectedly on signal %d", b->id,
                           WTERMSIG(status));
-        } else if (WIFEXITED(status) && (status != 0 || b->stop_signal == 0)) {
+        } else if (WIFEXITED(status)) {
             timeline_fail(c->timeline,
                           "broker %d exited unexpectedly with status %d", b->id,
                           WEXITSTATUS(status));

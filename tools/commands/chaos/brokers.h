@@ -30,6 +30,7 @@ struct chaos_cluster {
     char bootstrap[CHAOS_BROKERS * (CHAOS_HOST_MAX + 8)];
     struct chaos_broker brokers[CHAOS_BROKERS];
     struct fault_proxy proxy;
+    bool interrupted; /* another process has told a broker to shut down */
 };
 
 /* Reserves the ports, starts the brokers, and points the clients of `cli` at
@@ -39,7 +40,7 @@ bool chaos_cluster_start(struct chaos_cluster *c);
  * partitions must also have leaders and all replicas in sync. */
 bool chaos_cluster_is_healthy(const struct chaos_cluster *c, const char *topic);
 /* Takes the wait status of any child. An unplanned exit of a broker is a
- * failure. */
+ * failure, unless it is a requested shutdown. */
 void chaos_cluster_child_exited(struct chaos_cluster *c, pid_t pid, int status);
 /* Prints the end of each broker's log. */
 void chaos_cluster_print_logs(const struct chaos_cluster *c);

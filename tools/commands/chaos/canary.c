@@ -3,26 +3,30 @@
 #include <inttypes.h>
 
 #include "schema/create_topics.h"
+#include "schema/metadata.h"
 #include "tools/client/request.h"
 
 #define WRITE_INTERVAL_MS 100
-#define CREATE_MS 2000
+#define REQUEST_MS 2000
 #define VALUE_SIZE 48
 
 bool canary_create_topic(const struct canary *c)
 {
-    struct create_topics_request_config forever = {WIRE_STR("retention.ms"),
-                                                   WIRE_STR("-1")};
+    /* The application may change the cluster's defaults for these. */
+    struct create_topics_request_config keep_all[] = {
+        {WIRE_STR("cleanup.policy"), WIRE_STR("delete")},
+        {WIRE_STR("retention.bytes"), WIRE_STR("-1")},
+        {WIRE_STR("retention.ms"), WIRE_STR("-1")}};
     struct create_topics_request_topic topic = {
         .name = wire_str_of(CANARY_TOPIC),
         .num_partitions = CANARY_PARTITIONS,
         .replication_factor = CHAOS_BROKERS,
-        .configs = &forever,
-        .n_configs = 1};
+        .configs = keep_all,
+        .n_configs = sizeof keep_all / sizeof *keep_all};
     const struct create_topics_request in = {
-        .topics = &topic, .n_topics = 1, .timeout_ms = CREATE_MS};
+        .topics = &topic, .n_topics = 1, .timeout_ms = REQUEST_MS};
     const struct client_request call = {.cli = c->cli,
-                                        .timeout_ms = CREATE_MS,
+                                        .timeout_ms = REQUEST_MS,
                                         .api = API_CREATE_TOPICS,
                                         .version = 5};
     struct create_topics_response out;
@@ -35,6 +39,25 @@ bool canary_create_topic(const struct canary *c)
     return exists;
 }
 
+bool canary_fetch_id(const struct canary *c, struct uuid *id)
+{
+    struct metadata_request_topic topic = {.name = wire_str_of(CANARY_TOPIC)};
+    const struct metadata_request in = {.topics = &topic, .n_topics = 1};
+    const struct client_request call = {.cli = c->cli,
+                                        .timeout_ms = REQUEST_MS,
+                                        .api = API_METADATA,
+                                        .version = 12};
+    struct metadata_response out;
+    struct arena arena = {0};
+    bool found = client_request(&call, &in, &arena, &out) &&
+                 out.n_topics == 1 && !uuid_is_zero(&out.topics->topic_id);
+    if (found) {
+        *id = out.topics->topic_id;
+    }
+    arena_free(&arena);
+    return found;
+}
+
 static size_t format_value(int partition, int64_t number, char out[VALUE_SIZE])
 {
     return (size_t)snprintf(out, VALUE_SIZE, "%d:%" PRId64, partition, number);
@@ -42,7 +65,7 @@ static size_t format_value(int partition, int64_t number, char out[VALUE_SIZE])
 
 static void check_write(struct canary *c, rd_kafka_resp_err_t err)
 {
-    if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    if (err != RD_KAFKA_RESP_ERR_NO_ERROR && !*c->deleted) {
         timeline_fail(c->timeline, "a canary record was rejected: %s",
                       rd_kafka_err2str(client_cause(c->producer, err)));
     }
@@ -75,6 +98,7 @@ static rd_kafka_conf_t *common_conf(const struct canary *c)
 {
     rd_kafka_conf_t *conf = client_conf(c->cli);
     client_set(c->cli, conf, "client.id", "chaos-canary");
+    client_set(c->cli, conf, "allow.auto.create.topics", "false");
     client_set(c->cli, conf, "reconnect.backoff.max.ms", "200");
     client_set(c->cli, conf, "enable.sparse.connections", "false");
     client_set(c->cli, conf, "topic.metadata.refresh.interval.ms", "1000");
@@ -97,7 +121,7 @@ bool canary_start_writing(struct canary *c)
 
 void canary_poll(struct canary *c)
 {
-    if (c->writing && cli_now_ms() >= c->next_write_ms) {
+    if (c->writing && !*c->deleted && cli_now_ms() >= c->next_write_ms) {
         write_records(c);
     }
     if (c->producer != NULL) {

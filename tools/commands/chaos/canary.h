@@ -3,6 +3,9 @@
 #ifndef TOOLS_COMMANDS_CHAOS_CANARY_H
 #define TOOLS_COMMANDS_CHAOS_CANARY_H
 
+#include <stdatomic.h>
+
+#include "base/types.h"
 #include "tools/client/client.h"
 #include "tools/commands/chaos/fault_schedule.h"
 #include "tools/commands/chaos/timeline.h"
@@ -13,6 +16,9 @@
 struct canary {
     const struct cli *cli;
     struct timeline *timeline;
+    /* Whether the application has deleted the topic, as the cleanup of a test
+     * suite may. The canary then stops, and reports no failure. */
+    const atomic_bool *deleted;
     rd_kafka_t *producer, *consumer;
     rd_kafka_topic_t *consumed_topic;
     bool writing;
@@ -25,6 +31,8 @@ struct canary {
 
 /* Makes one attempt, and returns whether the topic exists. */
 bool canary_create_topic(const struct canary *c);
+/* Makes one attempt, and returns whether it has set *id. */
+bool canary_fetch_id(const struct canary *c, struct uuid *id);
 bool canary_start_writing(struct canary *c);
 /* Writes the records that are due, and collects acknowledgments. */
 void canary_poll(struct canary *c);

@@ -48,7 +48,8 @@ static bool has_command(const struct runner *r)
 static bool has_formed(struct runner *r)
 {
     return chaos_cluster_is_healthy(&r->cluster, NULL) &&
-           canary_create_topic(&r->canary);
+           canary_create_topic(&r->canary) &&
+           canary_fetch_id(&r->canary, &r->cluster.proxy.canary_id);
 }
 
 static bool start_cluster(struct runner *r)
@@ -108,12 +109,12 @@ static void inject_faults(struct runner *r, struct fault_schedule *schedule)
 
 static bool all_acknowledged(struct runner *r)
 {
-    return canary_is_acknowledged(&r->canary);
+    return *r->canary.deleted || canary_is_acknowledged(&r->canary);
 }
 
 static bool all_read(struct runner *r)
 {
-    return canary_read(&r->canary);
+    return *r->canary.deleted || canary_read(&r->canary);
 }
 
 static void check_canary(struct runner *r)
@@ -125,7 +126,12 @@ static void check_canary(struct runner *r)
         canary_start_reading(&r->canary) &&
         runner_await(r, all_read,
                      "the acknowledged canary records to be readable");
-    if (r->verified) {
+    if (*r->canary.deleted) {
+        r->verified = false;
+        timeline_add(
+            &r->timeline, "warning",
+            "no canary check, because the application deleted " CANARY_TOPIC);
+    } else if (r->verified) {
         timeline_add(&r->timeline, "canary",
                      "all %" PRId64 " records are stored once and in order",
                      r->canary.n_acknowledged);
@@ -152,9 +158,11 @@ static int report_result(struct runner *r)
     if (timeline_has_failure(&r->timeline)) {
         status = EXIT_CHAOS_FAILED;
         verdict = "cluster failed";
-    } else if (r->aborted) {
-        status = 128 + r->stop_signal;
+    } else if (r->aborted || r->cluster.interrupted) {
+        status = 128 + (r->stop_signal != 0 ? r->stop_signal : SIGTERM);
         verdict = "interrupted";
+    } else if (status == EXIT_CHAOS_FAILED) {
+        status = EXIT_FAILED; /* `docker run` also fails with 125. */
     }
     timeline_add(&r->timeline, verdict,
                  "after %ld fault%s; repeat with --seed %" PRId64
@@ -168,7 +176,7 @@ static bool write_junit(const struct runner *r, FILE *f)
 {
     char exited[64];
     struct junit_case cluster = {"cluster", r->verified ? NULL : "skipped",
-                                 "the run was interrupted"};
+                                 "the canary was not checked"};
     struct junit_case command = {cli_argument(r->cli, 0), "skipped",
                                  "the run was interrupted"};
     if (timeline_has_failure(&r->timeline)) {
@@ -189,7 +197,7 @@ static bool write_junit(const struct runner *r, FILE *f)
 
 static int junit_failed(const struct cli *cli)
 {
-    return cli_fail(cli, EXIT_CHAOS_FAILED, "Cannot write the report %s: %s.",
+    return cli_fail(cli, EXIT_FAILED, "Cannot write the report %s: %s.",
                     cli_value(cli, "junit", ""), strerror(errno));
 }
 
@@ -204,7 +212,8 @@ static int run(struct runner *r, struct fault_schedule *schedule, FILE *junit)
     clean_up(r);
     int status = report_result(r);
     if (junit != NULL && !write_junit(r, junit)) {
-        status = junit_failed(r->cli);
+        int failed = junit_failed(r->cli);
+        status = status == EXIT_DONE ? failed : status;
     }
     buffer_free(&r->timeline.text);
     return status;
@@ -261,7 +270,9 @@ int chaos_run(struct cli *cli)
     struct runner r = {.cli = cli,
                        .timeline = {.start_ms = cli_now_ms()},
                        .cluster = {.cli = cli, .timeline = &r.timeline},
-                       .canary = {.cli = cli, .timeline = &r.timeline},
+                       .canary = {.cli = cli,
+                                  .timeline = &r.timeline,
+                                  .deleted = &r.cluster.proxy.canary_deleted},
                        .command_status = -1};
     read_options(&r, &schedule);
     const char *report = cli_value(cli, "junit", NULL);

@@ -71,6 +71,7 @@ static void accept_client(struct fault_proxy *p, struct connections *set,
         return;
     }
     struct connection *c = mem_zalloc(sizeof *c);
+    c->frames.canary_id = p->canary_id;
     c->sides[CLIENT].fd = client;
     c->sides[BROKER].fd = upstream;
     setsockopt(client, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
@@ -108,6 +109,9 @@ static bool receive(struct fault_proxy *p, struct connection *c, int from,
     s->due_ms = now + p->delay_ms;
     if (from == CLIENT) {
         frames_scan_requests(&c->frames, s->data, s->size);
+        if (c->frames.deletes_canary) {
+            p->canary_deleted = true;
+        }
         return !s->ended || shutdown(c->sides[BROKER].fd, SHUT_WR) == 0;
     }
     size_t before_write = frames_scan_responses(&c->frames, s->data, s->size);

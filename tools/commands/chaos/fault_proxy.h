@@ -6,18 +6,22 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/types.h"
 #include "tools/commands/chaos/fault_schedule.h"
 
 struct fault_proxy {
     /* The caller sets these before the start. */
     int listeners[CHAOS_BROKERS];
     int broker_ports[CHAOS_BROKERS];
+    struct uuid canary_id;
     /* The caller switches these faults at any time. */
     atomic_int delay_ms;
     atomic_bool lose_responses;
     atomic_bool reset; /* resets every open connection once */
     /* The proxy counts these. */
     atomic_long n_accepted, n_reset, n_lost;
+    /* The proxy sets this before it forwards a deletion of the canary topic. */
+    atomic_bool canary_deleted;
     /* The remaining fields are private. */
     atomic_bool running;
     pthread_t thread;

@@ -1,9 +1,11 @@
 #include "tools/commands/chaos/frames.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 #include "base/codec/wire.h"
 #include "schema/apis.h"
+#include "tools/commands/chaos/canary.h"
 
 #define SIZE_FIELD 4
 #define RESPONSE_HEADER 8 /* the size and the correlation id */
@@ -29,19 +31,38 @@ static bool next_header(struct frame_cursor *c, struct wire_reader *in,
     return true;
 }
 
+/* ShareFetch acquires records, and carries most acknowledgments. */
 static bool is_write(int16_t api)
 {
     return api == API_PRODUCE || api == API_OFFSET_COMMIT ||
            api == API_TXN_OFFSET_COMMIT || api == API_END_TXN ||
-           api == API_SHARE_ACKNOWLEDGE;
+           api == API_SHARE_FETCH || api == API_SHARE_ACKNOWLEDGE;
+}
+
+/* Searches the part of the current request's body that `in` starts with. */
+static void find_canary_deletion(struct frames *f, const struct wire_reader *in)
+{
+    const size_t name_size = sizeof CANARY_TOPIC - 1;
+    const uint8_t *name = f->tail + sizeof f->tail - name_size;
+    size_t n = f->in_deletion ? MIN(f->request.body_left, wire_left(in)) : 0;
+    for (size_t i = 0; i < n && !f->deletes_canary; i++) {
+        memmove(f->tail, f->tail + 1, sizeof f->tail - 1);
+        f->tail[sizeof f->tail - 1] = in->p[i];
+        f->deletes_canary = memcmp(name, CANARY_TOPIC, name_size) == 0 ||
+                            memcmp(f->tail, &f->canary_id, sizeof f->tail) == 0;
+    }
 }
 
 void frames_scan_requests(struct frames *f, const uint8_t *data, size_t size)
 {
     struct wire_reader in, header;
     wire_reader_init(&in, data, size);
+    find_canary_deletion(f, &in);
     while (next_header(&f->request, &in, FRAMES_REQUEST_HEADER, &header)) {
-        if (is_write(wire_read_i16(&header))) {
+        int16_t api = wire_read_i16(&header);
+        f->in_deletion = api == API_DELETE_TOPICS;
+        find_canary_deletion(f, &in);
+        if (is_write(api)) {
             (void)wire_read_i16(&header);
             f->writes[f->n_writes++ % FRAMES_WRITES] =
                 (uint32_t)wire_read_i32(&header);

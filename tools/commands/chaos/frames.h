@@ -1,11 +1,14 @@
-/* Follows the Kafka frames of one connection, to find the responses to writes.
- * The bytes may arrive in pieces of any size. */
+/* Follows the Kafka frames of one connection, to find the responses to writes
+ * and a deletion of the canary topic. The bytes may arrive in pieces of any
+ * size. */
 #ifndef TOOLS_COMMANDS_CHAOS_FRAMES_H
 #define TOOLS_COMMANDS_CHAOS_FRAMES_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+#include "base/types.h"
 
 /* The size, API key, API version and correlation id. */
 #define FRAMES_REQUEST_HEADER 12
@@ -19,11 +22,15 @@ struct frame_cursor {
     size_t body_left;
 };
 
-/* A zeroed struct is a new connection. */
+/* For a new connection, set canary_id and zero the rest. */
 struct frames {
+    struct uuid canary_id;
     struct frame_cursor request, response;
     uint32_t writes[FRAMES_WRITES]; /* a ring of the latest correlation ids */
     size_t n_writes;
+    bool in_deletion;                  /* the current request is DeleteTopics */
+    uint8_t tail[sizeof(struct uuid)]; /* the latest bytes of its body */
+    bool deletes_canary; /* such a request had the canary's name or id */
 };
 
 void frames_scan_requests(struct frames *f, const uint8_t *data, size_t size);

@@ -1,9 +1,13 @@
 #include "tools/commands/chaos/runner.h"
 
+#include <sys/param.h>
 #include <sys/wait.h>
 
 #define TICK_MS 25
 #define AWAIT_MS 60000
+/* The most that one attempt counts toward AWAIT_MS. Time that the run spends
+ * frozen, as in a paused container, is not the cluster's fault. */
+#define ATTEMPT_MAX_MS 2500
 #define COMMAND_GRACE_MS 10000
 /* `timeout` sends its signal twice, which must not count as a second one. */
 #define REPEATED_SIGNAL_MS 500
@@ -59,7 +63,8 @@ static void tick(struct runner *r)
 
 static bool can_continue(const struct runner *r)
 {
-    return !r->aborted && !timeline_has_failure(&r->timeline);
+    return !r->aborted && !r->cluster.interrupted &&
+           !timeline_has_failure(&r->timeline);
 }
 
 bool runner_sleep(struct runner *r, int ms)
@@ -77,9 +82,12 @@ bool runner_sleep(struct runner *r, int ms)
 bool runner_await(struct runner *r, bool (*reached)(struct runner *),
                   const char *goal)
 {
-    int64_t end = cli_now_ms() + AWAIT_MS;
+    int64_t previous_ms = cli_now_ms(), waited_ms = 0;
     while (can_continue(r) && !reached(r)) {
-        if (cli_now_ms() >= end) {
+        int64_t now_ms = cli_now_ms();
+        waited_ms += MIN(now_ms - previous_ms, ATTEMPT_MAX_MS);
+        previous_ms = now_ms;
+        if (waited_ms >= AWAIT_MS) {
             return timeline_fail(&r->timeline,
                                  "timed out after %d s waiting for %s",
                                  AWAIT_MS / 1000, goal);
@@ -91,7 +99,8 @@ bool runner_await(struct runner *r, bool (*reached)(struct runner *),
 
 static bool is_healthy(struct runner *r)
 {
-    return chaos_cluster_is_healthy(&r->cluster, CANARY_TOPIC);
+    return chaos_cluster_is_healthy(&r->cluster,
+                                    *r->canary.deleted ? NULL : CANARY_TOPIC);
 }
 
 bool runner_await_health(struct runner *r)
