@@ -31,7 +31,8 @@ class Chaos:
         self.tmp.mkdir()
         with self.log.open("w") as log:
             self.process = subprocess.Popen(
-                command,
+                # The run has its own session, and would otherwise outlive a killed pytest.
+                ["setpriv", "--pdeathsig=KILL", *command],
                 env={**os.environ, "TMPDIR": str(self.tmp), **variables},
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
