@@ -343,8 +343,8 @@ bool source_address_write(const struct source_client *client,
            source_address_is_valid(address + (name - text));
 }
 
-void source_client_set_broker(struct source_client *client, node_id node,
-                              struct wire_str host, int32_t port)
+static void set_broker(struct source_client *client, node_id node,
+                       struct wire_str host, int32_t port)
 {
     char address[LIMIT_ADDRESS];
     if (node < 0 || !source_address_write(client, host, port, address)) {
@@ -367,8 +367,8 @@ static void learn_brokers(struct source_client *client,
 {
     struct source_broker *broker, *next;
     for (int32_t i = 0; i < r->n_brokers && i < LIMIT_SOURCE_BROKERS; i++) {
-        source_client_set_broker(client, r->brokers[i].node_id,
-                                 r->brokers[i].host, r->brokers[i].port);
+        set_broker(client, r->brokers[i].node_id, r->brokers[i].host,
+                   r->brokers[i].port);
     }
     HASH_ITER(hh, client->brokers, broker, next)
     {

@@ -38,10 +38,6 @@ struct source_client *source_client_new(struct source_pool *pool,
 void source_client_free(struct source_client *client);
 const struct source_settings *source_client_settings(
     const struct source_client *client);
-/* Records a broker's address, as from FindCoordinator. Those in Metadata
- * responses are recorded automatically. An invalid address is ignored. */
-void source_client_set_broker(struct source_client *client, node_id node,
-                              struct wire_str host, int32_t port);
 
 /* A value for source_call.node: send to any broker, over a separate connection.
  * The call fails only after trying the bootstrap servers and the known brokers

@@ -3,10 +3,10 @@
  * up too, since a deposed leader that is cut off reports no error. */
 #include <stdlib.h>
 
+#include "link/client/leaders.h"
 #include "link/fetch/fetcher_impl.h"
 #include "metadata/links/link_settings.h"
 #include "schema/apis.h"
-#include "schema/metadata.h"
 
 #define REFRESH_MS 10000
 /* Lookups switch to another source broker at these intervals, in case the
@@ -73,7 +73,7 @@ static void apply_partition(struct cursor *c,
         return;
     }
     int32_t last_epoch = partition_mirror_position(p).last_epoch;
-    if (r->leader_id < 0) {
+    if (source_leader(c->upstream->lookup.response, r) < 0) {
         cursor_retry(c, "The partition has no leader on the source.");
     } else if (r->leader_epoch >= 0 && r->leader_epoch < last_epoch) {
         epoch_regressed(c, r->leader_epoch, last_epoch);

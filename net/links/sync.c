@@ -6,13 +6,15 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "link/client/retry.h"
 #include "link/link.h"
 #include "net/api/api.h"
 #include "net/front.h"
 
 #define TICK_MS 50
 #define IDLE_TICK_MS 500 /* the interval while there are no links */
-#define RETRY_MS 1000
+#define RETRY_FIRST_MS 250
+#define RETRY_MAX_MS 1000
 #define PROMOTION_POLL_MS 500
 #define FINISH_POLL_MS 200
 #define ROUNDS_PER_BROKER 12
@@ -44,7 +46,7 @@ static const round_stage sync_stages[] = {
     stage_check_permissions,
     stage_list_groups,
     stage_read_offsets,
-    stage_find_coordinator,
+    stage_create_offsets_topic,
     stage_catch_up, /* refreshes the metadata, to notice a recent failover */
     stage_read_mirrors,
     stage_write_offsets,
@@ -118,9 +120,11 @@ static uint64_t pause_after(const struct survey *s,
                             const struct image_link *link)
 {
     uint64_t interval = (uint64_t)link_setting_int(link, "sync.interval.ms");
-    uint64_t sooner = s->promotes                         ? PROMOTION_POLL_MS
-                      : s->error != NULL || s->incomplete ? RETRY_MS
-                                                          : interval;
+    unsigned n = s->task->n_failures;
+    uint64_t sooner =
+        s->promotes ? PROMOTION_POLL_MS
+        : n > 0     ? retry_backoff_ms(RETRY_FIRST_MS, RETRY_MAX_MS, n - 1)
+                    : interval;
     return sooner < interval ? sooner : interval;
 }
 
@@ -131,6 +135,8 @@ static void on_synced(struct round *round)
     const struct image_link *link = survey_link(s);
     ASSERT(task->syncing.running == s);
     task->syncing.running = NULL;
+    task->n_failures =
+        s->error != NULL || s->incomplete ? task->n_failures + 1 : 0;
     if (link != NULL) {
         task->syncing.due_ms = survey_now(s) + pause_after(s, link);
         set_error(task, link->name, s->error);

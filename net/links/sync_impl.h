@@ -117,7 +117,8 @@ struct link_task {
     struct survey *report;         /* the last round that did not fail */
     char error[LIMIT_LINK_REASON]; /* the last round's error, or "" */
     uint64_t synced_ms;
-    uint64_t n_rounds; /* successful rounds with the current settings */
+    uint64_t n_rounds;   /* successful rounds with the current settings */
+    unsigned n_failures; /* consecutive failed or incomplete rounds */
     bool has_synced;
     struct synced_offset *offsets; /* uthash */
     struct arena offsets_arena;
@@ -259,7 +260,7 @@ void group_configs_free(struct survey *s);
 bool stage_check_permissions(struct round *round);
 bool stage_list_groups(struct round *round);
 bool stage_read_offsets(struct round *round);
-bool stage_find_coordinator(struct round *round);
+bool stage_create_offsets_topic(struct round *round);
 bool stage_write_offsets(struct round *round);
 void synced_offsets_clear(struct link_task *task);
 

@@ -339,8 +339,9 @@ bool stage_read_offsets(struct round *round)
 }
 
 /* ---- writing ------------------------------------------------------------- */
-/* Sends a FindCoordinator, which creates __consumer_offsets if necessary. */
-bool stage_find_coordinator(struct round *round)
+/* A local FindCoordinator creates __consumer_offsets if necessary. Its response
+ * is not needed, because the router finds the coordinator of each commit. */
+bool stage_create_offsets_topic(struct round *round)
 {
     const struct find_coordinator_request any = {.key = WIRE_STR("link")};
     if (survey_of(round)->n_groups > 0) {

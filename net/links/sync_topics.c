@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "link/client/leaders.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "net/links/sync_impl.h"
 
@@ -81,24 +82,14 @@ static bool is_of_link(const struct survey *s, const struct image_topic *local)
     return local != NULL && uuid_equal(&local->mirror.link, &s->task->id);
 }
 
-static bool is_broker(const struct metadata_response *metadata, node_id node)
-{
-    for (int i = 0; i < metadata->n_brokers; i++) {
-        if (metadata->brokers[i].node_id == node) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void take_leaders(struct survey *s, struct sync_topic *t,
                          const struct metadata_response_topic *source)
 {
     for (int i = 0; i < t->n_source; i++) {
         const struct metadata_response_partition *p = &source->partitions[i];
-        if (p->partition_index >= 0 && p->partition_index < t->n_source &&
-            is_broker(s->metadata, p->leader_id)) {
-            t->partitions[p->partition_index].source_leader = p->leader_id;
+        if (p->partition_index >= 0 && p->partition_index < t->n_source) {
+            t->partitions[p->partition_index].source_leader =
+                source_leader(s->metadata, p);
             /* Ignore the leader epoch before Metadata v9 (Kafka 2.4), because
              * older brokers may report stale epochs. */
             t->partitions[p->partition_index].source_epoch =
@@ -200,7 +191,7 @@ static void check_coordinators(struct survey *s,
                                const struct metadata_response_topic *offsets)
 {
     for (int i = 0; i < offsets->n_partitions; i++) {
-        if (offsets->partitions[i].leader_id < 0) {
+        if (source_leader(s->metadata, &offsets->partitions[i]) < 0) {
             s->incomplete = true;
             survey_notice(s, true, "groups", WIRE_NULL_STR,
                           "Some groups have no coordinator on the source.");

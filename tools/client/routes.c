@@ -74,19 +74,11 @@ const struct metadata_response_topic *routes_topic(const struct routes *r,
                  : NULL;
 }
 
-node_id routes_leader(const struct metadata_response_topic *topic,
+node_id routes_leader(const struct routes *r,
+                      const struct metadata_response_topic *topic,
                       int32_t partition)
 {
-    /* Flotilla lists partitions in order, but Apache Kafka may not. */
-    uint32_t n = topic != NULL ? (uint32_t)topic->n_partitions : 0;
-    for (uint32_t i = 0; i < n; i++) {
-        const struct metadata_response_partition *p =
-            &topic->partitions[((uint32_t)partition + i) % n];
-        if (p->partition_index == partition) {
-            return p->leader_id;
-        }
-    }
-    return SOURCE_ANY_BROKER;
+    return source_leader(&r->metadata, source_partition(topic, partition));
 }
 
 const char *routes_address(const struct routes *r, node_id node)

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "metadata/placement/balance.h"
 #include "metadata/placement/replica_policy.h"
+#include "link/client/leaders.h"
 #include "schema/describe_configs.h"
 #include "schema/describe_log_dirs.h"
 #include "tools/client/metadata.h"
@@ -540,13 +541,7 @@ const struct metadata_response_topic *nodes_topic(const struct nodes *nodes,
 const struct metadata_response_partition *nodes_partition(
     const struct nodes *nodes, struct wire_str topic, int64_t partition)
 {
-    const struct metadata_response_topic *t = nodes_topic(nodes, topic);
-    for (int i = 0; t != NULL && i < t->n_partitions; i++) {
-        if (t->partitions[i].partition_index == partition) {
-            return &t->partitions[i];
-        }
-    }
-    return NULL;
+    return source_partition(nodes_topic(nodes, topic), partition);
 }
 
 const struct node *nodes_leader(const struct nodes *nodes,

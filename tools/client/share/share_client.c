@@ -107,7 +107,8 @@ static bool route(struct share_client *c)
         for (int k = 0; k < t->n_partitions; k++) {
             const char *leader = routes_address(
                 &c->routes,
-                routes_leader(routes_topic(&c->routes, &t->topic_id),
+                routes_leader(&c->routes,
+                              routes_topic(&c->routes, &t->topic_id),
                               t->partitions[k]));
             if (leader != NULL) {
                 share_link_add(link_to(c, leader), t->topic_id,

@@ -123,7 +123,7 @@ static bool retry(struct brokers *b)
             brokers_fail(b, EXIT_TIMED_OUT,
                          "Timed out without progress; see `flotilla cluster "
                          "health`, or raise --wait. %s",
-                         b->trouble));
+                         b->trouble[0] != '\0' ? b->trouble : client_why()));
 }
 
 static void note_error(void *arg, int16_t code)
@@ -166,8 +166,9 @@ static size_t keep_pending(struct brokers *b, struct leader_item *const *items,
     for (size_t i = 0; i < n; i++) {
         if (items[i]->pending) {
             const struct partition_id *id = &items[i]->id;
-            items[i]->leader = routes_leader(
-                routes_topic(&b->routes, &id->topic), id->partition);
+            items[i]->leader =
+                routes_leader(&b->routes, routes_topic(&b->routes, &id->topic),
+                              id->partition);
             out[kept++] = items[i];
         }
     }

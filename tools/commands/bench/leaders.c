@@ -35,7 +35,8 @@ static bool assign(struct leaders *l, const struct routes *routes)
     }
     int32_t led = 0;
     for (int32_t index = 0; index < l->n_partitions; index++) {
-        struct leader *leader = find(l, routes, routes_leader(topic, index));
+        struct leader *leader =
+            find(l, routes, routes_leader(routes, topic, index));
         if (leader != NULL) {
             size_t n = (size_t)++leader->n_partitions;
             leader->partitions =

@@ -76,8 +76,8 @@ static int16_t send_once(struct zero_producer *z, const struct line_record *r,
                          struct arena *a, int64_t *offset)
 {
     const struct metadata_response *m = &z->routes.metadata;
-    node_id leader =
-        routes_leader(m->n_topics == 1 ? m->topics : NULL, r->partition);
+    node_id leader = routes_leader(
+        &z->routes, m->n_topics == 1 ? m->topics : NULL, r->partition);
     const struct client_request call = {
         .cli = z->routes.cli,
         .address = routes_address(&z->routes, leader),
