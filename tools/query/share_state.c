@@ -1,10 +1,11 @@
 #include "tools/query/share_state.h"
 
+#include <sys/param.h>
 #include <time.h>
 
 #include "base/kafka_error.h"
-#include "partition/share/share_limit.h"
-#include "schema/describe_share_state.h"
+#include "broker/lag.h"
+#include "partition/share/share_call.h"
 #include "tools/client/request.h"
 
 typedef struct describe_share_state_response_partition partition_state;
@@ -90,20 +91,41 @@ static json_t *partition_row(struct wire_str topic, const partition_state *p)
                             number(p->start_offset < 0 ? -1 : fields[i].value));
     }
     json_object_set_new(row, "limits", limit_names(p->limits));
+    json_object_set_new(row, "state",
+                        output_bytes(p->state.p, (size_t)p->state.n));
+    json_object_set_new(
+        row, "why",
+        output_bytes(p->why.n > 0 ? p->why.p : "", (size_t)p->why.n));
     return row;
 }
 
-json_t *share_state_rows(const struct cli *cli, const char *group,
-                         struct wire_str *topics, int n_topics, int *status)
+/* Applies the broker's rule for release 0.3, which reports no state. */
+static void complete(partition_state *p, bool assigned, int64_t stuck_ms,
+                     struct arena *text)
 {
-    const struct describe_share_state_request in = {
-        .group_id = wire_str_of(group), .topics = topics, .n_topics = n_topics};
+    const struct share_stats stats = {.start_offset = p->start_offset,
+                                      .end_offset = p->end_offset,
+                                      .lag = p->lag,
+                                      .in_flight = p->in_flight,
+                                      .waiting = p->waiting,
+                                      .archiving = p->archiving};
+    struct lag lag =
+        lag_of_share(&stats, 1000 * age_seconds(p), assigned, stuck_ms, text);
+    p->state = wire_str_of(lag_state_names[lag.state]);
+    p->why = wire_str_of(lag.why);
+}
+
+json_t *share_state_rows(const struct cli *cli,
+                         const struct describe_share_state_request *in,
+                         int *status)
+{
     struct describe_share_state_response out;
     struct arena answer;
     char failed[320];
     snprintf(failed, sizeof failed,
-             "The delivery state of group %.250s could not be read", group);
-    if (admin_call(cli, API_DESCRIBE_SHARE_STATE, 0, failed, &in, &answer, &out,
+             "The delivery state of group %.*s could not be read",
+             MIN(in->group_id.n, 250), in->group_id.p);
+    if (admin_call(cli, API_DESCRIBE_SHARE_STATE, 0, failed, in, &answer, &out,
                    status) &&
         out.error_code != KAFKA_NONE) {
         *status = admin_rejected(cli, failed, out.error_code, WIRE_NULL_STR);
@@ -112,6 +134,11 @@ json_t *share_state_rows(const struct cli *cli, const char *group,
     for (int i = 0; rows != NULL && i < out.n_topics; i++) {
         const struct describe_share_state_response_topic *t = &out.topics[i];
         for (int k = 0; k < t->n_partitions; k++) {
+            if (t->partitions[k].state.n <= 0) {
+                complete(&t->partitions[k],
+                         i >= in->n_members || in->members[i] > 0, in->stuck_ms,
+                         &answer);
+            }
             json_array_append_new(rows,
                                   partition_row(t->name, &t->partitions[k]));
         }

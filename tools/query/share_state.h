@@ -3,17 +3,17 @@
 #ifndef TOOLS_QUERY_SHARE_STATE_H
 #define TOOLS_QUERY_SHARE_STATE_H
 
-#include "base/codec/wire.h"
+#include "schema/describe_share_state.h"
 #include "tools/cli/output.h"
 
 /* Returns a row for each partition of the given topics that exist. All numbers
  * are null if the leader does not respond, and all but `end` are null until the
  * start offset is set. On failure, prints an error, sets *status and returns
  * NULL. */
-json_t *share_state_rows(const struct cli *cli, const char *group,
-                         struct wire_str *topics, int n_topics, int *status);
+json_t *share_state_rows(const struct cli *cli,
+                         const struct describe_share_state_request *in,
+                         int *status);
 /* The number of finished offsets after the start offset, or 0 if unknown. */
-struct describe_share_state_response_partition;
 int64_t share_state_finished_ahead(
     const struct describe_share_state_response_partition *p);
 /* A row's limits, with a bit for each enum share_limit. */

@@ -51,7 +51,7 @@ static void described(struct share_call *call)
     struct request *rq = d->walk.rq;
     struct lag lag =
         lag_of_share(s, lag_age_ms(s->oldest_timestamp, env_wall_ms(rq->env)),
-                     q->assigned, LAG_STUCK_MS, &rq->arena);
+                     q->assigned, d->in.stuck_ms, &rq->arena);
     *q->out = (struct describe_share_state_response_partition){
         .partition_index = call->partition.partition,
         .error_code = (int16_t)call->error,

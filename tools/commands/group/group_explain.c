@@ -73,7 +73,7 @@ int group_explain_run(struct cli *cli)
         return status;
     }
     if (group_has_type(group, "share")) {
-        share_report_explain(cli, group, stuck_ms);
+        share_report_explain(cli, group);
     } else {
         print(cli, group);
     }

@@ -115,7 +115,7 @@ static json_t *describe(const struct cli *cli, int64_t stuck_ms, int *status)
 {
     json_t *group = membership_describe_any(cli, cli_argument(cli, 0), status);
     if (group_has_type(group, "share")) {
-        (void)share_report_add(cli, group, status);
+        (void)share_report_add(cli, group, stuck_ms, status);
     } else if (group != NULL && (!group_has_type(group, "streams") ||
                                  streams_report_add(cli, group, status))) {
         *status = group_lag_add(cli, group, stuck_ms);

@@ -1,8 +1,9 @@
 #include "tools/commands/group/share_report.h"
 
-#include "base/mem.h"
+#include <sys/param.h>
+
 #include "broker/lag.h"
-#include "partition/share/share_call.h"
+#include "partition/share/share_limit.h"
 #include "tools/commands/group/group_lag.h"
 #include "tools/commands/group/share_offsets.h"
 #include "tools/query/share_state.h"
@@ -13,23 +14,29 @@ static long long field(const json_t *row, const char *key)
     return json_integer_value(json_object_get(row, key));
 }
 
-static int64_t optional(const json_t *row, const char *key)
+/* The number of members, by "topic/partition". */
+static json_t *count_members(const json_t *group)
 {
-    return json_is_null(json_object_get(row, key)) ? -1 : field(row, key);
+    size_t i, k;
+    json_t *member, *partition, *counts = json_object();
+    json_array_foreach(json_object_get(group, "members"), i, member)
+    {
+        json_array_foreach(json_object_get(member, "partitions"), k, partition)
+        {
+            const char *name = json_string_value(partition);
+            json_object_set_new(counts, name,
+                                json_integer(field(counts, name) + 1));
+        }
+    }
+    return counts;
 }
 
-static struct lag lag_of(const json_t *row, int64_t stuck_ms,
-                         struct arena *text)
+static int32_t members_of(const json_t *counts, const char *topic,
+                          long long partition)
 {
-    const struct share_stats stats = {.start_offset = optional(row, "start"),
-                                      .end_offset = optional(row, "end"),
-                                      .lag = field(row, "lag"),
-                                      .in_flight = field(row, "in_flight"),
-                                      .waiting = field(row, "waiting"),
-                                      .archiving = field(row, "archiving"),
-                                      .limits = share_state_limits(row)};
-    return lag_of_share(&stats, 1000 * optional(row, "seconds"),
-                        field(row, "members") > 0, stuck_ms, text);
+    char name[300];
+    snprintf(name, sizeof name, "%s/%lld", topic, partition);
+    return (int32_t)field(counts, name);
 }
 
 static long long total(const json_t *group, const char *key)
@@ -42,7 +49,8 @@ static long long total(const json_t *group, const char *key)
     return sum;
 }
 
-bool share_report_add(const struct cli *cli, json_t *group, int *status)
+bool share_report_add(const struct cli *cli, json_t *group, int64_t stuck_ms,
+                      int *status)
 {
     const char *name = cli_argument(cli, 0);
     rd_kafka_topic_partition_list_t *list =
@@ -50,22 +58,39 @@ bool share_report_add(const struct cli *cli, json_t *group, int *status)
     if (list == NULL) {
         return false;
     }
-    struct wire_str *topics =
-        mem_zalloc(((size_t)list->cnt + 1) * sizeof *topics);
-    int n = 0;
+    struct arena a = {0};
+    struct describe_share_state_request in = {
+        .group_id = wire_str_of(name),
+        .topics = arena_array(&a, (size_t)list->cnt, sizeof *in.topics),
+        .members = arena_array(&a, (size_t)list->cnt, sizeof *in.members),
+        .stuck_ms = stuck_ms};
+    json_t *counts = count_members(group);
     for (int i = 0; i < list->cnt; i++) {
-        if (share_offsets_starts_topic(list, i)) {
-            topics[n++] = wire_str_of(list->elems[i].topic);
-        }
+        const rd_kafka_topic_partition_t *p = &list->elems[i];
+        in.n_members = in.n_topics += share_offsets_starts_topic(list, i);
+        int t = in.n_topics - 1;
+        in.topics[t] = wire_str_of(p->topic);
+        in.members[t] =
+            MAX(in.members[t], members_of(counts, p->topic, p->partition));
     }
-    json_t *rows = share_state_rows(cli, name, topics, n, status);
-    mem_free(topics);
+    json_t *rows = share_state_rows(cli, &in, status);
+    arena_free(&a);
     rd_kafka_topic_partition_list_destroy(list);
     int n_unknown = 0;
     for (size_t i = 0; i < json_array_size(rows); i++) {
-        n_unknown +=
-            lag_of(json_array_get(rows, i), 0, NULL).state == LAG_UNKNOWN;
+        json_t *row = json_array_get(rows, i);
+        const char *topic = json_string_value(json_object_get(row, "topic"));
+        n_unknown += strcmp(json_string_value(json_object_get(row, "state")),
+                            lag_state_names[LAG_UNKNOWN]) == 0;
+        if (stuck_ms == GROUP_LAG_ONLY) {
+            json_object_del(row, "state");
+            json_object_del(row, "why");
+        } else {
+            int n = members_of(counts, topic, field(row, "partition"));
+            json_object_set_new(row, "members", json_integer(n));
+        }
     }
+    json_decref(counts);
     if (rows != NULL) {
         json_object_set_new(group, "unknown_partitions",
                             json_integer(n_unknown));
@@ -157,25 +182,7 @@ void share_report_print(const struct cli *cli, json_t *group)
 }
 
 /* ---- explain ------------------------------------------------------------- */
-/* The number of members, by "topic/partition". */
-static json_t *count_members(const json_t *group)
-{
-    size_t i, k;
-    json_t *member, *partition, *counts = json_object();
-    json_array_foreach(json_object_get(group, "members"), i, member)
-    {
-        json_array_foreach(json_object_get(member, "partitions"), k, partition)
-        {
-            const char *name = json_string_value(partition);
-            json_object_set_new(counts, name,
-                                json_integer(field(counts, name) + 1));
-        }
-    }
-    return counts;
-}
-
-void share_report_explain(const struct cli *cli, json_t *group,
-                          int64_t stuck_ms)
+void share_report_explain(const struct cli *cli, json_t *group)
 {
     static const struct output_column columns[] = {
         {"TOPIC", "topic", false, false},
@@ -186,23 +193,6 @@ void share_report_explain(const struct cli *cli, json_t *group,
         {"STATE", "state", false, false},
         {"WHY", "why", false, false},
         {0}};
-    size_t i;
-    json_t *row, *counts = count_members(group);
-    json_array_foreach(json_object_get(group, "offsets"), i, row)
-    {
-        char name[300];
-        snprintf(name, sizeof name, "%s/%lld",
-                 json_string_value(json_object_get(row, "topic")),
-                 field(row, "partition"));
-        json_object_set_new(row, "members", json_integer(field(counts, name)));
-        struct arena text = {0};
-        struct lag lag = lag_of(row, stuck_ms, &text);
-        json_object_set_new(row, "state",
-                            json_string(lag_state_names[lag.state]));
-        json_object_set_new(row, "why", json_string(lag.why));
-        arena_free(&text);
-    }
-    json_decref(counts);
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(group);
     } else {

@@ -208,8 +208,11 @@ static void poll_link(struct consumer *c, struct share_link *link, bool waits)
 static bool nothing_is_available(struct consumer *c)
 {
     client_restart_timeout();
-    json_t *rows = share_state_rows(c->cli, c->client.group, c->client.topics,
-                                    c->client.n_topics, &c->status);
+    const struct describe_share_state_request in = {
+        .group_id = wire_str_of(c->client.group),
+        .topics = c->client.topics,
+        .n_topics = c->client.n_topics};
+    json_t *rows = share_state_rows(c->cli, &in, &c->status);
     bool nothing = rows != NULL;
     for (size_t i = 0; nothing && i < json_array_size(rows); i++) {
         const json_t *n = json_object_get(json_array_get(rows, i), "available");
