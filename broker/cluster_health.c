@@ -59,18 +59,39 @@ void cluster_health_add_broker(struct cluster_health *h,
     }
 }
 
+void partition_facts_exclude(struct partition_facts *p,
+                             bool (*is_silent)(const void *arg, node_id node),
+                             const void *arg)
+{
+    int n = 0, n_silent = 0;
+    for (int i = 0; i < p->n_replicas; i++) {
+        n_silent += is_silent(arg, p->replicas[i]);
+    }
+    for (int i = 0; i < p->n_isr; i++) {
+        if (!is_silent(arg, p->isr[i])) {
+            p->isr[n++] = p->isr[i];
+        }
+    }
+    p->n_isr = n;
+    if (is_silent(arg, p->leader) ||
+        (n_silent > 0 && 2 * n_silent >= p->n_replicas)) {
+        p->leader = -1;
+    }
+}
+
 void cluster_health_add_partition(struct cluster_health *h, const char *topic,
-                                  int32_t partition, struct partition_facts p)
+                                  int32_t partition, struct partition_facts p,
+                                  int min_isr)
 {
     h->partitions++;
-    if (!p.has_leader) {
+    if (p.leader < 0) {
         partition_examples_add(&h->leaderless, topic, partition);
     }
     /* A fully replicated partition is never below its minimum, because the
      * replica count caps min.insync.replicas. */
-    if (p.in_sync < p.replicas) {
+    if (p.n_isr < p.n_replicas) {
         partition_examples_add(&h->under_replicated, topic, partition);
-        if (p.has_leader && p.in_sync < p.min_isr) {
+        if (p.leader >= 0 && p.n_isr < min_isr) {
             partition_examples_add(&h->under_min_isr, topic, partition);
         }
     }

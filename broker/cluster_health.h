@@ -2,7 +2,9 @@
  * pure. A broker feeds the rule its metadata and peer status, for the metrics,
  * the REST API and the console. `flotilla cluster health` feeds the rule what a
  * client can observe, so the command also works without a majority and with
- * Apache Kafka. */
+ * Apache Kafka. The command does not request a broker's verdict, because it
+ * must contact each broker anyway, and a broker may not have noticed a failure
+ * yet. */
 #ifndef BROKER_CLUSTER_HEALTH_H
 #define BROKER_CLUSTER_HEALTH_H
 
@@ -55,14 +57,21 @@ struct broker_facts {
 };
 void cluster_health_add_broker(struct cluster_health *h,
                                const struct broker_facts *b);
-/* One partition's state. The counts exclude replicas that a reassignment is
- * still adding. */
+/* A partition as a Metadata response shows it, except that `replicas` excludes
+ * those that a reassignment is still adding. */
 struct partition_facts {
-    bool has_leader;
-    int replicas, in_sync, min_isr;
+    node_id leader; /* -1: none */
+    int n_replicas, n_isr;
+    node_id *replicas, *isr;
 };
+/* Without a controller, the metadata marks no broker as down. This corrects the
+ * leader and the in-sync replicas for the brokers that do not respond. */
+void partition_facts_exclude(struct partition_facts *p,
+                             bool (*is_silent)(const void *arg, node_id node),
+                             const void *arg);
 void cluster_health_add_partition(struct cluster_health *h, const char *topic,
-                                  int32_t partition, struct partition_facts p);
+                                  int32_t partition, struct partition_facts p,
+                                  int min_isr);
 void cluster_health_finish(struct cluster_health *h, bool has_controller);
 
 /* ---- a broker's view (shard/shard_health.c) ------------------------------ */

@@ -22,6 +22,11 @@ static bool is_up(const struct broker_shard *s, node_id node)
             peer_status_is_reached(s->peer_status, node));
 }
 
+static bool is_silent(const void *shard, node_id node)
+{
+    return shard_broker_is_up(shard, node) && !is_up(shard, node);
+}
+
 static bool is_missed(struct health_walk *w, node_id node)
 {
     return peer_status_nodes_have(
@@ -44,26 +49,35 @@ static void add_partition(struct broker_shard *s, struct health_walk *w,
     const struct partition_id id = {.topic = t->id, .partition = w->partition};
     const struct image_partition *p = &t->partitions[id.partition];
     const struct image_move *move = image_move(s->image, &id);
-    node_id leader;
+    node_id leader, replicas[GROUP_REPLICAS_MAX], isr[GROUP_REPLICAS_MAX];
     int32_t epoch;
     shard_leader_of(s, t, id.partition, &leader, &epoch);
-    struct partition_facts f = {.has_leader = is_up(s, leader)};
+    struct partition_facts f = {
+        .leader = shard_broker_is_up(s, leader) ? leader : -1,
+        .replicas = replicas,
+        .isr = isr};
     for (int i = 0; i < p->n_replicas; i++) {
         node_id node = p->replicas[i].node;
-        bool up = is_up(s, node);
-        f.replicas += !is_being_added(move, node);
-        f.in_sync += up && shard_replica_is_in_sync(s, &id, leader, node);
-        if (!up && w->n_missed < LIMIT_BROKERS && !is_missed(w, node)) {
+        if (!is_being_added(move, node)) {
+            replicas[f.n_replicas++] = node;
+        }
+        if (shard_replica_is_in_sync(s, &id, leader, node)) {
+            isr[f.n_isr++] = node;
+        }
+        if (!is_up(s, node) && w->n_missed < LIMIT_BROKERS &&
+            !is_missed(w, node)) {
             w->missed[w->n_missed++] = node;
         }
     }
-    if (f.in_sync < f.replicas) {
-        f.min_isr = atoi(config_topic_effective(
+    partition_facts_exclude(&f, is_silent, s);
+    int min_isr = 0;
+    if (f.n_isr < f.n_replicas) {
+        min_isr = atoi(config_topic_effective(
             s->image, t, broker_current_config(s->broker),
             broker_node(s->broker),
             config_key_find(CONFIG_TOPIC, "min.insync.replicas"), &(int){0}));
     }
-    cluster_health_add_partition(&w->health, t->name, id.partition, f);
+    cluster_health_add_partition(&w->health, t->name, id.partition, f, min_isr);
 }
 
 static void add_broker(struct broker_shard *s, struct health_walk *w,

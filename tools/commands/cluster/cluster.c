@@ -62,8 +62,9 @@ static void add_partitions(struct cluster_health *h,
                 &m->topics[t].partitions[i];
             cluster_health_add_partition(
                 h, m->topics[t].topic, p->id,
-                (struct partition_facts){p->leader >= 0, p->replica_cnt,
-                                         p->isr_cnt, min_isr[t]});
+                (struct partition_facts){p->leader, p->replica_cnt, p->isr_cnt,
+                                         p->replicas, p->isrs},
+                min_isr[t]);
         }
     }
 }

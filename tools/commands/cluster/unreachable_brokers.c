@@ -1,5 +1,6 @@
 #include "tools/commands/cluster/unreachable_brokers.h"
 
+#include "broker/cluster_health.h"
 #include "tools/commands/partition/move_state.h"
 #include "tools/query/nodes.h"
 
@@ -19,21 +20,9 @@ static json_t *find(const struct cli *cli, const struct rd_kafka_metadata *m)
     return ids;
 }
 
-static void take_out(struct rd_kafka_metadata_partition *p, const json_t *ids)
+static bool is_silent(const void *ids, node_id node)
 {
-    int n = 0, n_silent = 0;
-    for (int i = 0; i < p->replica_cnt; i++) {
-        n_silent += move_state_has(ids, p->replicas[i]);
-    }
-    for (int i = 0; i < p->isr_cnt; i++) {
-        if (!move_state_has(ids, p->isrs[i])) {
-            p->isrs[n++] = p->isrs[i];
-        }
-    }
-    p->isr_cnt = n;
-    if (move_state_has(ids, p->leader) || 2 * n_silent >= p->replica_cnt) {
-        p->leader = -1;
-    }
+    return move_state_has(ids, node);
 }
 
 json_t *unreachable_brokers_remove(const struct cli *cli,
@@ -42,7 +31,12 @@ json_t *unreachable_brokers_remove(const struct cli *cli,
     json_t *ids = find(cli, m);
     for (int t = 0; t < m->topic_cnt; t++) {
         for (int i = 0; i < m->topics[t].partition_cnt; i++) {
-            take_out(&m->topics[t].partitions[i], ids);
+            struct rd_kafka_metadata_partition *p = &m->topics[t].partitions[i];
+            struct partition_facts f = {p->leader, p->replica_cnt, p->isr_cnt,
+                                        p->replicas, p->isrs};
+            partition_facts_exclude(&f, is_silent, ids);
+            p->leader = f.leader;
+            p->isr_cnt = f.n_isr;
         }
     }
     return ids;
