@@ -11,6 +11,7 @@
 #include "base/arena.h"
 #include "metadata/image/image.h"
 #include "metadata/limits.h"
+#include "metadata/placement/obstacle.h"
 
 enum problem_kind { /* problems are reported in this order */
                     PROBLEM_UNFIT,
@@ -76,8 +77,18 @@ void cluster_health_finish(struct cluster_health *h, bool has_controller);
 
 /* ---- a broker's view (shard/shard_health.c) ------------------------------ */
 struct broker_shard;
+/* What a drain of `node` has to move. Starts zeroed, except for `node`. */
+struct drain_preview {
+    node_id node;
+    int leaders, replicas;
+    struct partition_examples obstacles[OBSTACLES];
+    /* private */
+    int n_brokers;
+    struct placement_broker brokers[LIMIT_BROKERS];
+};
 struct health_walk {
     struct cluster_health health;
+    struct drain_preview *drain; /* optional */
     /* Selects the topics to check. NULL selects all topics. */
     bool (*visible)(void *arg, const struct image_topic *topic);
     void *arg;

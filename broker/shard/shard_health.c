@@ -9,7 +9,6 @@
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/image/config_effective.h"
-#include "metadata/placement/drain.h"
 
 #define PARTITIONS_PER_STEP 64
 
@@ -41,6 +40,65 @@ static bool is_being_added(const struct image_move *move, node_id node)
         }
     }
     return move != NULL;
+}
+
+static void list_brokers(const struct broker_shard *s, struct drain_preview *d)
+{
+    const struct image_broker *const *brokers = NULL;
+    int n = image_brokers(s->image, &brokers);
+    for (int i = 0; i < n && i < LIMIT_BROKERS; i++) {
+        node_id node = brokers[i]->node;
+        bool leaves =
+            node == d->node || image_drain(s->image, node) >= DRAIN_REPLICAS;
+        d->brokers[d->n_brokers++] = (struct placement_broker){
+            .node = node,
+            .usable = is_up(s, node),
+            .cordoned = leaves || image_is_cordoned(s->image, node),
+            .leaves = leaves};
+    }
+}
+
+static void preview_drain(const struct broker_shard *s, struct drain_preview *d,
+                          const struct image_topic *t, int32_t index,
+                          const struct image_move *move,
+                          const struct partition_facts *f)
+{
+    struct image_partition held = t->partitions[index], target = held;
+    if (move != NULL) {
+        held.n_replicas = move->n_origin;
+        target.n_replicas = move->n_target;
+        memcpy(held.replicas, move->origin, sizeof held.replicas);
+        memcpy(target.replicas, move->target, sizeof target.replicas);
+    }
+    if (!placement_holds(&held, d->node) &&
+        !placement_holds(&target, d->node)) {
+        return;
+    }
+    if (d->replicas++ == 0) {
+        list_brokers(s, d);
+    }
+    placement_count(d->brokers, d->n_brokers, &target);
+    placement_topic(d->brokers, d->n_brokers, &target, 1);
+    enum obstacle found =
+        obstacle_to_move(d->brokers, d->n_brokers, &held, &target, d->node, 0);
+    partition_examples_add(&d->obstacles[found], t->name, index);
+
+    int others = 0, successors = 0;
+    for (int i = 0; i < f->n_isr; i++) {
+        node_id node = f->isr[i];
+        others += node != d->node;
+        successors +=
+            node != d->node &&
+            can_succeed_leader(is_up(s, node), image_drain(s->image, node));
+    }
+    d->leaders += f->leader == d->node;
+    if (f->leader == d->node && successors == 0) {
+        partition_examples_add(&d->obstacles[OBSTACLE_NO_SUCCESSOR], t->name,
+                               index);
+    }
+    if (stop_loses_majority(f->n_replicas, others)) {
+        partition_examples_add(&d->obstacles[OBSTACLE_NEEDED], t->name, index);
+    }
 }
 
 static void add_partition(struct broker_shard *s, struct health_walk *w,
@@ -78,6 +136,9 @@ static void add_partition(struct broker_shard *s, struct health_walk *w,
             config_key_find(CONFIG_TOPIC, "min.insync.replicas"), &(int){0}));
     }
     cluster_health_add_partition(&w->health, t->name, id.partition, f, min_isr);
+    if (w->drain != NULL) {
+        preview_drain(s, w->drain, t, id.partition, move, &f);
+    }
 }
 
 static void add_broker(struct broker_shard *s, struct health_walk *w,

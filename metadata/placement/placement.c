@@ -31,7 +31,7 @@ static bool same_rack(const char *a, const char *b)
     return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
 }
 
-static bool holds(const struct image_partition *p, node_id node)
+bool placement_holds(const struct image_partition *p, node_id node)
 {
     for (int k = 0; k < p->n_replicas; k++) {
         if (p->replicas[k].node == node) {
@@ -115,7 +115,7 @@ static int choose_follower(const struct placement_broker *brokers,
     int64_t best_keys[N_KEYS] = {0};
     int64_t turn = brokers[leader].topic_leaders - 1;
     for (int i = 0; i < n_brokers; i++) {
-        if (brokers[i].cordoned || holds(p, brokers[i].node)) {
+        if (brokers[i].cordoned || placement_holds(p, brokers[i].node)) {
             continue;
         }
         const int64_t keys[N_KEYS] = {rack_load(brokers, n_brokers, p, i),
@@ -136,7 +136,7 @@ static void give(struct placement_broker *broker, struct image_partition *p)
 {
     bool leads = p->n_replicas == 0;
     ASSERT(p->n_replicas < GROUP_REPLICAS_MAX);
-    ASSERT(!broker->cordoned && !holds(p, broker->node));
+    ASSERT(!broker->cordoned && !placement_holds(p, broker->node));
     p->replicas[p->n_replicas++].node = broker->node;
     broker->replicas++;
     broker->topic_replicas++;
@@ -199,7 +199,7 @@ static int choose_heir(const struct placement_broker *brokers, int n_brokers,
             rack_load(brokers, n_brokers, p, i), brokers[i].rank,
             brokers[i].topic_replicas, brokers[i].replicas};
         bool can = brokers[i].usable && !brokers[i].cordoned &&
-                   !holds(p, brokers[i].node);
+                   !placement_holds(p, brokers[i].node);
         if (can && (best < 0 || before(keys, best_keys))) {
             best = i;
             memcpy(best_keys, keys, sizeof keys);
@@ -261,7 +261,7 @@ int placement_replace(struct placement_broker *brokers, int n_brokers,
         if (to < 0) {
             continue;
         }
-        ASSERT(to != from && !holds(p, brokers[to].node));
+        ASSERT(to != from && !placement_holds(p, brokers[to].node));
         p->replicas[k].node = brokers[to].node;
         count_replica(&brokers[to], 1);
         if (from >= 0) {
@@ -381,7 +381,8 @@ static struct better better_broker(const struct placement_broker *brokers,
         for (int to = 0; from >= 0 && to < n_brokers; to++) {
             const struct placement_broker *a = &brokers[from],
                                           *b = &brokers[to];
-            if (!takes_part(a) || !takes_part(b) || holds(p, b->node)) {
+            if (!takes_part(a) || !takes_part(b) ||
+                placement_holds(p, b->node)) {
                 continue;
             }
             const struct change_of change = {
@@ -427,7 +428,8 @@ bool placement_improve(struct placement_broker *brokers, int n_brokers,
 {
     struct better best = better_broker(brokers, n_brokers, p);
     if (best.to >= 0) {
-        ASSERT(best.to != best.from && !holds(p, brokers[best.to].node));
+        ASSERT(best.to != best.from &&
+               !placement_holds(p, brokers[best.to].node));
         p->replicas[best.place].node = brokers[best.to].node;
         count_replica(&brokers[best.from], -1);
         count_replica(&brokers[best.to], 1);

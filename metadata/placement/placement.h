@@ -25,6 +25,8 @@ struct placement_broker {
     int64_t topic_leaders, topic_replicas;
 };
 
+/* Whether the partition has a replica on the broker. */
+bool placement_holds(const struct image_partition *p, node_id node);
 /* How many may be chosen. */
 int placement_candidates(const struct placement_broker *brokers, int n_brokers);
 /* Counts a partition that exists. */

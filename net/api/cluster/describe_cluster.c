@@ -23,6 +23,7 @@ static void add_fitness(struct request *rq, node_id node,
 struct health_call {
     struct api_walk walk;
     struct health_walk check;
+    bool only_leaders; /* the drain to preview moves no replicas */
     struct describe_cluster_response out;
 };
 
@@ -36,6 +37,28 @@ static int health_step(struct api_walk *walk)
 {
     return shard_health_step(walk->rq->shard,
                              &((struct health_call *)walk)->check);
+}
+
+static void add_drain(struct health_call *call, const struct drain_preview *d)
+{
+    struct arena *a = &call->walk.rq->arena;
+    struct describe_cluster_response *out = &call->out;
+    out->drain_leaders = d->leaders;
+    out->drain_replicas = d->replicas;
+    out->drain_left = call->only_leaders
+                          ? d->leaders - d->obstacles[OBSTACLE_NO_SUCCESSOR].n
+                          : d->replicas;
+    out->drain_obstacles = arena_array(a, OBSTACLES, sizeof(struct wire_str));
+    for (int i = OBSTACLE_NONE + 1; i < OBSTACLES; i++) {
+        const struct partition_examples *e = &d->obstacles[i];
+        if (e->n > 0 && call->only_leaders == (i >= OBSTACLE_NO_SUCCESSOR)) {
+            out->drain_obstacles[out->n_drain_obstacles++] =
+                wire_str_of(arena_printf(a, "For %s%d partition%s, %s%s",
+                                         e->n == 1 ? "" : "each of ", e->n,
+                                         e->n == 1 ? "" : "s",
+                                         obstacle_texts[i], e->names));
+        }
+    }
 }
 
 static void health_done(struct api_walk *walk)
@@ -52,16 +75,30 @@ static void health_done(struct api_walk *walk)
                 wire_str_of(problem_kind_names[p->kind]), p->broker,
                 wire_str_of(p->reason)};
     }
+    if (call->check.drain != NULL) {
+        add_drain(call, call->check.drain);
+    }
     request_respond(walk->rq, &describe_cluster_response_message, out);
 }
 
 static void respond_with_health(struct request *rq,
+                                const struct describe_cluster_request *in,
                                 const struct describe_cluster_response *out)
 {
     struct health_call *call = api_alloc(rq, 1, sizeof *call);
     call->out = *out;
     call->check = (struct health_walk){
         .health.arena = &rq->arena, .visible = is_visible, .arg = rq};
+    if (in->drain.n > 0) {
+        /* The preview reveals which brokers are drained or cordoned. */
+        call->out.error_code =
+            (int16_t)access_cluster(rq, ACCESS_DESCRIBE_CONFIGS);
+    }
+    if (in->drain.n > 0 && call->out.error_code == KAFKA_NONE) {
+        call->only_leaders = wire_str_is(in->drain, drain_name(DRAIN_LEADERS));
+        call->check.drain = arena_zalloc(&rq->arena, sizeof *call->check.drain);
+        call->check.drain->node = in->drain_broker_id;
+    }
     api_walk_begin(&call->walk, rq, health_step, health_done);
 }
 
@@ -116,7 +153,7 @@ void api_describe_cluster(struct request *rq)
         out.cluster_authorized_operations = access_cluster_operations(rq);
     }
     if (in.include_health && rq->client->view != VIEW_GATEWAY) {
-        respond_with_health(rq, &out);
+        respond_with_health(rq, &in, &out);
     } else {
         request_respond(rq, &describe_cluster_response_message, &out);
     }

@@ -48,7 +48,7 @@ def test_drain_leadership(console, cluster):
     console.open("brokers/2")
     console.click("Drain")
     console.field("Move").select_option("replicas")
-    expect(console.dialog).to_contain_text("no other can take these replicas")
+    expect(console.dialog).to_contain_text("every other eligible broker already has a replica")
     expect(console.button("Drain", console.dialog)).to_be_disabled()
     console.field("Move").select_option("leaders")
     console.field("Duration").select_option("1 hour")

@@ -229,6 +229,38 @@ def test_health(console, cluster, dead, kinds):
         expect(sidebar).to_have_text(f"Brokers{len(dead)} down" if dead else "Brokers")
 
 
+def test_drain_obstacles(console, cluster):
+    for factor in (1, 2, 3):
+        cluster.call(f"topic create drain-{factor} -p 3 -r {factor}")
+    cluster.healthy()
+    reasons = {
+        "its only replica is on a broker that is down",
+        "half of its replicas are down, and a move needs a majority",
+        "every other eligible broker already has a replica",
+    }
+
+    def planned():
+        command = cluster.command("node drain 3 --data --dry-run -o json")
+        rows = json.loads(subprocess.run(command, capture_output=True, timeout=120).stdout)
+        return [row["why"] for row in rows]
+
+    with killed(cluster, 3):
+        becomes(lambda: set(planned()), reasons)
+        console.open("brokers/3")
+        console.click("Drain")
+        console.field("Move").select_option("replicas")
+        for why, n in Counter(planned()).items():
+            expect(console.dialog).to_contain_text(re.compile(f" {n} partitions?, {why}"))
+        expect(console.button("Drain", console.dialog)).to_be_disabled()
+
+
+def test_a_drain_preview_needs_permission(cluster):
+    cluster.add_user("drain-guest")
+    request = {"include_health": True, "drain": "replicas", "drain_broker_id": 1}
+    body = cluster.http("/v1/admin/describe_cluster", request, user="drain-guest").body
+    assert body["error"] == "CLUSTER_AUTHORIZATION_FAILED"
+
+
 def test_health_names_no_topic_that_the_user_may_not_describe(cluster):
     cluster.add_user("health-guest")
     cluster.topic("health-secret")

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "config/replication_factor.h"
+#include "metadata/placement/obstacle.h"
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
 
@@ -106,7 +107,7 @@ static bool needs_broker(const struct metadata_response_partition *p,
 {
     return p->n_replica_nodes > 1 &&
            nodes_among(p->isr_nodes, p->n_isr_nodes, broker) &&
-           p->n_isr_nodes - 1 <= p->n_replica_nodes / 2;
+           stop_loses_majority(p->n_replica_nodes, p->n_isr_nodes - 1);
 }
 
 void two_replicas_warn_drain(const struct cli *cli, const struct nodes *nodes,

@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "metadata/placement/placement.h"
+#include "metadata/placement/obstacle.h"
 #include "tools/cli/output.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/commands/partition/move_state.h"
 
-#define NO_PLACE "every other eligible broker already has a replica"
+#define NO_PLACE obstacle_texts[OBSTACLE_NO_DESTINATION]
 
 struct planning {
     const struct nodes *nodes;
@@ -78,31 +78,6 @@ static struct placement_broker *brokers_of(const struct nodes *nodes,
     return brokers;
 }
 
-static bool has_replica(const struct image_partition *p, int32_t id)
-{
-    for (int k = 0; k < p->n_replicas; k++) {
-        if (p->replicas[k].node == id) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static const char *why_stuck(const struct planning *plan,
-                             const struct image_partition *p)
-{
-    int up = 0;
-    for (int k = 0; k < p->n_replicas; k++) {
-        const struct node *n = nodes_find(plan->nodes, p->replicas[k].node);
-        up += n != NULL && n->up;
-    }
-    return up > p->n_replicas / 2 ? NULL
-           : p->n_replicas == 1 ? "its only replica is on a broker that is down"
-           : up * 2 == p->n_replicas
-               ? "half of its replicas are down, and a move needs a majority"
-               : "a majority of its replicas are down";
-}
-
 static json_t *nodes_json(const struct image_partition *p)
 {
     json_t *out = json_array();
@@ -112,24 +87,6 @@ static json_t *nodes_json(const struct image_partition *p)
     return out;
 }
 
-/* Changes `p` to its target replicas. Returns NULL, or why that is
- * impossible. */
-static const char *place(struct planning *plan,
-                         const struct image_partition *held,
-                         struct image_partition *p)
-{
-    const char *why = why_stuck(plan, held);
-    if (why != NULL) {
-        return why;
-    }
-    if (plan->factor > 0 &&
-        !placement_resize(plan->brokers, plan->nodes->n, p, plan->factor)) {
-        return "too few brokers are up and accept replicas";
-    }
-    (void)placement_replace(plan->brokers, plan->nodes->n, p, 0);
-    return has_replica(p, plan->id) ? NO_PLACE : NULL;
-}
-
 static void plan_partition(struct planning *plan, const char *topic,
                            int32_t index, const struct image_partition *wanted,
                            const json_t *move)
@@ -137,15 +94,16 @@ static void plan_partition(struct planning *plan, const char *topic,
     struct image_partition to = *wanted;
     struct image_partition held =
         move == NULL ? to : listed(json_object_get(move, "from"), to.leader);
-    if (!plan->named && !has_replica(&held, plan->id) &&
-        !has_replica(&to, plan->id)) {
+    if (!plan->named && !placement_holds(&held, plan->id) &&
+        !placement_holds(&to, plan->id)) {
         return;
     }
     json_t *new = json_pack("{s:o, s:i, s:o}", "topic", output_text(topic),
                             "partition", (int)index, "from", nodes_json(&held));
     json_t *row = plan->named ? partition_find(plan->rows, new) : new;
     if (row != NULL) {
-        const char *why = place(plan, &held, &to);
+        const char *why = obstacle_texts[obstacle_to_move(
+            plan->brokers, plan->nodes->n, &held, &to, plan->id, plan->factor)];
         json_object_set_new(row, "to",
                             why != NULL ? json_null() : nodes_json(&to));
         json_object_set_new(row, "why",
@@ -339,12 +297,9 @@ int32_t node_plan_successor(const struct nodes *nodes,
 {
     for (int k = 0; k < p->n_replica_nodes; k++) {
         const struct node *n = nodes_find(nodes, p->replica_nodes[k]);
-        bool in_sync = false;
-        for (int i = 0; i < p->n_isr_nodes; i++) {
-            in_sync = in_sync || p->isr_nodes[i] == p->replica_nodes[k];
-        }
-        if (in_sync && n != NULL && n->up && n->id != id &&
-            n->settings.drain == DRAIN_NONE) {
+        if (n != NULL && n->id != id &&
+            nodes_among(p->isr_nodes, p->n_isr_nodes, n->id) &&
+            can_succeed_leader(n->up, n->settings.drain)) {
             return n->id;
         }
     }
@@ -365,14 +320,13 @@ json_t *node_plan_leaders(const struct nodes *nodes, int32_t id)
             int32_t to = node_plan_successor(nodes, p, id);
             json_array_append_new(
                 rows,
-                json_pack("{s:o, s:i, s:i, s:o, s:s?}", "topic",
-                          output_bytes(m->topics[t].name.p,
-                                       (size_t)m->topics[t].name.n),
-                          "partition", (int)p->partition_index, "from", (int)id,
-                          "to", to < 0 ? json_null() : json_integer(to), "why",
-                          to < 0
-                              ? "no other replica is eligible to be the leader"
-                              : NULL));
+                json_pack(
+                    "{s:o, s:i, s:i, s:o, s:s?}", "topic",
+                    output_bytes(m->topics[t].name.p,
+                                 (size_t)m->topics[t].name.n),
+                    "partition", (int)p->partition_index, "from", (int)id, "to",
+                    to < 0 ? json_null() : json_integer(to), "why",
+                    to < 0 ? obstacle_texts[OBSTACLE_NO_SUCCESSOR] : NULL));
         }
     }
     return rows;

@@ -2,10 +2,9 @@
 
 import { useState } from "preact/hooks";
 import { on, onCluster } from "../../api/permissions";
-import { count, examples, plural } from "../../lib/format";
-import { type Broker, useBrokers } from "../../model/cluster";
-import { type Drain, drainWork, setDrain } from "../../model/drain";
-import { type Partition, partitionName, useTopics } from "../../model/topics";
+import { count, plural } from "../../lib/format";
+import type { Broker } from "../../model/cluster";
+import { type Drain, setDrain, useDrainPreview } from "../../model/drain";
 import { ChangeButton } from "../../ui/ChangeButton";
 import { Select } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
@@ -23,39 +22,21 @@ const DURATIONS = [
   [86_400_000, "1 day"],
 ] as const;
 
-function useWork(id: number) {
-  const [brokers, topics] = [useBrokers().data, useTopics().data];
-  return brokers && topics && drainWork(id, brokers, topics);
-}
-
-function Obstacles({ work, drain }: { work: ReturnType<typeof drainWork>; drain: string }) {
-  const warn = (partitions: Partition[], title: string) =>
-    partitions.length > 0 && (
-      <Notice tone="warn" title={title}>
-        {examples(partitions.map(partitionName))}
-      </Notice>
-    );
-  if (drain !== "leaders")
-    return (
-      <>{warn(work.keptReplicas, "Add a broker, because no other can take these replicas:")}</>
-    );
-  return (
-    <>
-      {warn(work.keptLeaders, "No other broker can lead these partitions:")}
-      {warn(work.dependent, "These partitions are offline while this broker is stopped:")}
-    </>
-  );
-}
+const obstacle = (text: string) => (
+  <Notice key={text} tone="warn">
+    {text}
+  </Notice>
+);
 
 function StartDrain({ id }: { id: number }) {
   const [drain, setMode] = useState<Drain>("leaders");
   const [forMs, setForMs] = useState(0);
-  const work = useWork(id);
+  const work = useDrainPreview(id, drain);
   return (
     <FormDialog
       title={`Drain broker ${id}?`}
       action="Drain"
-      disabled={!work || (drain === "replicas" && work.keptReplicas.length > 0)}
+      disabled={!work || (drain === "replicas" && work.drain_obstacles.length > 0)}
       run={() => setDrain(id, drain, forMs).then(() => `Draining broker ${id}.`)}
     >
       <p>Other brokers take over while clients keep working.</p>
@@ -63,8 +44,10 @@ function StartDrain({ id }: { id: number }) {
         <Select label="Move" options={MODES} value={drain} onChange={setMode} />
         <Select label="Duration" options={DURATIONS} value={forMs} onChange={setForMs} />
       </div>
-      <Facts facts={{ Leaders: count(work?.led.length), Replicas: count(work?.held.length) }} />
-      {work && <Obstacles work={work} drain={drain} />}
+      <Facts
+        facts={{ Leaders: count(work?.drain_leaders), Replicas: count(work?.drain_replicas) }}
+      />
+      {work?.drain_obstacles.map(obstacle)}
     </FormDialog>
   );
 }
@@ -100,16 +83,15 @@ export function DrainButton({ broker }: { broker: Broker }) {
 }
 
 export function DrainProgress({ id, drain }: { id: number; drain: string }) {
-  const work = useWork(id);
+  const work = useDrainPreview(id, drain);
   if (!work) return null;
-  const left = drain === "leaders" ? work.led.length - work.keptLeaders.length : work.held.length;
   return (
     <>
-      <Notice tone="info" title={`This broker is ${left > 0 ? "draining" : "drained"}.`}>
-        It leads {plural(work.led.length, "partition")} and has{" "}
-        {plural(work.held.length, "replica")} of the topics that you may describe.
+      <Notice tone="info" title={`This broker is ${work.drain_left > 0 ? "draining" : "drained"}.`}>
+        It leads {plural(work.drain_leaders, "partition")} and has{" "}
+        {plural(work.drain_replicas, "replica")} of the topics that you may describe.
       </Notice>
-      <Obstacles work={work} drain={drain} />
+      {work.drain_obstacles.map(obstacle)}
     </>
   );
 }
