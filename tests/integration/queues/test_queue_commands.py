@@ -1,6 +1,7 @@
 """The command line with share groups and streams groups, directly and behind a load balancer."""
 
 import json
+import os
 import signal
 import subprocess
 import tarfile
@@ -12,8 +13,9 @@ import pytest
 from command_line import tool
 from confluent_kafka import Producer
 from gateway_cluster import GatewayCluster
-from harness import comes_to, die_with_parent
+from harness import ROOT, comes_to, die_with_parent
 from members import TOLERATE_STALLS
+from release import release
 from rosters import share_join, streams_join, subtopology
 from suite_monitoring import Prometheus
 from test_no_quorum import lossy_proxy
@@ -335,6 +337,14 @@ def test_explain_names_what_holds_a_queue_back(cluster):
     q.create_dead_letter_topic()
     q.is_explained_as("delayed")
     assert "retry backoff" in q.call("group explain NAME")
+
+
+@pytest.mark.slow
+def test_explain_with_brokers_that_report_no_state(build, brokers, first_port):
+    old = release(os.path.relpath(build, ROOT), "0.3")
+    with Cluster(old, first_port + 160, SETTINGS) as cluster:
+        cluster.command = lambda verb: [brokers.binary, *verb.split(), "-b", cluster.bootstrap]
+        test_explain_names_what_holds_a_queue_back(cluster)
 
 
 def test_a_streams_group_shows_tasks_and_lag(cluster, tmp_path):
