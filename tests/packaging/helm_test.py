@@ -31,13 +31,15 @@ ADMIN_PASSWORD = 'a\\b $c="d" #e'
 SHOP = ["-Xsecurity.protocol=SASL_SSL", "-Xssl.ca.location=/etc/flotilla/tls/ca.crt",
         "-Xsasl.mechanism=SCRAM-SHA-512", "-Xsasl.username=shop",
         "-Xsasl.password=secret", "--bootstrap-server=flotilla:9092"]  # fmt: skip
-# The node has neither cert-manager nor the Prometheus Operator. The user id is arbitrary.
+# An arbitrary user id, and a request that lets five brokers fit on one node.
+POD_VALUES = "--set=podSecurityContext.runAsUser=1000680000,resources.requests.cpu=10m"
+# The node has neither cert-manager nor the Prometheus Operator.
 VALUES = (
     *PRODUCTION,
     "--set=tls.certManager.enabled=false",
     "--set=tls.secretName=flotilla-tls,tls.peerSecretName=flotilla-peer-tls",
     "--set=monitoring.serviceMonitor=false,monitoring.alerts=false",
-    "--set=podSecurityContext.runAsUser=1000680000,resources.requests.cpu=10m",
+    POD_VALUES,
     "--set=backup.keep=1,backup.schedule=0 0 29 2 *",
 )
 UPGRADE = ("upgrade", "--install", "flotilla", CHART, *VALUES)
@@ -246,7 +248,7 @@ class HelmTest:
     def defaults(self):
         helm("uninstall", "flotilla", "--cascade=foreground")
         kubectl("delete", "pvc", "-l", "app.kubernetes.io/component=broker")
-        helm("install", "flotilla", CHART, "--set=resources.requests.cpu=10m")
+        helm("install", "flotilla", CHART, POD_VALUES)
         admin("topic", "create", "earlier")
 
     def secured_later(self):
