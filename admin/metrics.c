@@ -223,6 +223,11 @@ static void segment_reads(struct page *p, const struct broker_stats *n)
     page_count(p, n->partitions.device_bytes, "device");
 }
 
+static void recycled_segments(struct page *p, const struct broker_stats *n)
+{
+    page_count(p, n->partitions.recycled_segments);
+}
+
 static void slow_requests(struct page *p, const struct broker_stats *n)
 {
     for (enum wait_cause cause = 0; cause < N_WAIT_CAUSES; cause++) {
@@ -720,6 +725,9 @@ const struct metric metrics[] = {
      "Segment reads",
      "Bytes that fetches read from segments, from the page cache or from the "
      "device.", segment_reads},
+    {"flotilla_recycled_segments_total", COUNTER, {0}, EACH, NULL,
+     "Segments that reused the file of a segment that retention had deleted.",
+     recycled_segments},
     {"flotilla_slow_requests_total", COUNTER, {"cause"}, EACH, "Slow requests",
      "Writes and reads of a partition that took over a second, by what they "
      "waited for.", slow_requests},

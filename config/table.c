@@ -906,6 +906,11 @@ const struct config_key config_broker_table[] = {
     NO_OP("log.segment.delete.delay.ms", LONG, "60000", false, 0, INT64_MAX,
         NULL,
         "No effect: a deleted segment is removed without a fixed delay."),
+    STATIC("log.segment.recycle.min.bytes", LONG, "16777216", 0, INT64_MAX,
+        NULL, "The files of smaller segments are not reused."),
+    STATIC("log.segment.recycle.ms", LONG, "300000", 0, 86400000, NULL,
+        "How long the file of a segment that retention has deleted is kept "
+        "for reuse by a new segment. 0 removes such files at once."),
     DYNAMIC("max.connection.creation.rate", INT, "2147483647", INT64_MIN,
         INT32_MAX, NULL,
         "Maximum new client connections per second; others wait. Below 1 for "

@@ -238,6 +238,11 @@ void partition_write_failed(struct partition *p, const char *what,
 void partition_configure(struct partition *p,
                          const struct partition_config *config)
 {
+    /* Operators lower the retention to purge records or to free space. */
+    if (config->retention_ms != p->config.retention_ms ||
+        config->retention_bytes != p->config.retention_bytes) {
+        recycle_give_up(p);
+    }
     p->config = *config;
     corruption_recount(p);
     if (config->mirror.goal != MIRROR_GOAL_NONE && p->life == PARTITION_OPEN) {

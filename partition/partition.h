@@ -76,6 +76,9 @@ struct partition_shard_options {
     /* The read cache (read/page_cache.h). */
     bool direct_writes;
     uint64_t cache_replay_bytes;
+    /* Recycled segments (storage/recycle.h); 0 ms turns them off. */
+    uint64_t recycle_ms, recycle_bytes_min;
+    struct disk_space *space; /* of `dir`; NULL: unlimited */
     /* Longest time between two looks for segments to delete or to compact, and
      * for producers to forget; 0: as usual, which is never exceeded. */
     uint32_t retention_check_ms;

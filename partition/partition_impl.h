@@ -29,6 +29,7 @@
 #include "partition/slow_requests.h"
 #include "partition/stats.h"
 #include "partition/storage/leftovers.h"
+#include "partition/storage/recycle.h"
 #include "partition/storage/relocate.h"
 #include "partition/storage/retention.h"
 #include "partition/storage/segment_list.h"
@@ -54,6 +55,7 @@ struct partition_shard {
     struct partition_link partitions; /* in order of opening */
     struct partition *by_replica;     /* uthash: the same */
     uint64_t next_number;
+    uint64_t recycled_segments;
     void (*emptied)(void *arg); /* waits for the last partition; or NULL */
     void *emptied_arg;
 
@@ -127,6 +129,7 @@ struct partition {
     struct segment_flush flush;
     struct segment_list segments;
     struct bypass bypass;
+    struct recycling recycling;
     struct partition_cache cache;
     struct retention retention;
     struct partition_compaction compaction;

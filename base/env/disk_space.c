@@ -298,6 +298,13 @@ bool disk_space_is_ample(const struct disk_space *space)
     return left_now(space) > (int64_t)least;
 }
 
+bool disk_space_has_surplus(const struct disk_space *space)
+{
+    return space == NULL ||
+           (disk_space_is_ample(space) &&
+            atomic_load(&space->available) > atomic_load(&space->total) / 8);
+}
+
 void disk_space_take(struct disk_space *space, unsigned shard, uint64_t bytes)
 {
     if (space != NULL) {

@@ -32,6 +32,9 @@ bool disk_space_runs_low(const struct disk_space *space);
  * before preallocating, because freeing space on a full disk also needs
  * space. */
 bool disk_space_is_ample(const struct disk_space *space);
+/* Whether, beyond that, an eighth of the disk is free, so that files may be
+ * kept only for speed. */
+bool disk_space_has_surplus(const struct disk_space *space);
 /* disk_space_take counts bytes that a shard has appended to its WAL and will
  * flush to segments later. disk_space_owed sets how many of all those bytes are
  * still unflushed. Call both on that shard's thread. */

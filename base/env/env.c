@@ -336,6 +336,12 @@ enum err env_file_batch(struct env *env, struct env_file_op *ops, unsigned n)
     return ERR_OK;
 }
 
+bool env_file_has_links(struct env_file *file)
+{
+    return file->env->ops->file_has_links != NULL &&
+           file->env->ops->file_has_links(file);
+}
+
 uint64_t env_file_uncached(struct env_file *file, uint64_t offset,
                            uint64_t size)
 {

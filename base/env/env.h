@@ -139,6 +139,8 @@ MUST_USE enum err env_file_truncate(struct env_file *file, uint64_t size);
 /* Allocates this range, and extends the file with zeros to cover it. Later
  * writes there are cheaper. Only a hint: it may do nothing. */
 void env_file_allocate(struct env_file *file, uint64_t offset, uint64_t size);
+/* Whether the file may have a second name, a hard link. */
+bool env_file_has_links(struct env_file *file);
 /* How many bytes of this range are not in the page cache; all, if unknown. */
 uint64_t env_file_uncached(struct env_file *file, uint64_t offset,
                            uint64_t size);

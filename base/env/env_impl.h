@@ -41,6 +41,7 @@ struct env_ops {
                           uint64_t size);
     /* NULL: one operation after the other */
     void (*file_batch)(struct env *env, struct env_file_op *ops, unsigned n);
+    bool (*file_has_links)(struct env_file *file); /* NULL: no file has any */
     uint64_t (*file_uncached)(struct env_file *file, uint64_t offset,
                               uint64_t size);
     void (*file_evict)(struct env_file *file, uint64_t offset, uint64_t size);

@@ -441,6 +441,7 @@ const struct env_ops env_uv_ops = {
     .file_set_time = uv_file_set_time,
     .file_allocate = uv_file_allocate,
     .file_batch = uv_file_batch,
+    .file_has_links = uv_file_has_links,
     .file_uncached = uv_file_uncached,
     .file_evict = uv_file_evict,
     .file_rename = uv_file_rename,

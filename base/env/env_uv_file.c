@@ -240,6 +240,12 @@ enum err uv_file_size(struct env_file *base, uint64_t *size)
     return ERR_OK;
 }
 
+bool uv_file_has_links(struct env_file *file)
+{
+    struct stat st;
+    return fstat(uv_file_fd(file), &st) != 0 || st.st_nlink > 1;
+}
+
 enum err uv_file_truncate(struct env_file *base, uint64_t size)
 {
     int status;

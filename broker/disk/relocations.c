@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "metadata/image/config_effective.h"
+#include "partition/storage/recycle.h"
 #include "partition/storage/relocate.h"
 #include "metadata/image/topic_history.h"
 
@@ -223,6 +224,7 @@ static void copy(struct relocating *m)
     if (m->given_up || m->stage == LEAVING) {
         advance(m);
     } else {
+        recycle_pause(sp->partition);
         work_begin(m);
     }
 }

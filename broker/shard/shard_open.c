@@ -206,6 +206,10 @@ enum err shard_open(struct broker_shard *s)
         .cache_replay_bytes =
             (uint64_t)broker_config_int(c, "read.cache.replay.bytes") /
             b->options.n_shards,
+        .recycle_ms = (uint64_t)broker_config_int(c, "log.segment.recycle.ms"),
+        .recycle_bytes_min =
+            (uint64_t)broker_config_int(c, "log.segment.recycle.min.bytes"),
+        .space = data_dir(b->dirs, 0)->space,
         .lent_bytes_max = memory_lent_max(c),
         .retention_check_ms = interval_ms(c, "log.retention.check.interval.ms"),
         .scrub_bytes_per_s =

@@ -303,6 +303,7 @@ static void cutting_run(struct env_work *work)
 static void cutting_done(struct env_work *work)
 {
     struct cutting *c = work->arg;
+    segments_removal_ended(c->partition);
     partition_unref(c->partition);
     mem_free(c);
 }
@@ -312,8 +313,20 @@ static void cut_later(struct partition *p, const struct segment *s)
     struct cutting *c = mem_zalloc(sizeof *c);
     c->partition = p;
     c->segment = *s;
+    segments_removal_begins(p);
     partition_ref(p);
     partition_work(p->env, &c->work, cutting_run, cutting_done, c);
+}
+
+/* A local segment that the transfer has completed may be a recycled file. */
+static void cut_completed(struct partition *p,
+                          const struct partition_transfer *t)
+{
+    for (size_t i = t->joint; i + 1 < t->n_segments; i++) {
+        if (t->segments[i].base.v == flush_state(&p->flush)->base.v) {
+            cut_later(p, &t->segments[i]);
+        }
+    }
 }
 
 bool transfer_corruption(const void *sm, uint64_t *file)
@@ -353,6 +366,9 @@ void transfer_end(void *sm, bool switched)
     if (switched && p->catchup.transfer->cut) {
         cut_later(
             p, &p->catchup.transfer->closed[p->catchup.transfer->n_closed - 1]);
+    }
+    if (switched) {
+        cut_completed(p, p->catchup.transfer);
     }
     transfer_free(p->catchup.transfer);
     p->catchup.transfer = NULL;

@@ -1050,6 +1050,12 @@ void scrub_stop(struct partition_shard *shard)
     env_timer_stop(&shard->scrub.timer);
 }
 
+bool repair_views_other_segment(const struct partition *p, kafka_offset base)
+{
+    const struct repair *r = p->repair.job;
+    return r != NULL && r->view.era != 0 && r->view.segment.base.v != base.v;
+}
+
 void repair_check(const struct partition *p)
 {
     ASSERT(!p->repair.wanted || p->shard->scrub.repairs_wanted > 0);

@@ -184,7 +184,8 @@ static bool check_head(struct dump *d, struct segment_view *v)
 }
 
 /* ---- without side file --------------------------------------------------- */
-static enum err dump_log(struct dump *d, struct env_file *log)
+static enum err dump_log(struct dump *d, struct env_file *log,
+                         kafka_offset base)
 {
     uint64_t size, at = 0;
     uint8_t *buffer = NULL;
@@ -196,7 +197,8 @@ static enum err dump_log(struct dump *d, struct env_file *log)
         status = env_file_pread(log, head, sizeof head, at, &got);
         if (status != ERR_OK ||
             batch_header_read(head, got, &b.header) != ERR_OK ||
-            batch_size(&b.header) > size - at) {
+            batch_size(&b.header) > size - at ||
+            b.header.base_offset.v < base.v /* left in a recycled file */) {
             d->sum->tail_left = true;
             break;
         }
@@ -238,7 +240,8 @@ static bool was_being_made(struct segment_view *v)
         env_file_pread(v->log.file, head, sizeof head, 0, &got) != ERR_OK) {
         return false;
     }
-    if (batch_header_read(head, got, &h) != ERR_OK || batch_size(&h) > bytes) {
+    if (batch_header_read(head, got, &h) != ERR_OK || batch_size(&h) > bytes ||
+        h.base_offset.v < v->segment.base.v /* left in a recycled file */) {
         return true;
     }
     buffer = mem_alloc(batch_size(&h));
@@ -290,7 +293,7 @@ static enum err dump_segment(struct dump *d, const struct segment *segment,
         status = ERR_OK;
     } else {
         tell(d, "the segment index is missing");
-        status = dump_log(d, v.log.file);
+        status = dump_log(d, v.log.file, segment->base);
     }
     env_file_close(v.log.file);
     return status;

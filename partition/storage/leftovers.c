@@ -82,13 +82,14 @@ static void sweep_name(void *arg, const char *name)
         strcmp(suffix, "producers") == 0
             ? (uint64_t)file.base.v == flush_state(&p->flush)->snapshot_index.v
             : segments_have_file(p, &file);
-    if (named && !s->all) {
+    bool spare = strcmp(suffix, SEGMENT_SPARE) == 0;
+    if (named && !spare && !s->all) {
         if (strcmp(suffix, CORRUPTION_SUFFIX) == 0) {
             file =
                 partition_segment_at(p, partition_segment_find(p, file.base));
             corruption_note(p, (struct corrupt_segment){.segment = file});
         }
-    } else if (s->action == LEFTOVERS_DELETE) {
+    } else if (spare || s->action == LEFTOVERS_DELETE) {
         unlink_name(p, name);
     } else {
         rename_name(s, name);

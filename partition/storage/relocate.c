@@ -302,7 +302,8 @@ static void finish_one(void *arg, const char *name)
     struct copy c;
     uint64_t size = 0;
     int64_t ms = 0;
-    if (f->status != ERR_OK || name[0] == '~') {
+    if (f->status != ERR_OK || name[0] == '~' ||
+        strstr(name, "." SEGMENT_SPARE) != NULL) {
         return;
     }
     uint64_t done = done_bytes(f->r, name);

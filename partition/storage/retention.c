@@ -309,6 +309,13 @@ static bool segment_expired(const struct partition *p, const struct segment *s,
            now_ms - time > p->config.retention_ms;
 }
 
+bool retention_covers(const struct partition *p, const struct segment *s)
+{
+    return segment_expired(p, s, env_wall_ms(p->env)) ||
+           (p->config.retention_bytes >= 0 &&
+            partition_size_bytes(p) >= p->config.retention_bytes);
+}
+
 /* Compaction left nothing in it. */
 static bool segment_empty(const struct segment *s)
 {
@@ -430,6 +437,7 @@ static void maintain(struct partition *p)
         leftovers_maintain(p);
         corruption_maintain(p);
         compaction_look(p);
+        recycle_maintain(p);
     }
 }
 
@@ -513,6 +521,14 @@ void retention_remove(struct partition *p)
     struct segment *gone = mem_alloc(n * sizeof *gone);
     memcpy(gone, segments_closed(&p->segments), n * sizeof *gone);
     closed_segments_drop(p, n);
-    segments_remove(p, gone, n);
+    size_t n_removed = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (!recycle_offer(p, &gone[i])) {
+            gone[n_removed++] = gone[i];
+        }
+    }
+    if (n_removed > 0) {
+        segments_remove(p, gone, n_removed);
+    }
     mem_free(gone);
 }

@@ -62,5 +62,9 @@ void delete_records_init(struct partition *p);
 void delete_records_turn(struct partition *p);
 void delete_records_fail(struct partition *p, enum kafka_error error);
 void delete_records_check(const struct partition *p);
+/* Whether the topic's retention would delete this segment, which has just been
+ * dropped from the list. */
+struct segment;
+bool retention_covers(const struct partition *p, const struct segment *s);
 
 #endif

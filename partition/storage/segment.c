@@ -101,7 +101,7 @@ static uint8_t *writer_slot(struct writer *w)
 
 /* An earlier try may have left more behind; a closed segment ends where it
  * ends. */
-static enum err cut_file(struct env_file *file, uint64_t size)
+enum err segment_cut_file(struct env_file *file, uint64_t size)
 {
     uint64_t now;
     enum err status = env_file_size(file, &now);
@@ -118,10 +118,10 @@ static enum err writer_close_segment(struct writer *w)
     struct settle *s = w->s;
     enum err status = writer_flush(w);
     if (status == ERR_OK) {
-        status = cut_file(w->log, s->to.position);
+        status = segment_cut_file(w->log, s->to.position);
     }
     if (status == ERR_OK) {
-        status = cut_file(w->side, side_offset(s->to.slots));
+        status = segment_cut_file(w->side, side_offset(s->to.slots));
     }
     if (status == ERR_OK) {
         status = env_file_sync(w->log);
@@ -148,6 +148,17 @@ static enum err writer_close_segment(struct writer *w)
     return ERR_OK;
 }
 
+/* If the rename fails, the segment gets a new file. */
+static void take_spare(struct settle *s)
+{
+    char spare[LIMIT_PATH], log[LIMIT_PATH];
+    if (s->has_spare && !s->recycled) {
+        segment_path(spare, s->dir, s->spare.v, SEGMENT_SPARE);
+        segment_path(log, s->dir, s->to.base.v, "log");
+        s->recycled = env_file_rename(s->env, spare, log) == ERR_OK;
+    }
+}
+
 static enum err writer_begin_segment(struct writer *w,
                                      const struct settle_entry *e)
 {
@@ -161,6 +172,7 @@ static enum err writer_begin_segment(struct writer *w,
     s->to.first_timestamp = -1;
     s->to.aborted_slot = 0;
     s->created = true;
+    take_spare(s);
     enum err status = open_file(s->env, s->dir, s->to.base, "log",
                                 flags | log_mode(s), &s->new_log);
     if (status == ERR_OK) {
@@ -385,8 +397,9 @@ static void settle_give_back(struct settle *s)
 {
     if (s->may_cut && s->from.slots > 0 && s->log.file != NULL &&
         s->side.file != NULL) {
-        (void)!cut_file(s->log.file, whole_blocks(s->needed));
-        (void)!cut_file(s->side.file, whole_blocks(side_offset(s->from.slots)));
+        (void)!segment_cut_file(s->log.file, whole_blocks(s->needed));
+        (void)!segment_cut_file(s->side.file,
+                                whole_blocks(side_offset(s->from.slots)));
     }
     for (size_t i = s->n_closed_before; i < s->n_closed; i++) {
         if (s->from.slots == 0 || s->closed[i].base.v != s->from.base.v) {

@@ -6,6 +6,7 @@
  *   NNNNNNNNNNNNNNNNNNNN.G.log     the same of a segment made by compaction
  *   NNNNNNNNNNNNNNNNNNNN.G.side    (or received), with its generation G > 0
  *   NNNNNNNNNNNNNNNNNNNN.producers snapshot of producer state at log index N
+ *   NNNNNNNNNNNNNNNNNNNN.spare     a deleted .log that waits to be reused
  *   segments                       the closed segments: which generations
  *                                  count, and what they hold
  *
@@ -79,6 +80,7 @@ void segment_file(char *path, const char *dir, const struct segment *segment,
                   const char *suffix);
 /* Takes such a name (or one of segment_path) apart; false: it is another's. */
 #define SEGMENT_SUFFIX_MAX 16
+#define SEGMENT_SPARE "spare"
 bool segment_name_parse(const char *name, int64_t *number, uint32_t *generation,
                         char suffix[SEGMENT_SUFFIX_MAX]);
 /* Writes "DIR/NNNNNNNNNNNNNNNNNNNN.SUFFIX"; `path` has LIMIT_PATH bytes. */
@@ -130,6 +132,10 @@ struct settle {
     bool cached;               /* the log is written through the page cache */
     struct env_file *new_log, *new_side; /* of to.base, when it rolled */
     struct prewritten prewritten;        /* of from.base */
+    /* A spare file for the next segment (recycle.h), and whether it was used.
+     */
+    kafka_offset spare;
+    bool has_spare, recycled;
     bool log_dirty;   /* the .log of to.base needs an fsync */
     bool may_cut;     /* after a shortage, of the log all behind */
     uint64_t needed;  /* this position: `from` has it, or a bypass does */
@@ -142,6 +148,8 @@ struct settle {
  * and snapshot. A shortage: what was written is given back, and it may be tried
  * again as it was. */
 MUST_USE enum err settle_write(struct settle *s);
+/* Truncates the file if it is longer than `size`. */
+MUST_USE enum err segment_cut_file(struct env_file *file, uint64_t size);
 
 /* ---- reading ------------------------------------------------------------- */
 /* One segment up to where it is settled. */

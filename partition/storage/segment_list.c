@@ -172,6 +172,18 @@ struct removal {
     struct segment segments[];
 };
 
+void segments_removal_begins(struct partition *p)
+{
+    p->segments.removals++;
+}
+
+void segments_removal_ended(struct partition *p)
+{
+    ASSERT(p->segments.removals > 0);
+    p->segments.removals--;
+    compaction_poll(p);
+}
+
 static void removal_run(struct env_work *work)
 {
     struct removal *r = work->arg;
@@ -191,9 +203,7 @@ static void removal_done(struct env_work *work)
     struct removal *r = work->arg;
     struct partition *p = r->partition;
     mem_free(r);
-    ASSERT(p->segments.removals > 0);
-    p->segments.removals--;
-    compaction_poll(p);
+    segments_removal_ended(p);
     partition_unref(p);
 }
 
@@ -212,7 +222,7 @@ void segments_remove(struct partition *p, const struct segment *segments,
         r->segments[i] = segments[i];
         file_cache_forget(p->shard->files, p->number, segments[i].base.v);
     }
-    p->segments.removals++;
+    segments_removal_begins(p);
     partition_ref(p);
     partition_work(p->env, &r->work, removal_run, removal_done, r);
 }

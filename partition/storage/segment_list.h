@@ -67,6 +67,11 @@ static inline uint32_t segments_removals(const struct segment_list *l)
     return l->removals;
 }
 
+static inline uint32_t segments_view_count(const struct segment_list *l)
+{
+    return l->views + l->views_before;
+}
+
 static inline bool segments_switching(const struct segment_list *l)
 {
     return l->switching;
@@ -115,6 +120,10 @@ void closed_segments_drop(struct partition *p, size_t n);
 /* Removes the files of segments that are no longer listed. */
 void segments_remove(struct partition *p, const struct segment *segments,
                      size_t n);
+/* Bracket a job that removes or cuts files without a view, so that neither a
+ * transfer nor recycling reuses them meanwhile. */
+void segments_removal_begins(struct partition *p);
+void segments_removal_ended(struct partition *p);
 
 /* To replace the segment list, call the next five functions in order. */
 bool segments_may_switch(const struct partition *p);

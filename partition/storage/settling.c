@@ -196,6 +196,10 @@ static enum err check_active(struct partition *p)
         status = env_file_size(v.side.file, &side_size);
     }
     bypass_set_file_bytes(&p->bypass, status == ERR_OK ? log_size : 0);
+    if (status == ERR_OK &&
+        log_size >= p->flush.state.position + ENV_BLOCK_SIZE) {
+        recycle_found_excess(p);
+    }
     if (status == ERR_OK && (log_size < p->flush.state.position ||
                              side_slots_in(side_size) < p->flush.state.slots)) {
         status = ERR_CORRUPT;
@@ -399,6 +403,7 @@ static void reset(struct partition *p)
     memset(&p->flush.state, 0, sizeof p->flush.state);
     p->flush.state.running_max = p->flush.state.first_timestamp = -1;
     bypass_reset(&p->bypass);
+    recycle_give_up(p);
     p->flush.dir_made = false;
     p->log_start.v = 0;
 }
@@ -708,6 +713,7 @@ bool settle_begin(void *sm, struct settle_job *job)
     s->frames_good = segments_frames_good(&p->segments);
     plan_anew(p, s);
     plan_rolls(p, s);
+    recycle_flush_begins(p, s);
     plan_snapshot(p, s);
     s->closed = mem_alloc((s->n_closed + 1) * sizeof *s->closed);
     for (size_t i = 0; i < s->n_closed_before; i++) {
@@ -844,6 +850,7 @@ void settle_end(void *sm, struct settle_job *job)
             log_chunk_unref(s->entries[i].chunk);
         }
     }
+    recycle_flush_ended(p, s);
     mem_free(s->entries);
     mem_free(s->closed);
     buffer_free(&s->snapshot);

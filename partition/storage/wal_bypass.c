@@ -235,3 +235,8 @@ uint64_t bypass_needed_bytes(const struct partition *p)
                ? most(p->bypass.end, flushed)
                : flushed;
 }
+
+uint64_t bypass_bytes_in_use(const struct partition *p)
+{
+    return block_ceiling(most(p->bypass.end, position_of(p, p->end_bytes)));
+}

@@ -74,5 +74,8 @@ void bypass_truncated(struct partition *p, log_index first);
 /* How many bytes of the active segment are flushed, or hold batches that
  * bypassed the WAL. */
 uint64_t bypass_needed_bytes(const struct partition *p);
+/* The end of the last block of the active segment that a run, even a truncated
+ * one, or any entry of the log may occupy. */
+uint64_t bypass_bytes_in_use(const struct partition *p);
 
 #endif

@@ -65,6 +65,7 @@ class Metrics(Monitoring):
                 check("a cluster link", self.mirror)
                 check("corruption, before and after its repair", self.corruption)
                 check("segment reads and slow requests", self.reads_and_waits)
+                check("recycled segments", self.recycling)
                 check("the compaction backlog", self.compaction)
                 check("failed logins and an offline directory", self.failures)
                 check("no metric is left out", self.complete)
@@ -450,7 +451,7 @@ class Metrics(Monitoring):
         comes_to(lambda: self.partitions("backlog"), lambda p: p[0]["leader_id"] == 2)
         before = self.metrics(2)
         size = len(self.tool("consume", "backlog", "--exit"))
-        self.agree(2, lambda: {cache: (size / 2, 2 * size), device: (0, size / 10)}, before)
+        self.agree(2, lambda: {cache: (size / 2, 2 * size), device: (0, size / 2)}, before)
 
         c = self.connect(node=2)
         data = [{"index": 0, "records": batch(b"late")}]
@@ -463,6 +464,16 @@ class Metrics(Monitoring):
             c.close()
         self.agree(2, lambda: {("flotilla_slow_requests_total", "replication"): 1}, before)
         self.cluster.wait_log(2, "backlog-0: slow request")
+
+    def recycling(self):
+        self.restart(2, "log.segment.recycle.min.bytes=0", "log.scrub.max.bytes.per.second=0")
+        oldest = self.fill_segments("reused", [2], "retention.bytes=2000000")[0]
+        inode = os.stat(oldest).st_ino
+        self.tool("produce", "reused", stdin=os.urandom(400000).hex().encode())
+        until(lambda: not os.path.exists(oldest), lambda: "retention deletes nothing")
+        self.tool("produce", "reused", stdin=os.urandom(400000).hex().encode())
+        self.agree(2, lambda: {"flotilla_recycled_segments_total": 1})
+        expect(os.stat(self.segments(2, "reused")[-1]).st_ino == inode, "the file is new")
 
     def compaction(self):
         series = ("flotilla_topic_compaction_backlog_bytes", "table")

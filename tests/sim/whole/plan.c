@@ -35,6 +35,8 @@ static void draw_properties(struct plan *p, struct prng *rng)
     add(p, "wal.file.bytes", file << 20);
     add(p, "wal.bytes.max", (file * ONE_OF(rng, 4, 6, 16)) << 20);
     add(p, "wal.apart.bytes", 8192);
+    add(p, "log.segment.recycle.min.bytes", 0);
+    add(p, "log.segment.recycle.ms", 20000);
     uint64_t buffer = ONE_OF(rng, 4, 8, 16) << 20;
     add(p, "log.buffer.bytes", buffer);
     p->memory_max = p->n_shards * (buffer + (48 << 20));

@@ -114,6 +114,7 @@ static struct broker_stats *some_numbers(void)
     n->net->throttled = n->net->throttled_ms = n->net->faults = 13;
     n->certificates[0] = (struct certificate_stats){"SSL", 5000};
     n->partitions.read_bytes = n->partitions.read_bytes_max = 14;
+    n->partitions.recycled_segments = 17;
     n->partitions.cached_bytes = n->partitions.device_bytes = 15;
     for (int i = 0; i < N_WAIT_CAUSES; i++) {
         n->partitions.slow_requests[i] = 16;

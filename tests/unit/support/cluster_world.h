@@ -33,6 +33,7 @@ static struct sim *sim;
 static struct node nodes[N];
 static struct partition_config config;
 static bool small_buffer;
+static uint64_t recycle_ms;
 static uint32_t bypass_bytes; /* 0: nothing bypasses the WAL */
 static unsigned bypass_level; /* the feature level otherwise */
 static uint64_t scrub;        /* bytes a second */
@@ -133,6 +134,7 @@ static void boot(struct env *env, void *arg)
                                             .dir = "topics",
                                             .open_files_max = 8,
                                             .read_bytes_max = 4 << 20,
+                                            .recycle_ms = recycle_ms,
                                             .scrub_bytes_per_s = scrub};
     n->shard = partition_shard_new(&shard);
     struct group_creation creation = {.id = {{{7}}, 3},

@@ -109,9 +109,10 @@ static struct group_creation creation_of(int k)
 static void open_part(int k)
 {
     const struct partition_config config = {
-        .cleanup_delete = true,
+        /* Only the script deletes records. With a size limit of 0, their
+         * segments are recycled as if retention had deleted them. */
         .retention_ms = -1,
-        .retention_bytes = -1,
+        .retention_bytes = k == SHORT_LIVED ? -1 : 0,
         .segment_bytes = w.large ? 60000 : 6000,
         .segment_ms = INT64_MAX,
         .max_message_bytes = 1 << 20,
@@ -167,6 +168,7 @@ static void boot(struct env *env, void *arg)
                                             .host = w.host,
                                             .dir = "topics",
                                             .open_files_max = 8,
+                                            .recycle_ms = 60000,
                                             .read_bytes_max = 1 << 20};
     w.shard = partition_shard_new(&shard);
     for (int k = 0; k < PARTS && w.status == ERR_OK; k++) {

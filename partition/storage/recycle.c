@@ -1,0 +1,268 @@
+#include "partition/storage/recycle.h"
+
+#include "base/assert.h"
+#include "base/env/disk_space.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "partition/partition_impl.h"
+#include "raft/recovery/unusable.h"
+
+/* A replica keeps one spare, or as many as fit into this size. */
+#define SPARE_BYTES_MAX ((uint64_t)256 << 20)
+#define PAUSE_MS 60000
+
+struct recycle_job {
+    struct env_work work;
+    struct partition *partition;
+    kafka_offset base;
+    uint32_t era;
+    uint64_t size; /* to which the active segment is cut */
+    enum err status;
+};
+
+static void job_submit(struct recycle_job fields,
+                       void (*run)(struct env_work *work),
+                       void (*done)(struct env_work *work))
+{
+    struct recycle_job *job = mem_alloc(sizeof *job);
+    *job = fields;
+    partition_ref(job->partition);
+    partition_work(job->partition->env, &job->work, run, done, job);
+}
+
+static void job_free(struct env_work *work)
+{
+    struct recycle_job *job = work->arg;
+    struct partition *p = job->partition;
+    mem_free(job);
+    partition_unref(p);
+}
+
+/* Errors do not matter: startup removes the files that no checkpoint names. */
+static void job_unlink(const struct recycle_job *job, const char *suffix)
+{
+    char path[LIMIT_PATH];
+    segment_path(path, job->partition->dir, job->base.v, suffix);
+    (void)!env_file_unlink(job->partition->env, path);
+}
+
+static bool may_keep_old_bytes(const struct partition *p)
+{
+    return p->life == PARTITION_OPEN && !p->config.deleted &&
+           env_now_ms(p->env) >= p->recycling.paused_until_ms &&
+           !raft_disk_is_dead(p->disk) &&
+           disk_space_has_surplus(p->disk != NULL ? p->disk->space
+                                                  : p->shard->options.space);
+}
+
+/* Whether a job is replacing segments. */
+static bool has_file_jobs(const struct partition *p)
+{
+    return refetch_is_running(&p->refetch) ||
+           compaction_is_running(&p->compaction) ||
+           transfer_is_receiving(&p->catchup);
+}
+
+/* Whether a worker may have the segment's file open. The scrub nearly always
+ * holds a view, so its segment is checked. Any other job counts. */
+static bool may_be_open(const struct partition *p, const struct segment *s)
+{
+    bool elsewhere = repair_views_other_segment(p, s->base);
+    return has_file_jobs(p) || (repair_is_running(&p->repair) && !elsewhere) ||
+           segments_view_count(&p->segments) > (elsewhere ? 1U : 0U) ||
+           segments_removals(&p->segments) > p->recycling.n_pending;
+}
+
+/* ---- removing spares ----------------------------------------------------- */
+static void remove_run(struct env_work *work)
+{
+    job_unlink(work->arg, SEGMENT_SPARE);
+}
+
+static void spare_remove(struct partition *p, kafka_offset base)
+{
+    if (!partition_is_closed(p) && !raft_disk_is_dead(p->disk)) {
+        job_submit((struct recycle_job){.partition = p, .base = base},
+                   remove_run, job_free);
+    }
+}
+
+void recycle_give_up(struct partition *p)
+{
+    struct recycling *r = &p->recycling;
+    r->era++;
+    r->busy_until_ms = r->excess_until_ms = 0;
+    for (uint32_t i = 0; i < r->n_spares; i++) {
+        r->spares[i].until_ms = 0;
+    }
+}
+
+void recycle_pause(struct partition *p)
+{
+    p->recycling.paused_until_ms = env_now_ms(p->env) + PAUSE_MS;
+}
+
+/* ---- making spares ------------------------------------------------------- */
+static void keep_run(struct env_work *work)
+{
+    struct recycle_job *job = work->arg;
+    const struct partition *p = job->partition;
+    char log[LIMIT_PATH], spare[LIMIT_PATH];
+    struct env_file *file;
+    segment_path(log, p->dir, job->base.v, "log");
+    segment_path(spare, p->dir, job->base.v, SEGMENT_SPARE);
+    enum err e = env_file_open(p->env, log, ENV_FILE_READ, &file);
+    if (e == ERR_OK) {
+        /* Overwriting the file would destroy a copy made with a hard link. */
+        e = env_file_has_links(file) ? ERR_BUSY : ERR_OK;
+        env_file_close(file);
+    }
+    e = e == ERR_OK ? env_file_rename(p->env, log, spare) : e;
+    if (e != ERR_OK) {
+        job_unlink(job, "log");
+    }
+    job_unlink(job, "side");
+    /* No crash may bring back the old name with new contents. */
+    job->status = e == ERR_OK ? env_dir_sync(p->env, p->dir) : e;
+}
+
+static void keep_done(struct env_work *work)
+{
+    struct recycle_job *job = work->arg;
+    struct partition *p = job->partition;
+    struct recycling *r = &p->recycling;
+    ASSERT(r->n_pending > 0 && r->n_spares < RECYCLE_SPARES_MAX);
+    r->n_pending--;
+    if (job->status == ERR_OK && job->era == r->era) {
+        r->spares[r->n_spares++] = (struct spare_file){
+            job->base, env_now_ms(p->env) + p->shard->options.recycle_ms};
+    } else {
+        spare_remove(p, job->base);
+    }
+    if (job->status == ERR_IO) { /* a flush's fsync may now miss this error */
+        partition_write_failed(p, "a recycled segment", job->status);
+    }
+    segments_removal_ended(p);
+    job_free(work);
+}
+
+bool recycle_offer(struct partition *p, const struct segment *s)
+{
+    struct recycling *r = &p->recycling;
+    uint64_t n = r->n_spares + r->n_pending;
+    ASSERT(s->end.v <= flush_log_start(&p->flush).v);
+    if (!retention_covers(p, s)) { /* DeleteRecords has removed the segment */
+        recycle_give_up(p);
+    }
+    bool fits = n == 0 || (n < RECYCLE_SPARES_MAX &&
+                           (n + 1) * s->bytes <= SPARE_BYTES_MAX);
+    if (!fits || env_now_ms(p->env) >= r->busy_until_ms ||
+        !may_keep_old_bytes(p) || s->generation != 0 ||
+        s->bytes < p->shard->options.recycle_bytes_min || may_be_open(p, s)) {
+        return false;
+    }
+    r->n_pending++;
+    file_cache_forget(p->shard->files, p->number, s->base.v);
+    segments_removal_begins(p);
+    job_submit(
+        (struct recycle_job){.partition = p, .base = s->base, .era = r->era},
+        keep_run, keep_done);
+    return true;
+}
+
+/* ---- using spares -------------------------------------------------------- */
+void recycle_flush_begins(struct partition *p, struct settle *s)
+{
+    struct recycling *r = &p->recycling;
+    uint64_t now = env_now_ms(p->env);
+    if (s->anew) { /* all records were deleted */
+        recycle_give_up(p);
+    }
+    if (s->anew || s->n_closed == s->n_closed_before) {
+        return;
+    }
+    r->busy_until_ms = now + p->shard->options.recycle_ms;
+    if (r->n_spares > 0 && now < r->spares[r->n_spares - 1].until_ms) {
+        const struct spare_file *newest = &r->spares[--r->n_spares];
+        ASSERT(newest->base.v < s->from.base.v);
+        s->has_spare = r->has_excess = true;
+        s->spare = newest->base;
+        r->excess_until_ms = newest->until_ms;
+    }
+}
+
+void recycle_flush_ended(struct partition *p, const struct settle *s)
+{
+    p->shard->recycled_segments += s->recycled;
+    if (s->has_spare && !s->recycled) {
+        spare_remove(p, s->spare);
+    }
+}
+
+/* ---- cutting the active segment ------------------------------------------ */
+void recycle_found_excess(struct partition *p)
+{
+    p->recycling.has_excess = true;
+    p->recycling.excess_until_ms = 0;
+}
+
+static void cut_run(struct env_work *work)
+{
+    struct recycle_job *job = work->arg;
+    const struct partition *p = job->partition;
+    char path[LIMIT_PATH];
+    struct env_file *file;
+    segment_path(path, p->dir, job->base.v, "log");
+    job->status = env_file_open(p->env, path, ENV_FILE_WRITE, &file);
+    if (job->status == ERR_OK) {
+        job->status = segment_cut_file(file, job->size);
+        env_file_close(file);
+    }
+}
+
+static void cut_done(struct env_work *work)
+{
+    struct recycle_job *job = work->arg;
+    struct partition *p = job->partition;
+    segments_written(p, ERR_OK); /* a failed cut harms no record */
+    p->recycling.has_excess = job->status != ERR_OK;
+    compaction_poll(p);
+    job_free(work);
+}
+
+/* The cut blocks flushes and new runs, as a switch of the segment list does. */
+static void cut_excess(struct partition *p)
+{
+    const struct log_state *state = flush_state(&p->flush);
+    if (state->slots == 0) {
+        p->recycling.has_excess = false;
+        return;
+    }
+    /* A replica with a corrupt log may have the last copy of records there. */
+    if (!group_log_is_intact(p->group) || !segments_may_switch(p) ||
+        has_file_jobs(p) || raft_disk_is_dead(p->disk)) {
+        return;
+    }
+    segments_switch_begin(p);
+    job_submit((struct recycle_job){.partition = p,
+                                    .base = state->base,
+                                    .size = bypass_bytes_in_use(p)},
+               cut_run, cut_done);
+}
+
+void recycle_maintain(struct partition *p)
+{
+    struct recycling *r = &p->recycling;
+    uint64_t now = env_now_ms(p->env);
+    if (!may_keep_old_bytes(p)) {
+        recycle_give_up(p);
+    }
+    while (r->n_spares > 0 && now >= r->spares[0].until_ms) {
+        spare_remove(p, r->spares[0].base);
+        r->n_spares--;
+        memmove(r->spares, r->spares + 1, r->n_spares * sizeof r->spares[0]);
+    }
+    if (r->has_excess && now >= r->excess_until_ms) {
+        cut_excess(p);
+    }
+}
