@@ -239,9 +239,10 @@ void partition_configure(struct partition *p,
                          const struct partition_config *config)
 {
     /* Operators lower the retention to purge records or to free space. */
-    if (config->retention_ms != p->config.retention_ms ||
-        config->retention_bytes != p->config.retention_bytes) {
-        recycle_give_up(p);
+    if (p->life == PARTITION_OPEN &&
+        (config->retention_ms != p->config.retention_ms ||
+         config->retention_bytes != p->config.retention_bytes)) {
+        recycle_pause(p);
     }
     p->config = *config;
     corruption_recount(p);

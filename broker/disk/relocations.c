@@ -224,7 +224,7 @@ static void copy(struct relocating *m)
     if (m->given_up || m->stage == LEAVING) {
         advance(m);
     } else {
-        recycle_pause(sp->partition);
+        recycle_pause(sp->partition); /* no file may change under the copy */
         work_begin(m);
     }
 }

@@ -295,6 +295,7 @@ static void cutting_run(struct env_work *work)
                              .segment = c->segment};
     if (segment_view_open(&v, true) == ERR_OK) {
         (void)!env_file_truncate(v.log.file, c->segment.bytes);
+        (void)!env_file_sync(v.log.file);
         (void)!env_file_truncate(v.side.file, side_offset(c->segment.slots));
     }
     segment_view_close(&v);

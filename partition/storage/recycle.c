@@ -100,6 +100,7 @@ void recycle_give_up(struct partition *p)
 void recycle_pause(struct partition *p)
 {
     p->recycling.paused_until_ms = env_now_ms(p->env) + PAUSE_MS;
+    recycle_maintain(p);
 }
 
 /* ---- making spares ------------------------------------------------------- */
@@ -193,10 +194,16 @@ void recycle_flush_begins(struct partition *p, struct settle *s)
 
 void recycle_flush_ended(struct partition *p, const struct settle *s)
 {
-    p->shard->recycled_segments += s->recycled;
-    if (s->has_spare && !s->recycled) {
+    struct recycling *r = &p->recycling;
+    if (s->recycled) {
+        p->shard->recycled_segments++;
+        r->reused = s->to.base;
+    } else if (s->has_spare) {
         spare_remove(p, s->spare);
     }
+    /* The retry of a failed flush opens the file that the failed one reused. */
+    r->has_excess |=
+        s->created && r->reused.v > 0 && s->to.base.v == r->reused.v;
 }
 
 /* ---- cutting the active segment ------------------------------------------ */
@@ -254,6 +261,9 @@ void recycle_maintain(struct partition *p)
 {
     struct recycling *r = &p->recycling;
     uint64_t now = env_now_ms(p->env);
+    if (p->life != PARTITION_OPEN || flush_is_unusable(&p->flush)) {
+        return;
+    }
     if (!may_keep_old_bytes(p)) {
         recycle_give_up(p);
     }

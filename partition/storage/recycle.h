@@ -25,6 +25,7 @@ struct recycling {
     /* Until this time, the partition has rolled recently enough to recycle. */
     uint64_t busy_until_ms;
     uint64_t paused_until_ms;
+    kafka_offset reused; /* the base of the last segment that got a spare */
     bool has_excess; /* the active segment's file may be longer than its log */
     uint64_t excess_until_ms;
 };
@@ -38,8 +39,7 @@ void recycle_flush_ended(struct partition *p, const struct settle *s);
 /* Makes the next recycle_maintain remove all old bytes. Recycling resumes after
  * the next roll. */
 void recycle_give_up(struct partition *p);
-/* Keeps no old bytes for a minute, because the replica's files are being
- * copied. */
+/* Keeps no old bytes for a minute. */
 void recycle_pause(struct partition *p);
 /* The active segment's file was found to be longer than its flushed batches. */
 void recycle_found_excess(struct partition *p);

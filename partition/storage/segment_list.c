@@ -146,6 +146,9 @@ void segments_written(struct partition *p, enum err status)
 {
     ASSERT(p->segments.switching && !flush_is_running(&p->flush));
     p->segments.switching = false;
+    if (p->group != NULL) {
+        group_flush_resume(p->group);
+    }
     if (status != ERR_OK && !err_is_shortage(status)) {
         partition_write_failed(p, "the segment list", status);
     }

@@ -859,6 +859,7 @@ void settle_end(void *sm, struct settle_job *job)
     p->flush.running = false;
     bypass_flush_ended(p);
     compaction_poll(p);
+    recycle_maintain(p);
     partition_unref(p);
 }
 

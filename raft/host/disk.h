@@ -40,4 +40,7 @@ static inline bool raft_disk_is_dead(const struct raft_disk *disk)
  * flush. */
 void raft_disk_fail(struct raft_disk *disk, enum err status);
 
+/* The state machine declined a flush for a moment, and accepts one again. */
+void group_flush_resume(struct group *g);
+
 #endif

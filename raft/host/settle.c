@@ -338,6 +338,12 @@ void settle_mark(struct group *g)
     settle_check(g);
 }
 
+void group_flush_resume(struct group *g)
+{
+    if (g->life == GROUP_OPEN)
+        settle_mark(g);
+}
+
 /* What settling all that this group's log holds will write. */
 static uint64_t owed_bytes(const struct group *g)
 {

@@ -33,6 +33,10 @@ BY_MONITORING = {
     "flotilla_group_lag_seconds",
 }  # fmt: skip
 BY_UNFIT_BROKER = {"flotilla_broker_unfit", "flotilla_demoted_brokers"}  # test_unfit_broker.py
+BY_SCHEDULED_JOBS = {  # queues/test_scheduled_jobs.py
+    "flotilla_share_invalid_delivery_times_total",
+    "flotilla_share_limit_reached",
+}
 TOPIC = "counted"  # of two partitions that broker 1 leads
 
 
@@ -42,7 +46,7 @@ class Metrics(Monitoring):
         self.cluster.defines += ["shards=%d" % SHARDS, *("%s=%d" % b for b in BOUNDS.items())]
         self.http_port = free_ports(self.cluster.port + 20, len(NODES))
         self.cluster.defines.append("http.listener=127.0.0.1:%d" % self.http_port)
-        self.compared = BY_MONITORING | BY_UNFIT_BROKER
+        self.compared = BY_MONITORING | BY_UNFIT_BROKER | BY_SCHEDULED_JOBS
 
     def all(self):
         self.report.suite("metrics")
@@ -466,8 +470,9 @@ class Metrics(Monitoring):
         self.cluster.wait_log(2, "backlog-0: slow request")
 
     def recycling(self):
-        self.restart(2, "log.segment.recycle.min.bytes=0", "log.scrub.max.bytes.per.second=0")
-        oldest = self.fill_segments("reused", [2], "retention.bytes=2000000")[0]
+        self.restart(2, "log.segment.recycle.min.bytes=0", "log.retention.bytes=2000000",
+                     "log.scrub.max.bytes.per.second=0")  # fmt: skip
+        oldest = self.fill_segments("reused", [2])[0]
         inode = os.stat(oldest).st_ino
         self.tool("produce", "reused", stdin=os.urandom(400000).hex().encode())
         until(lambda: not os.path.exists(oldest), lambda: "retention deletes nothing")

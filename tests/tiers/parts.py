@@ -104,7 +104,7 @@ PARTS = [
     Part("sim-raft", TEST, COMPUTE, "100 seeds of Raft groups without brokers",
          "{make} sim-seeds"),
     Part("crash-points", TEST, COMPUTE, "the store recovered after a crash at a file operation",
-         "{make} crash-points N=5000", "{make} crash-points"),
+         "{make} crash-points N=6600", "{make} crash-points"),
     Part("defect-lists", TEST, COMPUTE, "every planted defect still applies to the code",
          "{python} tests/fault/defects.py"),
     Part("self-test", TEST, COMPUTE, "the checks of the suites reject wrong results",

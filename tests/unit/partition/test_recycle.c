@@ -156,6 +156,20 @@ static void call_cut(struct env *env, void *node)
     recycle_maintain(((struct node *)node)->p);
 }
 
+START_TEST(test_recycle__a_flush_follows_a_slow_cut)
+{
+    begin(1, 0);
+    struct node *n = leader();
+    ck_assert(produce_until(producer.n + 1, 60));
+    sim_disk_stall(n->sim_node, sim_now_ns(sim) + SIM_S / 2);
+    sim_node_call(n->sim_node, 0, call_cut, n);
+    ck_assert(segments_switching(&n->p->segments));
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(flush_state(&n->p->flush)->next.v, producer.value);
+    end();
+}
+END_TEST
+
 /* ---- faults -------------------------------------------------------------- */
 /* The cut comes while acknowledged batches are only in the segment, beyond its
  * flushed end. A long outage ends with a state transfer. */
@@ -244,6 +258,7 @@ int main(void)
     tcase_add_loop_test(tc, test_recycle__old_bytes_are_given_up, 0, N_REASONS);
     tcase_add_loop_test(tc, test_recycle__random_faults, 0,
                         seeds != NULL ? (int)strtol(seeds, NULL, 10) : 12);
+    tcase_add_test(tc, test_recycle__a_flush_follows_a_slow_cut);
     tcase_add_test(tc, test_recycle__spares_a_file_in_use);
     tcase_add_test(tc, test_recycle__a_lost_index_revives_nothing);
     suite_add_tcase(suite, tc);

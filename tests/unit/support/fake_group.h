@@ -643,6 +643,11 @@ enum err group_force_recover(struct group *g, raft_term_t term)
     return ERR_UNSUPPORTED;
 }
 
+void group_flush_resume(struct group *g)
+{
+    (void)g;
+}
+
 enum wait_cause group_commit_wait(const struct group *g, log_index index)
 {
     return g->durable.v < index.v ? WAIT_WAL_WRITE : WAIT_REPLICATION;

@@ -22,7 +22,7 @@
 #include "jepsen/support/random.h"
 #include "partition/record/batch.h"
 #include "partition/storage/dump.h"
-#include "partition/partition.h"
+#include "partition/partition_impl.h"
 #include "raft/peer/transport.h"
 #include "tests/unit/support/crash/crash_points.h"
 #include "tests/unit/support/raft/probe.h"
@@ -562,10 +562,8 @@ static void step(void)
     }
 }
 
-static void run(uint64_t seed, bool large)
+static void world_make(uint64_t seed, bool large)
 {
-    static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_KEEP_ALL,
-                                         SIM_RANDOM, SIM_TORN};
     memset(&w, 0, sizeof w);
     w.large = large;
     w.sim = sim_new(seed);
@@ -575,6 +573,21 @@ static void run(uint64_t seed, bool large)
     for (int k = 0; k < PARTS; k++) {
         w.parts[k].wanted = k != SHORT_LIVED;
     }
+}
+
+static void world_free(void)
+{
+    sim_free(w.sim);
+    for (int k = 0; k < PARTS; k++) {
+        part_forget(&w.parts[k]);
+    }
+}
+
+static void run(uint64_t seed, bool large)
+{
+    static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_KEEP_ALL,
+                                         SIM_RANDOM, SIM_TORN};
+    world_make(seed, large);
     crash_points_watch(w.node);
     sim_node_start(w.node, boot, NULL);
     for (int round = 0; round < 10 && !crash_points_done(); round++) {
@@ -585,10 +598,7 @@ static void run(uint64_t seed, bool large)
         sim_node_crash(w.node, how[prng_below(&w.prng, 5)]);
         boot_again();
     }
-    sim_free(w.sim);
-    for (int k = 0; k < PARTS; k++) {
-        part_forget(&w.parts[k]);
-    }
+    world_free();
 }
 
 static void run_small(uint64_t seed)
@@ -599,6 +609,36 @@ static void run_small(uint64_t seed)
 static void run_large(uint64_t seed)
 {
     run(seed, true);
+}
+
+/* Writes until a partition has a spare file and is about to roll, and only then
+ * starts to crash, so that even a short run covers the file's reuse. */
+static void run_recycled(uint64_t seed)
+{
+    struct part *part = &w.parts[0];
+    world_make(seed, true);
+    sim_node_start(w.node, boot, NULL);
+    check_all();
+    for (int i = 1; part->p->recycling.n_spares == 0 ||
+                    flush_state(&part->p->flush)->position < 50000;
+         i++) {
+        ASSERT(i < 400);
+        send(0);
+        if (i % 10 == 0) {
+            delete_records(part);
+        }
+        sim_run_for(w.sim, 60 * SIM_MS);
+    }
+    crash_points_watch(w.node);
+    for (int i = 0; i < 8 && !crash_points_done(); i++) {
+        for (int k = 0; k < 8; k++) {
+            send(0);
+        }
+        delete_records(part);
+        sim_run_for(w.sim, 60 * SIM_MS);
+        note_promises(part);
+    }
+    world_free();
 }
 
 static void judge(void)
@@ -631,5 +671,7 @@ const struct crash_load crash_load_store = {"store", run_small, judge,
                                             promised};
 const struct crash_load crash_load_apart = {"apart", run_large, judge,
                                             promised};
+const struct crash_load crash_load_recycled = {"recycled", run_recycled, judge,
+                                               promised};
 
 #endif

@@ -38,8 +38,9 @@ struct crash_totals crash_points_run(const struct crash_load *const *loads,
 void crash_points_replay(const struct crash_load *const *loads, int n_loads,
                          const char *replay);
 
-extern const struct crash_load crash_load_log;   /* the write-ahead log */
-extern const struct crash_load crash_load_store; /* host and partitions */
-extern const struct crash_load crash_load_apart; /* with large batches */
+extern const struct crash_load crash_load_log;      /* the write-ahead log */
+extern const struct crash_load crash_load_store;    /* host and partitions */
+extern const struct crash_load crash_load_apart;    /* with large batches */
+extern const struct crash_load crash_load_recycled; /* reusing segment files */
 
 #endif
