@@ -282,7 +282,7 @@ def test_subcommands_and_options_exist(flotilla):
     for page in user_pages():
         for line in code_lines(page):
             match = re.search(r"(?:^|[ /])flotilla (?!flotilla:)([a-z][^|;]*)", line)
-            if not match:
+            if not match or line.startswith("helm "):  # There, `flotilla` names the release.
                 continue
             words = match[1].partition(" -- ")[0].split()  # The rest belongs to another program.
             name = " ".join(words[:2]) if " ".join(words[:2]) in options else words[0]

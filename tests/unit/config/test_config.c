@@ -153,7 +153,7 @@ START_TEST(test_value__types_and_ranges)
     ck_assert(!accepts(CONFIG_BROKER, "num.partitions", "twelve"));
     ck_assert_str_eq(why,
                      "Invalid value \"twelve\" for num.partitions: it must be "
-                     "a whole number from 1 to 100000.");
+                     "a whole number from 1 to 10000.");
     ck_assert(!accepts(CONFIG_BROKER, "node.id", "2147483648"));
     ck_assert(!accepts(CONFIG_TOPIC, "retention.ms", "9223372036854775808"));
     ck_assert(accepts(CONFIG_TOPIC, "retention.ms", "-1"));
@@ -443,7 +443,7 @@ START_TEST(test_parse__bad_text_is_an_error)
     ck_assert_int_eq(parse("\n\nnum.partitions=-3\n"), ERR_INVALID);
     ck_assert_str_eq(why,
                      "Invalid value \"-3\" for num.partitions: it must be a "
-                     "whole number from 1 to 100000. (In file line 3.)");
+                     "whole number from 1 to 10000. (In file line 3.)");
 }
 END_TEST
 
