@@ -22,6 +22,7 @@
 struct fetch_pins {
     struct partition_shard *shard;
     uint8_t *memory; /* read from a file, or NULL */
+    bool reusable;   /* `memory` is a standard buffer */
     uint64_t budget; /* of shard->fetch.read_bytes */
     struct aborted_list aborted;
     uint32_t n_chunks;
@@ -263,7 +264,7 @@ static void read_drop(struct fetch_read *r)
 {
     ASSERT(r->partition->shard->fetch.read_bytes >= r->budget);
     r->partition->shard->fetch.read_bytes -= r->budget;
-    mem_free(r->io.memory);
+    read_buffers_release(r->partition->shard, r->io.memory, r->io.reusable);
 }
 
 static void read_keep(struct fetch_read *r)
@@ -273,6 +274,7 @@ static void read_keep(struct fetch_read *r)
     ASSERT(r->io.size <= r->held && shard->fetch.read_bytes >= r->budget);
     struct fetch_pins *pins = pins_new(shard, 1);
     pins->memory = r->io.memory;
+    pins->reusable = r->io.reusable;
     pins->budget = r->held; /* a first batch may be larger than was asked */
     shard->fetch.read_bytes = shard->fetch.read_bytes - r->budget + r->held;
     pins->iov[0] = (struct iovec){r->io.data, r->io.size};
@@ -436,6 +438,7 @@ static void ahead_unwanted(struct env_timer *timer)
 /* For those who ask now. */
 static void aheads_give_up(struct partition_shard *shard)
 {
+    read_buffers_free(shard);
     while (!list_empty(&shard->fetch.aheads)) {
         ahead_drop(LINK_OF(struct fetch_read, link, shard->fetch.aheads.next));
     }
@@ -877,7 +880,7 @@ void partition_fetch_release(struct partition_fetch *req)
     for (uint32_t i = 0; i < pins->n_chunks; i++) {
         log_chunk_return(pins->chunks[i]);
     }
-    mem_free(pins->memory);
+    read_buffers_release(pins->shard, pins->memory, pins->reusable);
     aborted_free(&pins->aborted);
     pins->shard->fetch.read_bytes -= pins->budget;
     if (list_empty(&pins->shard->fetch.reads)) {

@@ -39,6 +39,7 @@ struct partition_shard *partition_shard_new(
     shard->files = file_cache_new(options->env, options->open_files_max);
     link_init(&shard->partitions);
     fetch_init_shard(shard);
+    read_buffers_init(shard);
     retention_start_shard(shard);
     scrub_start(shard);
     return shard;
@@ -52,6 +53,7 @@ void partition_shard_free(struct partition_shard *shard)
            refetch_current(&shard->refetch) == NULL);
     retention_stop_shard(shard);
     scrub_stop(shard);
+    read_buffers_free(shard);
     file_cache_free(shard->files);
     validate_free_shard(shard);
     mem_free(shard->dir);

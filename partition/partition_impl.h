@@ -20,6 +20,7 @@
 #include "partition/offset_timestamp.h"
 #include "partition/partition.h"
 #include "partition/read/page_cache.h"
+#include "partition/read/read_buffers.h"
 #include "partition/repair/catchup.h"
 #include "partition/repair/corruption.h"
 #include "partition/repair/refetch.h"
@@ -65,6 +66,7 @@ struct partition_shard {
     struct shard_refetch refetch;
     struct shard_fetch fetch;
     struct shard_cache cache;
+    struct read_buffers buffers;
     struct slow_requests slow;
     struct shard_validation validation;
     struct shard_mirrors mirrors;

@@ -19,6 +19,7 @@ struct source_read {
      * between `offset` and `end`. */
     enum err status;
     uint8_t *memory; /* holds `data`; the caller frees it */
+    bool reusable;   /* `memory` is a standard buffer (read_buffers.h) */
     uint8_t *data;   /* whole, verified batches */
     size_t size;
     kafka_offset end;  /* the offset after the last batch */

@@ -60,6 +60,8 @@ static void job_done(struct env_work *work)
     struct segment_job *job = work->arg;
     struct source_read *r = job->read;
     r->memory = job->fetch.memory;
+    r->reusable = job->fetch.reusable;
+    read_buffers_release(r->partition->shard, job->fetch.buffer, true);
     r->data = job->fetch.data;
     r->size = job->fetch.size;
     r->bad = job->fetch.bad;
@@ -79,6 +81,7 @@ static void read_segment(struct source_read *r)
         .max_bytes = r->max_bytes,
         .at_least_one = r->at_least_one,
         .fills_cache = page_cache_admits(p, r->offset, r->max_bytes),
+        .buffer = read_buffers_take(p->shard),
         .bad = r->offset};
     if (partition_segment_count(p) == 0) {
         ASSERT(r->offset.v < p->log_start.v);

@@ -750,20 +750,34 @@ bool segment_batch_is(const uint8_t *batch, const struct side_entry *e)
            batch_is_whole(batch, e->size) && get_i64(batch) == e->base_offset.v;
 }
 
-/* Whole blocks around what is wanted; *data is inside. */
+/* A read that nearly fills a standard buffer gets one. */
+static void read_allocate(struct segment_fetch *read, size_t size)
+{
+    read->reusable =
+        size > SEGMENT_BUFFER_BYTES / 8 * 7 && size <= SEGMENT_BUFFER_BYTES;
+    if (read->reusable && read->buffer != NULL) {
+        read->memory = read->buffer;
+        read->buffer = NULL;
+    } else {
+        read->memory = mem_alloc(read->reusable ? SEGMENT_BUFFER_BYTES : size);
+    }
+    read->data = read->memory;
+}
+
+/* Whole blocks around what is wanted; read->data is inside. */
 static enum err read_blocks(struct env_file *file, const struct read_plan *plan,
-                            uint8_t **memory, uint8_t **data)
+                            struct segment_fetch *read)
 {
     uint64_t before = plan->from % ENV_BLOCK_SIZE,
              wanted = before + plan->bytes;
     uint64_t blocks = (wanted + ENV_BLOCK_SIZE - 1) / ENV_BLOCK_SIZE;
     size_t got;
-    *memory = mem_alloc((blocks + 1) * ENV_BLOCK_SIZE);
-    uintptr_t odd = (uintptr_t)*memory % ENV_BLOCK_SIZE;
-    uint8_t *block = *memory + (odd == 0 ? 0 : ENV_BLOCK_SIZE - odd);
+    read_allocate(read, (blocks + 1) * ENV_BLOCK_SIZE);
+    uintptr_t odd = (uintptr_t)read->memory % ENV_BLOCK_SIZE;
+    uint8_t *block = read->memory + (odd == 0 ? 0 : ENV_BLOCK_SIZE - odd);
     enum err status = env_file_pread(file, block, blocks * ENV_BLOCK_SIZE,
                                      plan->from - before, &got);
-    *data = block + before;
+    read->data = block + before;
     return status == ERR_OK && got < wanted ? ERR_CORRUPT : status;
 }
 
@@ -820,7 +834,7 @@ static enum err read_planned(const struct segment_view *v,
         env_file_uncached(v->log.file, plan->from, plan->bytes);
     struct env_file *direct = open_for_miss(v, plan, read);
     if (direct != NULL) {
-        enum err status = read_blocks(direct, plan, &read->memory, &read->data);
+        enum err status = read_blocks(direct, plan, read);
         read->direct = true;
         read->device_bytes = plan->bytes;
         env_file_close(direct);
@@ -830,7 +844,7 @@ static enum err read_planned(const struct segment_view *v,
         read->max_bytes < FILL_BYTES_MIN && plan->bytes < FILL_BYTES_MIN) {
         fill_cache(v, plan->from, read);
     }
-    read->memory = read->data = mem_alloc(plan->bytes);
+    read_allocate(read, plan->bytes);
     return read_whole(v->log.file, read->data, plan->bytes, plan->from);
 }
 

@@ -203,13 +203,18 @@ void side_cursor_free(struct side_cursor *c);
 MUST_USE enum err segment_read(struct segment_view *v, uint64_t slot,
                                size_t max_bytes, bool at_least_one,
                                uint8_t **data, size_t *size, kafka_offset *bad);
+/* Holds a fetch of the clients' default size, aligned for direct I/O. */
+#define SEGMENT_BUFFER_BYTES (((size_t)1 << 20) + 2 * (size_t)ENV_BLOCK_SIZE)
 /* The same for a consumer: batches that the page cache does not have are read
  * with direct I/O, unless `fills_cache` is set. */
 struct segment_fetch {
     size_t max_bytes;
     bool at_least_one, fills_cache;
+    /* SEGMENT_BUFFER_BYTES, or NULL. A read that uses it sets this to NULL. */
+    uint8_t *buffer;
     /* The result. `data` points into `memory`, which the caller frees. */
     uint8_t *memory, *data;
+    bool reusable; /* `memory` has SEGMENT_BUFFER_BYTES */
     size_t size;
     kafka_offset bad;
     uint64_t device_bytes; /* read from the device */

@@ -1359,6 +1359,26 @@ START_TEST(test_partition__read_once_and_again)
 }
 END_TEST
 
+START_TEST(test_partition__read_buffers_are_reused)
+{
+    world_begin(22);
+    w.shard->options.read_bytes_max = 8 << 20;
+    w.shard->options.direct_writes = _i == 1;
+    for (int i = 0; i < 30; i++) {
+        (void)produce_plain(1, 1000, 49999 + (size_t)i);
+    }
+    settle_and_evict();
+    for (int64_t from = 9; from >= 0; from--) {
+        ck_assert_int_eq(fetch(from, 1 << 20).last, from + 19);
+        ck_assert_int_eq(fetch(from, 60000).last, from);
+        ck_assert_uint_eq(w.shard->buffers.n_free, 1);
+    }
+    sim_run_for(w.sim, 2 * SIM_S);
+    ck_assert_uint_eq(w.shard->buffers.n_free, 0);
+    world_end();
+}
+END_TEST
+
 /* Who reads on and on finds the next piece read already, as much of it as he
  * asks for; who does not come back, or when memory is short, does not. */
 START_TEST(test_partition__read_ahead)
@@ -1962,6 +1982,7 @@ int main(void)
     tcase_add_test(tc, test_partition__deleted_while_a_read_waits);
     tcase_add_test(tc, test_partition__read_once_and_again);
     tcase_add_test(tc, test_partition__read_ahead);
+    tcase_add_loop_test(tc, test_partition__read_buffers_are_reused, 0, 2);
     tcase_add_test(tc, test_partition__settle_repeated);
     tcase_add_test(tc, test_partition__delete_and_waiters);
     tcase_add_test(tc, test_partition__append_time);
