@@ -8,6 +8,7 @@
 #include "metadata/metadata.h"
 
 struct broker;
+struct object_store;
 
 #define BROKER_SHARDS_MAX 64
 
@@ -21,6 +22,8 @@ struct broker_options {
      * what stands for older releases. */
     const struct levels *levels;
     uint32_t strangers_max; /* resources_strangers; 0: descriptors abound */
+    /* The store of tiered topics, or NULL. It must outlive the broker. */
+    struct object_store *store;
     /* Called on shard 0. */
     void (*ready)(void *arg, struct broker *broker); /* accepts requests */
     /* Cannot run: one sentence for the user. Nothing runs on afterwards; the

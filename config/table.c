@@ -1348,6 +1348,20 @@ const struct config_key config_broker_table[] = {
     NO_OP("telemetry.max.bytes", INT, "1048576", true, INT64_MIN, INT32_MAX,
         NULL,
         "No effect: client telemetry (KIP-714) is not supported."),
+    STATIC("tier.cache.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,
+        "Memory per shard for data that is read from the object store."),
+    STATIC("tier.check.interval.ms", INT, "60000", 100, INT32_MAX, NULL,
+        "How often the object store and the cluster's ownership of its "
+        "objects are checked."),
+    STATIC("tier.delete.delay.ms", LONG, "86400000", 0, 31536000000, NULL,
+        "How long an object stays in the store after its records have "
+        "expired or were deleted."),
+    STATIC("tier.object.bytes", INT, "67108864", 1024, 268435456, NULL,
+        "A tiered partition uploads an object when it has this many new "
+        "bytes."),
+    STATIC("tier.upload.interval.ms", INT, "900000", 10, INT32_MAX, NULL,
+        "A tiered partition uploads a smaller object when its new records "
+        "have waited this long."),
     DYNAMIC("topic.delete.grace.ms", LONG, "0", 0, 31536000000, NULL,
         "How long the data of a deleted topic is kept for `flotilla topic "
         "undelete`. It goes earlier if a disk runs low."),
