@@ -1,0 +1,38 @@
+/* Finds an object of a partition's tier list, or a chunk of that object, and
+ * waits until the pages, the footer and the chunk are in the cache. To walk the
+ * list, find again at the end of the result. Runs on the shard's thread. */
+#ifndef PARTITION_TIER_READ_TIER_FIND_H
+#define PARTITION_TIER_READ_TIER_FIND_H
+
+#include "partition/partition.h"
+#include "partition/tier/tier_entry.h"
+
+struct tier_find {
+    /* The result is the first one that ends after `offset` and, if `by_time` is
+     * set, has a timestamp of at least `timestamp`. */
+    kafka_offset offset;
+    bool by_time;
+    int64_t timestamp;
+    bool wants_chunk;
+    void (*cb)(struct tier_find *find); /* never inside the call */
+    void *arg;
+
+    /* ERR_NOT_FOUND: the list has no such object. ERR_CORRUPT: an object is
+     * missing or corrupt. ERR_UNREACHABLE: the store fails, or is too slow.
+     * ERR_CLOSED: the partition is closed. */
+    enum err status;
+    struct tier_entry entry;  /* never a page */
+    struct tier_block *chunk; /* pin it to use it after the callback */
+
+    /* Private. */
+    struct partition *partition;
+    struct partition_link link;
+    struct env_timer timer;
+    uint64_t deadline_ms;
+};
+
+void tier_find(struct partition *p, struct tier_find *find);
+/* The callback will not come. Safe on a zeroed or completed request. */
+void tier_find_cancel(struct tier_find *find);
+
+#endif
