@@ -4,29 +4,15 @@
 set -eu
 out=$(realpath -m "$1")
 [ ! -e "$out/libisal.a" ] || [ ! -e "$out/libsmartcols.a" ] || exit 0
+here=$(dirname "$(realpath "$0")")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-mkdir -p "$out" "$work/lists/partial"
+mkdir -p "$out"
 cd "$work"
 CC=${CC:-gcc}
 unset MAKEFLAGS MAKELEVEL MFLAGS # keep our make flags out of these builds
 
-# From the mirror that packages come from.
-mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' |
-    grep -v security | head -1)
-suite=$(. /etc/os-release && echo "$VERSION_CODENAME")
-echo "deb-src $mirror $suite main" >sources.list
-from=(-qq -o "Dir::Etc::sourcelist=$work/sources.list"
-    -o Dir::Etc::sourceparts=/dev/null -o "Dir::State::lists=$work/lists"
-    -o "Dir::Cache=$work" -o APT::Sandbox::User=root)
-apt-get "${from[@]}" update
-apt-get "${from[@]}" source --download-only --tar-only libisal util-linux >log 2>&1 || {
-    cat log >&2
-    exit 1
-}
-for archive in *.orig.tar.*; do
-    tar -xf "$archive"
-done
+"$here/source.sh" libisal util-linux
 
 isal() {
     make -C ./*isa*l-*/ -f Makefile.unx CC="$CC" lib
