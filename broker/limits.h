@@ -7,7 +7,7 @@
  * scan takes about 1 ms per 10,000 partitions. */
 #define LIMIT_CHECK_MS_MIN 100
 /* How long a broker that went down is still listed to clients that look up
- * leaders. */
+ * leaders, and how long a partition that lost its leader expects a new one. */
 #define LIMIT_FAILOVER_MS 2000
 /* Segment size of __consumer_offsets, regardless of segment.bytes. The active
  * segment is not compacted, and a new coordinator reads all of it. */

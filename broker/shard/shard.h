@@ -30,6 +30,8 @@ struct shard_leader {
     struct partition_id id; /* key */
     node_id leader;
     int32_t epoch;
+    uint64_t
+        expected_until_ms; /* if `leader` is -1: a new one is due by then */
     UT_hash_handle hh;
 };
 
@@ -118,8 +120,8 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id,
 void shard_leader_of(const struct broker_shard *s,
                      const struct image_topic *topic, int32_t partition,
                      node_id *leader, int32_t *epoch);
-/* True if the partition has no leader because a broker has just failed, and
- * enough replicas are reachable to elect another. */
+/* True if the partition has no leader because a broker has just failed or the
+ * leader is changing, and enough replicas are reachable to elect another. */
 bool shard_expects_leader(const struct broker_shard *s,
                           const struct image_topic *topic, int32_t partition);
 

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/limits.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/placement/force_recover.h"
 #include "metadata/placement/replace_disk.h"
@@ -123,11 +124,14 @@ void shard_leader_of(const struct broker_shard *s,
 bool shard_expects_leader(const struct broker_shard *s,
                           const struct image_topic *topic, int32_t partition)
 {
-    if (env_now_ms(s->env) >= s->failover.until_ms) {
+    struct partition_id id = {.topic = topic->id, .partition = partition};
+    const struct shard_leader *known = shard_leader_find(s, &id);
+    uint64_t now_ms = env_now_ms(s->env);
+    bool affected = known != NULL && now_ms < known->expected_until_ms;
+    if (!affected && now_ms >= s->failover.until_ms) {
         return false;
     }
     const struct image_partition *recorded = &topic->partitions[partition];
-    bool affected = false;
     int reached = 0;
     node_id leader;
     int32_t epoch;
@@ -165,6 +169,9 @@ static void leader_learn(struct broker_shard *s, const struct partition_id *id,
         known->epoch = epoch;
         HASH_ADD(hh, s->leaders, id, sizeof known->id, known);
     } else if (leader < 0) {
+        if (known->leader >= 0) {
+            known->expected_until_ms = env_now_ms(s->env) + LIMIT_FAILOVER_MS;
+        }
         known->leader = -1; /* the epoch stays: it never goes back */
         return;
     } else if (epoch >= known->epoch) {

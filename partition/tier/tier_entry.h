@@ -24,8 +24,8 @@ struct tier_entry {
     /* The footer follows the batches. A page is only a footer. */
     uint32_t footer_size, footer_crc;
     int64_t first_timestamp, max_timestamp; /* -1: no record has one */
-    int64_t retention_time_ms; /* from which retention.ms counts */
-    uint32_t page_entries;     /* 0: not a page */
+    int64_t retention_time_ms;              /* from which retention.ms counts */
+    uint32_t page_entries;                  /* 0: not a page */
     /* Attached by a restore: reads drop markers and aborted batches, and clear
      * producer ids and leader epochs. A page passes this on to its entries. */
     bool restored;

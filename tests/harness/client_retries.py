@@ -20,6 +20,7 @@ RETRIABLE = {
     KafkaError.REQUEST_TIMED_OUT,
     KafkaError.UNSTABLE_OFFSET_COMMIT,
     KafkaError._TRANSPORT,  # Kafka's NETWORK_EXCEPTION
+    KafkaError._UNKNOWN_PARTITION,  # LEADER_NOT_AVAILABLE, in a query for offsets
     KafkaError._WAIT_COORD,  # Kafka's COORDINATOR_NOT_AVAILABLE
 }
 
@@ -52,3 +53,15 @@ def commit_offsets(consumer, *offsets):
 
 def fetch_committed(consumer, partition):
     return retrying(lambda: checked(consumer.committed([partition], TIMEOUT)))[0]
+
+
+def fetch_watermarks(consumer, partition):
+    def ask():
+        try:
+            return consumer.get_watermark_offsets(partition, TIMEOUT)
+        except KafkaException:
+            # librdkafka would otherwise keep its cached metadata, which may name no leader.
+            consumer.list_topics(partition.topic, TIMEOUT)
+            raise
+
+    return retrying(ask)

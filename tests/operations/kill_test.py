@@ -375,8 +375,8 @@ class KillTest:
         c = ck.Consumer({"bootstrap.servers": self.cluster.bootstrap,
                          "group.id": "kill-test-verify",
                          "enable.auto.commit": False})
-        from client_retries import retrying  # needs the client, which main installs
-        ends = {p: retrying(c.get_watermark_offsets, ck.TopicPartition(TOPIC, p), 30)
+        from client_retries import fetch_watermarks  # needs the client, which main installs
+        ends = {p: fetch_watermarks(c, ck.TopicPartition(TOPIC, p))
                 for p in range(PARTITIONS)}
         c.assign([ck.TopicPartition(TOPIC, p, 0) for p in range(PARTITIONS)])
         self.log = {p: {} for p in range(PARTITIONS)}

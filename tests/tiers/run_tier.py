@@ -204,9 +204,11 @@ class Run:
     def name_failures(self, part: Part) -> None:
         """Repeats the first failures at the end, because CI may keep only the last lines."""
         log = self.log(part).read_text(errors="replace")
+        # A suite prints the reason indented below the failure. A traceback ends with it.
+        log = re.sub(r"^(FAIL .*)(?:\n {5}(.+))+", r"\1: \2", log, flags=re.M)
         lines = [line for line in log.splitlines() if FAILURE.match(line)]
         for line in lines[:SUMMARY_LINES]:
-            print(f"{part.name}: {line[:200]}")
+            print(f"{part.name}: {line[:300]}")
 
     def report(self) -> int:
         for result in self.results:

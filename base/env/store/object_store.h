@@ -7,7 +7,8 @@
 
 #include "base/env/env.h"
 
-#define OBJECT_KEY_MAX 512 /* with its terminator, without the store's prefix */
+#define OBJECT_KEY_MAX 512 /* with its terminator, without the store's prefix \
+                            */
 #define OBJECT_LIST_MAX 1000
 #define OBJECT_MESSAGE_MAX 320
 
@@ -55,7 +56,8 @@ struct object_request {
     enum object_status status;
     char message[OBJECT_MESSAGE_MAX]; /* of a failure; never has a secret */
     size_t got; /* GET: less than `length` only at the end of the object */
-    struct object_info *objects; /* LIST: at any depth, in no particular order */
+    struct object_info
+        *objects; /* LIST: at any depth, in no particular order */
     size_t n_objects;
     char *next_page; /* LIST: NULL after the last page */
 

@@ -261,7 +261,7 @@ static bool find_topic(struct topics_call *call)
     return false;
 }
 
-/* Kafka names a failed leader until it names the next one, so some clients
+/* Kafka names the old leader until it names the next one, so some clients
  * fail their sends when they see none. An election takes a fraction of a
  * second: the response waits for it. */
 static bool waits_for_election(struct topics_call *call, int32_t partition)

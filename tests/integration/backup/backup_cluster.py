@@ -9,7 +9,7 @@ import struct
 import subprocess
 import threading
 
-from client_retries import commit_offsets, fetch_committed, retrying
+from client_retries import commit_offsets, fetch_committed, fetch_watermarks, retrying
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from gateway_cluster import GatewayCluster
 
@@ -187,10 +187,7 @@ def table(cluster, topic):
 
 def bounds(cluster, topic):
     with consumer(cluster) as client:
-        return [
-            retrying(client.get_watermark_offsets, each, TIMEOUT)
-            for each in partitions(client, topic)
-        ]
+        return [fetch_watermarks(client, each) for each in partitions(client, topic)]
 
 
 def commit(cluster, group, topic, offset):
