@@ -6,9 +6,12 @@
 
 bool config_is_secret_key(const char *name)
 {
-    static const char *const ends[] = {
-        "delegation.token.secret.key", "sasl.jaas.config", "ssl.key.password",
-        "ssl.keystore.key", "ssl.keystore.password"};
+    static const char *const ends[] = {"delegation.token.secret.key",
+                                       "sasl.jaas.config",
+                                       "ssl.key.password",
+                                       "ssl.keystore.key",
+                                       "ssl.keystore.password",
+                                       "tier.s3.secret.access.key"};
     size_t size = strlen(name);
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         size_t n = strlen(ends[i]);

@@ -1359,9 +1359,39 @@ const struct config_key config_broker_table[] = {
     STATIC("tier.object.bytes", INT, "67108864", 1024, 268435456, NULL,
         "A tiered partition uploads an object when it has this many new "
         "bytes."),
+    STATIC("tier.s3.access.key.id", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
+        "Access key id for static credentials. If unset, AWS_ACCESS_KEY_ID "
+        "is used."),
+    STATIC("tier.s3.addressing", STRING, "auto", INT64_MIN, INT64_MAX,
+        "auto|path|virtual",
+        "Whether the bucket is named in the path or in the host name. `auto` "
+        "uses the path if an endpoint is set."),
+    STATIC("tier.s3.ca.file", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
+        "PEM file with the CA certificates of the S3 endpoint. If unset, "
+        "AWS_CA_BUNDLE or the system's certificates are used."),
+    STATIC("tier.s3.credentials", STRING, "static", INT64_MIN, INT64_MAX,
+        "static|file|web-identity|container|instance",
+        "Source of the S3 credentials. Each source reads the standard AWS_* "
+        "environment variables."),
+    STATIC("tier.s3.endpoint", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
+        "URL of an S3-compatible server. If unset, AWS_ENDPOINT_URL_S3, "
+        "AWS_ENDPOINT_URL or Amazon S3 is used."),
+    STATIC("tier.s3.region", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
+        "Region of the bucket. If unset, AWS_REGION, AWS_DEFAULT_REGION or "
+        "us-east-1 is used."),
+    STATIC("tier.s3.secret.access.key", PASSWORD, NULL, INT64_MIN, INT64_MAX,
+        NULL,
+        "Secret key for static credentials. If unset, AWS_SECRET_ACCESS_KEY "
+        "is used."),
+    STATIC("tier.timeout.ms", INT, "30000", 10, INT32_MAX, NULL,
+        "A request to the object store fails when it makes no progress for "
+        "this long."),
     STATIC("tier.upload.interval.ms", INT, "900000", 10, INT32_MAX, NULL,
         "A tiered partition uploads a smaller object when its new records "
         "have waited this long."),
+    STATIC("tier.url", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
+        "Object store for tiered topics: s3://BUCKET/PREFIX, or "
+        "file:///DIRECTORY on a file system that all brokers share."),
     DYNAMIC("topic.delete.grace.ms", LONG, "0", 0, 31536000000, NULL,
         "How long the data of a deleted topic is kept for `flotilla topic "
         "undelete`. It goes earlier if a disk runs low."),
