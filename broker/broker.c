@@ -310,6 +310,7 @@ static void start_metadata(struct broker *b)
         .env = b->env,
         .host = s->host,
         .transport = s->transport,
+        .store = b->options.store,
         .dir = b->dir,
         .node = b->identity.node,
         .directory = b->identity.directory,

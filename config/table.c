@@ -1348,6 +1348,9 @@ const struct config_key config_broker_table[] = {
     NO_OP("telemetry.max.bytes", INT, "1048576", true, INT64_MIN, INT32_MAX,
         NULL,
         "No effect: client telemetry (KIP-714) is not supported."),
+    DYNAMIC("tier.adopt", STRING, "", INT64_MIN, INT64_MAX, NULL,
+        "The generation of objects that the cluster is taking over. `flotilla "
+        "tier adopt` sets it, and the controller clears it."),
     STATIC("tier.cache.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,
         "Memory per shard for data that is read from the object store."),
     STATIC("tier.check.interval.ms", INT, "60000", 100, INT32_MAX, NULL,

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "metadata/member/quorum_recovery.h"
 #include "metadata/metadata_impl.h"
+#include "metadata/tier/round.h"
 
 static const struct group_ops metadata_group_ops;
 
@@ -69,6 +70,7 @@ bool metadata_work_end(struct metadata *m)
 void metadata_when_idle(struct metadata *m, void (*idle)(void *arg), void *arg)
 {
     ASSERT(m->idle == NULL && calls_are_stopped(&m->calls));
+    tier_round_stop(m);
     m->idle = idle;
     m->idle_arg = arg;
     tell_idle(m);

@@ -44,6 +44,7 @@ struct metadata_options {
     /* Records of credentials, which go into the first entry of a new cluster if
      * this broker writes it; the owner's, looked at then. NULL: none. */
     const struct buffer *bootstrap_users;
+    struct object_store *store; /* for tiered storage; NULL: none */
 };
 
 /* What is told to the owner. `changed` and `applied` are already called inside

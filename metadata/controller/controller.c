@@ -5,6 +5,7 @@
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/metadata_impl.h"
+#include "metadata/tier/round.h"
 
 void controller_wake(struct metadata *m)
 {
@@ -34,6 +35,7 @@ void controller_applied(struct metadata *m, const struct group_entry *entry)
     change_queue_applied(m, entry);
     if (m->controller.active) {
         audit_log(image_audit(m->image), entry->index.v);
+        tier_round_applied(m);
         controller_wake(m);
     }
 }
@@ -88,6 +90,7 @@ static void activate(struct metadata *m)
     c->active = true;
     c->term = m->role.term;
     sessions_start(m);
+    tier_round_start(m);
     env_timer_start(&c->tick, CONTROLLER_TICK_MS);
     log_info("metadata", "this broker is now the controller term=%llu",
              (unsigned long long)c->term.v);
@@ -106,6 +109,7 @@ static void deactivate(struct metadata *m)
     c->active = false;
     env_timer_stop(&c->tick);
     maintenance_stop(&c->maintenance);
+    tier_round_stop(m);
     reports_clear(&c->reports);
     sessions_clear(&c->sessions);
     change_queue_reject_all(&c->changes);

@@ -25,6 +25,7 @@ struct controller {
     struct sessions sessions;
     struct reports reports;
     struct maintenance maintenance;
+    struct tier_round *tier_round; /* NULL without an object store */
 };
 
 void controller_init(struct metadata *m);

@@ -108,6 +108,7 @@ void image_clear_lists(struct image *image)
     audit_clear(&image->audit);
     tokens_clear(&image->tokens);
     link_set_clear(&image->links);
+    tier_state_clear(&image->tier);
     features_clear(image);
     joined_clear(image);
     requests_clear(image);

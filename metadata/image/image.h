@@ -98,6 +98,9 @@ struct image_topic {
     struct image_config *configs;  /* overrides only, sorted by name */
     struct image_mirror mirror;    /* a change is an IMAGE_TOPIC_CONFIG */
     struct topic_history *history; /* NULL: never renamed or deleted */
+    bool tiered;                   /* a change is an IMAGE_TOPIC_CONFIG */
+    /* The index of the entry that last set `tiered`; 0: it was never tiered. */
+    uint64_t tier_version;
 };
 
 /* A feature of the cluster at a version other than the one that its level

@@ -337,6 +337,12 @@ static void apply_move(const struct applying *a, const struct record *r)
     if (partition_find(a->image, &move.id, &topic) != NULL) {
         move.since = move.since == 0 ? a->index.v : move.since;
         reassignments_put(&a->image->moves, &move);
+        if (move.alone != 0 && topic->topic.tier_version != 0 &&
+            !a->image->loading) {
+            const struct tier_recovery recovery = {move.id,
+                                                   {(uint64_t)move.alone_term}};
+            tier_state_recovered(&a->image->tier, recovery);
+        }
         changed(a, IMAGE_MEMBERS, NULL, &topic->topic, move.id.partition);
     }
 }
@@ -645,6 +651,43 @@ static void apply_mirror(const struct applying *a, const struct record *r)
     }
 }
 
+static void apply_tier(const struct applying *a, const struct tier_record *r)
+{
+    if (r->kind != TIER_RECORD_TOPIC) {
+        if (tier_state_apply(&a->image->tier, r)) {
+            changed(a, IMAGE_BROKER_CONFIG, NULL, NULL, -1);
+        }
+        return;
+    }
+    struct topic_node *node = image_find_topic_by_id(a->image, &r->u.topic.id);
+    if (node != NULL) {
+        node->topic.tiered = r->u.topic.tiered;
+        node->topic.tier_version =
+            r->u.topic.version == 0 ? a->index.v : r->u.topic.version;
+        changed(a, IMAGE_TOPIC_CONFIG, NULL, &node->topic, -1);
+    }
+}
+
+static void apply_cluster(const struct applying *a, const struct uuid *cluster)
+{
+    bool disowned = !uuid_equal(&a->image->cluster, cluster) &&
+                    tier_state_forked(&a->image->tier);
+    a->image->cluster = *cluster;
+    changed(a, IMAGE_CLUSTER, NULL, NULL, -1);
+    if (disowned) {
+        changed(a, IMAGE_BROKER_CONFIG, NULL, NULL, -1);
+    }
+}
+
+static void apply_topic_deleted(const struct applying *a, const struct uuid *id)
+{
+    struct topic_node *node = image_find_topic_by_id(a->image, id);
+    if (node != NULL) {
+        tier_state_topic_purged(&a->image->tier, &node->topic);
+        topic_remove(a, node);
+    }
+}
+
 static void request_drop_oldest(struct image *image)
 {
     struct image_answer *oldest = image->requests;
@@ -746,8 +789,7 @@ static void apply_record(const struct applying *a, struct record *r)
     struct image *image = a->image;
     switch (r->type) {
         case RECORD_CLUSTER:
-            image->cluster = r->u.cluster;
-            changed(a, IMAGE_CLUSTER, NULL, NULL, -1);
+            apply_cluster(a, &r->u.cluster);
             break;
         case RECORD_BROKER:
             apply_broker(a, r);
@@ -770,14 +812,9 @@ static void apply_record(const struct applying *a, struct record *r)
         case RECORD_TOPIC_HISTORY:
             apply_topic_history(a, &r->u.topic);
             break;
-        case RECORD_TOPIC_DELETED: {
-            struct topic_node *node =
-                image_find_topic_by_id(image, &r->u.topic.id);
-            if (node != NULL) {
-                topic_remove(a, node);
-            }
+        case RECORD_TOPIC_DELETED:
+            apply_topic_deleted(a, &r->u.topic.id);
             break;
-        }
         case RECORD_PARTITIONS:
             apply_partitions(a, r);
             break;
@@ -844,6 +881,9 @@ static void apply_record(const struct applying *a, struct record *r)
             break;
         case RECORD_PRODUCER_RANGES:
             image->links.producers = r->u.producers;
+            break;
+        case RECORD_TIER:
+            apply_tier(a, r->u.tier);
             break;
         case RECORD_DUMP_BEGIN:
             apply_dump_begin(image);

@@ -141,6 +141,12 @@ static void dump_requests(const struct image *image, struct dumping *d)
     }
 }
 
+static void dump_tier_record(void *arg, const struct tier_record *record)
+{
+    record_put_tier(dump_next(arg), record);
+    dump_emit(arg);
+}
+
 void image_dump(const struct image *image,
                 void (*each)(void *arg, const uint8_t *record, size_t size),
                 void *arg)
@@ -173,6 +179,7 @@ void image_dump(const struct image *image,
     dump_links(image, &d);
     dump_topics(image, &d);
     dump_moves(image, &d);
+    tier_state_dump(&image->tier, dump_tier_record, &d);
     dump_joined(image, &d);
     dump_requests(image, &d);
     record_put_dump_end(dump_next(&d));

@@ -7,6 +7,7 @@
 #include "metadata/image/image.h"
 #include "metadata/image/pending_reassignments.h"
 #include "metadata/image/record.h"
+#include "metadata/tier/tier_state.h"
 
 /* A topic with its hash handles. `topic` is first, so the pointers are
  * convertible. */
@@ -59,6 +60,7 @@ struct image {
     struct audit audit;
     struct tokens tokens;
     struct link_set links;
+    struct tier_state tier;
     struct reassignments moves;
     bool loading;                /* a dump is being loaded */
     struct image_joined *joined; /* sorted by replica id */

@@ -4,6 +4,7 @@
 #include "base/codec/be.h"
 #include "base/mem.h"
 #include "metadata/limits.h"
+#include "metadata/tier/tier_state.h"
 
 bool topic_name_is_valid(const char *name, size_t size)
 {
@@ -190,6 +191,12 @@ void record_put_topic(struct buffer *b, const struct image_topic *topic)
     record_end(b, body);
     if (topic->mirror.state != MIRROR_NONE) {
         record_put_mirror(b, &topic->id, &topic->mirror);
+    }
+    if (topic->tier_version != 0) {
+        const struct tier_record record = {
+            .kind = TIER_RECORD_TOPIC,
+            .u.topic = {topic->id, topic->tiered, topic->tier_version}};
+        record_put_tier(b, &record);
     }
 }
 
@@ -437,6 +444,21 @@ void record_put_producer_ranges(struct buffer *b, struct producer_ranges ranges)
     codec_put_u64(b, (uint64_t)ranges.low_end);
     codec_put_u64(b, (uint64_t)ranges.high_start);
     record_end(b, body);
+}
+
+void record_put_tier(struct buffer *b, const struct tier_record *record)
+{
+    size_t body = record_begin(b, RECORD_TIER);
+    tier_record_put(b, record);
+    record_end(b, body);
+}
+
+void record_put_topic_tiered(struct buffer *b, const struct uuid *id,
+                             bool tiered)
+{
+    const struct tier_record record = {
+        .kind = TIER_RECORD_TOPIC, .u.topic = {.id = *id, .tiered = tiered}};
+    record_put_tier(b, &record);
 }
 
 void record_put_dump_begin(struct buffer *b)
@@ -776,6 +798,9 @@ static void get_body(struct reader *r, struct record *out)
         case RECORD_PRODUCER_RANGES:
             get_link_record(r, out);
             break;
+        case RECORD_TIER:
+            out->u.tier = tier_record_get(r);
+            break;
         case RECORD_DUMP_BEGIN:
         case RECORD_DUMP_END:
             break;
@@ -787,7 +812,8 @@ static void get_body(struct reader *r, struct record *out)
 
 unsigned record_level(enum record_type type)
 {
-    return type >= RECORD_LINK          ? LEVEL_LINKS
+    return type >= RECORD_TIER          ? LEVEL_RECOVERY
+           : type >= RECORD_LINK        ? LEVEL_LINKS
            : type >= RECORD_BROKER_DIRS ? LEVEL_DIRECTORIES
            : type >= RECORD_AUDIT       ? LEVEL_AUDIT
            : type >= RECORD_ACL         ? LEVEL_ACLS
@@ -807,7 +833,7 @@ enum err record_next(struct reader *r, struct record *out)
     if (body == NULL) {
         return ERR_CORRUPT;
     }
-    if (type > RECORD_TOPIC_WITH_HISTORY) {
+    if (type > RECORD_TIER) {
         r->bad = true;
         return ERR_UNSUPPORTED;
     }
@@ -839,5 +865,8 @@ void record_free(struct record *record)
         token_clear(&record->u.token);
     } else if (record->type == RECORD_LINK) {
         image_link_clear(&record->u.link);
+    } else if (record->type == RECORD_TIER) {
+        mem_free(record->u.tier);
+        record->u.tier = NULL;
     }
 }

@@ -63,6 +63,7 @@
  *                  i64 purge time (0: not deleted), u32 count, each text former
  *                  name, i64 until
  * 35 TOPIC_WITH_HISTORY as TOPIC_MEMBERS, then history; only in dumps
+ * 36 TIER          see metadata/tier/tier_state.h; LEVEL_RECOVERY
  *
  * replicas: u8 count, each u64 id and i32 node. partitions: u32 count; each:
  * replicas, i32 leader, i32 epoch. configs: u32 count; each text name, text
@@ -118,7 +119,8 @@ enum record_type {
     RECORD_MIRROR = 32,
     RECORD_PRODUCER_RANGES = 33,
     RECORD_TOPIC_HISTORY = 34,
-    RECORD_TOPIC_WITH_HISTORY = 35
+    RECORD_TOPIC_WITH_HISTORY = 35,
+    RECORD_TIER = 36
 };
 
 struct record_config {
@@ -247,6 +249,7 @@ struct record {
         struct producer_ranges producers;
         struct record_counters counters;
         struct record_request request;
+        struct tier_record *tier; /* owned */
     } u;
 };
 
@@ -309,6 +312,9 @@ void record_put_mirror(struct buffer *b, const struct uuid *topic,
                        const struct image_mirror *mirror);
 void record_put_producer_ranges(struct buffer *b,
                                 struct producer_ranges ranges);
+void record_put_tier(struct buffer *b, const struct tier_record *record);
+void record_put_topic_tiered(struct buffer *b, const struct uuid *id,
+                             bool tiered);
 void record_put_dump_begin(struct buffer *b);
 void record_put_dump_end(struct buffer *b);
 

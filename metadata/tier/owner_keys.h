@@ -1,0 +1,31 @@
+/* The keys of the empty objects that record ownership and expiry. Pure.
+ *
+ *   CLUSTER/GENERATION/owner/marker       the generation is in this store
+ *   CLUSTER/GENERATION/owner/claim-TOKEN  a cluster uses the generation
+ *   KEY.expired-CLOCK                     a tombstone: no list has named KEY
+ *                                         since that ownership clock
+ *
+ * TOKEN and CLOCK have 16 hexadecimal digits. */
+#ifndef METADATA_TIER_OWNER_KEYS_H
+#define METADATA_TIER_OWNER_KEYS_H
+
+#include "base/env/store/object_store.h"
+#include "metadata/tier/tier_state.h"
+
+void tier_owner_prefix(const struct tier_generation *generation,
+                       char key[OBJECT_KEY_MAX]);
+void tier_topic_prefix(const struct tier_generation *generation,
+                       const struct uuid *topic, char key[OBJECT_KEY_MAX]);
+void tier_marker_key(const struct tier_generation *generation,
+                     char key[OBJECT_KEY_MAX]);
+void tier_claim_key(const struct tier_generation *generation, uint64_t token,
+                    char key[OBJECT_KEY_MAX]);
+bool tier_claim_parse(const char *key, uint64_t *token);
+/* Turns an object's key into the key of its tombstone. */
+void tier_tombstone_append(char key[OBJECT_KEY_MAX], uint64_t clock_ms);
+/* The reverse. Returns false, and changes nothing, for any other key. */
+bool tier_tombstone_strip(char *key, uint64_t *clock_ms);
+/* Parses "CLUSTER/GENERATION" into the two ids. */
+bool tier_generation_parse(const char *text, struct tier_generation *out);
+
+#endif
