@@ -88,6 +88,13 @@
  * batches, or ten years of 100,000 records a second. */
 #define LIMIT_MIRROR_GAP ((int64_t)1 << 45)
 
+/* Uploads to the object store that one shard runs at a time. */
+#define LIMIT_TIER_UPLOADS 8
+/* Together they hold at most this many full-size objects in memory. */
+#define LIMIT_TIER_UPLOAD_OBJECTS 2
+/* Reads that make up one object. Each is one buffer of a vectored write. */
+#define LIMIT_TIER_PIECES 512
+
 /* Share groups with state in one partition. The same number of deleted groups
  * is remembered, to fence late initializations. */
 #define LIMIT_SHARE_GROUPS 256

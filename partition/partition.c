@@ -38,6 +38,7 @@ struct partition_shard *partition_shard_new(
     shard->dir = mem_strdup(options->dir);
     shard->files = file_cache_new(options->env, options->open_files_max);
     link_init(&shard->partitions);
+    link_init(&shard->tier.waiting);
     fetch_init_shard(shard);
     read_buffers_init(shard);
     retention_start_shard(shard);
@@ -185,6 +186,8 @@ static void partition_free(struct partition *p)
     HASH_DELETE(hh, shard->by_replica, p);
     file_cache_forget(p->shard->files, p->number, -1);
     epochs_free(&p->epochs);
+    tier_list_free(&p->tier.list);
+    flush_free(&p->flush);
     producers_free(p->producers);
     share_free(p);
     mirror_leader_free(p);

@@ -12,6 +12,7 @@
 
 #include "base/kafka_error.h"
 #include "partition/record/batch.h"
+#include "partition/tier/tier_config.h"
 #include "partition/txn/producer_state.h"
 #include "raft/group.h"
 
@@ -56,6 +57,7 @@ struct partition_config {
     bool takes_dead_letters; /* of share groups */
     bool deleted;            /* its topic is kept only for an undelete */
     struct mirror_config mirror;
+    struct tier_config tier;
 };
 
 /* What the partitions of one shard share: directory, bounded cache of open
@@ -89,6 +91,7 @@ struct partition_shard_options {
     /* Needed once a share group is used (share/share_op.h). */
     const struct share_host *share;
     void *share_arg;
+    struct tier_options tier;
 };
 struct partition_shard *partition_shard_new(
     const struct partition_shard_options *options);

@@ -36,6 +36,7 @@
 #include "partition/storage/segment_list.h"
 #include "partition/storage/settling.h"
 #include "partition/storage/wal_bypass.h"
+#include "partition/tier/tier_replica.h"
 #include "partition/txn/aborted.h"
 #include "partition/txn/producer_state.h"
 #include "partition/txn/txn_markers.h"
@@ -70,6 +71,7 @@ struct partition_shard {
     struct slow_requests slow;
     struct shard_validation validation;
     struct shard_mirrors mirrors;
+    struct shard_tier tier;
 };
 
 /* ---- partition ----------------------------------------------------------- */
@@ -115,6 +117,7 @@ struct partition {
     uint64_t end_bytes, applied_bytes; /* of all batches ever, up to there */
     struct epochs epochs;
     struct mirror_replica mirror;
+    struct partition_tier tier;
     struct producers *producers;
     struct partition_shares shares;
     struct aborted_list aborted; /* applied, with markers in the ring */

@@ -14,6 +14,8 @@ static void check_offsets(const struct partition *p)
     ASSERT(p->log_start.v <= stable.v && stable.v <= p->high_watermark.v);
     ASSERT(flush_state(&p->flush)->next.v <= p->high_watermark.v);
     ASSERT(p->high_watermark.v <= p->end.v);
+    ASSERT(flush_local_start(&p->flush).v <= partition_local_start(p).v);
+    ASSERT(tier_list_is_valid(&p->tier.list, p->log_start, p->high_watermark));
     ASSERT(flush_state(&p->flush)->bytes <= p->applied_bytes);
     ASSERT(p->applied_bytes <= p->end_bytes);
     ASSERT(

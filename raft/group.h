@@ -94,7 +94,7 @@ struct group_role {
  * nobody changes; the host then syncs `files`, writes the shard's checkpoint
  * with `blob`, and calls ops->settled on the shard. */
 #define SETTLE_FILES_MAX 8
-#define SETTLE_BLOB_MAX 4096
+#define SETTLE_BLOB_MAX 12288
 #define SETTLE_SCRATCH ((size_t)512 << 10)
 struct settle_job {
     log_index upto; /* = applied when begun */

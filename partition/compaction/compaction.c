@@ -229,9 +229,9 @@ static void compaction_begin(struct partition *p)
     size_t memory = p->shard->options.compaction_bytes;
     c->delete_retention_ms = p->config.delete_retention_ms;
     c->keeps_markers = p->config.keeps_markers;
-    c->from = segments_compacted(&p->segments).v > p->log_start.v
+    c->from = segments_compacted(&p->segments).v > partition_local_start(p).v
                   ? segments_compacted(&p->segments)
-                  : p->log_start;
+                  : partition_local_start(p);
     c->map =
         offset_map_new(memory == 0 ? LIMIT_COMPACTION_MAP : memory, secret);
     take_producers(p, c);

@@ -61,8 +61,9 @@ static enum err manifest_make(void *sm, log_index settled, struct buffer *out)
          flush_state(&p->flush)->next.v == 0)) {
         return ERR_NOT_READY;
     }
-    uint32_t size = settled_encode(
-        flush_state(&p->flush), flush_log_start(&p->flush), &p->epochs, blob);
+    uint32_t size =
+        settled_encode(flush_state(&p->flush), flush_log_start(&p->flush),
+                       &p->epochs, flush_tier(&p->flush), blob);
     put_u16(head, MANIFEST_VERSION);
     put_u32(head + 4, size);
     buffer_append(out, head, sizeof head);

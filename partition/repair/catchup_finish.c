@@ -241,8 +241,8 @@ static enum err finish_run(struct settle_job *job)
         status = ERR_CORRUPT;
     }
     t->dropped = w.dropped;
-    job->blob_size =
-        settled_encode(&t->state, t->log_start, &t->epochs, job->blob);
+    job->blob_size = settled_encode(&t->state, t->log_start, &t->epochs,
+                                    &t->tier, job->blob);
     job->n_files = job->n_dirs = 0;
     if (t->n_segments > 0 || t->state.snapshot_index.v != 0) {
         /* Fsync the directory too, which may be new. */

@@ -37,6 +37,7 @@ struct transfer_part {
 struct partition_transfer {
     struct log_state state; /* the log's state after the transfer */
     kafka_offset log_start;
+    struct tier_list tier;
     struct epochs epochs;
     /* The leader's segments, with the generations of their local file names. */
     struct segment *segments;

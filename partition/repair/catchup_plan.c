@@ -11,6 +11,7 @@ void transfer_free(struct partition_transfer *t)
 {
     if (t != NULL) {
         epochs_free(&t->epochs);
+        tier_list_free(&t->tier);
         mem_free(t->segments);
         mem_free(t->here);
         mem_free(t->parts);
@@ -55,7 +56,8 @@ static bool parse_segments(struct partition_transfer *t, const uint8_t *at,
     return last->base.v == t->state.base.v && last->end.v == t->state.next.v &&
            last->compaction == 0 && last->bytes == t->state.position &&
            last->slots == t->state.slots &&
-           t->segments[0].base.v <= t->log_start.v;
+           t->segments[0].base.v <=
+               tier_list_local_start(&t->tier, t->log_start).v;
 }
 
 static bool parse_manifest(struct partition_transfer *t, raft_term_t term,
@@ -67,7 +69,7 @@ static bool parse_manifest(struct partition_transfer *t, raft_term_t term,
     uint32_t blob = get_u32(manifest + 4);
     return blob <= size - MANIFEST_HEAD &&
            settled_decode(manifest + MANIFEST_HEAD, blob, term, &t->state,
-                          &t->log_start, &t->epochs) == ERR_OK &&
+                          &t->log_start, &t->epochs, &t->tier) == ERR_OK &&
            parse_segments(t, manifest + MANIFEST_HEAD + blob,
                           size - MANIFEST_HEAD - blob);
 }

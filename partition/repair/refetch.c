@@ -356,7 +356,7 @@ static void fetch(struct refetch *r, uint64_t file, uint64_t offset,
 static kafka_offset range_from(const struct refetch *r)
 {
     return r->alone ? r->damaged.segment.base
-                    : flush_log_start(&r->partition->flush);
+                    : flush_local_start(&r->partition->flush);
 }
 
 /* The first that is to be asked for next. */

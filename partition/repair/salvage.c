@@ -38,7 +38,7 @@ struct index_rebuild salvage_job(const struct partition *p,
 
 struct listing {
     struct index_rebuild *job;
-    kafka_offset log_start;
+    kafka_offset local_start;
     bool ambiguous; /* a segment has files of two generations */
 };
 
@@ -59,26 +59,26 @@ static void list_log_file(void *arg, const char *name)
         s.compaction = env_random(job->env) | 1;
         s.horizon = 1;
     }
-    if (s.base.v <= l->log_start.v) {
+    if (s.base.v <= l->local_start.v) {
         job->n_segments = 0;
     }
     add_segment(job, s);
 }
 
 /* Lists the closed segments by the names of their .log files. The list begins
- * with a placeholder at the log start, which remains if the first file is
+ * with a placeholder at the local start, which remains if the first file is
  * missing. */
 static enum err list_log_files(const struct partition *p,
                                struct index_rebuild *job)
 {
-    struct listing l = {.job = job, .log_start = p->log_start};
+    struct listing l = {.job = job, .local_start = partition_local_start(p)};
     struct segment active = job->segments[job->n_segments - 1];
     enum err e = ERR_OK;
     job->n_segments = 0;
-    if (p->log_start.v < active.base.v) {
-        add_segment(
-            job, (struct segment){
-                     .base = p->log_start, .end = active.base, .horizon = -1});
+    if (partition_local_start(p).v < active.base.v) {
+        add_segment(job, (struct segment){.base = partition_local_start(p),
+                                          .end = active.base,
+                                          .horizon = -1});
         e = env_dir_list(p->env, p->dir, list_log_file, &l);
         job->segments[0].horizon = job->segments[0].generation > 0;
     }

@@ -151,7 +151,7 @@ bool recycle_offer(struct partition *p, const struct segment *s)
 {
     struct recycling *r = &p->recycling;
     uint64_t n = r->n_spares + r->n_pending;
-    ASSERT(s->end.v <= flush_log_start(&p->flush).v);
+    ASSERT(s->end.v <= flush_local_start(&p->flush).v);
     if (!retention_covers(p, s)) { /* DeleteRecords has removed the segment */
         recycle_give_up(p);
     }

@@ -8,6 +8,7 @@
  *   kind 2, forget producers: u32 count, each i64 producer id, i64 last offset
  *   kind 3, share groups:    an entry of share/share_table.h
  *   kind 4, mirror:          an entry of mirror/mirror_log.h
+ *   kind 5, tier:            a change of tier/tier_list.h
  * Big-endian. An entry that is not understood ends the process. A new kind
  * comes with a level (base/feature_level.h): no broker gets one that it does
  * not know.
@@ -28,6 +29,7 @@
 #define CONTROL_FORGET 2
 #define CONTROL_SHARE 3
 #define CONTROL_MIRROR 4
+#define CONTROL_TIER 5
 #define CONTROL_HEAD 4
 /* Producers forgotten by one entry; the next round goes on. */
 #define FORGET_MAX 256
@@ -54,6 +56,7 @@ static void apply_log_start(struct partition *p, kafka_offset offset)
     if (offset.v > p->log_start.v) {
         p->log_start = offset;
         epochs_trim(&p->epochs, offset);
+        tier_list_trim(&p->tier.list, offset);
     }
     waiters_signal(&p->waiters);
 }
@@ -94,6 +97,17 @@ static bool apply_mirror(struct partition *p, const uint8_t *at, size_t size)
     return true;
 }
 
+static bool apply_tier(struct partition *p, const uint8_t *at, size_t size)
+{
+    struct tier_change change;
+    if (!tier_change_read(at, size, &change)) {
+        return false;
+    }
+    apply_log_start(p, tier_list_apply(&p->tier.list, &change, p->log_start,
+                                       p->high_watermark));
+    return true;
+}
+
 void control_apply(struct partition *p, const uint8_t *payload, uint32_t size)
 {
     bool good = false;
@@ -116,6 +130,9 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size)
             case CONTROL_MIRROR:
                 good = apply_mirror(p, body, rest);
                 break;
+            case CONTROL_TIER:
+                good = apply_tier(p, body, rest);
+                break;
             default:
                 break;
         }
@@ -125,6 +142,13 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size)
             p->env,
             "%s: cannot parse a control entry of %u bytes in the Raft log",
             p->name, size);
+    }
+}
+
+void control_replay(struct partition *p, const uint8_t *payload, uint32_t size)
+{
+    if (size < CONTROL_HEAD || get_u16(payload + 2) != CONTROL_TIER) {
+        control_apply(p, payload, size);
     }
 }
 
@@ -171,6 +195,21 @@ enum err control_propose_mirror(struct partition *p,
     }
     mirror_entry_write(entry, body);
     return propose_control(p, CONTROL_MIRROR, body, sizeof body, &index);
+}
+
+enum err control_propose_tier(struct partition *p,
+                              const struct tier_change *change)
+{
+    struct buffer body = {0};
+    log_index index;
+    if (group_level(p->group) < LEVEL_RECOVERY) {
+        return ERR_NOT_READY;
+    }
+    tier_change_put(&body, change);
+    enum err status =
+        propose_control(p, CONTROL_TIER, body.data, body.size, &index);
+    buffer_free(&body);
+    return status;
 }
 
 void retention_touch(struct partition *p)
@@ -301,17 +340,16 @@ void delete_records_check(const struct partition *p)
 }
 
 /* ---- retention, decided by the leader ------------------------------------ */
-static bool segment_expired(const struct partition *p, const struct segment *s,
+static bool segment_expired(const struct segment *s, int64_t limit_ms,
                             int64_t now_ms)
 {
     int64_t time = segment_time(s);
-    return p->config.retention_ms >= 0 && time >= 0 &&
-           now_ms - time > p->config.retention_ms;
+    return limit_ms >= 0 && time >= 0 && now_ms - time > limit_ms;
 }
 
 bool retention_covers(const struct partition *p, const struct segment *s)
 {
-    return segment_expired(p, s, env_wall_ms(p->env)) ||
+    return segment_expired(s, p->config.retention_ms, env_wall_ms(p->env)) ||
            (p->config.retention_bytes >= 0 &&
             partition_size_bytes(p) >= p->config.retention_bytes);
 }
@@ -323,7 +361,8 @@ static bool segment_empty(const struct segment *s)
 }
 
 /* Everything there is lies in the active segment or before, and is old. */
-static bool active_expired(const struct partition *p, int64_t now_ms)
+static bool active_expired(const struct partition *p, int64_t limit_ms,
+                           int64_t now_ms)
 {
     if (flush_state(&p->flush)->position == 0 ||
         flush_state(&p->flush)->next.v != p->end.v ||
@@ -332,12 +371,13 @@ static bool active_expired(const struct partition *p, int64_t now_ms)
     }
     struct segment s =
         partition_segment_at(p, segments_closed_count(&p->segments));
-    return segment_expired(p, &s, now_ms);
+    return segment_expired(&s, limit_ms, now_ms);
 }
 
 /* Where the log shall start as time and size have it: at the beginning of a
  * segment, or behind all if all is old. */
-static kafka_offset retention_start(struct partition *p)
+kafka_offset retention_start(const struct partition *p, int64_t limit_ms,
+                             int64_t limit_bytes)
 {
     int64_t now_ms = env_wall_ms(p->env);
     uint64_t size = (uint64_t)partition_size_bytes(p);
@@ -345,16 +385,16 @@ static kafka_offset retention_start(struct partition *p)
     bool all = true;
     for (size_t i = 0; i < segments_closed_count(&p->segments) && all; i++) {
         const struct segment *s = &segments_closed(&p->segments)[i];
-        bool large = p->config.retention_bytes >= 0 &&
-                     size - s->bytes >= (uint64_t)p->config.retention_bytes;
+        bool large =
+            limit_bytes >= 0 && size - s->bytes >= (uint64_t)limit_bytes;
         kafka_offset behind = partition_segment_at(p, i + 1).base;
-        all = large || segment_empty(s) || segment_expired(p, s, now_ms);
+        all = large || segment_empty(s) || segment_expired(s, limit_ms, now_ms);
         if (all) {
             size -= s->bytes;
             start = behind.v > start.v ? behind : start;
         }
     }
-    return all && active_expired(p, now_ms) ? p->end : start;
+    return all && active_expired(p, limit_ms, now_ms) ? p->end : start;
 }
 
 static void retain(struct partition *p)
@@ -364,7 +404,8 @@ static void retain(struct partition *p)
     if (!p->config.cleanup_delete || mirror_check_write(p) != KAFKA_NONE) {
         return;
     }
-    kafka_offset start = retention_start(p);
+    kafka_offset start =
+        retention_start(p, p->config.retention_ms, p->config.retention_bytes);
     ASSERT(start.v >= p->log_start.v && start.v <= p->end.v);
     if (start.v > p->log_start.v &&
         propose_log_start(p, start, &index) == ERR_OK) {
@@ -491,7 +532,7 @@ size_t retention_expired_segments(const struct partition *p)
     size_t n = 0;
     while (n < segments_closed_count(&p->segments) &&
            partition_segment_at(p, n + 1).base.v <=
-               flush_log_start(&p->flush).v) {
+               flush_local_start(&p->flush).v) {
         n++;
     }
     return n;

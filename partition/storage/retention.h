@@ -1,7 +1,7 @@
 /* Advances the log start for DeleteRecords and retention, and expires idle
  * producers. The leader decides, and every replica applies the decision as a
  * control entry, so the log start never decreases or passes the high
- * watermark. Segments are removed only below the flushed log start. The
+ * watermark. Segments are removed only below the flushed local start. The
  * shard's periodic round also selects a partition to compact. Runs on the
  * shard's thread. */
 #ifndef PARTITION_STORAGE_RETENTION_H
@@ -9,6 +9,7 @@
 
 #include "partition/mirror/mirror_log.h"
 #include "partition/partition.h"
+#include "partition/tier/tier_list.h"
 
 /* The DeleteRecords requests and expired segments of one partition. */
 struct retention {
@@ -34,6 +35,9 @@ void retention_skip(struct partition *p);
 
 /* Applies a committed control entry. */
 void control_apply(struct partition *p, const uint8_t *payload, uint32_t size);
+/* Applies a flushed control entry again at startup, to the state that the
+ * checkpoint does not hold. */
+void control_replay(struct partition *p, const uint8_t *payload, uint32_t size);
 /* Proposes an encoded share_entry; fails as group_propose does. */
 MUST_USE enum err control_propose_share(struct partition *p, const void *body,
                                         size_t size, log_index *index);
@@ -42,6 +46,8 @@ MUST_USE enum err control_propose_mirror(struct partition *p,
                                          const struct mirror_entry *entry);
 MUST_USE enum err control_propose_log_start(struct partition *p,
                                             kafka_offset offset);
+MUST_USE enum err control_propose_tier(struct partition *p,
+                                       const struct tier_change *change);
 /* Proposes to expire some producers last seen before `before_ms`. Returns
  * ERR_NOT_FOUND if no producer can be expired. */
 MUST_USE enum err control_propose_forget(struct partition *p,
@@ -51,7 +57,11 @@ bool control_read_mirror(const uint8_t *payload, uint32_t size,
                          struct mirror_entry *out);
 /* On a leader, proposes a control entry that changes nothing. */
 void retention_touch(struct partition *p);
-/* The number of closed segments below the flushed log start. */
+/* Where the local segments would start under these limits. A negative value is
+ * no limit. */
+kafka_offset retention_start(const struct partition *p, int64_t limit_ms,
+                             int64_t limit_bytes);
+/* The number of closed segments below the flushed local start. */
 size_t retention_expired_segments(const struct partition *p);
 /* Removes the expired segments. A peer that is copying segments delays the
  * removal for a limited time. */

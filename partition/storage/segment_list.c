@@ -290,7 +290,7 @@ int64_t segments_file_time(const struct partition *p, const struct segment *s)
 enum err segments_load(struct partition *p)
 {
     enum err status = manifest_load(
-        p->env, p->dir, p->log_start, flush_state(&p->flush)->base,
+        p->env, p->dir, partition_local_start(p), flush_state(&p->flush)->base,
         &p->segments.closed, &p->segments.n_closed, &p->segments.compacted,
         &p->segments.frames_good);
     if (status != ERR_OK) {
@@ -310,13 +310,13 @@ enum err segments_load(struct partition *p)
     if (p->segments.compacted.v > flush_state(&p->flush)->base.v) {
         p->segments.compacted = flush_state(&p->flush)->base;
     }
-    if (partition_segment_at(p, 0).base.v > p->log_start.v) {
+    if (partition_segment_at(p, 0).base.v > partition_local_start(p).v) {
         return ERR_CORRUPT; /* a segment is missing */
     }
     /* Closed segments below the log start offset are already being deleted. */
     size_t n = 0;
-    while (n < p->segments.n_closed &&
-           partition_segment_at(p, n + 1).base.v <= p->log_start.v) {
+    while (n < p->segments.n_closed && partition_segment_at(p, n + 1).base.v <=
+                                           partition_local_start(p).v) {
         n++;
     }
     closed_segments_drop(p, n);

@@ -11,7 +11,9 @@
  *   80 u64 snapshot index   88 u64 snapshot slot    96 u64 its bytes
  *  104 per epoch: i32 epoch, u64 first index, i64 first offset
  * Version 2 is for a partition that is or was a mirror: the state of
- * mirror/mirror_log.h follows. In version 3, its health follows too. */
+ * mirror/mirror_log.h follows. In version 3, its health follows too.
+ * Version 4 is for a partition that is or was tiered: u16 version, the list of
+ * tier/tier_list.h, and then a whole blob of an earlier version. */
 #include "partition/storage/settling.h"
 
 #include <inttypes.h>
@@ -33,17 +35,17 @@
 #define BLOB_VERSION 1
 #define BLOB_VERSION_MIRROR 2
 #define BLOB_VERSION_HEALTH 3
+#define BLOB_VERSION_TIER 4
 #define BLOB_HEAD 104
 #define BLOB_EPOCH 20
 _Static_assert(BLOB_HEAD + LIMIT_EPOCHS * BLOB_EPOCH + MIRROR_LOG_BYTES +
-                       MIRROR_HEALTH_BYTES <=
+                       MIRROR_HEALTH_BYTES + 2 + TIER_LIST_BYTES_MAX <=
                    SETTLE_BLOB_MAX,
                "epochs fit the checkpoint");
 
 /* ---- the blob ------------------------------------------------------------ */
-uint32_t settled_encode(const struct log_state *s, kafka_offset log_start,
-                        const struct epochs *epochs,
-                        uint8_t blob[SETTLE_BLOB_MAX])
+static uint32_t encode_log(const struct log_state *s, kafka_offset log_start,
+                           const struct epochs *epochs, uint8_t *blob)
 {
     uint16_t n = 0;
     uint8_t *to = blob + BLOB_HEAD;
@@ -87,6 +89,37 @@ uint32_t settled_encode(const struct log_state *s, kafka_offset log_start,
     return (uint32_t)(to - blob);
 }
 
+uint32_t settled_encode(const struct log_state *s, kafka_offset log_start,
+                        const struct epochs *epochs,
+                        const struct tier_list *tier,
+                        uint8_t blob[SETTLE_BLOB_MAX])
+{
+    uint32_t size = 0;
+    if (tier_list_is_used(tier)) {
+        struct buffer b = {0};
+        codec_put_u16(&b, BLOB_VERSION_TIER);
+        tier_list_put(&b, tier);
+        size = (uint32_t)b.size;
+        ASSERT(size <= 2 + TIER_LIST_BYTES_MAX);
+        memcpy(blob, b.data, size);
+        buffer_free(&b);
+    }
+    return size + encode_log(s, log_start, epochs, blob + size);
+}
+
+/* Reads the tier list, if the blob has one, and advances to the rest. Nothing
+ * is left after an invalid list. */
+static void decode_tier(const uint8_t **blob, uint32_t *size,
+                        struct tier_list *tier)
+{
+    struct reader r = codec_reader(*blob, *size);
+    if (codec_get_u16(&r) == BLOB_VERSION_TIER) {
+        tier_list_get(&r, tier);
+        *blob = r.at;
+        *size = codec_ok(&r) ? (uint32_t)r.left : 0;
+    }
+}
+
 /* The table of epochs as it can be of a log that ends at (s->index, term). */
 static bool epochs_fit(const struct log_state *s, raft_term_t term,
                        const struct epochs *epochs)
@@ -106,8 +139,9 @@ static bool epochs_fit(const struct log_state *s, raft_term_t term,
 
 enum err settled_decode(const uint8_t *blob, uint32_t size, raft_term_t term,
                         struct log_state *s, kafka_offset *log_start,
-                        struct epochs *epochs)
+                        struct epochs *epochs, struct tier_list *tier)
 {
+    decode_tier(&blob, &size, tier);
     if (size < BLOB_HEAD) {
         return ERR_CORRUPT;
     }
@@ -149,10 +183,12 @@ enum err settled_decode(const uint8_t *blob, uint32_t size, raft_term_t term,
         epochs_append(epochs, newest, (log_index){get_u64(at + 4)},
                       (kafka_offset){get_i64(at + 12)});
     }
+    kafka_offset local_start = tier_list_local_start(tier, *log_start);
     if (log_start->v < 0 || s->next.v < log_start->v || s->base.v < 0 ||
         s->base.v > s->next.v || s->snapshot_slot > s->slots ||
         s->snapshot_index.v > s->index.v ||
-        (s->slots == 0 && (s->next.v > log_start->v || s->position > 0)) ||
+        (s->slots == 0 && (s->next.v > local_start.v || s->position > 0)) ||
+        !tier_list_is_valid(tier, *log_start, s->next) ||
         !epochs_fit(s, term, epochs)) {
         return ERR_CORRUPT;
     }
@@ -164,6 +200,9 @@ bool partition_has_files(const struct partition_shard *shard,
 {
     uint32_t size;
     const uint8_t *blob = raft_host_settled(shard->options.host, id, &size);
+    struct tier_list tier = {0};
+    decode_tier(&blob, &size, &tier);
+    tier_list_free(&tier);
     return size >= BLOB_HEAD && (get_u64(blob + 56) > 0 || /* side slots */
                                  get_u64(blob + 80) > 0);  /* a snapshot */
 }
@@ -270,7 +309,7 @@ enum err settled_replay(struct partition *p, struct segment_view *v,
         status = segment_read_payload(v, c->next - side_slots(e->type, e->size),
                                       e, &payload);
         if (status == ERR_OK) {
-            control_apply(p, payload, e->size);
+            control_replay(p, payload, e->size);
             mem_free(payload);
         }
     }
@@ -406,6 +445,7 @@ static void reset(struct partition *p)
     recycle_give_up(p);
     p->flush.dir_made = false;
     p->log_start.v = 0;
+    tier_list_free(&p->tier.list);
 }
 
 static enum err restore(struct partition *p, log_index settled,
@@ -416,9 +456,10 @@ static enum err restore(struct partition *p, log_index settled,
     p->flush.state.index = settled;
     if (size > 0) {
         status = settled_decode(blob, size, term, &p->flush.state,
-                                &p->log_start, &p->epochs);
+                                &p->log_start, &p->epochs, &p->tier.list);
     }
     p->flush.log_start = p->log_start;
+    tier_list_copy(&p->flush.tier, &p->tier.list);
     p->last = p->applied = settled;
     mirror_restore(p, &p->flush.state.mirror);
     p->end = p->high_watermark = p->flush.state.next;
@@ -458,6 +499,7 @@ struct settle_context {
     struct partition *partition;
     kafka_offset log_start; /* at the job's end */
     struct epochs epochs;   /* a copy, for the worker */
+    struct tier_list tier;  /* a copy, for the worker */
 };
 
 /* How old a segment may become, by its records' timestamps. The jitter is the
@@ -505,9 +547,9 @@ static void plan_anew(struct partition *p, struct settle *s)
     uint64_t rest = 0;
     size_t first = s->n_entries;
     bool gone = false; /* something that is not written yet */
-    if (!no_files &&
-        (p->log_start.v < s->from.next.v || transfer_is_leased(&p->catchup) ||
-         compaction_is_running(&p->compaction))) {
+    if (!no_files && (partition_local_start(p).v < s->from.next.v ||
+                      transfer_is_leased(&p->catchup) ||
+                      compaction_is_running(&p->compaction))) {
         return;
     }
     for (size_t i = 0; i < s->n_entries; i++) {
@@ -516,7 +558,7 @@ static void plan_anew(struct partition *p, struct settle *s)
         if (e->type != ENTRY_DATA) {
             continue;
         }
-        if (e->base_offset.v + e->last_delta < p->log_start.v) {
+        if (e->base_offset.v + e->last_delta < partition_local_start(p).v) {
             gone = true;
         } else {
             first = i < first ? i : first;
@@ -551,7 +593,7 @@ static void plan_rolls(struct partition *p, struct settle *s)
     uint64_t position = s->anew ? 0 : s->from.position;
     int64_t first = s->from.first_timestamp;
     /* All that is there goes: closed, if it cannot go at once. */
-    bool gone = position > 0 && p->log_start.v >= s->from.next.v;
+    bool gone = position > 0 && partition_local_start(p).v >= s->from.next.v;
     bool one = s->anew && s->from.slots > 0;
     int64_t age_max = segment_age_max(p, s->from.base);
     for (size_t i = s->n_gone; i < s->n_entries; i++) {
@@ -644,9 +686,9 @@ static void plan_costs(const struct partition *p, const struct settle *s,
         job->bytes -= prewritten_bytes(&s->prewritten, s->from.position,
                                        p->applied_bytes - s->from.bytes);
     }
-    job->frees =
-        s->anew || (segments_closed_count(&p->segments) > 0 &&
-                    partition_segment_at(p, 1).base.v <= p->log_start.v);
+    job->frees = s->anew || (segments_closed_count(&p->segments) > 0 &&
+                             partition_segment_at(p, 1).base.v <=
+                                 partition_local_start(p).v);
 }
 
 static enum err settle_run(struct settle_job *job)
@@ -671,7 +713,7 @@ static enum err settle_run(struct settle_job *job)
         job->dirs[job->n_dirs++] = s->dir;
     }
     job->blob_size =
-        settled_encode(&s->to, c->log_start, &c->epochs, job->blob);
+        settled_encode(&s->to, c->log_start, &c->epochs, &c->tier, job->blob);
     return ERR_OK;
 }
 
@@ -692,6 +734,7 @@ bool settle_begin(void *sm, struct settle_job *job)
     struct settle *s = &c->settle;
     c->partition = p;
     c->log_start = p->log_start;
+    tier_list_copy(&c->tier, &p->tier.list);
     s->env = p->env;
     s->dir = p->dir;
     s->group = p->id;
@@ -821,6 +864,7 @@ static void settle_adopt(struct partition *p, struct settle_context *c)
     p->flush.state = s->to;
     p->flush.snapshot_wanted &= !s->snapshot_due;
     p->flush.log_start = c->log_start;
+    tier_list_copy(&p->flush.tier, &c->tier);
     p->flush.dir_made = true;
     if (s->n_closed > s->n_closed_before) {
         segments_rolled(p, s->closed, s->n_closed);
@@ -855,6 +899,7 @@ void settle_end(void *sm, struct settle_job *job)
     mem_free(s->closed);
     buffer_free(&s->snapshot);
     epochs_free(&c->epochs);
+    tier_list_free(&c->tier);
     mem_free(c);
     p->flush.running = false;
     bypass_flush_ended(p);

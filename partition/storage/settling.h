@@ -10,6 +10,7 @@
 #include "partition/epoch.h"
 #include "partition/partition.h"
 #include "partition/storage/segment.h"
+#include "partition/tier/tier_list.h"
 
 struct log_entry;
 
@@ -17,6 +18,7 @@ struct segment_flush {
     /* The state after the last flush, which describes the active segment. */
     struct log_state state;
     kafka_offset log_start; /* as of the last flush */
+    struct tier_list tier;  /* as of the last flush */
     log_index bad_snapshot; /* a corrupt producer snapshot, to be replaced */
     bool running;
     bool dir_made;
@@ -54,6 +56,22 @@ static inline kafka_offset flush_log_start(const struct segment_flush *f)
     return f->log_start;
 }
 
+static inline const struct tier_list *flush_tier(const struct segment_flush *f)
+{
+    return &f->tier;
+}
+
+/* A restart needs no segment below this offset. */
+static inline kafka_offset flush_local_start(const struct segment_flush *f)
+{
+    return tier_list_local_start(&f->tier, f->log_start);
+}
+
+static inline void flush_free(struct segment_flush *f)
+{
+    tier_list_free(&f->tier);
+}
+
 static inline bool flush_is_running(const struct segment_flush *f)
 {
     return f->running;
@@ -85,13 +103,14 @@ MUST_USE enum err settled_replay(struct partition *p, struct segment_view *v,
 /* Encodes a state for a checkpoint, and returns its size. */
 uint32_t settled_encode(const struct log_state *state, kafka_offset log_start,
                         const struct epochs *epochs,
+                        const struct tier_list *tier,
                         uint8_t blob[SETTLE_BLOB_MAX]);
 /* Decodes the state of a log that ends at state->index and `term`. After
  * ERR_CORRUPT the outputs may be partly filled. */
 MUST_USE enum err settled_decode(const uint8_t *blob, uint32_t size,
                                  raft_term_t term, struct log_state *state,
-                                 kafka_offset *log_start,
-                                 struct epochs *epochs);
+                                 kafka_offset *log_start, struct epochs *epochs,
+                                 struct tier_list *tier);
 void flush_check(const struct partition *p);
 
 #endif

@@ -163,7 +163,7 @@ bool bypass_begin(void *sm, struct bypass_run *run)
     run->durable_size =
         most(flushed->position, ranges_end(&p->bypass.prewritten));
     run->needs_flush =
-        flushed->position == 0 || p->log_start.v >= flushed->next.v;
+        flushed->position == 0 || partition_local_start(p).v >= flushed->next.v;
     if (run->needs_flush || !place_entries(p, run) || !choose_start(p, run) ||
         !ranges_add(&p->bypass.prewritten, run->from, run->to)) {
         return false;

@@ -1130,15 +1130,16 @@ static enum err decode_epochs(const struct epoch_start *starts, uint32_t n,
     struct log_state state = {
         .index = {20}, .next = {9}, .base = {0}, .slots = 1};
     struct epochs in = {0}, out = {0};
+    struct tier_list tier = {0};
     uint8_t blob[SETTLE_BLOB_MAX];
     kafka_offset log_start;
     for (uint32_t i = 0; i < n; i++) {
         epochs_append(&in, starts[i].epoch, starts[i].index, starts[i].offset);
     }
-    uint32_t size = settled_encode(&state, (kafka_offset){0}, &in, blob);
+    uint32_t size = settled_encode(&state, (kafka_offset){0}, &in, &tier, blob);
     state = (struct log_state){.index = {15}};
     enum err e = settled_decode(blob, size, (raft_term_t){term}, &state,
-                                &log_start, &out);
+                                &log_start, &out, &tier);
     epochs_free(&in);
     epochs_free(&out);
     return e;

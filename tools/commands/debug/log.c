@@ -152,6 +152,7 @@ static void match_replica(struct replica_search *s,
 {
     char topic[UUID_TEXT_SIZE], suffix[UUID_TEXT_SIZE + 40];
     struct epochs epochs = {0};
+    struct tier_list tier = {0};
     kafka_offset start;
     uuid_format(&g->creation.id.topic, topic);
     snprintf(suffix, sizeof suffix, ".%s.%" PRIu64, topic, g->creation.self);
@@ -159,8 +160,9 @@ static void match_replica(struct replica_search *s,
     if (at != NULL && strcmp(at, suffix) == 0) {
         *s->state = (struct log_state){.index = g->settled};
         s->found = settled_decode(g->blob, g->blob_size, g->settled_term,
-                                  s->state, &start, &epochs) == ERR_OK;
+                                  s->state, &start, &epochs, &tier) == ERR_OK;
         epochs_free(&epochs);
+        tier_list_free(&tier);
     }
 }
 
