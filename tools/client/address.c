@@ -54,6 +54,14 @@ void address_write(const char *host, int port, char out[ADDRESS_TEXT_SIZE])
              LIMIT_ADDRESS - 1, host, v6 ? "]" : "", port);
 }
 
+void address_write_wire(struct wire_str host, int port,
+                        char out[ADDRESS_TEXT_SIZE])
+{
+    char text[LIMIT_ADDRESS];
+    snprintf(text, sizeof text, "%.*s", (int)host.n, host.p);
+    address_write(text, port, out);
+}
+
 bool address_next(const char **list, struct address *out)
 {
     *list += strspn(*list, BETWEEN);

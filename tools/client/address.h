@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/codec/wire.h"
 #include "base/limits.h"
 
 #define ADDRESS_TEXT_SIZE (LIMIT_ADDRESS + 16)
@@ -23,5 +24,8 @@ bool address_next(const char **list, struct address *out);
 char *address_list(const char *list);
 /* "host:port", with brackets around an IPv6 address. */
 void address_write(const char *host, int port, char out[ADDRESS_TEXT_SIZE]);
+/* As address_write, for a host name in a response. */
+void address_write_wire(struct wire_str host, int port,
+                        char out[ADDRESS_TEXT_SIZE]);
 
 #endif

@@ -523,13 +523,10 @@ static int16_t topic_error(const struct cli *cli, const char *name,
                            int timeout_ms)
 {
     const struct client_request to = {.cli = cli, .timeout_ms = timeout_ms};
-    struct arena arena = {0};
     struct metadata_response out;
     const struct metadata_response_topic *t =
-        client_topic(to, name, &arena, &out);
-    int16_t error = t != NULL ? t->error_code : (int16_t)KAFKA_NONE;
-    arena_free(&arena);
-    return error;
+        client_topic(to, name, NULL, &out);
+    return t != NULL ? t->error_code : (int16_t)KAFKA_NONE;
 }
 
 bool client_topic_is_absent(const struct cli *cli, const char *name)

@@ -45,15 +45,13 @@ const struct rd_kafka_metadata *client_try_metadata(const struct cli *cli,
 {
     const struct client_request call = {.cli = cli,
                                         .timeout_ms = timeout_ms,
-                                        .api = API_METADATA,
-                                        .version = 12,
+
                                         .or_older = true,
                                         .patient = true};
-    const struct metadata_request all = {.n_topics = -1};
     struct snapshot *s = mem_zalloc(sizeof *s);
     const struct metadata_response *in = &s->response;
     struct rd_kafka_metadata *m = &s->view;
-    if (!client_request(&call, &all, &s->arena, &s->response)) {
+    if (client_brokers(call, true, &s->arena, &s->response) == NULL) {
         mem_free(s);
         return NULL;
     }
@@ -99,6 +97,17 @@ const struct metadata_response *client_metadata_response(
     const struct rd_kafka_metadata *m)
 {
     return &((const struct snapshot *)m)->response;
+}
+
+const struct metadata_response *client_brokers(struct client_request to,
+                                               bool all_topics,
+                                               struct arena *arena,
+                                               struct metadata_response *out)
+{
+    const struct metadata_request in = {.n_topics = all_topics ? -1 : 0};
+    to.api = API_METADATA;
+    to.version = 12;
+    return client_request(&to, &in, arena, out) ? out : NULL;
 }
 
 const struct metadata_response_topic *client_topic(

@@ -21,7 +21,12 @@ const struct metadata_response *client_metadata_response(
     const struct rd_kafka_metadata *m);
 
 /* The functions below set the API and version in `to`, and return NULL on
- * failure. */
+ * failure. They use `arena` as client_request does. */
+/* Fetches the brokers, with all topics or with none. */
+const struct metadata_response *client_brokers(struct client_request to,
+                                               bool all_topics,
+                                               struct arena *arena,
+                                               struct metadata_response *out);
 /* Fetches the metadata of one topic, without creating the topic. */
 const struct metadata_response_topic *client_topic(
     struct client_request to, const char *name, struct arena *arena,

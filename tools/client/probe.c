@@ -5,10 +5,8 @@
 
 #include "base/mem.h"
 #include "schema/describe_log_dirs.h"
-#include "schema/metadata.h"
-#include "tools/client/request.h"
+#include "tools/client/metadata.h"
 
-#define PROBE_VERSION 12
 #define PROBE_DISK_VERSION 5
 
 static void find_controller(const struct metadata_response *response,
@@ -19,9 +17,7 @@ static void find_controller(const struct metadata_response *response,
     for (int i = 0; i < response->n_brokers; i++) {
         const struct metadata_response_broker *b = &response->brokers[i];
         if (b->node_id == response->controller_id) {
-            char host[LIMIT_ADDRESS];
-            snprintf(host, sizeof host, "%.*s", (int)b->host.n, b->host.p);
-            address_write(host, b->port, out->controller_address);
+            address_write_wire(b->host, b->port, out->controller_address);
         }
     }
 }
@@ -29,22 +25,14 @@ static void find_controller(const struct metadata_response *response,
 bool probe_broker(const struct cli *cli, const char *address, int timeout_ms,
                   struct probe *out)
 {
-    struct arena arena = {0};
-    struct metadata_request request;
     struct metadata_response response;
-    struct client_request call = {.cli = cli,
-                                  .address = address,
-                                  .timeout_ms = timeout_ms,
-                                  .api = API_METADATA,
-                                  .version = PROBE_VERSION};
-    metadata_request_init(&request); /* no topics */
-    request.allow_auto_topic_creation = false;
-    bool ok = client_request(&call, &request, &arena, &response);
+    const struct client_request call = {
+        .cli = cli, .address = address, .timeout_ms = timeout_ms};
+    bool ok = client_brokers(call, false, NULL, &response) != NULL;
     if (ok) {
         out->n_brokers = response.n_brokers;
         find_controller(&response, out);
     }
-    arena_free(&arena);
     return ok;
 }
 
@@ -83,7 +71,6 @@ static void look(const struct describe_log_dirs_response *told,
 bool probe_disk(const struct cli *cli, const char *address, int timeout_ms,
                 struct probe_disk *out)
 {
-    struct arena arena = {0};
     struct describe_log_dirs_request request;
     struct describe_log_dirs_response response;
     struct client_request call = {.cli = cli,
@@ -93,11 +80,10 @@ bool probe_disk(const struct cli *cli, const char *address, int timeout_ms,
                                   .version = PROBE_DISK_VERSION};
     describe_log_dirs_request_init(&request);
     request.n_topics = 0; /* of none: the directories alone */
-    bool ok = client_request(&call, &request, &arena, &response) &&
+    bool ok = client_request(&call, &request, NULL, &response) &&
               response.n_results > 0;
     if (ok) {
         look(&response, out);
     }
-    arena_free(&arena);
     return ok;
 }

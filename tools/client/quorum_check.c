@@ -30,12 +30,10 @@ enum verdict { NO_RESPONSE, NO_QUORUM, QUORUM };
 static enum kafka_error describe_quorum(const struct cli *cli,
                                         const char *address, int timeout_ms)
 {
-    struct arena arena = {0};
     int16_t error;
     const struct client_request call = {
         .cli = cli, .address = address, .timeout_ms = timeout_ms};
-    (void)client_quorum(call, "__cluster_metadata", &arena, &error);
-    arena_free(&arena);
+    (void)client_quorum(call, "__cluster_metadata", NULL, &error);
     return error == KAFKA_NETWORK_EXCEPTION ? KAFKA_REQUEST_TIMED_OUT
                                             : (enum kafka_error)error;
 }
@@ -47,7 +45,6 @@ static enum kafka_error describe_quorum(const struct cli *cli,
 static bool validate_nothing(const struct cli *cli, const char *address,
                              int timeout_ms)
 {
-    struct arena arena = {0};
     struct create_topics_request in = {.timeout_ms = 2 * timeout_ms,
                                        .validate_only = true};
     struct create_topics_response out;
@@ -56,9 +53,7 @@ static bool validate_nothing(const struct cli *cli, const char *address,
                                         .timeout_ms = timeout_ms,
                                         .api = API_CREATE_TOPICS,
                                         .version = CREATE_TOPICS_VERSION};
-    bool responded = client_request(&call, &in, &arena, &out);
-    arena_free(&arena);
-    return responded;
+    return client_request(&call, &in, NULL, &out);
 }
 
 static int at_most(int timeout_ms, int64_t end_ms)

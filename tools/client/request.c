@@ -28,6 +28,7 @@ static bool run(const struct client_request *call, const void *request,
                 struct arena *arena, void *response)
 {
     static bool done;
+    static struct arena until_next_request;
     struct source_client *client = client_connect(call->cli);
     done = false;
     latest.call = (struct source_call){
@@ -45,11 +46,13 @@ static bool run(const struct client_request *call, const void *request,
     latest.arg = &done;
     source_request_send(client, &latest);
     loop_run_until(&done);
+    arena_free(&until_next_request);
     bool responded = latest.call.response != NULL;
     if (responded) {
         memcpy(response, latest.call.response,
                codec_api_find(call->api)->response->body->size);
-        arena_move(arena, &latest.call.arena);
+        arena_move(arena != NULL ? arena : &until_next_request,
+                   &latest.call.arena);
     }
     source_call_release(&latest.call);
     return responded;
@@ -136,15 +139,11 @@ static bool to_coordinator(const struct cli *cli, struct coordinator_call *call,
     latest = (struct source_request){.coordinator = &key,
                                      .key_type = call->kind,
                                      .error_of = call->error_of};
-    call->arena = (struct arena){0};
-    if (run(&to, call->request, &call->arena, call->response)) {
+    if (run(&to, call->request, call->arena, call->response)) {
         warn_if_resent(cli);
     }
     call->error = latest.error;
     call->node = latest.node;
-    if (call->error != KAFKA_NONE) {
-        arena_free(&call->arena);
-    }
     return call->error == KAFKA_NONE;
 }
 
@@ -168,11 +167,7 @@ static bool responds_within(const struct cli *cli, int timeout_ms)
                                         .or_older = true,
                                         .patient = true};
     struct metadata_response out;
-    struct arena arena = {0};
-    bool responded =
-        client_request(&call, &(struct metadata_request){0}, &arena, &out);
-    arena_free(&arena);
-    return responded;
+    return client_request(&call, &(struct metadata_request){0}, NULL, &out);
 }
 
 bool client_meet(const struct cli *cli, int *status)
@@ -241,7 +236,9 @@ bool admin_call(const struct cli *cli, int16_t api, int version,
     const struct client_request call = {
         .cli = cli, .api = api, .version = version, .patient = true};
     bool read = source_api_is_read(api);
-    *arena = (struct arena){0};
+    if (arena != NULL) {
+        *arena = (struct arena){0};
+    }
     /* A redrive is the only change that needs no metadata quorum. */
     if (!read && api != API_REDRIVE_SHARE_GROUP) {
         return client_change(&call, request, arena, response, status);
@@ -266,14 +263,12 @@ bool admin_broker_predates(const struct cli *cli, enum level level)
         .client_software_name = WIRE_STR("flotilla"),
         .client_software_version = WIRE_STR("1")};
     struct api_versions_response out;
-    struct arena answer = {0};
-    bool older = client_request(&call, &in, &answer, &out) &&
-                 out.error_code == KAFKA_NONE;
+    bool older =
+        client_request(&call, &in, NULL, &out) && out.error_code == KAFKA_NONE;
     for (int i = 0; older && i < out.n_supported_features; i++) {
         older = !wire_str_is(out.supported_features[i].name, FEATURE_LEVEL) ||
                 out.supported_features[i].max_version < (int)level;
     }
-    arena_free(&answer);
     return older;
 }
 

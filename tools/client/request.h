@@ -20,7 +20,8 @@ struct client_request {
     bool patient;  /* retries until the timeout */
     bool session;  /* keeps a connection of its own to the broker */
 };
-/* The response's memory is added to `arena`. False: there is no response. */
+/* The response's memory is added to `arena`. If `arena` is NULL, the response
+ * is valid only until the next request. False: there is no response. */
 bool client_request(const struct client_request *call, const void *request,
                     struct arena *arena, void *response);
 /* For the latest request: client_why says why it failed, and
@@ -47,7 +48,8 @@ bool client_meet(const struct cli *cli, int *status);
 bool client_change(const struct client_request *call, const void *request,
                    struct arena *arena, void *response, int *status);
 /* Sends a read or a change to any broker. `failed` begins the error ("The ACLs
- * could not be listed"). Initializes `arena`, which the caller always frees. */
+ * could not be listed"). Initializes `arena`, which the caller always frees.
+ * `arena` may be NULL, as in client_request. */
 bool admin_call(const struct cli *cli, int16_t api, int version,
                 const char *failed, const void *request, struct arena *arena,
                 void *response, int *status);
@@ -59,12 +61,12 @@ struct coordinator_call {
     int version;
     bool or_older;
     const void *request;
-    void *response;                            /* its memory is in `arena` */
+    void *response;
+    struct arena *arena;                       /* as in client_request */
     int16_t (*error_of)(const void *response); /* optional */
     /* The results of the call. */
     int16_t error;
-    int32_t node;       /* the coordinator */
-    struct arena arena; /* empty after a failure */
+    int32_t node; /* the coordinator */
 };
 /* Sends the request to the coordinator, retrying until --wait expires. On
  * failure, returns false with call->error set. */

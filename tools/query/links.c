@@ -181,11 +181,10 @@ int links_not_found(const struct cli *cli)
 
 /* Sends the request once, and prints no error. */
 static bool try_request(const struct cli *cli, int16_t api, const void *request,
-                        struct arena *answer, void *response)
+                        void *response)
 {
     const struct client_request call = {.cli = cli, .api = api};
-    arena_init(answer, 0);
-    return client_request(&call, request, answer, response);
+    return client_request(&call, request, NULL, response);
 }
 
 /* Whether the broker fails DescribeLinks but serves ApiVersions. Flotilla's own
@@ -193,24 +192,17 @@ static bool try_request(const struct cli *cli, int16_t api, const void *request,
  * unknown API. */
 static bool lacks_api(const struct cli *cli)
 {
-    struct arena answer;
     struct api_versions_request versions_request;
     struct api_versions_response versions;
     struct describe_links_request request;
     struct describe_links_response response;
     describe_links_request_init(&request);
     request.n_topics = 0;
-    bool served =
-        try_request(cli, API_DESCRIBE_LINKS, &request, &answer, &response);
-    arena_free(&answer);
-    if (served) {
+    if (try_request(cli, API_DESCRIBE_LINKS, &request, &response)) {
         return false;
     }
     api_versions_request_init(&versions_request);
-    bool up = try_request(cli, API_API_VERSIONS, &versions_request, &answer,
-                          &versions);
-    arena_free(&answer);
-    return up;
+    return try_request(cli, API_API_VERSIONS, &versions_request, &versions);
 }
 
 bool links_are_supported(const struct cli *cli, int *status)
@@ -258,30 +250,24 @@ static json_t *rows_of(const struct cli *cli,
 
 static json_t *describe(const struct cli *cli, const char *name, int *status)
 {
-    struct arena answer;
     struct describe_links_request request;
     struct describe_links_response response;
-    json_t *rows = NULL;
     if (!links_are_supported(cli, status)) {
         return NULL;
     }
     describe_links_request_init(&request);
     request.name = wire_str_of(name);
     request.include_partitions = true;
-    bool again = true;
-    while (again) {
-        bool responded = admin_call(cli, API_DESCRIBE_LINKS, 0, FAILED,
-                                    &request, &answer, &response, status);
-        /* Retry after a timeout, which means that the broker is stopping or
-         * busy. */
-        again = responded && response.error_code == KAFKA_REQUEST_TIMED_OUT &&
-                client_pause(cli);
-        if (responded && !again) {
-            rows = rows_of(cli, &response, status);
+    /* Retry after a timeout, which means that the broker is stopping or busy.
+     */
+    do {
+        if (!admin_call(cli, API_DESCRIBE_LINKS, 0, FAILED, &request, NULL,
+                        &response, status)) {
+            return NULL;
         }
-        arena_free(&answer);
-    }
-    return rows;
+    } while (response.error_code == KAFKA_REQUEST_TIMED_OUT &&
+             client_pause(cli));
+    return rows_of(cli, &response, status);
 }
 
 json_t *links_all(const struct cli *cli, int *status)
@@ -341,7 +327,6 @@ static void add_mirrors(json_t *mirrors,
 json_t *links_of_topics(const struct cli *cli,
                         const struct rd_kafka_metadata_topic *topics, int n)
 {
-    struct arena answer;
     struct describe_links_request request;
     struct describe_links_response response;
     json_t *mirrors = json_object();
@@ -354,12 +339,11 @@ json_t *links_of_topics(const struct cli *cli,
     for (int i = 0; i < n; i++) {
         request.topics[i] = wire_str_of(topics[i].topic);
     }
-    if (try_request(cli, API_DESCRIBE_LINKS, &request, &answer, &response)) {
+    if (try_request(cli, API_DESCRIBE_LINKS, &request, &response)) {
         for (int i = 0; i < response.n_links; i++) {
             add_mirrors(mirrors, &response.links[i]);
         }
     }
-    arena_free(&answer);
     mem_free(request.topics);
     return mirrors;
 }

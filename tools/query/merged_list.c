@@ -99,7 +99,7 @@ static int16_t fetch_part(struct round *r, struct client_request call,
 static void query_broker(struct round *r,
                          const struct metadata_response_broker *b)
 {
-    char host[LIMIT_ADDRESS], address[ADDRESS_TEXT_SIZE];
+    char address[ADDRESS_TEXT_SIZE];
     int left = client_timeout_ms(r->cli);
     int64_t begun_ms = cli_now_ms();
     const struct client_request call = {
@@ -107,8 +107,7 @@ static void query_broker(struct round *r,
         .address = address,
         .timeout_ms = left < r->call_ms ? left : r->call_ms,
         .session = true};
-    snprintf(host, sizeof host, "%.*s", (int)b->host.n, b->host.p);
-    address_write(host, b->port, address);
+    address_write_wire(b->host, b->port, address);
     int16_t error = fetch_part(r, call, b->node_id);
     if (error == KAFKA_NONE) {
         return;

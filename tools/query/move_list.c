@@ -30,7 +30,6 @@ static json_t *row_of(
 json_t *move_list_query(const struct cli *cli, const char *addresses,
                         int timeout_ms, int16_t *error)
 {
-    struct arena arena = {0};
     struct list_partition_reassignments_request in;
     struct list_partition_reassignments_response out;
     const struct client_request call = {
@@ -40,7 +39,7 @@ json_t *move_list_query(const struct cli *cli, const char *addresses,
         .api = API_LIST_PARTITION_REASSIGNMENTS};
     list_partition_reassignments_request_init(&in);
     in.n_topics = -1; /* all topics */
-    bool answered = client_request(&call, &in, &arena, &out);
+    bool answered = client_request(&call, &in, NULL, &out);
     *error = answered ? out.error_code : 0;
     json_t *rows = answered && *error == 0 ? json_array() : NULL;
     for (int t = 0; rows != NULL && t < out.n_topics; t++) {
@@ -49,6 +48,5 @@ json_t *move_list_query(const struct cli *cli, const char *addresses,
                 rows, row_of(out.topics[t].name, &out.topics[t].partitions[i]));
         }
     }
-    arena_free(&arena);
     return rows;
 }

@@ -9,9 +9,9 @@
 #include "metadata/placement/balance.h"
 #include "metadata/placement/replica_policy.h"
 #include "link/client/leaders.h"
-#include "schema/describe_configs.h"
 #include "schema/describe_log_dirs.h"
 #include "tools/client/metadata.h"
+#include "tools/query/configs.h"
 #include "tools/query/move_list.h"
 #include "tools/client/probe.h"
 #include "tools/client/request.h"
@@ -20,15 +20,10 @@
 #define VOTES_MS 1000
 #define PROBE_MS 1000
 #define CLUSTER_VERSION 2
-#define METADATA_VERSION 12
 #define DIRS_VERSION 4
 #define CONFIGS_VERSION 4
 #define SENDS_KEY "leader.replication.throttled.rate"
 #define RECEIVES_KEY "follower.replication.throttled.rate"
-
-enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 }; /* Kafka's resource types */
-
-enum answer { ANSWER_NONE, ANSWER_REFUSED, ANSWER_TOLD };
 
 /* ---- one broker ---------------------------------------------------------- */
 static int broker_timeout_ms(int timeout_ms)
@@ -50,7 +45,6 @@ static int64_t bytes_in(const struct describe_log_dirs_response_result *dir)
 int64_t nodes_query_bytes(const struct cli *cli, const struct node *node,
                           int timeout_ms)
 {
-    struct arena arena = {0};
     struct describe_log_dirs_request in;
     struct describe_log_dirs_response out;
     const struct client_request call = {.cli = cli,
@@ -61,51 +55,44 @@ int64_t nodes_query_bytes(const struct cli *cli, const struct node *node,
     int64_t bytes = -1;
     describe_log_dirs_request_init(&in);
     in.n_topics = -1; /* all topics */
-    if (!node->settings.silent && client_request(&call, &in, &arena, &out) &&
+    if (!node->settings.silent && client_request(&call, &in, NULL, &out) &&
         out.n_results > 0) {
         bytes = 0;
         for (int i = 0; i < out.n_results; i++) {
             bytes += bytes_in(&out.results[i]);
         }
     }
-    arena_free(&arena);
     return bytes;
 }
 
-typedef void (*config_cb)(void *arg, struct wire_str key,
-                          struct wire_str value);
-
-/* Sends DescribeConfigs, and calls `each` for every key returned. */
-static enum answer query_resource(
+/* Sends DescribeConfigs. Returns NULL if there is no response. The result has
+ * no keys after an error, and is valid until the next request. */
+static const struct describe_configs_response_result *query_resource(
     const struct cli *cli, const char *addresses, int timeout_ms,
-    struct describe_configs_request_resource resource, config_cb each,
-    void *arg)
+    struct describe_configs_request_resource resource)
 {
-    struct arena arena = {0};
+    static const struct describe_configs_response_result refused = {
+        .error_code = KAFKA_UNKNOWN_SERVER_ERROR};
     struct describe_configs_request in = {.resources = &resource,
                                           .n_resources = 1};
-    struct describe_configs_response told;
+    struct describe_configs_response out;
     const struct client_request call = {.cli = cli,
                                         .address = addresses,
                                         .timeout_ms = timeout_ms,
                                         .api = API_DESCRIBE_CONFIGS,
                                         .version = CONFIGS_VERSION};
-    bool answered = client_request(&call, &in, &arena, &told);
-    bool ok =
-        answered && told.n_results == 1 && told.results[0].error_code == 0;
-    for (int i = 0; ok && i < told.results[0].n_configs; i++) {
-        each(arg, told.results[0].configs[i].name,
-             told.results[0].configs[i].value);
+    if (!client_request(&call, &in, NULL, &out)) {
+        return NULL;
     }
-    arena_free(&arena);
-    return ok ? ANSWER_TOLD : answered ? ANSWER_REFUSED : ANSWER_NONE;
+    return out.n_results == 1 && out.results->error_code == KAFKA_NONE
+               ? out.results
+               : &refused;
 }
 
 /* Queries the settings of broker `id`, or the cluster-wide defaults for -1. */
-static enum answer query_configs(const struct cli *cli, const char *addresses,
-                                 int32_t id, int timeout_ms,
-                                 struct wire_str *keys, int n_keys,
-                                 config_cb each, void *arg)
+static const struct describe_configs_response_result *query_configs(
+    const struct cli *cli, const char *addresses, int32_t id, int timeout_ms,
+    struct wire_str *keys, int n_keys)
 {
     char name[16] = "";
     if (id >= 0) {
@@ -113,13 +100,7 @@ static enum answer query_configs(const struct cli *cli, const char *addresses,
     }
     const struct describe_configs_request_resource resource = {
         RESOURCE_BROKER, wire_str_of(name), keys, n_keys};
-    return query_resource(cli, addresses, timeout_ms, resource, each, arg);
-}
-
-static void read_any(void *arg, struct wire_str key, struct wire_str value)
-{
-    (void)key;
-    *(bool *)arg |= value.n > 0;
+    return query_resource(cli, addresses, timeout_ms, resource);
 }
 
 bool nodes_query_throttled(const struct cli *cli, const char *addresses,
@@ -130,40 +111,19 @@ bool nodes_query_throttled(const struct cli *cli, const char *addresses,
         WIRE_STR("follower.replication.throttled.replicas")};
     const struct describe_configs_request_resource resource = {
         RESOURCE_TOPIC, wire_str_of(topic), keys, 2};
-    bool any = false;
-    (void)query_resource(cli, addresses, timeout_ms, resource, read_any, &any);
-    return any;
+    const struct describe_configs_response_result *r =
+        query_resource(cli, addresses, timeout_ms, resource);
+    return configs_value(r, keys[0].p).n > 0 ||
+           configs_value(r, keys[1].p).n > 0;
 }
 
-static void read_number(void *arg, struct wire_str key, struct wire_str value)
+static int64_t number_in(struct wire_str value)
 {
     char text[24] = "";
-    (void)key;
     if (value.n > 0) {
         snprintf(text, sizeof text, "%.*s", (int)value.n, value.p);
     }
-    *(int64_t *)arg = strtoll(text, NULL, 10);
-}
-
-static void read_setting(void *arg, struct wire_str key, struct wire_str value)
-{
-    struct node_settings *out = arg;
-    if (wire_str_is(key, SENDS_KEY)) {
-        read_number(&out->sends, key, value);
-    }
-    if (wire_str_is(key, RECEIVES_KEY)) {
-        read_number(&out->receives, key, value);
-    }
-    if (wire_str_is(key, CORDON_KEY)) {
-        out->cordoned = out->cordoned || value.n > 0;
-    }
-    for (int i = DRAIN_NONE; i <= DRAIN_REMOVE; i++) {
-        if (wire_str_is(key, DRAIN_KEY) &&
-            wire_str_is(value, drain_name((enum drain)i))) {
-            out->drain = (enum drain)i;
-            out->cordoned = out->cordoned || i >= DRAIN_REPLICAS;
-        }
-    }
+    return strtoll(text, NULL, 10);
 }
 
 bool nodes_query_settings(const struct cli *cli, const char *address,
@@ -172,81 +132,55 @@ bool nodes_query_settings(const struct cli *cli, const char *address,
     struct wire_str keys[] = {wire_str_of(DRAIN_KEY), wire_str_of(CORDON_KEY),
                               wire_str_of(SENDS_KEY),
                               wire_str_of(RECEIVES_KEY)};
-    *out = (struct node_settings){0};
-    enum answer answer =
-        query_configs(cli, address, id, timeout_ms, keys, 4, read_setting, out);
-    out->silent = answer == ANSWER_NONE;
-    out->told = answer == ANSWER_TOLD;
+    const struct describe_configs_response_result *r =
+        query_configs(cli, address, id, timeout_ms, keys, 4);
+    *out = (struct node_settings){
+        .silent = r == NULL,
+        .told = r != NULL && r->error_code == KAFKA_NONE,
+        .sends = number_in(configs_value(r, SENDS_KEY)),
+        .receives = number_in(configs_value(r, RECEIVES_KEY))};
+    for (enum drain d = DRAIN_NONE; d <= DRAIN_REMOVE; d++) {
+        if (wire_str_is(configs_value(r, DRAIN_KEY), drain_name(d))) {
+            out->drain = d;
+        }
+    }
+    out->cordoned =
+        configs_value(r, CORDON_KEY).n > 0 || out->drain >= DRAIN_REPLICAS;
     return out->told;
-}
-
-struct flag {
-    const char *value;
-    bool *out;
-};
-
-static void read_flag(void *arg, struct wire_str key, struct wire_str value)
-{
-    struct flag *flag = arg;
-    (void)key;
-    *flag->out = wire_str_is(value, flag->value);
 }
 
 bool nodes_query_flag(const struct cli *cli, const char *addresses,
                       int timeout_ms, const char *key, const char *value,
                       bool *out)
 {
-    struct wire_str keys[] = {wire_str_of(key)};
-    struct flag flag = {value, out};
-    *out = false;
-    return query_configs(cli, addresses, -1, timeout_ms, keys, 1, read_flag,
-                         &flag) == ANSWER_TOLD;
+    struct wire_str only = wire_str_of(key);
+    const struct describe_configs_response_result *r =
+        query_configs(cli, addresses, -1, timeout_ms, &only, 1);
+    *out = wire_str_is(configs_value(r, key), value);
+    return r != NULL && r->error_code == KAFKA_NONE;
 }
 
-bool nodes_query_own_flag(const struct cli *cli, const char *address,
-                          int32_t id, const char *key, const char *value,
-                          bool *out)
+bool nodes_query_own_key(const struct cli *cli, const char *address, int32_t id,
+                         const char *key, struct wire_str *value)
 {
-    struct wire_str keys[] = {wire_str_of(key)};
-    struct flag flag = {value, out};
-    *out = false;
-    return query_configs(cli, address, id,
-                         broker_timeout_ms(client_timeout_ms(cli)), keys, 1,
-                         read_flag, &flag) == ANSWER_TOLD;
+    struct wire_str only = wire_str_of(key);
+    const struct describe_configs_response_result *r = query_configs(
+        cli, address, id, broker_timeout_ms(client_timeout_ms(cli)), &only, 1);
+    *value = configs_value(r, key);
+    return r != NULL && r->error_code == KAFKA_NONE;
 }
 
-static void read_is_set(void *arg, struct wire_str key, struct wire_str value)
+bool nodes_query_balancing(const struct cli *cli, int timeout_ms, bool *out)
 {
-    (void)key;
-    *(bool *)arg = value.n > 0;
-}
-
-bool nodes_has_own_setting(const struct cli *cli, const char *address,
-                           int32_t id, const char *key)
-{
-    struct wire_str keys[] = {wire_str_of(key)};
-    bool set = false;
-    (void)query_configs(cli, address, id,
-                        broker_timeout_ms(client_timeout_ms(cli)), keys, 1,
-                        read_is_set, &set);
-    return set;
+    return nodes_query_flag(cli, NULL, timeout_ms, BALANCE_KEY, "once", out);
 }
 
 int64_t nodes_query_number(const struct cli *cli, const char *addresses,
                            int timeout_ms, const char *key)
 {
-    struct wire_str keys[] = {wire_str_of(key)};
-    int64_t number = 0;
-    (void)query_configs(cli, addresses, -1, timeout_ms, keys, 1, read_number,
-                        &number);
-    return number;
-}
-
-bool nodes_query_balancing(const struct cli *cli, const char *addresses,
-                           int timeout_ms, bool *out)
-{
-    return nodes_query_flag(cli, addresses, timeout_ms, BALANCE_KEY, "once",
-                            out);
+    struct wire_str only = wire_str_of(key);
+    return number_in(configs_value(
+        query_configs(cli, addresses, -1, timeout_ms, &only, 1), key));
 }
 
 /* ---- all brokers --------------------------------------------------------- */
@@ -259,18 +193,6 @@ static bool query_cluster(const struct client_request *call, struct nodes *out)
     describe_cluster_request_init(&in);
     in.include_fenced_brokers = true;
     return client_request(&c, &in, &out->arena, &out->cluster);
-}
-
-static bool query_metadata(const struct client_request *call, struct nodes *out)
-{
-    struct metadata_request in;
-    struct client_request c = *call;
-    c.api = API_METADATA;
-    c.version = METADATA_VERSION;
-    metadata_request_init(&in);
-    in.n_topics = -1; /* all topics */
-    in.allow_auto_topic_creation = false;
-    return client_request(&c, &in, &out->arena, &out->metadata);
 }
 
 static int by_id(const void *a, const void *b)
@@ -306,7 +228,7 @@ static bool query_voters(const struct cli *cli, struct nodes *nodes)
     int16_t error;
     const struct client_request call = {.cli = cli, .timeout_ms = VOTES_MS};
     const struct describe_quorum_response_partition *p =
-        client_quorum(call, "__cluster_metadata", &nodes->arena, &error);
+        client_quorum(call, "__cluster_metadata", NULL, &error);
     bool told = p != NULL && p->error_code == 0;
     for (int i = 0; told && i < nodes->n; i++) {
         nodes->list[i].votes = 0;
@@ -320,11 +242,7 @@ static bool query_voters(const struct cli *cli, struct nodes *nodes)
 
 bool nodes_have_controller(const struct cli *cli)
 {
-    struct nodes none = {0};
-    arena_init(&none.arena, 0);
-    bool answers = query_voters(cli, &none);
-    nodes_free(&none);
-    return answers;
+    return query_voters(cli, &(struct nodes){0});
 }
 
 bool nodes_is_silent(const struct cli *cli, const char *address)
@@ -425,7 +343,6 @@ bool nodes_query_brokers(const struct cli *cli, const char *addresses,
                                         .timeout_ms = timeout_ms,
                                         .patient = true};
     *out = (struct nodes){0};
-    arena_init(&out->arena, 0);
     if (!query_cluster(&call, out)) {
         nodes_free(out);
         return false;
@@ -446,7 +363,6 @@ void nodes_query_isolated(const struct cli *cli, struct nodes *nodes)
         if (n->up || n->fitness.faulty || call.timeout_ms <= 0) {
             continue;
         }
-        arena_init(&own.arena, 0);
         if (query_cluster(&call, &own) &&
             wire_str_equal(own.cluster.cluster_id, nodes->cluster.cluster_id)) {
             make_list(&own);
@@ -467,8 +383,8 @@ bool nodes_query(const struct cli *cli, const char *addresses, int timeout_ms,
                                         .timeout_ms = timeout_ms,
                                         .patient = true};
     *out = (struct nodes){0};
-    arena_init(&out->arena, 0);
-    if (!query_cluster(&call, out) || !query_metadata(&call, out)) {
+    if (!query_cluster(&call, out) ||
+        client_brokers(call, true, &out->arena, &out->metadata) == NULL) {
         nodes_free(out);
         return false;
     }

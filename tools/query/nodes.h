@@ -119,21 +119,16 @@ bool nodes_query_settings(const struct cli *cli, const char *address,
 bool nodes_query_flag(const struct cli *cli, const char *addresses,
                       int timeout_ms, const char *key, const char *value,
                       bool *out);
-/* As nodes_query_flag, for broker `id` at `address`, including its
- * configuration file. */
-bool nodes_query_own_flag(const struct cli *cli, const char *address,
-                          int32_t id, const char *key, const char *value,
-                          bool *out);
-/* Whether broker `id` at `address` reports a non-empty value for the key. */
-bool nodes_has_own_setting(const struct cli *cli, const char *address,
-                           int32_t id, const char *key);
+/* Reads a key of broker `id` at `address`, including its configuration file.
+ * *value is valid until the next request. False if the request fails. */
+bool nodes_query_own_key(const struct cli *cli, const char *address, int32_t id,
+                         const char *key, struct wire_str *value);
 /* The value of a numeric cluster-wide key, or 0 if it is unset or
  * unavailable. */
 int64_t nodes_query_number(const struct cli *cli, const char *addresses,
                            int timeout_ms, const char *key);
 /* Whether the cluster is being balanced (metadata/placement/balance.h). */
-bool nodes_query_balancing(const struct cli *cli, const char *addresses,
-                           int timeout_ms, bool *out);
+bool nodes_query_balancing(const struct cli *cli, int timeout_ms, bool *out);
 /* Whether the topic has throttled replicas. Also false if the request fails. */
 bool nodes_query_throttled(const struct cli *cli, const char *addresses,
                            int timeout_ms, const char *topic);

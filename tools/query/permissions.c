@@ -18,28 +18,21 @@ bool permissions_allow(int32_t operations, enum acl_operation operation)
 /* The authorized operations on a topic, or on the cluster if `name` is NULL. */
 static int32_t authorized_operations(const struct cli *cli, const char *name)
 {
-    struct arena arena = {0};
-    struct metadata_request in;
     struct metadata_response out;
-    struct metadata_request_topic topic = {
-        .name = wire_str_of(name != NULL ? name : "")};
+    struct metadata_request_topic topic = {.name = wire_str_of(name)};
+    const struct metadata_request in = {
+        .topics = &topic,
+        .n_topics = name != NULL,
+        .include_topic_authorized_operations = name != NULL,
+        .include_cluster_authorized_operations = name == NULL};
     const struct client_request call = {
         .cli = cli, .api = API_METADATA, .version = METADATA_VERSION};
-    int32_t operations = UNTOLD;
-    metadata_request_init(&in);
-    in.topics = &topic;
-    in.n_topics = name != NULL;
-    in.allow_auto_topic_creation = false;
-    in.include_topic_authorized_operations = name != NULL;
-    in.include_cluster_authorized_operations = name == NULL;
-    if (client_request(&call, &in, &arena, &out)) {
-        operations = name == NULL ? out.cluster_authorized_operations
-                     : out.n_topics == 1
-                         ? out.topics->topic_authorized_operations
-                         : UNTOLD;
+    if (!client_request(&call, &in, NULL, &out)) {
+        return UNTOLD;
     }
-    arena_free(&arena);
-    return operations;
+    return name == NULL        ? out.cluster_authorized_operations
+           : out.n_topics == 1 ? out.topics->topic_authorized_operations
+                               : UNTOLD;
 }
 
 bool permissions_on_topic(const struct cli *cli, const char *topic,

@@ -34,25 +34,28 @@ static int16_t heartbeat(struct share_client *c)
         .subscribed_topic_names = c->topics,
         .n_subscribed_topic_names = c->epoch == 0 ? c->n_topics : -1};
     struct share_group_heartbeat_response out;
+    struct arena arena = {0};
     struct coordinator_call call = {.name = c->group,
                                     .api = API_SHARE_GROUP_HEARTBEAT,
                                     .version = 1,
                                     .request = &in,
-                                    .response = &out};
+                                    .response = &out,
+                                    .arena = &arena};
     client_restart_timeout();
     if (!coordinator_try(c->cli, &call)) {
         /* Rejoin with the next heartbeat, in case an assignment was lost. */
         c->epoch = 0;
+        arena_free(&arena);
         return call.error;
     }
     c->epoch = out.member_epoch;
     if (out.assignment != NULL) {
-        arena_free(&c->assigned_by.arena);
-        c->assigned_by = call;
+        arena_free(&c->assignment_arena);
+        c->assignment_arena = arena;
         c->assignment = out.assignment;
         c->routed = false;
     } else {
-        arena_free(&call.arena);
+        arena_free(&arena);
     }
     bool assigned =
         c->assignment != NULL && c->assignment->n_topic_partitions > 0;
@@ -150,5 +153,5 @@ void share_client_close(struct share_client *c)
         c->epoch = EPOCH_LEAVE;
         (void)heartbeat(c); /* if this fails, the session times out */
     }
-    arena_free(&c->assigned_by.arena);
+    arena_free(&c->assignment_arena);
 }

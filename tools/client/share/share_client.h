@@ -28,7 +28,7 @@ struct share_client {
     int32_t epoch;
     int64_t heartbeat_ms; /* when the next heartbeat is due */
     const struct share_group_heartbeat_response_assignment *assignment;
-    struct coordinator_call assigned_by; /* owns the assignment */
+    struct arena assignment_arena;
     struct routes routes;
 };
 /* Sends a heartbeat if one is due. May replace the links, so acknowledge all

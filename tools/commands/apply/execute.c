@@ -18,13 +18,13 @@
 #include "tools/commands/apply/load.h"
 #include "tools/commands/partition/partition_target.h"
 #include "tools/commands/security/user_command.h"
+#include "tools/query/configs.h"
 #include "tools/query/permissions.h"
 
 #define BATCH_STEPS 500
 #define BATCH_PARTITIONS 2000
 
 /* Kafka's numbers in IncrementalAlterConfigs. */
-enum { RESOURCE_TOPIC = 2, RESOURCE_GROUP = 32 };
 enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
 
 struct step_batch {

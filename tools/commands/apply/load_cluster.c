@@ -6,10 +6,10 @@
 #include "base/mem.h"
 #include "net/api/security/acl_wire.h"
 #include "schema/backup_catalog.h"
-#include "schema/describe_configs.h"
 #include "tools/cli/row.h"
 #include "tools/client/metadata.h"
 #include "tools/commands/apply/load.h"
+#include "tools/query/configs.h"
 #include "tools/query/links.h"
 #include "tools/query/move_list.h"
 
@@ -17,7 +17,6 @@
 #define NOT_READ "The cluster's metadata could not be read"
 #define MIRROR "a mirror of a cluster link"
 #define DESCRIBE_BATCH 500
-#define RESOURCE_GROUP 32 /* Kafka's number in DescribeConfigs */
 /* In place of an exit status: the user may not read the section. */
 #define DENIED (-1)
 
@@ -49,14 +48,14 @@ static void add_entry(struct spec *s, enum spec_kind kind,
 }
 
 static int read_page(const struct cli *cli,
-                     const struct backup_catalog_request *in, struct arena *a,
+                     const struct backup_catalog_request *in,
                      struct backup_catalog_response *out)
 {
     const struct client_request call = {
         .cli = cli, .api = API_BACKUP_CATALOG, .patient = true};
     client_restart_timeout();
     do {
-        if (!client_request(&call, in, a, out)) {
+        if (!client_request(&call, in, NULL, out)) {
             continue;
         }
         if (out->error_code == KAFKA_NONE) {
@@ -92,15 +91,13 @@ static int read_section(const struct cli *cli, struct spec *s,
     struct backup_catalog_response out = {0};
     int status;
     do {
-        struct arena page = {0};
-        status = read_page(cli, &in, &page, &out);
+        status = read_page(cli, &in, &out);
         s->filtered |= out.filtered;
         for (int i = 0; status == EXIT_DONE && i < out.n_entries; i++) {
             add_entry(s, kind, &out.entries[i]);
             in.after =
                 wire_str_of(spec_at(s, kind, spec_count(s, kind) - 1)->name);
         }
-        arena_free(&page);
     } while (status == EXIT_DONE && out.more && out.n_entries > 0);
     return status;
 }
@@ -120,14 +117,12 @@ static int read_acls(const struct cli *cli, struct spec *s)
     const struct describe_acls_request in = acl_describe_request(NULL);
     struct backup_catalog_response page;
     struct describe_acls_response out = {0};
-    struct arena response = {0};
     int status;
     do {
-        status = read_page(cli, &barrier, &response, &page);
-        arena_free(&response);
+        status = read_page(cli, &barrier, &page);
     } while (status == EXIT_DONE &&
-             admin_call(cli, API_DESCRIBE_ACLS, 2, NOT_READ, &in, &response,
-                        &out, &status) &&
+             admin_call(cli, API_DESCRIBE_ACLS, 2, NOT_READ, &in, NULL, &out,
+                        &status) &&
              client_lost_response());
     if (status == EXIT_DONE && out.error_code == KAFKA_SECURITY_DISABLED) {
         s->has_section[SPEC_ACL] = false;
@@ -140,7 +135,6 @@ static int read_acls(const struct cli *cli, struct spec *s)
     } else if (status == EXIT_DONE) {
         acl_each_described(&out, &s->arena, add_acl, s);
     }
-    arena_free(&response);
     return status;
 }
 
@@ -244,7 +238,7 @@ static int check_batch(const struct cli *cli, const struct spec_item **items,
     bool topics = items[0]->kind == SPEC_TOPIC;
     for (int i = 0; i < n; i++) {
         resources[i] = (struct describe_configs_request_resource){
-            topics ? RD_KAFKA_RESOURCE_TOPIC : RESOURCE_GROUP,
+            topics ? RESOURCE_TOPIC : RESOURCE_GROUP,
             wire_str_of(items[i]->name), NULL, -1};
     }
     client_restart_timeout();

@@ -32,7 +32,6 @@ enum outcome {
 static enum outcome send_request(const struct cli *cli, const char *address,
                                  int timeout_ms, struct self *self)
 {
-    struct arena arena = {0};
     int16_t error;
     const struct client_request call = {.cli = cli,
                                         .address = address,
@@ -40,7 +39,7 @@ static enum outcome send_request(const struct cli *cli, const char *address,
                                         .version = VERSION};
     int64_t begun = cli_now_ms();
     const struct describe_quorum_response_partition *p =
-        client_quorum(call, DESCRIBE_SELF_TOPIC, &arena, &error);
+        client_quorum(call, DESCRIBE_SELF_TOPIC, NULL, &error);
     bool responded = error != KAFKA_NETWORK_EXCEPTION;
     bool told = p != NULL && p->n_current_voters == 1 &&
                 p->current_voters->last_fetch_timestamp >= 0;
@@ -58,7 +57,6 @@ static enum outcome send_request(const struct cli *cli, const char *address,
                      (int)text.n, text.p);
         }
     }
-    arena_free(&arena);
     return told ? SELF_DESCRIBED : responded ? SELF_DECLINED : SELF_NO_RESPONSE;
 }
 

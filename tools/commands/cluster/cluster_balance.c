@@ -52,8 +52,7 @@ static bool poll_progress(const struct cli *cli, struct status_line *line,
     if (!nodes_query_moves(cli, client_addresses(cli), CALL_MS, &nodes)) {
         return false;
     }
-    bool heard =
-        nodes_query_balancing(cli, client_addresses(cli), CALL_MS, goes_on);
+    bool heard = nodes_query_balancing(cli, CALL_MS, goes_on);
     if (heard && *goes_on) {
         json_t *rows = rows_of(&nodes, true);
         int left = (int)json_array_size(rows);
@@ -125,8 +124,7 @@ int cluster_balance_run(struct cli *cli)
         return status;
     }
     bool begun = false;
-    (void)nodes_query_balancing(cli, client_addresses(cli),
-                                client_timeout_ms(cli), &begun);
+    (void)nodes_query_balancing(cli, client_timeout_ms(cli), &begun);
     json_t *rows = rows_of(&nodes, begun);
     nodes_free(&nodes);
     bool dry = cli_has(cli, "dry-run");

@@ -46,7 +46,6 @@ static void take_features(const struct api_versions_response *r,
 static void query_broker(const struct cli *cli, const char *address,
                          int timeout_ms, struct cluster_level *out)
 {
-    struct arena arena = {0};
     struct api_versions_response response;
     struct api_versions_request request;
     struct client_request call = {.cli = cli,
@@ -57,10 +56,9 @@ static void query_broker(const struct cli *cli, const char *address,
     api_versions_request_init(&request);
     request.client_software_name = WIRE_STR("flotilla");
     request.client_software_version = WIRE_STR(FLOTILLA_RELEASE);
-    if (client_request(&call, &request, &arena, &response)) {
+    if (client_request(&call, &request, NULL, &response)) {
         take_features(&response, out);
     }
-    arena_free(&arena);
 }
 
 /* ---- raising the feature level ------------------------------------------- */
@@ -71,7 +69,6 @@ static enum kafka_error raise_level(const struct cli *cli,
                                     unsigned level, bool only_ask, char *why,
                                     size_t why_size)
 {
-    struct arena arena = {0};
     char text[400] = "";
     struct update_features_response response;
     struct update_features_request_feature_update update = {
@@ -88,7 +85,7 @@ static enum kafka_error raise_level(const struct cli *cli,
                                   .api = API_UPDATE_FEATURES,
                                   .version = UPDATE_VERSION};
     enum kafka_error error = KAFKA_REQUEST_TIMED_OUT;
-    if (client_request(&call, &request, &arena, &response)) {
+    if (client_request(&call, &request, NULL, &response)) {
         error = (enum kafka_error)response.error_code;
         snprintf(text, sizeof text, "%.*s",
                  response.error_message.n > 0 ? response.error_message.n : 0,
@@ -99,7 +96,6 @@ static enum kafka_error raise_level(const struct cli *cli,
     size_t begin = strlen(FEATURES_REFUSED);
     snprintf(why, why_size, "%s",
              strncmp(text, FEATURES_REFUSED, begin) == 0 ? text + begin : text);
-    arena_free(&arena);
     return error;
 }
 

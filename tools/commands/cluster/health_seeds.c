@@ -14,10 +14,9 @@ struct target {
 static bool has_value(const struct target *t, const char *key,
                       const char *value)
 {
-    bool equal;
-    return nodes_query_own_flag(t->cli, t->address, t->node, key, value,
-                                &equal) &&
-           equal;
+    struct wire_str own;
+    return nodes_query_own_key(t->cli, t->address, t->node, key, &own) &&
+           wire_str_is(own, value);
 }
 
 void seeds_check_health(const struct health_check *check)
@@ -28,9 +27,11 @@ void seeds_check_health(const struct health_check *check)
     const struct rd_kafka_metadata_broker *broker = check->metadata->brokers;
     struct target t = {.cli = check->cli, .node = broker->id};
     address_write(broker->host, broker->port, t.address);
+    struct wire_str zookeeper;
+    (void)nodes_query_own_key(t.cli, t.address, t.node, "zookeeper.connect",
+                              &zookeeper);
     const char *warning = lone_broker_warning(
-        nodes_has_own_setting(t.cli, t.address, t.node, "zookeeper.connect"),
-        has_value(&t, "process.roles", "broker"));
+        zookeeper.n > 0, has_value(&t, "process.roles", "broker"));
     if (warning != NULL && has_value(&t, "seeds", "") &&
         has_value(&t, "controller.quorum.voters", "") &&
         has_value(&t, "controller.quorum.bootstrap.servers", "")) {

@@ -62,14 +62,11 @@ void two_replicas_check_health(const struct health_check *check)
 static int factor_of(const struct cli *cli, const char *name)
 {
     const struct client_request to = {.cli = cli, .timeout_ms = NODE_CALL_MS};
-    struct arena arena = {0};
     struct metadata_response out;
     const struct metadata_response_topic *t =
-        client_topic(to, name, &arena, &out);
-    int factor =
-        t != NULL && t->n_partitions > 0 ? t->partitions->n_replica_nodes : -1;
-    arena_free(&arena);
-    return factor;
+        client_topic(to, name, NULL, &out);
+    return t != NULL && t->n_partitions > 0 ? t->partitions->n_replica_nodes
+                                            : -1;
 }
 
 void two_replicas_warn_created(const struct cli *cli, const char *topic)

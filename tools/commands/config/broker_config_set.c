@@ -7,12 +7,12 @@
 #include "base/kafka_error.h"
 #include "schema/incremental_alter_configs.h"
 #include "tools/client/request.h"
+#include "tools/query/configs.h"
 
 #define ALTER_VERSION 1
 #define SETTINGS_MAX 4
 
 enum { OP_SET = 0, OP_DELETE = 1 };
-enum { RESOURCE_BROKER = 4 }; /* Kafka's resource type */
 
 static int print_rejection(
     const struct cli *cli, const char *broker,
@@ -34,7 +34,6 @@ int broker_set(const struct cli *cli, int broker,
                const struct broker_setting *settings, int n)
 {
     char name[16] = "";
-    struct arena arena = {0};
     struct incremental_alter_configs_request_config configs[SETTINGS_MAX];
     struct incremental_alter_configs_request_resource resource = {
         .resource_type = RESOURCE_BROKER, .configs = configs, .n_configs = n};
@@ -60,7 +59,7 @@ int broker_set(const struct cli *cli, int broker,
         snprintf(name, sizeof name, "%d", broker);
     }
     resource.resource_name = wire_str_of(name);
-    bool answered = client_change(&call, &in, &arena, &out, &status);
+    bool answered = client_change(&call, &in, NULL, &out, &status);
     if (answered && out.n_responses != 1) {
         status =
             cli_fail(cli, EXIT_FAILED,
@@ -69,6 +68,5 @@ int broker_set(const struct cli *cli, int broker,
     } else if (answered && out.responses[0].error_code != 0) {
         status = print_rejection(cli, name, &out.responses[0]);
     }
-    arena_free(&arena);
     return status;
 }

@@ -7,12 +7,12 @@
 #include "base/arena.h"
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/describe_configs.h"
 #include "schema/incremental_alter_configs.h"
 #include "tools/client/address.h"
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
+#include "tools/query/configs.h"
 
 #define DESCRIBE_VERSION 4
 #define ALTER_VERSION 1
@@ -68,8 +68,6 @@ const char config_set_more[] =
     "  flotilla config set --topic orders --unset retention.ms\n";
 
 /* ---- the resource -------------------------------------------------------- */
-/* Kafka's */
-enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4, RESOURCE_GROUP = 32 };
 
 struct resource {
     int8_t type;
@@ -207,7 +205,6 @@ static bool call(const struct cli *cli, const struct resource *r, int16_t api,
                                .patient = r->addresses[0] == '\0',
                                /* a change may forbid new connections */
                                .session = true};
-    arena_init(arena, 0);
     if (api == API_INCREMENTAL_ALTER_CONFIGS) {
         return client_change(&c, request, arena, response, status);
     }
@@ -250,9 +247,9 @@ static bool ask(const struct cli *cli, const struct resource *r,
                                                .include_synonyms = true,
                                                .include_documentation = true};
     *status = EXIT_DONE;
+    out->arena = (struct arena){0};
     if (!call(cli, r, API_DESCRIBE_CONFIGS, DESCRIBE_VERSION, &request,
               &out->arena, &out->response, status)) {
-        arena_free(&out->arena);
         return false;
     }
     if (out->response.n_results != 1) {
@@ -464,10 +461,9 @@ static int send_changes(const struct cli *cli, const struct resource *r,
         .n_resources = 1,
         .validate_only = cli_has(cli, "dry-run")};
     struct incremental_alter_configs_response response;
-    struct arena arena;
     int status = EXIT_DONE;
     if (call(cli, r, API_INCREMENTAL_ALTER_CONFIGS, ALTER_VERSION, &request,
-             &arena, &response, &status)) {
+             NULL, &response, &status)) {
         if (response.n_responses != 1) {
             status = cli_fail(
                 cli, EXIT_FAILED,
@@ -482,7 +478,6 @@ static int send_changes(const struct cli *cli, const struct resource *r,
                              response.responses[0].error_message);
         }
     }
-    arena_free(&arena);
     return status;
 }
 

@@ -71,7 +71,6 @@ int group_delete(const struct cli *cli, const char *group)
     bool gone = coordinator_send(cli, &call) ||
                 (existed && client_lost_response() &&
                  call.error == KAFKA_GROUP_ID_NOT_FOUND);
-    arena_free(&call.arena);
     return gone ? EXIT_DONE : group_call_fail(cli, group, call.api, call.error);
 }
 
@@ -148,7 +147,6 @@ int group_commit(const struct cli *cli, const char *group,
                             r->partitions[i].error_code);
         }
     }
-    arena_free(&call.arena);
     arena_free(&a);
     return status;
 }
@@ -198,7 +196,6 @@ int group_delete_offsets(const struct cli *cli, const char *group,
                             r->partitions[i].error_code);
         }
     }
-    arena_free(&call.arena);
     arena_free(&a);
     return status;
 }
@@ -222,7 +219,6 @@ static void add_group(json_t *rows, const struct list_groups_response_group *g,
 static int16_t request_list(const void *arg, struct client_request call,
                             int32_t node, json_t *rows)
 {
-    struct arena arena = {0};
     struct list_groups_request in;
     struct list_groups_response out;
     int16_t error = KAFKA_NETWORK_EXCEPTION;
@@ -231,7 +227,7 @@ static int16_t request_list(const void *arg, struct client_request call,
     call.api = API_LIST_GROUPS;
     call.version = LIST_VERSION;
     list_groups_request_init(&in);
-    if (client_request(&call, &in, &arena, &out)) {
+    if (client_request(&call, &in, NULL, &out)) {
         error = out.error_code;
         for (int i = 0; i < out.n_groups; i++) {
             struct wire_str type = out.groups[i].protocol_type;
@@ -244,7 +240,6 @@ static int16_t request_list(const void *arg, struct client_request call,
             }
         }
     }
-    arena_free(&arena);
     return error;
 }
 
@@ -274,7 +269,9 @@ rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
     rd_kafka_topic_partition_list_t *list =
         rd_kafka_topic_partition_list_new(0);
     for (int t = 0; t < out.n_topics; t++) {
-        const char *topic = client_text(&call.arena, out.topics[t].name);
+        char topic[256];
+        snprintf(topic, sizeof topic, "%.*s", (int)out.topics[t].name.n,
+                 out.topics[t].name.p);
         for (int i = 0; i < out.topics[t].n_partitions; i++) {
             const struct offset_fetch_response_partition *r =
                 &out.topics[t].partitions[i];
@@ -293,7 +290,6 @@ rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
             }
         }
     }
-    arena_free(&call.arena);
     rd_kafka_topic_partition_list_sort(list, NULL, NULL);
     return list;
 }

@@ -83,7 +83,6 @@ static bool describe_consumer_group(const struct cli *cli, const char *group,
             mark_read(s, m->target_assignment.topic_partitions[t].topic_name);
         }
     }
-    arena_free(&call.arena);
     return true;
 }
 
@@ -115,7 +114,6 @@ static bool describe_classic_group(const struct cli *cli, const char *group,
             !wire_str_is(out.groups->protocol_type, "consumer") ||
             !mark_subscribed(s, m->member_metadata.p, m->member_metadata.n);
     }
-    arena_free(&call.arena);
     return true;
 }
 

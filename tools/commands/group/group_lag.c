@@ -234,7 +234,8 @@ int group_lag_add(const struct cli *cli, json_t *group, int64_t stuck_ms)
     struct coordinator_call call = {.name = name,
                                     .api = API_EXPLAIN_GROUP,
                                     .request = &in,
-                                    .response = &r.lags};
+                                    .response = &r.lags,
+                                    .arena = &r.arena};
     bool explained = coordinator_try(cli, &call);
     if (!explained) {
         r.lags = (struct explain_group_response){0};
@@ -251,9 +252,6 @@ int group_lag_add(const struct cli *cli, json_t *group, int64_t stuck_ms)
                           name);
     }
     add_rows(&r, group, stuck_ms);
-    if (explained) {
-        arena_free(&call.arena);
-    }
     json_decref(r.owners);
     json_decref(r.transactions);
     arena_free(&r.arena);

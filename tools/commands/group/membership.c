@@ -96,7 +96,6 @@ static int16_t describe_classic(const struct cli *cli, const char *name,
         json_array_append_new(json_object_get(*group, "members"),
                               classic_member(&r.groups->members[i]));
     }
-    arena_free(&call.arena);
     return KAFKA_NONE;
 }
 
@@ -134,7 +133,6 @@ static json_t *describe_consumer(const struct cli *cli, const char *name)
         json_array_append_new(json_object_get(group, "members"),
                               consumer_member(&r.groups->members[i]));
     }
-    arena_free(&call.arena);
     return group;
 }
 
@@ -178,7 +176,6 @@ static int16_t describe_share(const struct cli *cli, const char *name,
         json_array_append_new(json_object_get(out->group, "members"),
                               share_member(&r.groups->members[i]));
     }
-    arena_free(&call.arena);
     return KAFKA_NONE;
 }
 
@@ -278,7 +275,6 @@ static int16_t describe_streams(const struct cli *cli, const char *name,
         json_array_append_new(json_object_get(out->group, "members"),
                               streams_member(&g->members[i], g->topology));
     }
-    arena_free(&call.arena);
     return KAFKA_NONE;
 }
 
@@ -384,7 +380,6 @@ int membership_check_new_share(const struct cli *cli, const char *name)
     if (status != EXIT_DONE || !coordinator_try(cli, &call)) {
         return status;
     }
-    arena_free(&call.arena);
     return cli_fail(cli, EXIT_FAILED,
                     "Group %s exists, but is not a share group. Omit --share, "
                     "or choose another name.",

@@ -2,17 +2,15 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/describe_configs.h"
 #include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
 #include "tools/commands/group/group_dry_run.h"
 #include "tools/commands/group/membership.h"
 #include "tools/commands/group/redrive_batch.h"
+#include "tools/query/configs.h"
 #include "tools/query/where.h"
 
 #define TOPIC_KEY "errors.deadletterqueue.topic.name"
-#define RESOURCE_GROUP 32
-#define DESCRIBE_CONFIGS_VERSION 4
 
 const struct cli_option redrive_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -65,32 +63,12 @@ static int check_group(const struct redrive *r)
 
 static int find_topic(struct redrive *r)
 {
-    struct wire_str key = WIRE_STR(TOPIC_KEY);
-    struct describe_configs_request_resource resource = {
-        .resource_type = RESOURCE_GROUP,
-        .resource_name = wire_str_of(r->group),
-        .configuration_keys = &key,
-        .n_configuration_keys = 1};
-    const struct describe_configs_request in = {.resources = &resource,
-                                                .n_resources = 1};
-    struct describe_configs_response out;
-    struct arena answer;
+    struct wire_str value;
     const char *failed = arena_printf(
         &r->names, "The configuration of group %s could not be read", r->group);
-    int status;
-    if (admin_call(r->cli, API_DESCRIBE_CONFIGS, DESCRIBE_CONFIGS_VERSION,
-                   failed, &in, &answer, &out, &status) &&
-        out.n_results == 1) {
-        const struct describe_configs_response_result *found = out.results;
-        if (found->error_code != KAFKA_NONE) {
-            status = admin_rejected(r->cli, failed, found->error_code,
-                                    found->error_message);
-        } else if (found->n_configs == 1 && found->configs->value.n > 0) {
-            struct wire_str value = found->configs->value;
-            r->topic = arena_printf(&r->names, "%.*s", (int)value.n, value.p);
-        }
-    }
-    arena_free(&answer);
+    int status = configs_read_key(r->cli, RESOURCE_GROUP, r->group, TOPIC_KEY,
+                                  failed, &value);
+    r->topic = value.n > 0 ? client_text(&r->names, value) : NULL;
     if (status == EXIT_DONE && r->topic == NULL) {
         return cli_fail(r->cli, EXIT_NOT_FOUND,
                         "Group %s has no dead-letter topic: %s is not set. If "

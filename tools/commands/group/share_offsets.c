@@ -75,7 +75,6 @@ static rd_kafka_topic_partition_list_t *list_offsets(
             p->err = t->partitions[k].error_code;
         }
     }
-    arena_free(&call.arena);
     rd_kafka_topic_partition_list_sort(list, NULL, NULL);
     return list;
 }
@@ -123,10 +122,7 @@ int share_offsets_alter(const struct cli *cli, const char *group,
                                     .response = &r};
     int status = group_request(cli, &call);
     arena_free(&a);
-    if (status != EXIT_DONE) {
-        return status;
-    }
-    for (int i = 0; i < r.n_responses; i++) {
+    for (int i = 0; status == EXIT_DONE && i < r.n_responses; i++) {
         const struct alter_share_group_offsets_response_response *t =
             &r.responses[i];
         for (int k = 0; k < t->n_partitions; k++) {
@@ -135,8 +131,7 @@ int share_offsets_alter(const struct cli *cli, const char *group,
                             t->partitions[k].error_code);
         }
     }
-    arena_free(&call.arena);
-    return EXIT_DONE;
+    return status;
 }
 
 int share_offsets_delete(const struct cli *cli, const char *group,
@@ -160,13 +155,9 @@ int share_offsets_delete(const struct cli *cli, const char *group,
                                     .response = &r};
     int status = group_request(cli, &call);
     arena_free(&a);
-    if (status != EXIT_DONE) {
-        return status;
-    }
-    for (int i = 0; i < r.n_responses; i++) {
+    for (int i = 0; status == EXIT_DONE && i < r.n_responses; i++) {
         group_set_error(list, r.responses[i].topic_name, -1,
                         r.responses[i].error_code);
     }
-    arena_free(&call.arena);
-    return EXIT_DONE;
+    return status;
 }

@@ -81,7 +81,6 @@ int link_alter(const struct cli *cli, enum link_action action, json_t *settings)
     int status;
     char failed[LIMIT_LINK_NAME + 64];
     struct arena arena;
-    struct arena answer;
     struct alter_link_request request;
     struct alter_link_response response;
     client_restart_timeout(); /* a prompt may have used up the timeout */
@@ -95,12 +94,11 @@ int link_alter(const struct cli *cli, enum link_action action, json_t *settings)
     alter_link_request_init(&request);
     request.action = (int8_t)action;
     fill_request(cli, settings, &arena, &request);
-    if (admin_call(cli, API_ALTER_LINK, 0, failed, &request, &answer, &response,
+    if (admin_call(cli, API_ALTER_LINK, 0, failed, &request, NULL, &response,
                    &status) &&
         response.error_code != KAFKA_NONE) {
         status = report_error(cli, failed, &response);
     }
-    arena_free(&answer);
     arena_free(&arena);
     return status;
 }

@@ -2,7 +2,6 @@
  * one after another. It shares no code with the brokers' mirroring. */
 #include "base/kafka_error.h"
 #include "base/mem.h"
-#include "schema/describe_configs.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/row.h"
 #include "tools/client/request.h"
@@ -10,6 +9,7 @@
 #include "tools/commands/link/link_command.h"
 #include "tools/commands/link/log_reader.h"
 #include "tools/commands/link/source_config.h"
+#include "tools/query/configs.h"
 #include "tools/query/links.h"
 
 /* A comparison is retried, because retention may delete the records that are
@@ -188,36 +188,15 @@ static void verify_partition(struct verification *v, const char *topic,
 static int read_cleanup_policy(const struct cli *cli, const char *topic,
                                bool *compacted)
 {
-    int status;
     char failed[320];
-    struct arena answer;
-    struct wire_str key = WIRE_STR("cleanup.policy");
-    struct describe_configs_request_resource resource = {
-        .resource_type = RD_KAFKA_RESOURCE_TOPIC,
-        .resource_name = wire_str_of(topic),
-        .configuration_keys = &key,
-        .n_configuration_keys = 1};
-    const struct describe_configs_request request = {.resources = &resource,
-                                                     .n_resources = 1};
-    struct describe_configs_response response;
+    struct wire_str value;
     snprintf(failed, sizeof failed,
              "The cleanup.policy of topic %s could not be read", topic);
     client_restart_timeout();
-    *compacted = false;
-    if (admin_call(cli, API_DESCRIBE_CONFIGS, 1, failed, &request, &answer,
-                   &response, &status) &&
-        response.n_results == 1) {
-        const struct describe_configs_response_result *r = response.results;
-        if (r->error_code != KAFKA_NONE) {
-            status =
-                admin_rejected(cli, failed, r->error_code, r->error_message);
-        } else if (r->n_configs == 1 && r->configs->value.n > 0) {
-            *compacted =
-                memmem(r->configs->value.p, (size_t)r->configs->value.n,
-                       "compact", strlen("compact")) != NULL;
-        }
-    }
-    arena_free(&answer);
+    int status = configs_read_key(cli, RESOURCE_TOPIC, topic, "cleanup.policy",
+                                  failed, &value);
+    *compacted = value.n > 0 && memmem(value.p, (size_t)value.n, "compact",
+                                       strlen("compact")) != NULL;
     return status;
 }
 

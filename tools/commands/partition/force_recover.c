@@ -93,7 +93,6 @@ static void set_election_result(
  * response is in row order. */
 static int recover(const struct cli *cli, json_t *rows)
 {
-    struct arena arena = {0};
     size_t n = json_array_size(rows);
     struct elect_leaders_request in;
     struct elect_leaders_response out;
@@ -119,7 +118,7 @@ static int recover(const struct cli *cli, json_t *rows)
             .partitions = &partitions[i],
             .n_partitions = 1};
     }
-    bool answered = client_change(&call, &in, &arena, &out, &status);
+    bool answered = client_change(&call, &in, NULL, &out, &status);
     if (answered && out.error_code != 0) {
         status = cli_fail(
             cli, EXIT_REFUSED,
@@ -135,7 +134,6 @@ static int recover(const struct cli *cli, json_t *rows)
             }
         }
     }
-    arena_free(&arena);
     mem_free(topics);
     mem_free(partitions);
     return status;

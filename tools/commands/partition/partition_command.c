@@ -253,7 +253,6 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
     struct alter_partition_reassignments_request_partition *partitions =
         mem_zalloc((count + 1) * sizeof *partitions);
     int32_t *nodes = mem_zalloc((count * REPLICAS_MAX + 1) * sizeof *nodes);
-    struct arena a;
     size_t n_idle = 0;
     int status = EXIT_DONE;
     alter_partition_reassignments_request_init(&in);
@@ -279,7 +278,7 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
     }
     bool answered =
         admin_call(cli, API_ALTER_PARTITION_REASSIGNMENTS, VERSION,
-                   "No partition was moved", &in, &a, &out, &status);
+                   "No partition was moved", &in, NULL, &out, &status);
     for (size_t i = 0; !answered && i < count; i++) {
         json_object_set_new(json_array_get(rows, i), "state",
                             json_string("unknown"));
@@ -313,7 +312,6 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
                               "being moved (NO_REASSIGNMENT_IN_PROGRESS).");
         }
     }
-    arena_free(&a);
     mem_free(topics);
     mem_free(partitions);
     mem_free(nodes);

@@ -76,7 +76,6 @@ static bool pause_before(int64_t deadline_ms)
 static bool request_once(const struct cli *cli, json_t *row,
                          const json_t *replica, enum salvage_mode mode)
 {
-    struct arena arena = {0};
     int32_t partition = number(row, "partition");
     struct elect_leaders_request_topic_partition topic = {
         .topic = wire_str_of(text(row, "topic")),
@@ -93,7 +92,7 @@ static bool request_once(const struct cli *cli, json_t *row,
                                         .version = ELECT_VERSION};
     bool again = false;
     json_object_del(row, "error");
-    if (!client_request(&call, &in, &arena, &out)) {
+    if (!client_request(&call, &in, NULL, &out)) {
         json_object_set_new(row, "error", output_text(client_why()));
     } else if (out.n_replica_election_results == 1 &&
                out.replica_election_results->n_partition_result == 1) {
@@ -109,7 +108,6 @@ static bool request_once(const struct cli *cli, json_t *row,
                     : json_string(kafka_error_name(p->error_code)));
         }
     }
-    arena_free(&arena);
     return again;
 }
 

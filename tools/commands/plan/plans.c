@@ -236,8 +236,7 @@ static json_t *poll_plans(const struct cli *cli, struct move_watch *watch,
         return NULL;
     }
     json_t *plans = json_array(), *plan, *moving = json_copy(nodes.moves);
-    (void)nodes_query_balancing(cli, client_addresses(cli),
-                                client_timeout_ms(cli), &balancing);
+    (void)nodes_query_balancing(cli, client_timeout_ms(cli), &balancing);
     add_drains(plans, &nodes, moving);
     if (balancing) {
         /* Balancing waits for all moves, so its plan includes the moves that it

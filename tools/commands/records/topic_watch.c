@@ -72,10 +72,8 @@ static void keep_brokers(struct topic_watch *w,
 {
     json_array_clear(w->brokers);
     for (int i = 0; i < m->n_brokers; i++) {
-        char host[256], address[ADDRESS_TEXT_SIZE];
-        snprintf(host, sizeof host, "%.*s", (int)m->brokers[i].host.n,
-                 m->brokers[i].host.p);
-        address_write(host, m->brokers[i].port, address);
+        char address[ADDRESS_TEXT_SIZE];
+        address_write_wire(m->brokers[i].host, m->brokers[i].port, address);
         json_array_append_new(w->brokers, json_string_nocheck(address));
     }
 }

@@ -16,11 +16,11 @@
 #include "schema/create_acls.h"
 #include "schema/delete_acls.h"
 #include "schema/describe_acls.h"
-#include "schema/describe_configs.h"
 #include "tools/client/address.h"
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
+#include "tools/query/configs.h"
 
 #define VERSION 3
 
@@ -131,7 +131,7 @@ static struct acl read_acl(const struct cli *cli, struct arena *arena)
 }
 
 /* ---- requests ------------------------------------------------------------ */
-/* The caller must free the arena `answer`, even after a failure. */
+/* Uses the arena `answer` as admin_call does. */
 static bool call(const struct cli *cli, int16_t api, const void *request,
                  struct arena *answer, void *response, int *status)
 {
@@ -212,7 +212,6 @@ static int add(struct cli *cli, enum acl_permission permission)
     struct create_acls_request request = {.creations = &creation,
                                           .n_creations = 1};
     struct create_acls_response response;
-    struct arena answer;
     int status;
     const char *warning = acl_warning(&acl, &arena);
     if (warning != NULL) {
@@ -220,7 +219,7 @@ static int add(struct cli *cli, enum acl_permission permission)
                  "%s Use `flotilla acl test` to check the user's permissions.",
                  warning);
     }
-    if (call(cli, API_CREATE_ACLS, &request, &answer, &response, &status)) {
+    if (call(cli, API_CREATE_ACLS, &request, NULL, &response, &status)) {
         if (response.n_results != 1) {
             status = cli_fail(cli, EXIT_FAILED,
                               "The broker's CreateAcls response is incomplete. "
@@ -235,7 +234,6 @@ static int add(struct cli *cli, enum acl_permission permission)
             json_decref(rows);
         }
     }
-    arena_free(&answer);
     arena_free(&arena);
     return status;
 }
@@ -302,9 +300,7 @@ static void remove_acl(struct removal *x, const char *principal,
         .permission_type = x->removed_deny ? ACL_ALLOW : ACL_PERMISSION_ANY};
     struct delete_acls_request request = {.filters = &filter, .n_filters = 1};
     struct delete_acls_response response;
-    struct arena answer;
-    if (call(x->cli, API_DELETE_ACLS, &request, &answer, &response,
-             &x->status)) {
+    if (call(x->cli, API_DELETE_ACLS, &request, NULL, &response, &x->status)) {
         if (response.n_filter_results != 1) {
             x->status =
                 cli_fail(x->cli, EXIT_FAILED,
@@ -314,7 +310,6 @@ static void remove_acl(struct removal *x, const char *principal,
             note_removed(x, &response.filter_results[0]);
         }
     }
-    arena_free(&answer);
 }
 
 /* Other clients can store a principal or name literally, in a form that this
@@ -366,7 +361,6 @@ int acl_list_run(struct cli *cli)
     struct arena arena = {0};
     const char *user = cli_value(cli, "user", NULL);
     struct describe_acls_response response;
-    struct arena answer;
     int status;
     cli_output(cli);
     cli_once(cli, "user");
@@ -375,7 +369,7 @@ int acl_list_run(struct cli *cli)
     }
     if (describe_all(cli,
                      user == NULL ? NULL : acl_input_principal(user, &arena),
-                     &answer, &response, &status)) {
+                     NULL, &response, &status)) {
         if (response.error_code != 0) {
             status = print_rejection(cli, response.error_code,
                                      response.error_message);
@@ -386,7 +380,6 @@ int acl_list_run(struct cli *cli)
             json_decref(rows);
         }
     }
-    arena_free(&answer);
     arena_free(&arena);
     return status;
 }
@@ -402,8 +395,8 @@ static const char *take_settings(const struct cli *cli,
     char address[ADDRESS_TEXT_SIZE];
     struct wire_str keys[] = {WIRE_STR(SUPER), WIRE_STR(WITHOUT)};
     struct describe_configs_request_resource resource = {
-        RD_KAFKA_RESOURCE_BROKER,
-        wire_str_of(arena_printf(a, "%d", broker->id)), keys, 2};
+        RESOURCE_BROKER, wire_str_of(arena_printf(a, "%d", broker->id)), keys,
+        2};
     const struct describe_configs_request in = {.resources = &resource,
                                                 .n_resources = 1};
     struct describe_configs_response r;
@@ -419,16 +412,9 @@ static const char *take_settings(const struct cli *cli,
         return r.n_results != 1 ? "the response is incomplete"
                                 : rd_kafka_err2str(r.results->error_code);
     }
-    for (int i = 0; i < r.results->n_configs; i++) {
-        const struct describe_configs_response_config *c =
-            &r.results->configs[i];
-        if (c->value.n >= 0 && wire_str_is(c->name, SUPER)) {
-            mem_free(out->super_users);
-            out->super_users = mem_strdup(client_text(a, c->value));
-        }
-        out->allow_without |=
-            wire_str_is(c->name, WITHOUT) && wire_str_is(c->value, "true");
-    }
+    struct wire_str super = configs_value(r.results, SUPER);
+    out->super_users = super.n < 0 ? NULL : mem_strdup(client_text(a, super));
+    out->allow_without = wire_str_is(configs_value(r.results, WITHOUT), "true");
     return NULL;
 }
 

@@ -75,12 +75,11 @@ int audit_run(struct cli *cli)
     const struct describe_audit_request request = {
         .since_ms = where_since(cli, "since", 0)};
     struct describe_audit_response response;
-    struct arena answer;
     int status;
     cli_output(cli);
     if (admin_call(cli, API_DESCRIBE_AUDIT, 0,
-                   "The audit log could not be read", &request, &answer,
-                   &response, &status)) {
+                   "The audit log could not be read", &request, NULL, &response,
+                   &status)) {
         if (response.error_code != 0) {
             status =
                 admin_rejected(cli, "The audit log could not be read",
@@ -94,6 +93,5 @@ int audit_run(struct cli *cli)
             json_decref(rows);
         }
     }
-    arena_free(&answer);
     return status;
 }

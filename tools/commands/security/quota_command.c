@@ -74,13 +74,13 @@ static void check_names(const struct cli *cli)
 
 /* ---- requests ------------------------------------------------------------ */
 static bool call(const struct cli *cli, int16_t api, const void *request,
-                 struct arena *answer, void *response, int *status)
+                 void *response, int *status)
 {
     return admin_call(cli, api, VERSION,
                       api == API_DESCRIBE_CLIENT_QUOTAS
                           ? "The quotas could not be read"
                           : "The quotas were not changed",
-                      request, answer, response, status);
+                      request, NULL, response, status);
 }
 
 /* ---- quota get ----------------------------------------------------------- */
@@ -140,9 +140,8 @@ static void print_quotas(const struct cli *cli,
 }
 
 /* Describes the quotas of the entity in the options. Unless `strict`, includes
- * entities with further components. Errors and memory are handled as in
- * admin_call. */
-static bool describe(const struct cli *cli, bool strict, struct arena *answer,
+ * entities with further components. Errors are handled as in admin_call. */
+static bool describe(const struct cli *cli, bool strict,
                      struct describe_client_quotas_response *response,
                      int *status)
 {
@@ -161,18 +160,16 @@ static bool describe(const struct cli *cli, bool strict, struct arena *answer,
                         is_default(name) ? WIRE_NULL_STR : wire_str_of(name)};
         }
     }
-    return call(cli, API_DESCRIBE_CLIENT_QUOTAS, &request, answer, response,
-                status);
+    return call(cli, API_DESCRIBE_CLIENT_QUOTAS, &request, response, status);
 }
 
 int quota_get_run(struct cli *cli)
 {
     struct describe_client_quotas_response response;
-    struct arena answer;
     int status;
     check_names(cli);
     cli_output(cli);
-    if (describe(cli, false, &answer, &response, &status)) {
+    if (describe(cli, false, &response, &status)) {
         if (response.error_code != 0) {
             status =
                 admin_rejected(cli, "The quotas could not be read",
@@ -181,7 +178,6 @@ int quota_get_run(struct cli *cli)
             print_quotas(cli, &response);
         }
     }
-    arena_free(&answer);
     return status;
 }
 
@@ -237,12 +233,11 @@ static int check_unset(const struct cli *cli,
                        bool idle[KEYS_MAX])
 {
     struct describe_client_quotas_response before;
-    struct arena answer;
     int status = EXIT_DONE;
     if (!cli_has(cli, "unset")) {
         return EXIT_DONE;
     }
-    bool told = describe(cli, true, &answer, &before, &status);
+    bool told = describe(cli, true, &before, &status);
     for (int i = 0; told && status == EXIT_DONE && i < entry->n_ops; i++) {
         const char *key = entry->ops[i].key.p;
         idle[i] = entry->ops[i].remove && !may_have(&before, key);
@@ -253,7 +248,6 @@ static int check_unset(const struct cli *cli,
                               key);
         }
     }
-    arena_free(&answer);
     return status;
 }
 
@@ -294,7 +288,6 @@ int quota_set_run(struct cli *cli)
         .n_entries = 1,
         .validate_only = cli_has(cli, "dry-run")};
     struct alter_client_quotas_response response;
-    struct arena answer;
     int status;
     check_names(cli);
     /* The User: prefix matches no user, so allow it only in a removal. */
@@ -328,8 +321,7 @@ int quota_set_run(struct cli *cli)
     if (status != EXIT_DONE) {
         return status;
     }
-    if (call(cli, API_ALTER_CLIENT_QUOTAS, &request, &answer, &response,
-             &status)) {
+    if (call(cli, API_ALTER_CLIENT_QUOTAS, &request, &response, &status)) {
         if (response.n_entries != 1) {
             status = cli_fail(
                 cli, EXIT_FAILED,
@@ -343,6 +335,5 @@ int quota_set_run(struct cli *cli)
             print_changed(cli, &entry, idle);
         }
     }
-    arena_free(&answer);
     return status;
 }

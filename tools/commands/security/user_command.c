@@ -149,10 +149,9 @@ static int change(const struct cli *cli,
                   const struct alter_user_scram_credentials_request *request)
 {
     struct alter_user_scram_credentials_response response;
-    struct arena answer;
     int status;
     if (admin_call(cli, API_ALTER_USER_SCRAM_CREDENTIALS, 0, NOT_CHANGED,
-                   request, &answer, &response, &status)) {
+                   request, NULL, &response, &status)) {
         for (int i = 0; i < response.n_results; i++) {
             if (response.results[i].error_code != 0) {
                 status = admin_rejected(cli, NOT_CHANGED,
@@ -161,7 +160,6 @@ static int change(const struct cli *cli,
             }
         }
     }
-    arena_free(&answer);
     return status;
 }
 
@@ -252,11 +250,10 @@ int user_list_run(struct cli *cli)
 {
     const struct describe_user_scram_credentials_request all = {.n_users = -1};
     struct describe_user_scram_credentials_response response;
-    struct arena answer;
     int status;
     cli_output(cli);
     if (admin_call(cli, API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0,
-                   "The users could not be listed", &all, &answer, &response,
+                   "The users could not be listed", &all, NULL, &response,
                    &status)) {
         if (response.error_code != 0) {
             status =
@@ -271,7 +268,6 @@ int user_list_run(struct cli *cli)
             json_decref(rows);
         }
     }
-    arena_free(&answer);
     return status;
 }
 
@@ -286,10 +282,9 @@ static int find_user(const struct cli *cli, const char *name,
     const struct describe_user_scram_credentials_request one = {.users = &user,
                                                                 .n_users = 1};
     struct describe_user_scram_credentials_response response;
-    struct arena answer;
     int n = -1;
     if (admin_call(cli, API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, NOT_CHANGED,
-                   &one, &answer, &response, status)) {
+                   &one, NULL, &response, status)) {
         if (response.error_code != 0) {
             *status = admin_rejected(cli, NOT_CHANGED, response.error_code,
                                      response.error_message);
@@ -308,7 +303,6 @@ static int find_user(const struct cli *cli, const char *name,
             }
         }
     }
-    arena_free(&answer);
     return n;
 }
 

@@ -6,38 +6,23 @@
 #include "base/arena.h"
 #include "base/mem.h"
 #include "schema/list_groups.h"
-#include "schema/metadata.h"
-#include "tools/client/request.h"
+#include "tools/client/address.h"
+#include "tools/client/metadata.h"
 
-#define METADATA_VERSION 12
 #define GROUPS_VERSION 3
 
-struct answer {
-    struct arena arena;
-    struct metadata_response metadata;
-};
-
 /* Does not retry, because the user is waiting at a prompt. */
-static bool fetch_metadata(const struct cli *cli, bool topics, struct answer *a,
-                           int *status)
+static int fetch_metadata(const struct cli *cli, bool topics,
+                          struct arena *arena, struct metadata_response *out)
 {
-    struct metadata_request request;
-    const struct client_request call = {
-        .cli = cli, .api = API_METADATA, .version = METADATA_VERSION};
-    metadata_request_init(&request);
-    request.n_topics = topics ? -1 : 0; /* -1: all topics */
-    request.allow_auto_topic_creation = false;
-    arena_init(&a->arena, 0);
-    *status = EXIT_DONE;
-    if (client_request(&call, &request, &a->arena, &a->metadata)) {
-        return true;
+    const struct client_request call = {.cli = cli};
+    if (client_brokers(call, topics, arena, out) != NULL) {
+        return EXIT_DONE;
     }
-    *status = cli_fail(
+    return cli_fail(
         cli, EXIT_FAILED,
         "No broker responds (%s). Check -b or FLOTILLA_BOOTSTRAP_SERVER.",
         client_why());
-    arena_free(&a->arena);
-    return false;
 }
 
 /* Skips a name with control characters, which a shell would print unescaped. */
@@ -55,54 +40,44 @@ static void print_name(struct wire_str name)
 
 int names_of_topics(const struct cli *cli)
 {
-    struct answer a;
-    int status;
-    if (!fetch_metadata(cli, true, &a, &status)) {
-        return status;
-    }
-    for (int32_t i = 0; i < a.metadata.n_topics; i++) {
-        if (!a.metadata.topics[i].is_internal) {
-            print_name(a.metadata.topics[i].name);
+    struct metadata_response m = {0};
+    int status = fetch_metadata(cli, true, NULL, &m);
+    for (int32_t i = 0; i < m.n_topics; i++) {
+        if (!m.topics[i].is_internal) {
+            print_name(m.topics[i].name);
         }
     }
-    arena_free(&a.arena);
-    return EXIT_DONE;
+    return status;
 }
 
 /* Prints the groups that broker `b` coordinates. */
 static void print_groups(const struct cli *cli,
                          const struct metadata_response_broker *b)
 {
-    char address[300];
-    struct arena arena = {0};
+    char address[ADDRESS_TEXT_SIZE];
     struct list_groups_request request;
     struct list_groups_response response;
     const struct client_request call = {.cli = cli,
                                         .address = address,
                                         .api = API_LIST_GROUPS,
                                         .version = GROUPS_VERSION};
-    bool v6 = memchr(b->host.p, ':', (size_t)b->host.n) != NULL;
-    snprintf(address, sizeof address, "%s%.*s%s:%d", v6 ? "[" : "",
-             (int)b->host.n, b->host.p, v6 ? "]" : "", (int)b->port);
+    address_write_wire(b->host, b->port, address);
     list_groups_request_init(&request);
-    if (client_request(&call, &request, &arena, &response)) {
+    if (client_request(&call, &request, NULL, &response)) {
         for (int32_t i = 0; i < response.n_groups; i++) {
             print_name(response.groups[i].group_id);
         }
     }
-    arena_free(&arena);
 }
 
 int names_of_groups(const struct cli *cli)
 {
-    struct answer a;
-    int status;
-    if (!fetch_metadata(cli, false, &a, &status)) {
-        return status;
+    struct arena arena = {0};
+    struct metadata_response m = {0};
+    int status = fetch_metadata(cli, false, &arena, &m);
+    for (int32_t i = 0; i < m.n_brokers; i++) {
+        print_groups(cli, &m.brokers[i]);
     }
-    for (int32_t i = 0; i < a.metadata.n_brokers; i++) {
-        print_groups(cli, &a.metadata.brokers[i]);
-    }
-    arena_free(&a.arena);
-    return EXIT_DONE;
+    arena_free(&arena);
+    return status;
 }

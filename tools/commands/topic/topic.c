@@ -541,11 +541,11 @@ static bool deleting_is_off(const struct cli *cli,
 {
     for (int i = 0; i < m->broker_cnt; i++) {
         char address[ADDRESS_TEXT_SIZE];
-        bool off;
+        struct wire_str enabled;
         address_write(m->brokers[i].host, m->brokers[i].port, address);
-        if (nodes_query_own_flag(cli, address, m->brokers[i].id,
-                                 "delete.topic.enable", "false", &off)) {
-            return off;
+        if (nodes_query_own_key(cli, address, m->brokers[i].id,
+                                "delete.topic.enable", &enabled)) {
+            return wire_str_is(enabled, "false");
         }
     }
     return false;

@@ -194,9 +194,8 @@ static int undelete(const struct cli *cli, const char *failed,
         .validate_only = cli_has(cli, "dry-run"),
         .timeout_ms = client_timeout_ms(cli)};
     struct undelete_topic_response response;
-    struct arena answer;
     int status;
-    if (admin_call(cli, API_UNDELETE_TOPIC, 0, failed, &request, &answer,
+    if (admin_call(cli, API_UNDELETE_TOPIC, 0, failed, &request, NULL,
                    &response, &status)) {
         if (response.error_code == KAFKA_NONE) {
             print_undeleted(cli, id);
@@ -205,7 +204,6 @@ static int undelete(const struct cli *cli, const char *failed,
                                     explain(&response));
         }
     }
-    arena_free(&answer);
     return status;
 }
 
@@ -250,16 +248,14 @@ static int purge_id(const struct cli *cli, const char *failed,
         .validate_only = cli_has(cli, "dry-run"),
         .timeout_ms = client_timeout_ms(cli)};
     struct purge_topic_response response;
-    struct arena answer;
     int status;
-    if (admin_call(cli, API_PURGE_TOPIC, 0, failed, &request, &answer,
-                   &response, &status) &&
+    if (admin_call(cli, API_PURGE_TOPIC, 0, failed, &request, NULL, &response,
+                   &status) &&
         response.error_code != KAFKA_NONE &&
         response.error_code != KAFKA_UNKNOWN_TOPIC_ID) { /* already purged */
         status = admin_rejected(cli, failed, response.error_code,
                                 response.error_message);
     }
-    arena_free(&answer);
     return status;
 }
 

@@ -12,7 +12,6 @@ bool txn_request(const struct cli *cli, const char *addresses, int16_t api,
 {
     const struct client_request call = {
         .cli = cli, .address = addresses, .api = api, .version = version};
-    arena_init(a, 0);
     return client_request(&call, request, a, response);
 }
 
@@ -55,7 +54,8 @@ int txn_fail(const struct cli *cli, const struct coordinator_call *call)
 
 bool txn_request_state(const struct cli *cli, const char *id,
                        struct coordinator_call *call,
-                       struct describe_transactions_response *out)
+                       struct describe_transactions_response *out,
+                       struct arena *a)
 {
     struct wire_str name = wire_str_of(id);
     const struct describe_transactions_request in = {.transactional_ids = &name,
@@ -64,7 +64,8 @@ bool txn_request_state(const struct cli *cli, const char *id,
                                       .name = id,
                                       .api = API_DESCRIBE_TRANSACTIONS,
                                       .request = &in,
-                                      .response = out};
+                                      .response = out,
+                                      .arena = a};
     return coordinator_send(cli, call);
 }
 

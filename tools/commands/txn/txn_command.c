@@ -61,11 +61,9 @@ static int16_t list_of(const void *in, struct client_request call, int32_t node,
                        json_t *rows)
 {
     struct list_transactions_response out;
-    struct arena a = {0};
     call.api = API_LIST_TRANSACTIONS;
     call.version = 1;
-    if (!client_request(&call, in, &a, &out)) {
-        arena_free(&a);
+    if (!client_request(&call, in, NULL, &out)) {
         return KAFKA_NETWORK_EXCEPTION;
     }
     for (int i = 0; i < out.n_transaction_states; i++) {
@@ -78,7 +76,6 @@ static int16_t list_of(const void *in, struct client_request call, int32_t node,
                       txn_text(t->transaction_state), "producer",
                       (json_int_t)t->producer_id, "coordinator", (int)node));
     }
-    arena_free(&a);
     return out.error_code;
 }
 
@@ -139,14 +136,13 @@ static json_t *first_offset(const struct cli *cli, const struct nodes *nodes,
         .n_partition_indexes = 1};
     struct describe_producers_request in = {.topics = &t, .n_topics = 1};
     struct describe_producers_response out;
-    struct arena a;
     const struct node *leader = nodes_leader(nodes, topic, partition);
     json_t *found = json_null();
     if (leader == NULL || !leader->up) {
         return found;
     }
     if (txn_request(cli, leader->address, API_DESCRIBE_PRODUCERS, 0, &in, &out,
-                    &a) &&
+                    NULL) &&
         out.n_topics == 1 && out.topics[0].n_partitions == 1) {
         const struct describe_producers_response_partition *p =
             &out.topics[0].partitions[0];
@@ -159,7 +155,6 @@ static json_t *first_offset(const struct cli *cli, const struct nodes *nodes,
             }
         }
     }
-    arena_free(&a);
     return found;
 }
 
@@ -216,13 +211,14 @@ int txn_describe_run(struct cli *cli)
 {
     struct describe_transactions_response out;
     struct coordinator_call call;
+    struct arena arena = {0};
     struct nodes nodes;
     int status = EXIT_DONE;
     (void)cli_output(cli);
     if (!node_query(cli, &nodes, &status)) {
         return status;
     }
-    if (!txn_request_state(cli, cli_argument(cli, 0), &call, &out)) {
+    if (!txn_request_state(cli, cli_argument(cli, 0), &call, &out, &arena)) {
         status = txn_fail(cli, &call);
     } else {
         const struct describe_transactions_response_transaction_state *t =
@@ -242,8 +238,8 @@ int txn_describe_run(struct cli *cli)
             partition_rows(cli, &nodes, t));
         print_transaction(cli, row);
         json_decref(row);
-        arena_free(&call.arena);
     }
+    arena_free(&arena);
     nodes_free(&nodes);
     return status;
 }
@@ -259,7 +255,7 @@ static enum outcome outcome_of(
 {
     struct describe_transactions_response out;
     struct coordinator_call call;
-    if (!txn_request_state(cli, id, &call, &out)) {
+    if (!txn_request_state(cli, id, &call, &out, NULL)) {
         return UNKNOWN;
     }
     const struct describe_transactions_response_transaction_state *now =
@@ -276,7 +272,6 @@ static enum outcome outcome_of(
                now->producer_epoch == open->producer_epoch) {
         outcome = STILL_OPEN;
     }
-    arena_free(&call.arena);
     return outcome;
 }
 
@@ -302,7 +297,6 @@ static int fence(
     in.producer_epoch = -1;
     do {
         if (outcome == STILL_OPEN && coordinator_send(cli, &call)) {
-            arena_free(&call.arena);
             return EXIT_DONE;
         }
         if (!coordinator_error_passes(call.error)) {
@@ -318,8 +312,10 @@ static int abort_one(const struct cli *cli, const char *id, json_t *rows)
 {
     struct describe_transactions_response out;
     struct coordinator_call call;
+    struct arena arena = {0};
     int status = EXIT_DONE;
-    if (!txn_request_state(cli, id, &call, &out)) {
+    if (!txn_request_state(cli, id, &call, &out, &arena)) {
+        arena_free(&arena);
         return txn_fail(cli, &call);
     }
     struct wire_str state = out.transaction_states[0].transaction_state;
@@ -333,7 +329,7 @@ static int abort_one(const struct cli *cli, const char *id, json_t *rows)
     if (open && !cli_has(cli, "dry-run")) {
         status = fence(cli, id, out.transaction_states);
     }
-    arena_free(&call.arena);
+    arena_free(&arena);
     if (status == EXIT_DONE) {
         json_array_append_new(
             rows,

@@ -161,7 +161,6 @@ static int query_open(const struct cli *cli, const struct nodes *nodes,
     struct arena requests;
     struct describe_producers_request in;
     struct describe_producers_response out;
-    struct arena a;
     arena_init(&requests, 0);
     int untold = led_by(nodes, -1, at, &requests, &in);
     for (int i = 0; i < nodes->n; i++) {
@@ -172,12 +171,11 @@ static int query_open(const struct cli *cli, const struct nodes *nodes,
             continue;
         }
         if (txn_request(cli, node->address, API_DESCRIBE_PRODUCERS, 0, &in,
-                        &out, &a)) {
+                        &out, NULL)) {
             add_open(at, &out, rows);
             n = count_errors(&out);
         }
         untold += n;
-        arena_free(&a);
     }
     arena_free(&requests);
     return untold;
@@ -212,7 +210,7 @@ static bool mark_known(const struct cli *cli, struct wire_str id, json_t *rows)
     json_t *row;
     char *name = mem_zalloc((size_t)id.n + 1);
     memcpy(name, id.p, (size_t)id.n);
-    bool told = txn_request_state(cli, name, &call, &out);
+    bool told = txn_request_state(cli, name, &call, &out, NULL);
     if (told) {
         const struct describe_transactions_response_transaction_state *t =
             &out.transaction_states[0];
@@ -224,7 +222,6 @@ static bool mark_known(const struct cli *cli, struct wire_str id, json_t *rows)
                 json_object_set_new(row, "transaction", txn_text(id));
             }
         }
-        arena_free(&call.arena);
     }
     mem_free(name);
     return told || call.error == KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
@@ -248,7 +245,7 @@ static bool query_coordinators(const struct cli *cli, const struct nodes *nodes,
     in.n_producer_id_filters = (int32_t)n;
     for (int k = 0; k < nodes->n && told && n > 0; k++) {
         struct list_transactions_response out;
-        struct arena a;
+        struct arena a = {0};
         if (!nodes->list[k].up) {
             /* Skipping the broker is safe: is_same_state verifies that every
              * coordinator is up. */
@@ -259,9 +256,7 @@ static bool query_coordinators(const struct cli *cli, const struct nodes *nodes,
             told = mark_known(cli, out.transaction_states[t].transactional_id,
                               rows);
         }
-        if (told) {
-            arena_free(&a);
-        }
+        arena_free(&a);
     }
     mem_free(ids);
     return told;
@@ -370,14 +365,10 @@ static bool target_exists(const struct cli *cli, const struct place *at,
     if (!node_query(cli, &nodes, status)) {
         return false;
     }
-    bool topic = false, partition = at->partition < 0;
-    for (int t = 0; t < nodes.metadata.n_topics; t++) {
-        const struct metadata_response_topic *m = &nodes.metadata.topics[t];
-        if (wire_str_is(m->name, at->topic)) {
-            topic = true;
-            partition = partition || at->partition < m->n_partitions;
-        }
-    }
+    const struct metadata_response_topic *t =
+        nodes_topic(&nodes, wire_str_of(at->topic));
+    bool topic = t != NULL,
+         partition = topic && at->partition < t->n_partitions;
     nodes_free(&nodes);
     if (!topic) {
         *status = client_no_topic(cli, at->topic);
@@ -522,7 +513,6 @@ static enum kafka_error write_abort_marker(const struct cli *cli,
                                                  .n_markers = 1};
     struct write_txn_markers_response out;
     struct nodes nodes;
-    struct arena a;
     int status;
     enum kafka_error error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     if (!node_query(cli, &nodes, &status)) {
@@ -531,7 +521,7 @@ static enum kafka_error write_abort_marker(const struct cli *cli,
     const struct node *leader = nodes_leader(&nodes, topic.name, partition);
     if (leader != NULL && leader->up) {
         if (txn_request(cli, leader->address, API_WRITE_TXN_MARKERS, 1, &in,
-                        &out, &a) &&
+                        &out, NULL) &&
             out.n_markers == 1 && out.markers[0].n_topics == 1 &&
             out.markers[0].topics[0].n_partitions == 1) {
             error = (enum kafka_error)out.markers[0]
@@ -539,7 +529,6 @@ static enum kafka_error write_abort_marker(const struct cli *cli,
                         .partitions[0]
                         .error_code;
         }
-        arena_free(&a);
     }
     nodes_free(&nodes);
     return error;
