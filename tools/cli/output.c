@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/digest.h"
@@ -101,6 +102,41 @@ void output_json(json_t *value)
     putchar('\n');
 }
 
+void output_rows(const struct cli *cli, json_t *rows,
+                 const struct output_column *columns)
+{
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else {
+        output_table(cli, rows, columns);
+    }
+}
+
+void output_rows_or(const struct cli *cli, json_t *rows,
+                    const struct output_column *columns, const char *empty)
+{
+    if (json_array_size(rows) > 0 || cli_output(cli) == OUTPUT_JSON) {
+        output_rows(cli, rows, columns);
+    } else {
+        fputs(empty, stdout);
+    }
+}
+
+void output_section(const struct cli *cli, json_t *rows,
+                    const struct output_column *columns)
+{
+    if (json_array_size(rows) > 0) {
+        putchar('\n');
+        output_table(cli, rows, columns);
+    }
+}
+
+void output_json_new(json_t *value)
+{
+    output_json(value);
+    json_decref(value);
+}
+
 void output_deleted(json_t *rows, const char *kind, const char *name, bool done)
 {
     json_array_append_new(rows, json_pack("{s:o, s:b}", kind, output_text(name),
@@ -192,4 +228,29 @@ bool output_bytes_read(const json_t *value, void **data, size_t *size)
     *data = out;
     *size = n;
     return base64_read_prefixed(memcpy(out, text, n), size);
+}
+
+json_t *output_wire(struct wire_str s)
+{
+    return s.n < 0 ? json_null()
+                   : output_bytes(s.n > 0 ? s.p : "", (size_t)s.n);
+}
+
+json_t *output_ids(const int32_t *ids, int n)
+{
+    json_t *array = json_array();
+    for (int i = 0; i < n; i++) {
+        json_array_append_new(array, json_integer(ids[i]));
+    }
+    return array;
+}
+
+json_t *output_time(int64_t ms)
+{
+    char text[40];
+    time_t seconds = (time_t)(ms / 1000);
+    struct tm utc;
+    bool valid = ms >= 0 && gmtime_r(&seconds, &utc) != NULL &&
+                 strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc) > 0;
+    return valid ? json_string(text) : json_null();
 }

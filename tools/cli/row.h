@@ -32,4 +32,20 @@ static inline void row_set_number(json_t *row, const char *key, int64_t n)
     json_object_set_new(row, key, n < 0 ? json_null() : json_integer(n));
 }
 
+/* 0 if the field is null or missing. */
+static inline json_int_t row_integer(const json_t *row, const char *key)
+{
+    return json_integer_value(json_object_get(row, key));
+}
+
+/* The sum of a field over an array of rows. */
+static inline json_int_t row_sum(const json_t *rows, const char *key)
+{
+    json_int_t sum = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        sum += row_integer(json_array_get(rows, i), key);
+    }
+    return sum;
+}
+
 #endif

@@ -12,7 +12,7 @@
 
 static json_t *text_of(struct wire_str s)
 {
-    return s.n <= 0 ? json_null() : output_bytes(s.p, (size_t)s.n);
+    return s.n <= 0 ? json_null() : output_wire(s);
 }
 
 bool links_topic_is_writable(const json_t *topic)

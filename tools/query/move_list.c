@@ -3,28 +3,24 @@
 #include "base/arena.h"
 #include "schema/list_partition_reassignments.h"
 #include "tools/client/request.h"
+#include "tools/query/nodes.h"
 
 static json_t *row_of(
     struct wire_str topic,
     const struct list_partition_reassignments_response_partition *p)
 {
-    json_t *from = json_array(), *to = json_array();
+    json_t *from = json_array();
     int n_stay = p->n_replicas - p->n_removing_replicas;
     for (int k = 0; k < p->n_replicas; k++) {
-        bool adds = false;
-        for (int j = 0; j < p->n_adding_replicas; j++) {
-            adds = adds || p->adding_replicas[j] == p->replicas[k];
-        }
-        if (!adds) {
+        if (!nodes_among(p->adding_replicas, p->n_adding_replicas,
+                         p->replicas[k])) {
             json_array_append_new(from, json_integer(p->replicas[k]));
-        }
-        if (k < n_stay) {
-            json_array_append_new(to, json_integer(p->replicas[k]));
         }
     }
     return json_pack("{s:s%, s:i, s:o, s:o, s:s}", "topic", topic.p,
                      (size_t)topic.n, "partition", (int)p->partition_index,
-                     "from", from, "to", to, "state", "moving");
+                     "from", from, "to", output_ids(p->replicas, n_stay),
+                     "state", "moving");
 }
 
 json_t *move_list_query(const struct cli *cli, const char *addresses,

@@ -10,6 +10,7 @@
 #include "metadata/placement/replica_policy.h"
 #include "link/client/leaders.h"
 #include "schema/describe_log_dirs.h"
+#include "tools/cli/row.h"
 #include "tools/client/metadata.h"
 #include "tools/query/configs.h"
 #include "tools/query/move_list.h"
@@ -433,10 +434,8 @@ static json_t *move_among(const json_t *moves, struct wire_str topic,
 {
     for (size_t i = 0; i < json_array_size(moves); i++) {
         json_t *row = json_array_get(moves, i);
-        if (json_integer_value(json_object_get(row, "partition")) ==
-                partition &&
-            wire_str_is(topic,
-                        json_string_value(json_object_get(row, "topic")))) {
+        if (row_integer(row, "partition") == partition &&
+            wire_str_is(topic, row_text(row, "topic"))) {
             return row;
         }
     }

@@ -82,17 +82,16 @@ static json_t *partition_row(struct wire_str topic, const partition_state *p)
         {"invalid_times", p->invalid_times},
         {"retention_needed_ms", p->retention_needed_ms},
     };
-    json_t *row = json_pack(
-        "{s:o, s:i, s:o, s:o}", "topic", output_bytes(topic.p, (size_t)topic.n),
-        "partition", (int)p->partition_index, "start", number(p->start_offset),
-        "end", number(p->end_offset));
+    json_t *row =
+        json_pack("{s:o, s:i, s:o, s:o}", "topic", output_wire(topic),
+                  "partition", (int)p->partition_index, "start",
+                  number(p->start_offset), "end", number(p->end_offset));
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         json_object_set_new(row, fields[i].key,
                             number(p->start_offset < 0 ? -1 : fields[i].value));
     }
     json_object_set_new(row, "limits", limit_names(p->limits));
-    json_object_set_new(row, "state",
-                        output_bytes(p->state.p, (size_t)p->state.n));
+    json_object_set_new(row, "state", output_wire(p->state));
     json_object_set_new(
         row, "why",
         output_bytes(p->why.n > 0 ? p->why.p : "", (size_t)p->why.n));

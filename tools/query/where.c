@@ -456,3 +456,17 @@ rd_kafka_topic_partition_list_t *where_partitions(const struct cli *cli,
     client_metadata_free(m);
     return list;
 }
+
+int32_t where_split_partition(const struct cli *cli, const char *text,
+                              size_t *topic_size)
+{
+    const char *slash = strrchr(text, '/');
+    int64_t n = -1;
+    if (slash != NULL &&
+        (!parse_number(slash + 1, &n) || n < 0 || n > INT32_MAX)) {
+        cli_usage(cli, "Invalid partition \"%s\": expected TOPIC/NUMBER.",
+                  text);
+    }
+    *topic_size = slash != NULL ? (size_t)(slash - text) : strlen(text);
+    return (int32_t)n;
+}

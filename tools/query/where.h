@@ -94,5 +94,9 @@ int64_t where_add_partitions(const struct cli *cli,
 rd_kafka_topic_partition_list_t *where_partitions(const struct cli *cli,
                                                   const char *topic,
                                                   int *status);
+/* Parses TOPIC or TOPIC/N. Returns N or -1, and sets *topic_size to the length
+ * of TOPIC. Ends the process with EXIT_USAGE if N is invalid. */
+int32_t where_split_partition(const struct cli *cli, const char *text,
+                              size_t *topic_size);
 
 #endif

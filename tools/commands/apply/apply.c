@@ -205,10 +205,8 @@ static int summarize(const struct apply *a, int status)
     const char *plural = n == 1 ? "" : "s";
     bool json = cli_output(a->cli) == OUTPUT_JSON;
     if (json && (status == EXIT_DONE || n > 0)) {
-        json_t *result = json_pack("{s:O, s:b}", "changes", a->rows, "applied",
-                                   a->started && status == EXIT_DONE);
-        output_json(result);
-        json_decref(result);
+        output_json_new(json_pack("{s:O, s:b}", "changes", a->rows, "applied",
+                                  a->started && status == EXIT_DONE));
     }
     if (n > 0 && cli_has(a->cli, "check")) {
         return cli_fail(a->cli, EXIT_FAILED,

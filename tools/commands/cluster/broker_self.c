@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "metadata/placement/force_recover.h"
+#include "tools/cli/row.h"
 #include "tools/client/address.h"
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
@@ -60,23 +61,18 @@ static enum outcome send_request(const struct cli *cli, const char *address,
     return told ? SELF_DESCRIBED : responded ? SELF_DECLINED : SELF_NO_RESPONSE;
 }
 
-static int number(const json_t *row, const char *key)
-{
-    return (int)json_integer_value(json_object_get(row, key));
-}
-
 /* Returns the id of another broker with the same address and state, or -1. */
 static int namesake(const json_t *brokers, const json_t *broker)
 {
     for (size_t i = 0; i < json_array_size(brokers); i++) {
         const json_t *other = json_array_get(brokers, i);
         if (other != broker &&
-            number(other, "port") == number(broker, "port") &&
+            row_integer(other, "port") == row_integer(broker, "port") &&
             json_equal(json_object_get(other, "host"),
                        json_object_get(broker, "host")) &&
             json_equal(json_object_get(other, "state"),
                        json_object_get(broker, "state"))) {
-            return number(other, "node");
+            return (int)row_integer(other, "node");
         }
     }
     return -1;
@@ -89,12 +85,12 @@ bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
     char address[ADDRESS_TEXT_SIZE];
     struct self self;
     address_write(json_string_value(json_object_get(broker, "host")),
-                  number(broker, "port"), address);
+                  (int)row_integer(broker, "port"), address);
     if (send_request(cli, address, timeout_ms, &self) == SELF_DESCRIBED) {
         snprintf(why, why_size,
                  "advertises %s, but broker %d responds at that address",
                  address, (int)self.node);
-        return self.node != number(broker, "node");
+        return self.node != (int)row_integer(broker, "node");
     }
     int other = namesake(brokers, broker);
     snprintf(why, why_size, "advertises %s, and so does broker %d", address,

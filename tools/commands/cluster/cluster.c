@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "broker/cluster_health.h"
+#include "tools/cli/row.h"
 #include "tools/client/address.h"
 #include "tools/client/loop.h"
 #include "tools/client/metadata.h"
@@ -87,7 +88,7 @@ static bool is_listed(const struct rd_kafka_metadata *m, json_t *rows,
     }
     json_array_foreach(rows, i, row)
     {
-        if (json_integer_value(json_object_get(row, "node")) == node) {
+        if (row_integer(row, "node") == node) {
             return true;
         }
     }
@@ -185,14 +186,13 @@ static void print_status(const struct cli *cli, json_t *status)
         "cluster %s: %d topics, %d partitions, %d without a leader, %d "
         "under-replicated, %d below min.insync.replicas\nfeature level "
         "%d%s%s\n\n",
-        id != NULL ? id : "-",
-        (int)json_integer_value(json_object_get(status, "topics")),
-        (int)json_integer_value(json_object_get(status, "partitions")),
-        (int)json_integer_value(json_object_get(status, "leaderless")),
-        (int)json_integer_value(json_object_get(status, "under_replicated")),
-        (int)json_integer_value(json_object_get(status, "under_min_isr")),
-        (int)json_integer_value(json_object_get(status, "level")),
-        note != NULL ? ": " : "", note != NULL ? note : "");
+        id != NULL ? id : "-", (int)row_integer(status, "topics"),
+        (int)row_integer(status, "partitions"),
+        (int)row_integer(status, "leaderless"),
+        (int)row_integer(status, "under_replicated"),
+        (int)row_integer(status, "under_min_isr"),
+        (int)row_integer(status, "level"), note != NULL ? ": " : "",
+        note != NULL ? note : "");
     output_table(cli, json_object_get(status, "brokers"), columns);
 }
 
@@ -222,10 +222,10 @@ static json_t *status_json(const struct cli *cli,
     mem_free(min_isr);
     json_t *all = json_pack(
         "{s:o, s:i, s:i, s:i, s:i, s:i, s:i, s:o}", "cluster",
-        id.n > 0 ? output_bytes(id.p, (size_t)id.n) : json_null(), "controller",
-        (int)controller, "topics", m->topic_cnt, "partitions", h->partitions,
-        "leaderless", h->leaderless.n, "under_replicated",
-        h->under_replicated.n, "under_min_isr", h->under_min_isr.n, "brokers",
+        id.n > 0 ? output_wire(id) : json_null(), "controller", (int)controller,
+        "topics", m->topic_cnt, "partitions", h->partitions, "leaderless",
+        h->leaderless.n, "under_replicated", h->under_replicated.n,
+        "under_min_isr", h->under_min_isr.n, "brokers",
         broker_rows(cli, m, controller));
     return all;
 }
@@ -249,8 +249,7 @@ static void mark_dead(json_t *all, json_t *ids)
     json_t *row;
     json_array_foreach(json_object_get(all, "brokers"), i, row)
     {
-        if (move_state_has(ids,
-                           json_integer_value(json_object_get(row, "node")))) {
+        if (move_state_has(ids, row_integer(row, "node"))) {
             json_object_set_new(row, "state", json_string("down"));
         }
     }
@@ -327,11 +326,10 @@ static const char *corrupt_partitions(const struct cli *cli,
     {
         json_array_foreach(json_object_get(row, "left"), k, replica)
         {
-            if (json_integer_value(json_object_get(replica, "node")) == node &&
+            if (row_integer(replica, "node") == node &&
                 json_is_string(json_object_get(replica, "problem"))) {
-                partition_examples_add(
-                    &found, json_string_value(json_object_get(row, "topic")),
-                    (int)json_integer_value(json_object_get(row, "partition")));
+                partition_examples_add(&found, row_text(row, "topic"),
+                                       (int)row_integer(row, "partition"));
             }
         }
     }
@@ -374,9 +372,7 @@ static void add_ailing(struct findings *f, const json_t *brokers,
     char address[ADDRESS_TEXT_SIZE], why[512];
     struct probe probe;
     const char *host = json_string_value(json_object_get(broker, "host"));
-    address_write(host,
-                  (int)json_integer_value(json_object_get(broker, "port")),
-                  address);
+    address_write(host, (int)row_integer(broker, "port"), address);
     if (!probe_broker(cli, address, timeout_ms, &probe)) {
         add_reason(f->unreachable, f, node, "does not respond (", client_why(),
                    ")");
@@ -415,16 +411,15 @@ static void add_ailing(struct findings *f, const json_t *brokers,
 
 static bool is_up(json_t *broker)
 {
-    return strcmp(json_string_value(json_object_get(broker, "state")), "up") ==
-           0;
+    return row_is(broker, "state", "up");
 }
 
 /* Who was drained of everything may be stopped. */
 static bool is_missed(const struct cli *cli, json_t *broker)
 {
     struct node_settings set;
-    int node = (int)json_integer_value(json_object_get(broker, "node"));
-    return json_integer_value(json_object_get(broker, "replicas")) > 0 ||
+    int node = (int)row_integer(broker, "node");
+    return row_integer(broker, "replicas") > 0 ||
            !nodes_query_settings(cli, client_addresses(cli), node,
                                  probe_ms(cli), &set) ||
            set.drain < DRAIN_REPLICAS;
@@ -444,7 +439,7 @@ static void add_brokers(struct findings *f, const json_t *brokers)
     json_array_foreach(brokers, i, row)
     {
         struct broker_facts facts = {
-            .node = (int)json_integer_value(json_object_get(row, "node")),
+            .node = (int)row_integer(row, "node"),
             .up = is_up(row),
             .drained = !is_up(row) && !is_missed(cli, row)};
         const struct node *n = listed ? nodes_find(&nodes, facts.node) : NULL;
@@ -472,8 +467,7 @@ static json_t *reasons_of(struct findings *f, json_t *all)
     json_t *offline = f->offline = json_array(), *row;
     size_t i = 0;
     add_brokers(f, json_object_get(all, "brokers"));
-    cluster_health_finish(&f->health, json_integer_value(json_object_get(
-                                          all, "controller")) >= 0);
+    cluster_health_finish(&f->health, row_integer(all, "controller") >= 0);
     /* Unreachable brokers stay ahead of the partitions that they affect. */
     for (const struct problem *p = f->health.problems; p != NULL; p = p->next) {
         json_array_insert_new(
@@ -521,7 +515,7 @@ static void print_health(const struct cli *cli, json_t *all)
     }
     if (json_array_size(reasons) == 0) {
         int n = n_up(all);
-        int parts = (int)json_integer_value(json_object_get(all, "partitions"));
+        int parts = (int)row_integer(all, "partitions");
         printf(
             "healthy: %d broker%s up, %d partition%s, all replicas in "
             "sync\n",

@@ -30,12 +30,10 @@ static void print_result(struct cli *cli, const char *data,
     char cluster[UUID_TEXT_SIZE];
     uuid_format(&identity->cluster, cluster);
     if (cli_output(cli) == OUTPUT_JSON) {
-        json_t *rows = json_pack("[{s:o, s:i, s:s, s:b}]", "log_dir",
-                                 output_bytes(data, strlen(data)), "node",
-                                 (int)identity->node, "cluster", cluster,
-                                 "forked", forked);
-        output_json(rows);
-        json_decref(rows);
+        output_json_new(json_pack("[{s:o, s:i, s:s, s:b}]", "log_dir",
+                                  output_bytes(data, strlen(data)), "node",
+                                  (int)identity->node, "cluster", cluster,
+                                  "forked", forked));
     } else {
         printf("Broker %d in %s %s to cluster %s.\n", (int)identity->node, data,
                forked ? "now belongs" : "would belong", cluster);

@@ -140,10 +140,8 @@ static int print_level(const struct cli *cli, unsigned now, unsigned newest,
                        const char *text)
 {
     if (cli_output(cli) == OUTPUT_JSON) {
-        json_t *all = json_pack("{s:i, s:i, s:s}", "level", (int)now, "newest",
-                                (int)newest, "text", text);
-        output_json(all);
-        json_decref(all);
+        output_json_new(json_pack("{s:i, s:i, s:s}", "level", (int)now,
+                                  "newest", (int)newest, "text", text));
     } else {
         printf("%s\n", text);
     }

@@ -97,9 +97,8 @@ static int print_result(const struct cli *cli, bool ready, bool well,
     size_t i;
     json_t *reason;
     if (cli_output(cli) == OUTPUT_JSON) {
-        json_t *all = json_pack("{s:b, s:O}", what, well, "reasons", reasons);
-        output_json(all);
-        json_decref(all);
+        output_json_new(
+            json_pack("{s:b, s:O}", what, well, "reasons", reasons));
     } else if (well) {
         printf("%s\n", what);
     } else {

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "config/replication_factor.h"
 #include "metadata/placement/obstacle.h"
+#include "tools/cli/row.h"
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
 
@@ -86,9 +87,8 @@ void two_replicas_warn_moves(const struct cli *cli, const json_t *moves)
     for (size_t i = 0; i < json_array_size(moves); i++) {
         const json_t *row = json_array_get(moves, i);
         if (json_array_size(json_object_get(row, "to")) == 2) {
-            add(&found,
-                wire_str_of(json_string_value(json_object_get(row, "topic"))),
-                (int)json_integer_value(json_object_get(row, "partition")));
+            add(&found, wire_str_of(row_text(row, "topic")),
+                (int)row_integer(row, "partition"));
         }
     }
     if (found.n > 0) {

@@ -280,11 +280,6 @@ static const struct describe_configs_response_config *find(
 }
 
 /* ---- config get ---------------------------------------------------------- */
-static json_t *json_str(struct wire_str s)
-{
-    return output_bytes(s.n < 0 ? NULL : s.p, s.n < 0 ? 0 : (size_t)s.n);
-}
-
 const char *config_source_name(int source)
 {
     static const char *const names[] = {
@@ -313,17 +308,17 @@ static json_t *config_row(const struct describe_configs_response_config *c)
     json_t *synonyms = json_array();
     for (int i = 0; i < c->n_synonyms; i++) {
         json_array_append_new(
-            synonyms,
-            json_pack("{s:o, s:o, s:s}", "key", json_str(c->synonyms[i].name),
-                      "value", json_str(c->synonyms[i].value), "source",
-                      config_source_name(c->synonyms[i].source)));
+            synonyms, json_pack("{s:o, s:o, s:s}", "key",
+                                output_wire(c->synonyms[i].name), "value",
+                                output_wire(c->synonyms[i].value), "source",
+                                config_source_name(c->synonyms[i].source)));
     }
     return json_pack("{s:o, s:o, s:s, s:s, s:b, s:b, s:o, s:o}", "key",
-                     json_str(c->name), "value", json_str(c->value), "source",
-                     config_source_name(c->config_source), "type",
+                     output_wire(c->name), "value", output_wire(c->value),
+                     "source", config_source_name(c->config_source), "type",
                      type_name(c->config_type), "read_only", c->read_only,
                      "sensitive", c->is_sensitive, "synonyms", synonyms,
-                     "documentation", json_str(c->documentation));
+                     "documentation", output_wire(c->documentation));
 }
 
 static void print_configs(const struct cli *cli, json_t *rows)
@@ -336,11 +331,7 @@ static void print_configs(const struct cli *cli, json_t *rows)
         {"READ-ONLY", "read_only", false, true},
         {"DOCUMENTATION", "documentation", false, true},
         {0}};
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else {
-        output_table(cli, rows, columns);
-    }
+    output_rows(cli, rows, columns);
 }
 
 static bool is_all_brokers(const struct resource *r)
@@ -491,11 +482,12 @@ static json_t *change_row(
         find(before, change->name);
     const struct describe_configs_response_config *now =
         after == NULL ? NULL : find(after, change->name);
-    return json_pack("{s:o, s:o, s:o}", "key", json_str(change->name), "before",
-                     old == NULL ? json_null() : json_str(old->value), "after",
-                     now != NULL     ? json_str(now->value)
-                     : after == NULL ? json_str(change->value)
-                                     : json_null());
+    return json_pack(
+        "{s:o, s:o, s:o}", "key", output_wire(change->name), "before",
+        old == NULL ? json_null() : output_wire(old->value), "after",
+        now != NULL     ? output_wire(now->value)
+        : after == NULL ? output_wire(change->value)
+                        : json_null());
 }
 
 static void print_changes(const struct cli *cli, const struct answer *before,
@@ -510,11 +502,7 @@ static void print_changes(const struct cli *cli, const struct answer *before,
     for (int i = 0; i < c->n; i++) {
         json_array_append_new(rows, change_row(before, after, &c->list[i]));
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else {
-        output_table(cli, rows, columns);
-    }
+    output_rows(cli, rows, columns);
     json_decref(rows);
 }
 

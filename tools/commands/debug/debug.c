@@ -19,6 +19,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "config/listeners.h"
+#include "tools/cli/row.h"
 #include "tools/commands/debug/archive.h"
 #include "tools/commands/debug/capture.h"
 #include "tools/client/client.h"
@@ -359,9 +360,8 @@ static void add_brokers(struct bundle *b, const json_t *status)
     json_array_foreach(json_object_get(status, "brokers"), i, broker)
     {
         char node[32], name[64];
-        snprintf(
-            node, sizeof node, "%lld",
-            (long long)json_integer_value(json_object_get(broker, "node")));
+        snprintf(node, sizeof node, "%lld",
+                 (long long)row_integer(broker, "node"));
         snprintf(name, sizeof name, "cluster/config-broker-%s.json", node);
         const char *words[] = {"config", "get", "--node", node, NULL};
         json_decref(run_and_add(b, name, words));

@@ -203,17 +203,11 @@ int group_delete_offsets(const struct cli *cli, const char *group,
 static void add_group(json_t *rows, const struct list_groups_response_group *g,
                       const char *type)
 {
-    char state[32] = "";
-    if (g->group_state.n > 0) {
-        snprintf(state, sizeof state, "%.*s", (int)g->group_state.n,
-                 g->group_state.p);
-    }
-    json_t *name = output_bytes(g->group_id.n > 0 ? g->group_id.p : "",
-                                (size_t)g->group_id.n);
+    json_t *name = output_wire(g->group_id);
     json_object_setn_new(rows, json_string_value(name),
                          json_string_length(name),
                          json_pack("{s:o, s:o, s:s}", "group", name, "state",
-                                   output_text(state), "type", type));
+                                   output_wire(g->group_state), "type", type));
 }
 
 static int16_t request_list(const void *arg, struct client_request call,

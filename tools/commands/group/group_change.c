@@ -199,11 +199,7 @@ static int print_offsets_deleted(const struct cli *cli,
                       (int)p->partition, "committed", (json_int_t)p->offset,
                       "deleted", !cli_has(cli, "dry-run")));
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (failed < list->cnt) {
-        output_table(cli, rows, columns);
-    }
+    output_rows_or(cli, rows, columns, "");
     json_decref(rows);
     return failed > 0 && failed < list->cnt ? EXIT_PARTLY : status;
 }
@@ -371,11 +367,7 @@ static int print_reset(const struct cli *cli,
                             was < 0 ? json_null() : json_integer(was), "after",
                             (json_int_t)p->offset));
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (failed < after->cnt) {
-        output_table(cli, rows, columns);
-    }
+    output_rows_or(cli, rows, columns, "");
     json_decref(rows);
     return failed > 0 && failed < after->cnt ? EXIT_PARTLY : status;
 }

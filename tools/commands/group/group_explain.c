@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/lag.h"
+#include "tools/cli/row.h"
 #include "tools/commands/group/group_lag.h"
 #include "tools/commands/group/group_verbs.h"
 #include "tools/commands/group/membership.h"
@@ -50,16 +51,12 @@ static void print(const struct cli *cli, json_t *group)
         return;
     }
     cli_print(stdout, "%s", cli_argument(cli, 0));
-    printf(": %s, %zu member%s, ",
-           json_string_value(json_object_get(group, "state")),
+    printf(": %s, %zu member%s, ", row_text(group, "state"),
            json_array_size(json_object_get(group, "members")),
            json_array_size(json_object_get(group, "members")) == 1 ? "" : "s");
     group_lag_print(group);
     streams_report_print_problem(group);
-    if (json_array_size(json_object_get(group, "offsets")) > 0) {
-        printf("\n");
-        output_table(cli, json_object_get(group, "offsets"), columns);
-    }
+    output_section(cli, json_object_get(group, "offsets"), columns);
 }
 
 int group_explain_run(struct cli *cli)

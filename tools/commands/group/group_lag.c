@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "net/api/groups/explain_group.h"
+#include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
 #include "tools/commands/group/membership.h"
@@ -19,11 +20,6 @@ struct report {
     json_t *owners;       /* members, by "topic/partition" */
     json_t *transactions; /* open transactions by topic; fetched on demand */
 };
-
-static long long field(const json_t *row, const char *key)
-{
-    return json_integer_value(json_object_get(row, key));
-}
 
 static json_t *number(int64_t n, int64_t unit)
 {
@@ -70,8 +66,8 @@ static json_t *open_transaction(struct report *r, const offset *o, int64_t last)
     }
     json_array_foreach(json_object_get(r->transactions, topic), i, t)
     {
-        if (field(t, "partition") == o->partition &&
-            field(t, "first") <= last) {
+        if (row_integer(t, "partition") == o->partition &&
+            row_integer(t, "first") <= last) {
             return t;
         }
     }
@@ -159,8 +155,8 @@ static int collect(struct report *r)
         const json_t *t = r->explain && o->offset < o->end
                               ? open_transaction(r, o, o->offset)
                               : NULL;
-        o->stable = t != NULL ? field(t, "first") : -1;
-        o->silent_ms = owner != NULL ? 1000 * field(owner, "silent") : -1;
+        o->stable = t != NULL ? row_integer(t, "first") : -1;
+        o->silent_ms = owner != NULL ? 1000 * row_integer(owner, "silent") : -1;
     }
     r->lags.offsets = rows;
     r->lags.n_offsets = list->cnt;
@@ -188,9 +184,9 @@ static json_t *why_of(struct report *r, const offset *o)
 static json_t *row_of(struct report *r, const offset *o)
 {
     json_t *row = json_pack(
-        "{s:o, s:i, s:o, s:o, s:o, s:o}", "topic",
-        output_bytes(o->topic.p, (size_t)o->topic.n), "partition", o->partition,
-        "committed", number(o->offset, 1), "end", number(o->end, 1), "lag",
+        "{s:o, s:i, s:o, s:o, s:o, s:o}", "topic", output_wire(o->topic),
+        "partition", o->partition, "committed", number(o->offset, 1), "end",
+        number(o->end, 1), "lag",
         wire_str_is(o->state, "unknown") ? json_null() : json_integer(o->lag),
         "seconds",
         number(wire_str_is(o->state, "read") ? 0 : o->unread_ms, 1000));
@@ -260,8 +256,8 @@ int group_lag_add(const struct cli *cli, json_t *group, int64_t stuck_ms)
 
 void group_lag_print(const json_t *group)
 {
-    long long n = field(group, "unknown_partitions");
-    printf("lag %lld", field(group, "lag"));
+    long long n = row_integer(group, "unknown_partitions");
+    printf("lag %lld", row_integer(group, "lag"));
     if (n > 0) {
         printf(" or more (unknown in %lld partition%s)", n, n == 1 ? "" : "s");
     }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
 #include "tools/commands/group/group_lag.h"
@@ -94,21 +95,16 @@ static void print_group(const struct cli *cli, json_t *group)
         return;
     }
     cli_print(stdout, "%s: %s, assignor %s, coordinator %d, ",
-              cli_argument(cli, 0),
-              json_string_value(json_object_get(group, "state")),
-              json_string_value(json_object_get(group, "assignor")),
-              (int)json_integer_value(json_object_get(group, "coordinator")));
+              cli_argument(cli, 0), row_text(group, "state"),
+              row_text(group, "assignor"),
+              (int)row_integer(group, "coordinator"));
     group_lag_print(group);
     if (group_has_type(group, "streams")) {
         streams_report_print(cli, group);
-    } else if (json_array_size(json_object_get(group, "members")) > 0) {
-        printf("\n");
-        output_table(cli, json_object_get(group, "members"), members);
+    } else {
+        output_section(cli, json_object_get(group, "members"), members);
     }
-    if (json_array_size(json_object_get(group, "offsets")) > 0) {
-        printf("\n");
-        output_table(cli, json_object_get(group, "offsets"), offsets);
-    }
+    output_section(cli, json_object_get(group, "offsets"), offsets);
 }
 
 static json_t *describe(const struct cli *cli, int64_t stuck_ms, int *status)

@@ -9,6 +9,7 @@
 #include "schema/explain_group.h"
 #include "schema/share_group_describe.h"
 #include "schema/streams_group_describe.h"
+#include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/commands/group/group_call.h"
 
@@ -18,14 +19,7 @@ typedef struct streams_group_describe_response_task_ids task_ids;
 
 bool group_has_type(const json_t *group, const char *type)
 {
-    const char *own = json_string_value(json_object_get(group, "type"));
-    return own != NULL && strcmp(own, type) == 0;
-}
-
-static json_t *text(struct wire_str s)
-{
-    return s.n < 0 ? json_null()
-                   : output_bytes(s.n > 0 ? s.p : "", (size_t)s.n);
+    return row_is(group, "type", type);
 }
 
 /* Appends "orders/3" for a partition, or "0_3" for a task. */
@@ -44,17 +38,18 @@ static json_t *group_row(const struct coordinator_call *call, const char *type,
 {
     return json_pack("{s:o, s:s, s:o, s:o, s:i, s:[]}", "group",
                      output_text(call->name), "type", type, "state",
-                     text(state), "assignor", text(assignor), "coordinator",
-                     (int)call->node, "members");
+                     output_wire(state), "assignor", output_wire(assignor),
+                     "coordinator", (int)call->node, "members");
 }
 
 static json_t *member_row(struct wire_str id, struct wire_str instance,
                           struct wire_str client, struct wire_str host,
                           json_t *partitions)
 {
-    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "member", text(id),
-                     "instance", text(instance), "client", text(client), "host",
-                     text(host), "partitions", partitions);
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "member", output_wire(id),
+                     "instance", output_wire(instance), "client",
+                     output_wire(client), "host", output_wire(host),
+                     "partitions", partitions);
 }
 
 /* ---- consumer groups ----------------------------------------------------- */
@@ -197,8 +192,8 @@ static json_t *input_topics(const streams_topology *t)
     json_t *list = json_array();
     for (int i = 0; t != NULL && i < t->n_subtopologies; i++) {
         for (int k = 0; k < count_inputs(&t->subtopologies[i]); k++) {
-            json_array_append_new(list,
-                                  text(input_topic(&t->subtopologies[i], k)));
+            json_array_append_new(
+                list, output_wire(input_topic(&t->subtopologies[i], k)));
         }
     }
     return list;
@@ -242,9 +237,10 @@ static json_t *streams_member(
                                                 e->host.p, (int)e->port);
     return json_pack(
         "{s:o, s:o, s:o, s:o, s:o, s:o?, s:o, s:o, s:o}", "member",
-        text(m->member_id), "instance", text(m->instance_id), "client",
-        text(m->client_id), "host", text(m->client_host), "process",
-        text(m->process_id), "endpoint", endpoint, "active_tasks",
+        output_wire(m->member_id), "instance", output_wire(m->instance_id),
+        "client", output_wire(m->client_id), "host",
+        output_wire(m->client_host), "process", output_wire(m->process_id),
+        "endpoint", endpoint, "active_tasks",
         task_names(a->active_tasks, a->n_active_tasks), "standby_tasks",
         task_names(a->standby_tasks, a->n_standby_tasks), "partitions",
         partitions);
@@ -305,8 +301,7 @@ int membership_describe(const struct cli *cli, const char *name,
 
 bool group_is_dead(const json_t *group)
 {
-    return strcmp(json_string_value(json_object_get(group, "state")), "Dead") ==
-           0;
+    return row_is(group, "state", "Dead");
 }
 
 json_t *membership_describe_any(const struct cli *cli, const char *name,

@@ -4,6 +4,7 @@
 
 #include "base/kafka_error.h"
 #include "schema/redrive_share_group.h"
+#include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/commands/group/redrive_verify.h"
 
@@ -97,7 +98,7 @@ static int compare_records(const void *a, const void *b)
 
 static void increase(json_t *row, const char *key, int64_t by)
 {
-    json_int_t before = json_integer_value(json_object_get(row, key));
+    json_int_t before = row_integer(row, key);
     json_object_set_new(row, key, json_integer(before + by));
 }
 

@@ -4,15 +4,10 @@
 
 #include "broker/lag.h"
 #include "partition/share/share_limit.h"
+#include "tools/cli/row.h"
 #include "tools/commands/group/group_lag.h"
 #include "tools/commands/group/share_offsets.h"
 #include "tools/query/share_state.h"
-
-/* Returns 0 if the field's value is unknown. */
-static long long field(const json_t *row, const char *key)
-{
-    return json_integer_value(json_object_get(row, key));
-}
 
 /* The number of members, by "topic/partition". */
 static json_t *count_members(const json_t *group)
@@ -25,7 +20,7 @@ static json_t *count_members(const json_t *group)
         {
             const char *name = json_string_value(partition);
             json_object_set_new(counts, name,
-                                json_integer(field(counts, name) + 1));
+                                json_integer(row_integer(counts, name) + 1));
         }
     }
     return counts;
@@ -36,17 +31,12 @@ static int32_t members_of(const json_t *counts, const char *topic,
 {
     char name[300];
     snprintf(name, sizeof name, "%s/%lld", topic, partition);
-    return (int32_t)field(counts, name);
+    return (int32_t)row_integer(counts, name);
 }
 
 static long long total(const json_t *group, const char *key)
 {
-    const json_t *rows = json_object_get(group, "offsets");
-    long long sum = 0;
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        sum += field(json_array_get(rows, i), key);
-    }
-    return sum;
+    return row_sum(json_object_get(group, "offsets"), key);
 }
 
 bool share_report_add(const struct cli *cli, json_t *group, int64_t stuck_ms,
@@ -79,14 +69,13 @@ bool share_report_add(const struct cli *cli, json_t *group, int64_t stuck_ms,
     int n_unknown = 0;
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
-        const char *topic = json_string_value(json_object_get(row, "topic"));
-        n_unknown += strcmp(json_string_value(json_object_get(row, "state")),
-                            lag_state_names[LAG_UNKNOWN]) == 0;
+        const char *topic = row_text(row, "topic");
+        n_unknown += row_is(row, "state", lag_state_names[LAG_UNKNOWN]);
         if (stuck_ms == GROUP_LAG_ONLY) {
             json_object_del(row, "state");
             json_object_del(row, "why");
         } else {
-            int n = members_of(counts, topic, field(row, "partition"));
+            int n = members_of(counts, topic, row_integer(row, "partition"));
             json_object_set_new(row, "members", json_integer(n));
         }
     }
@@ -107,11 +96,10 @@ static void print_limits(const json_t *row)
         if (!share_limit_in(share_state_limits(row), i)) {
             continue;
         }
-        cli_print(stdout, "Limit in %s/%lld: %s",
-                  json_string_value(json_object_get(row, "topic")),
-                  field(row, "partition"), share_limit_text(i).advice);
+        cli_print(stdout, "Limit in %s/%lld: %s", row_text(row, "topic"),
+                  row_integer(row, "partition"), share_limit_text(i).advice);
         if (i == SHARE_LIMIT_RETENTION_MS) {
-            printf(" above %lld", field(row, "retention_needed_ms"));
+            printf(" above %lld", row_integer(row, "retention_needed_ms"));
         }
         putchar('\n');
     }
@@ -120,9 +108,8 @@ static void print_limits(const json_t *row)
 static void print_summary(const struct cli *cli, const json_t *group)
 {
     cli_print(stdout, "%s: %s, share group, coordinator %lld, ",
-              cli_argument(cli, 0),
-              json_string_value(json_object_get(group, "state")),
-              field(group, "coordinator"));
+              cli_argument(cli, 0), row_text(group, "state"),
+              row_integer(group, "coordinator"));
     group_lag_print(group);
     if (total(group, "discarded") > 0) {
         printf("Failed records discarded without a dead-letter topic: %lld\n",
@@ -139,15 +126,6 @@ static void print_summary(const struct cli *cli, const json_t *group)
     const json_t *rows = json_object_get(group, "offsets");
     for (size_t i = 0; i < json_array_size(rows); i++) {
         print_limits(json_array_get(rows, i));
-    }
-}
-
-static void print_table(const struct cli *cli, json_t *rows,
-                        const struct output_column *columns)
-{
-    if (json_array_size(rows) > 0) {
-        putchar('\n');
-        output_table(cli, rows, columns);
     }
 }
 
@@ -177,8 +155,8 @@ void share_report_print(const struct cli *cli, json_t *group)
         {"EXPIRED", "expired", true, true},
         {0}};
     print_summary(cli, group);
-    print_table(cli, json_object_get(group, "members"), members);
-    print_table(cli, json_object_get(group, "offsets"), offsets);
+    output_section(cli, json_object_get(group, "members"), members);
+    output_section(cli, json_object_get(group, "offsets"), offsets);
 }
 
 /* ---- explain ------------------------------------------------------------- */
@@ -197,6 +175,6 @@ void share_report_explain(const struct cli *cli, json_t *group)
         output_json(group);
     } else {
         print_summary(cli, group);
-        print_table(cli, json_object_get(group, "offsets"), columns);
+        output_section(cli, json_object_get(group, "offsets"), columns);
     }
 }

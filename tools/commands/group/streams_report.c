@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "tools/cli/row.h"
 #include "tools/client/metadata.h"
 
 /* Returns the "topic/partition" names that exist. An input topic may have fewer
@@ -55,8 +56,7 @@ bool streams_report_add(const struct cli *cli, json_t *group, int *status)
 void streams_report_print_problem(const json_t *group)
 {
     const json_t *missing = json_object_get(group, "missing_topics");
-    if (strcmp(json_string_value(json_object_get(group, "state")),
-               "NotReady") != 0) {
+    if (strcmp(row_text(group, "state"), "NotReady") != 0) {
         return;
     }
     if (json_array_size(missing) == 0) {
@@ -86,8 +86,5 @@ void streams_report_print(const struct cli *cli, json_t *group)
         {0}};
     json_t *members = json_object_get(group, "members");
     streams_report_print_problem(group);
-    if (json_array_size(members) > 0) {
-        putchar('\n');
-        output_table(cli, members, columns);
-    }
+    output_section(cli, members, columns);
 }

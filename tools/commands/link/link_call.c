@@ -109,10 +109,8 @@ void link_print_done(const struct cli *cli, enum link_action action)
     bool done = !cli_has(cli, "dry-run");
     const char *verb = done ? "was" : "would be";
     if (cli_output(cli) == OUTPUT_JSON) {
-        json_t *row = json_pack("{s:o, s:b}", "link", output_text(name),
-                                participles[action], done);
-        output_json(row);
-        json_decref(row);
+        output_json_new(json_pack("{s:o, s:b}", "link", output_text(name),
+                                  participles[action], done));
         return;
     }
     for (int i = 0; (topic = cli_value_at(cli, "topic", i)) != NULL; i++) {

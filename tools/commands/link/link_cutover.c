@@ -83,10 +83,7 @@ static void print_loss(const struct cli *cli, const json_t *link)
         {0}};
     struct remainder r = remainder_of(link);
     json_t *clamped = json_object_get(link, "clamped_offsets");
-    if (json_array_size(clamped) > 0) {
-        putchar('\n');
-        output_table(cli, clamped, columns);
-    }
+    output_section(cli, clamped, columns);
     printf(
         "\nMissing: %lld offset(s), plus any that the source wrote after it "
         "was last seen\n",
@@ -312,11 +309,9 @@ static void print_result(const struct cli *cli, enum link_action action,
                          json_t *before, bool finished)
 {
     if (cli_output(cli) == OUTPUT_JSON) {
-        json_t *row = json_pack(
+        output_json_new(json_pack(
             "{s:s, s:b, s:b, s:O}", "link", row_text(before, "link"), "started",
-            !cli_has(cli, "dry-run"), "writable", finished, "before", before);
-        output_json(row);
-        json_decref(row);
+            !cli_has(cli, "dry-run"), "writable", finished, "before", before));
         return;
     }
     const char *verb = cli_has(cli, "dry-run") ? "would be"

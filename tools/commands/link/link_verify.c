@@ -1,6 +1,8 @@
 /* link verify: reads both clusters as a consumer, and compares the partitions
  * one after another. It shares no code with the brokers' mirroring. */
 #include "base/kafka_error.h"
+
+#include <sys/param.h>
 #include "base/mem.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/row.h"
@@ -53,16 +55,6 @@ struct verification {
     bool timed_out;
 };
 
-static int64_t smaller(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t larger(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* The first side with an error, or NULL. */
 static const struct side *failed_side(const struct verification *v)
 {
@@ -113,12 +105,11 @@ static struct log_differences compare_partition(struct verification *v,
     }
     if (json_is_true(json_object_get(partition, "writable")) &&
         row_number(partition, "fork_offset") >= 0) {
-        mirror->end =
-            smaller(mirror->end, row_number(partition, "fork_offset"));
+        mirror->end = MIN(mirror->end, row_number(partition, "fork_offset"));
     }
-    c->end = smaller(source->end, mirror->end);
-    c->start = smaller(
-        c->end, larger(larger(source->start, mirror->start), c->end - v->last));
+    c->end = MIN(source->end, mirror->end);
+    c->start = MAX(source->start, mirror->start);
+    c->start = MIN(c->end, MAX(c->start, c->end - v->last));
     return log_compare(c);
 }
 
@@ -231,9 +222,8 @@ static int64_t total_offsets(const json_t *topics, int64_t last)
     {
         json_array_foreach(json_object_get(topic, "partitions"), k, p)
         {
-            int64_t n =
-                larger(0, row_number(p, "end") - row_number(p, "start"));
-            total += smaller(smaller(n, last), INT64_MAX - total);
+            int64_t n = MAX(0, row_number(p, "end") - row_number(p, "start"));
+            total += MIN(MIN(n, last), INT64_MAX - total);
         }
     }
     return total;
@@ -259,11 +249,7 @@ static int report(const struct cli *cli, json_t *rows, int status)
         bad += !row_is(row, "result", "identical");
         lagging += row_number(row, "lag") > 0;
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else {
-        output_table(cli, rows, columns);
-    }
+    output_rows(cli, rows, columns);
     fflush(stdout);
     if (status == EXIT_DONE && bad > 0) {
         return cli_fail(cli, EXIT_FAILED,

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/commands/config/broker_config_set.h"
 #include "tools/commands/node/node_plan.h"
@@ -221,11 +222,7 @@ static void print_nodes(const struct cli *cli, json_t *rows)
         {"VOTER", "voter", false, false},
         {"UNFIT", "unfit", false, all_fit},
         {0}};
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else {
-        output_table(cli, rows, columns);
-    }
+    output_rows(cli, rows, columns);
 }
 
 int node_list_run(struct cli *cli)
@@ -302,9 +299,8 @@ static int check_plan(const struct cli *cli, int32_t id, const json_t *rows)
         cli, EXIT_REFUSED,
         "%d of %d replicas on broker %d cannot be moved, including %s/%d: %s. "
         "%s%s",
-        n, (int)json_array_size(rows), (int)id,
-        json_string_value(json_object_get(first, "topic")),
-        (int)json_integer_value(json_object_get(first, "partition")),
+        n, (int)json_array_size(rows), (int)id, row_text(first, "topic"),
+        (int)row_integer(first, "partition"),
         json_string_value(json_object_get(first, "why")), remedy,
         n > 1 && !cli_has(cli, "dry-run") ? " Use --dry-run to list them all."
                                           : "");
@@ -323,8 +319,8 @@ static void warn_of_kept_leaders(const struct cli *cli, int32_t id,
                  "including %s/%d: they have no other in-sync replica on a "
                  "broker that is up and not drained. See `flotilla node list`.",
                  (int)id, n, (int)json_array_size(rows),
-                 json_string_value(json_object_get(first, "topic")),
-                 (int)json_integer_value(json_object_get(first, "partition")));
+                 row_text(first, "topic"),
+                 (int)row_integer(first, "partition"));
     }
 }
 
@@ -480,10 +476,9 @@ static int report_diverted(const struct cli *cli, int32_t with,
     }
     json_array_foreach(given, i, row)
     {
-        diverted += nodes_is_without(
-            &now, json_string_value(json_object_get(row, "topic")),
-            (int32_t)json_integer_value(json_object_get(row, "partition")),
-            with);
+        diverted +=
+            nodes_is_without(&now, row_text(row, "topic"),
+                             (int32_t)row_integer(row, "partition"), with);
     }
     nodes_free(&now);
     return diverted == 0

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "metadata/placement/obstacle.h"
 #include "tools/cli/output.h"
+#include "tools/cli/row.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/commands/partition/move_state.h"
 
@@ -319,14 +320,12 @@ json_t *node_plan_leaders(const struct nodes *nodes, int32_t id)
             }
             int32_t to = node_plan_successor(nodes, p, id);
             json_array_append_new(
-                rows,
-                json_pack(
-                    "{s:o, s:i, s:i, s:o, s:s?}", "topic",
-                    output_bytes(m->topics[t].name.p,
-                                 (size_t)m->topics[t].name.n),
-                    "partition", (int)p->partition_index, "from", (int)id, "to",
-                    to < 0 ? json_null() : json_integer(to), "why",
-                    to < 0 ? obstacle_texts[OBSTACLE_NO_SUCCESSOR] : NULL));
+                rows, json_pack("{s:o, s:i, s:i, s:o, s:s?}", "topic",
+                                output_wire(m->topics[t].name), "partition",
+                                (int)p->partition_index, "from", (int)id, "to",
+                                to < 0 ? json_null() : json_integer(to), "why",
+                                to < 0 ? obstacle_texts[OBSTACLE_NO_SUCCESSOR]
+                                       : NULL));
         }
     }
     return rows;
@@ -350,7 +349,7 @@ int node_plan_stuck(const json_t *rows, const json_t **first)
 
 void node_plan_remedy(const json_t *row, char *out, size_t size)
 {
-    const char *topic = json_string_value(json_object_get(row, "topic"));
+    const char *topic = row_text(row, "topic");
     const char *why = json_string_value(json_object_get(row, "why"));
     size_t n = json_array_size(json_object_get(row, "from"));
     if (strcmp(why, NO_PLACE) == 0 && n == 1) {

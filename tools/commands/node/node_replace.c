@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "metadata/placement/replace_disk.h"
+#include "tools/cli/row.h"
 #include "tools/client/loop.h"
 #include "tools/client/request.h"
 #include "tools/commands/config/broker_config_set.h"
@@ -85,9 +86,8 @@ static json_t *dependent_partitions(const struct nodes *nodes, int32_t id)
                 json_array_append_new(
                     rows,
                     json_pack("{s:o, s:i, s:s}", "topic",
-                              output_bytes(m->topics[t].name.p,
-                                           (size_t)m->topics[t].name.n),
-                              "partition", (int)p->partition_index, "why",
+                              output_wire(m->topics[t].name), "partition",
+                              (int)p->partition_index, "why",
                               p->n_replica_nodes == 1
                                   ? "its only replica was on this broker"
                                   : "a majority of its replicas are down"));
@@ -104,15 +104,10 @@ static void print_dependent(const struct cli *cli, json_t *rows)
         {"PARTITION", "partition", true, false},
         {"WHY LOST", "why", false, false},
         {0}};
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (json_array_size(rows) == 0) {
-        printf(
-            "No data would be lost: every partition has a majority of its "
-            "replicas on other brokers.\n");
-    } else {
-        output_table(cli, rows, columns);
-    }
+    output_rows_or(
+        cli, rows, columns,
+        "No data would be lost: every partition has a majority of its "
+        "replicas on other brokers.\n");
 }
 
 /* ---- waiting for completion ---------------------------------------------- */
@@ -246,9 +241,8 @@ static int check(const struct cli *cli, const struct node *n,
             "%zu partitions would be left without a leader, including %s/%d: "
             "%s. Restore the disk or restart the other brokers, or add "
             "--lose-data to accept the loss.",
-            json_array_size(rows),
-            json_string_value(json_object_get(first, "topic")),
-            (int)json_integer_value(json_object_get(first, "partition")),
+            json_array_size(rows), row_text(first, "topic"),
+            (int)row_integer(first, "partition"),
             json_string_value(json_object_get(first, "why")));
     }
     return EXIT_DONE;

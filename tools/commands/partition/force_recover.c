@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "metadata/member/quorum_recovery.h"
 #include "schema/elect_leaders.h"
+#include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/server/config_load.h"
 #include "tools/commands/cluster/local_health.h"
@@ -86,7 +87,7 @@ static void set_election_result(
         row, "why",
         p->error_code == KAFKA_NONE || idle || p->error_message.n <= 0
             ? json_null()
-            : output_bytes(p->error_message.p, (size_t)p->error_message.n));
+            : output_wire(p->error_message));
 }
 
 /* Requests an unclean election. Each row is a separate topic entry, so the
@@ -110,11 +111,9 @@ static int recover(const struct cli *cli, json_t *rows)
     in.timeout_ms = client_timeout_ms(cli);
     for (size_t i = 0; i < n; i++) {
         const json_t *row = json_array_get(rows, i);
-        partitions[i] =
-            (int32_t)json_integer_value(json_object_get(row, "partition"));
+        partitions[i] = (int32_t)row_integer(row, "partition");
         topics[i] = (struct elect_leaders_request_topic_partition){
-            .topic =
-                wire_str_of(json_string_value(json_object_get(row, "topic"))),
+            .topic = wire_str_of(row_text(row, "topic")),
             .partitions = &partitions[i],
             .n_partitions = 1};
     }
@@ -214,11 +213,7 @@ int partition_recover_run(struct cli *cli)
     } else {
         salvage_verify(cli, rows);
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else {
-        output_table(cli, rows, columns);
-    }
+    output_rows(cli, rows, columns);
     json_decref(rows);
     return status;
 }
@@ -247,11 +242,9 @@ static void print_metadata_recovery(struct cli *cli, const char *data,
                                     bool alone)
 {
     if (cli_output(cli) == OUTPUT_JSON) {
-        json_t *rows =
-            json_pack("[{s:o, s:b}]", "log_dir",
-                      output_bytes(data, strlen(data)), "alone", alone);
-        output_json(rows);
-        json_decref(rows);
+        output_json_new(json_pack("[{s:o, s:b}]", "log_dir",
+                                  output_bytes(data, strlen(data)), "alone",
+                                  alone));
     } else if (alone) {
         printf(
             "Start the broker. It will recover the metadata as the only "

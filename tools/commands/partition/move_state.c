@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/shard/copy_rate.h"
 #include "schema/describe_log_dirs.h"
+#include "tools/cli/row.h"
 #include "tools/client/metadata.h"
 #include "tools/query/nodes.h"
 #include "tools/cli/output.h"
@@ -99,9 +100,8 @@ static const struct disk *disk_of(const struct disk *disks, int n,
 /* The bytes still to copy, or -1 if no current replica reports its size. */
 static int64_t bytes_left(const json_t *row, const struct disk *disks, int n)
 {
-    const char *topic = json_string_value(json_object_get(row, "topic"));
-    json_int_t partition =
-        json_integer_value(json_object_get(row, "partition"));
+    const char *topic = row_text(row, "topic");
+    json_int_t partition = row_integer(row, "partition");
     int64_t whole = -1, left = 0;
     size_t i;
     json_t *node;
@@ -132,8 +132,8 @@ static bool is_new_replica(const json_t *row, int32_t id)
 
 static struct files files_of(const json_t *row, const struct disk *disk)
 {
-    return files_on(disk, json_string_value(json_object_get(row, "topic")),
-                    json_integer_value(json_object_get(row, "partition")));
+    return files_on(disk, row_text(row, "topic"),
+                    row_integer(row, "partition"));
 }
 
 static int64_t bytes_copied(const json_t *row, const struct disk *disks, int n)
@@ -190,37 +190,24 @@ static json_t *lacks_brokers(const json_t *row, const struct disk *disks, int n)
     size_t used = 0;
     int up = 0, of = 0;
     for (int i = 0; i < n; i++) {
-        size_t k;
-        json_t *node;
-        bool wanted = false, has = false;
-        json_array_foreach(json_object_get(row, "to"), k, node)
-        {
-            wanted = wanted || json_integer_value(node) == disks[i].node->id;
-        }
-        json_array_foreach(json_object_get(row, "from"), k, node)
-        {
-            has = has || json_integer_value(node) == disks[i].node->id;
-        }
+        bool has =
+            move_state_has(json_object_get(row, "from"), disks[i].node->id);
         of += has;
         up += has && disks[i].node->up;
-        if (wanted && !has && !disks[i].node->up && used < sizeof text) {
+        if (is_new_replica(row, disks[i].node->id) && !disks[i].node->up &&
+            used < sizeof text) {
             used += (size_t)snprintf(
                 text + used, sizeof text - used, "%sbroker %d is down",
                 used > 0 ? ", " : "", (int)disks[i].node->id);
         }
     }
     for (int i = 0; i < n && up <= of / 2; i++) {
-        size_t k;
-        json_t *node;
-        json_array_foreach(json_object_get(row, "from"), k, node)
-        {
-            if (json_integer_value(node) == disks[i].node->id &&
-                !disks[i].node->up && used < sizeof text) {
-                used += (size_t)snprintf(
-                    text + used, sizeof text - used,
-                    "%sbroker %d is down and needed for a majority",
-                    used > 0 ? ", " : "", (int)disks[i].node->id);
-            }
+        if (move_state_has(json_object_get(row, "from"), disks[i].node->id) &&
+            !disks[i].node->up && used < sizeof text) {
+            used += (size_t)snprintf(
+                text + used, sizeof text - used,
+                "%sbroker %d is down and needed for a majority",
+                used > 0 ? ", " : "", (int)disks[i].node->id);
         }
     }
     return used == 0 ? NULL : json_string(text);
@@ -311,13 +298,9 @@ void move_state_add_files(const struct cli *cli, const struct nodes *nodes,
     struct disk *disks = disks_query(cli, nodes);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
-        const struct disk *disk = disk_of(
-            disks, nodes->n, json_integer_value(json_object_get(row, "node")));
-        struct files f = {0};
-        if (disk != NULL) {
-            f = files_on(disk, json_string_value(json_object_get(row, "topic")),
-                         json_integer_value(json_object_get(row, "partition")));
-        }
+        const struct disk *disk =
+            disk_of(disks, nodes->n, row_integer(row, "node"));
+        struct files f = disk != NULL ? files_of(row, disk) : (struct files){0};
         json_object_set_new(
             row, "bytes",
             f.directory.p == NULL ? json_null() : json_integer(f.size));
@@ -329,12 +312,7 @@ void move_state_add_files(const struct cli *cli, const struct nodes *nodes,
 
 int64_t move_state_sum(const json_t *rows)
 {
-    int64_t sum = 0;
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        sum += json_integer_value(
-            json_object_get(json_array_get(rows, i), "left"));
-    }
-    return sum;
+    return row_sum(rows, "left");
 }
 
 /* Adds the row's bytes to each new replica's broker in `received`. Returns the
@@ -357,8 +335,8 @@ static int64_t add_shares(json_t *received, const json_t *row)
             continue;
         }
         snprintf(id, sizeof id, "%lld", (long long)json_integer_value(node));
-        int64_t bytes = json_integer_value(json_object_get(received, id)) +
-                        json_integer_value(json_object_get(row, "left")) / n;
+        int64_t bytes =
+            row_integer(received, id) + row_integer(row, "left") / n;
         json_object_set_new(received, id, json_integer(bytes));
         most = bytes > most ? bytes : most;
     }
@@ -472,12 +450,11 @@ static void leave_out_all(const struct rd_kafka_metadata *m,
     json_array_foreach(moves, i, row)
     {
         const json_t *from = json_object_get(row, "from");
-        const struct rd_kafka_metadata_topic *t = client_find_topic(
-            m, json_string_value(json_object_get(row, "topic")));
+        const struct rd_kafka_metadata_topic *t =
+            client_find_topic(m, row_text(row, "topic"));
         for (int k = 0; t != NULL && k < t->partition_cnt; k++) {
             struct rd_kafka_metadata_partition *p = &t->partitions[k];
-            if (p->id ==
-                    json_integer_value(json_object_get(row, "partition")) &&
+            if (p->id == row_integer(row, "partition") &&
                 (!older || is_mid_move(p, from))) {
                 leave_out(p, from);
             }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tools/cli/row.h"
 #include "tools/client/client.h"
 #include "tools/commands/partition/move_state.h"
 #include "tools/commands/partition/partition_target.h"
@@ -18,11 +19,6 @@
 #define RANGES_BYTES (4 << 20)
 
 /* ---- stalled moves ------------------------------------------------------- */
-static json_int_t number(const json_t *row, const char *key)
-{
-    return json_integer_value(json_object_get(row, key));
-}
-
 static bool is_in_progress(const json_t *row)
 {
     return json_object_get(row, "state") != NULL;
@@ -35,18 +31,20 @@ static int64_t stalled_ms(const json_t *before, json_t *now, const json_t *row,
                           int64_t ms)
 {
     char name[TOPIC_NAME_MAX + 32];
-    snprintf(name, sizeof name, "%s/%d%s",
-             json_string_value(json_object_get(row, "topic")),
-             (int)number(row, "partition"), is_in_progress(row) ? "" : "?");
+    snprintf(name, sizeof name, "%s/%d%s", row_text(row, "topic"),
+             (int)row_integer(row, "partition"),
+             is_in_progress(row) ? "" : "?");
     json_t *mark = json_object_get(before, name);
-    if (mark != NULL && number(row, "copied") <= number(mark, "copied") &&
+    if (mark != NULL &&
+        row_integer(row, "copied") <= row_integer(mark, "copied") &&
         move_watch_why(row) == NULL) {
         json_object_set(now, name, mark);
-        return ms - number(mark, "ms");
+        return ms - row_integer(mark, "ms");
     }
-    json_object_set_new(now, name,
-                        json_pack("{s:I, s:I}", "copied", number(row, "copied"),
-                                  "ms", (json_int_t)ms));
+    json_object_set_new(
+        now, name,
+        json_pack("{s:I, s:I}", "copied", row_integer(row, "copied"), "ms",
+                  (json_int_t)ms));
     return 0;
 }
 
@@ -86,7 +84,7 @@ struct look {
 
 static bool is_throttled(const struct look *l, const json_t *row)
 {
-    const char *topic = json_string_value(json_object_get(row, "topic"));
+    const char *topic = row_text(row, "topic");
     if (json_object_get(l->throttled, topic) == NULL) {
         json_object_set_new(
             l->throttled, topic,
@@ -257,9 +255,8 @@ static void append_waits(const json_t *rows, char *text, size_t size)
     }
     if (n > 0) {
         snprintf(text + used, size - used, "; %zu waiting: %s/%d (%s)%s", n,
-                 json_string_value(json_object_get(first, "topic")),
-                 (int)number(first, "partition"), move_watch_why(first),
-                 n > 1 ? ", ..." : "");
+                 row_text(first, "topic"), (int)row_integer(first, "partition"),
+                 move_watch_why(first), n > 1 ? ", ..." : "");
     }
 }
 

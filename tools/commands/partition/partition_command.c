@@ -9,6 +9,7 @@
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "schema/alter_partition_reassignments.h"
+#include "tools/cli/row.h"
 #include "tools/client/loop.h"
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
@@ -22,6 +23,7 @@
 #include "tools/cli/status_line.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/query/permissions.h"
+#include "tools/query/where.h"
 
 #define VERSION 0
 #define REPLICAS_MAX 64
@@ -117,13 +119,8 @@ int partition_moves_run(struct cli *cli)
     json_t *rows = partition_moving(cli, &status);
     if (rows != NULL) {
         move_state_add(cli, rows);
-    }
-    if (rows != NULL && cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (rows != NULL && json_array_size(rows) == 0) {
-        printf("No reassignments are in progress.\n");
-    } else if (rows != NULL) {
-        output_table(cli, rows, moving_columns);
+        output_rows_or(cli, rows, moving_columns,
+                       "No reassignments are in progress.\n");
     }
     json_decref(rows);
     return status;
@@ -160,21 +157,9 @@ static bool add_named(const struct cli *cli,
                       const char *text, json_t *rows, int *status)
 {
     char name[256];
-    const char *slash = strrchr(text, '/');
-    int only = -1;
-    snprintf(name, sizeof name, "%s", text);
-    if (slash != NULL) {
-        char *end;
-        errno = 0;
-        long number = strtol(slash + 1, &end, 10);
-        if (end == slash + 1 || *end != '\0' || errno != 0 || number < 0 ||
-            number > INT32_MAX) {
-            cli_usage(cli, "Invalid partition \"%s\": expected TOPIC/NUMBER.",
-                      text);
-        }
-        only = (int)number;
-        name[(size_t)(slash - text) < sizeof name ? slash - text : 255] = '\0';
-    }
+    size_t size;
+    int only = where_split_partition(cli, text, &size);
+    snprintf(name, sizeof name, "%.*s", (int)size, text);
     const struct rd_kafka_metadata_topic *topic =
         client_find_topic(metadata, name);
     if (topic == NULL) {
@@ -187,10 +172,7 @@ static bool add_named(const struct cli *cli,
         if (only >= 0 && p->id != only) {
             continue;
         }
-        json_t *from = json_array();
-        for (int k = 0; k < p->replica_cnt; k++) {
-            json_array_append_new(from, json_integer(p->replicas[k]));
-        }
+        json_t *from = output_ids(p->replicas, p->replica_cnt);
         json_array_append_new(
             rows, json_pack("{s:s, s:i, s:o, s:b}", "topic", name, "partition",
                             (int)p->id, "from", from, "whole", only < 0));
@@ -261,10 +243,9 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
     in.n_topics = (int32_t)count;
     for (size_t i = 0; i < count; i++) {
         const json_t *row = json_array_get(rows, i);
-        const char *name = json_string_value(json_object_get(row, "topic"));
+        const char *name = row_text(row, "topic");
         int n = back ? -1 : (int)json_array_size(json_object_get(row, "to"));
-        partitions[i].partition_index =
-            (int32_t)json_integer_value(json_object_get(row, "partition"));
+        partitions[i].partition_index = (int32_t)row_integer(row, "partition");
         partitions[i].replicas = &nodes[i * REPLICAS_MAX];
         for (int k = 0; k < n; k++) {
             partitions[i].replicas[k] = (int32_t)json_integer_value(
@@ -347,8 +328,7 @@ json_t *partition_find(const json_t *rows, const json_t *sought)
 /* ---- waiting ------------------------------------------------------------- */
 static bool is_moving(const json_t *row)
 {
-    return strcmp(json_string_value(json_object_get(row, "state")), "moving") ==
-           0;
+    return row_is(row, "state", "moving");
 }
 
 /* Marks the finished rows, and returns a row for each of the others. On
@@ -462,10 +442,9 @@ static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
 static json_t *target_replicas(const json_t *row, const int32_t *nodes, int n)
 {
     json_t *to = json_array();
-    json_int_t first =
-        json_is_true(json_object_get(row, "whole"))
-            ? json_integer_value(json_object_get(row, "partition"))
-            : 0;
+    json_int_t first = json_is_true(json_object_get(row, "whole"))
+                           ? row_integer(row, "partition")
+                           : 0;
     for (int k = 0; k < n; k++) {
         json_array_append_new(to, json_integer(nodes[(first + k) % n]));
     }
@@ -485,8 +464,7 @@ static int reject_if_moving(const struct cli *cli, const json_t *rows)
                 cli, EXIT_REFUSED,
                 "%s/%d is already being moved. Wait for the move to finish, or "
                 "cancel it with `flotilla partition move --cancel`.",
-                json_string_value(json_object_get(row, "topic")),
-                (int)json_integer_value(json_object_get(row, "partition")));
+                row_text(row, "topic"), (int)row_integer(row, "partition"));
         }
     }
     json_decref(now);

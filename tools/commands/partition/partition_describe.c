@@ -83,11 +83,7 @@ static void print(const struct cli *cli, json_t *rows)
         {"EPOCH", "epoch", true, true},
         {"DIRECTORY", "directory", false, true},
         {0}};
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else {
-        output_table(cli, rows, columns);
-    }
+    output_rows(cli, rows, columns);
 }
 
 int partition_describe_run(struct cli *cli)

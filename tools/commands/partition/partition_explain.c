@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "tools/cli/output.h"
 #include "tools/cli/quantity.h"
+#include "tools/cli/row.h"
 #include "tools/commands/partition/diagnosis.h"
 #include "tools/commands/partition/partition_command.h"
 
@@ -103,9 +104,8 @@ static void explain(const struct cli *cli, const json_t *named,
     json_t *rows = json_array();
     for (size_t i = 0; i < json_array_size(named); i++) {
         const json_t *one = json_array_get(named, i);
-        json_t *row = diagnosis_of(
-            diagnosis,
-            (int32_t)json_integer_value(json_object_get(one, "partition")));
+        json_t *row =
+            diagnosis_of(diagnosis, (int32_t)row_integer(one, "partition"));
         json_object_set(row, "topic", json_object_get(one, "topic"));
         json_array_append_new(rows, row);
     }

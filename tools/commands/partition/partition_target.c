@@ -2,14 +2,14 @@
 
 #include <stdio.h>
 
+#include "tools/cli/row.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_command.h"
 
 static int reject(const struct cli *cli, const json_t *row, const char *why)
 {
     return cli_fail(cli, EXIT_REFUSED, "Partition %s/%d: %s.",
-                    json_string_value(json_object_get(row, "topic")),
-                    (int)json_integer_value(json_object_get(row, "partition")),
+                    row_text(row, "topic"), (int)row_integer(row, "partition"),
                     why);
 }
 
@@ -24,8 +24,8 @@ static int reject_broker(const struct cli *cli, const json_t *row, int32_t id,
 const struct metadata_response_partition *partition_of_row(
     const struct nodes *nodes, const json_t *row)
 {
-    const char *name = json_string_value(json_object_get(row, "topic"));
-    json_int_t index = json_integer_value(json_object_get(row, "partition"));
+    const char *name = row_text(row, "topic");
+    json_int_t index = row_integer(row, "partition");
     return nodes_partition(nodes, wire_str_of(name), index);
 }
 

@@ -6,6 +6,7 @@
 #include "metadata/placement/force_recover.h"
 #include "schema/elect_leaders.h"
 #include "tools/cli/output.h"
+#include "tools/cli/row.h"
 #include "tools/client/loop.h"
 #include "tools/client/request.h"
 
@@ -15,20 +16,9 @@
  * election. */
 #define ELECTION_MS 8000
 
-static const char *text(const json_t *object, const char *key)
-{
-    const char *value = json_string_value(json_object_get(object, key));
-    return value == NULL ? "" : value;
-}
-
-static int number(const json_t *object, const char *key)
-{
-    return (int)json_integer_value(json_object_get(object, key));
-}
-
 bool salvage_state_is(const json_t *row, const char *state)
 {
-    return strcmp(text(row, "state"), state) == 0;
+    return row_is(row, "state", state);
 }
 
 static void set_state(json_t *row, const char *state, json_t *why)
@@ -76,9 +66,9 @@ static bool pause_before(int64_t deadline_ms)
 static bool request_once(const struct cli *cli, json_t *row,
                          const json_t *replica, enum salvage_mode mode)
 {
-    int32_t partition = number(row, "partition");
+    int32_t partition = (int)row_integer(row, "partition");
     struct elect_leaders_request_topic_partition topic = {
-        .topic = wire_str_of(text(row, "topic")),
+        .topic = wire_str_of(row_text(row, "topic")),
         .partitions = &partition,
         .n_partitions = 1};
     struct elect_leaders_request in = {
@@ -87,7 +77,7 @@ static bool request_once(const struct cli *cli, json_t *row,
         .n_topic_partitions = 1};
     struct elect_leaders_response out;
     const struct client_request call = {.cli = cli,
-                                        .address = text(replica, "address"),
+                                        .address = row_text(replica, "address"),
                                         .api = API_ELECT_LEADERS,
                                         .version = ELECT_VERSION};
     bool again = false;
@@ -103,8 +93,7 @@ static bool request_once(const struct cli *cli, json_t *row,
             json_object_set_new(
                 row, "error",
                 p->error_message.n > 0
-                    ? output_bytes(p->error_message.p,
-                                   (size_t)p->error_message.n)
+                    ? output_wire(p->error_message)
                     : json_string(kafka_error_name(p->error_code)));
         }
     }
@@ -153,22 +142,23 @@ static void await(const struct cli *cli, json_t *rows,
 static void set_corrupt(const struct cli *cli, json_t *row,
                         const json_t *current, const json_t *replica)
 {
-    const char *remedy = text(current, "error");
+    const char *remedy = row_text(current, "error");
     if (remedy[0] == '\0') {
         remedy = cli_has(cli, "drop-corrupt") && !cli_has(cli, "dry-run")
                      ? "The data could not be dropped; see the broker's log."
                      : "With --drop-corrupt, only that data is given up.";
     }
-    set_state(row, "corrupt",
-              json_sprintf(
-                  "Broker %d has %s that no other replica can replace. %s",
-                  number(replica, "node"), text(replica, "problem"), remedy));
+    set_state(
+        row, "corrupt",
+        json_sprintf("Broker %d has %s that no other replica can replace. %s",
+                     (int)row_integer(replica, "node"),
+                     row_text(replica, "problem"), remedy));
     json_object_set_new(row, "dropped", json_null());
 }
 
 static void add_dropped(json_t *row, const char *what)
 {
-    const char *before = text(row, "dropped");
+    const char *before = row_text(row, "dropped");
     json_object_set_new(
         row, "dropped",
         json_sprintf("%s%s%s", what, before[0] == '\0' ? "" : ", and ",
@@ -182,22 +172,21 @@ static void add_dropped(json_t *row, const char *what)
  * replica has lost the checkpoint that listed them. */
 static json_t *describe_stranded(const json_t *row)
 {
-    json_int_t from = json_integer_value(json_object_get(row, "lost_from"));
+    json_int_t from = row_integer(row, "lost_from");
     json_int_t most = from;
     int node = -1;
     for (size_t i = 0; replica_at(row, i) != NULL; i++) {
         const json_t *replica = replica_at(row, i);
-        json_int_t end =
-            json_integer_value(json_object_get(replica, "stranded_end"));
+        json_int_t end = row_integer(replica, "stranded_end");
         if (end < 0) {
             return json_sprintf(
                 "all records after the corrupt part of the WAL or checkpoint "
                 "of broker %d, even intact ones",
-                number(replica, "node"));
+                (int)row_integer(replica, "node"));
         }
         if (end > most) {
             most = end;
-            node = number(replica, "node");
+            node = (int)row_integer(replica, "node");
         }
     }
     return node < 0 ? NULL
@@ -220,7 +209,7 @@ static bool accept_stranded(const struct cli *cli, json_t *row)
         json_object_set_new(row, "stranded", what);
         return true;
     }
-    const char *other = text(row, "why");
+    const char *other = row_text(row, "why");
     set_state(row, "corrupt",
               json_sprintf("Recovery would lose %s. To accept that, copy the "
                            "replica's directory and use --drop-corrupt.%s%s",
@@ -262,7 +251,7 @@ static void rebuild(const struct cli *cli, json_t *rows)
                 row, "dropped",
                 json_sprintf("what was in corrupt or missing files; see the "
                              "log of broker %d",
-                             number(replica_at(row, 0), "node")));
+                             (int)row_integer(replica_at(row, 0), "node")));
             request(cli, row, replica_at(row, 0), SALVAGE_DROP);
         }
     }
@@ -312,7 +301,7 @@ static void drop_corrupt(const struct cli *cli, json_t *rows)
     {
         const json_t *corrupt = find_replica(row, REPLICA_CORRUPT);
         if (corrupt != NULL) {
-            add_dropped(row, text(corrupt, "problem"));
+            add_dropped(row, row_text(corrupt, "problem"));
             request_each(cli, row, REPLICA_CORRUPT, SALVAGE_DROP);
         }
     }
@@ -331,11 +320,11 @@ static void conclude(const struct cli *cli, json_t *row, const json_t *current)
     } else if (cli_has(cli, "dry-run")) {
         return;
     } else if (leader_of(current) == NULL ||
-               text(current, "error")[0] != '\0') {
+               row_text(current, "error")[0] != '\0') {
         set_state(row, "unknown",
                   json_sprintf("The segments could not be verified. %s",
-                               text(current, "error")));
-    } else if (text(current, "dropped")[0] != '\0') {
+                               row_text(current, "error")));
+    } else if (row_text(current, "dropped")[0] != '\0') {
         json_object_set(row, "dropped", json_object_get(current, "dropped"));
         set_state(row, "recovered", json_null());
     }
@@ -352,8 +341,8 @@ void salvage_verify(const struct cli *cli, json_t *rows)
         if (dry) {
             (void)accept_stranded(cli, row);
         } else if (salvage_state_is(row, "recovered") &&
-                   text(row, "stranded")[0] != '\0') {
-            add_dropped(row, text(row, "stranded"));
+                   row_text(row, "stranded")[0] != '\0') {
+            add_dropped(row, row_text(row, "stranded"));
         }
         json_object_del(row, "stranded");
         if (salvage_state_is(row, "recovered") ||

@@ -2,12 +2,12 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "metadata/placement/force_recover.h"
 #include "partition/partition.h"
 #include "schema/describe_quorum.h"
+#include "tools/cli/row.h"
 #include "tools/commands/partition/move_state.h"
 #include "tools/query/nodes.h"
 #include "tools/cli/output.h"
@@ -15,28 +15,11 @@
 
 #define QUORUM_VERSION 2
 
-static json_t *time_json(int64_t ms)
-{
-    char text[sizeof "2026-01-01T00:00:00Z"];
-    time_t s = (time_t)(ms / 1000);
-    struct tm utc;
-    if (ms < 0 || gmtime_r(&s, &utc) == NULL ||
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc) == 0) {
-        return json_null();
-    }
-    return json_string(text);
-}
-
-static json_int_t number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static bool is_longer(const json_t *a, const json_t *b)
 {
-    return number(a, "term") > number(b, "term") ||
-           (number(a, "term") == number(b, "term") &&
-            number(a, "end") > number(b, "end"));
+    return row_integer(a, "term") > row_integer(b, "term") ||
+           (row_integer(a, "term") == row_integer(b, "term") &&
+            row_integer(a, "end") > row_integer(b, "end"));
 }
 
 static const char *const conditions[] = {[REPLICA_USABLE] = "usable",
@@ -46,8 +29,7 @@ static const char *const conditions[] = {[REPLICA_USABLE] = "usable",
 
 bool survivor_is(const json_t *replica, enum replica_condition condition)
 {
-    const char *name = json_string_value(json_object_get(replica, "condition"));
-    return name != NULL && strcmp(name, conditions[condition]) == 0;
+    return row_is(replica, "condition", conditions[condition]);
 }
 
 /* Whether replica `a` would be a better leader than `b`. An unusable replica is
@@ -55,11 +37,12 @@ bool survivor_is(const json_t *replica, enum replica_condition condition)
  * most of its files. */
 static bool has_more(const json_t *a, const json_t *b)
 {
-    bool larger = number(a, "bytes") > number(b, "bytes");
+    bool larger = row_integer(a, "bytes") > row_integer(b, "bytes");
     if (survivor_is(a, REPLICA_UNUSABLE)) {
         return survivor_is(b, REPLICA_UNUSABLE)
-                   ? larger || (number(a, "bytes") == number(b, "bytes") &&
-                                is_longer(a, b))
+                   ? larger ||
+                         (row_integer(a, "bytes") == row_integer(b, "bytes") &&
+                          is_longer(a, b))
                    : larger && is_longer(a, b);
     }
     return survivor_is(b, REPLICA_UNUSABLE) ? !has_more(b, a) : is_longer(a, b);
@@ -83,14 +66,12 @@ static void add_replica(json_t *row, const struct node *node,
                     (int)p->leader_epoch, "end",
                     (json_int_t)p->current_voters->log_end_offset, "committed",
                     (json_int_t)p->high_watermark, "last_record",
-                    time_json(p->current_voters->last_caught_up_timestamp));
+                    output_time(p->current_voters->last_caught_up_timestamp));
     json_object_set_new(one, "address", output_text(node->address));
     json_object_set_new(one, "leads", json_boolean(p->leader_id == node->id));
     json_object_set_new(
         one, "problem",
-        p->error_message.n > 0
-            ? output_bytes(p->error_message.p, (size_t)p->error_message.n)
-            : json_null());
+        p->error_message.n > 0 ? output_wire(p->error_message) : json_null());
     if (has_condition) {
         json_object_set_new(one, "condition",
                             json_string(conditions[p->observers->replica_id]));
@@ -127,16 +108,14 @@ static bool query_broker(const struct cli *cli, const struct node *node,
     in.n_topics = (int32_t)n;
     for (size_t i = 0; i < n; i++) {
         const json_t *row = json_array_get(rows, i);
-        const char *topic = json_string_value(json_object_get(row, "topic"));
-        size_t size = strlen(topic) + 2;
-        char *name = arena_alloc(&arena, size);
-        snprintf(name, size, "%c%s", RECOVER_ASKS, topic);
-        in.topics[i].topic_name = wire_str_of(name);
+        const char *topic = row_text(row, "topic");
+        in.topics[i].topic_name =
+            wire_str_of(arena_printf(&arena, "%c%s", RECOVER_ASKS, topic));
         in.topics[i].partitions =
             arena_array(&arena, 1, sizeof *in.topics[i].partitions);
         in.topics[i].n_partitions = 1;
         in.topics[i].partitions->partition_index =
-            (int32_t)number(row, "partition");
+            (int32_t)row_integer(row, "partition");
     }
     bool ok = client_request(&call, &in, &arena, &out);
     if (ok) {

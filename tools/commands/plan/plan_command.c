@@ -74,13 +74,7 @@ int plan_list_run(struct cli *cli)
     {
         json_object_del(plan, "rows");
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(plans);
-    } else if (json_array_size(plans) == 0) {
-        printf("No replica moves are pending.\n");
-    } else {
-        output_table(cli, plans, columns);
-    }
+    output_rows_or(cli, plans, columns, "No replica moves are pending.\n");
     json_decref(plans);
     return status;
 }
@@ -141,10 +135,8 @@ static int change(const struct cli *cli, const char *key, const char *value,
     const struct broker_setting setting = {key, value};
     int status = broker_set(cli, -1, &setting, 1);
     if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
-        json_t *told = json_pack("{s:s, s:s?, s:b}", "key", key, "value", value,
-                                 "done", !cli_has(cli, "dry-run"));
-        output_json(told);
-        json_decref(told);
+        output_json_new(json_pack("{s:s, s:s?, s:b}", "key", key, "value",
+                                  value, "done", !cli_has(cli, "dry-run")));
     } else if (status == EXIT_DONE) {
         printf("%s%s\n", cli_has(cli, "dry-run") ? "(dry run) " : "", sentence);
     }
@@ -267,10 +259,8 @@ int plan_cancel_run(struct cli *cli)
                      ? permissions_to_alter(cli, EXIT_REFUSED)
                      : partition_move_cancel(cli, back);
     }
-    if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
-        output_json(back);
-    } else if (status == EXIT_DONE) {
-        output_table(cli, back, columns);
+    if (status == EXIT_DONE) {
+        output_rows(cli, back, columns);
     }
     json_decref(back);
     json_decref(plans);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tools/cli/row.h"
 #include "tools/client/client.h"
 #include "tools/client/loop.h"
 #include "tools/commands/partition/move_watch.h"
@@ -97,25 +98,6 @@ static void add_drains(json_t *plans, const struct nodes *nodes, json_t *moving)
     }
 }
 
-static json_t *numbers(const int32_t *list, int n)
-{
-    json_t *out = json_array();
-    for (int i = 0; i < n; i++) {
-        json_array_append_new(out, json_integer(list[i]));
-    }
-    return out;
-}
-
-static bool is_in_sync(const struct metadata_response_partition *p, int32_t id)
-{
-    for (int i = 0; i < p->n_isr_nodes; i++) {
-        if (p->isr_nodes[i] == id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 json_t *plans_behind(const struct nodes *nodes, int32_t id)
 {
     const struct metadata_response *m = &nodes->metadata;
@@ -124,19 +106,16 @@ json_t *plans_behind(const struct nodes *nodes, int32_t id)
         for (int i = 0; i < m->topics[t].n_partitions; i++) {
             const struct metadata_response_partition *p =
                 &m->topics[t].partitions[i];
-            bool has = false;
-            for (int k = 0; k < p->n_replica_nodes; k++) {
-                has = has || p->replica_nodes[k] == id;
-            }
-            if (!has || is_in_sync(p, id)) {
+            if (!nodes_among(p->replica_nodes, p->n_replica_nodes, id) ||
+                nodes_among(p->isr_nodes, p->n_isr_nodes, id)) {
                 continue;
             }
             json_t *row =
                 json_pack("{s:s%, s:i, s:o, s:o, s:s}", "topic",
                           m->topics[t].name.p, (size_t)m->topics[t].name.n,
                           "partition", (int)p->partition_index, "from",
-                          numbers(p->isr_nodes, p->n_isr_nodes), "to",
-                          numbers(&id, 1), "state", "behind");
+                          output_ids(p->isr_nodes, p->n_isr_nodes), "to",
+                          output_ids(&id, 1), "state", "behind");
             json_array_append_new(rows, row);
         }
     }
@@ -182,10 +161,8 @@ static void sum_up(json_t *plan, bool paused)
         n_waiting += why != NULL;
         n_held += held;
         if (first) {
-            snprintf(text, sizeof text, "%s/%d: %s",
-                     json_string_value(json_object_get(row, "topic")),
-                     (int)json_integer_value(json_object_get(row, "partition")),
-                     why);
+            snprintf(text, sizeof text, "%s/%d: %s", row_text(row, "topic"),
+                     (int)row_integer(row, "partition"), why);
         }
     }
     if (n_waiting > 1) {
@@ -273,7 +250,7 @@ static void add_rate(json_t *now, const json_t *before, int64_t ms)
     json_int_t copied = json_integer_value(had) - json_integer_value(left);
     /* Report a rate only while a move is in progress, because retention and
      * flushing also change the sizes of partitions. */
-    bool moves = json_integer_value(json_object_get(now, "moving")) > 0;
+    bool moves = row_integer(now, "moving") > 0;
     json_int_t rate = moves && copied > 0 ? copied * 1000 / ms : 0;
     json_object_set_new(now, "rate", json_integer(rate));
     json_object_set_new(
@@ -288,8 +265,7 @@ json_t *plans_find(json_t *plans, const char *name)
     json_t *plan;
     json_array_foreach(plans, i, plan)
     {
-        if (strcmp(json_string_value(json_object_get(plan, "plan")), name) ==
-            0) {
+        if (row_is(plan, "plan", name)) {
             return plan;
         }
     }
@@ -302,7 +278,7 @@ static void add_rates(json_t *plans, json_t *before, int64_t ms)
     json_t *plan;
     json_array_foreach(plans, i, plan)
     {
-        const char *name = json_string_value(json_object_get(plan, "plan"));
+        const char *name = row_text(plan, "plan");
         json_t *had = plans_find(before, name);
         if (had != NULL) {
             add_rate(plan, had, ms);
@@ -310,23 +286,10 @@ static void add_rates(json_t *plans, json_t *before, int64_t ms)
     }
 }
 
-/* The sum of a field over all plans. */
-static json_int_t sum_of(const json_t *plans, const char *key)
-{
-    json_int_t sum = 0;
-    for (size_t i = 0; i < json_array_size(plans); i++) {
-        sum +=
-            json_integer_value(json_object_get(json_array_get(plans, i), key));
-    }
-    return sum;
-}
-
 static bool any_moves(const json_t *plans)
 {
     for (size_t i = 0; i < json_array_size(plans); i++) {
-        const json_t *state =
-            json_object_get(json_array_get(plans, i), "state");
-        if (strcmp(json_string_value(state), "moving") == 0) {
+        if (row_is(json_array_get(plans, i), "state", "moving")) {
             return true;
         }
     }
@@ -348,7 +311,7 @@ json_t *plans_query(const struct cli *cli, bool rates, int *status)
         add_rates(plans, before, now - looked);
         json_decref(before);
         looked = now;
-        json_int_t rate = sum_of(plans, "rate");
+        json_int_t rate = row_sum(plans, "rate");
         slowest = rate < slowest ? rate : slowest;
         fastest = rate > fastest ? rate : fastest;
         bool steady = fastest - slowest < fastest / 100 * STEADY_PERCENT;

@@ -193,13 +193,7 @@ static void print_rows(const struct cli *cli, json_t *rows)
         {"FROM", "from", false, false},
         warns ? warning : (struct output_column){0},
         {0}};
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (json_array_size(rows) > 0) {
-        output_table(cli, rows, columns);
-    } else {
-        printf("No matching ACLs.\n");
-    }
+    output_rows_or(cli, rows, columns, "No matching ACLs.\n");
 }
 
 /* ---- allow, deny --------------------------------------------------------- */

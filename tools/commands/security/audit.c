@@ -36,18 +36,13 @@ static json_t *time_of(int64_t ms)
     return json_string(whole);
 }
 
-static json_t *bytes_of(struct wire_str s)
-{
-    return output_bytes(s.p, s.n < 0 ? 0 : (size_t)s.n);
-}
-
 static json_t *row_of(const struct describe_audit_response_event *e)
 {
     return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "time",
-                     time_of(e->time_ms), "user", bytes_of(e->user), "from",
-                     bytes_of(e->address), "action", bytes_of(e->action),
-                     "resource", bytes_of(e->resource), "detail",
-                     bytes_of(e->detail), "entry", (json_int_t)e->index);
+                     time_of(e->time_ms), "user", output_wire(e->user), "from",
+                     output_wire(e->address), "action", output_wire(e->action),
+                     "resource", output_wire(e->resource), "detail",
+                     output_wire(e->detail), "entry", (json_int_t)e->index);
 }
 
 static void print_events(const struct cli *cli, json_t *rows)
@@ -61,13 +56,7 @@ static void print_events(const struct cli *cli, json_t *rows)
         {"DETAIL", "detail", false, false},
         {"ENTRY", "entry", true, true},
         {0}};
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (json_array_size(rows) > 0) {
-        output_table(cli, rows, columns);
-    } else {
-        printf("No audit events.\n");
-    }
+    output_rows_or(cli, rows, columns, "No audit events.\n");
 }
 
 int audit_run(struct cli *cli)

@@ -90,8 +90,7 @@ static json_t *name_of(const struct describe_client_quotas_response_entry *e,
     for (int i = 0; i < e->n_entity; i++) {
         struct wire_str name = e->entity[i].entity_name;
         if (wire_str_is(e->entity[i].entity_type, type)) {
-            return name.n < 0 ? json_string(DEFAULT)
-                              : output_bytes(name.p, (size_t)name.n);
+            return name.n < 0 ? json_string(DEFAULT) : output_wire(name);
         }
     }
     return json_null();
@@ -122,20 +121,13 @@ static void print_quotas(const struct cli *cli,
                 rows, json_pack("{s:o, s:o, s:o, s:o, s:o}", "user",
                                 name_of(e, "user"), "client_id",
                                 name_of(e, "client-id"), "ip", name_of(e, "ip"),
-                                "key",
-                                output_bytes(e->values[k].key.p,
-                                             (size_t)e->values[k].key.n),
-                                "value", number(e->values[k].value)));
+                                "key", output_wire(e->values[k].key), "value",
+                                number(e->values[k].value)));
         }
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (json_array_size(rows) > 0) {
-        output_table(cli, rows, columns);
-    } else {
-        bool any = !cli_has(cli, "user") && !cli_has(cli, "client-id");
-        printf("%s\n", any ? "No quotas are set." : "No matching quotas.");
-    }
+    bool any = !cli_has(cli, "user") && !cli_has(cli, "client-id");
+    output_rows_or(cli, rows, columns,
+                   any ? "No quotas are set.\n" : "No matching quotas.\n");
     json_decref(rows);
 }
 
@@ -264,16 +256,12 @@ static void print_changed(const struct cli *cli,
     for (int i = 0; i < entry->n_ops; i++) {
         const struct alter_client_quotas_request_op *op = &entry->ops[i];
         json_array_append_new(
-            rows, json_pack("{s:o, s:o, s:b}", "key",
-                            output_bytes(op->key.p, (size_t)op->key.n), "value",
-                            op->remove ? json_null() : number(op->value),
-                            "changed", !idle[i] && !cli_has(cli, "dry-run")));
+            rows,
+            json_pack("{s:o, s:o, s:b}", "key", output_wire(op->key), "value",
+                      op->remove ? json_null() : number(op->value), "changed",
+                      !idle[i] && !cli_has(cli, "dry-run")));
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else {
-        output_table(cli, rows, columns);
-    }
+    output_rows(cli, rows, columns);
     json_decref(rows);
 }
 

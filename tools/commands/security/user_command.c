@@ -204,10 +204,8 @@ int user_create_run(struct cli *cli)
     int status = change(cli, &request);
     arena_free(&arena);
     if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
-        json_t *told =
-            json_pack("{s:o, s:b}", "user", output_text(user), "created", true);
-        output_json(told);
-        json_decref(told);
+        output_json_new(json_pack("{s:o, s:b}", "user", output_text(user),
+                                  "created", true));
     } else if (status == EXIT_DONE) {
         cli_print(stdout, "%s", user);
         printf(": password set.\n");
@@ -226,8 +224,7 @@ static json_t *row_of(
         json_array_append_new(mechanisms,
                               json_string(name == NULL ? "unknown" : name));
     }
-    return json_pack("{s:o, s:o}", "user",
-                     output_bytes(user->user.p, (size_t)user->user.n),
+    return json_pack("{s:o, s:o}", "user", output_wire(user->user),
                      "mechanisms", mechanisms);
 }
 
@@ -237,13 +234,7 @@ static void print_users(const struct cli *cli, json_t *rows)
         {"USER", "user", false, false},
         {"MECHANISMS", "mechanisms", false, false},
         {0}};
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (json_array_size(rows) > 0) {
-        output_table(cli, rows, columns);
-    } else {
-        printf("The cluster has no SCRAM users.\n");
-    }
+    output_rows_or(cli, rows, columns, "The cluster has no SCRAM users.\n");
 }
 
 int user_list_run(struct cli *cli)

@@ -160,24 +160,18 @@ static size_t merge_and_sort(struct row *rows, size_t n, enum top_order order)
     return kept;
 }
 
-static json_t *text_json(struct wire_str s)
-{
-    return s.n < 0 ? json_null()
-                   : output_bytes(s.n > 0 ? s.p : "", (size_t)s.n);
-}
-
 static json_t *client_json(const struct row *r)
 {
     return json_pack(
-        "{s:o, s:o, s:o, s:o, s:o, s:o}", "user", text_json(r->names[0]),
-        "client_id", text_json(r->names[1]), "host", text_json(r->names[2]),
+        "{s:o, s:o, s:o, s:o, s:o, s:o}", "user", output_wire(r->names[0]),
+        "client_id", output_wire(r->names[1]), "host", output_wire(r->names[2]),
         "requests", quantity_rounded(r->requests), "throttled_percent",
-        quantity_rounded(r->throttled), "quota", text_json(r->quota));
+        quantity_rounded(r->throttled), "quota", output_wire(r->quota));
 }
 
 static json_t *topic_json(const struct row *r)
 {
-    return json_pack("{s:o}", "topic", text_json(r->names[0]));
+    return json_pack("{s:o}", "topic", output_wire(r->names[0]));
 }
 
 static json_t *broker_json(const struct row *r)

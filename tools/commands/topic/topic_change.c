@@ -42,10 +42,9 @@ static int print_added(const struct cli *cli, int before, int after)
     const char *name = cli_argument(cli, 0);
     bool dry = cli_has(cli, "dry-run");
     if (cli_output(cli) == OUTPUT_JSON) {
-        json_t *row = json_pack("{s:s, s:i, s:i, s:b}", "topic", name, "before",
-                                before, "after", after, "done", !dry);
-        output_json(row);
-        json_decref(row);
+        output_json_new(json_pack("{s:s, s:i, s:i, s:b}", "topic", name,
+                                  "before", before, "after", after, "done",
+                                  !dry));
     } else {
         printf("%s: the partition count %s from %d to %d\n", name,
                dry ? "would increase" : "increased", before, after);
@@ -207,11 +206,7 @@ static int print_trimmed(const struct cli *cli,
         json_array_append_new(rows, trim_row(p, starts->elems[i].offset,
                                              !cli_has(cli, "dry-run")));
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (failed < list->cnt) {
-        output_table(cli, rows, columns);
-    }
+    output_rows_or(cli, rows, columns, "");
     json_decref(rows);
     int status = tell_failed(cli, starts, list, failed);
     return failed > 0 && failed < list->cnt ? EXIT_PARTLY : status;

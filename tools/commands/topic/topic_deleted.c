@@ -1,7 +1,6 @@
 #include "tools/commands/topic/topic_deleted.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "base/kafka_error.h"
 #include "schema/list_deleted_topics.h"
@@ -101,16 +100,6 @@ static int request_list(const struct cli *cli, const char *name,
 }
 
 /* ---- list ---------------------------------------------------------------- */
-static json_t *time_json(int64_t ms)
-{
-    char text[40];
-    time_t seconds = (time_t)(ms / 1000);
-    struct tm tm;
-    bool valid = gmtime_r(&seconds, &tm) != NULL &&
-                 strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &tm) > 0;
-    return valid ? json_string(text) : json_null();
-}
-
 static void print_list(const struct cli *cli,
                        const struct list_deleted_topics_response *list)
 {
@@ -127,16 +116,11 @@ static void print_list(const struct cli *cli,
         json_array_append_new(
             rows,
             json_pack("{s:o, s:i, s:o, s:o, s:o}", "topic",
-                      output_bytes(t->name.p, (size_t)t->name.n), "partitions",
-                      (int)t->partitions, "deleted", time_json(t->deleted_ms),
-                      "kept_until", time_json(t->purge_ms), "id",
-                      id_json(&t->topic_id)));
+                      output_wire(t->name), "partitions", (int)t->partitions,
+                      "deleted", output_time(t->deleted_ms), "kept_until",
+                      output_time(t->purge_ms), "id", id_json(&t->topic_id)));
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else {
-        output_table(cli, rows, columns);
-    }
+    output_rows(cli, rows, columns);
     json_decref(rows);
 }
 
@@ -157,11 +141,9 @@ static void print_undeleted(const struct cli *cli, const struct uuid *id)
     const char *name = cli_argument(cli, 0);
     bool dry = cli_has(cli, "dry-run");
     if (cli_output(cli) == OUTPUT_JSON) {
-        json_t *row = json_pack("{s:s, s:s, s:o, s:b}", "topic", name, "as",
-                                cli_value(cli, "as", name), "id", id_json(id),
-                                "undeleted", !dry);
-        output_json(row);
-        json_decref(row);
+        output_json_new(json_pack("{s:s, s:s, s:o, s:b}", "topic", name, "as",
+                                  cli_value(cli, "as", name), "id", id_json(id),
+                                  "undeleted", !dry));
     } else {
         printf("%s %sundeleted%s%s\n", name, dry ? "would be " : "",
                cli_has(cli, "as") ? " as " : "", cli_value(cli, "as", ""));

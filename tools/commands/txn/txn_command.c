@@ -11,6 +11,7 @@
 #include "schema/describe_transactions.h"
 #include "schema/init_producer_id.h"
 #include "schema/list_transactions.h"
+#include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/query/merged_list.h"
 #include "tools/commands/node/node_command.h"
@@ -108,11 +109,7 @@ static int list_all(struct cli *cli)
         return status;
     }
     rows = output_sorted(rows, "transaction");
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else {
-        output_table(cli, rows, columns);
-    }
+    output_rows(cli, rows, columns);
     json_decref(rows);
     return merged_list_status(cli, &g);
 }
@@ -190,21 +187,17 @@ static void print_transaction(const struct cli *cli, json_t *row)
         return;
     }
     cli_print(stdout, "%s: %s, producer %lld epoch %d, coordinator %d",
-              cli_argument(cli, 0),
-              json_string_value(json_object_get(row, "state")),
-              (long long)json_integer_value(json_object_get(row, "producer")),
-              (int)json_integer_value(json_object_get(row, "epoch")),
-              (int)json_integer_value(json_object_get(row, "coordinator")));
+              cli_argument(cli, 0), row_text(row, "state"),
+              (long long)row_integer(row, "producer"),
+              (int)row_integer(row, "epoch"),
+              (int)row_integer(row, "coordinator"));
     if (json_is_integer(seconds)) {
         printf(", open for %lld s (timeout %g s)",
                (long long)json_integer_value(seconds),
                json_number_value(json_object_get(row, "timeout")));
     }
     printf("\n");
-    if (json_array_size(json_object_get(row, "partitions")) > 0) {
-        printf("\n");
-        output_table(cli, json_object_get(row, "partitions"), columns);
-    }
+    output_section(cli, json_object_get(row, "partitions"), columns);
 }
 
 int txn_describe_run(struct cli *cli)
@@ -367,11 +360,7 @@ static int abort_named(struct cli *cli)
     if (status != EXIT_DONE && json_array_size(rows) > 0) {
         status = EXIT_PARTLY;
     }
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (json_array_size(rows) > 0) {
-        output_table(cli, rows, columns);
-    }
+    output_rows_or(cli, rows, columns, "");
     json_decref(rows);
     return status;
 }

@@ -5,7 +5,6 @@
  * repeated. */
 #include "tools/commands/txn/txn_hanging.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,11 +14,13 @@
 #include "base/mem.h"
 #include "schema/describe_producers.h"
 #include "schema/write_txn_markers.h"
+#include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/cli/output.h"
 #include "tools/commands/txn/txn_call.h"
 #include "tools/query/permissions.h"
+#include "tools/query/where.h"
 
 #define STATE_TOPIC "__transaction_state"
 
@@ -42,25 +43,14 @@ static struct place place_read(const struct cli *cli)
                         : -1,
     };
     const char *text = cli_value(cli, "partition", "");
-    const char *slash = strrchr(text, '/');
+    size_t n;
     cli_once(cli, "partition");
-    size_t n = slash != NULL ? (size_t)(slash - text) : strlen(text);
-    if (n >= sizeof at.topic || (slash != NULL && n == 0)) {
+    at.partition = where_split_partition(cli, text, &n);
+    if (n >= sizeof at.topic || (at.partition >= 0 && n == 0)) {
         cli_usage(cli, "Invalid partition \"%s\": expected TOPIC/NUMBER.",
                   text);
     }
     memcpy(at.topic, text, n);
-    if (slash != NULL) {
-        char *end;
-        errno = 0;
-        long number = strtol(slash + 1, &end, 10);
-        if (end == slash + 1 || *end != '\0' || errno != 0 || number < 0 ||
-            number > INT32_MAX) {
-            cli_usage(cli, "Invalid partition \"%s\": expected TOPIC/NUMBER.",
-                      text);
-        }
-        at.partition = (int32_t)number;
-    }
     if (at.first >= 0 && at.partition < 0) {
         cli_usage(cli,
                   "--first requires a single partition: --partition TOPIC/N.");
@@ -186,9 +176,8 @@ static bool has_partition(
     const struct describe_transactions_response_transaction_state *t,
     const json_t *row)
 {
-    const char *name = json_string_value(json_object_get(row, "topic"));
-    json_int_t partition =
-        json_integer_value(json_object_get(row, "partition"));
+    const char *name = row_text(row, "topic");
+    json_int_t partition = row_integer(row, "partition");
     for (int i = 0; i < t->n_topics; i++) {
         for (int k = 0; k < t->topics[i].n_partitions; k++) {
             if (wire_str_is(t->topics[i].topic, name) &&
@@ -216,8 +205,7 @@ static bool mark_known(const struct cli *cli, struct wire_str id, json_t *rows)
             &out.transaction_states[0];
         json_array_foreach(rows, i, row)
         {
-            if (json_integer_value(json_object_get(row, "producer")) ==
-                    t->producer_id &&
+            if (row_integer(row, "producer") == t->producer_id &&
                 has_partition(t, row)) {
                 json_object_set_new(row, "transaction", txn_text(id));
             }
@@ -237,7 +225,7 @@ static bool query_coordinators(const struct cli *cli, const struct nodes *nodes,
     int64_t *ids = mem_alloc((n + 1) * sizeof *ids);
     json_array_foreach(rows, i, row)
     {
-        ids[i] = json_integer_value(json_object_get(row, "producer"));
+        ids[i] = row_integer(row, "producer");
     }
     list_transactions_request_init(&in);
     in.duration_filter = -1;
@@ -445,14 +433,9 @@ static const struct output_column aborted_columns[] = {
 static void print(const struct cli *cli, json_t *rows,
                   const struct output_column *shown)
 {
-    if (cli_output(cli) == OUTPUT_JSON) {
-        output_json(rows);
-    } else if (json_array_size(rows) > 0) {
-        output_table(cli, rows, shown);
-    } else {
-        printf("No %s transactions.\n",
-               shown == open_columns ? "open" : "hanging");
-    }
+    output_rows_or(cli, rows, shown,
+                   shown == open_columns ? "No open transactions.\n"
+                                         : "No hanging transactions.\n");
 }
 
 bool txn_hanging_selected(const struct cli *cli)
@@ -494,18 +477,15 @@ int txn_hanging_list(struct cli *cli)
 static enum kafka_error write_abort_marker(const struct cli *cli,
                                            const json_t *row)
 {
-    json_int_t coordinator =
-        json_integer_value(json_object_get(row, "coordinator_epoch"));
-    int32_t partition =
-        (int32_t)json_integer_value(json_object_get(row, "partition"));
+    json_int_t coordinator = row_integer(row, "coordinator_epoch");
+    int32_t partition = (int32_t)row_integer(row, "partition");
     struct write_txn_markers_request_topic topic = {
-        .name = wire_str_of(json_string_value(json_object_get(row, "topic"))),
+        .name = wire_str_of(row_text(row, "topic")),
         .partition_indexes = &partition,
         .n_partition_indexes = 1};
     struct write_txn_markers_request_marker marker = {
-        .producer_id = json_integer_value(json_object_get(row, "producer")),
-        .producer_epoch =
-            (int16_t)json_integer_value(json_object_get(row, "epoch")),
+        .producer_id = row_integer(row, "producer"),
+        .producer_epoch = (int16_t)row_integer(row, "epoch"),
         .topics = &topic,
         .n_topics = 1,
         .coordinator_epoch = coordinator < 0 ? 0 : (int32_t)coordinator};
@@ -534,11 +514,6 @@ static enum kafka_error write_abort_marker(const struct cli *cli,
     return error;
 }
 
-static int64_t number_of(const json_t *row, const char *key)
-{
-    return json_integer_value(json_object_get(row, key));
-}
-
 /* Checks again, just before an abort, that the transaction is hanging. The
  * producer may have continued with the same epoch, and the marker would end its
  * new transaction. On false, *status is EXIT_DONE if the transaction was
@@ -546,10 +521,10 @@ static int64_t number_of(const json_t *row, const char *key)
 static bool is_still_hanging(const struct cli *cli, const json_t *row,
                              bool marked, int *status)
 {
-    const char *topic = json_string_value(json_object_get(row, "topic"));
-    struct place at = {.partition = (int32_t)number_of(row, "partition"),
-                       .first = number_of(row, "first"),
-                       .producer = number_of(row, "producer")};
+    const char *topic = row_text(row, "topic");
+    struct place at = {.partition = (int32_t)row_integer(row, "partition"),
+                       .first = row_integer(row, "first"),
+                       .producer = row_integer(row, "producer")};
     int untold = 0;
     snprintf(at.topic, sizeof at.topic, "%s", topic);
     json_t *now = NULL;
@@ -586,8 +561,8 @@ static int abort_one(const struct cli *cli, json_t *row)
     enum kafka_error error;
     int status = EXIT_DONE;
     bool marked = false;
-    const char *topic = json_string_value(json_object_get(row, "topic"));
-    int partition = (int)json_integer_value(json_object_get(row, "partition"));
+    const char *topic = row_text(row, "topic");
+    int partition = (int)row_integer(row, "partition");
     json_object_set_new(row, "state", json_string("open"));
     do {
         if (!is_still_hanging(cli, row, marked, &status)) {
@@ -633,10 +608,8 @@ static int reject_known(const struct cli *cli, json_t *rows)
                 "%s/%d: the transaction at offset %lld is not hanging: it "
                 "belongs to transactional id %s. Use `flotilla txn abort %s` "
                 "to abort it in all its partitions.",
-                json_string_value(json_object_get(row, "topic")),
-                (int)json_integer_value(json_object_get(row, "partition")),
-                (long long)json_integer_value(json_object_get(row, "first")),
-                id, id);
+                row_text(row, "topic"), (int)row_integer(row, "partition"),
+                (long long)row_integer(row, "first"), id, id);
         }
         if (id != NULL) {
             json_array_remove(rows, i);
