@@ -232,9 +232,12 @@ void cursor_free_if_unused(struct cursor *c);
 /* Detaches the cursor until the fault is resolved. `cause` may be NULL. */
 void cursor_fault(struct cursor *c, enum mirror_fault fault, int64_t offset,
                   const char *cause);
-/* On the leader: loads the health, applies the metadata, and stores changes. */
+/* Applies the topic's pause state to c->health. On the leader of a mirror that
+ * is being copied, also loads the partition's stored mirror_health in a new
+ * term, and stores c->health in the partition if it has changed. */
 void health_update(struct cursor *c);
-/* Updates the health after the response to `x` has confirmed the offsets in
+/* Records in c->health how recently the mirror was up to date with the source.
+ * Call it after the response to `x` has confirmed the source's offsets in
  * c->source. */
 void health_observe(struct cursor *c, const struct exchange *x);
 void health_note_uncompared(struct cursor *c);

@@ -87,9 +87,9 @@ static enum kafka_error check_add(const struct voter_call *call,
     return *why == NULL ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
 }
 
-/* A broker that just lost its vote to an added voter may be removed too,
- * because Kafka operators add the new voter before they remove the old
- * voter. */
+/* Checks a RemoveRaftVoter request. It may name a broker that is no longer a
+ * voter: Kafka operators add the new voter before they remove the old one, and
+ * adding a voter may already have replaced the old one. */
 static enum kafka_error check_remove(const struct voter_call *call,
                                      const char **why)
 {

@@ -1,5 +1,6 @@
-/* Writes the runs of a planned round and its image (wal_bypass.h). Runs
- * on the WAL's thread. */
+/* Writes a planned round (wal_bypass.h) on the WAL's thread. Record data goes
+ * directly to the segment files, in runs of whole blocks. The WAL gets one
+ * combined flush without that data, which is built in the buffer `image`. */
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "raft/log/wal_bypass.h"
@@ -15,7 +16,7 @@ struct batch {
     uint8_t *stage;
     uint32_t staged;
     struct env_file_op writes[WAL_BYPASS_RUNS_MAX];
-    /* the image's write, and then an fsync for each file */
+    /* The write of the combined WAL flush, and then an fsync for each file. */
     struct env_file_op syncs[1 + WAL_BYPASS_RUNS_MAX];
     unsigned n_writes, n_files;
 };
@@ -139,7 +140,7 @@ static void stage_prepare(struct wal_bypass *b)
     }
 }
 
-/* ---- the image ----------------------------------------------------------- */
+/* ---- the combined WAL flush ---------------------------------------------- */
 /* Builds the WAL's reference to a bypassed entry, except for its bytes and
  * their checksum. Returns false if the entry must be logged in full. */
 static bool reference_of(const struct wal *wal, const struct wal_candidate *e,
@@ -167,10 +168,10 @@ static bool reference_of(const struct wal *wal, const struct wal_candidate *e,
     return wal_reference_bytes(out) < e->size;
 }
 
-/* Allocates the buffer for the round's WAL flush (the image). The size is an
+/* Allocates the buffer for the round's combined WAL flush. The size is an
  * upper bound: it counts a run check for every entry, but each run needs only
  * one. */
-static void image_reserve(struct wal *wal)
+static void combined_flush_reserve(struct wal *wal)
 {
     struct wal_bypass *b = &wal->bypass;
     uint64_t bytes = b->round.length;
@@ -204,8 +205,9 @@ static void frame_replace(struct wal_frame *frame, struct wal_reference *r,
 
 /* Copies the frames of one flush to `to`, and returns their end. *next is the
  * index of the round's next unprocessed entry. */
-static uint8_t *image_add(const struct wal *wal, const struct wal_flush *flush,
-                          uint32_t *next, uint8_t *to)
+static uint8_t *combined_flush_add(const struct wal *wal,
+                                   const struct wal_flush *flush,
+                                   uint32_t *next, uint8_t *to)
 {
     const struct wal_round *round = &wal->bypass.round;
     const uint8_t *from = flush->data + WAL_FLUSH_HEADER;
@@ -230,17 +232,18 @@ static uint8_t *image_add(const struct wal *wal, const struct wal_flush *flush,
     return to;
 }
 
-static void image_build(struct wal *wal, const struct wal_flush *flush)
+static void combined_flush_build(struct wal *wal, const struct wal_flush *flush)
 {
     struct wal_bypass *b = &wal->bypass;
     uint32_t next = 0;
-    image_reserve(wal);
-    uint8_t *end = image_add(wal, flush, &next, b->image + WAL_FLUSH_HEADER);
+    combined_flush_reserve(wal);
+    uint8_t *end =
+        combined_flush_add(wal, flush, &next, b->image + WAL_FLUSH_HEADER);
     /* Do not read the last flush's `next`, which the shard's thread may be
      * setting. */
     for (uint32_t k = 1; k < b->round.n_flushes; k++) {
         flush = flush->next;
-        end = image_add(wal, flush, &next, end);
+        end = combined_flush_add(wal, flush, &next, end);
     }
     size_t used = (size_t)(end - b->image);
     b->round.image_length = (uint32_t)wal_align(used, WAL_BLOCK);
@@ -250,11 +253,11 @@ static void image_build(struct wal *wal, const struct wal_flush *flush)
     memset(end, 0, b->round.image_length - used);
 }
 
-/* Completes the image's header, and returns the file operation that writes the
- * image. */
-static struct env_file_op image_seal(struct wal_bypass *b,
-                                     const struct wal_flush *first,
-                                     struct wal_flush_header header)
+/* Completes the header of the combined flush, and returns the file operation
+ * that writes the flush to the WAL. */
+static struct env_file_op combined_flush_seal(struct wal_bypass *b,
+                                              const struct wal_flush *first,
+                                              struct wal_flush_header header)
 {
     header.n_frames = b->round.n_frames;
     header.length = b->round.image_length;
@@ -291,10 +294,10 @@ struct wal_round_result wal_bypass_write(struct wal *wal,
      * already written. */
     if (b->round.image_length == 0) {
         written = runs_write(&batch, &b->round);
-        image_build(wal, first);
+        combined_flush_build(wal, first);
     }
     if (written == ERR_OK) {
-        batch.syncs[0] = image_seal(b, first, header);
+        batch.syncs[0] = combined_flush_seal(b, first, header);
         batch_sync(&batch, b->round.runs_first);
     }
     enum err synced = batch_close(&batch), image = batch.syncs[0].status;
