@@ -256,7 +256,9 @@ bool record_json_read(struct record_reader *r, struct json_in json,
          !json_in_int(fields[PARTITION], 0, INT32_MAX, &partition))) {
         return invalid(r, PARTITION, "the number of a partition");
     }
-    if (!r->ignores_timestamp && json_in_is_set(fields[TIMESTAMP]) &&
+    r->has_timestamp =
+        !r->ignores_timestamp && json_in_is_set(fields[TIMESTAMP]);
+    if (r->has_timestamp &&
         !json_in_int(fields[TIMESTAMP], -1, INT64_MAX, &out->timestamp)) {
         return invalid(r, TIMESTAMP, "milliseconds since 1970");
     }

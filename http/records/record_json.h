@@ -28,7 +28,8 @@ struct record_reader {
      * marks binary data, JSON values are compacted, and `value` is optional. */
     bool command_line;
     bool ignores_timestamp;
-    const char *why; /* after a failure: the reason, as a clause */
+    bool has_timestamp; /* after a success: the record gave one, even -1 */
+    const char *why;    /* after a failure: the reason, as a clause */
 };
 bool record_json_read(struct record_reader *r, struct json_in json,
                       struct rest_record *out);

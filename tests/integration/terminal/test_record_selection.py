@@ -78,6 +78,15 @@ def test_timestamp_zero_is_kept_in_input_order(cluster, codec):
     assert "a partition that the topic does not have" in done.stderr
 
 
+@pytest.mark.parametrize("codec", ["none", "zstd"])
+def test_timestamp_minus_one_is_kept_unless_replaced(cluster, codec):
+    topic, options = "untimed-" + codec, f"--keep-timestamps -p 0 -z {codec} "
+    for timestamps, more in ([-1], ""), ([-1, START, -1], ""), ([-1], f"--timestamp {START + 1}"):
+        done = write(cluster, topic, [{"timestamp": t} for t in timestamps], options + more)
+        assert done.returncode == 0, done.stderr
+    assert read(cluster, f"{topic} -e -f '%T '") == [-1, -1, START, -1, START + 1]
+
+
 def test_a_json_value_keeps_an_unpaired_surrogate(cluster):
     records = [{"value": ["\ud83d"]}, {"value": "\ud83d", "value_encoding": "json"}]
     assert write(cluster, "cut", records, "-p 0").returncode == 0

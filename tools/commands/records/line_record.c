@@ -118,7 +118,7 @@ bool line_record_from_json(const char *line, size_t n, struct line_record *r,
     r->key_n = r->key != NULL ? (size_t)record.key.n : 0;
     r->value = record.value.p;
     r->value_n = r->value != NULL ? (size_t)record.value.n : 0;
-    r->timestamp = record.timestamp > 0 ? record.timestamp : 0;
+    r->timestamp = reader.has_timestamp ? record.timestamp : 0;
     if (r->partition == RD_KAFKA_PARTITION_UA) {
         r->partition = record.partition;
     }

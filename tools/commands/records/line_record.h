@@ -18,7 +18,7 @@ struct line_record {
     int32_t partition; /* RD_KAFKA_PARTITION_UA: chosen by the key */
     /* Set by the caller to use the timestamp in the JSON input. */
     bool keeps_timestamp;
-    int64_t timestamp;   /* 0: none */
+    int64_t timestamp;   /* 0: not given; -1: Kafka's "no timestamp" */
     bool zero_timestamp; /* the input has the timestamp 0 */
     struct arena arena;  /* holds the values decoded from JSON */
 };

@@ -157,7 +157,9 @@ static void send_record(struct producing *p, const struct line_record *r)
     /* librdkafka's macro drops the const itself */
     void *key = (void *)(uintptr_t)(other ? p->key : r->key);
     size_t key_n = other ? strlen(p->key) : r->key_n;
-    int64_t timestamp = r->timestamp > 0 ? r->timestamp : p->timestamp;
+    /* The timestamp -1 is kept, unless --timestamp supplies a real one. */
+    int64_t timestamp =
+        r->timestamp > 0 || p->timestamp == 0 ? r->timestamp : p->timestamp;
     do {
         err = rd_kafka_producev(
             p->rk, RD_KAFKA_V_RKT(p->topic), RD_KAFKA_V_PARTITION(r->partition),
