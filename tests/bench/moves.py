@@ -22,7 +22,6 @@ sys.path.insert(0, HERE)
 sys.path.insert(0, os.path.join(HERE, "..", "harness"))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "protocol"))
 from confluent import ck, need_confluent  # noqa: E402
-from harness import run  # noqa: E402
 from launcher import Cluster  # noqa: E402
 from scale import Table  # noqa: E402
 
@@ -76,8 +75,7 @@ class Moves:
         self.cluster = Cluster(options.build, BROKERS, options.port)
 
     def call(self, verb, timeout=3600):
-        return run([self.cluster.binary, *verb.split(), "-b", self.cluster.bootstrap],
-                   timeout=timeout)
+        return self.cluster.call(verb, timeout=timeout)
 
     def plans(self):
         return json.loads(self.call("plan list -o json"))

@@ -22,6 +22,7 @@ from fetch import once
 from harness import (
     Failed,
     Lines,
+    capture,
     die_with_parent,
     expect,
     kcat_is_refused,
@@ -363,7 +364,7 @@ class Logins(Security):
         elif status != 0:
             kcat_is_refused(how, env)
             return
-        done = subprocess.run(command, env=env, capture_output=True, timeout=60)
+        done = capture(command, env=env)
         expect(done.returncode == status, done.stderr.decode()[-600:])
 
     def raw_ticket(self):

@@ -11,16 +11,17 @@ import ssl
 import subprocess
 import tempfile
 import time
-import urllib.request
 
 import access_table
 from harness import (
     LEARNT_S,
     Lines,
+    capture,
     comes_to,
     die_with_parent,
     expect,
     free_ports,
+    http_get,
     kcat_is_refused,
     run,
     text_lines,
@@ -408,12 +409,8 @@ class Security:
 
     def writes(self, how, topic="acl-orders", line=b"x"):
         """None, or what the producer was told."""
-        done = subprocess.run(
-            ["kcat", "-P", "-t", topic, "-X", "acks=all", "-X", "message.timeout.ms=20000", *how],
-            input=line + b"\n",
-            stderr=subprocess.PIPE,
-            timeout=60,
-        )
+        done = capture(["kcat", "-P", "-t", topic, "-X", "acks=all", "-X",
+                        "message.timeout.ms=20000", *how], input=line + b"\n")
         return None if done.returncode == 0 else done.stderr.decode()
 
     def acls_killed(self):
@@ -445,7 +442,7 @@ class Security:
         took = time.monotonic() - begun
         for verb in ("produce", "consume", "latency"):
             command = [self.flotilla, "bench", verb, "acl-orders", *self.as_alice()]
-            done = subprocess.run(command, capture_output=True, timeout=60, check=False)
+            done = capture(command)
             expect(done.returncode == 1 and b"AUTHORIZATION_FAILED" in done.stderr, repr(done))
         self.acl("remove", "alice", "write", "topic:acl-orders")
         expect(self.writes(self.as_alice()) is None, "alice may write again")
@@ -520,7 +517,7 @@ class Security:
             while "throttled" not in line:
                 line = told.next(60)
                 expect(line is not None, "hilda is not told to wait")
-            other = subprocess.run(how["swift"], capture_output=True, timeout=120, check=False)
+            other = capture(how["swift"], timeout=120)
             expect(other.returncode == 0 and b"throttled" not in other.stderr, repr(other))
             expect(slow.poll() is None, "hilda has written all")
         finally:
@@ -564,9 +561,7 @@ class Security:
             ("consume acl-orders -e -g acl-d", dora, 1, "as a member of group acl-d"),
         ):
             begun = time.monotonic()
-            done = subprocess.run(
-                [self.flotilla, *verb.split(), *how], input=b"x\n", capture_output=True, timeout=60
-            )
+            done = capture([self.flotilla, *verb.split(), *how], input=b"x\n")
             said = "%s: status %d: %s" % (verb, done.returncode, done.stderr.decode())
             expect(done.returncode == status and word in said, said)
             expect(time.monotonic() - begun < 15, "%s took long" % verb)
@@ -578,7 +573,7 @@ class Security:
 
         def warned(how, *more):
             health = [self.flotilla, "cluster", "health", "--until-healthy", "--wait", "60"]
-            done = subprocess.run([*health, *more, *how], capture_output=True, timeout=90)
+            done = capture([*health, *more, *how], timeout=90)
             out, said = done.stdout.decode(), done.stderr.decode()
             expect(done.returncode == 0, "status %d: %s%s" % (done.returncode, out, said))
             expect(json.loads(out)["healthy"] if more else out.startswith("healthy: "), out)
@@ -751,9 +746,7 @@ class Security:
                 return s.getpeercert()["serialNumber"]
 
     def expiry(self, i):
-        url = "http://127.0.0.1:%d/metrics" % self.brokers.port_of("admin", i)
-        with urllib.request.urlopen(url, timeout=10) as answer:
-            text = answer.read().decode()
+        text = http_get("127.0.0.1:%d" % self.brokers.port_of("admin", i), "/metrics", 10)
         found = re.search(r'expiry_timestamp_seconds{listener="SSL"} (\S+)', text)
         expect(found, text[:300])
         return (float(found.group(1)) - time.time()) / 86400
@@ -785,8 +778,7 @@ class Security:
         ida = [*admin, "-X", "sasl.username=ida", "-X", "sasl.password=new"]
 
         def said(verb, how):
-            done = subprocess.run([self.flotilla, *verb.split(), *how], input=b"x\n",
-                                  capture_output=True, timeout=60)
+            done = capture([self.flotilla, *verb.split(), *how], input=b"x\n")
             return "%d: %s" % (done.returncode, done.stderr.decode())
 
         for verb, words in (("consume %s -e", "Not authorized to describe"),
@@ -832,7 +824,7 @@ class Security:
         args = [self.flotilla, "server", "--check", "--strict-config"]
         for key, value in dict(s.split("=", 1) for s in (*usual, *settings)).items():
             args += ["-D", key + "=" + value.format(port=port, peer=peer, admin=admin)]
-        done = subprocess.run(args, capture_output=True, text=True, timeout=60, check=False)
+        done = capture(args, text=True)
         expect(done.returncode == 0, done.stderr)
         return done.stderr
 
@@ -876,7 +868,7 @@ class Security:
                 (0o644, ["--strict-config"], True),
             ):
                 os.chmod(f.name, mode)
-                done = subprocess.run(args + more, capture_output=True, text=True, timeout=60)
+                done = capture(args + more, text=True)
                 told = "readable by all users" in done.stderr and f.name in done.stderr
                 expect(told == (mode == 0o644), "%o: %s" % (mode, done.stderr))
                 expect((done.returncode != 0) == refused, "%o %r: %s" % (mode, more, done.stderr))

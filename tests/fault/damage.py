@@ -20,7 +20,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "harness"))
 from confluent import ck, ka, need_confluent  # noqa: E402
 import crashes
-from harness import Failed, Report, expect, run  # noqa: E402
+from harness import Failed, Report, expect, run, until  # noqa: E402
 from launcher import Cluster  # noqa: E402
 
 TOPIC = "damage"
@@ -150,11 +150,8 @@ class Rounds:
             return "halted"
         read_all(c, self.values)
         self.in_sync()
-        end = time.monotonic() + 60
-        while damaged_dirs(c, node):
-            expect(time.monotonic() < end, "still damaged: %s" %
-                   damaged_dirs(c, node))
-            time.sleep(1)
+        until(lambda: not damaged_dirs(c, node),
+              lambda: "still damaged: %s" % damaged_dirs(c, node), pause=1)
         # It counts: the others lose one, and what is written is committed.
         other = 1 + node % 3
         c.end(other)

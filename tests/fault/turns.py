@@ -9,13 +9,12 @@ import re
 import socket
 import sys
 import time
-import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "harness"))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "protocol"))
 import messages
-from harness import Report, comes_to, expect, run, until
+from harness import Report, comes_to, expect, http_get, until
 from launcher import Cluster
 from suite_wire import batch
 
@@ -50,9 +49,7 @@ class Turns:
     def start(self):
         self.cluster.start()
         for name in self.topics:
-            run([self.cluster.binary, "topic", "create", name, "-p",
-                 str(self.n), "-r", "1", "-b", self.cluster.bootstrap],
-                timeout=300)
+            self.cluster.call(f"topic create {name} -p {self.n} -r 1", timeout=300)
         self.connection = messages.Connection(
             "127.0.0.1", self.cluster.port, self.apis)
 
@@ -291,8 +288,7 @@ class Turns:
         c.close()
 
     def page(self, path):
-        with urllib.request.urlopen(f"http://{self.admin}{path}") as answer:
-            return answer.read().decode()
+        return http_get(self.admin, path)
 
     def commit_all(self, group):
         answer = self.ask("offset_commit", 8, {

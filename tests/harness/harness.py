@@ -13,6 +13,7 @@ import textwrap
 import threading
 import time
 import traceback
+import urllib.request
 
 import crashes
 from kept import judge
@@ -38,12 +39,22 @@ def expect(condition, text):
         raise Failed(text)
 
 
+def capture(args, timeout=60, **options):
+    """Runs a command, and returns its status, stdout and stderr without checking them."""
+    return subprocess.run(args, capture_output=True, timeout=timeout, **options)
+
+
+def http_get(address, path, timeout=None):
+    """Returns the body of a successful response as text."""
+    with urllib.request.urlopen(f"http://{address}{path}", timeout=timeout) as response:
+        return response.read().decode()
+
+
 def run(args, timeout=60, status=0, stdin=None, env=None):
     """Runs a command and gives its stdout as bytes; fails on another exit
     status (None: any)."""
     try:
-        done = subprocess.run(args, input=stdin, timeout=timeout, env=env,
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        done = capture(args, timeout, input=stdin, env=env)
     except subprocess.TimeoutExpired as e:
         raise Failed("%s: no end after %d s; stderr: %s" % (
             command_name(args), timeout, tail(e.stderr)))

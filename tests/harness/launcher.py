@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 import crashes
-from harness import ROOT, Failed, Lines, die_with_parent, expect, free_ports, until
+from harness import ROOT, Failed, Lines, die_with_parent, expect, free_ports, run, until
 
 CHILD = {"stdin": subprocess.DEVNULL, "start_new_session": True, "preexec_fn": die_with_parent}
 
@@ -23,6 +23,7 @@ class Cluster:
     `flotilla server` configured by settings(). Both use the same ports and files.
     """
 
+    call_timeout = 180  # seconds after which a command counts as hung
     more = ()  # options of `flotilla dev`
     env = None  # the environment of the brokers; None inherits ours
     ports_per_broker = 2  # blocks of n ports: clients, peers, then any that a subclass needs
@@ -134,6 +135,17 @@ class Cluster:
             options = {"stdout": log, "stderr": log, "env": self.env, **CHILD, **options}
             self.started_by_hand[node] = crashes.BrokerProcess(args, **options)
         return self.started_by_hand[node]
+
+    # ---- commands
+
+    def command(self, verb):
+        return [self.binary, *verb.split(), "-b", self.bootstrap]
+
+    def call(self, verb, status=0, timeout=None, stdin=None):
+        return run(self.command(verb), timeout or self.call_timeout, status, stdin)
+
+    def ask(self, verb):
+        return json.loads(self.call(verb + " -o json"))
 
     # ---- readiness
 

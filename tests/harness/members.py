@@ -1,10 +1,8 @@
 """`flotilla` commands against a test cluster, and brokers that join it."""
 
-import json
 import os
-import subprocess
 
-from harness import expect, free_ports, run, until
+from harness import capture, expect, free_ports, until
 from launcher import Cluster
 
 # A busy machine must not look like a dead broker. A kill closes connections at once.
@@ -12,21 +10,14 @@ TOLERATE_STALLS = "peer.silence.ms=10000"
 
 
 class Members(Cluster):
+    call_timeout = 900
+
     def __init__(self, build, n, port, defines=(), **options):
         defines = ["offsets.topic.replication.factor=3", *defines]
         super().__init__(build, n, port, defines, **options)
 
-    def command(self, verb):
-        return [self.binary, *verb.split(), "-b", self.bootstrap]
-
-    def call(self, verb, status=0, timeout=900, stdin=None):
-        return run(self.command(verb), status=status, timeout=timeout, stdin=stdin)
-
-    def ask(self, verb):
-        return json.loads(self.call(verb + " -o json"))
-
     def refused(self, verb, status, text):
-        done = subprocess.run(self.command(verb), capture_output=True, timeout=120)
+        done = capture(self.command(verb), timeout=120)
         expect(
             done.returncode == status and text in done.stderr.decode(),
             "%s: %d, %r" % (verb, done.returncode, done.stderr),

@@ -3,6 +3,7 @@
 import shlex
 import subprocess
 
+from harness import capture
 from members import Members
 
 
@@ -10,11 +11,4 @@ def tool(cluster: Members, line: str, stdin: str = "") -> subprocess.CompletedPr
     """Runs `flotilla LINE` against the cluster. A -b in the line wins."""
     words = shlex.split(line)
     bootstrap = [] if "-b" in words else ["-b", cluster.bootstrap]
-    return subprocess.run(
-        [cluster.binary, *words, *bootstrap],
-        input=stdin,
-        capture_output=True,
-        text=True,
-        timeout=120,
-        check=False,
-    )
+    return capture([cluster.binary, *words, *bootstrap], input=stdin, text=True, timeout=120)

@@ -6,7 +6,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from harness import ROOT
+from harness import ROOT, capture
 from launcher import Cluster
 
 ENTRY = os.path.join(ROOT, "deploy/image/root/etc/kafka/docker/run")
@@ -46,9 +46,7 @@ class Containers:
     ) -> subprocess.CompletedProcess[str]:
         """Runs a `flotilla` command against one node."""
         words = [self.binary, *command.split(), "-b", self.address(node, kind), *map(str, more)]
-        return subprocess.run(
-            words, input=stdin, capture_output=True, text=True, timeout=120, check=False
-        )
+        return capture(words, input=stdin, text=True, timeout=120)
 
     def call(self, node: int, command: str, *more: object, stdin: str = "") -> str:
         """The output of a command that must succeed."""

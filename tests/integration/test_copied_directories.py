@@ -4,10 +4,10 @@ import json
 import os
 import shutil
 import signal
-import subprocess
 from pathlib import Path
 
 import pytest
+from harness import capture
 from launcher import Cluster
 
 ORIGINALS = (1, 2, 3)
@@ -38,16 +38,14 @@ class Machines(Cluster):
                         ignore=shutil.ignore_patterns("admin.socket"))
 
     def call(self, n, command, stdin=""):
-        done = subprocess.run(
-            [self.binary, *command.split(), "-b", self.address(n)],
-            input=stdin, capture_output=True, text=True, timeout=180, check=False)
+        done = capture([self.binary, *command.split(), "-b", self.address(n)], input=stdin,
+                       text=True, timeout=180)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
     def fork(self, n, name="staging"):
-        return subprocess.run(
-            [self.binary, "cluster", "fork", name, "--yes", f"-Dlog.dirs={self.directory(n)}"],
-            capture_output=True, text=True, timeout=60, check=False)
+        return capture([self.binary, "cluster", "fork", name, "--yes",
+                        f"-Dlog.dirs={self.directory(n)}"], text=True)
 
     def healthy(self, n):
         self.call(n, "cluster health --until-healthy --wait 60")

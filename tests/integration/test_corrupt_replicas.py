@@ -4,13 +4,12 @@ import json
 import shutil
 import signal
 import subprocess
-import urllib.request
 from pathlib import Path
 
 import pytest
 from command_line import tool
 from confluent_kafka import Producer
-from harness import comes_to, run
+from harness import comes_to, http_get, run
 from links.link_clusters import PATIENCE, Site
 
 REFUSED = 4
@@ -98,8 +97,8 @@ class Brokers(Site):
 
     def metric_becomes(self, name, value):
         def scrape():
-            with urllib.request.urlopen(f"http://127.0.0.1:{self.admin_port}/metrics") as page:
-                return [line for line in page.read().decode().splitlines() if name in line]
+            page = http_get(f"127.0.0.1:{self.admin_port}", "/metrics")
+            return [line for line in page.splitlines() if name in line]
 
         comes_to(scrape, lambda lines: f"{name} {value}" in lines)
 

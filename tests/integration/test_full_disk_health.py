@@ -4,20 +4,18 @@ import contextlib
 import json
 import os
 import subprocess
-from urllib.request import urlopen
 
 import pytest
 from command_line import tool
-from harness import comes_to
+from harness import comes_to, http_get
 from members import TOLERATE_STALLS, Members
 
 
 @pytest.mark.slow
 def test_every_broker_reports_a_full_disk(build, port, tmp_path):
     def full_disks(node):
-        with urlopen(f"http://127.0.0.1:{port + 20 + node}/v1/cluster/health") as response:
-            problems = json.load(response)["problems"]
-        return [p["reason"] for p in problems if p["kind"] == "disk-full"]
+        health = json.loads(http_get(f"127.0.0.1:{port + 20 + node}", "/v1/cluster/health"))
+        return [p["reason"] for p in health["problems"] if p["kind"] == "disk-full"]
 
     def all_report(*reasons):
         comes_to(lambda: [full_disks(node) for node in (1, 2, 3)], ([[*reasons]] * 3).__eq__)

@@ -4,12 +4,11 @@ import json
 import os
 import signal
 from contextlib import closing
-from urllib.request import urlopen
 
 import pytest
 from client_retries import commit_offsets
 from confluent_kafka import Consumer, TopicPartition
-from harness import ROOT, comes_to, run
+from harness import ROOT, comes_to, http_get, run
 from members import Members
 from release import release
 
@@ -72,8 +71,7 @@ def test_lag_and_health_during_an_upgrade(build, flotilla, port):
     settings = ["offsets.topic.num.partitions=3", f"http.listener=127.0.0.1:{port + 21}"]
 
     def rest(node, path):
-        with urlopen(f"http://127.0.0.1:{port + 20 + node}/v1/{path}") as response:
-            return json.load(response)
+        return json.loads(http_get(f"127.0.0.1:{port + 20 + node}", "/v1/" + path))
 
     with Members(old, 3, port, settings) as cluster:
         cluster.end(1, signal.SIGTERM)

@@ -1,10 +1,10 @@
 """`produce` rejects a line that can never be a record, in bounded memory."""
 
 import resource
-import subprocess
 
 import pytest
 from command_line import tool
+from harness import capture
 
 MIB = 1 << 20
 PARTLY = 5
@@ -23,9 +23,7 @@ def produce(cluster, arguments, address_space=resource.RLIM_INFINITY):
         resource.setrlimit(resource.RLIMIT_CPU, (10, 10))
 
     command = cluster.command("produce t " + arguments)
-    return subprocess.run(
-        command, preexec_fn=limit, capture_output=True, text=True, timeout=120, check=False
-    )
+    return capture(command, preexec_fn=limit, text=True, timeout=120)
 
 
 def address_space(cluster, megabytes):

@@ -1,10 +1,10 @@
 """Lines that are accepted, but probably not as they were meant, get a warning."""
 
 import re
-import subprocess
 from pathlib import Path
 
 from command_line import tool
+from harness import capture
 
 USERS = [
     ("admin=s3cret ", "ends with whitespace"),
@@ -30,13 +30,7 @@ def test_misread_users_are_named_by_line(flotilla, tmp_path, port):
         "peer.listener=127.0.0.1:%d" % (port + 1),
         "admin.listener=",
     ]
-    done = subprocess.run(
-        [flotilla, "server", "--check", *("-D" + s for s in settings)],
-        capture_output=True,
-        text=True,
-        timeout=60,
-        check=False,
-    )
+    done = capture([flotilla, "server", "--check", *("-D" + s for s in settings)], text=True)
     assert done.returncode == 0, done.stderr
     warnings = dict(re.findall(r"users line (\d+): (.*)", done.stderr))
     expected = {str(i): text for i, (_, text) in enumerate(USERS, 1) if text}

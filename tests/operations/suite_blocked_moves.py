@@ -8,7 +8,7 @@ import signal
 import subprocess
 import time
 
-from harness import Lines, comes_to, expect, run
+from harness import Lines, capture, comes_to, expect, run
 from members import Members
 
 USAGE, NOT_FOUND, TIMED_OUT = 2, 3, 124
@@ -119,8 +119,8 @@ class BlockedMoves:
         c.kill(3, signal.SIGSTOP)
         try:
             begun = time.monotonic()
-            done = subprocess.run([c.binary, "partition", "moves", "-o", "json", "-b",
-                                   "127.0.0.1:%d" % c.port], capture_output=True, timeout=90)
+            done = capture([c.binary, "partition", "moves", "-o", "json", "-b",
+                            "127.0.0.1:%d" % c.port], timeout=90)
             expect(time.monotonic() - begun < 15, "it has waited for broker 3")
             told = {r["topic"]: r.get("waits") for r in json.loads(done.stdout)}
             expect(told["slow"] in ("broker 3 does not respond", "broker 3 is down"), repr(done))

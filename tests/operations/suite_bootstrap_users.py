@@ -4,9 +4,8 @@ bootstrap.users.file, and the way back in when the admin's password is lost."""
 import base64
 import os
 import re
-import subprocess
 
-from harness import expect, run
+from harness import capture, expect, run
 from raw_login import RawLogin, Refused
 from suite_security import NODES, PLAIN, Brokers
 
@@ -93,9 +92,7 @@ class FirstUsers:
             if text is not None:
                 self.brokers.put_users(text)
             for command in ([*server, "--check"], server):
-                done = subprocess.run(
-                    command, capture_output=True, text=True, timeout=60, check=False
-                )
+                done = capture(command, text=True)
                 said = done.stdout + done.stderr
                 expect(done.returncode == 1 and why in said and "hush" not in said, said)
 

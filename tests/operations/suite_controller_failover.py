@@ -132,8 +132,7 @@ class Moves:
         check("an answer is lost, or names another leader", self.answers)
 
     def call(self, verb, status=0, stdin=None):
-        return run([self.flotilla] + verb.split() + ["-b", self.cluster.bootstrap],
-                   status=status, stdin=stdin)
+        return self.cluster.call(verb, status, 60, stdin)
 
     def start(self):
         self.cluster.start()

@@ -57,8 +57,7 @@ class Disks:
         self.healthy()
 
     def healthy(self):
-        run([self.flotilla, "cluster", "health", "--until-healthy", "--wait", "60",
-             "-b", self.cluster.bootstrap], timeout=90)
+        self.cluster.call("cluster health --until-healthy --wait 60", timeout=90)
 
     def add(self):
         for node in (1, 2, 3):
@@ -84,8 +83,7 @@ class Disks:
                 for d in dirs}
 
     def spread(self):
-        run([self.flotilla, "topic", "create", TOPIC, "-p", str(PARTITIONS), "-r", "3", "-b",
-             self.cluster.bootstrap])
+        self.cluster.call(f"topic create {TOPIC} -p {PARTITIONS} -r 3")
         self.write()
         for node in (1, 2, 3):
             told = self.told(node)

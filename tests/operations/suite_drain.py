@@ -7,14 +7,7 @@ import signal
 import subprocess
 import threading
 
-from harness import (
-    LEARNT_S,
-    comes_to,
-    die_with_parent,
-    expect,
-    run,
-    until,
-)
+from harness import LEARNT_S, capture, comes_to, die_with_parent, expect, run, until
 from members import Members
 
 TOPIC = "orders"
@@ -94,9 +87,7 @@ class Drain:
         comes_to(self.health, lambda told: told == (status, reasons), LEARNT_S)
 
     def health(self):
-        done = subprocess.run(
-            [self.flotilla, "cluster", "health", "-o", "json", "-b", self.cluster.bootstrap],
-            stdout=subprocess.PIPE, timeout=60, check=False)
+        done = capture(self.cluster.command("cluster health -o json"))
         return done.returncode, json.loads(done.stdout)["reasons"]
 
     def healthy(self):

@@ -17,18 +17,8 @@ import time
 
 import messages
 from crashes import BrokerProcess, DevProcess
-from harness import (
-    LEARNT_S,
-    ROOT,
-    Failed,
-    Lines,
-    comes_to,
-    expect,
-    free_ports,
-    run,
-    tail,
-    until,
-)
+from harness import (LEARNT_S, ROOT, Failed, Lines, capture, comes_to,
+                     expect, free_ports, run, tail, until)
 from launcher import Cluster
 
 PORT = 28900  # of brokers started here, up to 99 more
@@ -64,8 +54,7 @@ class Verbs:
 
     def says(self, status, words, *args, stdin=None):
         """Gives all that it says on standard error."""
-        done = subprocess.run([self.flotilla, *args, "-b", self.b], input=stdin,
-                              capture_output=True, timeout=60)
+        done = capture([self.flotilla, *args, "-b", self.b], input=stdin)
         expect(done.returncode == status and words in done.stderr, repr(done))
         return done.stderr
 
@@ -218,9 +207,8 @@ class Verbs:
         self.call("config", "get", "--node", "77", status=3)
         self.call("config", "get", "num.partitions", status=3)
         self.call("topic", "alter", name, "-u", "nonsense", status=3)
-        done = subprocess.run(
-            [self.flotilla, "config", "set", "--topic", name,
-             "segment.bytes=-4", "-b", self.b], stderr=subprocess.PIPE)
+        done = capture([self.flotilla, "config", "set", "--topic", name, "segment.bytes=-4",
+                        "-b", self.b])
         expect(done.returncode == 1 and b"Invalid value -4 for configuration "
                b"segment.bytes: it must be a whole number" in done.stderr,
                done.stderr)
@@ -404,9 +392,8 @@ class Verbs:
                 (b'{"partition":-1}', b"field partition has an invalid"),
                 (b'{"headers":7}', b"field headers has an invalid"),
                 (b'{"headers":[["a"]]}', b"field headers has an invalid")):
-            done = subprocess.run(
-                [self.flotilla, "produce", name, "--json", "-b", self.b],
-                input=b"\n" + line + b"\n", stderr=subprocess.PIPE)
+            done = capture([self.flotilla, "produce", name, "--json", "-b", self.b],
+                           input=b"\n" + line + b"\n")
             expect(done.returncode == 1 and b"Line 2 is not a valid record" in
                    done.stderr and word in done.stderr, done.stderr)
         expect(len(read(name)) == 7, "written all the same")
@@ -425,9 +412,8 @@ class Verbs:
                [(None, None, [["a", "b"], ["n", None]]),
                 ("a\0b", "c\0d", []), ("base64:/w==", "base64:/g==", [])],
                repr(rows))
-        done = subprocess.run(
-            [self.flotilla, "produce", odd, "-b", self.b], stderr=subprocess.PIPE,
-            input=b"small\n" + b"x" * 2000000)
+        done = capture([self.flotilla, "produce", odd, "-b", self.b],
+                       input=b"small\n" + b"x" * 2000000)
         expect(done.returncode == 5 and b"1 of 2 records" in done.stderr and
                b"max.message.bytes" in done.stderr, done.stderr)
 
@@ -446,9 +432,7 @@ class Verbs:
 
         def written(*args, status=0):
             before = self.call("consume", name, "-e", "-f", "%k=%v;")
-            done = subprocess.run(
-                [self.flotilla, "produce", name, "-b", self.b, *args],
-                stderr=subprocess.PIPE)
+            done = capture([self.flotilla, "produce", name, "-b", self.b, *args])
             expect(done.returncode == status, repr(done))
             after = self.call("consume", name, "-e", "-f", "%k=%v;")
             return after[len(before):].decode(), done.stderr.decode()
@@ -563,9 +547,8 @@ class Verbs:
                 (b'"k","v"', ["-K", ","], 0, b"quoted key")):
             with tempfile.NamedTemporaryFile(suffix=".csv", buffering=0) as file:
                 file.write(line)
-                done = subprocess.run(
-                    [self.flotilla, "produce", name, "-b", self.b, "-l", file.name,
-                     *args], capture_output=True, timeout=60, check=False)
+                done = capture([self.flotilla, "produce", name, "-b", self.b, "-l",
+                                file.name, *args])
             expect(done.returncode == status and words in done.stderr, repr(done))
 
     def rebalanced(self, assignor):
@@ -749,8 +732,7 @@ class Verbs:
         expect(got == b"0b 0c ", "what was left is skipped: %r" % got)
         for twice in (["topic", "trim", name, "--before", "2", "--before", "1"],
                       ["group", "reset-offsets", name, "--to", "2", "--to", "1"]):
-            done = subprocess.run([self.flotilla, *twice, "-y", "-b", self.b],
-                                  capture_output=True, timeout=60)
+            done = capture([self.flotilla, *twice, "-y", "-b", self.b])
             expect(done.returncode == 0 and b"using 1 and ignoring 2" in done.stderr, repr(done))
         self.call("group", "reset-offsets", name, "--to", "2", "-y")
         host, port = self.b.split(",")[0].rsplit(":", 1)
@@ -915,10 +897,8 @@ class Verbs:
         """--idle: not kept by records that nobody writes."""
         for args in (["-n", "7"], ["--until", "4"], [],
                      ["-n", "7", "-g", "verbs-wait-" + self.tag]):
-            done = subprocess.run(
-                [self.flotilla, "consume", topic, "-b", self.b, "--idle", "4",
-                 *args], timeout=60, stdout=subprocess.PIPE,
-                stderr=subprocess.PIPE)
+            done = capture([self.flotilla, "consume", topic, "-b", self.b, "--idle", "4",
+                            *args])
             expect(done.returncode == 124 and
                    sorted(done.stdout.split()) == [b"1", b"1", b"2", b"2", b"3", b"3"] and
                    b"No new record arrived for 4 s" in done.stderr,
@@ -988,8 +968,7 @@ class Verbs:
         full(base + ["-g", group])
         full([self.flotilla, "topic", "list", "-b", self.b])
         full([self.flotilla, "man"])
-        closed = subprocess.run(["sh", "-c", 'exec "$@" >&-', "sh", *base, "-g", group],
-                                timeout=60, stderr=subprocess.PIPE)
+        closed = capture(["sh", "-c", 'exec "$@" >&-', "sh", *base, "-g", group])
         expect(closed.returncode == 1, "closed: status %d" % closed.returncode)
         out = self.call("consume", name, "-g", group, "-e")
         expect(out.decode() == lines, "%d bytes" % len(out))
@@ -1134,9 +1113,8 @@ class Verbs:
         name = "verbs-failed-line-" + self.tag
         self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas),
                   "-c", "max.message.bytes=2000")
-        done = subprocess.run(
-            [self.flotilla, "produce", name, "-X", "batch.num.messages=1", "-b", self.b],
-            input=b"a\nb\n" + b"c" * 5000 + b"\n", stderr=subprocess.PIPE, timeout=60)
+        done = capture([self.flotilla, "produce", name, "-X", "batch.num.messages=1", "-b",
+                        self.b], input=b"a\nb\n" + b"c" * 5000 + b"\n")
         expect(done.returncode == 5 and b"is on line 3." in done.stderr, repr(done))
 
     def bare_date(self):
@@ -1161,9 +1139,8 @@ class Verbs:
                 ("user:bob", "topic:a", b"including its colon"),
                 ("User:CN=bob,O=shop", "topic:.*", None),
                 ("*", "topic:*", None)):
-            err = subprocess.run(
-                [self.flotilla, "acl", "deny", user, "read", resource, "-b", self.b],
-                stderr=subprocess.PIPE, timeout=60).stderr
+            err = capture([self.flotilla, "acl", "deny", user, "read", resource, "-b",
+                           self.b]).stderr
             expect(words in err if words else
                    err.startswith(b"flotilla acl deny: ACLs are disabled"), repr(err))
 
@@ -1207,9 +1184,7 @@ class Verbs:
             expect(r["total"] == 2500 and 0 <= r["done"] <= 2500 and
                    r["seconds_left"] >= 0, repr(r))
         # nothing is drawn into a file
-        done = subprocess.run([self.flotilla, "bench", "produce"] + at +
-                              ["-n", "1500", "-r", "1000"], timeout=60,
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        done = capture([self.flotilla, "bench", "produce"] + at + ["-n", "1500", "-r", "1000"])
         expect(done.stderr == b"", repr(done.stderr))
         # consume -n waits for more than there is: a bar meanwhile
         reader = subprocess.Popen(
@@ -1253,18 +1228,16 @@ class Verbs:
         for verb, status in (("topic describe", 3), ("topic delete --yes", 3),
                              ("topic create", 1), ("produce", 1), ("consume -e", 3),
                              ("group describe", 3)):
-            done = subprocess.run([self.flotilla, *verb.split(), name + "\r", "-b", self.b],
-                                  input=b"a\n", capture_output=True, timeout=60)
+            done = capture([self.flotilla, *verb.split(), name + "\r", "-b", self.b],
+                           input=b"a\n")
             expect(done.returncode == status and b"\r" not in done.stderr and
                    (name + "\\r").encode() in done.stderr, "%s: %r" % (verb, done))
         self.call("topic", "delete", "__consumer_offsets", "--yes", status=4)
         self.underscores()
         expect("__consumer_offsets" in [r["topic"] for r in self.rows(
             "topic", "list", "--all")], "it is gone")
-        done = subprocess.run(
-            [self.flotilla, "topic", "trim", "__consumer_offsets", "--before",
-             "end", "--yes", "-b", self.b], stderr=subprocess.PIPE,
-            stdout=subprocess.PIPE, timeout=60)
+        done = capture([self.flotilla, "topic", "trim", "__consumer_offsets", "--before",
+                        "end", "--yes", "-b", self.b])
         expect(done.returncode == 4 and done.stderr.count(b"\n") == 1,
                done.stderr.decode())
         self.call("topic", "delete", name, name, "--yes", status=2)
@@ -1285,13 +1258,10 @@ class Verbs:
                   stdin=b"x\n")
         run([self.flotilla, "topic", "list", "-X",
              "bootstrap.servers=" + self.b])
-        done = subprocess.run([self.flotilla, "topic", "list", "-b",
-                               "127.0.0.1:1", "--wait", "1"],
-                              stderr=subprocess.PIPE)
+        done = capture([self.flotilla, "topic", "list", "-b", "127.0.0.1:1", "--wait", "1"])
         expect(done.returncode == 1 and b"Connection refused" in done.stderr,
                done.stderr)
-        done = subprocess.run([self.flotilla, "-b", self.b, "topic", "list"],
-                              stderr=subprocess.PIPE)
+        done = capture([self.flotilla, "-b", self.b, "topic", "list"])
         expect(done.returncode == 2 and b"follow" in done.stderr, done.stderr)
         expect(run([self.flotilla, "help", "topic", "create"]) ==
                run([self.flotilla, "topic", "create", "--help"]), "help")
@@ -1444,8 +1414,7 @@ class Starting:
               3, 1.0)
 
     def refused(self, args, *words):
-        done = subprocess.run([self.flotilla, "server"] + args, timeout=60,
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        done = capture([self.flotilla, "server"] + args)
         text = done.stderr.decode()
         expect(done.returncode not in (0, -6, -11),
                "status %d: %s" % (done.returncode, text))
@@ -1494,11 +1463,9 @@ class Starting:
     def file_size(self):
         """A soft one is lifted, a hard one is told of."""
         for option, told in ("-Sf", False), ("-f", True):
-            done = subprocess.run(
-                ["sh", "-c", 'ulimit %s 20000; exec "$@"' % option, "sh",
-                 self.flotilla, "server", "--check",
-                 "--config", self.cluster.path(1, "server.properties")],
-                capture_output=True, timeout=60)
+            done = capture(["sh", "-c", 'ulimit %s 20000; exec "$@"' % option, "sh",
+                            self.flotilla, "server", "--check", "--config",
+                            self.cluster.path(1, "server.properties")])
             expect((b"ulimit -f" in done.stderr) == told, done.stderr.decode())
 
     def policies(self):
@@ -1646,10 +1613,8 @@ class Starting:
             if row["type"] in ("string", "list", "class", "password",
                                "unknown"):
                 continue
-            done = subprocess.run(
-                [self.flotilla, "server", "-D", row["key"] + "=bad%value",
-                 "-D", "log.dirs=/dev/null/data"], timeout=60,
-                stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            done = capture([self.flotilla, "server", "-D", row["key"] + "=bad%value", "-D",
+                            "log.dirs=/dev/null/data"])
             text = done.stderr.decode().strip().split("\n")[-1]
             expect(done.returncode == 1, "%s: status %d" % (
                 row["key"], done.returncode))
@@ -1761,13 +1726,9 @@ class Starting:
         try:
             at = ["-b", one.start()]
             run([self.flotilla, "topic", "create", "many", "-p", "80"] + at)
-            subprocess.run(
-                [self.flotilla, "produce", "many", "-K", ":", "--wait", "3"] +
-                at, input=b"".join(b"%d:x\n" % i for i in range(400)),
-                capture_output=True, timeout=60)
-            until(lambda: b"df -i" in subprocess.run(
-                [self.flotilla, "cluster", "health"] + at, capture_output=True,
-                timeout=60).stdout, lambda: "it is called healthy", 20)
+            capture([self.flotilla, "produce", "many", "-K", ":", "--wait", "3"] + at,
+                    input=b"".join(b"%d:x\n" % i for i in range(400)))
+            until(lambda: b"df -i" in capture([self.flotilla, "cluster", "health"] + at).stdout, lambda: "it is called healthy", 20)
             run(["mount", "-o", "remount,nr_inodes=2000", d])
             run([self.flotilla, "produce", "many", "--wait", "60"] + at,
                 stdin=b"again\n")
@@ -2023,10 +1984,8 @@ class Dev:
             c.start()
             other = tempfile.mkdtemp(prefix="flotilla-second-")
             for data in (other, c.data):
-                done = subprocess.run(
-                    [self.flotilla, "dev", "--port", str(c.port), "--data",
-                     data], timeout=60, stdout=subprocess.PIPE,
-                    stderr=subprocess.PIPE)
+                done = capture([self.flotilla, "dev", "--port", str(c.port), "--data",
+                                data])
                 text = done.stderr.decode()
                 expect(done.returncode == 1 and done.stdout == b"",
                        "status %d, %r" % (done.returncode, done.stdout))
@@ -2061,10 +2020,9 @@ class Dev:
                                 pass
 
             def refused(*more):
-                done = subprocess.run(
-                    [self.flotilla, "dev", "--secure", "--port", str(c.port), "--data", d,
-                     "-D", "group.initial.rebalance.delay.ms=3000", *more],
-                    capture_output=True, text=True, timeout=60)
+                done = capture([self.flotilla, "dev", "--secure", "--port", str(c.port),
+                                "--data", d, "-D", "group.initial.rebalance.delay.ms=3000",
+                                *more], text=True)
                 expect(done.returncode == 1 and "is full. Free some space" in done.stderr,
                        repr(done))
             try:
@@ -2162,8 +2120,7 @@ class Dev:
             byte = f.read(1)
             f.seek(5000)
             f.write(bytes([byte[0] ^ 1]))
-        done = subprocess.run([self.flotilla, "log", "verify", copy],
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        done = capture([self.flotilla, "log", "verify", copy])
         expect(done.returncode == 1 and b"at byte 0 " in done.stderr and
                b"wrong CRC" in done.stderr, done.stderr.decode())
 

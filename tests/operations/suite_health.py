@@ -66,11 +66,7 @@ class State:
         self.tool("cluster", "health", "--until-healthy", "--wait", str(LEARNT_S))
 
     def healthy(self):
-        out = subprocess.run(
-            [self.cluster.binary, "cluster", "health", "-o", "json", "-b",
-             "127.0.0.1:%d" % self.cluster.port],
-            stdout=subprocess.PIPE, timeout=60).stdout
-        return json.loads(out)
+        return json.loads(self.tool("cluster", "health", "-o", "json", status=None, timeout=60))
 
     def killed(self):
         pid = self.cluster.kill(3)

@@ -8,7 +8,7 @@ import tempfile
 import threading
 import time
 
-from harness import expect, run, until
+from harness import expect, until
 from launcher import Cluster
 from suite_clients import Java
 
@@ -59,24 +59,20 @@ class MovesUnderLoad:
             self.end()
             self.cluster.close(self.report.failed())
 
-    def call(self, verb, status=0):
-        return run([self.cluster.binary, *verb.split(), "-b", self.cluster.bootstrap],
-                   status=status, timeout=180)
-
     def plans(self):
-        return {p["plan"]: p for p in json.loads(self.call("plan list -o json"))}
+        return {p["plan"]: p for p in self.cluster.ask("plan list")}
 
     def start(self):
         self.cluster.start()
-        self.call("topic create big -p 8 -r 3")
-        self.call("topic create load -p 8 -r 3")
+        self.cluster.call("topic create big -p 8 -r 3")
+        self.cluster.call("topic create load -p 8 -r 3")
         lines = os.path.join(self.cluster.data, "lines")
         with open(lines, "wb") as f:
             for _ in range(LINES):
                 f.write(os.urandom(WIDTH // 2).hex().encode() + b"\n")
         for _ in range(FILLS):
-            self.call("produce big -l %s" % lines)
-        self.call("cluster health --until-healthy --wait 60")
+            self.cluster.call("produce big -l %s" % lines)
+        self.cluster.call("cluster health --until-healthy --wait 60")
         self.writers = [Writer(self, lines) for _ in range(WRITERS)]
         for writer in self.writers:
             writer.start()
@@ -93,14 +89,14 @@ class MovesUnderLoad:
         return max([s for w in self.writers for begun, s in w.calls if begun >= since] or [0])
 
     def drain(self):
-        told = json.loads(self.call("topic describe big -o json"))["partitions"]
+        told = self.cluster.ask("topic describe big")["partitions"]
         there = sum(2 in p["replicas"] for p in told) * FILLS * LINES * WIDTH // len(told)
         begun = time.monotonic()
-        self.call("node drain 2 --data --no-wait")
+        self.cluster.call("node drain 2 --data --no-wait")
         until(lambda: "drain-2" not in self.plans(), lambda: repr(self.plans()), 150, 0.5)
         rate = there / (time.monotonic() - begun)
         expect(rate >= LEAST, "%d bytes a second" % rate)
-        self.call("node undrain 2")
+        self.cluster.call("node undrain 2")
         return "%.0f MB/s, longest call %.1f s" % (rate / 1e6, self.longest(begun))
 
     def back(self):
@@ -108,7 +104,7 @@ class MovesUnderLoad:
         time.sleep(10)  # of load that it lacks
         begun = time.monotonic()
         self.cluster.restart(3)
-        self.call("cluster health --until-healthy --wait 120")
+        self.cluster.call("cluster health --until-healthy --wait 120")
         longest = self.longest(begun)
         expect(longest < SILENT, "a call took %.1f s" % longest)
         return "longest call %.1f s" % longest
@@ -118,8 +114,8 @@ class MovesUnderLoad:
         if one of them is down; ours asks none in particular, and takes those replicas
         off it."""
         self.cluster.end(4)
-        self.call("plan limit 50MB")
-        self.call("partition move big/0 --to 1,2,3 --wait 60")
+        self.cluster.call("plan limit 50MB")
+        self.cluster.call("partition move big/0 --to 1,2,3 --wait 60")
         with tempfile.NamedTemporaryFile("w", suffix=".json") as f:
             json.dump(MOVE, f)
             f.flush()

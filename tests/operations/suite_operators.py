@@ -2,9 +2,8 @@
 file: they work as far as the rights go, and take nothing that is hidden for absent."""
 
 import json
-import subprocess
 
-from harness import LEARNT_S, comes_to, expect, run, until
+from harness import LEARNT_S, capture, comes_to, expect, run, until
 from suite_security import NODES, Brokers
 
 REFUSED = 4
@@ -36,7 +35,7 @@ class Operators:
 
     def call(self, verb, how):
         args = [self.brokers.binary, *verb.split(), *how]
-        return subprocess.run(args, capture_output=True, text=True, timeout=90, check=False)
+        return capture(args, text=True, timeout=90)
 
     def says(self, verb, how, status, words=""):
         done = self.call(verb, how)

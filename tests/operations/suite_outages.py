@@ -8,7 +8,7 @@ import subprocess
 import time
 
 import messages
-from harness import LEARNT_S, Lines, comes_to, expect, run, until
+from harness import LEARNT_S, Lines, capture, comes_to, expect, run, until
 from launcher import Cluster
 
 PARTLY, TIMED_OUT = 5, 124
@@ -63,8 +63,7 @@ class Outages:
 
     def soon(self, verb, status=0):
         begun = time.monotonic()
-        done = subprocess.run(self.args("%s --wait %d" % (verb, WAIT)), capture_output=True,
-                              text=True, timeout=2 * WAIT, check=False)
+        done = capture(self.args("%s --wait %d" % (verb, WAIT)), text=True, timeout=2 * WAIT)
         seconds = time.monotonic() - begun
         expect(done.returncode == status and seconds < SOON_S, "%.1f s: %r" % (seconds, done))
         return done

@@ -5,9 +5,8 @@ import json
 import re
 import signal
 import subprocess
-import urllib.request
 
-from harness import expect, free_ports, run, until
+from harness import expect, free_ports, http_get, run, until
 from members import Members
 from suite_controller_failover import Between
 
@@ -103,9 +102,8 @@ class Partitions:
         c = self.cluster
         c.call("cluster health")
         for path in ("metrics", "metrics/kafka_exporter"):
-            url = "http://%s/%s" % (c.properties(1)["admin.listener"], path)
-            with urllib.request.urlopen(url, timeout=30) as page:
-                lines = re.findall(r"^\w*under_replicated.*", page.read().decode(), re.M)
+            page = http_get(c.properties(1)["admin.listener"], "/" + path, 30)
+            lines = re.findall(r"^\w*under_replicated.*", page, re.M)
             expect(lines and all(line.endswith(" 0") for line in lines), repr(lines))
 
     def ends_meanwhile(self):

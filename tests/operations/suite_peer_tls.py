@@ -81,8 +81,7 @@ class Peers(Cluster):
         return self.authority.path("broker-%d.pem" % i)
 
     def healthy(self):
-        at = ["-b", self.bootstrap]
-        run([self.binary, "cluster", "health", "--until-healthy", "--wait", "60", *at], 70)
+        self.call("cluster health --until-healthy --wait 60", timeout=70)
 
     def switch(self, i, tls):
         self.configure(i, self.tls_settings(tls, self.own(i)))

@@ -31,27 +31,23 @@ class Recover:
         finally:
             self.cluster.close(self.report.failed())
 
-    def call(self, verb, status=0, timeout=120):
-        return run([self.cluster.binary, *verb.split(), "-b", self.cluster.bootstrap],
-                   status=status, timeout=timeout)
-
     def offline(self, status=0):
         run([self.cluster.binary, "cluster", "force-recover", "--yes", "--config",
              self.cluster.path(3, "server.properties")], status=status)
 
     def states(self):
-        return [n["state"] for n in json.loads(self.call("node list -o json"))]
+        return [n["state"] for n in self.cluster.ask("node list")]
 
     def start(self):
         self.cluster.start()
-        self.call("topic create %s -p 6 -r 3" % TOPIC)
-        self.call("topic create other -p 1 -r 3")
-        self.call("topic create single -p 3 -r 1")
+        self.cluster.call("topic create %s -p 6 -r 3" % TOPIC)
+        self.cluster.call("topic create other -p 1 -r 3")
+        self.cluster.call("topic create single -p 3 -r 1")
         lines = os.path.join(self.cluster.data, "lines")
         with open(lines, "w", encoding="utf-8") as f:
             f.writelines("%d\n" % i for i in range(LINES))
-        self.call("produce %s -l %s" % (TOPIC, lines))
-        self.call("cluster health --until-healthy --wait 60")
+        self.cluster.call("produce %s -l %s" % (TOPIC, lines))
+        self.cluster.call("cluster health --until-healthy --wait 60")
 
     def lose(self):
         """Stopped first, so that the third has all that was acknowledged."""
@@ -68,29 +64,29 @@ class Recover:
         self.cluster.end(3, signal.SIGTERM)
         self.offline()
         self.cluster.restart(3)
-        self.call("cluster status --wait 60")
+        self.cluster.call("cluster status --wait 60")
         until(lambda: self.states() == ["down", "down", "up"], lambda: repr(self.states()))
         expect(not os.path.exists(self.cluster.path(3, "data/force-recover")),
                "it would go on alone again")
 
     def replace(self):
-        self.call("node replace-disk 1 --yes", status=REFUSED)
+        self.cluster.call("node replace-disk 1 --yes", status=REFUSED)
         for node in (1, 2):
-            self.call("node replace-disk %d --yes --lose-data --wait 60" % node)
+            self.cluster.call("node replace-disk %d --yes --lose-data --wait 60" % node)
         until(lambda: self.states() == ["up"] * 3, lambda: repr(self.states()))
 
     def partitions(self):
-        rows = json.loads(self.call("partition force-recover %s --yes --wait 60 -o json" % TOPIC))
+        rows = self.cluster.ask("partition force-recover %s --yes --wait 60" % TOPIC)
         expect([r["state"] for r in rows] == ["recovered"] * 6, repr(rows))
-        self.call("partition force-recover other single --yes --wait 60", status=PARTLY)
-        self.call("partition force-recover single --yes --wait 60", status=REFUSED)
-        self.call("topic delete single --yes")
-        self.call("cluster health --until-healthy --wait 60")
-        rows = json.loads(self.call("partition force-recover %s --yes -o json" % TOPIC))
+        self.cluster.call("partition force-recover other single --yes --wait 60", status=PARTLY)
+        self.cluster.call("partition force-recover single --yes --wait 60", status=REFUSED)
+        self.cluster.call("topic delete single --yes")
+        self.cluster.call("cluster health --until-healthy --wait 60")
+        rows = self.cluster.ask("partition force-recover %s --yes" % TOPIC)
         expect([r["state"] for r in rows] == ["has a leader"] * 6, repr(rows))
 
     def read(self):
-        lines = self.call("consume %s -e" % TOPIC).split()
+        lines = self.cluster.call("consume %s -e" % TOPIC).split()
         expect(sorted(map(int, lines)) == list(range(LINES)), "%d lines" % len(lines))
 
 
@@ -115,27 +111,23 @@ class RecoverFrom:
         finally:
             self.cluster.close(self.report.failed())
 
-    def call(self, verb, status=0, timeout=120):
-        return run([self.cluster.binary, *verb.split(), "-b", self.cluster.bootstrap],
-                   status=status, timeout=timeout)
-
     def produce(self, first, behind):
         lines = os.path.join(self.cluster.data, "lines")
         with open(lines, "w", encoding="utf-8") as f:
             f.writelines("%d\n" % i for i in range(first, behind))
         for topic in ("five", "three"):
-            self.call("produce %s -l %s" % (topic, lines))
+            self.cluster.call("produce %s -l %s" % (topic, lines))
 
     def stop(self, node):
         self.cluster.end(node, signal.SIGTERM)
 
     def start(self):
         self.cluster.start()
-        self.call("topic create five -p 1 -r 5")
-        self.call("topic create three -p 1 -r 3")
-        self.call("partition move three --to 1,2,4 --wait 60")
+        self.cluster.call("topic create five -p 1 -r 5")
+        self.cluster.call("topic create three -p 1 -r 3")
+        self.cluster.call("partition move three --to 1,2,4 --wait 60")
         self.produce(0, LINES)
-        self.call("cluster health --until-healthy --wait 60")
+        self.cluster.call("cluster health --until-healthy --wait 60")
 
     def lose(self):
         self.stop(5)
@@ -150,22 +142,22 @@ class RecoverFrom:
              self.cluster.path(4, "server.properties")])
         for node in (4, 5, 1, 2, 3):
             self.cluster.restart(node)
-        self.call("cluster status --wait 60")
+        self.cluster.call("cluster status --wait 60")
         # it does not take long to see who is there, and who was
         until(lambda: self.states() == ["down"] * 3 + ["up"] * 2, lambda: repr(self.states()))
 
     def states(self):
-        return [n["state"] for n in json.loads(self.call("node list -o json"))]
+        return [n["state"] for n in self.cluster.ask("node list")]
 
     def declare(self):
         """Whose disk nobody has declared lost may come back."""
         for node in (1, 2, 3):
-            why = self.call("partition force-recover five --yes -o json", status=REFUSED)
+            why = self.cluster.call("partition force-recover five --yes -o json", status=REFUSED)
             expect("node replace-disk" in json.loads(why)[0]["why"], why)
-            self.call("node replace-disk %d --yes --lose-data --wait 60" % node)
+            self.cluster.call("node replace-disk %d --yes --lose-data --wait 60" % node)
 
     def tell(self):
-        rows = json.loads(self.call("partition force-recover five three --dry-run -o json"))
+        rows = self.cluster.ask("partition force-recover five three --dry-run")
         five, three = rows
         expect([left["node"] for left in five["left"]] == [4, 5], repr(rows))
         expect([left["end"] for left in five["left"]] == [2 * LINES, LINES], repr(rows))
@@ -174,9 +166,9 @@ class RecoverFrom:
         expect(five["lost_since"] is not None, repr(rows))
 
     def partitions(self):
-        rows = json.loads(self.call("partition force-recover five three --yes --wait 60 -o json"))
+        rows = self.cluster.ask("partition force-recover five three --yes --wait 60")
         expect([r["state"] for r in rows] == ["recovered"] * 2, repr(rows))
-        self.call("cluster health --until-healthy --wait 60")
+        self.cluster.call("cluster health --until-healthy --wait 60")
         for topic in ("five", "three"):
-            lines = self.call("consume %s -e" % topic).split()
+            lines = self.cluster.call("consume %s -e" % topic).split()
             expect(sorted(map(int, lines)) == list(range(2 * LINES)), "%d lines" % len(lines))

@@ -8,7 +8,7 @@ import socket
 import subprocess
 import tarfile
 
-from harness import Lines, expect, free_ports, run
+from harness import Lines, capture, expect, free_ports, run
 from launcher import Cluster
 
 LIMIT_S = 30
@@ -204,9 +204,7 @@ class Services:
         """The files of a bundle by name, and what the tool says."""
         file = os.path.join(s.data, "bundle.tar.gz")
         args = ["-b", "127.0.0.1:%d" % s.port, "--config", s.file, "-o", file, *more]
-        done = subprocess.run(
-            [self.flotilla, "debug", "bundle", *args], timeout=LIMIT_S, capture_output=True
-        )
+        done = capture([self.flotilla, "debug", "bundle", *args], timeout=LIMIT_S)
         said = done.stderr.decode()
         expect(done.returncode == 0 and done.stdout.decode() == file + "\n", said)
         expect(os.stat(file).st_mode & 0o777 == 0o600, "others may read it")

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import messages
 from delayed_end import NAME, Client
-from harness import LEARNT_S, comes_to, expect, run, until
+from harness import LEARNT_S, capture, comes_to, expect, run, until
 from launcher import Cluster
 
 WAIT = 3
@@ -77,10 +77,8 @@ class Waits:
         """It ends in time, with this status and one sentence that has the
         words (others may have told that it goes on)."""
         begun = time.monotonic()
-        done = subprocess.run(
-            [self.flotilla] + verb.split() +
-            ["-b", address, "--wait", str(WAIT)],
-            input=b"x\n", capture_output=True, timeout=60)
+        done = capture([self.flotilla] + verb.split() + ["-b", address, "--wait", str(WAIT)],
+                       input=b"x\n")
         seconds = time.monotonic() - begun
         text = done.stderr.decode()
         expect(done.returncode == status, "%s: status %d: %s" % (
@@ -110,9 +108,7 @@ class Waits:
 
     def no_address(self):
         for address in ("localhost:99999", "localhost:9092,other:x", ":9092"):
-            done = subprocess.run(
-                [self.flotilla, "topic", "list", "-b", address],
-                stderr=subprocess.PIPE, timeout=60)
+            done = capture([self.flotilla, "topic", "list", "-b", address])
             expect(done.returncode == 2 and b"Invalid broker address" in
                    done.stderr, done.stderr)
 
@@ -123,8 +119,7 @@ class Waits:
 
     def held_back(self):
         def consume(*more):
-            done = subprocess.run([self.flotilla, "consume", NAME, *more] + at,
-                                  capture_output=True, text=True, timeout=60)
+            done = capture([self.flotilla, "consume", NAME, *more] + at, text=True)
             expect(done.returncode == 0, "%r: %s" % (more, done.stderr))
             return done.stdout.split(), done.stderr
 

@@ -1,8 +1,8 @@
 """An invalid file or option is rejected before the command connects to a broker."""
 
-import subprocess
 
 import pytest
+from harness import capture
 
 ALIAS_BOMB = "x-0: &a0 x\n" + "".join(
     f"x-{i + 1}: &a{i + 1} [{f'*a{i},' * 10}]\n" for i in range(9)
@@ -47,7 +47,7 @@ def rejected(build, port, tmp_path):
         path = tmp_path / "f.yaml"
         path.write_bytes(text.encode())
         command = [f"{build}/flotilla", "apply", "-f", path, "-b", f"127.0.0.1:{port}", *options]
-        result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+        result = capture(command, text=True, timeout=120)
         assert (result.returncode, result.stdout) == (2, ""), result.stderr
         return result.stderr
 

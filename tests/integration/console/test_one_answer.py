@@ -2,7 +2,6 @@
 
 import json
 import re
-import subprocess
 import time
 from collections import Counter
 from contextlib import ExitStack, closing, contextmanager
@@ -10,7 +9,7 @@ from contextlib import ExitStack, closing, contextmanager
 import pytest
 from confluent_kafka import Consumer
 from console_cluster import http
-from harness import comes_to
+from harness import capture, comes_to
 from playwright.sync_api import expect
 
 
@@ -195,9 +194,7 @@ def test_health(console, cluster, dead, kinds):
     cluster.healthy()
 
     def surfaces():
-        done = subprocess.run(
-            cluster.command("cluster health -o json"), capture_output=True, timeout=120
-        )
+        done = capture(cluster.command("cluster health -o json"), timeout=120)
         # Where the broker has only lost contact, the command adds its own connection error.
         reasons = [
             re.sub("does not respond .*", "is down", r) for r in json.loads(done.stdout)["reasons"]
@@ -241,7 +238,7 @@ def test_drain_obstacles(console, cluster):
 
     def planned():
         command = cluster.command("node drain 3 --data --dry-run -o json")
-        rows = json.loads(subprocess.run(command, capture_output=True, timeout=120).stdout)
+        rows = json.loads(capture(command, timeout=120).stdout)
         return [row["why"] for row in rows]
 
     with killed(cluster, 3):

@@ -4,13 +4,12 @@ import os
 import signal
 import socket
 import struct
-import subprocess
 
 import pytest
 from command_line import tool
 from gateway_cluster import GatewayCluster
 from gateway_wire import PARTITIONS, Client, create, fetched, produced
-from harness import comes_to
+from harness import capture, comes_to
 from members import TOLERATE_STALLS
 from messages import Closed
 from stores import KEY_PASSWORD, STORE_PASSWORD, Authority
@@ -141,12 +140,7 @@ def test_commands_log_in_through_the_gateway(cluster):
     ],
 )
 def test_invalid_settings_stop_the_start(cluster, setting, message):
-    done = subprocess.run(
-        [cluster.binary, "server", "--config", cluster.path(1, "server.properties"), "-D", setting],
-        capture_output=True,
-        text=True,
-        timeout=60,
-        check=False,
-    )
+    done = capture([cluster.binary, "server", "--config", cluster.path(1, "server.properties"),
+                    "-D", setting], text=True)
     assert done.returncode != 0
     assert message in done.stderr

@@ -1,11 +1,9 @@
 """The shipped link alerts, evaluated by promtool in simulated time on a real broker's samples."""
 
-import http.client
-from contextlib import closing
 
 import pytest
 from alert_rules import check_alerts
-from harness import comes_to, free_ports
+from harness import comes_to, free_ports, http_get
 from link_clusters import PATIENCE, Link, Site, numbered
 
 pytestmark = pytest.mark.slow
@@ -17,9 +15,7 @@ def scrape(port, *wanted):
     """The link's samples by series, once there is a line with each of the texts."""
 
     def page():
-        with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)) as client:
-            client.request("GET", "/metrics")
-            lines = client.getresponse().read().decode().splitlines()
+        lines = http_get(f"127.0.0.1:{port}", "/metrics", PATIENCE).splitlines()
         return [line for line in lines if line.startswith("flotilla_link_")]
 
     lines = comes_to(page, lambda got: all(text in "\n".join(got) for text in wanted), PATIENCE)

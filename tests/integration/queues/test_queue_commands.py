@@ -6,14 +6,13 @@ import signal
 import subprocess
 import tarfile
 import time
-import urllib.request
 import uuid
 
 import pytest
 from command_line import tool
 from confluent_kafka import Producer
 from gateway_cluster import GatewayCluster
-from harness import ROOT, comes_to, die_with_parent
+from harness import ROOT, comes_to, die_with_parent, http_get
 from members import TOLERATE_STALLS
 from release import release
 from rosters import share_join, streams_join, subtopology
@@ -454,8 +453,8 @@ def test_metrics_omit_totals_while_a_leader_does_not_respond(start_cluster, port
     labels = f'{{group="{q.name}",topic="{q.name}"}}'
 
     def scrape():
-        with urllib.request.urlopen(f"http://127.0.0.1:{port + 19 + node}/metrics") as page:
-            values = dict(line.rsplit(" ", 1) for line in page.read().decode().splitlines())
+        page = http_get(f"127.0.0.1:{port + 19 + node}", "/metrics")
+        values = dict(line.rsplit(" ", 1) for line in page.splitlines())
         return [
             int(values.get("flotilla_share_" + name, -1))
             for name in ("backlog" + labels, "redeliveries_total" + labels, "partitions_left_out")

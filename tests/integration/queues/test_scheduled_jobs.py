@@ -5,13 +5,12 @@ import signal
 import struct
 import sys
 import time
-import urllib.request
 from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 from confluent_kafka import AcknowledgeType, Producer, ShareConsumer
-from harness import ROOT, comes_to, run, until
+from harness import ROOT, comes_to, http_get, run, until
 from members import Members
 from release import release
 
@@ -41,8 +40,7 @@ def consume(cluster, count):
 
 
 def metrics(port):
-    with urllib.request.urlopen(f"http://127.0.0.1:{port + 20}/metrics") as page:
-        return page.read().decode().splitlines()
+    return http_get(f"127.0.0.1:{port + 20}", "/metrics").splitlines()
 
 
 def explained(cluster, **fields):

@@ -4,14 +4,13 @@ import itertools
 import json
 import os
 import re
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPResponse
 
 import pytest
 from confluent_kafka import Producer
-from harness import ROOT, comes_to
+from harness import ROOT, capture, comes_to
 from proxy_client import Instance, error, media_type, post_records, proxy_client, write
 from release import release
 from rest_cluster import RestCluster, b64, create, follow, ok, produce, read_all, values
@@ -306,8 +305,8 @@ def test_the_content_type_that_415_recommends_works(v1, http, v3, name):
 
 def test_errors_name_the_limit_that_was_reached(cluster, v1, name):
     path = create(v1, name, **{"max.message.bytes": 10_000_000})
-    done = subprocess.run(cluster.command(f"produce {name}"), input="x" * 6_000_000, text=True,
-                          capture_output=True, timeout=90, check=False)
+    done = capture(cluster.command(f"produce {name}"), input="x" * 6_000_000, text=True,
+                   timeout=90)
     assert "wal.file.bytes" in done.stderr
     response = v1.post(path, content="[" * 129 + "]" * 129, headers=JSON)
     assert "128 levels" in ok(response, 400)["message"]

@@ -14,7 +14,7 @@ import pytest
 import yaml
 from confluent_kafka import Consumer, Producer, TopicPartition
 from crashes import DevProcess
-from harness import ROOT, comes_to, die_with_parent
+from harness import ROOT, capture, comes_to, die_with_parent
 from rest_cluster import (
     RestCluster,
     b64,
@@ -386,7 +386,7 @@ def test_server_needs_its_http_port(flotilla, port, tmp_path, flags):
     )
     command = [flotilla, "server", "--config", config, *flags]
     with socket.create_server(("127.0.0.1", port + 2)):
-        done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+        done = capture(command, text=True, timeout=120)
     assert done.returncode > 0
     assert "ready:" not in done.stdout
     assert f"Cannot listen on 127.0.0.1:{port + 2}: the port is in use" in done.stderr
