@@ -172,8 +172,7 @@ static void check_down_brokers(const struct cli *cli, struct gather *g)
 {
     struct nodes nodes;
     int down = 0;
-    if (!nodes_query_brokers(cli, client_addresses(cli), FIRST_CALL_MS,
-                             &nodes)) {
+    if (!nodes_query_brokers(cli, FIRST_CALL_MS, &nodes)) {
         return;
     }
     for (int i = 0; i < nodes.n; i++) {

@@ -23,14 +23,13 @@ static json_t *row_of(
                      "state", "moving");
 }
 
-json_t *move_list_query(const struct cli *cli, const char *addresses,
-                        int timeout_ms, int16_t *error)
+json_t *move_list_query(const struct cli *cli, int timeout_ms, int16_t *error)
 {
     struct list_partition_reassignments_request in;
     struct list_partition_reassignments_response out;
     const struct client_request call = {
         .cli = cli,
-        .address = addresses,
+
         .timeout_ms = timeout_ms,
         .api = API_LIST_PARTITION_REASSIGNMENTS};
     list_partition_reassignments_request_init(&in);

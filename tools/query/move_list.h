@@ -9,7 +9,6 @@
 /* Returns a row for each reassignment: topic, partition, from, to, and the
  * state "moving". On failure, returns NULL with the broker's code in *error. If
  * no broker responded, *error is 0 and client_why has the reason. */
-json_t *move_list_query(const struct cli *cli, const char *addresses,
-                        int timeout_ms, int16_t *error);
+json_t *move_list_query(const struct cli *cli, int timeout_ms, int16_t *error);
 
 #endif

@@ -104,8 +104,8 @@ static const struct describe_configs_response_result *query_configs(
     return query_resource(cli, addresses, timeout_ms, resource);
 }
 
-bool nodes_query_throttled(const struct cli *cli, const char *addresses,
-                           int timeout_ms, const char *topic)
+bool nodes_query_throttled(const struct cli *cli, int timeout_ms,
+                           const char *topic)
 {
     struct wire_str keys[] = {
         WIRE_STR("leader.replication.throttled.replicas"),
@@ -113,7 +113,7 @@ bool nodes_query_throttled(const struct cli *cli, const char *addresses,
     const struct describe_configs_request_resource resource = {
         RESOURCE_TOPIC, wire_str_of(topic), keys, 2};
     const struct describe_configs_response_result *r =
-        query_resource(cli, addresses, timeout_ms, resource);
+        query_resource(cli, NULL, timeout_ms, resource);
     return configs_value(r, keys[0].p).n > 0 ||
            configs_value(r, keys[1].p).n > 0;
 }
@@ -150,13 +150,12 @@ bool nodes_query_settings(const struct cli *cli, const char *address,
     return out->told;
 }
 
-bool nodes_query_flag(const struct cli *cli, const char *addresses,
-                      int timeout_ms, const char *key, const char *value,
-                      bool *out)
+bool nodes_query_flag(const struct cli *cli, int timeout_ms, const char *key,
+                      const char *value, bool *out)
 {
     struct wire_str only = wire_str_of(key);
     const struct describe_configs_response_result *r =
-        query_configs(cli, addresses, -1, timeout_ms, &only, 1);
+        query_configs(cli, NULL, -1, timeout_ms, &only, 1);
     *out = wire_str_is(configs_value(r, key), value);
     return r != NULL && r->error_code == KAFKA_NONE;
 }
@@ -173,15 +172,15 @@ bool nodes_query_own_key(const struct cli *cli, const char *address, int32_t id,
 
 bool nodes_query_balancing(const struct cli *cli, int timeout_ms, bool *out)
 {
-    return nodes_query_flag(cli, NULL, timeout_ms, BALANCE_KEY, "once", out);
+    return nodes_query_flag(cli, timeout_ms, BALANCE_KEY, "once", out);
 }
 
-int64_t nodes_query_number(const struct cli *cli, const char *addresses,
-                           int timeout_ms, const char *key)
+int64_t nodes_query_number(const struct cli *cli, int timeout_ms,
+                           const char *key)
 {
     struct wire_str only = wire_str_of(key);
-    return number_in(configs_value(
-        query_configs(cli, addresses, -1, timeout_ms, &only, 1), key));
+    return number_in(
+        configs_value(query_configs(cli, NULL, -1, timeout_ms, &only, 1), key));
 }
 
 /* ---- all brokers --------------------------------------------------------- */
@@ -336,20 +335,30 @@ static void make_list(struct nodes *nodes)
     }
 }
 
-bool nodes_query_brokers(const struct cli *cli, const char *addresses,
-                         int timeout_ms, struct nodes *out)
+/* Lists the brokers. With `topics`, also fetches and counts their partitions.
+ */
+static bool query_list(const struct cli *cli, int timeout_ms, bool topics,
+                       struct nodes *out)
 {
     const struct client_request call = {.cli = cli,
-                                        .address = addresses,
+
                                         .timeout_ms = timeout_ms,
                                         .patient = true};
     *out = (struct nodes){0};
-    if (!query_cluster(&call, out)) {
+    if (!query_cluster(&call, out) ||
+        (topics &&
+         client_brokers(call, true, &out->arena, &out->metadata) == NULL)) {
         nodes_free(out);
         return false;
     }
     make_list(out);
     return true;
+}
+
+bool nodes_query_brokers(const struct cli *cli, int timeout_ms,
+                         struct nodes *out)
+{
+    return query_list(cli, timeout_ms, false, out);
 }
 
 void nodes_query_isolated(const struct cli *cli, struct nodes *nodes)
@@ -376,24 +385,15 @@ void nodes_query_isolated(const struct cli *cli, struct nodes *nodes)
     }
 }
 
-bool nodes_query(const struct cli *cli, const char *addresses, int timeout_ms,
-                 struct nodes *out)
+bool nodes_query(const struct cli *cli, int timeout_ms, struct nodes *out)
 {
-    const struct client_request call = {.cli = cli,
-                                        .address = addresses,
-                                        .timeout_ms = timeout_ms,
-                                        .patient = true};
-    *out = (struct nodes){0};
-    if (!query_cluster(&call, out) ||
-        client_brokers(call, true, &out->arena, &out->metadata) == NULL) {
-        nodes_free(out);
+    if (!query_list(cli, timeout_ms, true, out)) {
         return false;
     }
-    make_list(out);
     for (int i = 0; i < out->n; i++) {
         struct node *node = &out->list[i];
         (void)nodes_query_settings(
-            cli, node->up ? node->address : addresses, node->id,
+            cli, node->up ? node->address : NULL, node->id,
             node->up ? broker_timeout_ms(timeout_ms) : timeout_ms,
             &node->settings);
         if (node->up && node->settings.cordoned &&
@@ -409,23 +409,21 @@ bool nodes_query(const struct cli *cli, const char *addresses, int timeout_ms,
     return true;
 }
 
-bool nodes_query_moves(const struct cli *cli, const char *addresses,
-                       int timeout_ms, struct nodes *out)
+bool nodes_query_moves(const struct cli *cli, int timeout_ms, struct nodes *out)
 {
     int16_t error;
     int64_t end = cli_now_ms() + timeout_ms;
     json_t *before =
-        move_list_query(cli, addresses, broker_timeout_ms(timeout_ms), &error);
+        move_list_query(cli, broker_timeout_ms(timeout_ms), &error);
     int64_t left = end - cli_now_ms();
-    if (!nodes_query(cli, addresses, left > 0 ? (int)left : 1, out)) {
+    if (!nodes_query(cli, left > 0 ? (int)left : 1, out)) {
         json_decref(before);
         return false;
     }
     out->before = before;
-    out->moves = move_list_query(cli, addresses, timeout_ms, &error);
-    (void)nodes_query_flag(cli, addresses, timeout_ms, PAUSED_KEY, "true",
-                           &out->paused);
-    out->limit = nodes_query_number(cli, addresses, timeout_ms, MOVE_LIMIT_KEY);
+    out->moves = move_list_query(cli, timeout_ms, &error);
+    (void)nodes_query_flag(cli, timeout_ms, PAUSED_KEY, "true", &out->paused);
+    out->limit = nodes_query_number(cli, timeout_ms, MOVE_LIMIT_KEY);
     return true;
 }
 

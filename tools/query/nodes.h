@@ -64,16 +64,15 @@ struct nodes {
     int64_t limit; /* bytes per second; 0: auto */
 };
 
-/* Tries `addresses` until one responds, for up to `timeout_ms`, with the -X
- * properties of `cli`. On failure, returns false with the reason in client_why
- * and nothing to free. */
-bool nodes_query(const struct cli *cli, const char *addresses, int timeout_ms,
-                 struct nodes *out);
+/* Tries the bootstrap brokers until one responds, for up to `timeout_ms`, with
+ * the -X properties of `cli`. On failure, returns false with the reason in
+ * client_why and nothing to free. */
+bool nodes_query(const struct cli *cli, int timeout_ms, struct nodes *out);
 /* As nodes_query, and also fetches the reassignments. Planning needs them,
  * because the metadata lists a moving partition's old and new replicas
  * together. */
-bool nodes_query_moves(const struct cli *cli, const char *addresses,
-                       int timeout_ms, struct nodes *out);
+bool nodes_query_moves(const struct cli *cli, int timeout_ms,
+                       struct nodes *out);
 /* The partition's current or just finished move, or NULL. */
 json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
                       int32_t partition);
@@ -88,8 +87,8 @@ const struct node *nodes_leader(const struct nodes *nodes,
 bool nodes_is_without(const struct nodes *nodes, const char *topic,
                       int32_t partition, int32_t id);
 /* Fetches only the brokers and whether they are up, without partitions. */
-bool nodes_query_brokers(const struct cli *cli, const char *addresses,
-                         int timeout_ms, struct nodes *out);
+bool nodes_query_brokers(const struct cli *cli, int timeout_ms,
+                         struct nodes *out);
 /* Requests the node_fitness of each broker that is listed as down from that
  * broker itself. The broker may be running, and only cut off from its peers. */
 void nodes_query_isolated(const struct cli *cli, struct nodes *nodes);
@@ -116,21 +115,20 @@ bool nodes_query_settings(const struct cli *cli, const char *address,
                           struct node_settings *out);
 /* Sets *out to whether a cluster-wide key has this value. False if the request
  * fails. */
-bool nodes_query_flag(const struct cli *cli, const char *addresses,
-                      int timeout_ms, const char *key, const char *value,
-                      bool *out);
+bool nodes_query_flag(const struct cli *cli, int timeout_ms, const char *key,
+                      const char *value, bool *out);
 /* Reads a key of broker `id` at `address`, including its configuration file.
  * *value is valid until the next request. False if the request fails. */
 bool nodes_query_own_key(const struct cli *cli, const char *address, int32_t id,
                          const char *key, struct wire_str *value);
 /* The value of a numeric cluster-wide key, or 0 if it is unset or
  * unavailable. */
-int64_t nodes_query_number(const struct cli *cli, const char *addresses,
-                           int timeout_ms, const char *key);
+int64_t nodes_query_number(const struct cli *cli, int timeout_ms,
+                           const char *key);
 /* Whether the cluster is being balanced (metadata/placement/balance.h). */
 bool nodes_query_balancing(const struct cli *cli, int timeout_ms, bool *out);
 /* Whether the topic has throttled replicas. Also false if the request fails. */
-bool nodes_query_throttled(const struct cli *cli, const char *addresses,
-                           int timeout_ms, const char *topic);
+bool nodes_query_throttled(const struct cli *cli, int timeout_ms,
+                           const char *topic);
 
 #endif

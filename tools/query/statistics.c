@@ -72,8 +72,7 @@ int statistics_take(const struct cli *cli,
     if (!client_meet(cli, &status)) {
         return status;
     }
-    if (!nodes_query_brokers(cli, client_addresses(cli), client_timeout_ms(cli),
-                             &nodes)) {
+    if (!nodes_query_brokers(cli, client_timeout_ms(cli), &nodes)) {
         return client_no_answer(cli, FAILED);
     }
     size_t n = (size_t)nodes.n + 1;

@@ -163,7 +163,7 @@ static int add_move_targets(const struct cli *cli, json_t *targets)
 {
     int16_t error;
     json_t *moves;
-    while ((moves = move_list_query(cli, NULL, 0, &error)) == NULL) {
+    while ((moves = move_list_query(cli, 0, &error)) == NULL) {
         if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
             return DENIED;
         }

@@ -26,9 +26,6 @@
 
 #define PROBE_MS 5000 /* a broker that needs longer is not well */
 
-const struct cli_option cluster_status_options[] = {
-    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
-
 /* For what is asked beside the rest. */
 static int probe_ms(const struct cli *cli)
 {
@@ -123,8 +120,7 @@ static void add_registered(const struct cli *cli,
                            const struct rd_kafka_metadata *m, json_t *rows)
 {
     struct nodes nodes;
-    if (!nodes_query_brokers(cli, client_addresses(cli), probe_ms(cli),
-                             &nodes)) {
+    if (!nodes_query_brokers(cli, probe_ms(cli), &nodes)) {
         return;
     }
     for (int i = 0; i < nodes.n; i++) {
@@ -203,7 +199,7 @@ static int32_t find_controller(const struct cli *cli,
 {
     int32_t id = client_metadata_response(m)->controller_id;
     struct nodes nodes;
-    if (id >= 0 && nodes_query_brokers(cli, NULL, probe_ms(cli), &nodes)) {
+    if (id >= 0 && nodes_query_brokers(cli, probe_ms(cli), &nodes)) {
         id = nodes.cluster.controller_id;
         nodes_free(&nodes);
     }
@@ -431,8 +427,7 @@ static void add_brokers(struct findings *f, const json_t *brokers)
     size_t i;
     json_t *row;
     struct nodes nodes;
-    bool listed =
-        nodes_query_brokers(cli, client_addresses(cli), probe_ms(cli), &nodes);
+    bool listed = nodes_query_brokers(cli, probe_ms(cli), &nodes);
     if (listed) {
         nodes_query_isolated(cli, &nodes);
     }

@@ -4,7 +4,6 @@
 
 #include "tools/cli/cli.h"
 
-extern const struct cli_option cluster_status_options[];
 int cluster_status_run(struct cli *cli);
 extern const struct cli_option cluster_health_options[];
 extern const char cluster_health_more[];

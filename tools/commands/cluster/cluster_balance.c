@@ -49,7 +49,7 @@ static bool poll_progress(const struct cli *cli, struct status_line *line,
 {
     char text[sizeof line->shown];
     struct nodes nodes;
-    if (!nodes_query_moves(cli, client_addresses(cli), CALL_MS, &nodes)) {
+    if (!nodes_query_moves(cli, CALL_MS, &nodes)) {
         return false;
     }
     bool heard = nodes_query_balancing(cli, CALL_MS, goes_on);

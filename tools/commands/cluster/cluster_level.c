@@ -125,11 +125,6 @@ void cluster_level_query(const struct cli *cli,
 }
 
 /* ---- cluster finalize ---------------------------------------------------- */
-const struct cli_option cluster_finalize_options[] = {CLI_CLIENT_OPTIONS,
-                                                      CLI_CONFIRM_OPTIONS,
-                                                      CLI_OUTPUT_OPTION,
-                                                      CLI_WAIT_OPTION,
-                                                      {0}};
 const char cluster_finalize_more[] =
     "Raises the feature level after all brokers have been upgraded. They then\n"
     "write formats that older releases cannot read, so a rollback is no\n"

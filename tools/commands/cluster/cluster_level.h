@@ -18,7 +18,6 @@ void cluster_level_query(const struct cli *cli,
                          const struct rd_kafka_metadata *metadata,
                          struct cluster_level *out);
 
-extern const struct cli_option cluster_finalize_options[];
 extern const char cluster_finalize_more[];
 int cluster_finalize_run(struct cli *cli);
 

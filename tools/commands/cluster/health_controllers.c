@@ -13,8 +13,7 @@ static void warn_if_silent(
 {
     struct nodes brokers;
     if (leader_ms - member->last_fetch_timestamp < SILENT_MS ||
-        !nodes_query_brokers(check->cli, client_addresses(check->cli),
-                             check->timeout_ms, &brokers)) {
+        !nodes_query_brokers(check->cli, check->timeout_ms, &brokers)) {
         return;
     }
     if (nodes_find(&brokers, member->replica_id) == NULL) {

@@ -24,11 +24,6 @@ static rd_kafka_topic_partition_list_t *current_offsets(const struct cli *cli,
 }
 
 /* ---- delete -------------------------------------------------------------- */
-const struct cli_option group_delete_options[] = {CLI_CLIENT_OPTIONS,
-                                                  CLI_CONFIRM_OPTIONS,
-                                                  CLI_OUTPUT_OPTION,
-                                                  CLI_WAIT_OPTION,
-                                                  {0}};
 
 static int delete_groups(const struct cli *cli, json_t *rows)
 {

@@ -5,7 +5,6 @@
 #include "tools/cli/cli.h"
 
 extern const struct cli_option group_reset_offsets_options[];
-extern const struct cli_option group_delete_options[];
 extern const char group_reset_offsets_more[];
 extern const struct cli_option group_delete_offsets_options[];
 extern const char group_delete_offsets_more[];

@@ -7,6 +7,7 @@
 #include "schema/consumer_group_describe.h"
 #include "schema/describe_groups.h"
 #include "tools/client/request.h"
+#include "tools/commands/group/group_call.h"
 #include "tools/commands/group/membership.h"
 #include "tools/query/permissions.h"
 
@@ -24,10 +25,8 @@ struct standing {
 
 static void mark_read(struct standing *s, struct wire_str topic)
 {
-    for (int i = 0; s->list != NULL && i < s->list->cnt; i++) {
-        if (wire_str_is(topic, s->list->elems[i].topic)) {
-            s->list->elems[i].err = RD_KAFKA_RESP_ERR_GROUP_SUBSCRIBED_TO_TOPIC;
-        }
+    if (s->list != NULL) {
+        group_set_error(s->list, topic, -1, KAFKA_GROUP_SUBSCRIBED_TO_TOPIC);
     }
 }
 

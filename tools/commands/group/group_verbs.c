@@ -16,8 +16,6 @@
 #include "tools/client/quorum_check.h"
 #include "tools/query/permissions.h"
 
-const struct cli_option group_list_options[] = {
-    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
 const struct cli_option group_describe_options[] = {
     CLI_CLIENT_OPTIONS,
     {"every-group", 0, NULL,

@@ -6,7 +6,6 @@
 
 #include "tools/cli/cli.h"
 
-extern const struct cli_option group_list_options[];
 extern const struct cli_option group_describe_options[];
 int group_list_run(struct cli *cli);
 int group_describe_run(struct cli *cli);

@@ -21,11 +21,6 @@ const char link_rebuild_more[] =
     "a source topic. The topic is renamed and keeps its records. The link\n"
     "then copies the source topic from its beginning.\n";
 
-const struct cli_option link_delete_options[] = {CLI_CLIENT_OPTIONS,
-                                                 CLI_CONFIRM_OPTIONS,
-                                                 CLI_OUTPUT_OPTION,
-                                                 CLI_WAIT_OPTION,
-                                                 {0}};
 const char link_delete_more[] =
     "No topic is deleted. The link must have no mirrors left: promote them,\n"
     "fail them over, or pause the link and delete them.\n";

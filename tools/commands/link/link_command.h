@@ -14,14 +14,13 @@ int link_create_run(struct cli *cli);
 int link_update_run(struct cli *cli);
 
 /* link_status.c */
-extern const struct cli_option link_list_options[], link_status_options[];
+extern const struct cli_option link_status_options[];
 extern const char link_status_more[];
 int link_list_run(struct cli *cli);
 int link_status_run(struct cli *cli);
 
 /* link_actions.c */
-extern const struct cli_option link_pause_options[], link_rebuild_options[],
-    link_delete_options[];
+extern const struct cli_option link_pause_options[], link_rebuild_options[];
 extern const char link_pause_more[], link_rebuild_more[], link_delete_more[];
 int link_pause_run(struct cli *cli);
 int link_resume_run(struct cli *cli);

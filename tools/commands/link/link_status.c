@@ -5,8 +5,6 @@
 #include "tools/commands/link/link_report.h"
 #include "tools/query/links.h"
 
-const struct cli_option link_list_options[] = {
-    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
 const struct cli_option link_status_options[] = {
     CLI_CLIENT_OPTIONS,
     {"topic", 't', "TOPIC", "show this topic's partitions (may be repeated)"},

@@ -29,8 +29,6 @@
             "stop waiting after this time; the operation continues" \
     }
 
-const struct cli_option node_list_options[] = {
-    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
 const char node_list_more[] =
     "STATE is up, down, draining or drained. BYTES is the size of its\n"
     "replicas, if known. VOTER says whether it votes in the metadata group.\n"
@@ -53,12 +51,6 @@ const char node_drain_more[] =
     "Examples:\n"
     "  flotilla node drain 2 --for 10m\n"
     "  flotilla node drain 2 --data --dry-run\n";
-
-const struct cli_option node_undrain_options[] = {CLI_CLIENT_OPTIONS,
-                                                  CLI_UNASKED_OPTIONS,
-                                                  CLI_OUTPUT_OPTION,
-                                                  CLI_WAIT_OPTION,
-                                                  {0}};
 
 const struct cli_option node_remove_options[] = {CLI_CLIENT_OPTIONS,
                                                  CLI_CONFIRM_OPTIONS,
@@ -90,8 +82,8 @@ static bool query(const struct cli *cli, bool moves, struct nodes *out,
     if (!client_meet(cli, status)) {
         return false;
     }
-    if ((moves ? nodes_query_moves : nodes_query)(
-            cli, client_addresses(cli), client_timeout_ms(cli), out)) {
+    if ((moves ? nodes_query_moves : nodes_query)(cli, client_timeout_ms(cli),
+                                                  out)) {
         return true;
     }
     *status = cli_fail(cli, EXIT_TIMED_OUT,
@@ -269,7 +261,7 @@ static void print_node(const struct cli *cli, int32_t id)
 {
     struct nodes nodes;
     json_t *rows = json_array();
-    if (nodes_query(cli, client_addresses(cli), NODE_CALL_MS, &nodes)) {
+    if (nodes_query(cli, NODE_CALL_MS, &nodes)) {
         struct node *n = nodes_find(&nodes, id);
         if (n != NULL) {
             nodes_query_controller(cli, &nodes);
@@ -471,7 +463,7 @@ static int report_diverted(const struct cli *cli, int32_t with,
     const json_t *row;
     struct nodes now;
     int diverted = 0;
-    if (!nodes_query(cli, client_addresses(cli), NODE_CALL_MS, &now)) {
+    if (!nodes_query(cli, NODE_CALL_MS, &now)) {
         return EXIT_DONE;
     }
     json_array_foreach(given, i, row)

@@ -4,13 +4,11 @@
 
 #include "tools/query/nodes.h"
 
-extern const struct cli_option node_list_options[];
 extern const char node_list_more[];
 int node_list_run(struct cli *cli);
 extern const struct cli_option node_drain_options[];
 extern const char node_drain_more[];
 int node_drain_run(struct cli *cli);
-extern const struct cli_option node_undrain_options[];
 int node_undrain_run(struct cli *cli);
 extern const struct cli_option node_remove_options[];
 extern const char node_remove_more[];

@@ -155,7 +155,7 @@ static bool is_done(const struct cli *cli, struct status_line *line,
                     struct move_watch *moves, int32_t id)
 {
     struct nodes nodes;
-    if (!nodes_query_moves(cli, client_addresses(cli), CALL_MS, &nodes)) {
+    if (!nodes_query_moves(cli, CALL_MS, &nodes)) {
         return false;
     }
     const struct node *n = nodes_find(&nodes, id);

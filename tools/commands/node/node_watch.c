@@ -122,7 +122,7 @@ static enum look poll_progress(struct watch *w)
 {
     struct nodes nodes;
     enum look found = LOOK_GOES_ON;
-    if (!nodes_query_moves(w->cli, NULL, CALL_MS, &nodes)) {
+    if (!nodes_query_moves(w->cli, CALL_MS, &nodes)) {
         return LOOK_SILENCE;
     }
     w->node = nodes_find(&nodes, w->id);

@@ -285,8 +285,7 @@ void move_state_add(const struct cli *cli, json_t *rows)
 {
     struct nodes nodes;
     if (json_array_size(rows) > 0 &&
-        nodes_query_moves(cli, client_addresses(cli), client_timeout_ms(cli),
-                          &nodes)) {
+        nodes_query_moves(cli, client_timeout_ms(cli), &nodes)) {
         move_state_fill(cli, &nodes, rows);
         nodes_free(&nodes);
     }
@@ -367,8 +366,8 @@ void move_state_print_sum(const struct cli *cli, const json_t *rows)
         fprintf(stderr, "%s would be copied.\n", size);
         return;
     }
-    int64_t limit = nodes_query_number(cli, client_addresses(cli),
-                                       client_timeout_ms(cli), MOVE_LIMIT_KEY);
+    int64_t limit =
+        nodes_query_number(cli, client_timeout_ms(cli), MOVE_LIMIT_KEY);
     int64_t rate = limit > 0 ? limit : (int64_t)COPY_RATE_INITIAL;
     int64_t seconds = seconds_at(rows, rate);
     status_line_size(rate, pace, sizeof pace);
@@ -386,8 +385,7 @@ void move_state_print_sum(const struct cli *cli, const json_t *rows)
 const char *move_state_pause(const struct cli *cli)
 {
     bool paused = false;
-    (void)nodes_query_flag(cli, client_addresses(cli), NODE_CALL_MS, PAUSED_KEY,
-                           "true", &paused);
+    (void)nodes_query_flag(cli, NODE_CALL_MS, PAUSED_KEY, "true", &paused);
     return paused ? "; " MOVE_PAUSED : "";
 }
 

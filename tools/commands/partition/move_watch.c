@@ -88,8 +88,7 @@ static bool is_throttled(const struct look *l, const json_t *row)
     if (json_object_get(l->throttled, topic) == NULL) {
         json_object_set_new(
             l->throttled, topic,
-            json_boolean(nodes_query_throttled(l->cli, client_addresses(l->cli),
-                                               CONFIG_MS, topic)));
+            json_boolean(nodes_query_throttled(l->cli, CONFIG_MS, topic)));
     }
     return json_is_true(json_object_get(l->throttled, topic));
 }

@@ -68,8 +68,6 @@ const char partition_transfer_more[] =
     "leader, so it also leads after a restart. No data is copied.\n"
     "Example:\n"
     "  flotilla partition transfer-leader orders/3 --to 2\n";
-const struct cli_option partition_moves_options[] = {
-    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
 
 static const struct output_column columns[] = {
     {"TOPIC", "topic", false, false}, {"PARTITION", "partition", true, false},
@@ -92,8 +90,7 @@ json_t *partition_moving(const struct cli *cli, int *status)
     if (!client_meet(cli, status)) {
         return NULL;
     }
-    json_t *rows = move_list_query(cli, client_addresses(cli),
-                                   client_timeout_ms(cli), &error);
+    json_t *rows = move_list_query(cli, client_timeout_ms(cli), &error);
     if (rows == NULL) {
         *status = error != 0
                       ? print_error(cli, error)
@@ -379,7 +376,7 @@ static void show(const struct cli *cli, struct status_line *line,
     char text[sizeof line->shown], size[32];
     const char *waits = NULL;
     struct nodes nodes;
-    if (!nodes_query_moves(cli, client_addresses(cli), NODE_CALL_MS, &nodes)) {
+    if (!nodes_query_moves(cli, NODE_CALL_MS, &nodes)) {
         return;
     }
     move_watch_poll(watch, cli, &nodes, left);

@@ -14,7 +14,6 @@ extern const struct cli_option partition_transfer_options[];
 extern const char partition_transfer_more[];
 int partition_transfer_run(struct cli *cli);
 
-extern const struct cli_option partition_moves_options[];
 int partition_moves_run(struct cli *cli);
 
 /* Rows (topic, partition, from, to, state) of the reassignments in progress. On

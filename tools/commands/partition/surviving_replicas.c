@@ -185,8 +185,7 @@ void survivors_add(const struct cli *cli, json_t *rows)
     {
         json_object_set_new(row, "left", json_array());
     }
-    if (nodes_query_brokers(cli, client_addresses(cli), client_timeout_ms(cli),
-                            &nodes)) {
+    if (nodes_query_brokers(cli, client_timeout_ms(cli), &nodes)) {
         for (int k = 0; k < nodes.n; k++) {
             if (nodes.list[k].up && query_broker(cli, &nodes.list[k], rows)) {
                 json_array_append_new(responded,

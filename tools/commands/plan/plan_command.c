@@ -17,13 +17,6 @@
 #include "tools/commands/plan/plans.h"
 #include "tools/query/permissions.h"
 
-const struct cli_option plan_show_options[] = {
-    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
-const struct cli_option plan_change_options[] = {CLI_CLIENT_OPTIONS,
-                                                 CLI_UNASKED_OPTIONS,
-                                                 CLI_OUTPUT_OPTION,
-                                                 CLI_WAIT_OPTION,
-                                                 {0}};
 const char plan_list_more[] =
     "A plan is a set of pending replica moves:\n"
     "  drain-ID, remove-ID  moves off that broker\n"

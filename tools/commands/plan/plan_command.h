@@ -4,7 +4,6 @@
 
 #include "tools/cli/cli.h"
 
-extern const struct cli_option plan_show_options[], plan_change_options[];
 extern const char plan_list_more[], plan_cancel_more[], plan_pause_more[],
     plan_limit_more[];
 int plan_list_run(struct cli *cli);

@@ -20,13 +20,6 @@
 #define PASSWORD_MAX 1024
 #define NOT_CHANGED "The user was not changed"
 
-const struct cli_option user_options[] = {
-    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
-const struct cli_option user_delete_options[] = {CLI_CLIENT_OPTIONS,
-                                                 CLI_CONFIRM_OPTIONS,
-                                                 CLI_OUTPUT_OPTION,
-                                                 CLI_WAIT_OPTION,
-                                                 {0}};
 const char user_create_more[] =
     "Prompts for the password, or reads the first line of standard input. An\n"
     "existing user gets the new password. Users authenticate on SASL\n"

@@ -6,8 +6,6 @@
 #include "schema/alter_user_scram_credentials.h"
 #include "tools/cli/cli.h"
 
-extern const struct cli_option user_options[];
-extern const struct cli_option user_delete_options[];
 extern const char user_create_more[];
 extern const char user_delete_more[];
 int user_create_run(struct cli *cli);

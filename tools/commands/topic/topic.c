@@ -77,10 +77,8 @@ static int print_created(const struct cli *cli, bool existed)
         two_replicas_warn_created(cli, name);
     }
     if (cli_output(cli) == OUTPUT_JSON) {
-        json_t *row =
-            json_pack("{s:s, s:b}", "topic", name, "created", !dry && !existed);
-        output_json(row);
-        json_decref(row);
+        output_json_new(json_pack("{s:s, s:b}", "topic", name, "created",
+                                  !dry && !existed));
     } else {
         printf("%s %s\n", name,
                existed ? "already exists"

@@ -29,8 +29,6 @@ const struct cli_option txn_list_options[] = {
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
-const struct cli_option txn_describe_options[] = {
-    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
 const struct cli_option txn_abort_options[] = {
     CLI_CLIENT_OPTIONS,
     TXN_HANGING_OPTIONS,

@@ -5,7 +5,6 @@
 #include "tools/cli/cli.h"
 
 extern const struct cli_option txn_list_options[];
-extern const struct cli_option txn_describe_options[];
 extern const struct cli_option txn_abort_options[];
 extern const char txn_list_more[];
 extern const char txn_abort_more[];
