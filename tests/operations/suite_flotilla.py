@@ -656,7 +656,7 @@ class Verbs:
             words = [w for w in line.split() if w[0].islower()]
             if line.startswith("  ") and line[2].isalpha():
                 noun = words[0] not in ("server", "dev", "produce", "consume",
-                                        "completion", "man")
+                                        "completion", "man", "chaos")
                 text = run([self.flotilla] + words[:1 + noun] + ["--help"])
                 for wide in text.decode().splitlines():
                     expect(len(wide) <= 80, "wide: " + wide)
