@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 #include "partition/storage/stranded.h"
+#include "partition/tier/tier_leader.h"
 #include "raft/recovery/unusable.h"
 
 /* A directory's name begins with this much of the partition's. */
@@ -178,6 +179,7 @@ static void partition_free(struct partition *p)
            !flush_is_running(&p->flush));
     ASSERT(!refetch_is_running(&p->refetch) &&
            !transfer_is_receiving(&p->catchup));
+    ASSERT(p->tier.leader == NULL);
     repair_forget(p);
     corruption_free(p);
     retention_skip(p);
@@ -251,6 +253,7 @@ void partition_configure(struct partition *p,
     }
     p->config = *config;
     corruption_recount(p);
+    tier_leader_wake(p);
     if (config->mirror.goal != MIRROR_GOAL_NONE && p->life == PARTITION_OPEN) {
         partition_turn_later(p);
     }
@@ -397,6 +400,7 @@ static void partition_turn(struct env_deferred *d)
     waiters_turn(p);
     share_turn(p);
     mirror_turn(p);
+    tier_leader_turn(p);
     partition_check(p);
     partition_unref(p);
 }

@@ -128,7 +128,8 @@ static bool may_begin(const struct partition *p)
 
 static bool wants_compaction(const struct partition *p)
 {
-    return p->config.cleanup_compact && !p->config.compaction_off;
+    return p->config.cleanup_compact && !p->config.compaction_off &&
+           partition_tier_list(p)->count == 0;
 }
 
 uint64_t partition_compaction_backlog(const struct partition *p)

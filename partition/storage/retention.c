@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
+#include "partition/tier/tier_leader.h"
 #include "raft/limits.h"
 
 #define CONTROL_VERSION 1
@@ -404,8 +405,10 @@ static void retain(struct partition *p)
     if (!p->config.cleanup_delete || mirror_check_write(p) != KAFKA_NONE) {
         return;
     }
-    kafka_offset start =
-        retention_start(p, p->config.retention_ms, p->config.retention_bytes);
+    kafka_offset start = partition_tier_list(p)->count > 0
+                             ? tier_leader_retention(p)
+                             : retention_start(p, p->config.retention_ms,
+                                               p->config.retention_bytes);
     ASSERT(start.v >= p->log_start.v && start.v <= p->end.v);
     if (start.v > p->log_start.v &&
         propose_log_start(p, start, &index) == ERR_OK) {
@@ -469,6 +472,7 @@ static void maintain(struct partition *p)
     if (role.is_leader && role.ready) {
         retain(p);
         forget_producers(p);
+        tier_leader_wake(p);
     }
     if (transfer_is_leased(&p->catchup) && !partition_is_closed(p) &&
         !flush_is_running(&p->flush)) {

@@ -30,6 +30,7 @@
 #include "partition/storage/stranded.h"
 #include "partition/state_snapshot.h"
 #include "partition/storage/tail.h"
+#include "partition/tier/tier_leader.h"
 #include "raft/recovery/unusable.h"
 
 #define BLOB_VERSION 1
@@ -494,6 +495,8 @@ enum err settled_restore(void *sm, log_index settled, raft_term_t term,
 }
 
 /* ---- settle -------------------------------------------------------------- */
+#define TIERED_SEGMENT_MIN ((uint64_t)1 << 20)
+
 struct settle_context {
     struct settle settle;
     struct partition *partition;
@@ -520,6 +523,16 @@ static int64_t segment_age_max(const struct partition *p, kafka_offset base)
         age -= (int64_t)(seed % (uint64_t)jitter);
     }
     return age;
+}
+
+/* Only whole segments can be removed, so those of a tiered topic are not much
+ * larger than its objects. */
+static uint64_t segment_bytes_max(const struct partition *p)
+{
+    uint64_t configured = (uint64_t)p->config.segment_bytes;
+    uint64_t tiered = 2 * p->shard->options.tier.object_bytes;
+    tiered = tiered > TIERED_SEGMENT_MIN ? tiered : TIERED_SEGMENT_MIN;
+    return p->config.tier.enabled && tiered < configured ? tiered : configured;
 }
 
 /* What has no time is as old as its place in the files. */
@@ -581,7 +594,7 @@ bool settle_would_roll(const struct partition *p, const struct log_entry *e,
     int64_t now = env_wall_ms(p->env);
     int64_t time = e->max_timestamp >= 0 ? e->max_timestamp : now;
     int64_t first = p->flush.state.first_timestamp;
-    return position + e->size > (uint64_t)p->config.segment_bytes ||
+    return position + e->size > segment_bytes_max(p) ||
            time - (first >= 0 ? first : now) >
                segment_age_max(p, p->flush.state.base);
 }
@@ -603,7 +616,7 @@ static void plan_rolls(struct partition *p, struct settle *s)
         if (e->type != ENTRY_DATA) {
             continue;
         }
-        bool full = position + e->size > (uint64_t)p->config.segment_bytes;
+        bool full = position + e->size > segment_bytes_max(p);
         bool old = batch_time(in, s) - first > age_max;
         if (position > 0 && (full || old || gone) && !one &&
             e->index.v > bypass_last_index(&p->bypass).v) {
@@ -905,6 +918,7 @@ void settle_end(void *sm, struct settle_job *job)
     bypass_flush_ended(p);
     compaction_poll(p);
     recycle_maintain(p);
+    tier_leader_wake(p);
     partition_unref(p);
 }
 

@@ -14,6 +14,11 @@ kafka_offset partition_tiered_end(const struct partition *p);
 /* Whether this leader is uploading or committing the object or page with this
  * nonce. No other unlisted key of its term will ever be listed. */
 bool partition_tier_is_pending(const struct partition *p, uint64_t nonce);
+/* The listed object or page with the offsets [base, end) is missing or corrupt.
+ * If the local log has its records, a leader keeps them and uploads them again.
+ */
+void partition_tier_object_lost(struct partition *p, kafka_offset base,
+                                kafka_offset end);
 
 /* Why a leader does not upload. */
 enum tier_wait {

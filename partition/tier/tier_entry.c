@@ -82,6 +82,17 @@ bool tier_key_parse(const char *key, struct tier_entry *out)
 }
 
 /* ---- entries ------------------------------------------------------------- */
+const struct tier_entry *tier_entries_find(const struct tier_entry *entries,
+                                           uint32_t count, kafka_offset offset)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (entries[i].end.v > offset.v) {
+            return &entries[i];
+        }
+    }
+    return NULL;
+}
+
 static void put_origin(struct buffer *b, const struct tier_origin *origin)
 {
     codec_put_uuid(b, &origin->cluster);

@@ -61,6 +61,10 @@ static inline bool tier_origin_equal(const struct tier_origin *a,
            uuid_equal(&a->topic, &b->topic) && a->partition == b->partition;
 }
 
+/* The first of these entries that ends after `offset`, or NULL. */
+const struct tier_entry *tier_entries_find(const struct tier_entry *entries,
+                                           uint32_t count, kafka_offset offset);
+
 /* Writes "cluster/generation/topic/partition/". */
 void tier_origin_prefix(const struct tier_origin *origin,
                         char prefix[OBJECT_KEY_MAX]);

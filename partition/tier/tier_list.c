@@ -2,7 +2,7 @@
  *   list    i64 local start, i64 compacted end, u64 log bytes, u64 version,
  *           entries (tier_entry.c)
  *   change  u8 kind, u64 version, i64 offset, u64 log bytes, and an entry for
- *           TIER_ADD and TIER_FOLD */
+ *           TIER_ADD and TIER_FOLD, or entries for TIER_REWIND */
 #include "partition/tier/tier_list.h"
 
 #include "base/mem.h"
@@ -61,6 +61,45 @@ static void fold(struct tier_list *list, const struct tier_entry *page)
     }
 }
 
+/* Replaces the last entry with its contents. */
+static void unfold(struct tier_list *list, const struct tier_page *page)
+{
+    uint32_t at = list->count - 1, count = at + page->count;
+    if (page->count == 0 || count > TIER_LIST_MAX ||
+        page->entries[0].base.v != list->entries[at].base.v ||
+        page->entries[page->count - 1].end.v != list->entries[at].end.v) {
+        return;
+    }
+    list->entries = mem_realloc(list->entries, count * sizeof *list->entries);
+    memcpy(list->entries + at, page->entries,
+           page->count * sizeof *page->entries);
+    list->count = count;
+}
+
+static void drop_from(struct tier_list *list, kafka_offset offset,
+                      kafka_offset log_start)
+{
+    while (list->count > 0) {
+        const struct tier_entry *last = &list->entries[list->count - 1];
+        if (last->end.v <= offset.v ||
+            !tier_list_is_local(list, last, log_start)) {
+            return;
+        }
+        list->log_bytes -= last->bytes;
+        list->count--;
+    }
+}
+
+static void rewind_to(struct tier_list *list, const struct tier_change *change,
+                      kafka_offset log_start)
+{
+    drop_from(list, change->offset, log_start);
+    if (list->count > 0) {
+        unfold(list, &change->page);
+        tier_list_trim(list, log_start);
+    }
+}
+
 kafka_offset tier_list_apply(struct tier_list *list,
                              const struct tier_change *change,
                              kafka_offset log_start, kafka_offset end)
@@ -80,6 +119,9 @@ kafka_offset tier_list_apply(struct tier_list *list,
                 change->offset.v <= tier_list_end(list, log_start).v) {
                 list->local_start = change->offset;
             }
+            break;
+        case TIER_REWIND:
+            rewind_to(list, change, log_start);
             break;
         case TIER_CLEAR:
             if (change->version >= list->version) {
@@ -178,6 +220,8 @@ void tier_change_put(struct buffer *b, const struct tier_change *change)
     codec_put_u64(b, change->log_bytes);
     if (has_entry(change)) {
         tier_entry_put(b, &change->entry);
+    } else if (change->kind == TIER_REWIND) {
+        tier_entries_put(b, change->page.entries, change->page.count);
     }
 }
 
@@ -185,7 +229,7 @@ bool tier_change_read(const uint8_t *data, size_t size, struct tier_change *out)
 {
     struct reader r = codec_reader(data, size);
     uint8_t kind = codec_get_u8(&r);
-    if (kind < TIER_ADD || kind > TIER_CLEAR) {
+    if (kind < TIER_ADD || kind > TIER_REWIND) {
         return false;
     }
     *out = (struct tier_change){.kind = (enum tier_change_kind)kind};
@@ -194,6 +238,9 @@ bool tier_change_read(const uint8_t *data, size_t size, struct tier_change *out)
     out->log_bytes = codec_get_u64(&r);
     if (has_entry(out)) {
         out->entry = tier_entry_get(&r);
+    } else if (out->kind == TIER_REWIND) {
+        out->page.count =
+            tier_entries_get(&r, out->page.entries, TIER_PAGE_ENTRIES);
     }
     return codec_done(&r);
 }

@@ -31,8 +31,11 @@ enum tier_change_kind {
     TIER_ADD = 1,
     TIER_FOLD = 2,        /* replaces entries with the page `entry` */
     TIER_LOCAL_START = 3, /* advances the local start to `offset` */
-    TIER_CLEAR =
-        4 /* empties the list; the log then starts at the local start */
+    /* Empties the list. The log then starts at the local start. */
+    TIER_CLEAR = 4,
+    /* Drops the entry at `offset` and the later ones, as far as the local log
+     * has their records. A page that stays is replaced with its contents. */
+    TIER_REWIND = 5
 };
 
 struct tier_change {
@@ -41,6 +44,7 @@ struct tier_change {
     kafka_offset offset;
     uint64_t log_bytes; /* TIER_ADD */
     struct tier_entry entry;
+    struct tier_page page;
 };
 
 /* The first offset that still has to be uploaded. */
@@ -54,6 +58,15 @@ static inline kafka_offset tier_list_local_start(const struct tier_list *list,
                                                  kafka_offset log_start)
 {
     return list->local_start.v > log_start.v ? list->local_start : log_start;
+}
+
+/* Whether the local log has all remaining records of this entry. */
+static inline bool tier_list_is_local(const struct tier_list *list,
+                                      const struct tier_entry *e,
+                                      kafka_offset log_start)
+{
+    return list->local_start.v <= log_start.v ||
+           list->local_start.v <= e->base.v;
 }
 
 /* Whether the list has anything to store. */

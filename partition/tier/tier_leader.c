@@ -1,0 +1,491 @@
+#include "partition/tier/tier_leader.h"
+
+#include <stdio.h>
+
+#include "base/feature_level.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "partition/limits.h"
+#include "partition/partition_impl.h"
+#include "partition/tier/tier_retention.h"
+#include "partition/tier/tier_upload.h"
+
+#define PROPOSE_RETRY_MS 20
+#define BACKOFF_MIN_MS 100
+#define BACKOFF_MAX_MS 10000
+
+struct tier_leader {
+    struct partition *partition;
+    raft_term_t term;
+    bool woken;
+    struct env_timer timer;
+    log_index proposed; /* of the last change */
+    struct tier_path oldest;
+    kafka_offset lost; /* upload again from here; -1: nothing is lost */
+    struct tier_path to_lost;
+
+    /* An upload waits in the shard's queue, runs, and then has a result. */
+    struct partition_link waiting;
+    struct tier_upload *upload;
+    uint64_t nonce, reserved_bytes, started_ms;
+    bool has_result;
+    struct tier_change result;
+
+    bool has_pending;
+    uint64_t pending_since_ms;
+    uint64_t backoff_ms; /* 0: the last upload did not fail */
+    uint64_t retry_at_ms;
+    bool store_failed;
+    char error[OBJECT_MESSAGE_MAX];
+};
+
+static kafka_offset earlier(kafka_offset a, kafka_offset b)
+{
+    return a.v < b.v ? a : b;
+}
+
+static bool propose(struct tier_leader *l, struct tier_change *change)
+{
+    struct partition *p = l->partition;
+    change->version = p->config.tier.version;
+    l->woken = true; /* the next step follows the commit */
+    if (control_propose_tier(p, change) != ERR_OK) {
+        env_timer_start(&l->timer, PROPOSE_RETRY_MS);
+        return false;
+    }
+    l->proposed = p->last;
+    return true;
+}
+
+/* ---- when to upload ------------------------------------------------------ */
+bool tier_store_works(const struct partition *p)
+{
+    const struct tier_options *o = &p->shard->options.tier;
+    return o->store != NULL &&
+           (o->store_works == NULL || atomic_load(o->store_works));
+}
+
+static enum tier_wait wait_reason(const struct partition *p)
+{
+    const struct tier_config *c = &p->config.tier;
+    const struct tier_list *list = partition_tier_list(p);
+    if (c->frozen) {
+        return TIER_WAIT_FROZEN;
+    }
+    if (!tier_store_works(p)) {
+        return TIER_WAIT_STORE;
+    }
+    if (!c->enabled || uuid_is_zero(&c->generation) ||
+        (list->count == 0 && c->version < list->version) ||
+        group_level(p->group) < LEVEL_RECOVERY) {
+        return TIER_WAIT_METADATA;
+    }
+    return TIER_WAIT_NONE;
+}
+
+static kafka_offset upload_limit(const struct partition *p)
+{
+    return earlier(flush_state(&p->flush)->next, partition_last_stable(p));
+}
+
+static bool upload_is_due(struct tier_leader *l)
+{
+    struct partition *p = l->partition;
+    const struct tier_options *o = &p->shard->options.tier;
+    kafka_offset from = partition_tiered_end(p);
+    uint64_t unflushed = p->applied_bytes - flush_state(&p->flush)->bytes;
+    if (tier_list_foldable(partition_tier_list(p)) != NULL) {
+        return true;
+    }
+    return from.v < upload_limit(p).v &&
+           (tier_pending_bytes(p) >= unflushed + o->object_bytes ||
+            env_now_ms(p->env) - l->pending_since_ms >= o->upload_interval_ms ||
+            tier_local_retention(p).v > from.v);
+}
+
+/* ---- the shard's queue --------------------------------------------------- */
+static void wake_first(struct shard_tier *shard)
+{
+    if (!list_empty(&shard->waiting)) {
+        tier_leader_wake(
+            LINK_OF(struct tier_leader, waiting, shard->waiting.next)
+                ->partition);
+    }
+}
+
+static void leave_queue(struct tier_leader *l)
+{
+    if (l->waiting.next != NULL) {
+        link_remove(&l->waiting);
+        wake_first(&l->partition->shard->tier);
+    }
+}
+
+/* Reserves memory for an upload, or waits in the queue. */
+static bool reserve(struct tier_leader *l)
+{
+    struct partition *p = l->partition;
+    struct shard_tier *shard = &p->shard->tier;
+    uint64_t full = p->shard->options.tier.object_bytes;
+    uint64_t bytes =
+        tier_pending_bytes(p) < full ? tier_pending_bytes(p) : full;
+    if (l->waiting.next == NULL) {
+        link_add(&shard->waiting, &l->waiting);
+    }
+    if (shard->waiting.next != &l->waiting ||
+        shard->uploads == LIMIT_TIER_UPLOADS ||
+        shard->upload_bytes + bytes > LIMIT_TIER_UPLOAD_OBJECTS * full) {
+        return false;
+    }
+    shard->uploads++;
+    shard->upload_bytes += bytes;
+    l->reserved_bytes = bytes;
+    leave_queue(l);
+    return true;
+}
+
+/* ---- uploads ------------------------------------------------------------- */
+/* The end of this replica's last compacted segment, or 0. */
+static kafka_offset compacted_end(const struct partition *p)
+{
+    const struct segment *closed = segments_closed(&p->segments);
+    size_t n = segments_closed_count(&p->segments);
+    while (n > 0 && closed[n - 1].compaction == 0) {
+        n--;
+    }
+    return n > 0 ? closed[n - 1].end : (kafka_offset){0};
+}
+
+static void upload_succeeded(struct tier_leader *l,
+                             const struct tier_change *change)
+{
+    const struct partition *p = l->partition;
+    if (l->backoff_ms > 0) {
+        log_info("tier", "%s: uploads work again", p->name);
+    }
+    l->backoff_ms = 0;
+    l->result = *change;
+    l->has_result = true;
+    if (change->kind != TIER_ADD) {
+        return;
+    }
+    if (partition_tier_list(p)->count == 0 &&
+        compacted_end(p).v > p->log_start.v) {
+        /* Other replicas may have compacted further than this one. */
+        l->result.offset = flush_state(&p->flush)->next;
+    }
+    if (tier_pending_bytes(p) <
+        change->entry.bytes + p->shard->options.tier.object_bytes) {
+        l->pending_since_ms = l->started_ms; /* no backlog is left */
+    }
+}
+
+static void upload_failed(struct tier_leader *l,
+                          const struct tier_upload_result *result)
+{
+    const struct partition *p = l->partition;
+    if (l->backoff_ms == 0) {
+        log_warn("tier", "%s: cannot upload, will retry: %s", p->name,
+                 result->error);
+    }
+    snprintf(l->error, sizeof l->error, "%s", result->error);
+    l->store_failed = result->outcome == TIER_UPLOAD_STORE_FAILED;
+    l->backoff_ms = 2 * l->backoff_ms + BACKOFF_MIN_MS;
+    if (l->backoff_ms > BACKOFF_MAX_MS) {
+        l->backoff_ms = BACKOFF_MAX_MS;
+    }
+    uint64_t pause = l->backoff_ms - env_random(p->env) % (l->backoff_ms / 2);
+    l->retry_at_ms = env_now_ms(p->env) + pause;
+    env_timer_start(&l->timer, pause);
+}
+
+static void upload_ended(struct partition *p,
+                         const struct tier_upload_result *result)
+{
+    struct tier_leader *l = p->tier.leader;
+    l->upload = NULL;
+    p->shard->tier.uploads--;
+    p->shard->tier.upload_bytes -= l->reserved_bytes;
+    wake_first(&p->shard->tier);
+    if (result->outcome == TIER_UPLOAD_DONE) {
+        upload_succeeded(l, &result->change);
+    } else if (result->outcome != TIER_UPLOAD_OBSOLETE) {
+        upload_failed(l, result);
+    }
+    tier_leader_wake(p);
+}
+
+static void consider_upload(struct tier_leader *l)
+{
+    struct partition *p = l->partition;
+    uint64_t now = env_now_ms(p->env);
+    if (l->upload != NULL || now < l->retry_at_ms ||
+        wait_reason(p) != TIER_WAIT_NONE ||
+        compaction_is_running(&p->compaction)) {
+        leave_queue(l);
+    } else if (!upload_is_due(l)) {
+        l->backoff_ms = 0;
+        leave_queue(l);
+    } else if (reserve(l)) {
+        l->nonce = env_random(p->env);
+        l->started_ms = now;
+        l->upload = tier_upload_start(
+            p, &(struct tier_upload_options){
+                   .nonce = l->nonce,
+                   .fold = tier_list_foldable(partition_tier_list(p)),
+                   .limit = upload_limit(p),
+                   .cb = upload_ended});
+    }
+}
+
+static void abandon_upload(struct tier_leader *l)
+{
+    l->has_result = false;
+    if (l->upload != NULL) {
+        tier_upload_cancel(l->upload);
+    }
+}
+
+/* ---- changes to the list ------------------------------------------------- */
+/* This, rewind_list and commit_upload return true if they end the step. */
+static bool switch_off(struct tier_leader *l)
+{
+    const struct partition *p = l->partition;
+    if (p->config.tier.enabled) {
+        return false;
+    }
+    abandon_upload(l);
+    /* This broker's metadata may be older than the list. */
+    if (p->config.tier.version > partition_tier_list(p)->version &&
+        propose(l, &(struct tier_change){.kind = TIER_CLEAR})) {
+        log_info("tier",
+                 "%s: tiered storage is off; the log now starts at offset %lld",
+                 p->name, (long long)partition_local_start(p).v);
+    }
+    return true;
+}
+
+void partition_tier_object_lost(struct partition *p, kafka_offset base,
+                                kafka_offset end)
+{
+    struct tier_leader *l = p->tier.leader;
+    kafka_offset from = base.v > p->log_start.v ? base : p->log_start;
+    if (l != NULL && from.v < end.v && from.v >= partition_local_start(p).v) {
+        l->lost = l->lost.v < 0 ? from : earlier(l->lost, from);
+        tier_leader_wake(p);
+    }
+}
+
+/* Takes the list back to a lost object, through one page at a time. */
+static bool rewind_list(struct tier_leader *l)
+{
+    struct partition *p = l->partition;
+    const struct tier_list *list = partition_tier_list(p);
+    if (l->lost.v >= 0 && l->lost.v < p->log_start.v) {
+        l->lost = p->log_start;
+    }
+    const struct tier_entry *e =
+        tier_entries_find(list->entries, list->count, l->lost);
+    bool is_local = e != NULL && tier_list_is_local(list, e, p->log_start);
+    if (e == NULL || l->lost.v < partition_local_start(p).v ||
+        !(is_local || tier_entry_is_page(e))) {
+        l->lost.v = -1;
+        tier_path_clear(&l->to_lost);
+        return false;
+    }
+    struct tier_change change = {.kind = TIER_REWIND, .offset = l->lost};
+    if (!is_local) {
+        tier_path_follow(p, &l->to_lost, l->lost);
+        const struct tier_page *page = tier_path_page(&l->to_lost, e);
+        if (page == NULL ||
+            (uint32_t)(e - list->entries) + page->count > TIER_LIST_MAX) {
+            return false;
+        }
+        change.page = *page;
+    }
+    if (wait_reason(p) != TIER_WAIT_NONE) {
+        return false;
+    }
+    abandon_upload(l);
+    if (propose(l, &change) && is_local) {
+        log_info("tier", "%s: uploading the log again from offset %lld",
+                 p->name, (long long)e->base.v);
+    }
+    return true;
+}
+
+static bool commit_upload(struct tier_leader *l)
+{
+    if (!l->has_result) {
+        return false;
+    }
+    l->has_result = !propose(l, &l->result);
+    return true;
+}
+
+static void advance_local_start(struct tier_leader *l)
+{
+    struct partition *p = l->partition;
+    const struct tier_list *list = partition_tier_list(p);
+    if (!tier_store_works(p) || (l->backoff_ms > 0 && l->store_failed) ||
+        l->lost.v >= 0 || partition_tiered_end(p).v < list->compacted_end.v) {
+        return;
+    }
+    kafka_offset start =
+        earlier(tier_local_retention(p), partition_tiered_end(p));
+    if (start.v <= partition_local_start(p).v) {
+        return;
+    }
+    /* A consumer must read a compacted range from a single source. */
+    start = start.v > list->compacted_end.v ? start : list->compacted_end;
+    propose(l,
+            &(struct tier_change){.kind = TIER_LOCAL_START, .offset = start});
+}
+
+static void step(struct tier_leader *l)
+{
+    struct partition *p = l->partition;
+    if (!l->has_pending) {
+        l->pending_since_ms = env_now_ms(p->env);
+    }
+    l->has_pending = partition_tiered_end(p).v < p->high_watermark.v;
+    if (p->config.retention_ms >= 0 || p->config.retention_bytes >= 0 ||
+        p->log_start.v > 0) {
+        tier_path_follow(p, &l->oldest, p->log_start);
+    }
+    if (switch_off(l) || rewind_list(l) || commit_upload(l)) {
+        leave_queue(l);
+        return;
+    }
+    consider_upload(l);
+    advance_local_start(l);
+}
+
+/* ---- life cycle ---------------------------------------------------------- */
+static bool should_lead(const struct partition *p)
+{
+    const struct tier_leader *l = p->tier.leader;
+    return (p->config.tier.enabled || partition_tier_list(p)->count > 0 ||
+            (l != NULL && p->applied.v < l->proposed.v)) &&
+           p->life == PARTITION_OPEN && partition_role(p).ready;
+}
+
+static void timer_fired(struct env_timer *timer)
+{
+    tier_leader_wake(timer->arg);
+}
+
+static void leader_begin(struct partition *p)
+{
+    struct tier_leader *l = p->tier.leader = mem_zalloc(sizeof *l);
+    kafka_offset end = partition_tiered_end(p);
+    l->partition = p;
+    l->term = p->led_term;
+    l->woken = true;
+    l->lost.v = -1;
+    env_timer_init(p->env, &l->timer, timer_fired, p);
+    /* One replica must upload all of a compacted range. This one may have
+     * dropped the tombstones of records that another has uploaded. */
+    if (end.v < partition_tier_list(p)->compacted_end.v ||
+        end.v < compacted_end(p).v) {
+        partition_tier_object_lost(p, p->log_start, end);
+    }
+}
+
+/* The state stays until its upload has called back. */
+static void leader_end(struct tier_leader *l)
+{
+    l->term.v = 0;
+    abandon_upload(l);
+    leave_queue(l);
+    env_timer_stop(&l->timer);
+    tier_path_clear(&l->oldest);
+    tier_path_clear(&l->to_lost);
+    if (l->upload == NULL) {
+        l->partition->tier.leader = NULL;
+        mem_free(l);
+    }
+}
+
+/* The leader's state, unless it is that of an earlier leadership. */
+static struct tier_leader *current(const struct partition *p)
+{
+    struct tier_leader *l = p->tier.leader;
+    return l != NULL && should_lead(p) && l->term.v == p->led_term.v ? l : NULL;
+}
+
+void tier_leader_wake(struct partition *p)
+{
+    if (p->tier.leader != NULL) {
+        p->tier.leader->woken = true;
+    }
+    if (p->tier.leader != NULL || should_lead(p)) {
+        partition_turn_later(p);
+    }
+}
+
+void tier_leader_turn(struct partition *p)
+{
+    if (p->tier.leader != NULL && current(p) == NULL) {
+        leader_end(p->tier.leader);
+    }
+    if (p->tier.leader == NULL && should_lead(p)) {
+        leader_begin(p);
+    }
+    struct tier_leader *l = current(p);
+    if (l == NULL || !l->woken) {
+        return;
+    }
+    if (p->applied.v >= l->proposed.v) {
+        l->woken = false;
+        step(l);
+    } else if (p->shard->tier.waiting.next == &l->waiting) {
+        leave_queue(l); /* a slow commit must not hold up other partitions */
+    }
+}
+
+/* ---- queries ------------------------------------------------------------- */
+static const struct tier_path *oldest_path(const struct partition *p)
+{
+    static const struct tier_path none;
+    return p->tier.leader != NULL ? &p->tier.leader->oldest : &none;
+}
+
+kafka_offset tier_leader_retention(const struct partition *p)
+{
+    return tier_total_retention(p, oldest_path(p));
+}
+
+bool partition_tier_is_pending(const struct partition *p, uint64_t nonce)
+{
+    const struct tier_leader *l = p->tier.leader;
+    return l != NULL && l->nonce == nonce &&
+           (l->upload != NULL || l->has_result || p->applied.v < l->proposed.v);
+}
+
+struct tier_status partition_tier_status(const struct partition *p)
+{
+    const struct tier_leader *l = current(p);
+    struct producer_view open;
+    struct tier_status s = {.local_start = partition_local_start(p),
+                            .tiered_end = partition_tiered_end(p),
+                            .pending_bytes = tier_pending_bytes(p),
+                            .producer_id = -1};
+    tier_measure(p, oldest_path(p), &s);
+    if (l == NULL) {
+        return s;
+    }
+    s.pending_ms =
+        l->has_pending ? env_now_ms(p->env) - l->pending_since_ms : 0;
+    s.error = l->backoff_ms > 0 ? l->error : NULL;
+    s.wait = wait_reason(p);
+    if (s.wait == TIER_WAIT_NONE && s.error != NULL) {
+        s.wait = TIER_WAIT_RETRY;
+    } else if (s.wait == TIER_WAIT_NONE &&
+               producers_list_open(p->producers, &open, 1) == 1 &&
+               open.transaction.v <= s.tiered_end.v) {
+        s.wait = TIER_WAIT_TRANSACTION;
+        s.producer_id = open.id;
+    }
+    return s;
+}

@@ -1,0 +1,22 @@
+/* Measures both tiers of a partition, and computes where each should start.
+ * Changes nothing. `oldest` is the path to the log start, or a part of it.
+ * Runs on the shard's thread. */
+#ifndef PARTITION_TIER_TIER_RETENTION_H
+#define PARTITION_TIER_TIER_RETENTION_H
+
+#include "partition/tier/tier_path.h"
+
+/* The size of the committed batches that are not in the store. */
+uint64_t tier_pending_bytes(const struct partition *p);
+/* Adds the objects that have not expired to the remote size and count. */
+void tier_measure(const struct partition *p, const struct tier_path *oldest,
+                  struct tier_status *status);
+/* The log start that retention.ms and retention.bytes ask for, at most the end
+ * of the list. A page that is not in memory expires only as a whole. */
+kafka_offset tier_total_retention(const struct partition *p,
+                                  const struct tier_path *oldest);
+/* The local start that local retention or a low disk asks for. It may be beyond
+ * the end of the list. */
+kafka_offset tier_local_retention(struct partition *p);
+
+#endif
