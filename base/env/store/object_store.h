@@ -7,8 +7,9 @@
 
 #include "base/env/env.h"
 
-#define OBJECT_KEY_MAX 512 /* with its terminator, without the store's prefix \
-                            */
+#define OBJECT_KEY_MAX                                     \
+    512 /* with its terminator, without the store's prefix \
+         */
 #define OBJECT_LIST_MAX 1000
 #define OBJECT_MESSAGE_MAX 320
 
