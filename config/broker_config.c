@@ -512,6 +512,8 @@ static enum err set_value(struct broker_config *c, const char *key,
 static bool was_ignored(const struct config_key *key)
 {
     static const char *const names[] = {"group.consumer.assignors",
+                                        "log.local.retention.bytes",
+                                        "log.local.retention.ms",
                                         "sasl.mechanism.controller.protocol",
                                         "sasl.mechanism.inter.broker.protocol",
                                         "scram-sha-256.sasl.jaas.config",

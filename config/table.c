@@ -111,13 +111,13 @@ const struct config_key config_topic_table[] = {
         "If not empty, the brokers' throttled rates apply to all new "
         "replicas of the topic."),
     TOPIC("local.retention.bytes", LONG, "-2", "log.local.retention.bytes",
-        true, -2, INT64_MAX, NULL,
-        "No effect: there is no tiered storage, so the ordinary retention "
-        "settings apply to all data."),
-    TOPIC("local.retention.ms", LONG, "-2", "log.local.retention.ms", true, -2,
+        false, -2, INT64_MAX, NULL,
+        "Size of a tiered partition's local log beyond which uploaded "
+        "segments leave the disks; -2 for retention.bytes."),
+    TOPIC("local.retention.ms", LONG, "-2", "log.local.retention.ms", false, -2,
         INT64_MAX, NULL,
-        "No effect: there is no tiered storage, so the ordinary retention "
-        "settings apply to all data."),
+        "Age at which a tiered topic's uploaded segments leave the disks; -2 "
+        "for retention.ms."),
     TOPIC("max.compaction.lag.ms", LONG, LONG_MAX_TEXT,
         "log.cleaner.max.compaction.lag.ms", false, 1, INT64_MAX, NULL,
         "Longest time a record may stay uncompacted."),
@@ -162,15 +162,17 @@ const struct config_key config_topic_table[] = {
     TOPIC("preallocate", BOOLEAN, "false", "log.preallocate", true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: segment files grow as records are written."),
-    TOPIC("remote.log.copy.disable", BOOLEAN, "false", NULL, true, INT64_MIN,
+    TOPIC("remote.log.copy.disable", BOOLEAN, "false", NULL, false, INT64_MIN,
         INT64_MAX, NULL,
-        "No effect: there is no tiered storage."),
-    TOPIC("remote.log.delete.on.disable", BOOLEAN, "false", NULL, true,
+        "Stops a tiered topic's uploads. Its remote records stay readable."),
+    TOPIC("remote.log.delete.on.disable", BOOLEAN, "false", NULL, false,
         INT64_MIN, INT64_MAX, NULL,
-        "No effect: there is no tiered storage."),
-    TOPIC("remote.storage.enable", BOOLEAN, "false", NULL, true, INT64_MIN,
-        INT64_MAX, "false",
-        "No effect: there is no tiered storage, so only false is accepted."),
+        "Allows remote.storage.enable=false on a tiered topic, which deletes "
+        "its remote records."),
+    TOPIC("remote.storage.enable", BOOLEAN, "false", NULL, false, INT64_MIN,
+        INT64_MAX, NULL,
+        "Uploads the topic's records to the object store at tier.url. Not for "
+        "compacted topics."),
     TOPIC("retention.bytes", LONG, "-1", "log.retention.bytes", false, -1,
         INT64_MAX, NULL,
         "Size of a partition beyond which old segments are deleted; -1 for "
@@ -846,12 +848,10 @@ const struct config_key config_broker_table[] = {
     DYNAMIC("log.level", STRING, "info", INT64_MIN, INT64_MAX,
         "debug|info|warn|error",
         "Lowest severity of log messages to write."),
-    NO_OP("log.local.retention.bytes", LONG, "-2", false, -2, INT64_MAX, NULL,
-        "No effect: there is no tiered storage, so the ordinary retention "
-        "settings apply to all data."),
-    NO_OP("log.local.retention.ms", LONG, "-2", false, -2, INT64_MAX, NULL,
-        "No effect: there is no tiered storage, so the ordinary retention "
-        "settings apply to all data."),
+    DYNAMIC("log.local.retention.bytes", LONG, "-2", -2, INT64_MAX, NULL,
+        "Default of the topics' local.retention.bytes."),
+    DYNAMIC("log.local.retention.ms", LONG, "-2", -2, INT64_MAX, NULL,
+        "Default of the topics' local.retention.ms."),
     NO_OP("log.message.downconversion.enable", BOOLEAN, "true", true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: Kafka 4 removed this key. Records are always stored and "

@@ -17,6 +17,7 @@
 #include "metadata/placement/replace_disk.h"
 #include "metadata/controller/voters.h"
 #include "metadata/placement/leader_racks.h"
+#include "metadata/tier/tier_settings.h"
 
 /* Listener names are free text, so the keys with them need a bound. */
 #define STORE_SETTINGS_MAX 256
@@ -428,12 +429,17 @@ static enum err check_all(const struct decide *d,
         if (scope == CONFIG_BROKER && config->value != NULL &&
             (check_level(d, config, result) != ERR_OK ||
              check_addresses(config, result) != ERR_OK ||
+             tier_settings_check_default(d->image, config, result) != ERR_OK ||
              check_cordon(d, c->node, config, result) != ERR_OK)) {
             return ERR_INVALID;
         }
     }
     if (leader_racks_check(d->image, c->configs, c->n_configs, result) !=
         ERR_OK) {
+        return ERR_INVALID;
+    }
+    const struct tier_settings tier = {topic, c->configs, c->n_configs};
+    if (topic != NULL && tier_settings_check(d, &tier, result) != ERR_OK) {
         return ERR_INVALID;
     }
     if (scope == CONFIG_GROUP) {
@@ -507,6 +513,10 @@ void decide_alter_configs(struct decide *d, const struct change *change)
                 record_put_broker_config(decide_records(d), c->node,
                                          config->name, config->value);
             }
+        }
+        if (topic != NULL) {
+            const struct tier_settings tier = {topic, c->configs, c->n_configs};
+            tier_settings_commit(d, &tier, &topic->id);
         }
     }
 }

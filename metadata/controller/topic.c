@@ -11,6 +11,7 @@
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/placement/leader_racks.h"
+#include "metadata/tier/tier_settings.h"
 
 /* ---- names of one request ------------------------------------------------ */
 struct seen_name {
@@ -420,12 +421,16 @@ static void create_one(struct decide *d, const struct metadata_new_topic *t,
     const struct image_topic *old = image_topic_by_id(d->image, &t->replaces);
     bool replaces = old != NULL && strcmp(old->name, t->name) == 0 &&
                     !mirror_is_read_only(old->mirror.state);
+    const struct image_topic blank = {
+        .internal = t->internal || is_of_coordinators(t->name),
+        .mirror = t->mirror};
+    const struct tier_settings tier = {&blank, t->configs, t->n_configs};
     if ((!replaces && check_name(d, t->name, alike, result) != ERR_OK) ||
-        decide_check_new_mirror(d, &t->mirror,
-                                t->internal || is_of_coordinators(t->name),
-                                result) != ERR_OK ||
+        decide_check_new_mirror(d, &t->mirror, blank.internal, result) !=
+            ERR_OK ||
         decide_check_topic_configs(d, t->configs, t->n_configs, result) !=
             ERR_OK ||
+        tier_settings_check(d, &tier, result) != ERR_OK ||
         check_counts(d, t, &n_partitions, &n_replicas, result) != ERR_OK) {
         return;
     }
@@ -447,6 +452,7 @@ static void create_one(struct decide *d, const struct metadata_new_topic *t,
         result->id = random_id(d);
         give_replica_ids(d, partitions, n_partitions);
         put_topic(d, t, &result->id, n_partitions, partitions);
+        tier_settings_commit(d, &tier, &result->id);
     }
     mem_free(partitions);
 }

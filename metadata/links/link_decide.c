@@ -8,6 +8,7 @@
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/links/link_settings.h"
+#include "metadata/tier/tier_settings.h"
 
 #define NOT_FINALIZED                                                         \
     "Cluster links and restores are not available until the cluster upgrade " \
@@ -96,6 +97,18 @@ static bool uses_oauth_or_kerberos(const struct image_link *link)
     return false;
 }
 
+/* Why new mirrors cannot be tiered, if the change asks for that; else NULL. */
+static const char *tiering_obstacle(const struct decide *d,
+                                    const struct link_change *c)
+{
+    int at = find_config(c->configs, c->n_configs, TIER_ENABLE_KEY);
+    return at < c->n_configs && c->configs[at].value != NULL &&
+                   (strcmp(c->configs[at].value, "true") == 0 ||
+                    image_level(d->image) < LEVEL_RECOVERY)
+               ? tier_cluster_obstacle(d->image, d->config)
+               : NULL;
+}
+
 static void put_with_settings(struct decide *d, struct image_link link,
                               const struct link_change *c)
 {
@@ -119,6 +132,11 @@ static void put_with_settings(struct decide *d, struct image_link link,
     if (!link_settings_check(&link, d->answer.sentence,
                              sizeof d->answer.sentence)) {
         d->answer.error = KAFKA_INVALID_CONFIG;
+        return;
+    }
+    const char *obstacle = tiering_obstacle(d, c);
+    if (obstacle != NULL) {
+        reject(d, KAFKA_INVALID_CONFIG, "%s", obstacle);
         return;
     }
     if (image_level(d->image) < LEVEL_RECOVERY &&

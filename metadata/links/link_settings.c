@@ -54,6 +54,7 @@ static const struct link_key keys[] = {
     {"sync.acls", "false", CHOICE("true, false")},
     {"sync.interval.ms", "5000", NUMBER(100, 3600000)},
     {"replication.factor", "-1", NUMBER(1, GROUP_REPLICAS_MAX)},
+    {"remote.storage.enable", "false", CHOICE("true, false")},
     {"max.partitions", "50000", NUMBER(1, 1000000)},
     {"failback", "false", CHOICE("true, false")},
 };

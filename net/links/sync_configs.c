@@ -2,6 +2,7 @@
  * so the same filters apply to both. */
 #include "base/mem.h"
 #include "metadata/image/config_effective.h"
+#include "metadata/tier/tier_settings.h"
 #include "net/api/api.h"
 #include "net/links/sync_impl.h"
 #include "schema/describe_configs.h"
@@ -123,6 +124,33 @@ static void compare_timestamp_limit(
     }
 }
 
+/* Tiers a new mirror if the link says so, and keeps compaction away from a
+ * tiered mirror. That blocks a promotion, after which retention would delete
+ * records that the source keeps. */
+static void apply_tiering(struct comparison *c)
+{
+    const struct image_link *link = survey_link(c->s);
+    const char *obstacle = tier_settings_obstacle(
+        survey_image(c->s), broker_current_config(c->s->round.shard->broker),
+        &(struct tier_settings){c->local, c->changes, c->n});
+    if (obstacle == NULL && c->topic->role == TOPIC_NEW && link != NULL &&
+        link_setting_bool(link, TIER_ENABLE_KEY)) {
+        struct arena *arena = &c->s->round.arena;
+        c->changes[c->n++] = (struct image_config){
+            arena_strdup(arena, TIER_ENABLE_KEY), arena_strdup(arena, "true")};
+    }
+    for (int i = 0; obstacle != NULL && c->local->tiered && i < c->n; i++) {
+        if (strcmp(c->changes[i].name, "cleanup.policy") == 0) {
+            c->changes[i] = c->changes[--c->n];
+            c->topic->configs_unsettled = true;
+            topic_notice(c->s, c->topic,
+                         "The source is compacted, but a tiered mirror cannot "
+                         "be. Delete the mirror to copy it again, or add "
+                         "cleanup.policy to configs.exclude.");
+        }
+    }
+}
+
 static void compare(struct round_call *call, struct sync_topic *t,
                     const struct describe_configs_response_result *source)
 {
@@ -142,6 +170,7 @@ static void compare(struct round_call *call, struct sync_topic *t,
             compare_one(&c, &source->configs[i]);
         }
     }
+    apply_tiering(&c);
     t->n_configs = c.n;
     t->configs =
         arena_copy(&s->round.arena, c.changes, (size_t)c.n * sizeof *c.changes);

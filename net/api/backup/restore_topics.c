@@ -9,6 +9,7 @@
 #include "metadata/image/config_effective.h"
 #include "metadata/limits.h"
 #include "metadata/links/link_change.h"
+#include "metadata/tier/tier_settings.h"
 #include "net/api/audit_event.h"
 #include "net/api/backup/backup_api.h"
 
@@ -20,6 +21,7 @@ struct topics_call {
     struct restore_topics_response out;
     struct request_audit audit;
     struct api_item items[LIMIT_RESTORE_ITEMS];
+    const char *untiered[LIMIT_RESTORE_ITEMS]; /* see take_configs() */
     /* What is sent to the controller, depending on the action. */
     struct metadata_new_topic topics[LIMIT_RESTORE_ITEMS];
     struct mirror_step steps[LIMIT_RESTORE_ITEMS];
@@ -39,9 +41,10 @@ static bool is_default(const struct broker_shard *s,
     return value != NULL && strcmp(value, config->value) == 0;
 }
 
-static void take_configs(struct request *rq,
-                         const struct restore_topics_request_topic *in,
-                         struct metadata_new_topic *topic)
+/* Returns the reason if a tiered topic has to be restored without tiering. */
+static const char *take_configs(struct request *rq,
+                                const struct restore_topics_request_topic *in,
+                                struct metadata_new_topic *topic)
 {
     struct image_config *configs =
         api_alloc(rq, (size_t)in->n_configs, sizeof *configs);
@@ -58,6 +61,20 @@ static void take_configs(struct request *rq,
             configs[topic->n_configs++] = config;
         }
     }
+    static const struct image_topic blank;
+    const struct tier_settings tier = {&blank, configs, topic->n_configs};
+    const char *obstacle =
+        tier_settings_enabled(&tier)
+            ? tier_settings_obstacle(rq->shard->image,
+                                     broker_current_config(rq->shard->broker),
+                                     &tier)
+            : NULL;
+    for (int i = topic->n_configs - 1; obstacle != NULL && i >= 0; i--) {
+        if (strcmp(configs[i].name, TIER_ENABLE_KEY) == 0) {
+            configs[i] = configs[--topic->n_configs];
+        }
+    }
+    return obstacle;
 }
 
 static void plan_creation(struct topics_call *call, int i)
@@ -78,7 +95,7 @@ static void plan_creation(struct topics_call *call, int i)
         .mirror = {.state = MIRROR_RESTORING,
                    .link = call->in.snapshot_id,
                    .source_topic = in->source_topic_id}};
-    take_configs(rq, in, topic);
+    call->untiered[i] = take_configs(rq, in, topic);
 }
 
 static enum kafka_error plan_existing(struct topics_call *call, int i,
@@ -138,6 +155,9 @@ static void take_result(struct topics_call *call, int i)
     }
     out->error_code = api_item_result(&call->step, item, &out->error_message);
     if (item->sent >= 0 && out->error_code == KAFKA_NONE) {
+        if (call->untiered[i] != NULL) {
+            out->untiered_reason = wire_str_of(call->untiered[i]);
+        }
         out->topic_id = call->step.results[item->sent].id;
         out->replication_factor =
             call->step.results[item->sent].replication_factor;

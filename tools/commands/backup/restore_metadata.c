@@ -44,6 +44,12 @@ static bool take_topic(struct restore *r, enum restore_action action,
             "Topic %.*s already exists (TOPIC_ALREADY_EXISTS). %.*s",
             STR_ARG(t->name), STR_ARG(advice));
     }
+    if (action == RESTORE_VALIDATE && result->untiered_reason.n > 0) {
+        cli_fail(r->brokers.cli, EXIT_DONE,
+                 "Topic %.*s is restored without remote.storage.enable, so all "
+                 "of its records need local disk space. %.*s",
+                 STR_ARG(t->name), STR_ARG(result->untiered_reason));
+    }
     if (action != RESTORE_FINISH) {
         t->id = result->topic_id;
         t->replicas = result->replication_factor;

@@ -19,6 +19,7 @@
         {"groups", 0, "REGEX", "sync offsets of these groups (default: all)"}, \
         {"exclude-groups", 0, "REGEX", "do not sync offsets of these groups"}, \
         {"sync-acls", 0, NULL, "also copy ACLs"},                              \
+        {"tiered", 0, NULL, "tier new mirrors, except compacted ones"},        \
         {"replicas", 'r', "NUMBER", "replication factor of new mirrors"},      \
     {                                                                          \
         "config", 'c', "KEY=VALUE", "set a link setting (may be repeated)"     \
@@ -87,6 +88,7 @@ static void add_options(const struct cli *cli, json_t *settings)
         {"exclude-groups", "groups.exclude", false},
         {"replicas", "replication.factor", false},
         {"sync-acls", "sync.acls", true},
+        {"tiered", "remote.storage.enable", true},
         {"failback", "failback", true},
     };
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
