@@ -13,6 +13,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/tier/store_monitor.h"
 #include "broker/memory.h"
 #include "broker/disk/orphans.h"
 #include "broker/peers/peer_status.h"
@@ -396,6 +397,7 @@ static void shard_is_up(struct env_post *post)
         for (unsigned i = 0; i < b->n_up; i++) {
             transport_set_shards(b->transports[i], b->transports, b->n_up);
         }
+        store_monitor_start(b);
         if (peer_history_open(b)) {
             start_metadata(b);
         }
@@ -579,6 +581,7 @@ void broker_free(struct broker *b)
 {
     start_check_stop(b);
     peer_history_free(b);
+    store_monitor_free(b);
     if (b->metadata != NULL) {
         metadata_free(b->metadata);
     }

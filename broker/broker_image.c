@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/tier/store_monitor.h"
 
 /* One that was unregistered is not dialled any more once it is gone; when it is
  * started again it dials, and is dialled back. */
@@ -73,6 +74,7 @@ static void image_changed(void *arg, const struct image_change *change)
             tell_groups(s);
             if (s->index == 0) {
                 b->options.front->settings_changed(s);
+                store_monitor_image_changed(b);
             }
             if (s->index == 0 && b->options.configured != NULL) {
                 b->options.configured(b->options.arg, b);

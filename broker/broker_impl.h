@@ -38,6 +38,8 @@ struct broker {
     struct data_dirs *dirs;
     struct peer_status_exchange *peer_status;
     struct fitness_monitor *fitness;
+    struct store_monitor *store_monitor;
+    atomic_bool store_usable;    /* the verdict of store_monitor */
     _Atomic uint64_t slow, busy; /* a bit for each shard: copy_rate.h */
     void *front_shared;
     struct buffer bootstrap_users; /* metadata_options */

@@ -218,6 +218,14 @@ enum err shard_open(struct broker_shard *s)
         .refuses_arg = s,
         .share = &broker_share_host,
         .share_arg = s,
+        .tier = {.store = b->options.store,
+                 .store_works = &b->store_usable,
+                 .object_bytes =
+                     (uint64_t)broker_config_int(c, "tier.object.bytes"),
+                 .upload_interval_ms =
+                     (uint64_t)broker_config_int(c, "tier.upload.interval.ms"),
+                 .cache_bytes =
+                     (uint64_t)broker_config_int(c, "tier.cache.bytes")},
     };
     s->partitions_of = partition_shard_new(&po);
     struct coordinator_options co = {

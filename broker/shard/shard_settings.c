@@ -5,6 +5,7 @@
 #include "broker/limits.h"
 #include "metadata/image/config_effective.h"
 #include "metadata/image/topic_history.h"
+#include "metadata/tier/tier_state.h"
 #include "base/assert.h"
 #include "base/limits.h"
 #include "broker/broker_impl.h"
@@ -98,6 +99,29 @@ static struct mirror_config mirror_config_of(const struct image *image,
     return c;
 }
 
+static void set_tier(struct broker_shard *s, const struct image_topic *t,
+                     struct partition_config *c)
+{
+    const struct tier_generation *generation = image_tier_generation(s->image);
+    const struct identity *own = &s->broker->identity;
+    c->tier = (struct tier_config){
+        .enabled = t->tiered,
+        .frozen =
+            strcmp(effective(s, t, "remote.log.copy.disable"), "true") == 0,
+        .version = t->tier_version,
+        .local_retention_ms = effective_int(s, t, "local.retention.ms"),
+        .local_retention_bytes = effective_int(s, t, "local.retention.bytes")};
+    /* A fork starts on the metadata of its original. */
+    if (generation != NULL &&
+        (own->state != IDENTITY_FORMED ||
+         uuid_equal(&generation->cluster, &own->cluster))) {
+        c->tier.cluster = generation->cluster;
+        c->tier.generation = generation->id;
+    }
+    /* The controller cannot reject a default in this broker's own file. */
+    c->cleanup_compact = c->cleanup_compact && !t->tiered;
+}
+
 struct partition_config shard_topic_settings(struct broker_shard *s,
                                              const struct image_topic *t)
 {
@@ -148,5 +172,6 @@ struct partition_config shard_topic_settings(struct broker_shard *s,
         c.max_message_bytes = (int32_t)LIMIT_ENTRY_BYTES;
     }
     set_codec(s, t, &c);
+    set_tier(s, t, &c);
     return c;
 }

@@ -25,6 +25,7 @@ class Cluster:
 
     call_timeout = 180  # seconds after which a command counts as hung
     more = ()  # options of `flotilla dev`
+    dev_store = False  # whether `flotilla dev` keeps its default object store
     env = None  # the environment of the brokers; None inherits ours
     ports_per_broker = 2  # blocks of n ports: clients, peers, then any that a subclass needs
 
@@ -107,6 +108,7 @@ class Cluster:
         defines = ["group.initial.rebalance.delay.ms=3000"]
         if "release-" not in self.binary:  # earlier releases do not have the key
             defines.append("topic.delete.grace.ms=0")
+            defines += [] if self.dev_store else ["tier.url="]
         args = [self.binary, "dev", "-n", str(self.n), "--port", str(self.port)]
         args += ["--data", self.data, *self.more, *define_options(defines + self.defines)]
         self.log_starts = {node: len(self._read_log(node)) for node in self.ports}

@@ -177,6 +177,7 @@ class Reader:
 def reader(build, port, tmp_path):
     """A reader whose cluster has not been started yet."""
     reader = Reader(Members(build, 3, port, ["admin.listener="]), tmp_path)
+    reader.cluster.dev_store = True
     yield reader
     reader.close()
     reader.cluster.close(failed=True)

@@ -633,6 +633,17 @@ static void check_roles(struct load *load)
     }
 }
 
+static void check_kafka_tier(struct load *load, const char *ignored_keys)
+{
+    if (!broker_config_is_set(load->config, "tier.url") &&
+        strstr(ignored_keys, "remote.log.storage.") != NULL) {
+        warn(load,
+             "Kafka's remote.log.* keys have no effect, and tier.url is not "
+             "set, so no topic can be tiered. To use tiered storage, set "
+             "tier.url=s3://BUCKET/PREFIX.");
+    }
+}
+
 static bool report_ignored(struct load *load)
 {
     char names[LIMIT_LOG_LINE / 2] = "", sentence[LIMIT_LOG_LINE];
@@ -646,6 +657,7 @@ static bool report_ignored(struct load *load)
             keep(load, LOG_INFO, sentence);
         }
     }
+    check_kafka_tier(load, names);
     check_super_users(load);
     check_lone_broker(load);
     check_roles(load);

@@ -28,6 +28,7 @@
 #include "tools/server/notify.h"
 #include "tools/server/reload.h"
 #include "tools/server/server_check.h"
+#include "tools/server/tier_store.h"
 #include "tools/version.h"
 
 /* People want to know what a start waits for, soon and then now and then. */
@@ -54,6 +55,7 @@ struct server {
     struct broker_config *asked; /* the reload's, once there is one */
     struct broker_front front;
     struct broker *broker;
+    struct object_store *store;
     struct reload *reload;
     unsigned n_shards;
     struct env *envs[BROKER_SHARDS_MAX];
@@ -314,6 +316,16 @@ static bool prepare_directory(struct server *s)
     return ok;
 }
 
+static bool open_store(struct server *s)
+{
+    char why[OBJECT_MESSAGE_MAX];
+    bool ok = tier_store_open(s->config, &s->store, why, sizeof why);
+    if (!ok) {
+        cli_fail(s->cli, EXIT_FAILED, "Cannot use tier.url. %s", why);
+    }
+    return ok;
+}
+
 /* Before anybody could wait for it. */
 static void know_own_names(const struct broker_config *config)
 {
@@ -365,6 +377,7 @@ static void serve(struct server *s)
                                      .strangers_max = strangers,
                                      .n_shards = s->n_shards,
                                      .config = s->config,
+                                     .store = s->store,
                                      .ready = on_ready,
                                      .failed = on_failed,
                                      .stopped = on_stopped,
@@ -439,8 +452,9 @@ int server_run(struct cli *cli)
     if (!configure(&s)) {
         return EXIT_FAILED;
     }
-    if (prepare_directory(&s)) {
+    if (prepare_directory(&s) && open_store(&s)) {
         serve(&s);
+        object_store_close(s.store);
         if (pid_file_read(s.pid_path) == (long)getpid()) {
             unlink(s.pid_path);
         }

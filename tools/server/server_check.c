@@ -26,6 +26,7 @@
 #include "tools/server/config_load.h"
 #include "tools/cli/output.h"
 #include "tools/server/server.h"
+#include "tools/server/tier_store.h"
 
 struct check {
     const struct cli *cli;
@@ -249,6 +250,16 @@ static void check_kerberos(struct check *c)
 
 /* ---- effective settings -------------------------------------------------- */
 
+static void check_store(struct check *c)
+{
+    char why[OBJECT_MESSAGE_MAX];
+    struct object_store *store;
+    if (!tier_store_open(c->config, &store, why, sizeof why)) {
+        problem(c, why);
+    }
+    object_store_close(store);
+}
+
 static void print_settings(const struct check *c)
 {
     static const struct output_column columns[] = {
@@ -298,6 +309,7 @@ int server_check(const struct cli *cli)
         check_certificates(&c);
         check_tokens(&c);
         check_kerberos(&c);
+        check_store(&c);
     }
     if (c.n_problems == 0) {
         log_set_level(LOG_WARN);

@@ -5,6 +5,8 @@
 #ifndef BASE_ENV_STORE_OBJECT_STORE_H
 #define BASE_ENV_STORE_OBJECT_STORE_H
 
+#include <stdatomic.h>
+
 #include "base/env/env.h"
 
 #define OBJECT_KEY_MAX                                     \
@@ -78,6 +80,10 @@ struct object_store_ops {
 struct object_store {
     const struct object_store_ops *ops;
     const char *url; /* for messages */
+    /* Completed requests by operation, for the metrics. Real stores count. */
+    struct object_counts {
+        _Atomic uint64_t requests, failures, bytes;
+    } counts[OBJECT_COPY + 1];
 };
 
 /* Calls request->cb once on the thread of `env`, never inside this call. */

@@ -155,6 +155,20 @@ static void release(struct task *task)
     }
 }
 
+static void count(const struct object_request *request)
+{
+    struct object_counts *counts = &request->store->counts[request->op];
+    counts->requests++;
+    counts->failures += request->status == OBJECT_UNAVAILABLE ||
+                        request->status == OBJECT_REJECTED;
+    if (request->status == OBJECT_OK) {
+        counts->bytes += request->got;
+        for (int i = 0; request->op == OBJECT_PUT && i < request->n_body; i++) {
+            counts->bytes += request->body[i].iov_len;
+        }
+    }
+}
+
 static void on_answered(struct env_post *post)
 {
     struct task *task = post->arg;
@@ -166,6 +180,7 @@ static void on_answered(struct env_post *post)
     env_timer_stop(&task->timer);
     request->impl = NULL;
     release(task);
+    count(request);
     request->cb(request);
 }
 

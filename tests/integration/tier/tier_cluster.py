@@ -31,8 +31,12 @@ def value_of(number):
 class TierCluster(Members):
     """Unless the settings have a tier.url, the store is the directory `bucket`."""
 
+    dev_store = True
+
     def __init__(self, build, n, port, settings=(), dev=False, **options):
-        replicas = [f"{kind}.replication.factor={min(n, 3)}" for kind in ("default", "offsets.topic")]
+        replicas = [
+            f"{kind}.replication.factor={min(n, 3)}" for kind in ("default", "offsets.topic")
+        ]
         super().__init__(build, n, port, [*SETTINGS, *replicas, *settings], dev=dev, **options)
         self.bucket = Path(self.data, "tier")
         if not dev:

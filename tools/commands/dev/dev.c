@@ -33,6 +33,7 @@
 #define LOG_LINE 1024
 #define FULL_BYTES (1 << 20) /* a disk that has less is full */
 #define ADMIN_KEY "admin.listener"
+#define TIER_FOLDER "tier" /* the object store that the brokers share */
 #define HTTP_KEY "http.listener"
 #define HTTP_PORT 8082
 
@@ -146,6 +147,10 @@ static void put_properties(FILE *f, const struct dev *dev,
     /* who tries something out does not wait for members that may still come */
     put_number(f, "group.initial.rebalance.delay.ms", 0);
     put_number(f, "topic.delete.grace.ms", 3600000);
+    char url[LIMIT_PATH];
+    snprintf(url, sizeof url, "file://%s", dev->dir);
+    dev_put_path(f, "tier.url", url, TIER_FOLDER);
+    put_number(f, "tier.upload.interval.ms", 10000);
     put_number(f, "default.replication.factor", replicas);
     put_number(f, "offsets.topic.replication.factor", replicas);
     fputs(HTTP_KEY ".required=false\n", f);
@@ -192,6 +197,9 @@ static bool write_properties(const struct dev *dev, const struct dev_broker *b)
 
 static bool start_broker(struct dev *dev, struct dev_broker *b)
 {
+    char store[LIMIT_PATH];
+    snprintf(store, sizeof store, "%s/" TIER_FOLDER, dev->dir);
+    (void)path_make_directory(store); /* the broker reports a missing store */
     if (!path_make_directory(b->dir) || !write_properties(dev, b)) {
         cli_fail(dev->cli, EXIT_FAILED, "Cannot write to the directory %s: %s.",
                  b->dir, strerror(errno));

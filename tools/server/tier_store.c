@@ -1,0 +1,18 @@
+#include "tools/server/tier_store.h"
+
+#include "base/env/store/store_open.h"
+
+static const char *get_setting(const void *config, const char *key)
+{
+    return broker_config_get(config, key);
+}
+
+bool tier_store_open(const struct broker_config *config,
+                     struct object_store **out, char *why, size_t why_size)
+{
+    const struct store_settings settings = {
+        broker_config_get(config, "tier.url"), get_setting, config};
+    *out = settings.url == NULL ? NULL
+                                : object_store_open(&settings, why, why_size);
+    return settings.url == NULL || *out != NULL;
+}
