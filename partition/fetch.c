@@ -17,6 +17,7 @@
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 #include "partition/read/read_source.h"
+#include "partition/tier/read/tier_find.h"
 
 /* What an answer keeps alive, in one piece of memory with its iovecs. */
 struct fetch_pins {
@@ -43,12 +44,18 @@ struct fetch_read {
     size_t limit;      /* of the answer */
     bool follows;      /* its reader comes back at once for what comes next */
     bool ready;        /* read ahead and waiting */
+    bool tiered;       /* it is read from the tier */
     size_t held;       /* of what was read */
     uint32_t era;      /* of the segments that it was read from */
     struct aborted_search aborted;
 };
 
 static void aheads_give_up(struct partition_shard *shard);
+
+static bool is_tiered(const struct partition *p, kafka_offset offset)
+{
+    return offset.v >= p->log_start.v && offset.v < partition_local_start(p).v;
+}
 
 /* ---- from memory --------------------------------------------------------- */
 /* The entry in memory that answers for this offset; the ring's count: a segment
@@ -315,6 +322,14 @@ static void read_fit(struct fetch_read *r)
     }
 }
 
+/* Whether the chunk has left the cache, or local retention has overtaken the
+ * read. The segment indexes may then lack aborted transactions. */
+static bool read_went_cold(const struct fetch_read *r)
+{
+    return r->tiered ? r->io.status == ERR_BUSY
+                     : is_tiered(r->partition, r->io.offset);
+}
+
 /* The read is done: what it gave becomes the answer. */
 static void read_answer(struct fetch_read *r)
 {
@@ -327,6 +342,9 @@ static void read_answer(struct fetch_read *r)
         fetch_refuse(r->req, partition_is_closed(p)
                                  ? KAFKA_NOT_LEADER_OR_FOLLOWER
                                  : KAFKA_OFFSET_OUT_OF_RANGE);
+    } else if (read_went_cold(r)) {
+        read_drop(r);
+        r->req->cold = true;
     } else if (r->io.status != ERR_OK) {
         read_drop(r);
         if (!err_is_shortage(r->io.status)) {
@@ -351,7 +369,8 @@ static void read_over(struct fetch_read *r);
  * gets none, and asks again. False: it has not. */
 static bool read_is_outdated(struct fetch_read *r)
 {
-    if (r->era == segments_era(&r->partition->segments)) {
+    r->req->cold = read_went_cold(r);
+    if (r->era == segments_era(&r->partition->segments) && !r->req->cold) {
         return false;
     }
     partition_fetch_release(r->req);
@@ -363,7 +382,13 @@ static bool read_is_outdated(struct fetch_read *r)
 static bool read_aborted(struct fetch_read *r)
 {
     if (r->req->isolation == 0 || !r->io.transactions || r->req->bytes == 0 ||
-        read_is_outdated(r)) {
+        (!r->tiered && read_is_outdated(r))) {
+        aborted_free(&r->io.aborted);
+        return true;
+    }
+    if (r->tiered) {
+        r->req->pins->aborted = r->io.aborted;
+        tell_aborted(r->req);
         return true;
     }
     r->aborted = (struct aborted_search){.partition = r->partition,
@@ -391,7 +416,7 @@ static void aborted_done(struct aborted_search *s)
         error = KAFKA_NOT_LEADER_OR_FOLLOWER;
     } else if (r->io.offset.v < p->log_start.v) {
         error = KAFKA_OFFSET_OUT_OF_RANGE; /* and so may be what was found */
-    } else if (s->status != ERR_OK) {
+    } else if (s->status != ERR_OK && !read_went_cold(r)) {
         error = KAFKA_KAFKA_STORAGE_ERROR;
         if (!err_is_shortage(s->status)) {
             partition_tell_damage(p, s->looked);
@@ -468,6 +493,7 @@ bool fetch_has_spare_memory(const struct partition_shard *shard)
 void fetch_closed(struct partition *p)
 {
     struct partition_shard *shard = p->shard;
+    tier_reads_closed(p);
     if (p->read_ahead.next != NULL && p->read_ahead.next->ready) {
         ahead_drop(p->read_ahead.next);
         fetch_next_waiting(shard);
@@ -486,7 +512,7 @@ static void ahead_begin(const struct fetch_read *r)
         max < LIMIT_FETCH_AHEAD_BYTES || r->io.size == 0 ||
         !list_empty(&shard->fetch.reads) ||
         shard->fetch.read_bytes + max > shard->options.read_bytes_max / 2 ||
-        r->io.end.v < p->log_start.v ||
+        r->io.end.v < partition_local_start(p).v ||
         r->io.end.v >= flush_state(&p->flush)->next.v ||
         memory_find(p, r->io.end) < ring_count(&p->ring)) {
         return;
@@ -595,6 +621,9 @@ static bool read_behind_gap(struct fetch_read *r)
     r->io.offset = r->io.end;
     kafka_offset limit = partition_limit(p, req->isolation);
     uint32_t at = memory_find(p, r->io.offset);
+    if (r->tiered && r->io.offset.v < limit.v) {
+        limit = r->io.offset; /* the next chunk may be cold */
+    }
     if (r->io.offset.v < limit.v && at == ring_count(&p->ring) &&
         r->io.offset.v < flush_state(&p->flush)->next.v) {
         read_segment(r);
@@ -628,7 +657,7 @@ static void read_done(struct source_read *io)
     struct partition *p = r->partition;
     struct partition_fetch *req = r->req;
     bool gap = r->io.status == ERR_NOT_FOUND && !partition_is_closed(p) &&
-               r->io.offset.v >= p->log_start.v;
+               r->io.offset.v >= p->log_start.v && !read_went_cold(r);
     r->held = r->io.size;
     if (req == NULL) {
         ahead_done(r);
@@ -683,7 +712,8 @@ static void read_segment(struct fetch_read *r)
     r->io.partition = p;
     r->io.done = read_done;
     r->io.arg = r;
-    segment_source.read(&r->io);
+    r->tiered = is_tiered(p, r->io.offset);
+    (r->tiered ? tier_source : segment_source).read(&r->io);
 }
 
 /* Begins a read if the memory for it is there. */
@@ -717,7 +747,7 @@ void fetch_next_waiting(struct partition_shard *shard)
 static bool fetch_file(struct partition *p, struct partition_fetch *req)
 {
     bool at_once;
-    if (ahead_take(p, req, &at_once)) {
+    if (!is_tiered(p, req->offset) && ahead_take(p, req, &at_once)) {
         return at_once;
     }
     struct fetch_read *r = mem_zalloc(sizeof *r);
@@ -744,6 +774,56 @@ static bool fetch_file(struct partition *p, struct partition_fetch *req)
     }
     link_add(&p->shard->fetch.reads, &r->link);
     return false;
+}
+
+/* ---- from the tier ------------------------------------------------------- */
+static void chunk_found(struct tier_find *find)
+{
+    struct partition_fetch *req = find->arg;
+    struct partition *p = req->partition;
+    bool failed = find->status != ERR_OK && !partition_is_closed(p) &&
+                  is_tiered(p, req->offset);
+    mem_free(find);
+    if (failed) {
+        fetch_refuse(req, KAFKA_KAFKA_STORAGE_ERROR);
+    }
+    if (failed || partition_fetch(p, req)) {
+        req->cb(req);
+    }
+}
+
+/* Returns true if the request is complete. A request that waits for the object
+ * store holds none of the memory for reads. */
+static bool fetch_tiered(struct partition *p, struct partition_fetch *req)
+{
+    struct tier_find find = {.offset = req->offset,
+                             .wants_chunk = true,
+                             .cb = chunk_found,
+                             .arg = req};
+    if (tier_find_now(p, &find) == ERR_OK) {
+        return fetch_file(p, req);
+    }
+    req->cold = true;
+    if (find.status != ERR_BUSY) {
+        fetch_refuse(req, KAFKA_KAFKA_STORAGE_ERROR);
+    } else if (!req->skips_cold) {
+        struct tier_find *waiting = mem_alloc(sizeof *waiting);
+        *waiting = find;
+        tier_find(p, waiting);
+        return false;
+    }
+    return true;
+}
+
+bool partition_is_still_cold(struct partition *p,
+                             const struct partition_fetch *req)
+{
+    struct tier_find find = {.offset = req->offset, .wants_chunk = true};
+    if (partition_is_closed(p) || !is_tiered(p, req->offset) ||
+        tier_find_now(p, &find) == ERR_OK) {
+        return false;
+    }
+    return find.status == ERR_BUSY || req->error != KAFKA_NONE;
 }
 
 /* ---- fetch --------------------------------------------------------------- */
@@ -837,6 +917,7 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
     req->aborted = NULL;
     req->n_aborted = 0;
     req->n_offsets = 0;
+    req->cold = false;
     req->diverging_epoch = -1;
     req->diverging_end.v = -1;
     fetch_describe(p, req);
@@ -862,7 +943,8 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
         count_fetched(p, req, fetched_end(req));
         return true;
     }
-    return fetch_file(p, req);
+    return is_tiered(p, req->offset) ? fetch_tiered(p, req)
+                                     : fetch_file(p, req);
 }
 
 bool partition_shard_is_short(const struct partition_shard *shard)

@@ -59,6 +59,9 @@
 /* Read size when the memory for reads is exhausted. Consumers that do not read
  * their responses can slow others down, but cannot block them. */
 #define LIMIT_FETCH_READ_SHORT ((size_t)64 << 10)
+/* A read that has waited this long for the object store gets a retriable error.
+ * The request to the store continues. */
+#define LIMIT_TIER_WAIT_MS 5000
 /* Size of the compaction key map (one per shard): 1.4 million keys. A log with
  * more keys needs several passes. */
 #define LIMIT_COMPACTION_MAP ((size_t)32 << 20)

@@ -8,6 +8,8 @@
 #include "partition/limits.h"
 #include "partition/mirror/mirror.h"
 #include "partition/partition_impl.h"
+#include "partition/tier/read/tier_cache.h"
+#include "partition/tier/read/tier_find.h"
 
 #define TIMESTAMP_LATEST (-1)
 #define TIMESTAMP_EARLIEST (-2)
@@ -36,6 +38,8 @@ struct offset_search {
     const uint8_t *batch;
     uint32_t size;
     struct log_chunk *chunk;
+    struct tier_find find;
+    struct tier_block *tiered; /* the pinned chunk that is searched, or NULL */
     /* found */
     enum err status;
     int64_t found_timestamp;
@@ -166,12 +170,28 @@ static enum err search_segment(struct offset_search *s)
     return status;
 }
 
+static enum err search_tiered(struct offset_search *s)
+{
+    const struct tier_block *b = s->tiered;
+    struct batch_header head;
+    for (size_t at = tier_chunk_seek(b, s->from, &head);
+         batch_header_read(b->data + at, b->size - at, &head) == ERR_OK;
+         at += batch_size(&head)) {
+        if (head.max_timestamp >= s->timestamp &&
+            search_batch(s, b->data + at, batch_size(&head)) == ERR_OK) {
+            return ERR_OK;
+        }
+    }
+    return ERR_NOT_FOUND;
+}
+
 static void search_run(struct env_work *work)
 {
     struct partition_list_offset *req = work->arg;
     struct offset_search *s = req->search;
-    s->status =
-        s->in_file ? search_segment(s) : search_batch(s, s->batch, s->size);
+    s->status = s->tiered != NULL ? search_tiered(s)
+                : s->in_file      ? search_segment(s)
+                                  : search_batch(s, s->batch, s->size);
 }
 
 static void search_done(struct env_work *work);
@@ -236,12 +256,31 @@ static bool search_memory(struct partition_list_offset *req)
     return false;
 }
 
-/* Goes on from `from`: first in files, then in memory. */
+static void tier_searched(struct tier_find *find);
+
+/* Looks for the first tiered chunk that may have the record. */
+static bool search_tier(struct partition_list_offset *req)
+{
+    struct offset_search *s = req->search;
+    if (s->from.v >= partition_local_start(req->partition).v) {
+        return false;
+    }
+    s->find = (struct tier_find){.offset = s->from,
+                                 .by_time = true,
+                                 .timestamp = s->timestamp,
+                                 .wants_chunk = true,
+                                 .cb = tier_searched,
+                                 .arg = req};
+    tier_find(req->partition, &s->find);
+    return true;
+}
+
+/* Continues from `from`: in the tier, then in files, then in memory. */
 static bool search_from(struct partition_list_offset *req, kafka_offset from)
 {
     const struct partition *p = req->partition;
     req->search->from = from.v > p->log_start.v ? from : p->log_start;
-    return search_files(req) || search_memory(req);
+    return search_tier(req) || search_files(req) || search_memory(req);
 }
 
 static void search_end(struct partition_list_offset *req)
@@ -291,13 +330,40 @@ static void search_ended(struct partition_list_offset *req, bool found)
     } while (!search_from(req, req->partition->log_start));
 }
 
+static void tier_searched(struct tier_find *find)
+{
+    struct partition_list_offset *req = find->arg;
+    struct offset_search *s = req->search;
+    if (find->status == ERR_OK) {
+        s->tiered = find->chunk;
+        s->from = find->offset;
+        s->upto = find->chunk->key.end;
+        tier_block_pin(s->tiered);
+        search_submit(req);
+    } else if (find->status != ERR_NOT_FOUND) {
+        answer(req, find->status == ERR_CLOSED ? KAFKA_NOT_LEADER_OR_FOLLOWER
+                                               : KAFKA_KAFKA_STORAGE_ERROR);
+        search_end(req);
+    } else if (!search_from(req, partition_local_start(req->partition))) {
+        search_ended(req, false);
+    }
+}
+
 static void search_done(struct env_work *work)
 {
     struct partition_list_offset *req = work->arg;
     struct partition *p = req->partition;
     struct offset_search *s = req->search;
-    if (s->in_file) {
+    if (s->tiered != NULL) {
+        tier_block_unpin(s->tiered);
+        s->tiered = NULL;
+    } else if (s->in_file) {
         partition_view_give(p, &s->view);
+        if (s->status != ERR_OK && s->from.v < partition_local_start(p).v) {
+            /* Retention may have removed the segment, so search again. */
+            s->status = ERR_NOT_FOUND;
+            s->upto = s->from;
+        }
     } else if (s->chunk != NULL) {
         log_chunk_unref(s->chunk);
     }
@@ -322,7 +388,8 @@ static void search_done(struct env_work *work)
 /* The greatest timestamp below the limit; -1: there is no batch. */
 static int64_t newest_timestamp(const struct partition *p, int8_t isolation)
 {
-    int64_t newest = -1, limit = partition_limit(p, isolation).v;
+    int64_t newest = tier_newest_timestamp(p);
+    int64_t limit = partition_limit(p, isolation).v;
     for (size_t i = 0; i < partition_segment_count(p); i++) {
         struct segment s = partition_segment_at(p, i);
         newest = s.max_timestamp > newest ? s.max_timestamp : newest;
@@ -426,6 +493,21 @@ static enum kafka_error check(const struct partition *p,
     return KAFKA_NONE;
 }
 
+static void answer_tier_boundary(struct partition_list_offset *req)
+{
+    const struct partition *p = req->partition;
+    kafka_offset end = partition_tiered_end(p);
+    bool has_objects = end.v > p->log_start.v;
+    if (req->timestamp == TIMESTAMP_LAST_TIERED && has_objects) {
+        answer_offset(req, (kafka_offset){end.v - 1});
+    } else if (req->timestamp == TIMESTAMP_EARLIEST_PENDING &&
+               p->config.tier.enabled) {
+        answer_offset(req, has_objects ? end : p->log_start);
+    } else {
+        answer_none(req);
+    }
+}
+
 void partition_list_offset(struct partition *p,
                            struct partition_list_offset *req)
 {
@@ -436,12 +518,13 @@ void partition_list_offset(struct partition *p,
     enum kafka_error error = check(p, req);
     if (error != KAFKA_NONE) {
         answer(req, error);
-    } else if (req->timestamp == TIMESTAMP_EARLIEST ||
-               req->timestamp == TIMESTAMP_EARLIEST_LOCAL) {
+    } else if (req->timestamp == TIMESTAMP_EARLIEST) {
         answer_offset(req, p->log_start);
+    } else if (req->timestamp == TIMESTAMP_EARLIEST_LOCAL) {
+        answer_offset(req, partition_local_start(p));
     } else if (req->timestamp == TIMESTAMP_LAST_TIERED ||
                req->timestamp == TIMESTAMP_EARLIEST_PENDING) {
-        answer_none(req);
+        answer_tier_boundary(req);
     } else {
         partition_ref(p);
         req->barrier.cb = after_barrier;

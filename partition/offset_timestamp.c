@@ -70,6 +70,14 @@ static void lookup_done(struct env_work *work)
 static bool lookup(struct partition_timestamp *req)
 {
     struct partition *p = req->partition;
+    while (req->from.v < partition_local_start(p).v) {
+        req->status = ERR_OK;
+        if (take_batch(req, req->from,
+                       tier_is_marker(p, req->from) ? BATCH_CONTROL : 0,
+                       tier_estimate_timestamp(p, req->from))) {
+            return true;
+        }
+    }
     for (;;) {
         uint32_t i = ring_find_offset(&p->ring, req->from);
         const struct log_entry *e =

@@ -42,6 +42,7 @@ struct partition_shard *partition_shard_new(
     link_init(&shard->tier.waiting);
     fetch_init_shard(shard);
     read_buffers_init(shard);
+    tier_cache_init(shard);
     retention_start_shard(shard);
     scrub_start(shard);
     return shard;
@@ -56,6 +57,7 @@ void partition_shard_free(struct partition_shard *shard)
     retention_stop_shard(shard);
     scrub_stop(shard);
     read_buffers_free(shard);
+    tier_cache_free(shard);
     file_cache_free(shard->files);
     validate_free_shard(shard);
     mem_free(shard->dir);
@@ -160,6 +162,7 @@ static struct partition *partition_new(struct partition_shard *shard,
     hold_init(p);
     waiters_init(p);
     list_offset_init(p);
+    tier_reads_init(p);
     delete_records_init(p);
     p->refs = 1;
     env_timer_init(p->env, &p->leaderless, partition_leaderless, p);

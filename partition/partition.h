@@ -322,6 +322,7 @@ struct partition_fetch {
     int32_t current_leader_epoch; /* -1: not checked */
     int32_t last_fetched_epoch;   /* -1: not checked */
     bool from_follower_ok;        /* rack-aware read from a follower */
+    bool skips_cold;              /* does not wait for the object store */
     void (*cb)(struct partition_fetch *req); /* only when the call gave false */
     void *arg;
     /* out */
@@ -329,6 +330,7 @@ struct partition_fetch {
     kafka_offset high_watermark, last_stable, log_start;
     int32_t diverging_epoch; /* -1: none */
     kafka_offset diverging_end;
+    bool cold; /* the batches are in the object store, and were not read */
     struct iovec *iov; /* the batches, in order */
     int n_iov;
     int32_t bytes;
@@ -351,6 +353,10 @@ void partition_fetch_release(struct partition_fetch *req);
  * most `max`; cheap, for min_bytes. */
 int64_t partition_available(const struct partition *p, kafka_offset offset,
                             int8_t isolation, int64_t max);
+/* Whether repeating a cold fetch would give the same result. If so, its batches
+ * are requested, and the waiters are woken when that makes progress. */
+bool partition_is_still_cold(struct partition *p,
+                             const struct partition_fetch *req);
 /* A waiting fetch: `wake` is called once (then it must be added again) when
  * the high watermark moves, the role changes or the partition is closed. */
 struct partition_waiter {

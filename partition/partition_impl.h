@@ -37,6 +37,7 @@
 #include "partition/storage/settling.h"
 #include "partition/storage/wal_bypass.h"
 #include "partition/tier/tier_replica.h"
+#include "partition/tier/read/tier_reads.h"
 #include "partition/txn/aborted.h"
 #include "partition/txn/producer_state.h"
 #include "partition/txn/txn_markers.h"
@@ -68,6 +69,7 @@ struct partition_shard {
     struct shard_fetch fetch;
     struct shard_cache cache;
     struct read_buffers buffers;
+    struct tier_cache tier_cache;
     struct slow_requests slow;
     struct shard_validation validation;
     struct shard_mirrors mirrors;
@@ -151,6 +153,7 @@ struct partition {
     struct produce_queues produces;
     struct waiters waiters;
     struct read_ahead read_ahead;
+    struct tier_reads tier_reads;
     struct list_offsets list_offsets;
     struct timestamp_cache timestamp_cache;
     struct mirror_leader *mirror_leader;

@@ -27,6 +27,8 @@
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 #include "partition/repair/read_window.h"
+#include "partition/tier/read/tier_cache.h"
+#include "partition/tier/read/tier_find.h"
 #include "raft/recovery/catchup.h"
 #include "raft/recovery/unusable.h"
 
@@ -86,6 +88,7 @@ struct repair {
     struct index_rebuild rebuild;
     bool index_rebuilt, batches_rebuilt, rebuild_waits;
     struct group_fetch fetch;
+    struct tier_find find;
     /* the item under way */
     log_index index;
     uint64_t chain, position, aborted_slot;
@@ -458,6 +461,7 @@ void repair_stop(struct partition *p)
         return;
     }
     group_fetch_cancel(&r->fetch);
+    tier_find_cancel(&r->find);
     if (r->working) {
         r->stopped = true; /* the rest when the worker is done */
     } else {
@@ -532,7 +536,7 @@ static void write_done(struct env_work *work)
 }
 
 /* ---- fetching what is damaged -------------------------------------------- */
-static void item_failed(struct repair *r)
+static void item_lost(struct repair *r)
 {
     ASSERT(r->at < r->n_items);
     const struct damage *d = &r->items[r->at];
@@ -547,7 +551,51 @@ static void item_failed(struct repair *r)
     }
     r->failed++;
     r->at++;
-    item_next(r);
+    if (r->status == ERR_OK) {
+        item_next(r);
+    } else {
+        repair_end(r);
+    }
+}
+
+static bool is_batch(const struct side_entry *e, const uint8_t *bytes);
+
+static void take_tiered(struct tier_find *find)
+{
+    struct repair *r = find->arg;
+    const struct side_entry *e = &r->items[r->at].entry;
+    if (find->status == ERR_OK) {
+        const struct tier_block *b = find->chunk;
+        struct batch_header head;
+        size_t at = tier_chunk_seek(b, e->base_offset, &head);
+        if (b->size - at >= e->size && is_batch(e, b->data + at)) {
+            buffer_clear(&r->bytes);
+            buffer_append(&r->bytes, b->data + at, e->size);
+            submit(r, write_run, write_done);
+            return;
+        }
+    }
+    if (find->status == ERR_UNREACHABLE) {
+        /* The store may have the batch, so it must not be dropped. */
+        r->status = ERR_UNREACHABLE;
+    }
+    item_lost(r);
+}
+
+/* No peer has supplied the item. A batch may still be in the object store. */
+static void item_failed(struct repair *r)
+{
+    const struct damage *d = &r->items[r->at];
+    if (d->kind != DAMAGE_BATCH ||
+        d->entry.base_offset.v >= partition_tiered_end(r->partition).v) {
+        item_lost(r);
+        return;
+    }
+    r->find = (struct tier_find){.offset = d->entry.base_offset,
+                                 .wants_chunk = true,
+                                 .cb = take_tiered,
+                                 .arg = r};
+    tier_find(r->partition, &r->find);
 }
 
 static void ask(struct repair *r, uint64_t file, uint64_t offset, uint32_t size,

@@ -125,6 +125,7 @@ static void put_fields(struct buffer *b, const struct tier_entry *e)
     codec_put_u64(b, (uint64_t)e->max_timestamp);
     codec_put_u64(b, (uint64_t)e->retention_time_ms);
     codec_put_u32(b, e->page_entries);
+    codec_put_u8(b, e->end_markers);
     codec_put_bool(b, e->restored);
 }
 
@@ -142,6 +143,7 @@ static struct tier_entry get_fields(struct reader *r, struct tier_origin origin)
     e.max_timestamp = (int64_t)codec_get_u64(r);
     e.retention_time_ms = (int64_t)codec_get_u64(r);
     e.page_entries = codec_get_u32(r);
+    e.end_markers = codec_get_u8(r);
     e.restored = codec_get_bool(r);
     r->bad |= e.base.v < 0 || e.end.v <= e.base.v ||
               e.bytes > ENTRY_BYTES_MAX ||
@@ -203,6 +205,7 @@ void tier_page_build(const struct tier_entry *entries, uint32_t count,
                                 .nonce = page->nonce,
                                 .base = entries[0].base,
                                 .end = entries[count - 1].end,
+                                .end_markers = entries[count - 1].end_markers,
                                 .footer_size = (uint32_t)out->size,
                                 .footer_crc = crc32c(0, out->data, out->size),
                                 .first_timestamp = -1,

@@ -28,12 +28,13 @@ struct tier_entry {
     int64_t first_timestamp, max_timestamp; /* -1: no record has one */
     int64_t retention_time_ms;              /* from which retention.ms counts */
     uint32_t page_entries; /* objects at any depth; 0: not a page */
+    uint8_t end_markers;   /* transaction markers that directly precede `end` */
     /* Attached by a restore: reads drop markers and aborted batches, and clear
      * producer ids and leader epochs. A page passes this on to its entries. */
     bool restored;
 };
 
-#define TIER_ENTRY_BYTES 129
+#define TIER_ENTRY_BYTES 130
 #define TIER_PAGE_ENTRIES 16
 #define TIER_PAGE_BYTES_MAX (16 + TIER_PAGE_ENTRIES * (TIER_ENTRY_BYTES + 1))
 

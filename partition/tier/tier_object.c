@@ -34,6 +34,11 @@ static void add_batch(struct tier_builder *b, const struct batch_header *head,
         b->has_timestamp = true;
         b->first_timestamp = head->max_timestamp;
     }
+    if ((head->attributes & BATCH_CONTROL) == 0) {
+        b->end_markers = 0;
+    } else if (b->end_markers < UINT8_MAX) {
+        b->end_markers++;
+    }
     c->end.v = batch_last_offset(head).v + 1;
     c->size += (uint32_t)batch_size(head);
     c->crc = crc32c(c->crc, batch, batch_size(head));
@@ -94,6 +99,7 @@ void tier_builder_finish(struct tier_builder *b,
     entry->footer_size = (uint32_t)(footer->size + sizeof(uint32_t));
     codec_put_u32(footer, entry->footer_size);
     entry->footer_crc = crc32c(0, footer->data, footer->size);
+    entry->end_markers = b->end_markers;
     entry->first_timestamp = b->has_timestamp ? b->first_timestamp : -1;
     tier_builder_free(b);
 }

@@ -14,8 +14,8 @@
 #include "partition/partition.h"
 #include "partition/tier/tier_entry.h"
 
-/* Only a chunk that consists of one batch is larger. */
-#define TIER_CHUNK_BYTES ((uint32_t)2 << 20)
+/* The size of a default fetch. Only a chunk of a single batch is larger. */
+#define TIER_CHUNK_BYTES ((uint32_t)1 << 20)
 
 /* The chunks cover all offsets of the object, including those that compaction
  * has removed. An object without batches has one empty chunk. */
@@ -40,6 +40,7 @@ struct tier_builder {
     /* Private. */
     struct buffer chunks;
     struct tier_chunk open;
+    uint8_t end_markers;
     bool has_timestamp;
     int64_t first_timestamp;
 };
@@ -57,7 +58,7 @@ void tier_builder_add(struct tier_builder *b, const uint8_t *batches,
                       size_t size);
 /* Writes the footer into the empty buffer, and frees the builder. The caller
  * has set `base` and `end` of the entry. Sets its `bytes`, `footer_size`,
- * `footer_crc`, `first_timestamp` and `max_timestamp`. */
+ * `footer_crc`, `end_markers`, `first_timestamp` and `max_timestamp`. */
 void tier_builder_finish(struct tier_builder *b,
                          const struct tier_object_info *info,
                          struct tier_entry *entry, struct buffer *footer);

@@ -7,14 +7,12 @@
 struct partition_tier {
     struct tier_list list;      /* as of the last applied entry */
     struct tier_leader *leader; /* NULL unless it leads a tiered partition */
-    struct tier_reads *reads;
 };
 
 struct shard_tier {
     struct partition_link waiting; /* leaders that wait to upload, in order */
     uint32_t uploads;
     uint64_t upload_bytes; /* the memory that those uploads may use */
-    struct tier_cache *cache;
 };
 
 #endif

@@ -16,6 +16,7 @@
 #include "net/api/records/fetch_session.h"
 #include "net/front.h"
 #include "net/quota/throttle.h"
+#include "partition/limits.h"
 #include "raft/limits.h"
 #include "net/usage/request_usage.h"
 #include "schema/fetch.h"
@@ -76,6 +77,7 @@ struct fetch_call {
     struct api_walk walk;  /* makes the answer */
     int n_answered;        /* its steps so far */
     bool timer_on, waiting, wake_pending, gone, answer_later;
+    bool awaits_store; /* although the client has asked not to wait */
 };
 
 static void round_begin(struct fetch_call *call);
@@ -471,11 +473,24 @@ static bool lane_has_enough(const struct fetch_lane *lane)
         if (p == NULL || !may_read(part, p)) {
             return true; /* an error to be told */
         }
+        if (part->fetch.cold) {
+            if (!partition_is_still_cold(p, &part->fetch)) {
+                return true;
+            }
+            continue;
+        }
         sum +=
             partition_available(p, part->fetch.offset, call->in.isolation_level,
                                 part->fetch.max_bytes);
     }
     return call->n_lanes > 1 ? sum > 0 : sum >= call->in.min_bytes;
+}
+
+static bool part_is_still_cold(const struct fetch_part *part)
+{
+    struct partition *p = part->fetch.cold ? partition_of(part) : NULL;
+    return p != NULL && may_read(part, p) &&
+           partition_is_still_cold(p, &part->fetch);
 }
 
 static void part_woken(struct partition_waiter *waiter)
@@ -487,7 +502,8 @@ static void part_woken(struct partition_waiter *waiter)
     if (lane->woken) {
         return;
     }
-    if (!lane_has_enough(lane)) {
+    /* The first test avoids a pass over the lane for each cold partition. */
+    if (part_is_still_cold(part) || !lane_has_enough(lane)) {
         struct partition *p = shard_find_partition(lane->shard, &part->id);
         partition_wait(p, waiter);
         return;
@@ -505,7 +521,7 @@ static void part_woken(struct partition_waiter *waiter)
  * somebody waits. */
 static bool part_moved(const struct fetch_part *part, struct partition *p)
 {
-    return p == NULL || !may_read(part, p) ||
+    return p == NULL || !may_read(part, p) || part->fetch.cold ||
            partition_high_watermark(p).v != part->fetch.high_watermark.v ||
            partition_last_stable(p).v != part->fetch.last_stable.v;
 }
@@ -571,6 +587,34 @@ static void call_abandoned(struct request *rq)
 }
 
 /* ---- one round ----------------------------------------------------------- */
+/* A client that asks not to wait may take an empty response for the end of the
+ * log. So a request that has found only cold partitions waits for the object
+ * store anyway, and gets an error if that takes too long. */
+static void await_store(struct fetch_call *call)
+{
+    struct env *env = call->rq->shard->env;
+    bool loading = false;
+    for (int i = 0; i < call->n_parts; i++) {
+        struct partition_fetch *f = &call->parts[i].fetch;
+        if (f->cold && call->awaits_store &&
+            env_now_ms(env) >= call->deadline_ms) {
+            f->error = KAFKA_KAFKA_STORAGE_ERROR;
+        }
+        loading = loading || (f->cold && f->error == KAFKA_NONE);
+    }
+    if (loading && !call->timer_on) {
+        call->awaits_store = call->timer_on = true;
+        call->in.min_bytes = 1;
+        call->deadline_ms = env_now_ms(env) + LIMIT_TIER_WAIT_MS;
+        env_timer_init(env, &call->timer, call_deadline, call);
+        env_timer_start(&call->timer, LIMIT_TIER_WAIT_MS);
+    } else if (!loading && call->awaits_store) {
+        call->deadline_ms = 0;
+    }
+}
+
+/* An error of the object store does not end the wait, so that consumers do not
+ * spin during an outage. */
 static void round_ended(struct fetch_call *call)
 {
     int64_t bytes = 0;
@@ -579,8 +623,11 @@ static void round_ended(struct fetch_call *call)
         const struct fetch_part *part = &call->parts[i];
         bytes += part->fetch.bytes;
         now = now || part->preset != KAFKA_NONE ||
-              part->fetch.error != KAFKA_NONE || part->elsewhere >= 0 ||
-              part->fetch.diverging_epoch >= 0;
+              (part->fetch.error != KAFKA_NONE && !part->fetch.cold) ||
+              part->elsewhere >= 0 || part->fetch.diverging_epoch >= 0;
+    }
+    if (!now && bytes == 0) {
+        await_store(call);
     }
     uint64_t time = env_now_ms(call->rq->shard->env);
     if (now || bytes >= call->in.min_bytes || time >= call->deadline_ms ||
@@ -703,6 +750,7 @@ static bool part_read(struct fetch_lane *lane, struct fetch_part *part)
     f->n_iov = 0;
     f->n_aborted = 0;
     f->pins = NULL;
+    f->cold = false;
     f->diverging_epoch = -1;
     if (part->preset != KAFKA_NONE) {
         return true;
@@ -827,6 +875,7 @@ static void part_prepare(struct fetch_call *call,
         .isolation = call->in.isolation_level,
         .current_leader_epoch = in->current_leader_epoch,
         .last_fetched_epoch = in->last_fetched_epoch,
+        .skips_cold = true,
         .cb = part_was_read,
         .arg = part,
         .diverging_epoch = -1,

@@ -8,12 +8,14 @@
 #include "partition/tier/tier_entry.h"
 
 struct tier_find {
-    /* The result is the first one that ends after `offset` and, if `by_time` is
-     * set, has a timestamp of at least `timestamp`. */
+    /* The result is the first one that ends after `offset` and the log start
+     * and, if `by_time` is set, has a timestamp of at least `timestamp` and
+     * begins below the local start. */
     kafka_offset offset;
     bool by_time;
     int64_t timestamp;
     bool wants_chunk;
+    bool ahead; /* for read-ahead: no reader needs the result yet */
     void (*cb)(struct tier_find *find); /* never inside the call */
     void *arg;
 
@@ -21,7 +23,7 @@ struct tier_find {
      * missing or corrupt. ERR_UNREACHABLE: the store fails, or is too slow.
      * ERR_CLOSED: the partition is closed. */
     enum err status;
-    struct tier_entry entry;  /* never a page */
+    struct tier_entry entry;  /* a page only if that page is unreadable */
     struct tier_block *chunk; /* pin it to use it after the callback */
 
     /* Private. */
@@ -31,6 +33,10 @@ struct tier_find {
     uint64_t deadline_ms;
 };
 
+/* Tries once, and returns the status. ERR_BUSY: a block is being loaded, and
+ * the partition's waiters will be woken. `entry` is then how far the descent
+ * got, and `chunk` may be NULL. */
+enum err tier_find_now(struct partition *p, struct tier_find *find);
 void tier_find(struct partition *p, struct tier_find *find);
 /* The callback will not come. Safe on a zeroed or completed request. */
 void tier_find_cancel(struct tier_find *find);

@@ -1,0 +1,66 @@
+/* A shard's cache of list pages, footers and chunks, together called blocks.
+ * Readers never wait while they hold a block: they look it up, and try again
+ * when their partition is woken.
+ *
+ * A block that a reader needs queues for memory, and is then reserved briefly,
+ * so that all readers advance in a cache of any size. Read-ahead takes only
+ * memory that is not needed. The cache exceeds its size only if no load could
+ * start otherwise. */
+#ifndef PARTITION_TIER_READ_TIER_CACHE_H
+#define PARTITION_TIER_READ_TIER_CACHE_H
+
+#include "base/hash.h"
+#include "partition/tier/tier_object.h"
+
+enum block_kind { BLOCK_PAGE, BLOCK_FOOTER, BLOCK_CHUNK };
+enum block_state { BLOCK_QUEUED, BLOCK_LOADING, BLOCK_LOADED };
+
+struct block_key {
+    uint64_t nonce, kind;
+    kafka_offset base, end;
+};
+
+struct tier_block {
+    struct block_key key;
+    UT_hash_handle hh;
+    struct partition_link link;
+    struct partition *partition;
+    struct tier_block *parent; /* the pinned page or footer that lists it */
+    struct tier_entry entry;
+    const struct tier_chunk *chunk; /* in the parent; NULL unless a chunk */
+    enum block_state state;
+    enum err status; /* ERR_BUSY until it is loaded */
+    struct tier_load *load;
+    uint32_t pins;
+    uint64_t created_ms, loaded_ms, used_ms, reserved_until_ms;
+    bool ahead;      /* only read-ahead has asked for it */
+    bool awaited;    /* a reader needed it before it was loaded */
+    uint32_t window; /* chunks that were read ahead before this chunk */
+
+    /* The contents, by kind. */
+    struct tier_page *page;
+    struct tier_footer footer;
+    uint8_t *data;
+    size_t size;
+};
+
+/* Returns the block of `chunk`, or without one the entry's page or footer, and
+ * requests it if necessary. NULL if the cache has no room for the request.
+ * Evicts other blocks that are not pinned. */
+struct tier_block *tier_cache_get(struct partition *p,
+                                  struct tier_block *parent,
+                                  const struct tier_entry *entry,
+                                  const struct tier_chunk *chunk, bool ahead);
+/* The holder of a pin also holds a reference to the partition. */
+void tier_block_pin(struct tier_block *b);
+void tier_block_unpin(struct tier_block *b);
+/* Shortens the reservation, or ends it if the reader is `finished`. */
+void tier_block_used(struct tier_block *b, bool finished);
+/* Ends a load. A failure is cached briefly, which paces the retries. */
+void tier_block_loaded(struct tier_block *b, enum err status);
+/* The position and header of the chunk's first batch that has `offset` or a
+ * later one. The position is b->size if there is no such batch. */
+size_t tier_chunk_seek(const struct tier_block *b, kafka_offset offset,
+                       struct batch_header *head);
+
+#endif

@@ -1,0 +1,221 @@
+#include "partition/tier/read/tier_find.h"
+
+#include "base/assert.h"
+#include "partition/limits.h"
+#include "partition/partition_impl.h"
+#include "partition/tier/read/tier_cache.h"
+#include "partition/tier/read/tier_fault.h"
+#include "partition/tier/read/tier_load.h"
+
+/* ---- one attempt --------------------------------------------------------- */
+/* The entries of the list's top level, or of a page. */
+struct list_level {
+    const struct tier_entry *entries;
+    size_t n;
+};
+
+static struct list_level top_level(const struct partition *p)
+{
+    const struct tier_list *list = partition_tier_list(p);
+    return (struct list_level){list->entries, list->count};
+}
+
+/* The first entry that ends after `offset`, or NULL. */
+static const struct tier_entry *entry_after(struct list_level level,
+                                            kafka_offset offset)
+{
+    size_t low = 0, high = level.n;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (level.entries[middle].end.v > offset.v) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    return low < level.n ? &level.entries[low] : NULL;
+}
+
+static enum err block_status(const struct tier_block *b)
+{
+    if (b == NULL) {
+        return ERR_BUSY;
+    }
+    bool overdue = b->status == ERR_BUSY &&
+                   b->used_ms - b->created_ms >= LIMIT_TIER_WAIT_MS;
+    return overdue ? ERR_UNREACHABLE : b->status;
+}
+
+/* Advances a search by time past a range whose records are all too old. */
+static bool skips(struct tier_find *f, int64_t max_timestamp, kafka_offset end)
+{
+    if (!f->by_time || max_timestamp >= f->timestamp) {
+        return false;
+    }
+    f->offset = end;
+    return true;
+}
+
+static enum err find_chunk(struct tier_find *f, struct tier_block *footer)
+{
+    const struct tier_chunk *c = footer->footer.chunks;
+    ASSERT(f->offset.v < footer->entry.end.v);
+    while (c->end.v <= f->offset.v) {
+        c++;
+    }
+    if (skips(f, c->max_timestamp, c->end)) {
+        return ERR_NOT_FOUND;
+    }
+    f->chunk =
+        tier_cache_get(f->partition, footer, &footer->entry, c, f->ahead);
+    return block_status(f->chunk);
+}
+
+/* Descends from a top-level entry. ERR_NOT_FOUND: the offset has advanced. */
+static enum err descend(struct tier_find *f, const struct tier_entry *e)
+{
+    struct tier_block *b = NULL;
+    while (!skips(f, e->max_timestamp, e->end)) {
+        f->entry = *e;
+        if (!tier_entry_is_page(e) && !f->wants_chunk) {
+            return ERR_OK;
+        }
+        b = tier_cache_get(f->partition, b, e, NULL, f->ahead);
+        if (b == NULL || b->status != ERR_OK) {
+            return block_status(b);
+        }
+        if (!tier_entry_is_page(e)) {
+            return find_chunk(f, b);
+        }
+        e = entry_after((struct list_level){b->page->entries, b->page->count},
+                        f->offset);
+        ASSERT(e != NULL); /* a verified page ends where its entry ends */
+    }
+    return ERR_NOT_FOUND;
+}
+
+enum err tier_find_now(struct partition *p, struct tier_find *f)
+{
+    kafka_offset local_start = partition_local_start(p);
+    f->partition = p;
+    f->entry = (struct tier_entry){0};
+    f->chunk = NULL;
+    f->status = partition_is_closed(p) ? ERR_CLOSED : ERR_NOT_FOUND;
+    if (f->offset.v < p->log_start.v) {
+        f->offset = p->log_start;
+    }
+    while (f->status == ERR_NOT_FOUND) {
+        const struct tier_entry *e = entry_after(top_level(p), f->offset);
+        kafka_offset listed = e != NULL ? e->base : local_start;
+        bool is_local = f->offset.v >= local_start.v;
+        if (f->wants_chunk && !is_local && f->offset.v < listed.v) {
+            tier_fault_note(p, f->offset, listed, NULL, "not in the tier list");
+            f->entry = (struct tier_entry){.base = f->offset, .end = listed};
+            f->status = ERR_CORRUPT;
+        } else if (e == NULL || (f->by_time && is_local)) {
+            break;
+        } else {
+            f->status = descend(f, e);
+        }
+    }
+    return f->status;
+}
+
+/* ---- waiting ------------------------------------------------------------- */
+static void try_again(struct env_timer *timer)
+{
+    struct tier_find *f = timer->arg;
+    struct partition *p = f->partition;
+    uint64_t now = env_now_ms(p->env);
+    if (tier_find_now(p, f) == ERR_BUSY) {
+        if (now < f->deadline_ms) {
+            env_timer_start(timer, f->deadline_ms - now);
+            return;
+        }
+        f->status = ERR_UNREACHABLE;
+    }
+    if (f->status == ERR_OK && f->chunk != NULL) {
+        tier_block_used(f->chunk, false);
+    }
+    link_remove(&f->link);
+    f->cb(f);
+    partition_unref(p);
+}
+
+void tier_find(struct partition *p, struct tier_find *f)
+{
+    f->partition = p;
+    f->deadline_ms = env_now_ms(p->env) + LIMIT_TIER_WAIT_MS;
+    partition_ref(p);
+    link_add(&p->tier_reads.finds, &f->link);
+    env_timer_init(p->env, &f->timer, try_again, f);
+    env_timer_start(&f->timer, 0);
+}
+
+void tier_find_cancel(struct tier_find *f)
+{
+    if (f->link.next != NULL) {
+        link_remove(&f->link);
+        env_timer_stop(&f->timer);
+        partition_unref(f->partition);
+    }
+}
+
+void tier_reads_init(struct partition *p)
+{
+    link_init(&p->tier_reads.finds);
+}
+
+void tier_reads_wake(struct partition *p)
+{
+    struct partition_link *finds = &p->tier_reads.finds;
+    for (struct partition_link *at = finds->next; at != finds; at = at->next) {
+        env_timer_start(&LINK_OF(struct tier_find, link, at)->timer, 0);
+    }
+    partition_wake_waiters(p);
+}
+
+void tier_reads_closed(struct partition *p)
+{
+    tier_fault_clear(p);
+    tier_reads_forget(p);
+    for (struct tier_block *b = p->tier_reads.blocks; b != NULL;
+         b = b->hh.next) {
+        if (b->state == BLOCK_LOADING) {
+            tier_load_cancel(b);
+        }
+    }
+}
+
+/* ---- timestamps from the list -------------------------------------------- */
+bool tier_is_marker(const struct partition *p, kafka_offset offset)
+{
+    const struct tier_entry *e = entry_after(top_level(p), offset);
+    return e != NULL && e->end.v - offset.v <= e->end_markers;
+}
+
+int64_t tier_estimate_timestamp(const struct partition *p, kafka_offset offset)
+{
+    const struct tier_entry *e = entry_after(top_level(p), offset);
+    if (e == NULL || e->first_timestamp < 0 || offset.v <= e->base.v ||
+        e->max_timestamp < e->first_timestamp) {
+        return e != NULL ? e->first_timestamp : -1;
+    }
+    int64_t span = e->max_timestamp - e->first_timestamp;
+    double elapsed = (double)span * (double)(offset.v - e->base.v) /
+                     (double)(e->end.v - 1 - e->base.v);
+    return elapsed < (double)span ? e->first_timestamp + (int64_t)elapsed
+                                  : e->max_timestamp;
+}
+
+int64_t tier_newest_timestamp(const struct partition *p)
+{
+    struct list_level top = top_level(p);
+    int64_t newest = -1;
+    for (size_t i = 0; i < top.n; i++) {
+        if (top.entries[i].max_timestamp > newest) {
+            newest = top.entries[i].max_timestamp;
+        }
+    }
+    return newest;
+}
