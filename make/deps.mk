@@ -3,7 +3,8 @@
 # Debian's (12 and 13); deps.sh translates them for dnf.
 PACKAGES_LIBRARIES := libc6-dev libuv1-dev libisal-dev zlib1g-dev \
   libsnappy-dev liblz4-dev libzstd-dev libsmartcols-dev libjansson-dev libyaml-dev \
-  librdkafka-dev libpcre2-dev libssl-dev liburing-dev uthash-dev
+  librdkafka-dev libpcre2-dev libssl-dev liburing-dev uthash-dev libexpat1-dev \
+  libcurl4-openssl-dev
 # Only Debian 12 packages libraft 0.15.0.
 ifneq ($(shell grep -sx VERSION_CODENAME=bookworm /etc/os-release),)
 PACKAGES_LIBRARIES += libraft-dev
@@ -14,7 +15,7 @@ PACKAGES := gcc make pkgconf ca-certificates xz-utils $(PACKAGES_LIBRARIES) \
 unless_installed = $(if $(shell command -v $(1)),,$(2))
 PACKAGES_FOREIGN = kcat curl openssl maven krb5-kdc krb5-admin-server krb5-user \
   libsasl2-modules-gssapi-mit python3-gssapi faketime strace \
-  g++ rapidjson-dev libcurl4-openssl-dev $(call unless_installed,chromium,chromium) \
+  g++ rapidjson-dev $(call unless_installed,chromium,chromium) \
   $(call unless_installed,javac,default-jdk-headless) \
   $(call unless_installed,npm,nodejs npm) \
   $(call unless_installed,go,golang-go) $(call unless_installed,cargo,cargo)

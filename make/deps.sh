@@ -12,6 +12,7 @@ dnf_name() {
     libsnappy-dev) echo snappy-devel ;;
     liblz4-dev) echo lz4-devel ;;
     libjansson-dev) echo jansson-devel ;;
+    libexpat1-dev) echo expat-devel ;;
     libpcre2-dev) echo pcre2-devel ;;
     libssl-dev) echo openssl-devel ;;
     libpopt-dev) echo popt-devel ;;

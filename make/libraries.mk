@@ -10,7 +10,7 @@ PKG_CONFIG := env PKG_CONFIG_SYSROOT_DIR=$(SYSROOT) \
   pkg-config
 endif
 REQUIRED := libuv libisal zlib snappy liblz4 libzstd smartcols jansson rdkafka \
-  yaml-0.1 libpcre2-8 liburing:2.1 openssl:3.0
+  yaml-0.1 expat libpcre2-8 liburing:2.1 openssl:3.0
 MODULES := $(foreach r,$(REQUIRED),$(firstword $(subst :, ,$(r))))
 
 # $(call once,VARIABLE,pkg-config arguments) runs pkg-config at the first use,
@@ -30,7 +30,7 @@ TEST_LIBS = $(CHECK_LIBS)
 
 REQUIRE = CC="$(CC)" CPPFLAGS="$(CPPFLAGS)" PKG_CONFIG="$(PKG_CONFIG)" ./make/require.sh
 $(B)/.required: make/require.sh make/libraries.mk
-	@$(REQUIRE) $(REQUIRED) uthash.h
+	@$(REQUIRE) $(REQUIRED) libcurl uthash.h
 	@mkdir -p $(@D) && touch $@
 $(B)/.required-by-tests: $(B)/.required
 	@$(REQUIRE) check

@@ -31,7 +31,7 @@ UNIT_QUICK := $(filter-out $(UNIT_SLOW),$(UNIT_BIN))
 
 # Parts run side by side, so everything that they share is built before.
 check-programs: $(B)/venv/.requirements all $(B)/sim_main $(UNIT_QUICK)
-test-programs: check-programs $(UNIT_SLOW) $(JEPSEN_PROGRAMS) console-tools
+test-programs: check-programs $(UNIT_SLOW) $(JEPSEN_PROGRAMS) console-tools $(B)/store-shell
 test-packages: deps-foreign
 	@./make/deps.sh $(PACKAGES_JEPSEN) $(FUZZ_PACKAGES)
 $(B)/venv/.requirements: tests/requirements.txt
@@ -50,7 +50,8 @@ unit unit-quick:
 	@$(if $(CASE),CK_RUN_CASE=$(CASE)) ./tests/unit/run.sh $^
 
 integration: deps
-	+@$(SUBMAKE) $(B)/venv/.requirements all $(B)/jepsen-check
+	+@$(SUBMAKE) $(B)/venv/.requirements all $(B)/jepsen-check $(B)/store-shell \
+	  $(B)/unit/test_object_store
 	@$(TEST_PYTHON) -m pytest --build=$(B) $(if $(ONLY),-k "$(ONLY)",tests/integration) $(ARGS)
 
 # N random sequences of operations from SEED on (tests/integration/lifecycle).

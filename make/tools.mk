@@ -53,3 +53,8 @@ upgrade-test: deps-foreign
 	@python3 tests/operations/upgrade_test.py --build $(B) \
 	  --patience $(PATIENCE) $(if $(SHORT),--short) \
 	  $(if $(FROM),--from $(FROM))
+
+# Lets pytest send single requests to an object store.
+$(B)/store-shell: $(B)/tests/harness/store_shell.o $(B)/libflotilla.a $(RAFT_A)
+	@echo "  LINK $@"
+	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(SYSTEM_LIBS)

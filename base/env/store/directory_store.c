@@ -71,7 +71,7 @@ static int make_parents(int root, const char *key)
     char path[OBJECT_KEY_MAX];
     for (const char *at = key; (at = strchr(at, '/')) != NULL; at++) {
         snprintf(path, sizeof path, "%.*s", (int)(at - key), key);
-        if (mkdirat(root, path, 0777) != 0 && errno != EEXIST) {
+        if (mkdirat(root, path, 0755) != 0 && errno != EEXIST) {
             return errno;
         }
     }
@@ -148,7 +148,7 @@ static int write_object(struct store_job *job, int root, int source)
     if (error != 0) {
         return error;
     }
-    int fd = openat(root, file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    int fd = openat(root, file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
     if (fd < 0) {
         return errno;
     }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/env/store/directory_store.h"
+#include "base/env/store/s3_store.h"
 
 const char *store_setting(const struct store_settings *settings,
                           const char *key, const char *variable,
@@ -33,6 +34,8 @@ struct object_store *object_store_open(const struct store_settings *settings,
         snprintf(why, why_size, "The URL of the object store is too long.");
     } else if (strncmp(url, "file:///", 8) == 0) {
         backend = directory_store_new(url + 7);
+    } else if (strncmp(url, "s3://", 5) == 0) {
+        backend = s3_store_new(settings, why, why_size);
     } else {
         snprintf(why, why_size,
                  "The URL of an object store must be s3://BUCKET/PREFIX or "

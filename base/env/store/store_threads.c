@@ -339,7 +339,7 @@ bool store_path_is_valid(const char *path)
     return true;
 }
 
-static bool key_is_valid(const char *key, bool is_prefix)
+bool store_key_is_valid(const char *key, bool is_prefix)
 {
     size_t n = strlen(key);
     return n < OBJECT_KEY_MAX && store_path_is_valid(key) &&
@@ -377,8 +377,9 @@ static void submit(struct object_request *request)
     request->impl = task;
     env_timer_init(request->env, &task->timer, on_tick, task);
     env_timer_start(&task->timer, store->timeout_ms / TIMEOUT_TICKS);
-    if (!key_is_valid(request->key, request->op == OBJECT_LIST) ||
-        (request->op == OBJECT_COPY && !key_is_valid(request->source, false))) {
+    if (!store_key_is_valid(request->key, request->op == OBJECT_LIST) ||
+        (request->op == OBJECT_COPY &&
+         !store_key_is_valid(request->source, false))) {
         abandon(task, OBJECT_REJECTED, "The object key is invalid.");
     } else if (!enqueue(store, task)) {
         abandon(task, OBJECT_UNAVAILABLE,

@@ -34,6 +34,8 @@ struct object_store *store_threads_new(struct store_backend *backend,
 
 /* Whether `path` is relative, and has no empty, "." or ".." component. */
 bool store_path_is_valid(const char *path);
+/* Whether `key` can name an object, or be the prefix of a LIST. */
+bool store_key_is_valid(const char *key, bool is_prefix);
 
 /* Whether the caller still waits for the result. */
 bool store_job_is_wanted(struct store_job *job);

@@ -1,0 +1,29 @@
+/* The credentials of an S3 store, from the one source that tier.s3.credentials
+ * names. They are cached, and renewed before they expire. */
+#ifndef BASE_ENV_STORE_S3_CREDENTIALS_H
+#define BASE_ENV_STORE_S3_CREDENTIALS_H
+
+#include "base/arena.h"
+#include "base/env/store/http_client.h"
+#include "base/env/store/store_open.h"
+
+struct s3_key {
+    const char *id, *secret;
+    const char *token; /* "" for a permanent key */
+};
+
+/* Returns NULL, with a sentence in `why`, if a setting is missing or invalid.
+ */
+struct s3_credentials *s3_credentials_new(const struct store_settings *settings,
+                                          const char *sts_url, char *why,
+                                          size_t why_size);
+void s3_credentials_free(struct s3_credentials *credentials);
+
+/* Copies the current key into the arena, or fails the job. May block. */
+bool s3_credentials_get(struct s3_credentials *credentials,
+                        struct http_client *http, struct store_job *job,
+                        struct arena *arena, struct s3_key *key);
+/* Causes an early renewal, because the server has rejected the key. */
+void s3_credentials_rejected(struct s3_credentials *credentials);
+
+#endif

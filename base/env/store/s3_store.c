@@ -1,0 +1,291 @@
+#include "base/env/store/s3_store.h"
+
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/assert.h"
+#include "base/digest.h"
+#include "base/env/store/s3_credentials.h"
+#include "base/env/store/s3_errors.h"
+#include "base/env/store/s3_parse.h"
+#include "base/env/store/sigv4.h"
+#include "base/mem.h"
+
+#define HEADERS_MAX 10
+#define HASH_PIECE_BYTES 32768
+#define MD5_BYTES 16
+
+struct s3_store {
+    struct store_backend base;
+    struct arena arena;
+    struct s3_address address;
+    struct s3_credentials *credentials;
+    struct http_client *http;
+};
+
+struct call {
+    const struct s3_address *address;
+    struct store_job *job;
+    struct arena *arena;
+    const char *headers[HEADERS_MAX + 1];
+    size_t n_headers;
+    struct http_exchange x;
+};
+
+/* ---- the request --------------------------------------------------------- */
+static bool hash_body(struct store_job *job, const EVP_MD *type, uint8_t *out)
+{
+    uint8_t piece[HASH_PIECE_BYTES];
+    size_t size = job->op == OBJECT_PUT ? job->length : 0;
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    bool ok = context != NULL && EVP_DigestInit_ex(context, type, NULL) == 1;
+    for (size_t at = 0; ok && at < size; at += sizeof piece) {
+        size_t n = size - at < sizeof piece ? size - at : sizeof piece;
+        ok = store_job_read_body(job, at, piece, n) &&
+             EVP_DigestUpdate(context, piece, n) == 1;
+    }
+    ok = ok && EVP_DigestFinal_ex(context, out, NULL) == 1;
+    EVP_MD_CTX_free(context);
+    return ok;
+}
+
+static void add_header(struct call *c, const char *name, const char *value)
+{
+    ASSERT(c->n_headers < HEADERS_MAX);
+    c->headers[c->n_headers++] = arena_printf(c->arena, "%s:%s", name, value);
+}
+
+static const char *encode_key(struct call *c, const char *key, bool is_path)
+{
+    return sigv4_encode(c->arena,
+                        arena_printf(c->arena, "%s%s", c->address->prefix, key),
+                        is_path);
+}
+
+/* Adds the headers in the order of their names, as the signature requires. */
+static void add_signed_headers(struct call *c,
+                               const struct sigv4_request *request,
+                               const char *token)
+{
+    struct store_job *job = c->job;
+    uint8_t md5[MD5_BYTES];
+    char md5_text[BASE64_SIZE(MD5_BYTES)];
+    /* Some servers check only the MD5. OpenSSL has none in FIPS mode. */
+    if (job->op == OBJECT_PUT && hash_body(job, EVP_md5(), md5)) {
+        base64_write(md5, sizeof md5, md5_text);
+        add_header(c, "content-md5", md5_text);
+    }
+    add_header(c, "host", c->address->host);
+    if (job->if_absent) {
+        add_header(c, "if-none-match", "*");
+    }
+    if (job->op == OBJECT_GET) {
+        uint64_t last = job->offset + (job->length > 0 ? job->length - 1 : 0);
+        add_header(c, "range",
+                   arena_printf(c->arena, "bytes=%" PRIu64 "-%" PRIu64,
+                                job->offset, last));
+    }
+    add_header(c, "x-amz-content-sha256", request->payload_hash);
+    if (job->op == OBJECT_COPY) {
+        add_header(c, "x-amz-copy-source",
+                   arena_printf(c->arena, "/%s/%s", c->address->bucket,
+                                encode_key(c, job->source, true)));
+    }
+    add_header(c, "x-amz-date", request->time);
+    if (token[0] != '\0') {
+        add_header(c, "x-amz-security-token", token);
+    }
+}
+
+static const char *list_query(struct call *c)
+{
+    const char *query =
+        arena_printf(c->arena, "list-type=2&max-keys=%d&prefix=%s",
+                     OBJECT_LIST_MAX, encode_key(c, c->job->key, false));
+    return c->job->page == NULL
+               ? query
+               : arena_printf(c->arena, "continuation-token=%s&%s",
+                              sigv4_encode(c->arena, c->job->page, false),
+                              query);
+}
+
+static bool build_request(struct call *c, const struct s3_key *key)
+{
+    static const char *const methods[] = {[OBJECT_PUT] = "PUT",
+                                          [OBJECT_GET] = "GET",
+                                          [OBJECT_LIST] = "GET",
+                                          [OBJECT_DELETE] = "DELETE",
+                                          [OBJECT_COPY] = "PUT"};
+    bool lists = c->job->op == OBJECT_LIST;
+    uint8_t hash[SIGV4_HASH_BYTES];
+    if (!hash_body(c->job, EVP_sha256(), hash)) {
+        return store_job_fail(c->job, OBJECT_UNAVAILABLE,
+                              "Cannot compute the SHA-256 of an object.");
+    }
+    char stamp[sizeof "YYYYMMDDTHHMMSSZ"] = "";
+    struct tm parts;
+    time_t now = time(NULL);
+    strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
+    const struct sigv4_request request = {
+        .method = methods[c->job->op],
+        .path = arena_printf(c->arena, "%s/%s", c->address->path,
+                             lists ? "" : encode_key(c, c->job->key, true)),
+        .query = lists ? list_query(c) : "",
+        .headers = c->headers,
+        .payload_hash = sigv4_hex(c->arena, hash),
+        .time = stamp,
+        .region = c->address->region,
+        .key_id = key->id,
+        .secret = key->secret};
+    add_signed_headers(c, &request, key->token);
+    add_header(c, "authorization", sigv4_authorization(c->arena, &request));
+    c->x = (struct http_exchange){
+        .method = request.method,
+        .url = arena_printf(c->arena, "%s%s%s%s", c->address->origin,
+                            request.path, lists ? "?" : "", request.query),
+        .headers = c->headers,
+        .job = c->job};
+    return store_job_is_wanted(c->job);
+}
+
+/* ---- the response -------------------------------------------------------- */
+/* Whether the job got all bytes of its range that the object has. A response
+ * without Content-Range is the whole object. */
+static bool has_range(const struct call *c)
+{
+    const struct http_exchange *x = &c->x;
+    uint64_t first = 0, size = strtoull(x->content_length, NULL, 10);
+    bool known = x->content_range[0] != '\0'
+                     ? s3_parse_range(x->content_range, &first, &size)
+                     : x->status == 200 && x->content_length[0] != '\0' &&
+                           x->etag[0] != '\0';
+    return known && (first == c->job->offset || size == 0) &&
+           x->delivered ==
+               (size - first < c->job->length ? size - first : c->job->length);
+}
+
+static bool take_listing(struct call *c)
+{
+    const struct s3_listing *listing = s3_parse_listing(c->arena, &c->x.body);
+    const char *prefix =
+        arena_printf(c->arena, "%s%s", c->address->prefix, c->job->key);
+    if (listing == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < listing->n_objects; i++) {
+        const struct object_info *object = &listing->objects[i];
+        if (strncmp(object->key, prefix, strlen(prefix)) != 0) {
+            return false;
+        }
+        /* Other tools create keys that are invalid here, such as "folder/". */
+        const char *key = object->key + strlen(c->address->prefix);
+        if (store_key_is_valid(key, false)) {
+            store_job_add_object(c->job, key, object->size,
+                                 object->modified_ms);
+        }
+    }
+    if (listing->next_page == NULL) {
+        return true;
+    }
+    store_job_set_next_page(c->job, listing->next_page);
+    return c->job->page == NULL ||
+           strcmp(c->job->page, listing->next_page) != 0;
+}
+
+/* Returns whether the response proves success. The status alone does not: any
+ * web server can return 200, and S3 does so for a copy that fails late. */
+static bool take_response(struct call *c)
+{
+    const struct http_exchange *x = &c->x;
+    bool ok = x->status / 100 == 2;
+    switch (c->job->op) {
+        case OBJECT_PUT:
+            return ok && x->etag[0] != '\0';
+        case OBJECT_GET: /* 416: the range begins at or after the end */
+            return ok ? has_range(c) : x->status == 416;
+        case OBJECT_LIST:
+            return ok && take_listing(c);
+        case OBJECT_DELETE:
+            return ok || strcmp(s3_parse_error_code(c->arena, &x->body),
+                                "NoSuchKey") == 0;
+        case OBJECT_COPY:
+            return ok && s3_parse_element(c->arena, &x->body, "ETag") != NULL;
+    }
+    return false;
+}
+
+/* ---- the backend --------------------------------------------------------- */
+static void run(struct store_backend *backend, struct store_job *job)
+{
+    struct s3_store *store = (struct s3_store *)backend;
+    struct arena arena = {0};
+    struct call c = {.address = &store->address, .job = job, .arena = &arena};
+    struct s3_key key;
+    if (s3_credentials_get(store->credentials, store->http, job, &arena,
+                           &key) &&
+        build_request(&c, &key)) {
+        if (!http_client_send(store->http, &c.x)) {
+            s3_fail_transport(c.address, &c.x);
+        } else if (!take_response(&c)) {
+            s3_fail_response(&arena, c.address, &c.x);
+        }
+    }
+    if (c.x.status >= 400 && c.x.status <= 403) {
+        s3_credentials_rejected(store->credentials);
+    }
+    buffer_free(&c.x.body);
+    arena_free(&arena);
+}
+
+static void destroy(struct store_backend *backend)
+{
+    struct s3_store *store = (struct s3_store *)backend;
+    if (store->http != NULL) {
+        http_client_free(store->http);
+    }
+    if (store->credentials != NULL) {
+        s3_credentials_free(store->credentials);
+    }
+    arena_free(&store->arena);
+    mem_free(store);
+}
+
+static bool configure(struct s3_store *store,
+                      const struct store_settings *settings, char *why,
+                      size_t why_size)
+{
+    const char *problem =
+        s3_address_parse(&store->arena, settings, &store->address);
+    if (problem != NULL) {
+        snprintf(why, why_size, "%s", problem);
+        return false;
+    }
+    store->credentials =
+        s3_credentials_new(settings, store->address.sts_url, why, why_size);
+    if (store->credentials == NULL) {
+        return false;
+    }
+    store->http = http_client_new(
+        store_setting(settings, "tier.s3.ca.file", "AWS_CA_BUNDLE", NULL));
+    if (store->http == NULL) {
+        snprintf(why, why_size,
+                 "Cannot load libcurl.so.4, which S3 needs: install libcurl.");
+    }
+    return store->http != NULL;
+}
+
+struct store_backend *s3_store_new(const struct store_settings *settings,
+                                   char *why, size_t why_size)
+{
+    struct s3_store *store = mem_zalloc(sizeof *store);
+    if (!configure(store, settings, why, why_size)) {
+        destroy(&store->base);
+        return NULL;
+    }
+    store->base = (struct store_backend){run, destroy, store->address.origin};
+    return &store->base;
+}
