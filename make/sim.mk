@@ -36,6 +36,14 @@ sim-queues: $(B)/sim_main
 sim-corrupt: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief corrupt \
 	  rotten=$$(($(N) * 2)) forced=$$(($(N) / 5))
+# Brief seeds with tiered topics: N, and an eighth as many each with a share group
+# and with corrupt files.
+.PHONY: sim-tier
+sim-tier: $(B)/sim_main
+	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief tier pages=$(N) \
+	  remote=$$(($(N) * 300)) deleted=$(N) copies=$$(($(N) / 8))
+	@tests/sim/seeds.py $(B)/sim_main $(SEED) $$(($(N) / 8)) brief queues tier
+	@tests/sim/seeds.py $(B)/sim_main $(SEED) $$(($(N) / 8)) brief corrupt tier
 # Two linked clusters: N seeds from SEED on.
 .PHONY: sim-links
 sim-links: $(B)/sim_main

@@ -43,10 +43,10 @@ def violation(text):
 def seed_run(mode, seed, count=1):
     """The violation; None: there is none."""
     command = [os.path.join(COPY, "build", "sim_main")]
-    command += [mode] if mode not in ("whole", "brief", "queues", "corrupt") else []
+    command += [mode] if mode not in ("whole", "brief", "queues", "corrupt", "tier") else []
     command += [str(seed)] + ([str(count)] if count > 1 else [])
     command += {"brief": ["brief"], "queues": ["brief", "queues"],
-                "corrupt": ["brief", "corrupt"]}.get(mode, [])
+                "corrupt": ["brief", "corrupt"], "tier": ["brief", "tier"]}.get(mode, [])
     try:
         run = subprocess.run(command, capture_output=True,
                              timeout=SEED_SECONDS * (5 if count > 1 else 1),

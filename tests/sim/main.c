@@ -3,7 +3,7 @@
  *   sim_main SEED [COUNT] [CUT...]
  *       of whole brokers (tests/sim/whole), cut down in what they do:
  *       chaos=SECONDS clients=NUMBER groups=0 admins=0 moves=0 keys=0
- *       transactions=0 without=FAULT,... brief gateway queues corrupt
+ *       transactions=0 without=FAULT,... brief gateway queues corrupt tier
  *   sim_main links SEED [COUNT]
  *       of two linked clusters (tests/sim/links)
  *   sim_main liveness SEED [COUNT]
@@ -147,6 +147,11 @@ static void add(struct whole_result *sum, const struct whole_result *r)
     sum->transactions += r->transactions;
     sum->deliveries += r->deliveries;
     sum->dead_letters += r->dead_letters;
+    sum->tier_objects += r->tier_objects;
+    sum->tier_pages += r->tier_pages;
+    sum->tier_remote += r->tier_remote;
+    sum->tier_deleted += r->tier_deleted;
+    sum->tier_copies += r->tier_copies;
     sum->wiped += r->wiped;
     sum->joined += r->joined;
     sum->removed += r->removed;
@@ -189,6 +194,15 @@ static void print_whole(const struct whole_result *r)
         (unsigned long long)r->cloned, (unsigned long long)r->deliveries,
         (unsigned long long)r->dead_letters,
         (unsigned long long)r->broker_bytes_max / 1024);
+    if (r->tier_objects > 0)
+        printf(
+            "%llu objects, %llu pages, %llu remote offsets, %llu deleted "
+            "objects, %llu copies\n",
+            (unsigned long long)r->tier_objects,
+            (unsigned long long)r->tier_pages,
+            (unsigned long long)r->tier_remote,
+            (unsigned long long)r->tier_deleted,
+            (unsigned long long)r->tier_copies);
 }
 
 /* Kinds of faults, with commas between. */
@@ -225,6 +239,8 @@ static void cut_down(struct whole_options *o, int argc, char **argv)
             o->gateway = true;
         else if (strcmp(argv[i], "queues") == 0)
             o->queues = true;
+        else if (strcmp(argv[i], "tier") == 0)
+            o->tier = true;
         else if (strcmp(argv[i], "corrupt") == 0)
             o->corrupt = o->no_moves = true;
         else if (strcmp(argv[i], "groups=0") == 0)

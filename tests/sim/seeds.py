@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""seeds.py PROGRAM FIRST COUNT [brief] [gateway] [queues] [corrupt] [no-regressions] [AIM=NUMBER ...]:
+"""seeds.py PROGRAM FIRST COUNT [brief] [gateway] [queues] [corrupt] [tier] [no-regressions] [AIM=NUMBER ...]:
 runs seeds of whole brokers, one for each core at a time, and prints the totals. Those that once
 failed (seeds.txt) come first, unless no-regressions leaves them out.
 Every twentieth runs a second time and must have the same event hash. A seed
@@ -24,7 +24,8 @@ SHRINK_SECONDS = 180
 NAMES = ("events", "hours", "acknowledged", "read", "faults", "restarts",
          "elections", "requests", "commits", "rebalances", "admin",
          "moves", "drained", "wiped", "transactions", "rotten", "compacted", "passes",
-         "joined", "removed", "forced", "restored", "cloned", "deliveries", "dead")
+         "joined", "removed", "forced", "restored", "cloned", "deliveries", "dead",
+         "objects", "pages", "remote", "deleted", "copies")
 
 
 def listed(form):
@@ -157,7 +158,8 @@ class Runs:
 def main():
     program, first, count = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
     aims = dict(a.split("=") for a in sys.argv[4:] if "=" in a)
-    form = [word for word in ("brief", "gateway", "queues", "corrupt") if word in sys.argv[4:]]
+    form = [word for word in ("brief", "gateway", "queues", "corrupt", "tier")
+            if word in sys.argv[4:]]
     seeds = [] if "no-regressions" in sys.argv[4:] else listed(form)
     seeds += [s for s in range(first, first + count) if s not in seeds]
     runs = Runs(program, form)
@@ -170,6 +172,10 @@ def main():
               for name, aim in aims.items() if reached[name] < float(aim)]
     for line in missed:
         print(f"missed: {line}")
+    if "tier" in form:
+        print(f"{sums['objects']:.0f} objects in {sums['pages']:.0f} pages, "
+              f"{sums['remote']:.0f} offsets only in the bucket, "
+              f"{sums['deleted']:.0f} objects deleted, {sums['copies']:.0f} copies detected")
     print(f"{runs.seeds} seeds, {reached['days']:.2f} simulated days, "
           f"{sums['acknowledged']:.0f} records acknowledged and checked, "
           f"{sums['read']:.0f} read, {sums['faults']:.0f} faults, "

@@ -72,7 +72,8 @@ void sim_at(struct sim *sim, uint64_t time_ns, void (*cb)(void *arg),
 typedef void (*sim_boot)(struct env *env, void *arg);
 /* How many shards its next start has; it is down. */
 void sim_node_set_shards(struct sim_node *node, unsigned n_shards);
-/* `name` is the host part of its addresses. The node is down. */
+/* `name` is the host part of its addresses. A node named "HOST@NETWORK" reaches
+ * only the hosts of that network. The node is down. */
 struct sim_node *sim_node_add(struct sim *sim, const char *name,
                               unsigned n_shards);
 struct sim_node *sim_node_of(struct env *env);

@@ -557,8 +557,12 @@ static struct sim_node *node_find(const struct sim_env *env, const char *host)
             return env->node;
         }
     }
+    const char *network = strchrnul(env->node->name, '@');
+    size_t size = strcspn(host, "@");
     for (unsigned i = 0; i < sim->n_nodes; i++) {
-        if (strcmp(sim->nodes[i]->name, host) == 0) {
+        const char *name = sim->nodes[i]->name;
+        if (strncmp(name, host, size) == 0 &&
+            strcmp(name + size, network) == 0) {
             return sim->nodes[i];
         }
     }

@@ -95,6 +95,8 @@ PARTS = [
          "{make} sim-gateway N=16", "{make} sim-gateway N=200"),
     Part("sim-queues", TEST, COMPUTE, "one-minute seeds with a share group",
          "{make} sim-queues N=12", "{make} sim-queues N=150"),
+    Part("sim-tier", TEST, COMPUTE, "one-minute seeds with a faulty bucket and a copied cluster",
+         "{make} sim-tier N=24", "{make} sim-tier N=400"),
     Part("sim-links", TEST, COMPUTE, "two linked clusters through promotion, failover and failback",
          "{make} sim-links N=20", "{make} sim-links N=1000"),
     Part("sim-liveness", TEST, COMPUTE, "clients are served while a minority stays faulty",

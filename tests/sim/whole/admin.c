@@ -23,6 +23,7 @@
 #include "schema/metadata.h"
 #include "schema/produce.h"
 #include "tests/sim/whole/impl.h"
+#include "tests/sim/whole/tier/tier.h"
 #include "tests/sim/whole/queue/queue.h"
 
 #define SLOTS 3
@@ -286,7 +287,7 @@ static void create(struct admin *a, struct slot *s)
 {
     struct create_topics_request q;
     struct create_topics_request_topic t = {0};
-    struct create_topics_request_config config;
+    struct create_topics_request_config configs[2];
     struct prng *rng = &a->client.prng;
     char value[24];
     create_topics_request_init(&q);
@@ -300,11 +301,12 @@ static void create(struct admin *a, struct slot *s)
     if (prng_chance(rng, 1, 2)) {
         s->value = KEY_BASE + ++s->n_changes;
         snprintf(value, sizeof value, "%lld", (long long)s->value);
-        config.name = WIRE_STR(KEY);
-        config.value = wire_str_of(value);
-        t.configs = &config;
+        configs[0].name = WIRE_STR(KEY);
+        configs[0].value = wire_str_of(value);
         t.n_configs = 1;
     }
+    t.configs = configs;
+    tier_world_configure(a->client.world, &t);
     q.topics = &t;
     q.n_topics = 1;
     q.timeout_ms = CHANGE_MS;

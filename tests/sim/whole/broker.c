@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "metadata/member/quorum_recovery.h"
 #include "tests/sim/whole/impl.h"
+#include "tests/sim/whole/tier/tier.h"
 
 static void on_ready(void *arg, struct broker *broker)
 {
@@ -88,6 +89,7 @@ static void boot(struct env *env, void *arg)
     struct broker_options options = {
         .front = &net_front,
         .n_shards = b->n_shards,
+        .store = tier_world_store(b->world),
         .ready = on_ready,
         .failed = on_failed,
         .stopped = on_stopped,
@@ -224,6 +226,9 @@ void broker_on_fatal(void *arg, struct sim_node *node, const char *line)
         return;
     }
     if (node == w->copies.clone_node && has_rotten(w->copies.original)) {
+        return;
+    }
+    if (cluster_copy_has(node) && plan_loses_data(&w->plan)) {
         return;
     }
     sim_fail(w->sim, "a client ended itself: %s", line);

@@ -30,7 +30,7 @@ struct in_part {
 
 struct consumer {
     struct client client;
-    const struct reader *reader; /* NULL: reads everything by itself */
+    const struct consumer_ops *reader; /* NULL: reads everything by itself */
     void *actor;
     int process; /* of the history */
     struct in_part parts[PARTS_MAX];
@@ -348,7 +348,7 @@ static void boot(struct env *env, void *arg)
 
 /* ---- what is read -------------------------------------------------------- */
 struct consumer *consumer_new(struct world *w, const char *name,
-                              const struct reader *reader, void *actor)
+                              const struct consumer_ops *reader, void *actor)
 {
     struct consumer *c = calloc(1, sizeof *c);
     c->reader = reader;

@@ -12,6 +12,7 @@
 #include "raft/group/group_impl.h"
 #include "raft/peer/transport_impl.h"
 #include "tests/sim/whole/impl.h"
+#include "tests/sim/whole/tier/tier.h"
 
 /* How long a network partition and a process pause can delay a rejection. */
 #define REFUSAL_NS (SIM_TCP_TIMEOUT_NS + 10 * SIM_S)
@@ -176,6 +177,7 @@ static void clone_boot(struct env *env, void *arg)
         .front = &net_front,
         .n_shards = w->plan.n_shards,
         .config = broker_config_on(c->original, "clone"),
+        .store = tier_world_store(w),
         .ready = clone_ready,
         .failed = clone_failed,
         .arg = w,

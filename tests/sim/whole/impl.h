@@ -356,14 +356,14 @@ void key_reader_free(struct key_reader *r);
 
 struct consumer;
 /* Who says what a consumer reads, and is told each record. */
-struct reader {
+struct consumer_ops {
     sim_boot boot; /* in the consumer's node, after its own */
     void (*read)(void *actor, int part, int64_t offset);
 };
 void consumer_add(struct world *w, int at);
 /* One that reads what it is assigned. */
 struct consumer *consumer_new(struct world *w, const char *name,
-                              const struct reader *reader, void *actor);
+                              const struct consumer_ops *reader, void *actor);
 void consumer_assign(struct consumer *c, int part, int64_t position);
 void consumer_revoke(struct consumer *c, int part);
 int64_t consumer_position(const struct consumer *c, int part);
@@ -639,6 +639,7 @@ struct world {
     int n_transactors;
     struct txn_reader *txn_reader; /* NULL: none */
     struct queue *queue;           /* NULL: no share group */
+    struct tier_world *tier;       /* NULL: no tiered storage */
     struct keys *keys;
     struct key_reader *key_readers[KEY_READERS_MAX];
     int n_key_readers;

@@ -535,7 +535,7 @@ static void was_read(void *actor, int part, int64_t offset)
     group_read(m->coord.world, m->group, part, offset);
 }
 
-static const struct reader reader = {boot, was_read};
+static const struct consumer_ops reader = {boot, was_read};
 
 void member_add(struct world *w, int at, int group)
 {

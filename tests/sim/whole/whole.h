@@ -16,6 +16,7 @@ struct whole_options {
     bool gateway; /* most clients use a gateway listener */
     bool queues;  /* a share group consumes the topics too */
     bool corrupt; /* files are corrupted at crashes (corruption.c) */
+    bool tier;    /* topics are tiered to a faulty bucket (tier/) */
     /* Shrinking: what a seed decided is cut down further. -1 / 0: as decided */
     int clients_max; /* of each kind */
     bool no_groups, no_admins, no_keys;
@@ -40,6 +41,9 @@ struct whole_result {
     uint64_t cloned;   /* clones that ended as duplicates */
     uint64_t transactions;
     uint64_t deliveries, dead_letters; /* of the share group */
+    /* At the end: listed objects and pages, and offsets only in the bucket. */
+    uint64_t tier_objects, tier_pages, tier_remote;
+    uint64_t tier_deleted, tier_copies; /* objects; detected cluster copies */
     uint64_t everywhere; /* creations after which all brokers were looked at */
     uint64_t rot;        /* bytes that came back wrong from a disk */
     uint64_t checked;    /* operations in the histories */

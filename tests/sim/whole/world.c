@@ -8,6 +8,7 @@
 #include "schema/create_topics.h"
 #include "tests/sim/whole/impl.h"
 #include "tests/sim/whole/queue/queue.h"
+#include "tests/sim/whole/tier/tier.h"
 
 #define FORM_NS (60 * SIM_S)
 #define CREATE_NS (60 * SIM_S)
@@ -168,6 +169,10 @@ static void create_next(struct world *w)
         keyed_configure(&often, &configs);
         t.configs = configs.list;
         t.n_configs = configs.n;
+    }
+    if (t.n_configs == 0) {
+        t.configs = configs.list;
+        tier_world_configure(w, &t);
     }
     q.topics = &t;
     q.n_topics = 1;
@@ -404,6 +409,7 @@ static void finish(struct world *w)
         explain(w);
         sim_fail(w->sim, "topics are not as they were made");
     }
+    tier_world_finish(w);
     oracle_finish(w);
     keys_finish(w);
     transactions_finish(w);
@@ -448,6 +454,7 @@ static void world_free(struct world *w)
         wiper_free(w->wiper);
     }
     queue_free(w);
+    tier_world_free(w);
     keys_free(w);
     groups_free(w);
     history_free(w);
@@ -481,10 +488,12 @@ struct whole_result whole_run(const struct whole_options *options)
     sim_net_delay(w->sim, NULL, NULL, 50 * SIM_US, w->plan.delay_ns);
     w->probe = probe_new(w);
     sim_on_event(w->sim, on_event, w);
+    tier_world_new(w);
     begin(w);
     w->phase = PHASE_CHAOS;
     nemesis_start(w);
     corruption_start(w);
+    tier_world_start_faults(w);
     sim_run_for(w->sim, w->plan.stop_ns);
     finish(w);
     uint64_t rotten = sim_disk_rotten(w->brokers[w->plan.rotten].node);
