@@ -64,6 +64,7 @@ static void shard_partitions_gone(void *arg)
     struct broker_shard *s = stop->shard;
     if (relocations_busy(s) || shard_disks_busy(s) || s->shares->n_busy > 0 ||
         (s->index == 0 && !store_monitor_stop(s->broker)) ||
+        s->sweeper != NULL ||
         (s->index == 0 && peer_history_is_writing(s->broker))) {
         env_timer_init(s->env, &stop->timer, workers_due, stop);
         env_timer_start(&stop->timer, STOP_POLL_MS);

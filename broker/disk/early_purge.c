@@ -62,7 +62,9 @@ static void find_oldest(struct shard_task *task)
     int n = s->closing ? 0 : image_deleted_topics(s->image, &topics);
     for (int i = 0; i < n; i++) {
         const struct image_topic *t = topics[i];
-        int64_t bytes = bytes_on_low_disks(s, t);
+        /* A tiered topic frees its space by uploading, and a purge would also
+         * delete its remote history. */
+        int64_t bytes = t->tiered ? 0 : bytes_on_low_disks(s, t);
         if (purge->bytes > 0 && uuid_equal(&t->id, &purge->topic.id)) {
             purge->bytes += bytes;
         } else if (bytes > 0 && (purge->bytes == 0 ||

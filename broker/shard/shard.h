@@ -8,6 +8,7 @@
 #include "coordinator/coordinator.h"
 #include "coordinator/txn/transactions.h"
 #include "broker/broker.h"
+#include "broker/tier/sweep_report.h"
 
 struct broker_shard;
 
@@ -21,6 +22,8 @@ struct shard_partition {
     struct replicated_topic *log; /* a coordinator's state; or NULL */
     int dir;                      /* of broker/disk/data_dirs.h */
     bool handed_over; /* while stopping, or the directory has failed */
+    struct sweep_report sweep_report;
+    uint64_t sweep_due_ms;
     UT_hash_handle hh;
 };
 
@@ -61,6 +64,7 @@ struct broker_shard {
     struct peer_status_source *teller;
     struct shard_copy_rate *copy_rate;
     struct early_purge *early_purge; /* NULL until a deleted topic is kept */
+    struct sweeper *sweeper;         /* NULL without an object store */
     /* partitions to be opened or deleted, oldest first */
     struct shard_opening *opening;
     struct env_timer opening_timer;

@@ -14,6 +14,7 @@
 #include "broker/peers/transaction_calls.h"
 #include "metadata/image/topic_history.h"
 #include "broker/disk/early_purge.h"
+#include "broker/tier/sweeper.h"
 #include "metadata/placement/leader_racks.h"
 
 static void partition_role_told(void *arg, struct partition *p,
@@ -389,6 +390,7 @@ void shard_partitions_stop(struct broker_shard *s)
     shard_disks_stop(s);
     relocations_stop(s);
     early_purge_stop(s);
+    sweeper_stop(s);
     while (s->opening != NULL) {
         opening_end(s, s->opening);
     }
@@ -421,6 +423,7 @@ static void caught_up(struct env_post *post)
     s->postponed = false;
     shard_limit_newcomers(s);
     shard_members_caught_up(s);
+    sweeper_start(s);
     for (int i = 0; i < n; i++) {
         shard_partitions_open(s, topics[i], 0);
     }
