@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "metadata/member/identity.h"
 #include "metadata/image/record.h"
+#include "metadata/tier/tier_state.h"
 #include "metadata/image/snapshot.h"
 #include "partition/txn/producer_state.h"
 #include "raft/log/checkpoint.h"
@@ -287,6 +288,12 @@ static void seed_metadata(void)
                             .host = (char[]){"10.0.0.0/8"}};
     record_batch_begin(&b);
     record_put_acl(&b, &acl, true);
+    record_put_topic_tiered(&b, &topic.id, true);
+    for (struct tier_record tier = {.kind = TIER_RECORD_OWNERSHIP,
+                                   .u.ownership.n = 1};
+         tier.kind <= TIER_RECORD_RECOVERY; tier.kind++) {
+        record_put_tier(&b, &tier);
+    }
     put_entry(&all, &b);
     seed("entries", 1, all.data, all.size);
 
