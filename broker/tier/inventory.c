@@ -102,7 +102,6 @@ void inventory_sort(struct inventory *inventory)
     if (inventory->n_items == 0) {
         return;
     }
-    inventory->is_partial = inventory->n_items == INVENTORY_ITEMS_MAX;
     qsort(items, inventory->n_items, sizeof *items, item_order);
     uint32_t n = 1;
     for (uint32_t i = 1; i < inventory->n_items; i++) {
@@ -148,7 +147,7 @@ bool inventory_mark(struct inventory *inventory, const struct tier_entry *entry)
             return true;
         }
     }
-    return inventory->is_partial;
+    return false;
 }
 
 void inventory_mark_below(struct inventory *inventory,

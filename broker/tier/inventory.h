@@ -23,7 +23,6 @@ struct inventory {
     int n_folders;
     struct inventory_item *items;
     uint32_t n_items, capacity;
-    bool is_partial; /* it has reached INVENTORY_ITEMS_MAX */
 };
 
 /* Ignores any key but those of objects, pages and tombstones in the folders. */
@@ -31,8 +30,8 @@ void inventory_add(struct inventory *inventory, const char *key);
 /* Sorts the items, and joins objects with their tombstones. The functions below
  * need that. It may run on a worker. */
 void inventory_sort(struct inventory *inventory);
-/* Marks an object or page as listed. Returns false if the listing should have
- * had it and does not. */
+/* Marks an object or page as listed. Returns false if it belongs in one of the
+ * folders and is not there. */
 bool inventory_mark(struct inventory *inventory,
                     const struct tier_entry *entry);
 /* Marks all items as listed that a page may name and that have not expired. */

@@ -34,11 +34,8 @@ struct sweep {
 
     int folder_cursor;
     struct inventory inventory;
-    /* The list before the listing, which may lack objects added since. */
-    kafka_offset end_before;
-    uint64_t version_before;
 
-    struct tier_entry unvisited[UNVISITED_MAX], page;
+    struct tier_entry unvisited[UNVISITED_MAX], entry;
     uint32_t n_unvisited;
     uint8_t page_bytes[TIER_PAGE_BYTES_MAX];
 
@@ -110,7 +107,7 @@ static void request_done(struct object_request *request)
     }
 }
 
-/* Sends a request for w->key. A GET reads w->page. */
+/* Sends a request for w->key. A GET reads at most the size of a page. */
 static void send_request(struct sweep *w, enum object_op op, sweep_step next)
 {
     object_request_clear(&w->request);
@@ -230,10 +227,10 @@ static void judge_items(struct sweep *w)
 }
 
 /* ---- second, mark what the list names ------------------------------------ */
-static void report_missing(struct sweep *w, const struct tier_entry *entry)
+static void report_missing(struct sweep *w)
 {
+    partition_tier_object_lost(w->sp->partition, w->entry.base, w->entry.end);
     if (w->report.missing++ == 0 && w->sp->sweep_report.missing == 0) {
-        tier_entry_key(entry, w->key);
         log_error("tier",
                   "an object is missing from the store or corrupt; run "
                   "`flotilla tier verify` topic=%s partition=%d key=%s",
@@ -258,39 +255,47 @@ static void page_read(struct sweep *w)
 {
     struct tier_page page;
     if (w->request.status == OBJECT_OK &&
-        w->request.got == w->page.footer_size &&
-        tier_page_parse(&w->page, w->page_bytes, &page) == ERR_OK &&
+        w->request.got == w->entry.footer_size &&
+        tier_page_parse(&w->entry, w->page_bytes, &page) == ERR_OK &&
         w->n_unvisited + page.count <= UNVISITED_MAX) {
         push_entries(w, page.entries, page.count);
     } else if (w->attempts < ATTEMPTS_MAX) {
         attempt(w);
         return;
     } else {
-        report_missing(w, &w->page);
-        inventory_mark_below(&w->inventory, &w->page, w->facts.log_start);
+        report_missing(w);
+        inventory_mark_below(&w->inventory, &w->entry, w->facts.log_start);
+    }
+    visit_entries(w);
+}
+
+/* The listing also lacks the objects that were uploaded after it. */
+static void object_probed(struct sweep *w)
+{
+    if (w->request.status == OBJECT_MISSING) {
+        report_missing(w);
     }
     visit_entries(w);
 }
 
 static void visit_entries(struct sweep *w)
 {
+    const struct tier_entry *e = &w->entry;
     while (w->n_unvisited > 0) {
-        const struct tier_entry *e = &w->unvisited[--w->n_unvisited];
-        bool found = inventory_mark(&w->inventory, e);
-        if (tier_entry_is_page(e)) {
-            if (!found || !inventory_matches_page(&w->inventory, e)) {
-                w->page = *e;
-                tier_entry_key(e, w->key);
-                send_request(w, OBJECT_GET, page_read);
-                return;
-            }
+        w->entry = w->unvisited[--w->n_unvisited];
+        bool is_page = tier_entry_is_page(e);
+        if (!inventory_mark(&w->inventory, e) ||
+            (is_page && !inventory_matches_page(&w->inventory, e))) {
+            tier_entry_key(e, w->key);
+            send_request(w, OBJECT_GET, is_page ? page_read : object_probed);
+            return;
+        }
+        if (is_page) {
             inventory_mark_below(&w->inventory, e, w->facts.log_start);
         } else if (!tier_is_owned(generation_of(w, &e->origin))) {
             w->report.borrowed++;
             w->report.borrowed_cluster = e->origin.cluster;
             w->report.borrowed_generation = e->origin.generation;
-        } else if (!found && e->end.v <= w->end_before.v) {
-            report_missing(w, e);
         }
     }
     w->sp->sweep_report.missing = w->report.missing;
@@ -304,9 +309,6 @@ static void read_partition(struct sweep *w)
     const struct tier_list *list = partition_tier_list(p);
     w->facts.log_start = partition_log_start(p).v;
     w->facts.committed_end = partition_high_watermark(p).v;
-    if (list->version != w->version_before) {
-        w->end_before.v = 0;
-    }
     for (uint32_t i = 0; i < w->inventory.n_items; i++) {
         struct inventory_item *item = &w->inventory.items[i];
         item->facts.listed = partition_tier_is_pending(p, item->nonce);
@@ -377,8 +379,6 @@ struct sweep *sweep_start(struct shard_partition *sp,
     w->topic = image_stored_topic(w->shard->image, &w->id.topic);
     w->facts.term = term_of(sp);
     w->facts.timing = tier_timing_of(broker_static_config(w->shard->broker));
-    w->end_before = partition_tiered_end(sp->partition);
-    w->version_before = partition_tier_list(sp->partition)->version;
     env_timer_init(w->shard->env, &w->timer, retry, w);
     list_next_folder(w);
     return w;
