@@ -5,7 +5,7 @@ set -euo pipefail
 build=$2
 packages=(libuv1-dev liburing-dev libisal-dev zlib1g-dev libsnappy-dev liblz4-dev
     libzstd-dev libsmartcols-dev libjansson-dev libyaml-dev librdkafka-dev libpcre2-dev
-    libssl-dev "libstdc++-$(gcc -dumpversion)-dev" uthash-dev)
+    libexpat1-dev libssl-dev "libstdc++-$(gcc -dumpversion)-dev" uthash-dev)
 if pkg-config --exists libxxhash; then
     packages+=(libxxhash-dev)
 fi
@@ -15,6 +15,7 @@ versions() {
         # static.sh builds these two from their upstream sources, without Debian's patches.
         sed -E '/^(libisal|util-linux) /s/-[^-]*$//'
     sed -n 's/^VERSION = "\(.*\)"/libraft \1/p' make/libraft.py
+    cat "$build/curl/version"
     for name in $(sed -n 's/^==== \(.*\) ====$/\1/p' "$build/console/licenses.txt"); do
         echo "$name $(node -p "require('./console/package.json').dependencies['$name']")"
     done
@@ -25,6 +26,8 @@ licenses() {
         printf '\n\n==== %s ====\n\n' "$package"
         cat "/usr/share/doc/$package/copyright"
     done
+    printf '\n\n==== curl ====\n\n'
+    cat "$build/curl/copyright"
     printf '\n\n==== libraft ====\n\n'
     cat "$build/libraft/copyright" "$build/console/licenses.txt"
 }

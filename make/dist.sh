@@ -39,7 +39,7 @@ pack "$work" "$name" >"$dist/$name-linux-$arch.tar.gz"
     echo "# Linked into the portable binary and the Debian package"
     ./make/bundled.sh versions "$build"
     echo
-    echo "# In the container image, besides libraft, uthash and the console's libraries above"
+    echo "# In the container image, besides curl, libraft, uthash and the console's libraries above"
     image_packages | xargs dpkg-query -W -f '${source:Package} ${source:Version}\n' | sort -u
 } >"$dist/bundled-libraries.txt"
 

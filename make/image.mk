@@ -28,11 +28,11 @@ PACKAGES_IMAGE := bash busybox binutils ca-certificates openssl
 .PHONY: engine image image-archive image-test kubernetes-test helm-test testcontainers \
   image-table
 image-archive: deps
-	@./make/deps.sh $(PACKAGES_IMAGE) $(if $(IMAGE_ROOT),gcc-aarch64-linux-gnu)
+	@./make/deps.sh $(PACKAGES_IMAGE) patch xz-utils $(if $(IMAGE_ROOT),gcc-aarch64-linux-gnu)
 	@$(if $(IMAGE_ROOT),./make/sysroot.sh $(ARCH) $(IMAGE_ROOT) $(PACKAGES_LIBRARIES) \
 	  $(filter-out binutils,$(PACKAGES_IMAGE)))
 	@$(MAKE) --no-print-directory $(IMAGE_MAKE) WERROR=$(WERROR) $(CONSOLE_REQUIRED) \
-	  $(IMAGE_B)/flotilla
+	  $(IMAGE_B)/flotilla $(IMAGE_B)/curl/libcurl.a
 	@python3 deploy/image/build.py --binary $(IMAGE_B)/flotilla --output $(IMAGE) \
 	  $(IMAGE_FROM) --time $$(git log -1 --format=%ct 2>/dev/null || echo 0)
 image: image-archive

@@ -5,14 +5,15 @@
 # `make dist` collects these, the image and the Helm chart in build/dist, and
 # `make dist-test` checks them. Run `make version` after editing the file VERSION.
 PORTABLE := $(B)/portable/flotilla
-PORTABLE_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tools/portable/*.c))
+PORTABLE_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tools/portable/*.c)) $(B)/portable/libcurl.o
 # g++ for libstdc++, which snappy needs
-PACKAGES_PORTABLE := nasm g++
+PACKAGES_PORTABLE := nasm g++ patch xz-utils
 PACKAGES_DEB := debhelper
 # Only libraries that every system has are linked dynamically. ISA-L follows
 # libcrypto, because both define gf_mul and some linkers take the first one.
 LIBS_PORTABLE = $(LDFLAGS) $(RAFT_A) $(B)/static/libsmartcols.a \
   -Wl,-Bstatic $(firstword $(shell $(PKG_CONFIG) --libs-only-l libuv-static)) -lrdkafka \
+  $(B)/curl/libcurl.a -lexpat \
   -lsnappy -ljansson -lyaml -lpcre2-8 -luring -lssl -lcrypto -llz4 -lzstd -lz \
   $(shell $(PKG_CONFIG) --silence-errors --libs-only-l libxxhash) \
   $(B)/static/libisal.a -lstdc++ -Wl,-Bdynamic -static-libgcc -lpthread -ldl -lm
@@ -23,9 +24,16 @@ portable: deps
 $(B)/static/libisal.a:
 	@echo "  LIBS $(@D)"
 	$(Q)CC="$(CC)" ./make/static.sh $(@D)
+$(B)/curl/libcurl.a: make/curl.sh
+	@echo "  LIBS $(@D)"
+	$(Q)CC="$(CC)" ./make/curl.sh $(@D)
+# Takes the place of the object in libflotilla.a, which loads libcurl at run time.
+$(B)/portable/libcurl.o: base/env/store/libcurl.c $(B)/base/env/store/libcurl.o
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(CFLAGS_ALL) -DLIBCURL_LINKED -c -o $@ $<
 # Stripped, because the symbols contain build paths.
 $(PORTABLE): $(TOOL_OBJ) $(PORTABLE_OBJ) $(B)/libflotilla.a \
-    $(B)/static/libisal.a $(RAFT_A)
+    $(B)/static/libisal.a $(B)/curl/libcurl.a $(RAFT_A)
 	@mkdir -p $(@D)
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -s -pie -Wl,-z,relro,-z,now -o $@ $(TOOL_OBJ) \

@@ -35,6 +35,7 @@ FILES = {
     "/etc/nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
 }
 AUTHORITIES = "/usr/share/ca-certificates/mozilla"
+LIBCURL = "libcurl.so.4"
 BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 # Directories that the broker can write with any uid in group 0.
 OWN = ["/var/lib/kafka", "/var/lib/kafka/data", "/etc/kafka/secrets", "/mnt/shared/config"]
@@ -105,6 +106,8 @@ class System:
             said = run("readelf", "-W", "-ld", todo.pop())
             needs = re.findall(r"program interpreter: (/.+)\]", said)
             for name in re.findall(r"\(NEEDED\) .*\[(.+)\]", said):
+                if name == LIBCURL:
+                    continue  # the image has its own build
                 places = [f"{folder}/{name}" for folder in self.folders]
                 needs += [p for p in places if os.path.exists(self.path(p))][:1] or [name]
             for need in needs:
@@ -141,7 +144,7 @@ class System:
 
 
 def add_authorities(tree: Tree, system: System) -> None:
-    """Debian's public CAs, for OAuth providers. The build machine's own bundle is not
+    """Debian's public CAs, for OAuth providers and S3. The build machine's own bundle is not
     used, because it may have private CAs in it."""
     files = sorted(Path(system.path(AUTHORITIES)).glob("*.crt"))
     if not files:
@@ -159,7 +162,10 @@ def contents(system: System, binary: str, time: int) -> Tree:
     taken = {"/bin/bash", "/bin/busybox"}
     taken.add("/usr/bin/openssl")  # the Helm chart's scripts call the Kubernetes API with it
     taken.add(f"{system.folders[-1]}/ossl-modules/legacy.so")  # opens older PKCS12 stores
-    taken |= system.libraries(binary, *(system.path(path) for path in taken))
+    curl = Path(binary).parent / "curl"  # from make/curl.sh
+    tree.file(f"{system.folders[-1]}/{LIBCURL}", system.stripped(str(curl / LIBCURL)), 0o755)
+    tree.file("/usr/share/doc/flotilla/curl.copyright", (curl / "copyright").read_bytes())
+    taken |= system.libraries(binary, str(curl / LIBCURL), *(system.path(path) for path in taken))
     for path in sorted(taken):
         usr = path if path.startswith("/usr/") else "/usr" + path
         tree.file(usr, Path(system.path(path)).read_bytes(), 0o755)
