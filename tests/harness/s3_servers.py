@@ -126,8 +126,10 @@ class S3Server(Endpoint):
 
 
 class MinIO(S3Server):
+    host = "127.0.0.1"
+
     def command(self):
-        return [program("minio"), "server", "--address", f"127.0.0.1:{self.port}", self.data]
+        return [program("minio"), "server", "--address", f"{self.host}:{self.port}", self.data]
 
 
 class SeaweedFS(S3Server):

@@ -49,6 +49,8 @@ def bad_values():
         ("config.seeds=other:9093", "the chart sets it"),
         ("gateway.enabled=true,gateway.service.type=LoadBalancer", "needs auth.enabled"),
         ("backup.enabled=true", "needs backup.claimName"),
+        ("backup.tier=true", "needs tier.url"),
+        ("tier.url=s3://events", "needs s3.secretName"),
         ("fullnameOverride=" + "a" * 46, "at most 45"),
     ):
         fails([*TEMPLATE, "--set", setting], reason)
@@ -87,6 +89,21 @@ def network_policy():
             expect(allows(client, port) == allowed, f"wrong access for {app} to port {port}")
 
 
+def web_identity():
+    objects = render(
+        "--set=tier.url=s3://events,backup.enabled=true,backup.url=s3://backups",
+        "--set=s3.credentials=web-identity,s3.serviceAccountAnnotations.role=a,s3.caSecretName=ca",
+    )
+    expect(objects["ServiceAccount"]["metadata"]["annotations"] == {"role": "a"}, "no role")
+    for owner in (objects["StatefulSet"], objects["CronJob-backup"]["spec"]["jobTemplate"]):
+        pod = owner["spec"]["template"]["spec"]
+        (container,) = pod["containers"]
+        expect(pod["serviceAccountName"] == "flotilla", repr(pod))
+        expect("web-identity" in repr(container), repr(container))
+        for volumes in (pod["volumes"], container["volumeMounts"]):
+            expect("s3" in [volume["name"] for volume in volumes], repr(volumes))
+
+
 def monitoring():
     objects = render(*PRODUCTION)
     wanted = objects["ServiceMonitor"]["spec"]["selector"]["matchLabels"].items()
@@ -104,5 +121,6 @@ CHECKS = (
     ("bad values are rejected with a reason", bad_values),
     ("on OpenShift no pod has a fixed user or group", openshift),
     ("the network policy opens the peer port only to brokers", network_policy),
+    ("brokers and backups get the identity and the CA for S3", web_identity),
     ("the alerts are valid and limited to the release", monitoring),
 )

@@ -7,6 +7,7 @@ Needs root. The last line is "N passed, M failed"."""
 
 import argparse
 import base64
+import glob
 import http.client
 import json
 import os
@@ -23,6 +24,7 @@ from harness import Report, comes_to, expect, run
 from helm_rendering import CHART, CHECKS, NAMESPACE, PRODUCTION, fails, promtool, render
 from kubernetes_node import ZONE, Node, apply, get, isolate, kubectl
 from kubernetes_test import Writer
+from s3_servers import MinIO, program
 from stores import Authority
 
 WAIT_S = 600
@@ -260,6 +262,29 @@ class HelmTest:
         admin("topic", "describe", "earlier")
         self.protected_ports()
 
+    def tiered(self):
+        server = MinIO(9000)
+        server.host = ""  # all addresses of the test's network namespace
+        apply("v1", "Secret", "s3", stringData=server.environment)
+        endpoint = f"http://{broker_pods()[0]['status']['hostIP']}:{server.port}"
+        with server:
+            helm(
+                *UPGRADE,
+                f"--set=tier.url={server.url},s3.endpoint={endpoint},s3.secretName=s3",
+                f"--set=backup.claimName=,backup.url={server.url}-backups,backup.tier=true",
+            )
+            settings = ("-c", "remote.storage.enable=true", "-c", "local.retention.ms=1")
+            admin("topic", "create", "history", "-p", "1", *settings)
+            kubectl("exec", "-i", "flotilla-0", "--", "flotilla-admin", "produce", "history",
+                    stdin=b"old\n")  # fmt: skip
+            objects = f"{server.data}/{server.bucket}/tier/**/*.log"
+            comes_to(lambda: glob.glob(objects, recursive=True), bool, WAIT_S, 1)
+            expect(admin("consume", "history", "-e").split() == ["old"], "the record is lost")
+            kubectl("create", "job", "backup-3", "--from=cronjob/flotilla-backup")
+            kubectl("wait", "job/backup-3", "--for=condition=Complete", TIMEOUT)
+            kubectl("exec", "flotilla-0", "--", "flotilla", "backup", "verify",
+                    server.url + "-backups")  # fmt: skip
+
     def steps(self):
         return (
             ("the namespace enforces restricted Pod Security", self.prepare),
@@ -280,6 +305,7 @@ class HelmTest:
             ("the gateway returns each record once", self.nothing_lost),
             ("a new cluster runs with the default values", self.defaults),
             ("two upgrades secure that cluster", self.secured_later),
+            ("an upgrade adds tiered storage and backups to a bucket", self.tiered),
         )
 
 
@@ -294,7 +320,9 @@ def main():
     parser.add_argument("--image", default="build/flotilla-image.tar.gz")
     parser.add_argument("--logs", default="build/helm-test")
     args = parser.parse_args()
-    promtool()  # Downloads it while the network is still reachable.
+    # Both download a program while the network is still reachable.
+    promtool()
+    program("minio")
     isolate()
     report, node = Report(), Node(args.logs, NAMESPACE)
     report.suite("Helm")

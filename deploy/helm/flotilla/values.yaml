@@ -95,6 +95,24 @@ monitoring:
   # The labels by which your Prometheus selects these resources.
   labels: {}
 
+tier:
+  # s3://BUCKET/PREFIX, for the topics with remote.storage.enable=true.
+  url: ""
+
+# How the brokers and the backup job reach their buckets.
+s3:
+  # Defaults to Amazon S3.
+  endpoint: ""
+  region: ""
+  # static, web-identity, container or instance.
+  credentials: static
+  # For static credentials: a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  secretName: ""
+  # A Secret with ca.crt, if the endpoint has a private CA.
+  caSecretName: ""
+  # For web identity, such as eks.amazonaws.com/role-arn.
+  serviceAccountAnnotations: {}
+
 backup:
   enabled: false
   schedule: "0 2 * * *"
@@ -103,6 +121,10 @@ backup:
   # An existing PersistentVolumeClaim, and this cluster's directory in it.
   claimName: ""
   directory: flotilla
+  # s3://BUCKET/PREFIX, instead of a claim.
+  url: ""
+  # Snapshots refer to tiered records instead of copying them.
+  tier: false
 
 # A broker sizes itself to its memory limit.
 resources:

@@ -32,6 +32,10 @@ ssl.keystore.location: /etc/flotilla/tls
 listener.name.peer.ssl.keystore.location: /etc/flotilla/peer-tls
 listener.name.peer.ssl.truststore.location: /etc/flotilla/peer-tls/ca.crt
 {{- end }}
+{{- if .Values.tier.url }}
+tier.url: {{ quote .Values.tier.url }}
+tier.s3.credentials: {{ .Values.s3.credentials }}
+{{- end }}
 {{- if .Values.auth.enabled }}
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 {{- end }}

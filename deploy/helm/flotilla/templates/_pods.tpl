@@ -45,10 +45,12 @@ The pod template of a job that runs one of the image's scripts as the administra
   root, script, args   the context, and the command
   volume               a volume source to mount at /mnt/SCRIPT
   account              a service account, if the script calls the Kubernetes API
+  s3                   the `s3` values, if the script uses a bucket
   optionalSecrets      true if the job can run before the Secrets exist
 */}}
 {{- define "flotilla.jobPod" -}}
 {{- $values := .root.Values -}}
+{{- $s3 := .s3 | default dict -}}
 metadata:
   labels:
     {{- include "flotilla.releaseLabels" .root | nindent 4 }}
@@ -64,6 +66,10 @@ spec:
   {{- if .account }}
   serviceAccountName: {{ .account }}
   {{- else }}
+  {{- if $s3 }}
+  # Cloud providers grant access to buckets by service account.
+  serviceAccountName: {{ include "flotilla.name" .root }}
+  {{- end }}
   automountServiceAccountToken: false
   {{- end }}
   containers:
@@ -73,9 +79,11 @@ spec:
       args: {{ toStrings .args | toJson }}
       env:
         - {name: FLOTILLA_BOOTSTRAP_SERVER, value: {{ include "flotilla.seeds" (list .root 9092) | quote }}}
+        {{- with include "flotilla.s3Env" $s3 }}{{ trim . | nindent 8 }}{{ end }}
       resources: {{- toYaml $values.jobs.resources | nindent 8 }}
       volumeMounts:
         {{- include "flotilla.adminMounts" .root | nindent 8 }}
+        {{- with include "flotilla.s3Mounts" $s3 }}{{ trim . | nindent 8 }}{{ end }}
         {{- if .volume }}
         - {name: files, mountPath: /mnt/{{ .script }}}
         {{- end }}
@@ -95,6 +103,7 @@ spec:
         items: [{key: password, path: password}]
         optional: {{ .optionalSecrets | default false }}
     {{- end }}
+    {{- with include "flotilla.s3Volumes" $s3 }}{{ trim . | nindent 4 }}{{ end }}
     {{- with .volume }}
     - name: files
       {{- toYaml . | nindent 6 }}

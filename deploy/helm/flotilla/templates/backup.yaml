@@ -1,5 +1,14 @@
 {{- if .Values.backup.enabled }}
 {{- $backup := .Values.backup }}
+{{- $location := $backup.url | default (print "/mnt/backup/" $backup.directory) }}
+{{- $args := list $location (int $backup.keep) .Values.s3.credentials }}
+{{- $job := dict "root" . "script" "backup" "args" (ternary (append $args "--tier") $args $backup.tier) }}
+{{- if or $backup.url $backup.tier }}
+  {{- $_ := set $job "s3" .Values.s3 }}
+{{- end }}
+{{- with $backup.claimName }}
+  {{- $_ := set $job "volume" (dict "persistentVolumeClaim" (dict "claimName" .)) }}
+{{- end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata: {{- include "flotilla.metadata" (list . "-backup") | nindent 2 }}
@@ -12,7 +21,5 @@ spec:
       # A job whose pod cannot start would block all later ones. An interrupted backup resumes.
       activeDeadlineSeconds: 86400
       template:
-        {{- include "flotilla.jobPod" (dict "root" . "script" "backup"
-              "args" (list (print "/mnt/backup/" $backup.directory) (int $backup.keep))
-              "volume" (dict "persistentVolumeClaim" (dict "claimName" $backup.claimName))) | nindent 8 }}
+        {{- include "flotilla.jobPod" $job | nindent 8 }}
 {{- end }}

@@ -1,6 +1,10 @@
+{{- $s3 := ternary (dict) .Values.s3 (empty .Values.tier.url) -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata: {{- include "flotilla.metadata" (list . "") | nindent 2 }}
+  {{- with .Values.s3.serviceAccountAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -41,7 +45,7 @@ spec:
         {{- with .Values.affinity }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-        {{- if not (hasKey .Values.affinity "podAntiAffinity") }}
+        {{- if not (hasKey (.Values.affinity | default dict) "podAntiAffinity") }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
@@ -80,6 +84,7 @@ spec:
             - name: FLOTILLA_BOOTSTRAP_SERVER
               value: {{ include "flotilla.seeds" (list . 9092) }}
             {{- include "flotilla.configEnv" . | trim | nindent 12 }}
+            {{- with include "flotilla.s3Env" $s3 }}{{ trim . | nindent 12 }}{{ end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -114,6 +119,7 @@ spec:
             {{- if .Values.tls.enabled }}
             - {name: peer-tls, mountPath: /etc/flotilla/peer-tls, readOnly: true}
             {{- end }}
+            {{- with include "flotilla.s3Mounts" $s3 }}{{ trim . | nindent 12 }}{{ end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -140,6 +146,7 @@ spec:
               - serviceAccountToken: {path: token}
               - configMap: {name: kube-root-ca.crt}
         {{- end }}
+        {{- with include "flotilla.s3Volumes" $s3 }}{{ trim . | nindent 8 }}{{ end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

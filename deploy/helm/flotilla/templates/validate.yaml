@@ -36,8 +36,14 @@
     {{- end }}
   {{- end }}
 {{- end }}
-{{- if and .backup.enabled (not .backup.claimName) }}
-  {{- fail "backup.enabled needs backup.claimName." }}
+{{- if and .backup.enabled (eq (empty .backup.claimName) (empty .backup.url)) }}
+  {{- fail "backup.enabled needs backup.claimName or backup.url, but not both." }}
+{{- end }}
+{{- if and .backup.tier (not .tier.url) }}
+  {{- fail "backup.tier needs tier.url." }}
+{{- end }}
+{{- if and (or .tier.url .backup.url) (eq .s3.credentials "static") (not .s3.secretName) }}
+  {{- fail "A bucket needs s3.secretName, or another source in s3.credentials." }}
 {{- end }}
 {{- if and .monitoring.alerts (not .monitoring.serviceMonitor) }}
   {{- fail "monitoring.alerts needs monitoring.serviceMonitor." }}
