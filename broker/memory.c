@@ -5,6 +5,7 @@
 #include "config/listeners.h"
 #include "auth/settings/security.h"
 #include "coordinator/limits.h"
+#include "partition/limits.h"
 #include "raft/limits.h"
 #include "raft/recovery/catchup.h"
 
@@ -107,6 +108,10 @@ uint64_t memory_buffers(const struct broker_config *c, unsigned n_shards,
     }
     if (serves_http(c)) {
         shard += 3 * memory_http_bodies_max(c) + 2 * memory_http_max(c);
+    }
+    if (broker_config_is_set(c, "tier.url")) {
+        shard += bytes_of(c, "tier.cache.bytes") +
+                 LIMIT_TIER_UPLOAD_OBJECTS * bytes_of(c, "tier.object.bytes");
     }
     return MEMORY_PROCESS + n_shards * shard + n_peers * peer;
 }

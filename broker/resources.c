@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/log/log.h"
@@ -45,6 +46,8 @@ static const struct {
     {"read.memory.bytes", 8 * MIB, 2},
     {"peer.queue.bytes", PEER_QUEUE_LEAST, 2},
     {"socket.request.max.bytes", 16 * MIB, 2},
+    {"tier.cache.bytes", 16 * MIB, 2},
+    {"tier.object.bytes", 8 * MIB, 1},
 };
 enum { N_FITTED = sizeof fitted / sizeof *fitted, STEPS = 16 };
 
@@ -122,7 +125,9 @@ static void memory_fit(const struct machine *m, struct broker_config *c,
     int64_t whole[N_FITTED];
     read_cache_fit(m, c);
     for (int i = 0; i < N_FITTED; i++) {
-        whole[i] = broker_config_is_set(c, fitted[i].key)
+        bool unused = strncmp(fitted[i].key, "tier.", strlen("tier.")) == 0 &&
+                      !broker_config_is_set(c, "tier.url");
+        whole[i] = unused || broker_config_is_set(c, fitted[i].key)
                        ? -1
                        : broker_config_int(c, fitted[i].key);
     }

@@ -39,6 +39,7 @@
 #include "tools/commands/partition/force_recover.h"
 #include "tools/server/server.h"
 #include "tools/commands/top/top.h"
+#include "tools/commands/tier/tier_inspect.h"
 #include "tools/commands/topic/topic.h"
 #include "tools/commands/topic/topic_change.h"
 #include "tools/commands/topic/topic_deleted.h"
@@ -128,6 +129,11 @@ static const struct command commands[] = {
      backup_restore_more, backup_restore_options, backup_restore_run},
     {"backup prune", "DIR", 1, "Delete the older snapshots of a backup.",
      backup_prune_more, backup_prune_options, backup_prune_run},
+    {"tier status", "[TOPIC...]", CLI_ANY,
+     "Show the object store and the tiered topics.",
+     tier_status_more, read_options, tier_status_run},
+    {"tier verify", "[TOPIC...]", CLI_ANY, "Check every tiered object.",
+     tier_verify_more, read_options, tier_verify_run},
     {"cluster status", "", 0, "Show brokers and the state of partitions.",
      NULL, read_options, cluster_status_run},
     {"cluster health", "", 0, "Check the health of the cluster or a broker.",

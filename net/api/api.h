@@ -53,6 +53,8 @@ void api_explain_group(struct request *rq);
 void api_alter_link(struct request *rq);
 void api_describe_links(struct request *rq);
 void api_describe_mirrors(struct request *rq);
+void api_describe_tier(struct request *rq); /* an authorized DescribeLogDirs */
+void api_verify_tier(struct request *rq);
 
 void api_delete_records(struct request *rq);
 void api_describe_producers(struct request *rq);

@@ -4,6 +4,7 @@
 #include "broker/disk/relocations.h"
 #include "metadata/placement/drain.h"
 #include "net/route/group_api.h"
+#include "partition/tier/tier.h"
 #include "schema/describe_log_dirs.h"
 
 struct dirs_call;
@@ -18,11 +19,12 @@ struct dirs_lane {
 struct dirs_topic {
     const char *name;
     struct uuid id;
+    bool with_remote_sizes;
     int n;
     struct dirs_partition {
         int32_t index;
         int dir; /* -1: no replica here */
-        int64_t bytes;
+        int64_t bytes, remote_bytes;
         int to; /* it is on its way there, and so far; -1: it stays */
         int64_t copied, lag;
     } * partitions;
@@ -51,6 +53,10 @@ static void sizes_of(struct broker_shard *s, struct dirs_topic *t)
             int64_t gets = partition_received_bytes(p);
             t->partitions[i].dir = shard_replica_dir(s, &id);
             t->partitions[i].bytes = has > gets ? has : gets;
+            t->partitions[i].remote_bytes =
+                t->with_remote_sizes
+                    ? (int64_t)partition_tier_status(p).remote_bytes
+                    : -1;
             t->partitions[i].to = relocation_progress(
                 s, &id, &t->partitions[i].copied, &t->partitions[i].lag);
         }
@@ -85,14 +91,17 @@ static void answer_topic(struct request *rq, const struct dirs_topic *t,
         if (p->dir == dir) {
             to->partitions[to->n_partitions++] =
                 (struct describe_log_dirs_response_partition){
-                    .partition_index = p->index, .partition_size = p->bytes};
+                    .partition_index = p->index,
+                    .partition_size = p->bytes,
+                    .remote_size = p->remote_bytes};
         } else if (p->to == dir) {
             to->partitions[to->n_partitions++] =
                 (struct describe_log_dirs_response_partition){
                     .partition_index = p->index,
                     .partition_size = p->copied,
                     .offset_lag = p->lag,
-                    .is_future_key = true};
+                    .is_future_key = true,
+                    .remote_size = -1};
         }
     }
     out->n_topics++;
@@ -166,6 +175,7 @@ static void want_topic(struct dirs_call *call, const struct image_topic *topic,
     int count = indexes == NULL ? topic->n_partitions : n;
     t->name = arena_strdup(&rq->arena, topic->name);
     t->id = topic->id;
+    t->with_remote_sizes = call->in.include_remote_sizes && topic->tiered;
     t->partitions = api_alloc(rq, (size_t)count, sizeof *t->partitions);
     for (int i = 0; i < count; i++) {
         int32_t index = indexes == NULL ? i : indexes[i];
@@ -215,6 +225,10 @@ void api_describe_log_dirs(struct request *rq)
         describe_log_dirs_response_init(&out);
         out.error_code = (int16_t)e;
         request_respond(rq, &describe_log_dirs_response_message, &out);
+        return;
+    }
+    if (call->in.describe_tier) {
+        api_describe_tier(rq);
         return;
     }
     want_topics(call);

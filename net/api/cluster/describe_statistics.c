@@ -8,6 +8,7 @@
 #include "net/api/walk.h"
 #include "net/usage/request_usage.h"
 #include "net/wire/stats.h"
+#include "partition/tier/tier.h"
 #include "raft/host/stats.h"
 #include "schema/describe_statistics.h"
 
@@ -124,7 +125,10 @@ static void add_next_to_topic(struct statistics_call *call,
         int64_t bytes = partition_size_bytes(p);
         add_traffic(&out->traffic, partition_traffic(p));
         out->replica_bytes += bytes;
-        out->leader_bytes += partition_role(p).is_leader ? bytes : 0;
+        if (partition_role(p).is_leader) {
+            out->leader_bytes += bytes;
+            out->remote_bytes += (int64_t)partition_tier_status(p).remote_bytes;
+        }
     }
     listed->is_here = listed->is_here || past != NULL || p != NULL;
     if (call->partition_at >= listed->n_partitions) {
@@ -170,6 +174,7 @@ static void add_next_partition(struct statistics_call *call,
         .is_leader = partition_role(p).is_leader,
         .leader_epoch = (int32_t)partition_role(p).term.v,
         .size_bytes = partition_size_bytes(p),
+        .remote_bytes = (int64_t)partition_tier_status(p).remote_bytes,
         .segment_bytes_out = (int64_t)activity.segment_bytes_out,
         .batches = (int64_t)activity.batches,
         .batches_ms = (int64_t)activity.batches_ms,

@@ -8,11 +8,24 @@
 #include "tools/commands/cluster/broker_self.h"
 #include "tools/cli/output.h"
 #include "tools/commands/cluster/two_replicas.h"
+#include "tools/query/tier.h"
+
+#define TIER_MS 2000 /* a hung broker must not hold up the command */
+
+static void tier_check_health(const struct health_check *check)
+{
+    struct tier_overview overview;
+    tier_overview_query(
+        check->cli, check->metadata,
+        check->timeout_ms < TIER_MS ? check->timeout_ms : TIER_MS, &overview);
+    json_array_extend(check->warnings, overview.warnings);
+    tier_overview_free(&overview);
+}
 
 static const health_check_fn checks[] = {
     controllers_check_health,  seeds_check_health,
     broker_self_check_clocks,  broker_self_check_ready,
-    two_replicas_check_health,
+    two_replicas_check_health, tier_check_health,
 };
 
 void health_warnings_find(const struct health_check *check)

@@ -194,7 +194,8 @@ int topic_list_run(struct cli *cli)
         json_decref(unreachable_brokers_report(cli, m));
         qsort(m->topics, (size_t)m->topic_cnt, sizeof *m->topics,
               compare_topics);
-        json_t *sizes = topic_sizes_request(cli, m, m->topics, m->topic_cnt);
+        json_t *sizes =
+            topic_sizes_request(cli, m, m->topics, m->topic_cnt, false);
         for (int i = 0; i < m->topic_cnt; i++) {
             bool internal = topic_is_internal(m->topics[i].topic);
             if (!internal || cli_has(cli, "all")) {
@@ -332,15 +333,17 @@ static void print_mirror(const json_t *mirror)
 
 static void print_description(const struct cli *cli, json_t *topic)
 {
-    static const struct output_column partitions[] = {
+    bool tiered = json_object_get(topic, "remote_bytes") != NULL;
+    const struct output_column partitions[] = {
         {"PARTITION", "partition", true, false},
         {"LEADER", "leader", true, false},
         {"REPLICAS", "replicas", false, false},
         {"IN-SYNC", "in_sync", false, false},
         {"START", "start", true, false},
         {"END", "end", true, false},
-        {"SIZE", "bytes", true, true},
+        {tiered ? "LOCAL" : "SIZE", "bytes", true, !tiered},
         {"ON-DISK", "disk_bytes", true, true},
+        {tiered ? "REMOTE" : NULL, "remote_bytes", true, false},
         {0}};
     static const struct output_column configs[] = {
         {"KEY", "key", false, false},
@@ -363,6 +366,23 @@ static void print_description(const struct cli *cli, json_t *topic)
     }
 }
 
+static bool any_tiered(json_t *configs)
+{
+    const char *topic;
+    json_t *rows;
+    json_object_foreach(configs, topic, rows)
+    {
+        for (size_t i = 0; i < json_array_size(rows); i++) {
+            const json_t *row = json_array_get(rows, i);
+            if (row_is(row, "key", "remote.storage.enable") &&
+                row_is(row, "value", "true")) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static int describe_batch(const struct cli *cli, const struct batch *batch,
                           bool first)
 {
@@ -375,8 +395,8 @@ static int describe_batch(const struct cli *cli, const struct batch *batch,
         offsets_of(cli, batch, RD_KAFKA_OFFSET_BEGINNING);
     rd_kafka_topic_partition_list_t *ends =
         offsets_of(cli, batch, RD_KAFKA_OFFSET_END);
-    json_t *sizes =
-        topic_sizes_request(cli, batch->cluster, batch->topics, batch->n);
+    json_t *sizes = topic_sizes_request(cli, batch->cluster, batch->topics,
+                                        batch->n, any_tiered(configs));
     json_t *mirrors = links_of_topics(cli, batch->topics, batch->n);
     for (int k = 0; k < batch->n; k++) {
         const struct rd_kafka_metadata_topic *t = &batch->topics[k];

@@ -3,6 +3,7 @@
 
 #include "schema/describe_log_dirs.h"
 #include "tools/cli/quantity.h"
+#include "tools/cli/row.h"
 #include "tools/client/address.h"
 #include "tools/client/request.h"
 
@@ -26,7 +27,9 @@ static void add_topic(json_t *sizes,
         }
         json_array_append_new(
             json_object_get(sizes, key),
-            json_integer(topic->partitions[i].partition_size));
+            json_pack("{s:I, s:I}", "local",
+                      (json_int_t)topic->partitions[i].partition_size, "remote",
+                      (json_int_t)topic->partitions[i].remote_size));
     }
 }
 
@@ -59,7 +62,8 @@ static void add_broker(const struct cli *cli,
 static struct describe_log_dirs_request request_for(
     struct arena *arena, const struct rd_kafka_metadata_topic *topics, int n)
 {
-    struct describe_log_dirs_request request = {.n_topics = n};
+    struct describe_log_dirs_request request = {.n_topics = n,
+                                                .include_remote_sizes = true};
     request.topics = arena_array(arena, (size_t)n, sizeof *request.topics);
     for (int t = 0; t < n; t++) {
         struct describe_log_dirs_request_topic *to = &request.topics[t];
@@ -76,11 +80,12 @@ static struct describe_log_dirs_request request_for(
 
 json_t *topic_sizes_request(const struct cli *cli,
                             const struct rd_kafka_metadata *cluster,
-                            const struct rd_kafka_metadata_topic *topics, int n)
+                            const struct rd_kafka_metadata_topic *topics, int n,
+                            bool always)
 {
     json_t *sizes = json_object();
     struct arena arena;
-    if (cli_output(cli) == OUTPUT_TABLE || n == 0) {
+    if ((cli_output(cli) == OUTPUT_TABLE && !always) || n == 0) {
         return sizes;
     }
     arena_init(&arena, 0);
@@ -95,29 +100,38 @@ json_t *topic_sizes_request(const struct cli *cli,
 void topic_sizes_set(const json_t *sizes, const char *topic, int first, int n,
                      json_t *row)
 {
-    json_int_t bytes = 0, disk_bytes = 0;
-    bool known = true;
+    json_int_t bytes = 0, disk_bytes = 0, remote_bytes = 0;
+    bool known = true, tiered = false;
     for (int partition = first; partition < first + n && known; partition++) {
         char key[KEY_SIZE];
-        json_int_t largest = 0;
+        json_int_t largest = 0, largest_remote = 0;
         make_key(wire_str_of(topic), partition, key);
         const json_t *replicas = json_object_get(sizes, key);
         for (size_t i = 0; i < json_array_size(replicas); i++) {
-            json_int_t size = json_integer_value(json_array_get(replicas, i));
+            json_int_t size = row_integer(json_array_get(replicas, i), "local");
+            json_int_t remote =
+                row_integer(json_array_get(replicas, i), "remote");
+            tiered = tiered || remote >= 0;
+            largest_remote = remote > largest_remote ? remote : largest_remote;
             largest = size > largest ? size : largest;
             disk_bytes += size;
         }
         bytes += largest;
+        remote_bytes += largest_remote;
         known = replicas != NULL;
     }
     json_object_set_new(row, "bytes",
                         known ? json_integer(bytes) : json_null());
     json_object_set_new(row, "disk_bytes",
                         known ? json_integer(disk_bytes) : json_null());
+    if (tiered) {
+        row_set_number(row, "remote_bytes", known ? remote_bytes : -1);
+    }
 }
 
 void topic_sizes_show(json_t *rows)
 {
     quantity_show_as_size(rows, "bytes");
     quantity_show_as_size(rows, "disk_bytes");
+    quantity_show_as_size(rows, "remote_bytes");
 }

@@ -1,0 +1,76 @@
+#include "broker/tier/tier_report.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "metadata/tier/tier_state.h"
+#include "partition/tier/read/tier_reads.h"
+
+const char *const tier_state_names[TIER_STATES] = {"ok", "frozen", "stalled",
+                                                   "offline", "faulted"};
+
+static void set_state(struct tier_report *r, enum tier_verdict state,
+                      const char *detail)
+{
+    r->state = state;
+    snprintf(r->detail, sizeof r->detail, "%s", detail);
+}
+
+static void judge_uploads(struct tier_report *r, uint64_t interval_ms)
+{
+    const struct tier_status *s = &r->status;
+    if (s->wait == TIER_WAIT_FROZEN) {
+        r->state = TIER_STATE_FROZEN;
+        return;
+    }
+    r->overdue_ms =
+        s->pending_ms > interval_ms ? s->pending_ms - interval_ms : 0;
+    if (s->wait == TIER_WAIT_RETRY) {
+        set_state(r, TIER_STATE_STALLED, s->error);
+    } else if (s->wait == TIER_WAIT_STORE && s->pending_bytes > 0) {
+        set_state(r, TIER_STATE_STALLED, "the object store is not usable");
+    } else if (s->wait == TIER_WAIT_METADATA && r->overdue_ms > 0) {
+        set_state(r, TIER_STATE_STALLED, "waiting for the controller");
+    } else if (s->wait == TIER_WAIT_TRANSACTION && r->overdue_ms > 0) {
+        r->state = TIER_STATE_STALLED;
+        snprintf(r->detail, sizeof r->detail,
+                 "producer %" PRId64
+                 " has an open transaction at offset %" PRId64
+                 "; see `flotilla txn list`",
+                 s->producer_id, s->tiered_end.v);
+    }
+}
+
+void tier_report_replica(const struct broker_shard *s,
+                         const struct partition_id *id, struct tier_report *out)
+{
+    const struct shard_partition *sp = NULL;
+    HASH_FIND(hh, s->partitions, id, sizeof *id, sp);
+    ASSERT(sp != NULL);
+    *out =
+        (struct tier_report){.status = partition_tier_status(sp->partition),
+                             .is_leader = partition_role(sp->partition).ready};
+    if (out->is_leader) {
+        out->sweep = sp->sweep_report;
+        judge_uploads(
+            out, (uint64_t)broker_config_int(broker_current_config(s->broker),
+                                             "tier.upload.interval.ms"));
+    }
+    const char *fault = tier_read_fault(sp->partition);
+    if (fault != NULL || out->sweep.missing > 0) {
+        set_state(out, TIER_STATE_FAULTED,
+                  fault != NULL ? fault : "the store lacks a listed object");
+    }
+    out->status.error = NULL; /* the report may outlive the text */
+}
+
+int tier_shared_generations(const struct image *image)
+{
+    const struct tier_ownership *o = &image_tier(image)->ownership;
+    int n = 0;
+    for (int i = 0; i < o->n; i++) {
+        n += o->generations[i].tenure == TIER_SHARED;
+    }
+    return n;
+}

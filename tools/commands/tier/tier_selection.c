@@ -1,0 +1,79 @@
+/* Selects the topics of `tier status` and `tier verify`. */
+#include "tools/client/metadata.h"
+#include "tools/commands/tier/tier_inspect.h"
+
+const tiered_topic *tier_find_topic(const struct tier_broker *broker,
+                                    struct wire_str name)
+{
+    for (int i = 0; i < broker->tier->n_topics; i++) {
+        if (wire_str_equal(broker->tier->topics[i].name, name)) {
+            return &broker->tier->topics[i];
+        }
+    }
+    return NULL;
+}
+
+/* Tries every broker, because some may not know of a new topic yet. */
+static bool add_topic(struct tier_selection *s, const char *name)
+{
+    for (int i = 0; i < s->overview.n_brokers; i++) {
+        const tiered_topic *topic =
+            tier_find_topic(&s->overview.brokers[i], wire_str_of(name));
+        if (topic != NULL) {
+            s->topics[s->n_topics++] = topic;
+            return true;
+        }
+    }
+    return false;
+}
+
+static int select_topics(const struct cli *cli,
+                         const struct rd_kafka_metadata *cluster,
+                         struct tier_selection *s)
+{
+    int n_named = cli_n_arguments(cli);
+    if (s->overview.n_brokers == 0) {
+        return admin_rejected(cli, "Tiered storage could not be described",
+                              s->overview.error, WIRE_NULL_STR);
+    }
+    s->topics = arena_array(&s->overview.arena,
+                            (size_t)cluster->topic_cnt + (size_t)n_named,
+                            sizeof(const tiered_topic *));
+    for (int i = 0; n_named == 0 && i < cluster->topic_cnt; i++) {
+        (void)add_topic(s, cluster->topics[i].topic);
+    }
+    for (int i = 0; i < n_named; i++) {
+        const char *name = cli_argument(cli, i);
+        if (!add_topic(s, name)) {
+            return client_find_topic(cluster, name) == NULL
+                       ? client_no_topic(cli, name)
+                       : cli_fail(cli, EXIT_NOT_FOUND,
+                                  "Topic %s is not tiered. Set "
+                                  "remote.storage.enable=true on it.",
+                                  name);
+        }
+    }
+    return EXIT_DONE;
+}
+
+int tier_with_selection(const struct cli *cli,
+                        int (*run)(const struct cli *cli,
+                                   struct tier_selection *selection))
+{
+    int status;
+    struct tier_selection s = {0};
+    (void)cli_output(cli);
+    cli_distinct(cli);
+    const struct rd_kafka_metadata *cluster = client_metadata(cli, &status);
+    if (cluster == NULL) {
+        return status;
+    }
+    tier_overview_query(cli, cluster, client_attempt_ms(cli), &s.overview);
+    status = select_topics(cli, cluster, &s);
+    if (status == EXIT_DONE) {
+        status = run(cli, &s);
+    }
+    tier_overview_free(&s.overview);
+    client_metadata_free(cluster);
+    return status;
+}

@@ -1,0 +1,25 @@
+/* The state of tiered storage, combined from all brokers. Blocking. */
+#ifndef TOOLS_QUERY_TIER_H
+#define TOOLS_QUERY_TIER_H
+
+#include "schema/describe_log_dirs.h"
+#include "tools/client/request.h"
+
+struct tier_overview {
+    /* The brokers that responded, except Kafka and earlier releases. */
+    struct tier_broker {
+        int32_t node;
+        const struct describe_log_dirs_response_tier *tier;
+    } * brokers;
+    int n_brokers;
+    int16_t error;    /* of the last broker that is not in `brokers` */
+    json_t *warnings; /* sentences */
+    struct arena arena;
+};
+
+void tier_overview_query(const struct cli *cli,
+                         const struct rd_kafka_metadata *cluster,
+                         int timeout_ms, struct tier_overview *out);
+void tier_overview_free(struct tier_overview *overview);
+
+#endif
