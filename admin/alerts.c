@@ -71,6 +71,23 @@ const struct alert alerts[] = {
      "{{ $labels.topic }} to compact",
      "Compaction is disabled, fails or cannot keep up, so the topic grows. "
      "Check log.cleaner.enable, free disk space and the broker's log."},
+    {"FlotillaTierStoreDown", "flotilla_tier_store_up == 0", "5m", "warning",
+     "{{ $labels.instance }} cannot use the object store",
+     "Its disks fill, and reads of remote records may fail. `flotilla tier "
+     "status` shows the store's error."},
+    {"FlotillaTierUploadsStalled", "flotilla_tier_upload_overdue_seconds > 600",
+     "5m", "warning",
+     "{{ $labels.instance }} does not upload {{ $labels.topic }}",
+     "The records stay on the local disks. `flotilla tier status` names the "
+     "cause, such as a hanging transaction."},
+    {"FlotillaTierObjectLost", "flotilla_tier_faulted_replicas > 0", "1m",
+     "critical", "An object of {{ $labels.topic }} is missing or corrupt",
+     "Consumers stop at its records. `flotilla tier verify` names the "
+     "objects; restore them in the bucket."},
+    {"FlotillaTierShared", "max(flotilla_tier_shared_generations) > 0",
+     "1m", "warning", "A copy of the cluster has used the same object store",
+     "The earlier objects are no longer deleted. When only one cluster uses "
+     "them, run `flotilla tier adopt` there."},
     {"FlotillaLoginsFail", "rate(flotilla_failed_logins_total[5m]) > 0.1",
      "10m", "warning",
      "{{ $labels.instance }} rejects {{ $value | humanize }} logins per second",

@@ -184,6 +184,7 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
     }
     n->is_controller = broker_controller(s->broker) == broker_node(s->broker);
     link_stats_begin(&n->links, s);
+    n->tier = tier_stats_of(s);
 }
 
 static void add_shard(struct env_post *post);

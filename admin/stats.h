@@ -37,6 +37,7 @@ struct broker_stats {
     struct topics topics;
     struct lags lags;
     struct link_stats links;
+    struct tier_stats tier;
     struct health_walk cluster;
     struct arena arena; /* holds the allocations of `cluster` */
     /* Size and free space of the file system that stores the data. */

@@ -134,6 +134,9 @@ static void partition_add(struct topics *t, struct broker_shard *s,
     at->sum.bytes += (uint64_t)partition_size_bytes(p);
     at->sum.compaction_backlog += partition_compaction_backlog(p);
     at->sum.corrupt_replicas += partition_awaits_repair(p);
+    if (topic->tiered) {
+        tier_sums_add(&at->sum.tier, tier_sums_of(s, &id));
+    }
     if (!partition_role(p).ready) {
         return;
     }
@@ -161,6 +164,7 @@ static void topic_end(struct topics *t, struct topics_place *at)
     row->bytes += at->sum.bytes;
     row->compaction_backlog += at->sum.compaction_backlog;
     row->corrupt_replicas += at->sum.corrupt_replicas;
+    tier_sums_add(&row->tier, at->sum.tier);
     if (at->sum.open_transaction_ms > row->open_transaction_ms) {
         row->open_transaction_ms = at->sum.open_transaction_ms;
     }

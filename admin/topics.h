@@ -3,6 +3,7 @@
 #ifndef ADMIN_TOPICS_H
 #define ADMIN_TOPICS_H
 
+#include "admin/tier_metrics.h"
 #include "base/hash.h"
 #include "broker/shard/shard.h"
 #include "partition/stats.h"
@@ -16,6 +17,7 @@ struct topic_row {
     /* the age of the oldest open transaction in the partitions led here */
     uint64_t open_transaction_ms;
     uint64_t compaction_backlog, corrupt_replicas;
+    struct tier_sums tier;
     UT_hash_handle hh;
 };
 /* The name of the row that sums the remaining topics. Not a legal topic

@@ -37,6 +37,12 @@ BY_SCHEDULED_JOBS = {  # queues/test_scheduled_jobs.py
     "flotilla_share_invalid_delivery_times_total",
     "flotilla_share_limit_reached",
 }
+BY_TIER = {  # tier/test_tier_reports.py
+    "flotilla_tier_remote_bytes", "flotilla_tier_pending_bytes", "flotilla_tier_faulted_replicas",
+    "flotilla_tier_upload_overdue_seconds", "flotilla_tier_store_up",
+    "flotilla_tier_shared_generations", "flotilla_tier_requests_total",
+    "flotilla_tier_request_failures_total", "flotilla_tier_transferred_bytes_total",
+}  # fmt: skip
 TOPIC = "counted"  # of two partitions that broker 1 leads
 
 
@@ -46,7 +52,7 @@ class Metrics(Monitoring):
         self.cluster.defines += ["shards=%d" % SHARDS, *("%s=%d" % b for b in BOUNDS.items())]
         self.http_port = free_ports(self.cluster.port + 20, len(NODES))
         self.cluster.defines.append("http.listener=127.0.0.1:%d" % self.http_port)
-        self.compared = BY_MONITORING | BY_UNFIT_BROKER | BY_SCHEDULED_JOBS
+        self.compared = BY_MONITORING | BY_UNFIT_BROKER | BY_SCHEDULED_JOBS | BY_TIER
 
     def all(self):
         self.report.suite("metrics")

@@ -26,6 +26,8 @@ export interface Broker {
   /** The value of `broker.drain`. */
   drain?: string;
   disks: Disk[];
+  /** Each continues a sentence about this broker. */
+  tierWarnings?: string[];
 }
 
 /** DescribeQuorum for this topic name reports the readiness of the broker itself. */
@@ -63,6 +65,11 @@ async function loadDisks(broker: number, cordoned: (path: string) => boolean): P
   });
 }
 
+async function loadTierWarnings(broker: number) {
+  const request = { topics: [], describe_tier: true };
+  return (await adminUnchecked("describe_log_dirs", request, broker)).tier?.broker_warnings;
+}
+
 async function withDetails(broker: Broker): Promise<Broker> {
   const { id, state } = broker;
   const keys = ["broker.drain", "cordoned.log.dirs"];
@@ -77,7 +84,12 @@ async function withDetails(broker: Broker): Promise<Broker> {
     const cordoned = (path: string) =>
       !values || (!!drain && drain !== "leaders") || dirs === "*" || !!dirs?.includes(path);
     const notReady = self?.topics[0]?.partitions[0]?.error_message || undefined;
-    return { ...broker, drain, notReady, disks: self ? await loadDisks(id, cordoned) : [] };
+    if (!self) return { ...broker, drain };
+    const [disks, tierWarnings] = await Promise.all([
+      loadDisks(id, cordoned),
+      loadTierWarnings(id),
+    ]);
+    return { ...broker, drain, notReady, disks, tierWarnings };
   } catch (error) {
     return isDenied(error) ? broker : { ...broker, state: "unresponsive" };
   }

@@ -17,11 +17,12 @@ async function loadHealth() {
 export type Health = Awaited<ReturnType<typeof loadHealth>>;
 export const useHealth = () => useQuery(["health"], loadHealth, 3000);
 
-export function warnings({ id, state, notReady, unfit, disks }: Broker): string[] {
+export function warnings({ id, state, notReady, unfit, disks, tierWarnings }: Broker): string[] {
   return [
     state === "unresponsive" && "does not respond",
     notReady && `is not ready, so do not restart another broker yet (${notReady})`,
     unfit && !unfit.faulty && `is unfit to lead (${unfit.cause}): ${unfit.detail}`,
+    ...(tierWarnings ?? []),
     ...disks.map(({ state, path, used = 0, free }) =>
       state === "offline"
         ? `has an offline log directory: ${path}`

@@ -101,7 +101,7 @@ function changes<R extends { traffic: Reading["traffic"] }>(
 }
 
 /** `size` counts one replica, and `stored` all replicas on the brokers that are up. */
-export type Usage = Rates & { size: number; stored: number };
+export type Usage = Rates & { size: number; stored: number; remote: number };
 
 async function loadTopicUsage(): Promise<Map<string, Usage>> {
   const all = changes(
@@ -118,6 +118,7 @@ async function loadTopicUsage(): Promise<Map<string, Usage>> {
           ...totalRates(parts),
           size: sum(parts, ({ row }) => Number(row.leader_bytes)),
           stored: sum(parts, ({ row }) => Number(row.replica_bytes)),
+          remote: sum(parts, ({ row }) => Number(row.remote_bytes)),
         },
       ],
     ),
@@ -139,7 +140,12 @@ async function loadPartitionUsage(topic: string): Promise<Map<number, Usage>> {
       groupBy(all, ({ row }) => row.index),
       ([index, parts]) => [
         index,
-        { ...totalRates(parts), size: max(parts, size) ?? 0, stored: sum(parts, size) },
+        {
+          ...totalRates(parts),
+          size: max(parts, size) ?? 0,
+          stored: sum(parts, size),
+          remote: max(parts, ({ row }) => Number(row.remote_bytes)) ?? 0,
+        },
       ],
     ),
   );

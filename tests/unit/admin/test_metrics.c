@@ -9,6 +9,7 @@
 #include "admin/alerts.h"
 #include "admin/page.h"
 #include "base/codec/codec.h"
+#include "base/env/store/object_store.h"
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "schema/apis.h"
@@ -79,6 +80,14 @@ static void add_link(struct link_stats *stats)
     HASH_ADD_STR(link->mirrors, topic, row);
 }
 
+static void add_tier(struct tier_stats *stats, struct tier_sums *topic)
+{
+    static struct object_store store = {
+        .counts = {{1, 2, 3}, {4, 5, 6}, {7, 8, 0}, {9, 1, 0}, {2, 3, 0}}};
+    *stats = (struct tier_stats){&store, true, 1};
+    *topic = (struct tier_sums){1, 2, 3, 4, 5};
+}
+
 /* Returns nonzero statistics, to catch metrics that report 0 by mistake. */
 static struct broker_stats *some_numbers(void)
 {
@@ -130,6 +139,7 @@ static struct broker_stats *some_numbers(void)
     struct topic_row *topic = mem_zalloc(sizeof *topic);
     *topic =
         (struct topic_row){mem_strdup("t"), 1, 2, 3, 4, 5, 6, 7, .hh = {0}};
+    add_tier(&n->tier, &topic->tier);
     HASH_ADD_KEYPTR(hh, n->topics.rows, topic->name, 1, topic);
     n->node = 1;
     n->topics.led = mem_alloc(sizeof *n->topics.led);

@@ -79,6 +79,7 @@ function Replica({ id, partition: { isr, adding } }: { id: number; partition: Pa
 export function Partitions({ topic }: { topic: Topic }) {
   const ranges = useRanges(topic).data;
   const usage = usePartitionUsage(topic.name).data;
+  const remote = (p: Partition) => usage?.get(p.partition)?.remote;
   const columns: Column<Partition>[] = [
     {
       title: "Partition",
@@ -106,6 +107,7 @@ export function Partitions({ topic }: { topic: Topic }) {
     offsets("Start offset", (p) => ranges?.[p.partition]?.start),
     offsets("End offset", (p) => ranges?.[p.partition]?.end),
     numeric("Size", (p) => usage?.get(p.partition)?.size, bytes),
+    ...(topic.partitions.some(remote) ? [numeric("Remote", remote, bytes)] : []),
     numeric("Produced", (p) => usage?.get(p.partition)?.bytesIn, byteRate),
     actions((p) => (
       <ChangeButton

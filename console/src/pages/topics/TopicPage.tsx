@@ -33,6 +33,7 @@ function Totals({ topic }: { topic: Topic }) {
   const usage = usePartitionUsage(topic.name).data;
   const parts = usage?.size ? [...usage.values()] : undefined;
   const rates = parts && totalRates(parts);
+  const remote = sum(parts ?? [], (p) => p.remote);
   return (
     <Stats>
       <Stat
@@ -41,10 +42,11 @@ function Totals({ topic }: { topic: Topic }) {
         note="counted by offsets"
       />
       <Stat
-        label="Size"
+        label={remote > 0 ? "Local size" : "Size"}
         value={bytes(parts && sum(parts, (p) => p.size))}
         note={parts && `${bytes(sum(parts, (p) => p.stored))} with replicas`}
       />
+      {remote > 0 && <Stat label="Remote size" value={bytes(remote)} note="in the object store" />}
       <Stat
         label="Partitions"
         value={count(topic.partitions.length)}

@@ -22,7 +22,10 @@ export function TopicState({ topic: { offline, underReplicated } }: { topic: Top
   return <Badge tone="good">Healthy</Badge>;
 }
 
-const COLUMNS: Column<Topic & Lag & { usage?: Usage }>[] = [
+type Row = Topic & Lag & { usage?: Usage };
+
+const REMOTE = numeric<Row>("Remote", (t) => (t.offline ? undefined : t.usage?.remote), bytes);
+const COLUMNS: Column<Row>[] = [
   { title: "Topic", value: (t) => t.name, cell: (t) => <Name kind="topics" name={t.name} /> },
   {
     title: "State",
@@ -32,11 +35,13 @@ const COLUMNS: Column<Topic & Lag & { usage?: Usage }>[] = [
   numeric("Partitions", (t) => t.partitions.length),
   numeric("Replicas", (t) => t.replicas),
   numeric("Size", (t) => (t.offline ? undefined : t.usage?.size), bytes),
+  REMOTE,
   numeric("Records/s", (t) => t.usage?.recordsIn, compact),
   numeric("Produced", (t) => t.usage?.bytesIn, byteRate),
   numeric("Consumed", (t) => t.usage?.bytesOut, byteRate),
   lagColumn("Highest lag"),
 ];
+const LOCAL_COLUMNS = COLUMNS.filter((column) => column !== REMOTE);
 
 function highestLags(groups: Group[] = []): Map<string, Lag> {
   const lags = new Map<string, Lag>();
@@ -98,7 +103,7 @@ export function Topics() {
                 noun="topics"
                 rows={rows}
                 rowKey={(t) => t.name}
-                columns={COLUMNS}
+                columns={rows.some((t) => t.usage?.remote) ? COLUMNS : LOCAL_COLUMNS}
                 sort="Topic"
                 tools={tools}
                 empty={

@@ -106,6 +106,38 @@ groups:
     annotations:
       summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B of {{ $labels.topic }} to compact'
       description: 'Compaction is disabled, fails or cannot keep up, so the topic grows. Check log.cleaner.enable, free disk space and the broker''s log.'
+  - alert: FlotillaTierStoreDown
+    expr: 'flotilla_tier_store_up == 0'
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} cannot use the object store'
+      description: 'Its disks fill, and reads of remote records may fail. `flotilla tier status` shows the store''s error.'
+  - alert: FlotillaTierUploadsStalled
+    expr: 'flotilla_tier_upload_overdue_seconds > 600'
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} does not upload {{ $labels.topic }}'
+      description: 'The records stay on the local disks. `flotilla tier status` names the cause, such as a hanging transaction.'
+  - alert: FlotillaTierObjectLost
+    expr: 'flotilla_tier_faulted_replicas > 0'
+    for: 1m
+    labels:
+      severity: critical
+    annotations:
+      summary: 'An object of {{ $labels.topic }} is missing or corrupt'
+      description: 'Consumers stop at its records. `flotilla tier verify` names the objects; restore them in the bucket.'
+  - alert: FlotillaTierShared
+    expr: 'max(flotilla_tier_shared_generations) > 0'
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'A copy of the cluster has used the same object store'
+      description: 'The earlier objects are no longer deleted. When only one cluster uses them, run `flotilla tier adopt` there.'
   - alert: FlotillaLoginsFail
     expr: 'rate(flotilla_failed_logins_total[5m]) > 0.1'
     for: 10m
