@@ -143,7 +143,7 @@ def write(client, topic, pairs, partition=0):
     assert not any(results)
 
 
-def consumer(cluster, group="reader"):
+def consumer(cluster, group="reader", **settings):
     config = {
         "bootstrap.servers": cluster.bootstrap,
         "group.id": group,
@@ -153,7 +153,7 @@ def consumer(cluster, group="reader"):
         "fetch.wait.max.ms": 10,
         "log_level": 0,
     }
-    return contextlib.closing(Consumer(config))
+    return contextlib.closing(Consumer(config | settings))
 
 
 def partitions(client, topic):

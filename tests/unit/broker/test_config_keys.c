@@ -116,7 +116,7 @@ static void begin(void)
     unit = (struct unit_broker){
         .properties =
             "node.id=1\nlisteners=PLAINTEXT://b:9092\npeer.listener=b:9093\n"
-            "log.dirs=/data\n",
+            "log.dirs=/data\ntier.url=file:///tier\n",
         .configured = on_configured,
         .levels = &older};
     unit_broker_start(sim, "b", &unit);
@@ -130,28 +130,32 @@ static void begin(void)
 }
 
 /* ---- settings of partitions ---------------------------------------------- */
-#define FIELDS(X)                \
-    X(cleanup_delete)            \
-    X(cleanup_compact)           \
-    X(retention_ms)              \
-    X(retention_bytes)           \
-    X(segment_bytes)             \
-    X(segment_ms)                \
-    X(segment_jitter_ms)         \
-    X(max_message_bytes)         \
-    X(packs)                     \
-    X(codec)                     \
-    X(codec_level)               \
-    X(timestamp_type)            \
-    X(timestamp_before_max_ms)   \
-    X(timestamp_after_max_ms)    \
-    X(min_insync_replicas)       \
-    X(producer_id_expiration_ms) \
-    X(min_cleanable_dirty_ratio) \
-    X(delete_retention_ms)       \
-    X(min_compaction_lag_ms)     \
-    X(max_compaction_lag_ms)     \
-    X(takes_dead_letters)        \
+#define FIELDS(X)                 \
+    X(cleanup_delete)             \
+    X(cleanup_compact)            \
+    X(retention_ms)               \
+    X(retention_bytes)            \
+    X(segment_bytes)              \
+    X(segment_ms)                 \
+    X(segment_jitter_ms)          \
+    X(max_message_bytes)          \
+    X(packs)                      \
+    X(codec)                      \
+    X(codec_level)                \
+    X(timestamp_type)             \
+    X(timestamp_before_max_ms)    \
+    X(timestamp_after_max_ms)     \
+    X(min_insync_replicas)        \
+    X(producer_id_expiration_ms)  \
+    X(min_cleanable_dirty_ratio)  \
+    X(delete_retention_ms)        \
+    X(min_compaction_lag_ms)      \
+    X(max_compaction_lag_ms)      \
+    X(takes_dead_letters)         \
+    X(tier.enabled)               \
+    X(tier.frozen)                \
+    X(tier.local_retention_ms)    \
+    X(tier.local_retention_bytes) \
     X(throttled)
 
 /* The current settings of the topic's partitions, as text. */
@@ -222,10 +226,6 @@ static void set_codec_of(const struct config_key *key)
 static bool reaches_partitions(const struct config_key *key)
 {
     char value[64];
-    if (key->values != NULL && strcmp(key->values, "false") == 0) {
-        ck_assert(!is_usable(key, "true")); /* the key accepts only "false" */
-        return false;
-    }
     set_codec_of(key);
     other_value(key, value);
     struct settings before = settings();
@@ -256,15 +256,30 @@ static bool pins_leaders(const struct config_key *key)
     return !g->leader_transfer.in_order;
 }
 
+/* Switching the tier on and off again takes both of these keys. */
+static const char *const tier_switches[] = {"remote.storage.enable",
+                                            "remote.log.delete.on.disable"};
+
+static bool works_on_topics(const struct config_key *key)
+{
+    if (strcmp(key->name, tier_switches[0]) == 0 ||
+        strcmp(key->name, tier_switches[1]) == 0) {
+        finalize();
+        set(config_key_find(CONFIG_TOPIC, tier_switches[1]), "true");
+        return reaches_partitions(
+            config_key_find(CONFIG_TOPIC, tier_switches[0]));
+    }
+    return strcmp(key->name, "leader.racks") == 0 ? pins_leaders(key)
+                                                  : reaches_partitions(key);
+}
+
 START_TEST(test_running__every_key_of_topics)
 {
     const struct config_key *keys;
     int n = config_keys(CONFIG_TOPIC, &keys), n_working = 0;
     begin();
     for (int i = 0; i < n; i++) {
-        bool works = strcmp(keys[i].name, "leader.racks") == 0
-                         ? pins_leaders(&keys[i])
-                         : reaches_partitions(&keys[i]);
+        bool works = works_on_topics(&keys[i]);
         ck_assert_msg(works == !keys[i].no_op, "%s is %s", keys[i].name,
                       keys[i].no_op ? "no_op but works" : "merely accepted");
         n_working += !keys[i].no_op;
