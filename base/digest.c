@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/digest_stream.h"
 
 static const EVP_MD *md_of(enum digest d)
 {
@@ -22,6 +23,24 @@ void digest_hash(enum digest d, const void *data, size_t size, uint8_t *out)
 {
     int ok = EVP_Digest(data, size, out, NULL, md_of(d), NULL);
     ASSERT(ok == 1);
+}
+
+bool digest_stream(const char *algorithm, digest_reader reader, void *arg,
+                   size_t size, uint8_t *out)
+{
+    uint8_t piece[32768];
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    bool ok =
+        context != NULL &&
+        EVP_DigestInit_ex(context, EVP_get_digestbyname(algorithm), NULL) == 1;
+    for (size_t at = 0; ok && at < size; at += sizeof piece) {
+        size_t n = size - at < sizeof piece ? size - at : sizeof piece;
+        ok = reader(arg, at, piece, n) &&
+             EVP_DigestUpdate(context, piece, n) == 1;
+    }
+    ok = ok && EVP_DigestFinal_ex(context, out, NULL) == 1;
+    EVP_MD_CTX_free(context);
+    return ok;
 }
 
 void digest_hmac(enum digest d, const void *key, size_t key_size,

@@ -28,7 +28,7 @@ $(B)/curl/libcurl.a: make/curl.sh
 	@echo "  LIBS $(@D)"
 	$(Q)CC="$(CC)" ./make/curl.sh $(@D)
 # Takes the place of the object in libflotilla.a, which loads libcurl at run time.
-$(B)/portable/libcurl.o: base/env/store/libcurl.c $(B)/base/env/store/libcurl.o
+$(B)/portable/libcurl.o: base/env/http/libcurl.c $(B)/base/env/http/libcurl.o
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CFLAGS_ALL) -DLIBCURL_LINKED -c -o $@ $<
 # Stripped, because the symbols contain build paths.

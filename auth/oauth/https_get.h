@@ -3,7 +3,8 @@
 #ifndef AUTH_OAUTH_HTTPS_GET_H
 #define AUTH_OAUTH_HTTPS_GET_H
 
-#include "base/tls/env_tls.h"
+#include "base/env/env_http.h"
+#include "base/tls/tls.h"
 
 /* One request. The caller owns the struct, and keeps it alive until `cb` is
  * called. */
@@ -21,22 +22,11 @@ struct https_get {
     int status; /* HTTP status of the last response; 0: no response */
     /* private */
     struct env *env;
-    struct env_stream *stream;
+    struct env_http request;
     struct env_timer deadline;
-    struct env_write write;
-    struct env_tls *tls;
-    struct tls_context *context;
     char *url;
-    char *next_url; /* the redirect target, or NULL */
     int n_redirects;
-    uint64_t ends_ms;
-    char *request;
-    char *bytes;
-    size_t size, room, limit;
-    bool over, writing;
-    const void *data; /* the body to pass to `cb` */
-    size_t data_size;
-    char why[300];
+    const char *stopped; /* why the request was cancelled, or NULL */
 };
 /* Splits a URL into `address` ("host:port") and *path (the rest). False if it
  * is not an HTTP or HTTPS URL. */
@@ -45,9 +35,8 @@ bool https_url_read(const char *url, char *address, size_t address_size,
 bool https_url_is_plain(const char *url);
 /* Fetches at most `limit` bytes within LIMIT_HTTPS_MS. https_url_read must have
  * accepted `url`. `context` may be NULL for an http:// URL. */
-void https_get_begin(struct https_get *get, struct env_tls *tls,
-                     struct tls_context *context, const char *url,
-                     size_t limit);
+void https_get_begin(struct https_get *get, struct tls_context *context,
+                     const char *url, size_t limit);
 /* Cancels the request. `cb` is still called later. Idempotent. */
 void https_get_stop(struct https_get *get);
 

@@ -57,9 +57,7 @@ struct set {
 };
 
 struct jwks {
-    struct env *env;     /* NULL until polling starts */
-    struct env_tls *tls; /* NULL: no key set is fetched over HTTP(S) */
-    bool tls_closing;
+    struct env *env; /* NULL until polling starts */
     int n_getting;
     struct env_timer timer;
     struct env_work work;
@@ -110,9 +108,6 @@ void jwks_free(struct jwks *all)
         jws_slot_free(all->list[i].slot);
         tls_context_free(all->list[i].context);
         mem_free(all->list[i].came);
-    }
-    if (all->tls != NULL) {
-        env_tls_free(all->tls);
     }
     mem_free(all);
 }
@@ -407,8 +402,7 @@ static void fetch(struct jwks *all)
             all->n_getting++;
             set->get = (struct https_get){
                 .cb = on_fetched, .arg = set, .env = all->env};
-            https_get_begin(&set->get, all->tls, set->context, set->url,
-                            LIMIT_JWS_SET);
+            https_get_begin(&set->get, set->context, set->url, LIMIT_JWS_SET);
         }
     }
 }
@@ -436,23 +430,12 @@ static void finish(struct env_deferred *d)
     all->closed(all->closed_arg); /* may free `all` */
 }
 
-static void tls_closed(void *arg)
-{
-    struct jwks *all = arg;
-    env_defer(all->env, &all->finish);
-}
-
 static void continue_close(struct jwks *all)
 {
     if (all->under_way || all->n_getting > 0) {
         return;
     }
-    if (all->tls == NULL) {
-        env_defer(all->env, &all->finish);
-    } else if (!all->tls_closing) {
-        all->tls_closing = true;
-        env_tls_close(all->tls, tls_closed, all);
-    }
+    env_defer(all->env, &all->finish);
 }
 
 void jwks_begin(struct jwks *all, struct env *env)
@@ -461,11 +444,6 @@ void jwks_begin(struct jwks *all, struct env *env)
     all->finish = (struct env_deferred){.cb = finish, .arg = all};
     env_timer_init(env, &all->timer, poll_begin, all);
     env_timer_init(env, &all->await_timer, await_timed_out, all);
-    for (int i = 0; i < all->n; i++) {
-        if (all->list[i].file == NULL && all->tls == NULL) {
-            all->tls = env_tls_new(env);
-        }
-    }
     if (all->n > 0) {
         env_timer_start(&all->timer, 0);
     }

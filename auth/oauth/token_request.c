@@ -61,7 +61,7 @@ static const char *form_encode(struct arena *arena, const char *text)
 
 void token_request_begin(struct token_request *request,
                          const struct token_endpoint *endpoint, struct env *env,
-                         struct env_tls *tls, struct tls_context *context)
+                         struct tls_context *context)
 {
     struct arena *a = &request->arena;
     const char *pair =
@@ -76,6 +76,5 @@ void token_request_begin(struct token_request *request,
         .form = arena_printf(a, "grant_type=client_credentials%s%s",
                              endpoint->scope[0] != '\0' ? "&scope=" : "",
                              form_encode(a, endpoint->scope))};
-    https_get_begin(&request->http, tls, context, endpoint->url,
-                    OAUTH_TOKEN_MAX);
+    https_get_begin(&request->http, context, endpoint->url, OAUTH_TOKEN_MAX);
 }

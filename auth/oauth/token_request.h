@@ -25,6 +25,6 @@ struct token_request {
 };
 void token_request_begin(struct token_request *request,
                          const struct token_endpoint *endpoint, struct env *env,
-                         struct env_tls *tls, struct tls_context *context);
+                         struct tls_context *context);
 
 #endif

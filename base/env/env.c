@@ -641,3 +641,17 @@ void env_stream_move(struct env_stream *stream, struct env *to,
 {
     stream->impl->move(stream, to, accept, arg);
 }
+
+/* ---- HTTP ---------------------------------------------------------------- */
+void env_http_send(struct env *env, struct env_http *request)
+{
+    request->env = env;
+    env->ops->http_send(request);
+}
+
+void env_http_cancel(struct env_http *request)
+{
+    if (request->impl != NULL) {
+        request->env->ops->http_cancel(request);
+    }
+}

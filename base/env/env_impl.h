@@ -4,6 +4,7 @@
 #define BASE_ENV_ENV_IMPL_H
 
 #include "base/env/env.h"
+#include "base/env/env_http.h"
 #include "base/limits.h"
 #include "base/prng.h"
 
@@ -71,6 +72,9 @@ struct env_ops {
     void (*listener_yield)(struct env_listener *listener);
     bool (*is_crowded)(const struct env *env);
     void (*listener_close)(struct env_listener *listener);
+
+    void (*http_send)(struct env_http *request);
+    void (*http_cancel)(struct env_http *request);
 };
 
 /* What a stream does is its own, not the environment's: one that wraps another

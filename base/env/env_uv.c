@@ -461,4 +461,6 @@ const struct env_ops env_uv_ops = {
     .listener_yield = uv_listener_yield,
     .is_crowded = uv_is_crowded,
     .listener_close = uv_listener_close,
+    .http_send = uv_http_send,
+    .http_cancel = uv_http_cancel,
 };

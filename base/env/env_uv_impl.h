@@ -169,4 +169,8 @@ void uv_listener_close(struct env_listener *listener);
 /* Closes all of them. */
 void uv_listeners_end(struct uv_env *env);
 
+/* env_uv_http.c */
+void uv_http_send(struct env_http *request);
+void uv_http_cancel(struct env_http *request);
+
 #endif

@@ -60,3 +60,8 @@ struct tls_context *tls_context_adopt(SSL_CTX *ctx, bool any_host)
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION);
     return c;
 }
+
+struct x509_store_st *tls_context_trust(const struct tls_context *context)
+{
+    return SSL_CTX_get_cert_store(context->ctx);
+}

@@ -19,4 +19,7 @@ MUST_USE enum err tls_store_export(const struct tls_store *store,
 struct ssl_ctx_st;
 struct tls_context *tls_context_adopt(struct ssl_ctx_st *ctx, bool any_host);
 
+/* The trusted certificates of a context, for env_http. */
+struct x509_store_st *tls_context_trust(const struct tls_context *context);
+
 #endif

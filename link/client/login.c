@@ -255,7 +255,7 @@ static void begin_oauth(struct source_connection *c)
         c->login.awaits_token = true;
         c->login.token = (struct token_request){.cb = on_token, .arg = c};
         token_request_begin(&c->login.token, &client->settings->oauth,
-                            pool->env, pool->tls, client->tls.token_context);
+                            pool->env, client->tls.token_context);
     }
 }
 

@@ -1,6 +1,6 @@
 /* Fuzzes what is parsed before a client is authenticated. The input begins with
  * a u8 target: 0 a TLS connection, 1 SASL messages, 2 a keystore, 3 a JAAS
- * line, 4 a token's claims, 5 a key set, 6 an HTTP response. Then comes a u8
+ * line, 4 a token's claims, 5 or 6 a key set. Then comes a u8
  * kind of mechanism or store, and for targets 0 and 1, pieces of a u16 size and
  * bytes. */
 #include <openssl/ssl.h>
@@ -10,7 +10,6 @@
 #include "base/mem.h"
 #include "base/tls/tls_session.h"
 #include "auth/settings/jaas.h"
-#include "auth/oauth/http_response.h"
 #include "auth/oauth/jwt.h"
 #include "auth/sasl.h"
 #include "tests/fuzz/fuzz.h"
@@ -187,20 +186,6 @@ static void read_keys(const struct fuzz_in *in)
     free(exact);
 }
 
-static void read_response(const struct fuzz_in *in, uint64_t kind)
-{
-    struct http_response a;
-    uint8_t *exact = fuzz_copy(in->p, in->left);
-    enum http_progress p =
-        http_response_read((const char *)exact, in->left, (kind & 1) != 0, &a);
-    FUZZ_CHECK(p != HTTP_WHOLE || (a.status >= 200 && a.body.size <= in->left));
-    FUZZ_CHECK(p != HTTP_MORE || (kind & 1) == 0);
-    if (p == HTTP_WHOLE) {
-        buffer_free(&a.body);
-    }
-    free(exact);
-}
-
 /* ---- files --------------------------------------------------------------- */
 static void read_store(const struct fuzz_in *in, uint64_t kind)
 {
@@ -265,11 +250,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         case 4:
             read_claims(&in, kind);
             break;
-        case 5:
-            read_keys(&in);
-            break;
         default:
-            read_response(&in, kind);
+            read_keys(&in);
             break;
     }
     return 0;
@@ -323,9 +305,6 @@ void fuzz_seeds(void)
     static const char claims[] =
         "{\"sub\":\"alice\",\"iat\":1800000000,\"exp\":1900000600,"
         "\"nbf\":1,\"aud\":[\"a\"],\"iss\":\"a, b\",\"scope\":\"x\"}";
-    static const char answer[] =
-        "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 9\r\n"
-        "Transfer-Encoding: chunked\r\n\r\n3;x\r\nabc\r\n0\r\n\r\n";
     struct buffer b = {0}, store = {0};
     struct tls_pair own = tls_pair_new("own", NULL, NOW_MS, 9);
     seed_hello(&b, "hello-1.2", TLS1_2_VERSION);
@@ -362,9 +341,6 @@ void fuzz_seeds(void)
     begin(&b, 4, 3);
     buffer_append(&b, claims, sizeof claims - 1);
     fuzz_seed("claims", b.data, b.size);
-    begin(&b, 6, 0);
-    buffer_append(&b, answer, sizeof answer - 1);
-    fuzz_seed("answer", b.data, b.size);
     begin(&b, 5, 0);
     buffer_clear(&store);
     static const char *const algorithms[] = {"RS256", "ES512", "EdDSA"};

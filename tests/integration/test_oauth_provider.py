@@ -33,7 +33,7 @@ def trusting(store):
     return f'ssl.truststore.location="{store}" ssl.truststore.password="{STORE_PASSWORD}"'
 
 
-def start(containers, url, truststore):
+def start(containers, url, truststore, **environment):
     containers.start(
         1,
         KAFKA_LISTENERS=f"SASL_PLAINTEXT://{containers.address(1)}",
@@ -41,6 +41,7 @@ def start(containers, url, truststore):
         KAFKA_SASL_ENABLED_MECHANISMS="OAUTHBEARER",
         KAFKA_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL=url,
         KAFKA_OAUTHBEARER_SASL_JAAS_CONFIG=f"{MODULE} {trusting(truststore)};",
+        **environment,
     )
 
 
@@ -89,7 +90,7 @@ def test_media_type_redirects_and_padding(containers, provider, ca):
     provider.redirects = {"/a": provider.url + "/b", "/b": "/realm/c?x=/", "/realm/c?x=/": "keys"}
     key = provider.keys["keys"][0]
     key["n"] = key["n"].replace("-", "+").replace("_", "/") + "=="
-    start(containers, provider.url + "/a", ca.pem)
+    start(containers, provider.url + "/a", ca.pem, https_proxy="http://127.0.0.1:1")  # is ignored
     wait_for_keys(containers)
 
     assert try_login(containers, provider) == "accepted"
@@ -103,6 +104,18 @@ def test_redirects_that_are_not_followed(containers, provider, plain_provider, c
 
     containers.wait_log(1, problem)
     assert not plain_provider.requested.is_set()
+
+
+@pytest.mark.parametrize("wrong", ["host", "issuer"])
+def test_an_impostor_gets_no_request(containers, provider, ca, tmp_path, wrong):
+    url = provider.url.replace("127.0.0.1", "localhost") if wrong == "host" else provider.url
+    trusted = ca if wrong == "host" else Authority(tmp_path, "other")
+    # The system's certificates do not add to a configured truststore.
+    start(containers, url + "/realm/keys", trusted.pem, SSL_CERT_FILE=str(ca.pem))
+
+    containers.wait_log(1, "cannot be fetched")
+    assert "certificate" in containers.log(1)
+    assert not provider.requested.is_set()
 
 
 def token_client(tmp_path, url, options=""):

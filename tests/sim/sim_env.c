@@ -16,6 +16,7 @@
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "jepsen/support/random.h"
+#include "tests/sim/sim_http.h"
 #include "tests/sim/sim_impl.h"
 
 #define WALL_BASE_MS INT64_C(1700000000000) /* of the virtual clock's zero */
@@ -528,6 +529,8 @@ static const struct env_ops sim_ops = {
     .stream_connect = sim_stream_connect,
     .listen = sim_listen,
     .listener_close = sim_listener_close,
+    .http_send = sim_http_send,
+    .http_cancel = sim_http_cancel,
 };
 
 /* ---- nodes --------------------------------------------------------------- */

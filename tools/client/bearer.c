@@ -6,12 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/socket.h>
 
 #include "auth/oauth/token_request.h"
 #include "base/buffer.h"
 #include "base/digest.h"
-#include "base/env/env_lookup.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "auth/settings/security.h"
@@ -79,7 +77,6 @@ static void on_token(struct token_request *request, const char *token,
 static void request_token(const struct cli *cli, const char *url,
                           struct fetch *f)
 {
-    static struct env_tls *tls;
     char address[LIMIT_ADDRESS];
     const char *path;
     struct token_request request = {.cb = on_token, .arg = f};
@@ -100,11 +97,7 @@ static void request_token(const struct cli *cli, const char *url,
                 "warning: " URL
                 " uses http://, so the client secret is sent unencrypted.\n");
     }
-    tls = tls != NULL ? tls : env_tls_new(loop_env());
-    /* The address family that is set for brokers does not apply to the token
-     * provider. */
-    env_lookup_set_family(AF_UNSPEC);
-    token_request_begin(&request, &endpoint, loop_env(), tls, context);
+    token_request_begin(&request, &endpoint, loop_env(), context);
     env_timer_start(&request.http.deadline, (uint64_t)client_patience_ms(cli));
     loop_run_until(&f->done);
     tls_context_free(context);

@@ -4,8 +4,9 @@
 #define BASE_ENV_STORE_S3_CREDENTIALS_H
 
 #include "base/arena.h"
-#include "base/env/store/http_client.h"
+#include "base/env/http/http_client.h"
 #include "base/env/store/store_open.h"
+#include "base/env/store/store_threads.h"
 
 struct s3_key {
     const char *id, *secret;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/env/store/s3_parse.h"
+#include "base/env/store/store_threads.h"
 
 static const struct known_error {
     const char *code;
@@ -40,12 +41,12 @@ void s3_fail_transport(const struct s3_address *address,
                        const struct http_exchange *x)
 {
     if (x->untrusted) {
-        store_job_fail(x->job, OBJECT_REJECTED,
+        store_job_fail(x->arg, OBJECT_REJECTED,
                        "Cannot verify the certificate of %s (%.150s): check "
                        "tier.s3.ca.file.",
                        address->origin, x->error);
     } else {
-        store_job_fail(x->job, OBJECT_UNAVAILABLE,
+        store_job_fail(x->arg, OBJECT_UNAVAILABLE,
                        "A request to %s failed (%s): check tier.s3.endpoint "
                        "and the network.",
                        address->origin, x->error);
@@ -61,6 +62,7 @@ static struct known_error explain(struct arena *arena,
             return known_errors[i];
         }
     }
+    const struct store_job *job = x->arg;
     struct known_error error = {code, OBJECT_UNAVAILABLE, NULL};
     if (x->status / 100 == 2 && code[0] == '\0') {
         error.advice =
@@ -75,7 +77,7 @@ static struct known_error explain(struct arena *arena,
         error.advice =
             x->status == 403
                 ? arena_printf(arena, "check that the credentials allow %s",
-                               permissions[x->job->op])
+                               permissions[job->op])
                 : "check tier.s3.endpoint and the bucket's settings";
     }
     return error;
@@ -84,7 +86,7 @@ static struct known_error explain(struct arena *arena,
 void s3_fail_response(struct arena *arena, const struct s3_address *address,
                       const struct http_exchange *x)
 {
-    struct store_job *job = x->job;
+    struct store_job *job = x->arg;
     const char *code = s3_parse_error_code(arena, &x->body);
     const char *region = x->bucket_region[0] != '\0'
                              ? x->bucket_region

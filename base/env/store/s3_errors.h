@@ -3,10 +3,11 @@
 #ifndef BASE_ENV_STORE_S3_ERRORS_H
 #define BASE_ENV_STORE_S3_ERRORS_H
 
-#include "base/env/store/http_client.h"
+#include "base/env/http/http_client.h"
 #include "base/env/store/s3_address.h"
 
-/* Fail the exchange's job, after no response and after an unwanted response. */
+/* Fail the store_job in x->arg, after no response and after an unwanted
+ * response. */
 void s3_fail_transport(const struct s3_address *address,
                        const struct http_exchange *x);
 void s3_fail_response(struct arena *arena, const struct s3_address *address,

@@ -1,14 +1,13 @@
 #include "base/env/store/s3_store.h"
 
 #include <inttypes.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/assert.h"
-#include "base/digest.h"
+#include "base/digest_stream.h"
 #include "base/env/store/s3_credentials.h"
 #include "base/env/store/s3_errors.h"
 #include "base/env/store/s3_parse.h"
@@ -16,7 +15,6 @@
 #include "base/mem.h"
 
 #define HEADERS_MAX 10
-#define HASH_PIECE_BYTES 32768
 #define MD5_BYTES 16
 
 struct s3_store {
@@ -37,20 +35,14 @@ struct call {
 };
 
 /* ---- the request --------------------------------------------------------- */
-static bool hash_body(struct store_job *job, const EVP_MD *type, uint8_t *out)
+static bool read_body(void *job, size_t at, void *out, size_t n)
 {
-    uint8_t piece[HASH_PIECE_BYTES];
-    size_t size = job->op == OBJECT_PUT ? job->length : 0;
-    EVP_MD_CTX *context = EVP_MD_CTX_new();
-    bool ok = context != NULL && EVP_DigestInit_ex(context, type, NULL) == 1;
-    for (size_t at = 0; ok && at < size; at += sizeof piece) {
-        size_t n = size - at < sizeof piece ? size - at : sizeof piece;
-        ok = store_job_read_body(job, at, piece, n) &&
-             EVP_DigestUpdate(context, piece, n) == 1;
-    }
-    ok = ok && EVP_DigestFinal_ex(context, out, NULL) == 1;
-    EVP_MD_CTX_free(context);
-    return ok;
+    return store_job_read_body(job, at, out, n);
+}
+
+static size_t body_size(const struct store_job *job)
+{
+    return job->op == OBJECT_PUT ? job->length : 0;
 }
 
 static void add_header(struct call *c, const char *name, const char *value)
@@ -75,7 +67,8 @@ static void add_signed_headers(struct call *c,
     uint8_t md5[MD5_BYTES];
     char md5_text[BASE64_SIZE(MD5_BYTES)];
     /* Some servers check only the MD5. OpenSSL has none in FIPS mode. */
-    if (job->op == OBJECT_PUT && hash_body(job, EVP_md5(), md5)) {
+    if (job->op == OBJECT_PUT &&
+        digest_stream("MD5", read_body, job, job->length, md5)) {
         base64_write(md5, sizeof md5, md5_text);
         add_header(c, "content-md5", md5_text);
     }
@@ -113,6 +106,16 @@ static const char *list_query(struct call *c)
                               query);
 }
 
+static bool is_wanted(void *job)
+{
+    return store_job_is_wanted(job);
+}
+
+static bool deliver(void *job, const void *data, size_t n)
+{
+    return store_job_deliver(job, data, n);
+}
+
 static bool build_request(struct call *c, const struct s3_key *key)
 {
     static const char *const methods[] = {[OBJECT_PUT] = "PUT",
@@ -122,7 +125,7 @@ static bool build_request(struct call *c, const struct s3_key *key)
                                           [OBJECT_COPY] = "PUT"};
     bool lists = c->job->op == OBJECT_LIST;
     uint8_t hash[SIGV4_HASH_BYTES];
-    if (!hash_body(c->job, EVP_sha256(), hash)) {
+    if (!digest_stream("SHA256", read_body, c->job, body_size(c->job), hash)) {
         return store_job_fail(c->job, OBJECT_UNAVAILABLE,
                               "Cannot compute the SHA-256 of an object.");
     }
@@ -148,8 +151,13 @@ static bool build_request(struct call *c, const struct s3_key *key)
         .url = arena_printf(c->arena, "%s%s%s%s", c->address->origin,
                             request.path, lists ? "?" : "", request.query),
         .headers = c->headers,
-        .job = c->job};
-    return store_job_is_wanted(c->job);
+        .arg = c->job,
+        .is_wanted = is_wanted,
+        .send = read_body,
+        .send_size = body_size(c->job),
+        .deliver = c->job->op == OBJECT_GET ? deliver : NULL,
+        .deliver_max = c->job->length};
+    return true;
 }
 
 /* ---- the response -------------------------------------------------------- */

@@ -1,7 +1,6 @@
 #include "base/env/store/store_threads.h"
 
 #include <inttypes.h>
-#include <openssl/crypto.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -12,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/tls/library/tls_library.h"
 
 #define IDLE_SECONDS 20 /* an idle thread exits after this time */
 #define CLOSE_SECONDS 1 /* closing waits this long for threads that hang */
@@ -300,7 +300,7 @@ static void *thread_main(void *arg)
         release(task);
         pthread_mutex_lock(&store->mutex);
     }
-    OPENSSL_thread_stop(); /* later, it could race with the cleanup at exit */
+    tls_library_leave_thread();
     store->n_threads--;
     pthread_cond_signal(&store->exited);
     leave(store);

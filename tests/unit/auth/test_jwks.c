@@ -1,5 +1,4 @@
-/* Fetching JWK sets over simulated HTTPS from a provider that is down, slow or
- * an impostor, and parsing HTTP responses. */
+/* Fetching JWK sets from a simulated provider that is down or slow. */
 #include <check.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,105 +6,51 @@
 #include "base/digest.h"
 #include "base/limits.h"
 #include "base/log/log.h"
-#include "base/mem.h"
-#include "auth/oauth/http_response.h"
 #include "auth/oauth/https_get.h"
 #include "auth/oauth/jwks.h"
 #include "tests/sim/sim_env.h"
+#include "tests/sim/sim_http.h"
 #include "tests/unit/support/jwt_maker.h"
 #include "tests/unit/support/tls_keys.h"
 
 #define URL "https://provider:8443/realms/a/keys?x=1"
 
 static struct sim *sim;
-static struct sim_node *provider, *broker;
-static struct tls_pair authority, own;
-static struct tls_context *context;
-static struct env_tls *all;
+static struct sim_node *broker;
+static struct tls_pair authority;
 static struct jwt_key key;
 
 /* ---- a provider ---------------------------------------------------------- */
-static char request[1000];
-static char answer[4000]; /* "": no response */
+static struct env_http_response answer; /* zeroed: no response */
 static int n_asked;
 
-struct visit {
-    struct env_write write;
-    size_t size;
-};
-
-static struct iovec visit_alloc(struct env_stream *stream)
+static const struct env_http_response *serve(const struct env_http *request)
 {
-    struct visit *v = env_stream_arg(stream);
-    return (struct iovec){request + v->size, sizeof request - 1 - v->size};
-}
-
-static void written(struct env_write *write, enum err status)
-{
-    (void)status;
-    env_stream_close(write->arg);
-}
-
-static void visit_read(struct env_stream *stream, size_t size, enum err status)
-{
-    struct visit *v = env_stream_arg(stream);
-    if (status != ERR_OK) {
-        env_stream_close(stream);
-        return;
+    static const struct env_http_response unreachable = {.failure =
+                                                             "no such host"};
+    ck_assert(request->trust != NULL && request->form == NULL);
+    if (strcmp(request->url, URL) != 0) {
+        return &unreachable;
     }
-    v->size += size;
-    request[v->size] = '\0';
-    if (strstr(request, "\r\n\r\n") != NULL) {
-        n_asked++;
-        const struct iovec iov = {answer, strlen(answer)};
-        v->write = (struct env_write){.cb = written, .arg = stream};
-        if (answer[0] != '\0') {
-            env_stream_write(stream, &v->write, &iov, 1);
-        }
-    }
+    n_asked++;
+    return answer.status != 0 || answer.failure != NULL ? &answer : NULL;
 }
 
-static void visit_closed(struct env_stream *stream)
-{
-    mem_free(env_stream_arg(stream));
-}
-
-static const struct env_stream_ops visit_ops = {
-    .alloc = visit_alloc, .read = visit_read, .closed = visit_closed};
-
-static void on_shaken(void *arg, struct env_stream *stream, const char *why)
-{
-    (void)arg, (void)why;
-    if (stream != NULL) {
-        env_stream_start(stream, &visit_ops, mem_zalloc(sizeof(struct visit)));
-    }
-}
-
-static void on_accepted(void *arg, struct env_stream *stream)
-{
-    (void)arg;
-    env_tls_accept(all, stream, context, on_shaken, NULL);
-}
-
-static void boot_provider(struct env *env, void *arg)
-{
-    struct env_listener *listener;
-    (void)arg;
-    all = env_tls_new(env);
-    ck_assert_int_eq(
-        env_listen(env, "0.0.0.0:8443", on_accepted, NULL, &listener), ERR_OK);
-}
+static const struct env_http_response failures[] = {
+    {.status = 503},
+    {.status = 200, .body = "{}", .size = 2},
+    {.status = 302, .location = "https://a/"},
+    {.failure = "not HTTP"},
+    {0}};
 
 static void publish(const struct jwt_key *k)
 {
+    static char body[4000];
     struct buffer b = {0};
     jwt_put_keys(&b, k, 1);
-    size_t half = b.size / 2;
-    snprintf(answer, sizeof answer,
-             "HTTP/1.1 200 OK\r\ntransfer-encoding: Chunked\r\n\r\n"
-             "%zx;x=y\r\n%.*s\r\n%zX\r\n%s\r\n0\r\n\r\n",
-             half, (int)half, (const char *)b.data, b.size - half,
-             (const char *)b.data + half);
+    memcpy(body, b.data, b.size);
+    answer =
+        (struct env_http_response){.status = 200, .body = body, .size = b.size};
     buffer_free(&b);
 }
 
@@ -127,6 +72,7 @@ static void boot_broker(struct env *env, void *arg)
     struct buffer b = {0};
     char why[700] = "";
     (void)arg;
+    authority = tls_pair_new("authority", NULL, env_wall_ms(env), 9);
     tls_put_certificate(&b, &authority);
     ck_assert_int_eq(env_file_write_whole(env, "/trust", b.data, b.size),
                      ERR_OK);
@@ -176,29 +122,13 @@ static bool accepts(const struct jwt_key *k)
     return right;
 }
 
-static void begin(const char *host)
+static void begin(void)
 {
-    char why[300];
-    struct buffer b = {0};
     n_asked = 0;
     closed = false;
     sim = sim_new(1);
-    provider = sim_node_add(sim, "provider", 1);
     broker = sim_node_add(sim, "broker", 1);
-    sim_node_start(provider, boot_provider, NULL);
-    sim_run_for(sim, SIM_MS);
-    int64_t now = env_wall_ms(sim_env(provider, 0));
-    authority = tls_pair_new("authority", NULL, now, 9);
-    own = tls_pair_used("provider", host, NULL, &authority, now, 9);
-    tls_put_certificate(&b, &own);
-    tls_put_key(&b, &own, NULL);
-    const struct tls_options o = {
-        .chain = {.name = "own", .data = b.data, .size = b.size},
-        .v1_2 = true,
-        .v1_3 = true,
-        .ciphers = ""};
-    ck_assert_int_eq(tls_context_new(&o, &context, why, sizeof why), ERR_OK);
-    buffer_free(&b);
+    sim_http_server = serve;
     key = jwt_key_new("ES256", "one");
     publish(&key);
     config = broker_config_new();
@@ -211,38 +141,22 @@ static void begin(const char *host)
     sim_node_start(broker, boot_broker, NULL);
 }
 
-static void call_leave(struct env *env, void *arg)
-{
-    (void)env, (void)arg;
-    env_tls_close(all, on_closed, NULL);
-}
-
 static void finish(void)
 {
     sim_node_call(broker, 0, call_close, NULL);
     ck_assert(sim_run_while_not(sim, is_closed, NULL, 5 * SIM_S));
     jwks_free(jwks);
-    closed = false;
-    sim_node_call(provider, 0, call_leave, NULL);
-    ck_assert(sim_run_while_not(sim, is_closed, NULL, 20 * SIM_S));
-    env_tls_free(all);
     sim_free(sim);
-    tls_context_free(context);
     broker_config_free(config);
     tls_pair_free(&authority);
-    tls_pair_free(&own);
     jwt_key_free(&key);
 }
 
 START_TEST(test_fetched)
 {
-    begin("DNS:provider");
+    begin();
     sim_run_for(sim, 3 * SIM_S);
     ck_assert_int_eq(n_asked, 1);
-    ck_assert_ptr_eq(strstr(request,
-                            "GET /realms/a/keys?x=1 HTTP/1.1\r\n"
-                            "Host: provider:8443\r\n"),
-                     request);
     ck_assert(accepts(&key));
     /* A new key is accepted after the refresh interval. */
     struct jwt_key next = jwt_key_new("ES256", "two");
@@ -265,14 +179,10 @@ END_TEST
 /* A failing provider's responses leave the keys unchanged. */
 START_TEST(test_fetched__in_vain)
 {
-    static const char *const answers[] = {
-        "HTTP/1.1 503 No\r\n\r\n",
-        "HTTP/1.1 302 X\r\nLocation: https://a/\r\n\r\n",
-        "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}", "nonsense\r\n", ""};
-    begin("DNS:provider");
+    begin();
     sim_run_for(sim, 3 * SIM_S);
-    for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {
-        snprintf(answer, sizeof answer, "%s", answers[i]);
+    for (size_t i = 0; i < sizeof failures / sizeof *failures; i++) {
+        answer = failures[i];
         int before = n_asked;
         sim_run_for(sim, 80 * SIM_S);
         ck_assert_int_gt(n_asked, before);
@@ -293,13 +203,11 @@ static void count_errors(void *n, enum log_level level, const char *component,
 START_TEST(test_fetched__trouble_is_told_once)
 {
     static int n;
-    begin("DNS:provider");
+    begin();
     log_set_sink(count_errors, &n);
     sim_run_for(sim, 3 * SIM_S);
     for (int k = 0; k < 2; k++) { /* two kinds of failure, in turn */
-        snprintf(answer, sizeof answer, "%s",
-                 _i == k ? "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
-                         : "HTTP/1.1 503 No\r\n\r\n");
+        answer = failures[_i == k];
         sim_run_for(sim, 120 * SIM_S);
         ck_assert_int_eq(n, k + 1);
     }
@@ -307,75 +215,7 @@ START_TEST(test_fetched__trouble_is_told_once)
 }
 END_TEST
 
-START_TEST(test_fetched__from_somebody_else)
-{
-    begin("DNS:other");
-    sim_run_for(sim, 30 * SIM_S);
-    ck_assert_int_eq(n_asked, 0);
-    ck_assert(!accepts(&key));
-    finish();
-}
-END_TEST
-
-/* ---- responses and URLs -------------------------------------------------- */
-static const char *body(const char *text, bool ended)
-{
-    static char out[100];
-    struct http_response a;
-    size_t size = strlen(text);
-    char *exact = mem_alloc(size + 1);
-    memcpy(exact, text, size);
-    enum http_progress p = http_response_read(exact, size, ended, &a);
-    mem_free(exact);
-    if (p != HTTP_WHOLE) {
-        return p == HTTP_MORE ? "more" : "wrong";
-    }
-    snprintf(out, sizeof out, "%d %.*s", a.status, (int)a.body.size,
-             a.body.size == 0 ? "" : (const char *)a.body.data);
-    buffer_free(&a.body);
-    return out;
-}
-
-#define OK "HTTP/1.1 200 OK\r\n"
-
-START_TEST(test_answers)
-{
-    static const struct {
-        const char *text;
-        const char *open, *ended;
-    } cases[] = {
-        {"", "more", "wrong"},
-        {"HTTP/1.1 200", "more", "wrong"},
-        {OK, "more", "wrong"},
-        {OK "\r\n", "more", "200 "},
-        {OK "\r\nabc", "more", "200 abc"},
-        {"HTTP/1.0 200 OK\n\nabc", "more", "200 abc"},
-        {OK "content-length:  3 \r\n\r\nabc", "200 abc", "200 abc"},
-        {OK "Content-Length: 3\r\n\r\nab", "more", "wrong"},
-        {OK "Content-Length: 3\r\n\r\nabcd", "200 abc", "200 abc"},
-        {OK "Content-Length: x\r\n\r\nabcd", "wrong", "wrong"},
-        {OK "Content-Length: 3x\r\n\r\nabcd", "wrong", "wrong"},
-        {OK "Content-Length: 99999999999999999999\r\n\r\n", "wrong", "wrong"},
-        {OK "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n1 ;x\r\nc\r\n0\r\n",
-         "200 abc", "200 abc"},
-        {OK "Transfer-Encoding: chunked\r\n\r\n2\r\nab\r\n", "more", "wrong"},
-        {OK "Transfer-Encoding: chunked\r\n\r\n2\r\nabc\r\n0\r\n", "wrong",
-         "wrong"},
-        {OK "Transfer-Encoding: chunked\r\n\r\n\r\n", "wrong", "wrong"},
-        {OK "Transfer-Encoding: gzip\r\n\r\nabc", "wrong", "wrong"},
-        {"HTTP/1.1 100 Continue\r\n\r\n" OK "Content-Length: 1\r\n\r\na",
-         "200 a", "200 a"},
-        {"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n", "404 ", "404 "},
-        {"HTTP/2 200\r\n\r\n", "wrong", "wrong"},
-        {"SSH-2.0-OpenSSH_9.2\r\n", "wrong", "wrong"},
-    };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        ck_assert_str_eq(body(cases[i].text, false), cases[i].open);
-        ck_assert_str_eq(body(cases[i].text, true), cases[i].ended);
-    }
-}
-END_TEST
-
+/* ---- URLs ---------------------------------------------------------------- */
 static const char *address(const char *url)
 {
     static char out[LIMIT_ADDRESS + 100], host[LIMIT_ADDRESS];
@@ -413,8 +253,6 @@ int main(void)
     tcase_add_test(t, test_fetched);
     tcase_add_test(t, test_fetched__in_vain);
     tcase_add_loop_test(t, test_fetched__trouble_is_told_once, 0, 2);
-    tcase_add_test(t, test_fetched__from_somebody_else);
-    tcase_add_test(t, test_answers);
     tcase_add_test(t, test_urls);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);

@@ -33,9 +33,7 @@ END_TEST
 START_TEST(test_console__lookups_are_bounded_and_do_not_delay_a_stop)
 {
     begin(_i, 1, "console.schema.registry.url=http://registry:80\n");
-    struct sim_node *registry = sim_node_add(sim, "registry", 1);
-    sim_node_start(registry, NULL, NULL);
-    sim_net_cut_both(sim, registry, brokers[0].node);
+    /* Without a sim_http_server, the registry never responds. */
     for (int i = 0; i < LIMIT_SCHEMA_LOOKUPS; i++) {
         send_to(0, "GET /v1/schemas/ids/1 HTTP/1.0\r\n\r\n");
     }

@@ -1,16 +1,19 @@
-#include "base/env/store/http_client.h"
+#include "base/env/http/http_client.h"
 
 #include <pthread.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
 
-#include "base/assert.h"
-#include "base/env/store/libcurl.h"
+#include "base/env/http/libcurl.h"
 #include "base/mem.h"
+#include "base/tls/library/tls_library.h"
 
 #define TRANSFER_BUFFER_BYTES (128L << 10)
 #define CONNECT_TIMEOUT_MS 10000L
+#define POLL_MS 100 /* how often is_wanted is called while nothing happens */
+#define IDLE_CONNECTIONS_MAX 48
+#define DEFAULT_LIMIT ((size_t)4 << 20)
 /* A larger body waits for "100 Continue", so that a rejection is not lost. */
 #define EAGER_BODY_MAX ((size_t)1 << 20)
 
@@ -25,17 +28,18 @@ struct http_client {
     const struct libcurl *curl;
     char *ca_file;
     pthread_mutex_t mutex;
-    CURL *
-        idle[STORE_THREADS_MAX]; /* a stack, so that few connections are used */
+    /* A stack, so that few are in use. Each keeps its connection open. */
+    CURLM *idle[IDLE_CONNECTIONS_MAX];
     size_t n_idle;
 };
 
 struct transfer {
     const struct libcurl *curl;
+    CURLM *connection;
     CURL *handle;
     struct http_exchange *x;
     size_t sent;
-    bool satisfied; /* the response was ended because the job has its range */
+    bool satisfied; /* the response was ended at `deliver_max` */
 };
 
 struct http_client *http_client_new(const char *ca_file)
@@ -59,7 +63,7 @@ struct http_client *http_client_new(const char *ca_file)
 void http_client_free(struct http_client *client)
 {
     for (size_t i = 0; i < client->n_idle; i++) {
-        client->curl->easy_cleanup(client->idle[i]);
+        client->curl->multi_cleanup(client->idle[i]);
     }
     pthread_mutex_destroy(&client->mutex);
     mem_free(client->ca_file);
@@ -67,17 +71,12 @@ void http_client_free(struct http_client *client)
 }
 
 /* ---- libcurl's callbacks ------------------------------------------------- */
-static size_t body_size(const struct http_exchange *x)
-{
-    return x->job != NULL && x->job->op == OBJECT_PUT ? x->job->length : 0;
-}
-
 static size_t on_send(char *out, size_t size, size_t count, void *arg)
 {
     struct transfer *t = arg;
-    size_t left = body_size(t->x) - t->sent;
+    size_t left = t->x->send_size - t->sent;
     size_t n = size * count < left ? size * count : left;
-    if (n > 0 && !store_job_read_body(t->x->job, t->sent, out, n)) {
+    if (n > 0 && !t->x->send(t->x->arg, t->sent, out, n)) {
         return CURL_READFUNC_ABORT;
     }
     t->sent += n;
@@ -126,50 +125,76 @@ static size_t on_receive(char *data, size_t size, size_t count, void *arg)
     struct transfer *t = arg;
     struct http_exchange *x = t->x;
     size_t n = size * count;
-    if (x->job != NULL && x->job->op == OBJECT_GET && x->status / 100 == 2) {
-        size_t left = x->job->length - x->delivered;
+    if (x->deliver != NULL && x->status / 100 == 2) {
+        size_t left = x->deliver_max - x->delivered;
         t->satisfied = n > left;
         n = t->satisfied ? left : n;
         x->delivered += n;
-        return store_job_deliver(x->job, data, n) ? n : 0;
+        return x->deliver(x->arg, data, n) ? n : 0;
     }
-    if (x->body.size + n > HTTP_CLIENT_RESPONSE_MAX) {
+    if (x->body.size + n > (x->limit > 0 ? x->limit : DEFAULT_LIMIT)) {
         return 0;
     }
     buffer_append(&x->body, data, n);
     return n;
 }
 
-static int on_progress(void *job, curl_off_t to_receive, curl_off_t received,
-                       curl_off_t to_send, curl_off_t sent)
+static CURLcode on_tls_context(CURL *handle, void *context, void *trust)
 {
-    (void)to_receive, (void)received, (void)to_send, (void)sent;
-    return job != NULL && !store_job_is_wanted(job);
+    (void)handle;
+    return tls_trust_apply(trust, context) ? CURLE_OK : CURLE_OUT_OF_MEMORY;
 }
 
 /* ---- a request ----------------------------------------------------------- */
 #define SET(option, value) \
     t->curl->easy_setopt(t->handle, CURLOPT_##option, value)
 
-static void set_connection_options(const struct transfer *t,
-                                   const char *ca_file)
+static CURLcode set_connection_options(const struct transfer *t,
+                                       const char *ca_file)
 {
     SET(NOSIGNAL, 1L);
     SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     SET(CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
     SET(TIMEOUT_MS, t->x->timeout_ms);
-    SET(MAXCONNECTS, 1L);
     SET(BUFFERSIZE, TRANSFER_BUFFER_BYTES);
     SET(UPLOAD_BUFFERSIZE, TRANSFER_BUFFER_BYTES);
     SET(SUPPRESS_CONNECT_HEADERS, 1L);
-    if (ca_file != NULL) {
-        SET(CAINFO, ca_file);
-        SET(CAPATH, (char *)NULL);
-    }
     if (t->x->no_proxy) {
         SET(PROXY, "");
     }
+    SET(CAPATH, (char *)NULL);
+    if (t->x->trust == NULL) {
+        return SET(CAINFO, ca_file);
+    }
+    SET(CAINFO, (char *)NULL);
+    SET(SSL_CTX_DATA, t->x->trust);
+    return SET(SSL_CTX_FUNCTION, on_tls_context);
+}
+
+/* Like curl_easy_perform, which would notice a cancellation only after a
+ * second. */
+static CURLcode run_transfer(const struct transfer *t)
+{
+    const struct libcurl *curl = t->curl;
+    int running = 1, n_messages;
+    bool ok = curl->multi_add_handle(t->connection, t->handle) == CURLM_OK;
+    while (ok && running > 0) {
+        ok = curl->multi_poll(t->connection, NULL, 0, POLL_MS, NULL) ==
+                 CURLM_OK &&
+             (t->x->is_wanted == NULL || t->x->is_wanted(t->x->arg)) &&
+             curl->multi_perform(t->connection, &running) == CURLM_OK;
+    }
+    const CURLMsg *done = curl->multi_info_read(t->connection, &n_messages);
+    CURLcode code =
+        done != NULL ? done->data.result : CURLE_ABORTED_BY_CALLBACK;
+    char *location = NULL;
+    curl->easy_getinfo(t->handle, CURLINFO_REDIRECT_URL, &location);
+    if (location != NULL && strlen(location) < sizeof t->x->location) {
+        memcpy(t->x->location, location, strlen(location) + 1);
+    }
+    curl->multi_remove_handle(t->connection, t->handle);
+    return code;
 }
 
 static CURLcode perform(struct transfer *t)
@@ -177,7 +202,7 @@ static CURLcode perform(struct transfer *t)
     struct http_exchange *x = t->x;
     struct curl_slist *headers = t->curl->slist_append(
         NULL,
-        body_size(x) > EAGER_BODY_MAX ? "Expect: 100-continue" : "Expect:");
+        x->send_size > EAGER_BODY_MAX ? "Expect: 100-continue" : "Expect:");
     bool complete = headers != NULL;
     for (size_t i = 0; complete && x->headers != NULL && x->headers[i] != NULL;
          i++) {
@@ -192,41 +217,59 @@ static CURLcode perform(struct transfer *t)
     SET(HEADERDATA, t);
     SET(WRITEFUNCTION, on_receive);
     SET(WRITEDATA, t);
-    SET(XFERINFOFUNCTION, on_progress);
-    SET(XFERINFODATA, x->job);
-    SET(NOPROGRESS, 0L);
     if (x->form != NULL) {
         SET(POSTFIELDS, x->form);
     } else if (strcmp(x->method, "PUT") == 0) {
         SET(UPLOAD, 1L);
-        SET(INFILESIZE_LARGE, (curl_off_t)body_size(x));
+        SET(INFILESIZE_LARGE, (curl_off_t)x->send_size);
         SET(READFUNCTION, on_send);
         SET(READDATA, t);
         SET(SEEKFUNCTION, on_rewind);
         SET(SEEKDATA, t);
     }
-    CURLcode code =
-        complete ? t->curl->easy_perform(t->handle) : CURLE_OUT_OF_MEMORY;
-    t->curl->easy_reset(t->handle);
+    CURLcode code = complete ? run_transfer(t) : CURLE_OUT_OF_MEMORY;
     t->curl->slist_free_all(headers);
     return t->satisfied ? CURLE_OK : code;
 }
 
+static CURLM *take_connection(struct http_client *client)
+{
+    pthread_mutex_lock(&client->mutex);
+    CURLM *connection =
+        client->n_idle > 0 ? client->idle[--client->n_idle] : NULL;
+    pthread_mutex_unlock(&client->mutex);
+    return connection != NULL ? connection : client->curl->multi_init();
+}
+
+static void return_connection(struct http_client *client, CURLM *connection)
+{
+    pthread_mutex_lock(&client->mutex);
+    bool kept = client->n_idle < IDLE_CONNECTIONS_MAX;
+    if (kept) {
+        client->idle[client->n_idle++] = connection;
+    }
+    pthread_mutex_unlock(&client->mutex);
+    if (!kept) {
+        client->curl->multi_cleanup(connection);
+    }
+}
+
 bool http_client_send(struct http_client *client, struct http_exchange *x)
 {
-    struct transfer t = {.curl = client->curl, .x = x};
+    struct transfer t = {.curl = client->curl,
+                         .connection = take_connection(client),
+                         .handle = client->curl->easy_init(),
+                         .x = x};
     CURLcode code = CURLE_OUT_OF_MEMORY;
-    pthread_mutex_lock(&client->mutex);
-    t.handle = client->n_idle > 0 ? client->idle[--client->n_idle]
-                                  : t.curl->easy_init();
-    pthread_mutex_unlock(&client->mutex);
-    if (t.handle != NULL) {
-        set_connection_options(&t, client->ca_file);
+    if (t.connection != NULL && t.handle != NULL) {
+        code = set_connection_options(&t, client->ca_file);
+    }
+    if (code == CURLE_OK) {
         code = perform(&t);
-        pthread_mutex_lock(&client->mutex);
-        ASSERT(client->n_idle < STORE_THREADS_MAX);
-        client->idle[client->n_idle++] = t.handle;
-        pthread_mutex_unlock(&client->mutex);
+    }
+    t.curl->easy_cleanup(t.handle);
+    if (t.connection != NULL) {
+        return_connection(client, t.connection);
     }
     *buffer_reserve(&x->body, 1) = '\0';
     /* Other details may quote a proxy's password, or differ at each attempt. */

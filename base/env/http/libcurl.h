@@ -1,19 +1,24 @@
 /* The functions of libcurl. A distribution's libcurl needs dozens of other
  * libraries, so it is loaded at its first use. A static build defines
  * LIBCURL_LINKED instead. */
-#ifndef BASE_ENV_STORE_LIBCURL_H
-#define BASE_ENV_STORE_LIBCURL_H
+#ifndef BASE_ENV_HTTP_LIBCURL_H
+#define BASE_ENV_HTTP_LIBCURL_H
 
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
 
 #define LIBCURL_FUNCTIONS(X) \
     X(global_init)           \
+    X(multi_init)            \
+    X(multi_add_handle)      \
+    X(multi_perform)         \
+    X(multi_poll)            \
+    X(multi_info_read)       \
+    X(multi_remove_handle)   \
+    X(multi_cleanup)         \
     X(easy_init)             \
     X(easy_setopt)           \
-    X(easy_perform)          \
     X(easy_getinfo)          \
-    X(easy_reset)            \
     X(easy_strerror)         \
     X(easy_cleanup)          \
     X(slist_append)          \

@@ -1,12 +1,11 @@
-/* Blocking HTTP requests for the jobs of a store, on libcurl. Threads share a
+/* Blocking HTTP requests on libcurl. Threads share a
  * client, which keeps their connections open. Redirects are not followed. */
-#ifndef BASE_ENV_STORE_HTTP_CLIENT_H
-#define BASE_ENV_STORE_HTTP_CLIENT_H
+#ifndef BASE_ENV_HTTP_HTTP_CLIENT_H
+#define BASE_ENV_HTTP_HTTP_CLIENT_H
 
 #include "base/buffer.h"
-#include "base/env/store/store_threads.h"
 
-#define HTTP_CLIENT_RESPONSE_MAX ((size_t)4 << 20)
+#define HTTP_CLIENT_URL_MAX 8192
 
 struct http_exchange {
     const char *method, *url;
@@ -14,14 +13,27 @@ struct http_exchange {
     const char *form;           /* the body of a POST */
     bool no_proxy;
     long timeout_ms; /* 0: none */
-    /* If set, the exchange sends the body of this PUT or delivers the result of
-     * this GET, and ends when the job is no longer wanted. */
-    struct store_job *job;
+    size_t limit;    /* of `body`; 0: 4 MiB */
+    /* If set, it replaces the CA file, and must be the same for all exchanges
+     * of the client. */
+    struct x509_store_st *trust;
+
+    /* Optional callbacks. The exchange ends when one returns false. */
+    void *arg;
+    bool (*is_wanted)(void *arg);
+    /* Provides the `send_size` bytes of a PUT. */
+    bool (*send)(void *arg, size_t at, void *out, size_t n);
+    size_t send_size;
+    /* Takes the first `deliver_max` bytes of a 2xx response, instead of `body`.
+     */
+    bool (*deliver)(void *arg, const void *data, size_t n);
+    size_t deliver_max;
 
     /* Results. */
     long status;
     struct buffer body; /* ends with an uncounted NUL; the caller frees it */
-    size_t delivered;   /* bytes that went to the job instead of `body` */
+    size_t delivered;
+    char location[HTTP_CLIENT_URL_MAX]; /* the absolute URL of a redirect */
     char content_length[24], content_range[80], etag[8], bucket_region[40];
     char error[256];
     bool untrusted; /* the error concerns the server's certificate */

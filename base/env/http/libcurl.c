@@ -1,4 +1,4 @@
-#include "base/env/store/libcurl.h"
+#include "base/env/http/libcurl.h"
 
 #include <dlfcn.h>
 #include <pthread.h>
