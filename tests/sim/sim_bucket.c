@@ -67,7 +67,7 @@ static void insert(struct sim_bucket *b, struct sim_object object)
     b->objects = sim_realloc(b->objects, (b->n_objects + 1) * sizeof object);
     memmove(&b->objects[at + 1], &b->objects[at],
             (b->n_objects++ - at) * sizeof object);
-    object.modified_ms = (int64_t)(sim_now_ns(b->sim) / SIM_MS);
+    object.modified_ms = WALL_BASE_MS + (int64_t)(sim_now_ns(b->sim) / SIM_MS);
     b->objects[at] = object;
 }
 

@@ -19,7 +19,6 @@
 #include "tests/sim/sim_http.h"
 #include "tests/sim/sim_impl.h"
 
-#define WALL_BASE_MS INT64_C(1700000000000) /* of the virtual clock's zero */
 #define TURN_COST_NS (1 * SIM_US)    /* so that no loop stands still in time */
 #define LOOK_AGAIN_NS (100 * SIM_MS) /* whether the disk still stalls */
 

@@ -11,6 +11,8 @@
 #include "base/mem.h"
 #include "tests/sim/sim_env.h"
 
+#define WALL_BASE_MS INT64_C(1700000000000) /* of the virtual clock's zero */
+
 #define SIM_SHARDS_MAX 16
 #define SIM_TRACE_LINES 2000
 

@@ -35,20 +35,24 @@ static void check_range(struct store_probe *probe)
 static void check_listing(struct store_probe *probe)
 {
     const struct object_request *request = &probe->request;
-    bool found = false;
+    const struct object_info *own = NULL, *oldest = NULL;
     for (size_t i = 0; i < request->n_objects; i++) {
         const struct object_info *object = &request->objects[i];
+        if (object->size != STORE_PROBE_BYTES ||
+            strlen(object->key) != strlen(probe->key)) {
+            continue;
+        }
         if (strcmp(object->key, probe->key) == 0) {
-            found = object->size == STORE_PROBE_BYTES;
-        } else if (object->size == STORE_PROBE_BYTES &&
-                   strlen(object->key) == strlen(probe->key) &&
-                   object->modified_ms <
-                       env_wall_ms(request->env) - LEFTOVER_MS) {
-            snprintf(probe->leftover, sizeof probe->leftover, "%s",
-                     object->key);
+            own = object;
+        }
+        if (oldest == NULL || object->modified_ms < oldest->modified_ms) {
+            oldest = object;
         }
     }
-    if (!found && request->next_page == NULL) {
+    if (own != NULL && oldest->modified_ms < own->modified_ms - LEFTOVER_MS) {
+        snprintf(probe->leftover, sizeof probe->leftover, "%s", oldest->key);
+    }
+    if (own == NULL && request->next_page == NULL) {
         fail(probe, "The object store does not list an object that it stored.");
     }
 }
