@@ -122,8 +122,10 @@ static void write_when_read(struct share_queue *q, struct dead_letter_job *job)
         job->batch.originals = NULL;
     } else if (unreadable) {
         retry_later(
-            q,
-            "the original records cannot be read; check this broker's disks");
+            q, job->window->fetch.cold
+                   ? "the original records cannot be read from the object store"
+                   : "the original records cannot be read; check this broker's "
+                     "disks");
         return;
     }
     job->phase = JOB_WRITING;

@@ -39,9 +39,17 @@ static int64_t next_from(const struct share_queue *q, int64_t from)
                          share_max(from, q->partition->log_start.v));
 }
 
+/* While a read waits for the object store, the partition counts as having no
+ * records, so that it does not delay the other partitions of a ShareFetch. */
+static bool awaits_store(const struct share_queue *q)
+{
+    return q->reading != NULL && !(*q->reading)->ready &&
+           (*q->reading)->fetch.cold;
+}
+
 bool share_has_records(const struct share_queue *q)
 {
-    return next_from(q, 0) < share_queue_end(q);
+    return !awaits_store(q) && next_from(q, 0) < share_queue_end(q);
 }
 
 /* ---- extracting ---------------------------------------------------------- */
@@ -311,6 +319,9 @@ static void scan(struct share_queue *q)
 void share_serve(struct share_queue *q)
 {
     serve_acquires(q);
+    while (q->acquiring != NULL && awaits_store(q)) {
+        finish_acquire(q, KAFKA_NONE);
+    }
     trim_windows(q);
     scan(q);
 }

@@ -8,32 +8,11 @@
 #include "partition/tier/read/tier_load.h"
 
 /* ---- one attempt --------------------------------------------------------- */
-/* The entries of the list's top level, or of a page. */
-struct list_level {
-    const struct tier_entry *entries;
-    size_t n;
-};
-
-static struct list_level top_level(const struct partition *p)
+static const struct tier_entry *top_entry(const struct partition *p,
+                                          kafka_offset offset)
 {
     const struct tier_list *list = partition_tier_list(p);
-    return (struct list_level){list->entries, list->count};
-}
-
-/* The first entry that ends after `offset`, or NULL. */
-static const struct tier_entry *entry_after(struct list_level level,
-                                            kafka_offset offset)
-{
-    size_t low = 0, high = level.n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (level.entries[middle].end.v > offset.v) {
-            high = middle;
-        } else {
-            low = middle + 1;
-        }
-    }
-    return low < level.n ? &level.entries[low] : NULL;
+    return tier_entries_find(list->entries, list->count, offset);
 }
 
 static enum err block_status(const struct tier_block *b)
@@ -87,8 +66,7 @@ static enum err descend(struct tier_find *f, const struct tier_entry *e)
         if (!tier_entry_is_page(e)) {
             return find_chunk(f, b);
         }
-        e = entry_after((struct list_level){b->page->entries, b->page->count},
-                        f->offset);
+        e = tier_entries_find(b->page->entries, b->page->count, f->offset);
         ASSERT(e != NULL); /* a verified page ends where its entry ends */
     }
     return ERR_NOT_FOUND;
@@ -105,7 +83,7 @@ enum err tier_find_now(struct partition *p, struct tier_find *f)
         f->offset = p->log_start;
     }
     while (f->status == ERR_NOT_FOUND) {
-        const struct tier_entry *e = entry_after(top_level(p), f->offset);
+        const struct tier_entry *e = top_entry(p, f->offset);
         kafka_offset listed = e != NULL ? e->base : local_start;
         bool is_local = f->offset.v >= local_start.v;
         if (f->wants_chunk && !is_local && f->offset.v < listed.v) {
@@ -190,13 +168,13 @@ void tier_reads_closed(struct partition *p)
 /* ---- timestamps from the list -------------------------------------------- */
 bool tier_is_marker(const struct partition *p, kafka_offset offset)
 {
-    const struct tier_entry *e = entry_after(top_level(p), offset);
+    const struct tier_entry *e = top_entry(p, offset);
     return e != NULL && e->end.v - offset.v <= e->end_markers;
 }
 
 int64_t tier_estimate_timestamp(const struct partition *p, kafka_offset offset)
 {
-    const struct tier_entry *e = entry_after(top_level(p), offset);
+    const struct tier_entry *e = top_entry(p, offset);
     if (e == NULL || e->first_timestamp < 0 || offset.v <= e->base.v ||
         e->max_timestamp < e->first_timestamp) {
         return e != NULL ? e->first_timestamp : -1;
@@ -210,11 +188,11 @@ int64_t tier_estimate_timestamp(const struct partition *p, kafka_offset offset)
 
 int64_t tier_newest_timestamp(const struct partition *p)
 {
-    struct list_level top = top_level(p);
+    const struct tier_list *list = partition_tier_list(p);
     int64_t newest = -1;
-    for (size_t i = 0; i < top.n; i++) {
-        if (top.entries[i].max_timestamp > newest) {
-            newest = top.entries[i].max_timestamp;
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->entries[i].max_timestamp > newest) {
+            newest = list->entries[i].max_timestamp;
         }
     }
     return newest;
