@@ -236,7 +236,8 @@ static void submit(struct object_request *r)
     }
     env_timer_init(r->env, &pending->response, respond, r);
     env_timer_start(&pending->response,
-                    1 + prng_below(&b->prng, b->faults.delay_ms + 1));
+                    1 + b->faults.latency_ms +
+                        prng_below(&b->prng, b->faults.delay_ms + 1));
 }
 
 static void cancel(struct object_request *r)

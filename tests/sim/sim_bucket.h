@@ -15,6 +15,7 @@ struct sim_object {
 
 /* Zeroed: every request succeeds after a millisecond. */
 struct sim_bucket_faults {
+    uint64_t latency_ms;     /* added to every request */
     uint64_t delay_ms;       /* a request takes up to this much longer */
     unsigned fail_percent;   /* overload, or expired credentials */
     unsigned garble_percent; /* a GET returns a flipped bit or too few bytes */

@@ -3,9 +3,6 @@
 #include "schema/alter_client_quotas.h"
 #include "schema/create_acls.h"
 #include "schema/describe_share_state.h"
-#include "schema/end_txn.h"
-#include "schema/find_coordinator.h"
-#include "schema/init_producer_id.h"
 #include "schema/redrive_share_group.h"
 #include "tests/unit/support/share/share_world.h"
 
@@ -254,41 +251,14 @@ START_TEST(test_settings__are_validated)
 }
 END_TEST
 
-static bool init_producer(void)
-{
-    struct find_coordinator_request find = {.key = WIRE_STR("x"),
-                                            .key_type = 1};
-    struct find_coordinator_response found;
-    struct init_producer_id_request q = {WIRE_STR("x"), 60000, -1, -1,
-                                         false,         false};
-    struct init_producer_id_response a;
-    world_request(0, API_FIND_COORDINATOR, 3, &find, &found);
-    world_request(world_leader("__transaction_state", 0), API_INIT_PRODUCER_ID,
-                  5, &q, &a);
-    world.producer_id = a.producer_id;
-    world.producer_epoch = a.producer_epoch;
-    return a.error_code == KAFKA_NONE;
-}
-
-static void end_transaction(bool commits)
-{
-    struct end_txn_request q = {WIRE_STR("x"), world.producer_id,
-                                world.producer_epoch, commits};
-    struct end_txn_response a;
-    world_request(world_leader("__transaction_state", 0), API_END_TXN, 5, &q,
-                  &a);
-    ck_assert_int_eq(a.error_code, KAFKA_NONE);
-    world.producer_epoch = a.producer_epoch;
-}
-
 /* Reads from memory (_i = 0), or from segments after a restart (1). */
 START_TEST(test_fetch__read_committed)
 {
     world_set_group("share.isolation.level", "read_committed");
-    WORLD_AWAIT(init_producer());
+    WORLD_AWAIT(world_init_producer());
     for (int i = 0; i < 4; i++) {
         world_produce(0, 1, 4);
-        end_transaction(i % 2 == 1);
+        world_end_transaction(i % 2 == 1);
     }
     world_produce(0, 1, 4); /* this transaction stays open */
     for (int i = 0; _i == 1 && i < WORLD_BROKERS; i++) {
@@ -346,11 +316,11 @@ START_TEST(test_delay__of_aborted_and_open_transactions)
 {
     world_set_group("share.isolation.level", "read_committed");
     world_set_group("share.delivery.time.header", "at");
-    WORLD_AWAIT(init_producer());
+    WORLD_AWAIT(world_init_producer());
     world.deliver_at = env_wall_ms(sim_env(world.brokers[0].node, 0)) + 8000;
     for (int i = 0; i < 2; i++) {
         world_produce(0, 1, 4);
-        end_transaction(i == 1);
+        world_end_transaction(i == 1);
     }
     world_produce(0, 1, 4);
     struct share_member *m = member_new("a");
@@ -358,7 +328,7 @@ START_TEST(test_delay__of_aborted_and_open_transactions)
     ck_assert_int_eq(world_stats().waiting, 1);
     world_run_ms(8000);
     ck_assert_str_eq(member_fetch(m, 100), "5-5:1");
-    end_transaction(true);
+    world_end_transaction(true);
     ck_assert_str_eq(member_fetch(m, 100), "10-13:1");
 }
 END_TEST

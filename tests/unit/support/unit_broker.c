@@ -42,6 +42,7 @@ void unit_broker_boot(struct env *env, void *arg)
         .n_shards = b->n_shards == 0 ? 1 : b->n_shards,
         .config = config,
         .levels = b->levels,
+        .store = b->store,
         .ready = on_ready,
         .failed = on_failed,
         .stopped = on_stopped,

@@ -11,6 +11,7 @@ struct unit_broker {
     bool ends;                   /* its node is down once it is stopped */
     const struct levels *levels; /* of an older release; NULL: of this one */
     const struct broker_front *front; /* NULL: net_front */
+    struct object_store *store;       /* needs a tier.url in the properties */
     /* It cannot run, for this reason. NULL: that fails the test. */
     void (*failed)(struct unit_broker *b, const char *sentence);
     /* As in broker_options; its argument is this. */

@@ -7,6 +7,9 @@
 #include "schema/alter_partition_reassignments.h"
 #include "schema/create_topics.h"
 #include "schema/delete_records.h"
+#include "schema/end_txn.h"
+#include "schema/find_coordinator.h"
+#include "schema/init_producer_id.h"
 #include "schema/incremental_alter_configs.h"
 #include "schema/produce.h"
 #include "schema/share_acknowledge.h"
@@ -85,15 +88,18 @@ void world_begin(void)
     world_begin_at(NULL);
 }
 
-void world_begin_at(const struct levels *levels)
+static void begin(const struct levels *levels, const char *tier_settings)
 {
     world = (struct share_world){
         .sim = sim_new(1), .value_bytes = 10, .producer_id = -1};
     sim_set_verbose(world.sim, getenv("SIM_VERBOSE") != NULL);
     arena_init(&world.arena, 0);
+    world.bucket = sim_bucket_new(world.sim);
     for (int i = 0; i < WORLD_BROKERS; i++) {
         world.brokers[i].n_shards = SHARDS;
         world.brokers[i].levels = levels;
+        world.brokers[i].store =
+            tier_settings[0] != '\0' ? &world.bucket->store : NULL;
         world.brokers[i].properties = arena_printf(
             &world.arena,
             "node.id=%d\npeer.listener=b%d:9093\ngateway.listeners=GATE\n"
@@ -107,8 +113,8 @@ void world_begin_at(const struct levels *levels)
             "offsets.topic.num.partitions=1\n"
             "transaction.state.log.num.partitions=1\n"
             "errors.deadletterqueue.auto.create.topics.enable=true\n"
-            "group.share.max.share.sessions=%d\n",
-            i + 1, i, i, i, SHARDS, WORLD_SESSIONS);
+            "group.share.max.share.sessions=%d\n%s",
+            i + 1, i, i, i, SHARDS, WORLD_SESSIONS, tier_settings);
         unit_broker_start(world.sim, arena_printf(&world.arena, "b%d", i),
                           &world.brokers[i]);
     }
@@ -119,6 +125,16 @@ void world_begin_at(const struct levels *levels)
     topic_id = group_id(partition_group(world_replica(0, "t", 0)))->topic;
     ck_assert_int_eq(world_call(SHARE_CALL_INITIALIZE, "g", 0, 1, 0),
                      KAFKA_NONE);
+}
+
+void world_begin_at(const struct levels *levels)
+{
+    begin(levels, "");
+}
+
+void world_begin_with_store(const char *settings)
+{
+    begin(NULL, settings);
 }
 
 void world_end(void)
@@ -135,6 +151,7 @@ void world_end(void)
         buffer_free(&members[--n_members].client.in);
     }
     sim_free(world.sim);
+    sim_bucket_free(world.bucket);
     arena_free(&world.arena);
 }
 
@@ -237,6 +254,33 @@ void world_produce(int32_t partition, int n_batches, int n_records)
     for (int i = 0; i < n_batches; i++) {
         world_append(partition, make_batch(n_records));
     }
+}
+
+bool world_init_producer(void)
+{
+    struct find_coordinator_request find = {.key = WIRE_STR("x"),
+                                            .key_type = 1};
+    struct find_coordinator_response found;
+    struct init_producer_id_request q = {WIRE_STR("x"), 60000, -1, -1,
+                                         false,         false};
+    struct init_producer_id_response a;
+    world_request(0, API_FIND_COORDINATOR, 3, &find, &found);
+    world_request(world_leader("__transaction_state", 0), API_INIT_PRODUCER_ID,
+                  5, &q, &a);
+    world.producer_id = a.producer_id;
+    world.producer_epoch = a.producer_epoch;
+    return a.error_code == KAFKA_NONE;
+}
+
+void world_end_transaction(bool commits)
+{
+    struct end_txn_request q = {WIRE_STR("x"), world.producer_id,
+                                world.producer_epoch, commits};
+    struct end_txn_response a;
+    world_request(world_leader("__transaction_state", 0), API_END_TXN, 5, &q,
+                  &a);
+    ck_assert_int_eq(a.error_code, KAFKA_NONE);
+    world.producer_epoch = a.producer_epoch;
 }
 
 void world_move_to(int broker)

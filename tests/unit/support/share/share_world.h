@@ -10,6 +10,7 @@
 #include "partition/share/share_op.h"
 #include "schema/apis.h"
 #include "schema/share_fetch.h"
+#include "tests/sim/sim_bucket.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -19,6 +20,7 @@
 
 extern struct share_world {
     struct sim *sim;
+    struct sim_bucket *bucket;
     struct unit_broker brokers[WORLD_BROKERS];
     struct arena arena;
     /* Settings for the records that are produced next. A record's key is its
@@ -32,6 +34,8 @@ extern struct share_world {
 /* Group "g" starts at offset 0 of t-0. Broker 0 leads all partitions. */
 void world_begin(void);
 void world_begin_at(const struct levels *levels);
+/* The brokers use world.bucket. The settings must include a tier.url. */
+void world_begin_with_store(const char *settings);
 /* Stops and frees the brokers, which asserts that no read buffer is left. */
 void world_end(void);
 void world_run_ms(uint64_t ms);
@@ -56,6 +60,9 @@ void world_set_group(const char *key, const char *value);
 void world_set_topic(const char *topic, const char *key, const char *value);
 void world_produce(int32_t partition, int n_batches, int n_records);
 void world_append(int32_t partition, struct wire_records batch);
+/* Makes the next records part of transaction "x". False: try again. */
+bool world_init_producer(void);
+void world_end_transaction(bool commits);
 /* Reassigns t-0 so that its only replica is on this broker. */
 void world_move_to(int broker);
 void world_delete_records(int64_t before);

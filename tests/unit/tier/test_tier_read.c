@@ -1,0 +1,525 @@
+/* Reads of tiered records on simulated brokers: Fetch, ListOffsets, lag, share
+ * groups and repair, with a store that is slow, fails or has lost objects. */
+#include "base/limits.h"
+#include "partition/partition_impl.h"
+#include "schema/fetch.h"
+#include "schema/list_offsets.h"
+#include "schema/redrive_share_group.h"
+#include "tests/unit/support/share/share_world.h"
+
+#define SETTINGS                                             \
+    "tier.url=s3://simulated\ntier.upload.interval.ms=500\n" \
+    "log.retention.check.interval.ms=100\nsettle.interval.ms=100\n"
+#define SMALL_OBJECTS SETTINGS "tier.object.bytes=65536\n"
+#define MIB (1 << 20)
+#define HANG_MS 30000
+
+static struct unit_client *consumer; /* connected to broker 0 */
+
+/* ---- the cluster --------------------------------------------------------- */
+static struct partition *leader(int32_t partition)
+{
+    return world_replica(world_leader("t", partition), "t", partition);
+}
+
+static int64_t now_ms(void)
+{
+    return (int64_t)(sim_now_ns(world.sim) / SIM_MS);
+}
+
+static uint64_t n_gets(void)
+{
+    return world.bucket->n_requests[OBJECT_GET];
+}
+
+/* With small objects, a chunk has three batches of one record. */
+static void begin(const char *settings)
+{
+    world_begin_with_store(settings);
+    world.value_bytes = 5000;
+    consumer = NULL;
+}
+
+/* Moves all stable records to the store. Later records stay on the disks. */
+static void tier_all(void)
+{
+    world_set_topic("t", "remote.storage.enable", "true");
+    world_set_topic("t", "local.retention.ms", "1");
+    for (int32_t i = 0; i < WORLD_PARTITIONS; i++) {
+        WORLD_AWAIT(partition_local_start(leader(i)).v ==
+                    partition_last_stable(leader(i)).v);
+    }
+    world_set_topic("t", "local.retention.ms", "-2");
+    /* The log buffer would still serve the records. */
+    world_run_ms(1000);
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        world_kill(i);
+        world_restart(i);
+    }
+    for (int32_t i = 0; i < WORLD_PARTITIONS; i++) {
+        WORLD_AWAIT(world_leader("t", i) == 0);
+    }
+    world_run_ms(1000);
+    consumer = &member_new("consumer")->client;
+}
+
+/* ---- requests ------------------------------------------------------------ */
+static struct fetch_request_partition at(int32_t partition, int64_t offset)
+{
+    return (struct fetch_request_partition){.partition = partition,
+                                            .fetch_offset = offset,
+                                            .partition_max_bytes = MIB};
+}
+
+static struct fetch_response_partition *fetch_many(
+    struct fetch_request_partition *parts, int n, int32_t wait_ms)
+{
+    struct fetch_request_topic t = {
+        .topic = WIRE_STR("t"), .partitions = parts, .n_partitions = n};
+    struct fetch_request q = {.replica_id = -1,
+                              .max_wait_ms = wait_ms,
+                              .min_bytes = 1,
+                              .max_bytes = 50 * MIB,
+                              .isolation_level = 1,
+                              .topics = &t,
+                              .n_topics = 1};
+    struct fetch_response a;
+    if (consumer == NULL) {
+        consumer = &member_new("consumer")->client;
+    }
+    unit_client_call(consumer, API_FETCH, 6, &q, &a);
+    return a.responses[0].partitions;
+}
+
+static struct fetch_response_partition *fetch(int64_t offset, int32_t wait_ms)
+{
+    struct fetch_request_partition part = at(0, offset);
+    return fetch_many(&part, 1, wait_ms);
+}
+
+/* Returns the offset after the batches, which must begin at `next`. */
+static int64_t advance(const struct fetch_response_partition *a, int64_t next)
+{
+    struct batch_header h;
+    ck_assert_int_eq(a->error_code, KAFKA_NONE);
+    for (int32_t i = 0; i < a->records.n; i += (int32_t)batch_size(&h)) {
+        const uint8_t *batch = a->records.p + i;
+        ck_assert(batch_header_read(batch, BATCH_HEADER_SIZE, &h) == ERR_OK);
+        ck_assert(batch_is_whole(batch, batch_size(&h)));
+        ck_assert_int_eq(h.base_offset.v, next);
+        next = batch_last_offset(&h).v + 1;
+    }
+    return next;
+}
+
+/* Reads until `end` or an error, and returns the offset that it has reached. */
+static int64_t read_to(int64_t offset, int64_t end)
+{
+    while (offset < end) {
+        const struct fetch_response_partition *a = fetch(offset, 0);
+        if (a->error_code == KAFKA_KAFKA_STORAGE_ERROR) {
+            break;
+        }
+        ck_assert_int_gt(a->records.n, 0);
+        offset = advance(a, offset);
+    }
+    return offset;
+}
+
+static struct list_offsets_response_partition list(int64_t timestamp)
+{
+    struct list_offsets_request_partition p = {.current_leader_epoch = -1,
+                                               .timestamp = timestamp};
+    struct list_offsets_request_topic t = {WIRE_STR("t"), &p, 1};
+    struct list_offsets_request q = {
+        .replica_id = -1, .topics = &t, .n_topics = 1, .timeout_ms = HANG_MS};
+    struct list_offsets_response a;
+    world_request(0, API_LIST_OFFSETS, 11, &q, &a);
+    return a.topics[0].partitions[0];
+}
+
+/* ---- fetch --------------------------------------------------------------- */
+START_TEST(test_fetch__crosses_pages_and_tiers_despite_a_flaky_store)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 600, 1);
+    tier_all();
+    world_produce(0, 10, 1);
+    ck_assert(tier_entry_is_page(partition_tier_list(leader(0))->entries));
+    world.bucket->faults = (struct sim_bucket_faults){
+        .delay_ms = 50, .fail_percent = 20, .garble_percent = 20};
+    int64_t offset = 0;
+    WORLD_AWAIT((offset = read_to(offset, 610)) == 610);
+    world.bucket->faults = (struct sim_bucket_faults){0};
+    world_delete_records(301);
+    ck_assert_int_eq(fetch(300, 0)->error_code, KAFKA_OFFSET_OUT_OF_RANGE);
+    ck_assert_int_eq(read_to(301, 610), 610);
+}
+END_TEST
+
+START_TEST(test_fetch__read_ahead_hides_the_latency)
+{
+    int64_t took_ms[2];
+    begin(SMALL_OBJECTS);
+    world_produce(0, 1200, 1);
+    tier_all();
+    for (int slow = 0; slow < 2; slow++) {
+        int64_t start = now_ms();
+        uint64_t gets = n_gets();
+        world.bucket->faults.latency_ms = slow ? 30 : 0;
+        int64_t offset = advance(fetch(0, 500), 0);
+        ck_assert_int_gt(offset, 0);
+        ck_assert_int_lt(now_ms() - start, 120);
+        ck_assert_int_eq(read_to(offset, 1200), 1200);
+        took_ms[slow] = now_ms() - start;
+        ck_assert_uint_lt(n_gets() - gets, 620); /* no block is read twice */
+        WORLD_AWAIT(leader(0)->shard->tier_cache.bytes == 0);
+    }
+    ck_assert_int_lt(took_ms[1] - took_ms[0], 900); /* 17 s without it */
+}
+END_TEST
+
+/* The cache holds one chunk, or with _i = 1 not even a chunk and its footer. */
+START_TEST(test_fetch__many_readers_share_a_tiny_cache)
+{
+    enum { READERS = 12, EACH = 3 };
+    struct fetch_request_partition parts[WORLD_PARTITIONS];
+    int64_t done[READERS] = {0};
+    begin(SETTINGS "tier.cache.bytes=1048576\n");
+    world.value_bytes = _i == 0 ? 600000 : 1000000;
+    for (int32_t i = 0; i < READERS; i++) {
+        world_produce(i % WORLD_PARTITIONS, EACH, 1);
+    }
+    tier_all();
+    world.bucket->faults.latency_ms = 30;
+    for (int round = 0, left = READERS * EACH; left > 0; round++) {
+        int64_t group = round % (READERS / WORLD_PARTITIONS);
+        int64_t *own = done + group * WORLD_PARTITIONS;
+        int n = 0;
+        for (int32_t i = 0; i < WORLD_PARTITIONS; i++) {
+            parts[n] = at(i, group * EACH + own[i]);
+            n += own[i] < EACH;
+        }
+        const struct fetch_response_partition *a =
+            n > 0 ? fetch_many(parts, n, 20) : NULL;
+        for (int i = 0; i < n; i++) {
+            int64_t from = parts[i].fetch_offset;
+            int got = (int)(advance(&a[i], from) - from);
+            own[parts[i].partition] += got;
+            left -= got;
+        }
+        ck_assert_uint_lt(leader(0)->shard->tier_cache.bytes, MIB + MIB / 4);
+        ck_assert_int_lt(round, 400);
+    }
+}
+END_TEST
+
+/* The store hangs (_i = 0) or fails (1). The brokers stop in that state. */
+START_TEST(test_fetch__an_outage_does_not_delay_the_tail)
+{
+    struct fetch_request_partition parts[] = {at(0, 0), at(1, 0)};
+    begin(SMALL_OBJECTS);
+    world_produce(0, 20, 1);
+    tier_all();
+    world.bucket->faults.latency_ms = _i == 0 ? HANG_MS : 0;
+    world.bucket->faults.fail_percent = 100;
+    for (int i = 0; i < 20; i++, world_run_ms(300)) {
+        world_produce(1, 1, 1);
+        int64_t start = now_ms();
+        parts[1].fetch_offset = i;
+        ck_assert_int_eq(advance(&fetch_many(parts, 2, 500)[1], i), i + 1);
+        ck_assert_int_lt(now_ms() - start, 50);
+    }
+    ck_assert_int_eq(fetch(19, 0)->error_code, KAFKA_KAFKA_STORAGE_ERROR);
+    int64_t start = now_ms();
+    ck_assert_int_eq(fetch(19, 500)->error_code, KAFKA_KAFKA_STORAGE_ERROR);
+    ck_assert_int_ge(now_ms() - start, 500);
+    ck_assert_int_eq(list(0).error_code, KAFKA_KAFKA_STORAGE_ERROR);
+    ck_assert_ptr_null(tier_read_fault(leader(0)));
+}
+END_TEST
+
+enum harm { MISSING, TRUNCATED, WRONG_OFFSET, BAD_FOOTER, BAD_PAGE, N_HARMS };
+
+START_TEST(test_fetch__stops_at_a_lost_object_until_it_is_restored)
+{
+    char key[OBJECT_KEY_MAX];
+    int n = _i == BAD_PAGE ? 600 : 40;
+    begin(SMALL_OBJECTS);
+    world_produce(0, n, 1);
+    tier_all();
+    struct tier_entry e = partition_tier_list(leader(0))->entries[1];
+    ck_assert(tier_entry_is_page(&e) == (_i == BAD_PAGE));
+    tier_entry_key(&e, key);
+    struct sim_object *object = sim_bucket_find(world.bucket, key);
+    size_t size = object->size;
+    const void *intact = arena_copy(&world.arena, object->data, size);
+    if (_i == MISSING) {
+        sim_bucket_remove(world.bucket, key);
+    } else if (_i == TRUNCATED) {
+        object->size--;
+    } else {
+        object->data[_i == WRONG_OFFSET ? 7 : size - 10] ^= 1;
+    }
+    ck_assert_int_eq(read_to(0, n), e.base.v);
+    ck_assert_int_eq(read_to(e.end.v, n), n);
+    world_run_ms(15000);
+    ck_assert_ptr_nonnull(strstr(tier_read_fault(leader(0)), key));
+    if (_i == TRUNCATED) {
+        world_delete_records(e.end.v);
+    } else {
+        sim_bucket_put(world.bucket, key, intact, size);
+    }
+    WORLD_AWAIT(tier_read_fault(leader(0)) == NULL);
+    ck_assert_int_eq(read_to(list(-2).offset, n), n);
+}
+END_TEST
+
+START_TEST(test_fetch__continues_after_offsets_that_compaction_removed)
+{
+    begin(SMALL_OBJECTS);
+    world_set_topic("t", "segment.bytes", "65536");
+    world_set_topic("t", "min.cleanable.dirty.ratio", "0.01");
+    for (int i = 0; i < 120; i++) {
+        world.next_key = i % 5 == 0 ? i : -1;
+        world_produce(0, 1, 1);
+    }
+    world_set_topic("t", "cleanup.policy", "compact");
+    WORLD_AWAIT(segments_compacted(&leader(0)->segments).v > 100);
+    world_set_topic("t", "cleanup.policy", "delete");
+    tier_all();
+    for (int64_t offset = 0; offset < 100; offset++) {
+        struct wire_records got = fetch(offset, 0)->records;
+        int64_t kept = (offset + 4) / 5 * 5;
+        struct batch_header h;
+        ck_assert(batch_header_read(got.p, (size_t)got.n, &h) == ERR_OK);
+        ck_assert_int_ge(h.base_offset.v, offset);
+        ck_assert(h.record_count > 0 ? h.base_offset.v == kept
+                                     : h.base_offset.v < kept);
+    }
+}
+END_TEST
+
+/* ---- transactions -------------------------------------------------------- */
+/* Each of the transactions has 21 offsets: its record, 19 plain records, and
+ * its marker, which is in a later object. The first and the third are aborted.
+ */
+static void write_transactions(int n)
+{
+    WORLD_AWAIT(world_init_producer());
+    int64_t id = world.producer_id;
+    for (int i = 0; i < n; i++) {
+        world_produce(0, 1, 1);
+        world.producer_id = -1;
+        world_produce(0, 19, 1);
+        world.producer_id = id;
+        world_end_transaction(i % 2 == 1);
+    }
+    WORLD_AWAIT(partition_last_stable(leader(0)).v == (int64_t)n * 21);
+}
+
+START_TEST(test_committed__needs_only_the_footer_of_its_object)
+{
+    begin(SMALL_OBJECTS);
+    write_transactions(4);
+    tier_all();
+    for (int i = 0; i < 4; i++) {
+        struct fetch_request_partition part = at(0, (int64_t)i * 21);
+        part.partition_max_bytes = 1;
+        world.bucket->faults.latency_ms = 100;
+        int64_t start = now_ms();
+        const struct fetch_response_partition *a = fetch_many(&part, 1, 0);
+        ck_assert_int_lt(now_ms() - start, 300); /* at most two GETs */
+        ck_assert_int_eq(a->n_aborted_transactions, i % 2 == 0);
+        ck_assert(i % 2 == 1 ||
+                  a->aborted_transactions->first_offset == part.fetch_offset);
+    }
+}
+END_TEST
+
+START_TEST(test_committed__an_abort_spans_both_tiers)
+{
+    begin(SMALL_OBJECTS);
+    world_set_topic("t", "segment.bytes", "20000");
+    write_transactions(1);
+    world_set_topic("t", "local.retention.bytes", "10000");
+    world_set_topic("t", "remote.storage.enable", "true");
+    WORLD_AWAIT(partition_local_start(leader(0)).v > 0);
+    world_run_ms(2000);
+    world_kill(0);
+    world_restart(0);
+    WORLD_AWAIT(world_leader("t", 0) == 0);
+    ck_assert_int_lt(list(-4).offset, 20);
+    ck_assert_int_eq(fetch(0, 0)->n_aborted_transactions, 1);
+    ck_assert_uint_gt(leader(0)->shard->tier_cache.bytes, 0);
+    ck_assert_int_eq(fetch(20, 0)->aborted_transactions->first_offset, 0);
+}
+END_TEST
+
+/* ---- offsets and timestamps ---------------------------------------------- */
+START_TEST(test_offsets__are_the_same_before_and_after_tiering)
+{
+    enum { QUERIES = 40 };
+    struct list_offsets_response_partition before[QUERIES];
+    begin(SMALL_OBJECTS);
+    world_produce(0, 300, 2);
+    world_delete_records(5);
+    int64_t first = list(0).timestamp, newest = list(-3).offset;
+    int64_t step = (list(-3).timestamp - first) / (QUERIES - 2) + 1;
+    for (int i = 0; i < QUERIES; i++) {
+        before[i] = list(first + i * step);
+    }
+    ck_assert(list(-5).offset == -1 && list(-6).offset == -1);
+    tier_all();
+    for (int i = 0; i < QUERIES; i++) {
+        struct list_offsets_response_partition a = list(first + i * step);
+        ck_assert_int_eq(a.error_code, KAFKA_NONE);
+        ck_assert_int_eq(a.offset, before[i].offset);
+        ck_assert_int_eq(a.timestamp, before[i].timestamp);
+        ck_assert_int_eq(a.leader_epoch, before[i].leader_epoch);
+    }
+    ck_assert_int_eq(list(-3).offset, newest);
+    world.bucket->faults.fail_percent = 100;
+    world_produce(0, 1, 1);
+    ck_assert_int_eq(list(-2).offset, 5);
+    ck_assert_int_eq(list(-3).offset, 600);
+    ck_assert_int_eq(list(-4).offset, 600);
+    ck_assert_int_eq(list(-5).offset, 599);
+    ck_assert_int_eq(list(-6).offset, 600);
+}
+END_TEST
+
+START_TEST(test_lag__is_estimated_without_the_store)
+{
+    begin(SMALL_OBJECTS);
+    write_transactions(2);
+    int64_t oldest = list(0).timestamp, newest = list(-3).timestamp;
+    tier_all();
+    uint64_t gets = n_gets();
+    struct partition_timestamp q = {.skip_markers = 1};
+    for (; q.offset.v < 41; q.offset.v++) {
+        ck_assert(partition_timestamp_at(leader(0), &q));
+        ck_assert(q.timestamp_ms >= oldest && q.timestamp_ms <= newest);
+    }
+    ck_assert_int_gt(q.timestamp_ms, (oldest + newest) / 2);
+    q.skip_markers = 1;
+    ck_assert(partition_timestamp_at(leader(0), &q));
+    ck_assert(q.from.v == 42 && q.timestamp_ms == -1);
+    ck_assert_uint_eq(n_gets(), gets);
+}
+END_TEST
+
+/* ---- share groups -------------------------------------------------------- */
+START_TEST(test_queue__an_outage_costs_no_attempt_and_delays_no_partition)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 1, 3);
+    tier_all();
+    world_call(SHARE_CALL_INITIALIZE, "g", 1, 1, 0);
+    world_produce(1, 1, 1);
+    world.bucket->faults.latency_ms = 8000;
+    struct share_member *m = member_new("a");
+    m->topic.n_partitions = 2;
+    int64_t start = now_ms();
+    ck_assert_str_eq(member_fetch(m, 10), "0-0:1");
+    ck_assert_int_lt(now_ms() - start, 50);
+    WORLD_AWAIT(strcmp(member_fetch(m, 10), "KAFKA_STORAGE_ERROR") == 0);
+    world.bucket->faults.latency_ms = 30;
+    world_run_ms(4000);
+    start = now_ms();
+    member_send(m, 10, 5000);
+    ck_assert_str_eq(member_receive(m), "0-2:1");
+    ck_assert_int_lt(now_ms() - start, 100);
+}
+END_TEST
+
+START_TEST(test_queue__delays_dead_letters_and_redrive_need_no_segment)
+{
+    struct redrive_share_group_request_range range = {0, 1};
+    struct redrive_share_group_request q = {
+        WIRE_STR("g"), WIRE_STR("t"), 0, false, &range, 1, {{0}}};
+    struct redrive_share_group_response a;
+    begin(SMALL_OBJECTS);
+    world_set_group("errors.deadletterqueue.topic.name", "dlq.g");
+    world_set_group("errors.deadletterqueue.copy.record.enable", "true");
+    world_set_group("share.delivery.delay.ms", "120000");
+    world_produce(0, 1, 3);
+    tier_all();
+    ck_assert_uint_eq(partition_segment_count(leader(0)), 0);
+    struct share_member *m = member_new("a");
+    ck_assert_str_eq(member_fetch(m, 10), "");
+    WORLD_AWAIT(strcmp(member_fetch(m, 10), "0-2:1") == 0);
+    WORLD_AWAIT(leader(0)->shard->tier_cache.bytes == 0);
+    world.bucket->faults.fail_percent = 100;
+    member_ack(m, 0, 2, SHARE_ACK_REJECT);
+    world_run_ms(2000);
+    ck_assert_int_eq(world_stats().archiving, 3);
+    world.bucket->faults.fail_percent = 0;
+    WORLD_AWAIT(world_stats().dead_letters == 3);
+    ck_assert_int_gt(partition_size_bytes(
+                         world_replica(world_leader("dlq.g", 0), "dlq.g", 0)),
+                     15000);
+    world_request(0, API_REDRIVE_SHARE_GROUP, 0, &q, &a);
+    ck_assert_str_eq(member_fetch(m, 10), "0-1:1");
+}
+END_TEST
+
+/* ---- repair -------------------------------------------------------------- */
+START_TEST(test_repair__an_only_replica_takes_the_batch_from_the_store)
+{
+    char path[LIMIT_PATH];
+    begin(SMALL_OBJECTS);
+    world_move_to(0);
+    world_produce(0, 20, 1);
+    world_set_topic("t", "remote.storage.enable", "true");
+    WORLD_AWAIT(partition_tiered_end(leader(0)).v == 20);
+    world_run_ms(1000);
+    segment_path(path, partition_dir(leader(0)), 0, "log");
+    world_kill(0);
+    ck_assert(sim_disk_flip(world.brokers[0].node, path, 22000, 0));
+    world.bucket->faults.fail_percent = 100;
+    world_restart(0);
+    ck_assert_int_eq(world_leader("t", 0), 0);
+    ck_assert_int_eq(read_to(0, 20), 4);
+    WORLD_AWAIT(partition_condition(leader(0), path, sizeof path) ==
+                REPLICA_CORRUPT);
+    world.bucket->faults.fail_percent = 0;
+    WORLD_AWAIT(leader(0)->shard->scrub.n_repaired == 1);
+    ck_assert_int_eq(read_to(0, 20), 20);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("tier_read");
+    TCase *tc = tcase_create("tier_read");
+    tcase_set_timeout(tc, 300);
+    tcase_add_checked_fixture(tc, NULL, world_end);
+    tcase_add_test(tc,
+                   test_fetch__crosses_pages_and_tiers_despite_a_flaky_store);
+    tcase_add_test(tc, test_fetch__read_ahead_hides_the_latency);
+    tcase_add_loop_test(tc, test_fetch__many_readers_share_a_tiny_cache, 0, 2);
+    tcase_add_loop_test(tc, test_fetch__an_outage_does_not_delay_the_tail, 0,
+                        2);
+    tcase_add_loop_test(tc,
+                        test_fetch__stops_at_a_lost_object_until_it_is_restored,
+                        0, N_HARMS);
+    tcase_add_test(tc,
+                   test_fetch__continues_after_offsets_that_compaction_removed);
+    tcase_add_test(tc, test_committed__needs_only_the_footer_of_its_object);
+    tcase_add_test(tc, test_committed__an_abort_spans_both_tiers);
+    tcase_add_test(tc, test_offsets__are_the_same_before_and_after_tiering);
+    tcase_add_test(tc, test_lag__is_estimated_without_the_store);
+    tcase_add_test(
+        tc, test_queue__an_outage_costs_no_attempt_and_delays_no_partition);
+    tcase_add_test(tc,
+                   test_queue__delays_dead_letters_and_redrive_need_no_segment);
+    tcase_add_test(tc,
+                   test_repair__an_only_replica_takes_the_batch_from_the_store);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
