@@ -8,6 +8,7 @@ RECORD_BYTES = 1024
 SEGMENT_BYTES = 32 << 20
 RETENTION_BYTES = 16 << 20
 BACKLOG_AGE_S = 5
+S3_DELAY_MS = 30
 
 FLOTILLAS = ("flotilla", "other", "release")
 BROKERS = (*FLOTILLAS, "kafka", "kafka-sync")
@@ -37,6 +38,8 @@ ROWS = {row.name: row for row in (
     # Kafka is left out, because cgroup v1 does not throttle background writeback.
     Row("mixed", "mixed", FLOTILLAS, batch=16 << 10, new_cluster=True, rounds=1),
     Row("failover", "failover", rate=3000, new_cluster=True),
+    Row("tier", "tier", ("flotilla", "other", "kafka"), batch=16 << 10, new_cluster=True),
+    Row("tier-s3", "tier_s3", ("flotilla", "other"), batch=16 << 10, new_cluster=True),
 )}
 
 
@@ -120,6 +123,18 @@ TABLES = {
         Line("A group {lags[far]:g} s behind", "mixed", "far_mb", " MB/s"),
         Line("Share of the groups' bytes read from the device", "mixed", "device", "%"),
         Line("Device reads and writes per broker", "mixed", "disk_mb", " MB/s"),
+    ),
+    "tier": (
+        Line("Read one partition from a directory store", "tier", "mb", " MB/s", (KAFKAS_RATE,)),
+        Line("End-to-end p99 latency of another topic", "tier", "quiet_p99", " ms"),
+        Line("… factor during a replay at half speed", "tier", "p99_factor", "",
+             (Target("At most 2", 2, at_most=True),)),
+        Line("… rate of that replay", "tier", "replay_mb", " MB/s"),
+        Line("Read one partition from MinIO through a proxy", "tier-s3", "mb", " MB/s"),
+        Line(f"… share of that rate with {S3_DELAY_MS} ms added to each request", "tier-s3",
+             "delayed_share", "%", (Target("At least 80%", 80),)),
+        Line("… time to the first record", "tier-s3", "first_ms", " ms",
+             (Target("At most 200 ms", 200, at_most=True),)),
     ),
     "latency": (Line("End-to-end p50 latency at 5,000 records/s", "latency", "p50", " ms"),
                 P99, START, KILL),

@@ -18,7 +18,7 @@ APIS = messages.load()
 PARTITION_FETCH_BYTES = 1 << 20
 TIMEOUT_S = 60
 POLL_S = 0.05
-EARLIEST, LATEST = -2, -1
+EARLIEST, LATEST, EARLIEST_LOCAL = -2, -1, -4
 # UNKNOWN_TOPIC_OR_PARTITION, LEADER_NOT_AVAILABLE, NOT_LEADER_OR_FOLLOWER, OFFSET_NOT_AVAILABLE
 RETRIABLE = (3, 5, 6, 78)
 # A partition of a Fetch v4 response without aborted transactions: index, error, record bytes.
@@ -84,7 +84,7 @@ class Reader(contextlib.AbstractContextManager):
             return {p["partition_index"]: brokers[p["leader_id"]]
                     for p in found["topics"][0]["partitions"] if p["leader_id"] in brokers}
 
-        self.leaders = harness.comes_to(query, lambda leaders: len(leaders) == PARTITIONS)
+        self.leaders = harness.comes_to(query, lambda leaders: set(leaders) >= set(self.positions))
 
     def by_leader(self, partitions):
         led = collections.defaultdict(list)
@@ -101,8 +101,9 @@ class Reader(contextlib.AbstractContextManager):
         def query():
             found = {}
             for connection, partitions in self.by_leader(self.positions).items():
-                wanted = [{"partition_index": p, "timestamp": timestamp} for p in partitions]
-                response = connection.ask("list_offsets", 1, {
+                wanted = [{"partition_index": p, "timestamp": timestamp,
+                           "current_leader_epoch": -1} for p in partitions]
+                response = connection.ask("list_offsets", 8, {
                     "replica_id": -1, "topics": [{"name": self.topic, "partitions": wanted}]})
                 for p in response["topics"][0]["partitions"]:
                     if p["error_code"]:

@@ -11,7 +11,7 @@ import harness
 import loads
 import rows as counted
 import systems
-from timed import clients, machine, plan, reader
+from timed import clients, machine, plan, reader, tiered
 
 RETENTION_CHECK_S = 5  # in both Flotilla and the benchmark's Kafka
 REPEATED_PASSES = 3  # of the reads whose starting state can be repeated
@@ -164,6 +164,12 @@ class Runs:
         return figures | {f"{name}_mb": size / elapsed / 1e6 for name, size in consumed.items()} | {
             "device": 100 * read / sum(consumed.values()),
             "disk_mb": (read + written) / cluster.n / elapsed / 1e6}
+
+    def tier(self, cluster, row):
+        return tiered.from_directory(self, cluster, row)
+
+    def tier_s3(self, cluster, row):
+        return tiered.from_s3(self, cluster, row)
 
     def failover(self, cluster, row):
         """Times the start of a new cluster, and then kills one of its brokers under load."""
