@@ -10,7 +10,8 @@
  *   the side head   from a replica with a segment of the same name; the chain
  *                   into the first entry proves it when it is looked at again
  * and written durably in its place; then the segment is looked through again.
- * What no replica has is rebuilt locally if possible (index_rebuild.h). The
+ * A batch that no replica has is taken from the object store, if it is there.
+ * Anything else is rebuilt locally if possible (index_rebuild.h). The
  * rest is not served, is reported (corruption.h), and is tried again later.
  *
  * Segments that were compacted may be other bytes on every replica: a batch is
@@ -428,9 +429,10 @@ static void repair_end(struct repair *r)
         repair_succeeded(p);
         log_info("partition",
                  "%s: segment %lld repaired: fetched %llu corrupt ranges from "
-                 "other replicas",
+                 "other replicas%s",
                  p->name, (long long)r->view.segment.base.v,
-                 (unsigned long long)r->repaired);
+                 (unsigned long long)r->repaired,
+                 r->find.cb != NULL ? " or the object store" : "");
     } else if (r->index_rebuilt || r->batches_rebuilt) {
         repair_succeeded(p);
     } else if (!p->repair.wanted) {

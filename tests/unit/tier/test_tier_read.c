@@ -76,13 +76,14 @@ static struct fetch_response_partition *fetch_many(
 {
     struct fetch_request_topic t = {
         .topic = WIRE_STR("t"), .partitions = parts, .n_partitions = n};
-    struct fetch_request q = {.replica_id = -1,
-                              .max_wait_ms = wait_ms,
-                              .min_bytes = 1,
-                              .max_bytes = 50 * MIB,
-                              .isolation_level = 1,
-                              .topics = &t,
-                              .n_topics = 1};
+    struct fetch_request q = {
+        .replica_id = -1,
+        .max_wait_ms = wait_ms,
+        .min_bytes = n == 1 ? MIB : 1, /* more than a chunk */
+        .max_bytes = 50 * MIB,
+        .isolation_level = 1,
+        .topics = &t,
+        .n_topics = 1};
     struct fetch_response a;
     if (consumer == NULL) {
         consumer = &member_new("consumer")->client;
@@ -175,7 +176,7 @@ START_TEST(test_fetch__read_ahead_hides_the_latency)
         ck_assert_uint_lt(n_gets() - gets, 620); /* no block is read twice */
         WORLD_AWAIT(leader(0)->shard->tier_cache.bytes == 0);
     }
-    ck_assert_int_lt(took_ms[1] - took_ms[0], 900); /* 17 s without it */
+    ck_assert_int_lt(took_ms[1] - took_ms[0], 900);
 }
 END_TEST
 
