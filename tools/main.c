@@ -39,6 +39,7 @@
 #include "tools/commands/partition/force_recover.h"
 #include "tools/server/server.h"
 #include "tools/commands/top/top.h"
+#include "tools/commands/tier/tier_adopt.h"
 #include "tools/commands/tier/tier_inspect.h"
 #include "tools/commands/topic/topic.h"
 #include "tools/commands/topic/topic_change.h"
@@ -134,6 +135,9 @@ static const struct command commands[] = {
      tier_status_more, read_options, tier_status_run},
     {"tier verify", "[TOPIC...]", CLI_ANY, "Check every tiered object.",
      tier_verify_more, read_options, tier_verify_run},
+    {"tier adopt", "GENERATION", 1,
+     "Take over the objects of a cluster that is gone.",
+     tier_adopt_more, tier_adopt_options, tier_adopt_run},
     {"cluster status", "", 0, "Show brokers and the state of partitions.",
      NULL, read_options, cluster_status_run},
     {"cluster health", "", 0, "Check the health of the cluster or a broker.",

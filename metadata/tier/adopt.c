@@ -5,11 +5,9 @@
 #include "metadata/image/record.h"
 #include "metadata/tier/round_impl.h"
 
-#define ADOPT_KEY "tier.adopt"
-
 static const char *requested(const struct tier_round *r)
 {
-    return image_broker_config(r->m->image, -1, ADOPT_KEY);
+    return image_broker_config(r->m->image, -1, TIER_ADOPT_KEY);
 }
 
 bool round_is_adopting(const struct tier_round *r,
@@ -30,14 +28,15 @@ static void finish(struct tier_round *r, const struct tier_record *record)
     if (record != NULL) {
         record_put_tier(&batch, record);
     }
-    record_put_broker_config(&batch, -1, ADOPT_KEY, NULL);
+    record_put_broker_config(&batch, -1, TIER_ADOPT_KEY, NULL);
     r->adoption.quiet_rounds = 0;
     round_commit_batch(r, &batch, round_end);
 }
 
 static void reject(struct tier_round *r, const char *why)
 {
-    log_warn("tier", "cannot adopt the generation in " ADOPT_KEY ": %s", why);
+    log_warn("tier", "cannot adopt the generation in %s: %s", TIER_ADOPT_KEY,
+             why);
     finish(r, NULL);
 }
 

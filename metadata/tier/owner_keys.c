@@ -8,6 +8,8 @@
 #define TOMBSTONE ".expired-"
 #define DIGITS 16
 
+const char TIER_ADOPT_KEY[] = "tier.adopt";
+
 static void format_key(const struct tier_generation *generation,
                        const char *name, const char *suffix,
                        char key[OBJECT_KEY_MAX])

@@ -25,6 +25,9 @@ bool tier_claim_parse(const char *key, uint64_t *token);
 void tier_tombstone_append(char key[OBJECT_KEY_MAX], uint64_t clock_ms);
 /* The reverse. Returns false, and changes nothing, for any other key. */
 bool tier_tombstone_strip(char *key, uint64_t *clock_ms);
+
+/* The dynamic setting that names a generation to adopt. */
+extern const char TIER_ADOPT_KEY[];
 /* Parses "CLUSTER/GENERATION" into the two ids. */
 bool tier_generation_parse(const char *text, struct tier_generation *out);
 

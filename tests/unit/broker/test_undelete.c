@@ -21,22 +21,10 @@ static const struct image *image(void)
     return broker_shard(world.brokers[0].broker, 0)->image;
 }
 
-static void set_grace(const char *ms)
-{
-    struct incremental_alter_configs_request_config c = {
-        WIRE_STR("topic.delete.grace.ms"), 0, wire_str_of(ms)};
-    struct incremental_alter_configs_request_resource r = {4, WIRE_STR(""), &c,
-                                                           1};
-    struct incremental_alter_configs_request q = {&r, 1, false};
-    struct incremental_alter_configs_response a;
-    world_request(0, API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
-    ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
-}
-
 static void begin(void)
 {
     world_begin();
-    set_grace("3600000");
+    world_set_cluster("topic.delete.grace.ms", "3600000");
     for (int8_t type = 0; type < 2; type++) {
         struct find_coordinator_request q = {.key = WIRE_STR("x"),
                                              .key_type = type};
@@ -44,25 +32,6 @@ static void begin(void)
         world_request(0, API_FIND_COORDINATOR, 3, &q, &a);
     }
     world_produce(0, 2, 5);
-}
-
-static struct uuid delete_topic(const char *name)
-{
-    struct delete_topics_request_topic t = {.name = wire_str_of(name)};
-    struct delete_topics_request q = {
-        .topics = &t, .n_topics = 1, .timeout_ms = 10000};
-    struct delete_topics_response a;
-    world_request(0, API_DELETE_TOPICS, 6, &q, &a);
-    ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
-    return a.responses[0].topic_id;
-}
-
-static int undelete(struct uuid id, const char *name)
-{
-    struct undelete_topic_request q = {id, wire_str_of(name), false, 10000};
-    struct undelete_topic_response a;
-    world_request(0, API_UNDELETE_TOPIC, 0, &q, &a);
-    return a.error_code;
 }
 
 static int purge(struct uuid id, bool only_if_deleted)
@@ -146,15 +115,16 @@ START_TEST(test_undelete__beside_a_new_topic_and_across_restarts)
 {
     commit(7, _i == 1);
     WORLD_AWAIT(bytes_on_disk("/t-0.") > 0);
-    struct uuid old = delete_topic("t");
+    struct uuid old = world_delete_topic("t");
     ck_assert_str_eq(offsets(), "");
     world_create("t", 1);
     world_produce(0, 1, 3);
     commit(2, _i == 1);
     restart_all();
-    ck_assert_int_eq(undelete(old, "t"), KAFKA_TOPIC_ALREADY_EXISTS);
-    ck_assert_int_eq(undelete(old, "u"), KAFKA_NONE);
-    ck_assert_int_eq(undelete(old, "u"), KAFKA_NONE);
+    ck_assert_int_eq(world_undelete_topic(old, "t"),
+                     KAFKA_TOPIC_ALREADY_EXISTS);
+    ck_assert_int_eq(world_undelete_topic(old, "u"), KAFKA_NONE);
+    ck_assert_int_eq(world_undelete_topic(old, "u"), KAFKA_NONE);
     ck_assert_str_eq(offsets(), "t=2 u=7 ");
     restart_all();
     ck_assert_int_eq(partition_high_watermark(leader_of("u")).v, 10);
@@ -169,15 +139,16 @@ END_TEST
 START_TEST(test_undelete__offsets_follow_a_swap_during_a_failover)
 {
     commit(7, false);
-    struct uuid first = delete_topic("t");
+    struct uuid first = world_delete_topic("t");
     world_create("t", 1);
     commit(2, false);
-    ck_assert_int_eq(undelete(delete_topic("t"), "u"), KAFKA_NONE);
+    ck_assert_int_eq(world_undelete_topic(world_delete_topic("t"), "u"),
+                     KAFKA_NONE);
     int coordinator = world_leader(OFFSETS_TOPIC, 0);
     ck_assert_int_ne(coordinator, 0);
     sim_node_pause(world.brokers[coordinator].node,
                    sim_now_ns(world.sim) + 600 * SIM_S);
-    ck_assert_int_eq(undelete(first, "t"), KAFKA_NONE);
+    ck_assert_int_eq(world_undelete_topic(first, "t"), KAFKA_NONE);
     world_kill(coordinator);
     world_run_ms(3000);
     ck_assert_str_eq(offsets(), "t=7 u=2 ");
@@ -186,15 +157,15 @@ END_TEST
 
 START_TEST(test_undelete__the_grace_period_ends)
 {
-    set_grace("10000");
+    world_set_cluster("topic.delete.grace.ms", "10000");
     commit(7, false);
-    struct uuid old = delete_topic("t");
+    struct uuid old = world_delete_topic("t");
     world_create("t", 1);
     commit(0, false);
     world_run_ms(8000);
     ck_assert_uint_gt(bytes_on_disk("/t-0."), 0);
     WORLD_AWAIT(bytes_on_disk("/t-0.") == 0);
-    ck_assert_int_eq(undelete(old, "u"), KAFKA_UNKNOWN_TOPIC_ID);
+    ck_assert_int_eq(world_undelete_topic(old, "u"), KAFKA_UNKNOWN_TOPIC_ID);
     ck_assert_str_eq(offsets(), "t=0 ");
 }
 END_TEST
@@ -210,10 +181,10 @@ START_TEST(test_undelete__a_low_disk_purges_only_what_it_needs)
 {
     world.value_bytes = 100000;
     world_produce(0, 10, 8);
-    struct uuid large = delete_topic("t");
+    struct uuid large = world_delete_topic("t");
     world_create("t", 1);
     world_produce(0, 1, 1);
-    struct uuid small = delete_topic("t");
+    struct uuid small = world_delete_topic("t");
     world_run_ms(10000);
     ck_assert_ptr_nonnull(image_stored_topic(image(), &large));
     struct data_dirs *dirs = broker_data_dirs(world.brokers[1].broker);
@@ -228,7 +199,7 @@ START_TEST(test_undelete__a_low_disk_purges_only_what_it_needs)
         }
     }
     world_run_ms(10000);
-    ck_assert_int_eq(undelete(small, "t"), KAFKA_NONE);
+    ck_assert_int_eq(world_undelete_topic(small, "t"), KAFKA_NONE);
 }
 END_TEST
 
@@ -284,14 +255,14 @@ START_TEST(test_undelete__an_open_transaction_still_commits)
     begin_transaction();
     world_produce(0, 1, 4);
     commit_in_transaction(9);
-    struct uuid old = delete_topic("t");
+    struct uuid old = world_delete_topic("t");
     ck_assert_str_eq(offsets(), "");
     if (_i & 1) {
         world_create("t", 1);
         world_produce(0, 1, 2);
     }
     if (_i & 2) {
-        ck_assert_int_eq(undelete(old, "u"), KAFKA_NONE);
+        ck_assert_int_eq(world_undelete_topic(old, "u"), KAFKA_NONE);
         ck_assert_int_eq(offset_error("u"), KAFKA_UNSTABLE_OFFSET_COMMIT);
     }
     struct end_txn_request q = {WIRE_STR("x"), world.producer_id,
@@ -300,7 +271,7 @@ START_TEST(test_undelete__an_open_transaction_still_commits)
     world_request(world_leader(TRANSACTIONS_TOPIC, 0), API_END_TXN, 5, &q, &a);
     ck_assert_int_eq(a.error_code, KAFKA_NONE);
     world_run_ms(1000);
-    ck_assert_int_eq(undelete(old, "u"), KAFKA_NONE);
+    ck_assert_int_eq(world_undelete_topic(old, "u"), KAFKA_NONE);
     ck_assert_int_eq(partition_last_stable(leader_of("u")).v, 15);
     ck_assert(!(_i & 1) || partition_last_stable(leader_of("t")).v == 3);
     ck_assert_str_eq(offsets(), "u=9 ");
@@ -325,12 +296,12 @@ START_TEST(test_undelete__waiting_fetches_end_and_share_groups_resume)
     struct fetch_response a;
     unit_client_send(&m->client, API_FETCH, 4, &q);
     world_run_ms(1000);
-    struct uuid old = delete_topic("t");
+    struct uuid old = world_delete_topic("t");
     unit_client_receive(&m->client, API_FETCH, 4, &a);
     ck_assert_int_eq(a.responses[0].partitions[0].error_code,
                      KAFKA_NOT_LEADER_OR_FOLLOWER);
     ck_assert_str_eq(member_fetch(m, 5), "UNKNOWN_TOPIC_ID");
-    ck_assert_int_eq(undelete(old, "t"), KAFKA_NONE);
+    ck_assert_int_eq(world_undelete_topic(old, "t"), KAFKA_NONE);
     ck_assert_str_eq(member_fetch(member_new("n"), 5), "5-9:1");
 }
 END_TEST
@@ -352,15 +323,17 @@ static void allow(int8_t resource, const char *name, int8_t operation)
 
 START_TEST(test_undelete__needs_read_on_the_old_name_and_create_on_the_new)
 {
-    struct uuid old = delete_topic("t");
+    struct uuid old = world_delete_topic("t");
     allow(ACL_CLUSTER, ACL_CLUSTER_NAME, ACL_ALTER);
     allow(ACL_TOPIC, "t", ACL_WRITE);
     allow(ACL_TOPIC, "mine", ACL_CREATE);
-    ck_assert_int_eq(undelete(old, "mine"), KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    ck_assert_int_eq(world_undelete_topic(old, "mine"),
+                     KAFKA_TOPIC_AUTHORIZATION_FAILED);
     allow(ACL_TOPIC, "t", ACL_READ);
-    ck_assert_int_eq(undelete(old, "t"), KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    ck_assert_int_eq(world_undelete_topic(old, "t"),
+                     KAFKA_TOPIC_AUTHORIZATION_FAILED);
     ck_assert_int_eq(purge(old, true), KAFKA_TOPIC_AUTHORIZATION_FAILED);
-    ck_assert_int_eq(undelete(old, "mine"), KAFKA_NONE);
+    ck_assert_int_eq(world_undelete_topic(old, "mine"), KAFKA_NONE);
 }
 END_TEST
 

@@ -6,6 +6,7 @@
 #include "broker/share/share_calls.h"
 #include "schema/alter_partition_reassignments.h"
 #include "schema/create_topics.h"
+#include "schema/delete_topics.h"
 #include "schema/delete_records.h"
 #include "schema/end_txn.h"
 #include "schema/find_coordinator.h"
@@ -13,6 +14,7 @@
 #include "schema/incremental_alter_configs.h"
 #include "schema/produce.h"
 #include "schema/share_acknowledge.h"
+#include "schema/undelete_topic.h"
 
 #define SHARDS 2
 #define MEMBERS 32
@@ -195,6 +197,37 @@ enum kafka_error world_try_set(bool of_group, const char *name, const char *key,
     world_request(world_leader("t", 0), API_INCREMENTAL_ALTER_CONFIGS, 1, &q,
                   &a);
     return (enum kafka_error)a.responses[0].error_code;
+}
+
+void world_set_cluster(const char *key, const char *value)
+{
+    struct incremental_alter_configs_request_config c = {wire_str_of(key), 0,
+                                                         wire_str_of(value)};
+    struct incremental_alter_configs_request_resource r = {4, WIRE_STR(""), &c,
+                                                           1};
+    struct incremental_alter_configs_request q = {&r, 1, false};
+    struct incremental_alter_configs_response a;
+    world_request(0, API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
+    ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
+}
+
+struct uuid world_delete_topic(const char *name)
+{
+    struct delete_topics_request_topic t = {.name = wire_str_of(name)};
+    struct delete_topics_request q = {
+        .topics = &t, .n_topics = 1, .timeout_ms = 10000};
+    struct delete_topics_response a;
+    world_request(0, API_DELETE_TOPICS, 6, &q, &a);
+    ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
+    return a.responses[0].topic_id;
+}
+
+int world_undelete_topic(struct uuid id, const char *name)
+{
+    struct undelete_topic_request q = {id, wire_str_of(name), false, 10000};
+    struct undelete_topic_response a;
+    world_request(0, API_UNDELETE_TOPIC, 0, &q, &a);
+    return a.error_code;
 }
 
 void world_set_group(const char *key, const char *value)

@@ -56,6 +56,10 @@ void world_request(int broker, int16_t key, int version, const void *request,
 void world_create(const char *topic, int32_t n_partitions);
 enum kafka_error world_try_set(bool of_group, const char *name, const char *key,
                                const char *value);
+void world_set_cluster(const char *key, const char *value);
+struct uuid world_delete_topic(const char *name);
+/* Returns the error code. */
+int world_undelete_topic(struct uuid id, const char *name);
 void world_set_group(const char *key, const char *value);
 void world_set_topic(const char *topic, const char *key, const char *value);
 void world_produce(int32_t partition, int n_batches, int n_records);

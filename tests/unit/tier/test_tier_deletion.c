@@ -1,0 +1,413 @@
+/* Deletion from the bucket, and its ownership, on three simulated brokers. */
+#include "broker/disk/data_dirs.h"
+#include "broker/shard/shard.h"
+#include "metadata/tier/owner_keys.h"
+#include "partition/tier/tier.h"
+#include "tests/unit/support/share/share_world.h"
+
+#define DELAY_MS 5000
+/* Long enough for every deletion that is going to happen. */
+#define SETTLE_MS 15000
+#define RECORDS 40 /* one per object, so the list has pages */
+
+static struct tier_generation first;
+static struct uuid topic_id;
+
+static const struct image *image(void)
+{
+    return broker_shard(world.brokers[0].broker, 0)->image;
+}
+
+static struct partition *leader(void)
+{
+    return world_replica(world_leader("t", 0), "t", 0);
+}
+
+static struct sweep_report report(void)
+{
+    const struct partition_id id = {topic_id, 0};
+    struct broker *broker = world.brokers[world_leader("t", 0)].broker;
+    struct broker_shard *s = shard_owner(broker_shard(broker, 0), &id);
+    struct shard_partition *sp;
+    HASH_FIND(hh, s->partitions, &id, sizeof id, sp);
+    return sp->sweep_report;
+}
+
+static enum tier_tenure tenure_of_first(void)
+{
+    return tier_generation_find(&image_tier(image())->ownership, &first.id)
+        ->tenure;
+}
+
+/* The number of objects with records in the bucket. */
+static int n_objects(void)
+{
+    int n = 0;
+    for (size_t i = 0; i < world.bucket->n_objects; i++) {
+        struct tier_entry e;
+        n += tier_key_parse(world.bucket->objects[i].key, &e) &&
+             !tier_entry_is_page(&e);
+    }
+    return n;
+}
+
+static int n_keys_with(const char *part)
+{
+    int n = 0;
+    for (size_t i = 0; i < world.bucket->n_objects; i++) {
+        n += strstr(world.bucket->objects[i].key, part) != NULL;
+    }
+    return n;
+}
+
+/* The key of the object or page that starts at an offset, or NULL. */
+static const char *key_at(int64_t base, bool is_page)
+{
+    for (size_t i = 0; i < world.bucket->n_objects; i++) {
+        struct tier_entry e;
+        const char *key = world.bucket->objects[i].key;
+        if (tier_key_parse(key, &e) && e.base.v == base &&
+            tier_entry_is_page(&e) == is_page) {
+            return arena_printf(&world.arena, "%s", key);
+        }
+    }
+    return NULL;
+}
+
+/* The bucket comes to have one object for each offset, and keeps them. */
+static void expect_objects(int from, int to)
+{
+    WORLD_AWAIT(n_objects() <= to - from);
+    world_run_ms(SETTLE_MS);
+    for (int offset = from; offset < to; offset++) {
+        ck_assert_msg(key_at(offset, false) != NULL, "%d is lost", offset);
+    }
+}
+
+static void upload(int n)
+{
+    world_produce(0, n, 1);
+    WORLD_AWAIT(partition_tiered_end(leader()).v ==
+                partition_high_watermark(leader()).v);
+}
+
+static void request_adoption(void)
+{
+    char name[OBJECT_KEY_MAX];
+    tier_owner_prefix(&first, name);
+    name[strlen(name) - strlen("/owner/")] = '\0';
+    world_set_cluster(TIER_ADOPT_KEY, name);
+}
+
+/* Acts as another cluster that renews its claim. */
+static void claim_as_copy(void)
+{
+    static uint64_t token;
+    char key[OBJECT_KEY_MAX];
+    tier_claim_key(&first, token, key);
+    sim_bucket_remove(world.bucket, key);
+    tier_claim_key(&first, ++token, key);
+    sim_bucket_put(world.bucket, key, "", 0);
+}
+
+static void begin(void)
+{
+    world_begin_with_store(
+        "tier.url=file:///bucket\ntier.check.interval.ms=500\n"
+        "tier.delete.delay.ms=5000\ntier.object.bytes=1024\n"
+        "tier.upload.interval.ms=100\nsettle.interval.ms=100\n"
+        "log.retention.check.interval.ms=100\nlog.retention.ms=-1\n");
+    world.bucket->faults.page_keys = 7;
+    world.value_bytes = 2000;
+    world_set_topic("t", "remote.storage.enable", "true");
+    upload(RECORDS);
+    ck_assert(n_objects() == RECORDS && key_at(0, true) != NULL);
+    first = *image_tier_generation(image());
+    topic_id = image_topic(image(), "t", 1)->id;
+}
+
+static void kill_all(void)
+{
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        world_kill(i);
+    }
+}
+
+static void start_all(void)
+{
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        world_restart(i);
+    }
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        WORLD_AWAIT(world.brokers[i].ready);
+    }
+}
+
+static void drop_local_copies(void)
+{
+    world_set_topic("t", "segment.ms", "100");
+    world_set_topic("t", "local.retention.ms", "1");
+    WORLD_AWAIT(partition_local_start(leader()).v == RECORDS);
+}
+
+/* ---- expired objects and orphans ----------------------------------------- */
+START_TEST(test_sweep__a_clock_jump_does_not_shorten_the_delay)
+{
+    world_delete_records(20);
+    for (int64_t ms = 0; ms < DELAY_MS; ms += 100) {
+        for (int i = 0; i < WORLD_BROKERS; i++) {
+            sim_node_set_wall_offset_ms(world.brokers[i].node, ms * 1000000);
+        }
+        world_run_ms(100);
+    }
+    ck_assert_int_eq(n_objects(), RECORDS);
+    expect_objects(20, RECORDS);
+    ck_assert(key_at(0, true) == NULL && key_at(16, true) != NULL);
+    ck_assert_int_eq(n_keys_with(".expired"), 0);
+    ck_assert_int_le(n_keys_with("claim"), 2);
+}
+END_TEST
+
+START_TEST(test_sweep__continues_across_frequent_crashes)
+{
+    world_delete_records(20);
+    for (int crashes = 0; n_objects() > 20; crashes++) {
+        ck_assert_int_lt(crashes, 10);
+        kill_all();
+        start_all();
+        ck_assert_int_eq(partition_log_start(leader()).v, 20);
+        world_run_ms(DELAY_MS / 2);
+    }
+    expect_objects(20, RECORDS);
+    ck_assert_int_eq(tenure_of_first(), TIER_CURRENT);
+}
+END_TEST
+
+static bool has_new_object(void *arg)
+{
+    (void)arg;
+    return n_objects() > RECORDS;
+}
+
+/* Stops the world when a new record is in the bucket but not in the list. */
+static void run_until_put(void)
+{
+    world.bucket->faults.fail_percent = 100;
+    world_produce(0, 1, 1);
+    world.bucket->faults.fail_percent = 0;
+    ck_assert(sim_run_while_not(world.sim, has_new_object, NULL, 20 * SIM_S));
+    ck_assert_int_eq(partition_tiered_end(leader()).v, RECORDS);
+}
+
+START_TEST(test_sweep__a_crash_after_a_put_on_an_idle_partition)
+{
+    run_until_put();
+    const char *orphan = key_at(RECORDS, false);
+    kill_all();
+    start_all();
+    upload(0);
+    expect_objects(0, RECORDS + 1);
+    ck_assert_ptr_null(sim_bucket_find(world.bucket, orphan));
+}
+END_TEST
+
+START_TEST(test_sweep__a_deposed_leader_and_late_requests)
+{
+    world.bucket->faults = (struct sim_bucket_faults){
+        .fail_percent = 10, .garble_percent = 5, .late_ms = 10000};
+    world_delete_records(5);
+    sim_node_pause(world.brokers[0].node, sim_now_ns(world.sim) + 30 * SIM_S);
+    WORLD_AWAIT(world_leader("t", 0) != 0);
+    upload(RECORDS);
+    world_run_ms(40000);
+    world.bucket->faults = (struct sim_bucket_faults){0};
+    expect_objects(5, 2 * RECORDS);
+    ck_assert_int_eq(tenure_of_first(), TIER_CURRENT);
+}
+END_TEST
+
+START_TEST(test_sweep__an_upload_that_waits_for_its_commit_is_no_orphan)
+{
+    run_until_put();
+    for (int i = 1; i < WORLD_BROKERS; i++) {
+        sim_disk_stall(world.brokers[i].node,
+                       sim_now_ns(world.sim) + 2 * SIM_S);
+    }
+    for (int i = 0; i < 15; i++) {
+        world_run_ms(100);
+        ck_assert_int_eq(n_keys_with(".expired"), 0);
+    }
+    ck_assert_int_eq(partition_tiered_end(leader()).v, RECORDS);
+}
+END_TEST
+
+START_TEST(test_sweep__switching_off_empties_the_folder)
+{
+    world_set_topic("t", "remote.log.delete.on.disable", "true");
+    world_set_topic("t", "remote.storage.enable", "false");
+    WORLD_AWAIT(n_keys_with("/0/") == 0);
+}
+END_TEST
+
+START_TEST(test_sweep__a_missing_object_is_uploaded_again)
+{
+    sim_bucket_remove(world.bucket, key_at(20, false));
+    WORLD_AWAIT(key_at(20, false) != NULL);
+    upload(0);
+    expect_objects(0, RECORDS);
+    ck_assert_uint_eq(report().missing, 0);
+}
+END_TEST
+
+START_TEST(test_sweep__the_objects_of_a_lost_page_are_kept)
+{
+    drop_local_copies();
+    sim_bucket_remove(world.bucket, key_at(16, true));
+    expect_objects(0, RECORDS);
+    ck_assert_uint_eq(report().missing, 1);
+    sim_bucket_remove(world.bucket, key_at(3, false));
+    WORLD_AWAIT(report().missing == 2);
+}
+END_TEST
+
+/* ---- deleted topics ------------------------------------------------------ */
+START_TEST(test_purge__follows_the_grace_period_and_the_delay)
+{
+    world_set_cluster("topic.delete.grace.ms", "20000");
+    world_delete_topic("t");
+    world_run_ms(20000 + DELAY_MS - 1000);
+    ck_assert_int_eq(n_objects(), RECORDS);
+    kill_all();
+    start_all();
+    world.bucket->faults.delay_ms = 100; /* the purge takes several rounds */
+    WORLD_AWAIT(image_tier(image())->n_purges == 0);
+    ck_assert_int_eq(n_keys_with("/0/"), 0);
+}
+END_TEST
+
+START_TEST(test_purge__a_low_disk_does_not_cost_the_history)
+{
+    struct data_dirs *dirs = broker_data_dirs(world.brokers[0].broker);
+    const struct partition *replica = leader();
+    world_set_cluster("topic.delete.grace.ms", "3600000");
+    world_delete_topic("t");
+    for (uint64_t mib = 800; !disk_space_runs_low(data_dir(dirs, 0)->space);
+         mib -= 8) {
+        sim_disk_capacity(world.brokers[0].node, mib << 20);
+        world_run_ms(1000);
+    }
+    expect_objects(0, RECORDS);
+    ck_assert_int_eq(world_undelete_topic(topic_id, "u"), KAFKA_NONE);
+    ck_assert_int_eq(partition_local_start(replica).v, RECORDS);
+    ck_assert_int_eq(partition_log_start(replica).v, 0);
+    expect_objects(0, RECORDS);
+}
+END_TEST
+
+/* ---- ownership ----------------------------------------------------------- */
+START_TEST(test_owner__restored_disks_delete_nothing_until_they_adopt)
+{
+    struct sim_disk_copy *disks[WORLD_BROKERS];
+    kill_all();
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        disks[i] = sim_disk_copy(world.brokers[i].node);
+    }
+    start_all();
+    upload(5);
+    kill_all();
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        sim_disk_restore(world.brokers[i].node, disks[i]);
+        sim_disk_copy_free(disks[i]);
+    }
+    start_all();
+    WORLD_AWAIT(tenure_of_first() == TIER_SHARED);
+    upload(5);
+    world_delete_records(20);
+    world_run_ms(SETTLE_MS);
+    ck_assert_int_eq(n_objects(), RECORDS + 10);
+    ck_assert_uint_eq(report().borrowed, 20);
+
+    request_adoption();
+    WORLD_AWAIT(n_objects() < RECORDS);
+    world_run_ms(SETTLE_MS);
+    ck_assert_int_eq(n_objects(), 20 + 10);
+    ck_assert(report().borrowed == 0 && report().unlisted == 5);
+}
+END_TEST
+
+START_TEST(test_owner__a_running_copy_prevents_purge_and_adoption)
+{
+    claim_as_copy();
+    world_delete_topic("t");
+    WORLD_AWAIT(tenure_of_first() == TIER_SHARED);
+    request_adoption();
+    for (int i = 0; i < 10; i++) {
+        claim_as_copy();
+        world_run_ms(500);
+        ck_assert_int_eq(tenure_of_first(), TIER_SHARED);
+    }
+    ck_assert_ptr_null(image_broker_config(image(), -1, TIER_ADOPT_KEY));
+    expect_objects(0, RECORDS);
+    request_adoption();
+    WORLD_AWAIT(n_keys_with("/0/") == 0);
+}
+END_TEST
+
+/* Without the marker, the controller does not look at the claims. */
+START_TEST(test_owner__a_leader_checks_the_claims_itself)
+{
+    char marker[OBJECT_KEY_MAX];
+    tier_marker_key(&first, marker);
+    sim_bucket_remove(world.bucket, marker);
+    world_run_ms(1000);
+    claim_as_copy();
+    world_delete_records(20);
+    world_run_ms(SETTLE_MS);
+    ck_assert_int_eq(tenure_of_first(), TIER_CURRENT);
+    ck_assert_int_eq(n_keys_with(".expired"), 0);
+}
+END_TEST
+
+START_TEST(test_owner__a_lost_marker_needs_the_operator)
+{
+    char marker[OBJECT_KEY_MAX];
+    tier_marker_key(&first, marker);
+    sim_bucket_remove(world.bucket, marker);
+    world_delete_records(20);
+    expect_objects(0, RECORDS);
+    ck_assert_int_eq(n_keys_with("marker"), 0);
+    request_adoption();
+    upload(1);
+    expect_objects(20, RECORDS + 1);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("tier_deletion");
+    TCase *c = tcase_create("deletion");
+    tcase_set_timeout(c, 900);
+    tcase_add_checked_fixture(c, begin, world_end);
+    tcase_add_test(c, test_sweep__a_clock_jump_does_not_shorten_the_delay);
+    tcase_add_test(c, test_sweep__continues_across_frequent_crashes);
+    tcase_add_test(c, test_sweep__a_crash_after_a_put_on_an_idle_partition);
+    tcase_add_test(c, test_sweep__a_deposed_leader_and_late_requests);
+    tcase_add_test(
+        c, test_sweep__an_upload_that_waits_for_its_commit_is_no_orphan);
+    tcase_add_test(c, test_sweep__switching_off_empties_the_folder);
+    tcase_add_test(c, test_sweep__a_missing_object_is_uploaded_again);
+    tcase_add_test(c, test_sweep__the_objects_of_a_lost_page_are_kept);
+    tcase_add_test(c, test_purge__follows_the_grace_period_and_the_delay);
+    tcase_add_test(c, test_purge__a_low_disk_does_not_cost_the_history);
+    tcase_add_test(c,
+                   test_owner__restored_disks_delete_nothing_until_they_adopt);
+    tcase_add_test(c, test_owner__a_running_copy_prevents_purge_and_adoption);
+    tcase_add_test(c, test_owner__a_leader_checks_the_claims_itself);
+    tcase_add_test(c, test_owner__a_lost_marker_needs_the_operator);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
