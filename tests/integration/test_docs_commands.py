@@ -39,6 +39,7 @@ from members import Members
 TIMEOUT = 900
 GETTING_STARTED = REPOSITORY / "docs/getting-started.md"
 CLUSTER = REPOSITORY / "docs/cluster.md"
+TIERED_STORAGE = REPOSITORY / "docs/tiered-storage.md"
 CLIENTS = ["Python", "Java", "Go", "Node.js"]
 SLOW = {"Java", "Go", "Node.js", "membership.md", "reassignment.md", "disks.md"}
 SLOW |= {"migration.md", "disaster-recovery.md"}
@@ -247,9 +248,14 @@ def test_getting_started_with_tls(reader):
     reader.follow(section)
 
 
+def test_tiered_storage(newcomer):
+    newcomer.follow(blocks(TIERED_STORAGE))
+    assert newcomer.cluster.ask("tier status")["topics"]
+
+
 def operations_pages():
     for page in user_pages():
-        if page.name not in ("README.md", GETTING_STARTED.name):
+        if page.name not in ("README.md", GETTING_STARTED.name, TIERED_STORAGE.name):
             if any(map(is_runnable, blocks(page))):
                 yield marked(page.name)
 

@@ -35,6 +35,7 @@ def test_rules(tier_cluster):
 def test_without_a_store(tier_cluster):
     cluster = tier_cluster(1, "tier.url=", "remote.log.storage.system.enable=true", "rsm.a=b")
     assert "tier.url is not set" in cluster.log(1)
+    assert b"Set tier.url" in cluster.call("tier status")
     cluster.refused(f"topic create t {ENABLE}", 1, "set tier.url")
     create_link = f"link create l --from {cluster.bootstrap} --topics t --tiered"
     cluster.refused(create_link, 1, "set tier.url")

@@ -18,10 +18,13 @@
 #include "metadata/image/record.h"
 #include "metadata/placement/replica_policy.h"
 #include "metadata/controller/voters.h"
+#include "metadata/tier/owner_keys.h"
 #include "raft/group/group_impl.h"
+#include "tests/sim/sim_bucket.h"
 #include "tests/unit/support/unit_broker.h"
 
 static struct sim *sim;
+static struct sim_bucket *bucket;
 static struct unit_broker unit;
 
 /* ---- changes ------------------------------------------------------------- */
@@ -113,10 +116,13 @@ static void begin(void)
     static const struct levels older = {LEVEL_NONE, LEVEL_NONE};
     static struct alteration made;
     sim = sim_new(1);
+    bucket = sim_bucket_new(sim);
     unit = (struct unit_broker){
         .properties =
             "node.id=1\nlisteners=PLAINTEXT://b:9092\npeer.listener=b:9093\n"
-            "log.dirs=/data\ntier.url=file:///tier\n",
+            "log.dirs=/data\ntier.url=file:///"
+            "tier\ntier.check.interval.ms=1000\n",
+        .store = &bucket->store,
         .configured = on_configured,
         .levels = &older};
     unit_broker_start(sim, "b", &unit);
@@ -286,6 +292,7 @@ START_TEST(test_running__every_key_of_topics)
     }
     ck_assert_int_ge(n_working, 16);
     sim_free(sim);
+    sim_bucket_free(bucket);
 }
 END_TEST
 
@@ -635,6 +642,22 @@ static bool keeps_deleted_topics(const struct config_key *key)
     return record_of_a_deletion() == RECORD_TOPIC_DELETED;
 }
 
+static bool adopts_a_generation(const struct config_key *key)
+{
+    static const char name[] = "AQAAAAAAAAAAAAAAAAAAAA/AgAAAAAAAAAAAAAAAAAAAA";
+    const struct image *image = metadata_image(broker_metadata(unit.broker));
+    struct tier_generation generation;
+    char marker[OBJECT_KEY_MAX];
+    ck_assert(tier_generation_parse(name, &generation));
+    tier_marker_key(&generation, marker);
+    sim_bucket_put(bucket, marker, "x", 1);
+    finalize();
+    set(key, name);
+    sim_run_for(sim, 20 * SIM_S);
+    return tier_is_owned(
+        tier_generation_find(&image_tier(image)->ownership, &generation.id));
+}
+
 /* ---- brokers ------------------------------------------------------------- */
 /* Broker-only keys, each with a function that checks its effect. */
 static const struct {
@@ -662,6 +685,7 @@ static const struct {
     {"metadata.voter", names_a_voter},
     {"moves.bytes.per.second", throttles_new_replicas},
     {"moves.paused", holds_newcomers},
+    {"tier.adopt", adopts_a_generation},
     {"topic.delete.grace.ms", keeps_deleted_topics},
 };
 
@@ -689,6 +713,7 @@ START_TEST(test_running__every_dynamic_key_of_brokers)
     }
     ck_assert_int_ge(n_working, 20);
     sim_free(sim);
+    sim_bucket_free(bucket);
 }
 END_TEST
 
@@ -763,8 +788,9 @@ static bool gives_default(const struct config_key *key)
 static void read_sources(void)
 {
     static const char *const rooms[] = {
-        "auth",     "broker", "config",    "coordinator", "http",
-        "metadata", "net",    "partition", "raft",        "tools"};
+        "auth",        "base/env/store", "broker",   "config",
+        "coordinator", "http",           "metadata", "net",
+        "partition",   "raft",           "tools"};
     for (size_t i = 0; i < sizeof rooms / sizeof rooms[0]; i++) {
         ck_assert_msg(nftw(rooms[i], add_source, 16, FTW_PHYS) == 0,
                       "%s: run this from the root of the sources", rooms[i]);
@@ -784,7 +810,9 @@ START_TEST(test_settings__every_one_is_used)
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         char by_partition[64], by_function[64];
         snprintf(by_partition, sizeof by_partition, "config.%s", fields[i]);
-        snprintf(by_function, sizeof by_function, "c->%s", fields[i]);
+        const char *dot = strchr(fields[i], '.'); /* in a nested struct */
+        snprintf(by_function, sizeof by_function, "c->%s",
+                 dot != NULL ? dot + 1 : fields[i]);
         ck_assert_msg(strstr((char *)sources.data, by_partition) != NULL ||
                           strstr((char *)sources.data, by_function) != NULL,
                       "partitions have %s and do not use it", fields[i]);

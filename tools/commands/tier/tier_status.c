@@ -194,9 +194,17 @@ static void print_summary(const struct cli *cli, const json_t *all)
         {"PENDING", "pending_bytes", true, false},
         {"OBJECTS", "objects", true, false},
         {0}};
-    output_table(cli, json_object_get(all, "brokers"), brokers);
-    putchar('\n');
+    const json_t *first = json_array_get(json_object_get(all, "brokers"), 0);
     json_t *rows = json_object_get(all, "generations");
+    output_table(cli, json_object_get(all, "brokers"), brokers);
+    if (json_array_size(rows) == 0) {
+        puts(
+            row_is(first, "url", "")
+                ? "\nSet tier.url on all brokers to use tiered storage."
+                : "\nThe controller has not written to the store yet. It needs "
+                  "tier.url too, and a\nfinalized upgrade.");
+    }
+    putchar('\n');
     if (json_array_size(rows) > (cli_output(cli) == OUTPUT_WIDE ? 0 : 1)) {
         output_table(cli, rows, generations);
         putchar('\n');

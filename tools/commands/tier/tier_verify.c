@@ -126,11 +126,8 @@ static void print_tables(const struct cli *cli, const struct verification *v)
         {"OBJECT", "key", false, false},
         {0}};
     quantity_show_as_size(v->topics, "intact_bytes");
-    output_table(cli, v->topics, topics);
-    if (json_array_size(v->faults) > 0) {
-        putchar('\n');
-        output_table(cli, v->faults, faults);
-    }
+    output_rows_or(cli, v->topics, topics, "No topic is tiered.\n");
+    output_section(cli, v->faults, faults);
 }
 
 static int verify(const struct cli *cli, struct tier_selection *s)
