@@ -54,7 +54,7 @@ static void aheads_give_up(struct partition_shard *shard);
 
 static bool is_tiered(const struct partition *p, kafka_offset offset)
 {
-    return offset.v >= p->log_start.v && offset.v < partition_local_start(p).v;
+    return offset.v >= p->log_start.v && offset.v < tier_intact_start(p).v;
 }
 
 /* ---- from memory --------------------------------------------------------- */

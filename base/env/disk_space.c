@@ -288,6 +288,12 @@ bool disk_space_runs_low(const struct disk_space *space)
                              left_now(space) < 2 * atomic_load(&space->margin));
 }
 
+bool disk_space_is_tight(const struct disk_space *space)
+{
+    return disk_space_runs_low(space) ||
+           (space != NULL && left_now(space) < 4 * atomic_load(&space->margin));
+}
+
 bool disk_space_is_ample(const struct disk_space *space)
 {
     if (space == NULL) {

@@ -28,6 +28,9 @@ void disk_space_free(struct disk_space *space);
 enum disk_level disk_space_level(const struct disk_space *space);
 /* Whether client writes are being rejected, or soon will be. */
 bool disk_space_runs_low(const struct disk_space *space);
+/* Whether copies of data that is stored elsewhere should be removed. This is
+ * true well before the disk runs low. */
+bool disk_space_is_tight(const struct disk_space *space);
 /* Whether plenty of space will remain after the WAL is flushed. Check this
  * before preallocating, because freeing space on a full disk also needs
  * space. */

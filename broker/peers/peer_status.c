@@ -118,6 +118,17 @@ static void publish_all(struct peer_status_exchange *desk)
 }
 
 /* ---- this broker's report ------------------------------------------------ */
+static bool any_disk_is_tight(struct data_dirs *dirs)
+{
+    for (int i = 0; i < data_dirs_count(dirs); i++) {
+        if (!atomic_load(&data_dir(dirs, i)->failed) &&
+            disk_space_is_tight(data_dir(dirs, i)->space)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void own_renew(struct peer_status_exchange *desk)
 {
     struct broker *b = desk->broker;
@@ -126,6 +137,7 @@ static void own_renew(struct peer_status_exchange *desk)
     peer_report_free(&desk->own);
     desk->own.version = version;
     desk->own.full = data_dirs_any_full(b->dirs);
+    desk->own.tight = any_disk_is_tight(b->dirs);
     desk->own.corrupt = atomic_load(&b->corrupt_replicas) > 0;
     desk->own.slow = copy_rate_is_slow(b);
     desk->own.busy = copy_rate_is_busy(b);
@@ -308,6 +320,7 @@ static void exchange_tick(struct peer_status_exchange *desk)
     desk->own_changed =
         desk->own_changed ||
         desk->own.full != data_dirs_any_full(desk->broker->dirs) ||
+        desk->own.tight != any_disk_is_tight(desk->broker->dirs) ||
         desk->own.corrupt !=
             (atomic_load(&desk->broker->corrupt_replicas) > 0) ||
         desk->own.slow != copy_rate_is_slow(desk->broker) ||

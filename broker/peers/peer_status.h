@@ -14,9 +14,10 @@
  * follows. Otherwise three lists follow, each with a u32 count: the reachable
  * brokers (i32); the brokers that lag in partitions omitted from the next list
  * (i32); the lagging partitions (16-byte topic id, i32 partition, u8 n, n i32
- * brokers). Then come four u8 flags: disk full, producers delayed
- * (copy_rate.h), has producers, has corrupt replicas. Older releases omit the
- * last three flags. Later releases may append to both messages. */
+ * brokers). Then come five u8 flags: disk full, producers delayed
+ * (copy_rate.h), has producers, has corrupt replicas, disk space is tight.
+ * Older releases omit the last four flags. Later releases may append to both
+ * messages. */
 #ifndef BROKER_PEERS_PEER_STATUS_H
 #define BROKER_PEERS_PEER_STATUS_H
 
@@ -54,6 +55,7 @@ struct peer_report {
     bool slow; /* produce latency has risen since replicas began to move */
     bool busy; /* the broker has active producers */
     bool corrupt; /* the broker has corrupt replicas that cannot be repaired */
+    bool tight;   /* disk_space_is_tight for one of its disks */
 };
 /* Frees the contents of the report, but not the struct itself. */
 void peer_report_free(struct peer_report *word);
@@ -108,6 +110,7 @@ bool peer_status_is_stale(const struct peer_status_view *view, node_id node);
 /* Whether the broker reported a full disk. */
 bool peer_status_is_full(const struct peer_status_view *view, node_id node);
 bool peer_status_is_corrupt(const struct peer_status_view *view, node_id node);
+bool peer_status_is_tight(const struct peer_status_view *view, node_id node);
 bool peer_status_any_full(const struct peer_status_view *view);
 bool peer_status_any_slow(const struct peer_status_view *view);
 bool peer_status_any_busy(const struct peer_status_view *view);

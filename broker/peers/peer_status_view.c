@@ -97,6 +97,7 @@ void peer_report_encode(const struct peer_report *word, struct buffer *out)
     codec_put_bool(out, word->slow);
     codec_put_bool(out, word->busy);
     codec_put_bool(out, word->corrupt);
+    codec_put_bool(out, word->tight);
 }
 
 static void get_nodes(struct reader *r, struct peer_status_nodes *out)
@@ -143,6 +144,7 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
     out->slow = r.left > 0 && codec_get_bool(&r);
     out->busy = r.left > 0 && codec_get_bool(&r);
     out->corrupt = r.left > 0 && codec_get_bool(&r);
+    out->tight = r.left > 0 && codec_get_bool(&r);
     if (!codec_ok(&r)) {
         peer_report_free(out);
         return ERR_INVALID;
@@ -153,7 +155,7 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
 /* ---- the view ------------------------------------------------------------ */
 struct view_broker {
     node_id node;
-    bool gone, reached, silent, heard, full, corrupt;
+    bool gone, reached, silent, heard, full, corrupt, tight;
     struct fitness fitness;
     struct peer_status_nodes vague;
 };
@@ -212,6 +214,7 @@ static void fill_broker(struct view_broker *out,
     out->heard = b->word != NULL;
     out->full = b->word != NULL && b->word->full;
     out->corrupt = b->word != NULL && b->word->corrupt;
+    out->tight = b->word != NULL && b->word->tight;
     out->gone = majority && !anybody_reaches(brokers, n, b->node);
     for (int k = 0; b->word != NULL && k < b->word->vague.n; k++) {
         peer_status_nodes_add(&out->vague, b->word->vague.nodes[k]);
@@ -314,6 +317,12 @@ bool peer_status_is_corrupt(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
     return b != NULL && b->corrupt;
+}
+
+bool peer_status_is_tight(const struct peer_status_view *view, node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL && b->tight;
 }
 
 bool peer_status_any_full(const struct peer_status_view *view)

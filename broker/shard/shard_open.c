@@ -56,6 +56,20 @@ static bool knows_removal(void *arg, const struct partition_id *group,
 }
 
 /* Do groups with members change their protocol so? */
+static bool peer_needs_space(void *arg, struct partition *partition)
+{
+    const struct broker_shard *s = arg;
+    struct group_replica_state replicas[GROUP_MEMBERS_MAX];
+    int n = group_replicas(partition_group(partition), replicas);
+    for (int i = 0; i < n; i++) {
+        if (replicas[i].node != broker_node(s->broker) &&
+            peer_status_is_tight(s->peer_status, replicas[i].node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool migrates(const struct broker_config *c, const char *how)
 {
     const char *policy =
@@ -220,6 +234,8 @@ enum err shard_open(struct broker_shard *s)
         .share_arg = s,
         .tier = {.store = b->options.store,
                  .store_works = &b->store_usable,
+                 .peer_needs_space = peer_needs_space,
+                 .arg = s,
                  .object_bytes =
                      (uint64_t)broker_config_int(c, "tier.object.bytes"),
                  .upload_interval_ms =

@@ -66,6 +66,12 @@ static void job_done(struct env_work *work)
     r->size = job->fetch.size;
     r->bad = job->fetch.bad;
     r->cached = job->fetch.device_bytes == 0;
+    if (job->view.segment.compaction == 0) {
+        /* A read stops at a gap, so it can skip offsets only at its start. */
+        tier_note_local_gap(
+            r->partition, r->offset,
+            r->size > 0 ? (kafka_offset){get_i64(r->data)} : r->end);
+    }
     partition_view_give(r->partition, &job->view);
     page_cache_note_read(r->partition, r->offset, r->end, &job->fetch);
     mem_free(job);

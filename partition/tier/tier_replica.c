@@ -16,3 +16,20 @@ kafka_offset partition_tiered_end(const struct partition *p)
 {
     return tier_list_end(&p->tier.list, p->log_start);
 }
+
+void tier_note_local_gap(struct partition *p, kafka_offset from,
+                         kafka_offset end)
+{
+    if (from.v < end.v && from.v < partition_tiered_end(p).v &&
+        end.v > p->tier.gap_end.v) {
+        p->tier.gap_end = end;
+    }
+}
+
+kafka_offset tier_intact_start(const struct partition *p)
+{
+    kafka_offset start = partition_local_start(p),
+                 end = partition_tiered_end(p);
+    start = p->tier.gap_end.v > start.v ? p->tier.gap_end : start;
+    return start.v < end.v ? start : end;
+}

@@ -6,6 +6,7 @@
 
 struct partition_tier {
     struct tier_list list;      /* as of the last applied entry */
+    kafka_offset gap_end;       /* see tier_note_local_gap */
     struct tier_leader *leader; /* NULL unless it leads a tiered partition */
 };
 
@@ -14,5 +15,12 @@ struct shard_tier {
     uint32_t uploads;
     uint64_t upload_bytes; /* the memory that those uploads may use */
 };
+
+/* A read has found that a forced recovery dropped the local records in
+ * [from, end). Those that are in the store are read from there instead. */
+void tier_note_local_gap(struct partition *p, kafka_offset from,
+                         kafka_offset end);
+/* The local start, or the end of such records if that is later. */
+kafka_offset tier_intact_start(const struct partition *p);
 
 #endif

@@ -79,16 +79,19 @@ kafka_offset tier_total_retention(const struct partition *p,
             e = page->entries;
             left = page->count;
         } else {
-            break;
+            return start;
         }
     }
-    return start;
+    /* Uploads that lag must not keep the rest of the log from expiring. */
+    kafka_offset local =
+        retention_start(p, p->config.retention_ms, p->config.retention_bytes);
+    return local.v > start.v ? local : start;
 }
 
 static bool needs_space(struct partition *p)
 {
     const struct partition_shard_options *o = &p->shard->options;
-    return disk_space_runs_low(p->disk != NULL ? p->disk->space : o->space) ||
+    return disk_space_is_tight(p->disk != NULL ? p->disk->space : o->space) ||
            (o->tier.peer_needs_space != NULL &&
             o->tier.peer_needs_space(o->tier.arg, p));
 }
@@ -99,7 +102,8 @@ kafka_offset tier_local_retention(struct partition *p)
     if (needs_space(p)) {
         return p->high_watermark;
     }
-    return c->frozen ? p->log_start
-                     : retention_start(p, c->local_retention_ms,
-                                       c->local_retention_bytes);
+    kafka_offset least = tier_intact_start(p);
+    kafka_offset start =
+        retention_start(p, c->local_retention_ms, c->local_retention_bytes);
+    return c->frozen || start.v < least.v ? least : start;
 }

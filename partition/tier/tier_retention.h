@@ -11,8 +11,8 @@ uint64_t tier_pending_bytes(const struct partition *p);
 /* Adds the objects that have not expired to the remote size and count. */
 void tier_measure(const struct partition *p, const struct tier_path *oldest,
                   struct tier_status *status);
-/* The log start that retention.ms and retention.bytes ask for, at most the end
- * of the list. A page that is not in memory expires only as a whole. */
+/* The log start that retention.ms and retention.bytes ask for. A page that is
+ * not in memory expires only as a whole. */
 kafka_offset tier_total_retention(const struct partition *p,
                                   const struct tier_path *oldest);
 /* The local start that local retention or a low disk asks for. It may be beyond

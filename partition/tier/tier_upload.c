@@ -12,7 +12,6 @@
 
 /* One read from one segment. */
 struct upload_read {
-    struct env_work work;
     struct segment_view view;
     kafka_offset segment_end;
     uint64_t bytes_before; /* of all batches ever, up to this segment */
@@ -29,6 +28,7 @@ struct tier_upload {
     uint32_t rewritten;       /* partition_rewritten at the start */
     bool cancelled, in_store;
 
+    struct env_work work;
     struct upload_read read;
     struct tier_builder builder;
     struct aborted_search aborted;
@@ -43,30 +43,50 @@ struct tier_upload {
     struct object_request request;
 };
 
-static void finish(struct tier_upload *u, enum tier_upload_outcome outcome)
+static bool is_obsolete(const struct tier_upload *u)
 {
-    struct partition *p = u->partition;
+    const struct partition *p = u->partition;
+    return u->cancelled || partition_is_closed(p) ||
+           p->led_term.v != u->entry->term.v ||
+           p->log_start.v > u->entry->end.v ||
+           partition_rewritten(p) != u->rewritten;
+}
+
+/* Returning this much memory to the system would delay the shard. */
+static void release_run(struct env_work *work)
+{
+    struct tier_upload *u = work->arg;
     for (int i = 0; i < u->n_pieces; i++) {
         mem_free(u->memory[i]);
     }
+}
+
+static void release_done(struct env_work *work)
+{
+    struct tier_upload *u = work->arg;
+    struct partition *p = u->partition;
     tier_builder_free(&u->builder);
     aborted_free(&u->aborted.found);
     buffer_free(&u->footer);
     buffer_free(&u->read_back);
-    u->result.outcome = outcome;
+    if (is_obsolete(u)) {
+        u->result.outcome = TIER_UPLOAD_OBSOLETE;
+    }
     u->options.cb(p, &u->result);
     mem_free(u);
     partition_unref(p);
 }
 
+static void finish(struct tier_upload *u, enum tier_upload_outcome outcome)
+{
+    u->result.outcome = outcome;
+    partition_work(u->partition->env, &u->work, release_run, release_done, u);
+}
+
 /* Ends an upload whose result would be of no use. */
 static bool finish_if_obsolete(struct tier_upload *u)
 {
-    const struct partition *p = u->partition;
-    bool obsolete = u->cancelled || partition_is_closed(p) ||
-                    p->led_term.v != u->entry->term.v ||
-                    p->log_start.v > u->entry->end.v ||
-                    partition_rewritten(p) != u->rewritten;
+    bool obsolete = is_obsolete(u);
     if (obsolete) {
         finish(u, TIER_UPLOAD_OBSOLETE);
     }
@@ -281,7 +301,7 @@ static void read_next(struct tier_upload *u)
     }
     partition_view_take(p, at, &u->read.view);
     ASSERT(u->read.view.segment.base.v <= u->entry->end.v);
-    partition_work(p->env, &u->read.work, read_run, read_done, u);
+    partition_work(p->env, &u->work, read_run, read_done, u);
 }
 
 /* ---- the interface ------------------------------------------------------- */

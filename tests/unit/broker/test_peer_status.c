@@ -123,13 +123,13 @@ static void put_through(struct peer_report *word)
     word->busy = word->corrupt = true;
     peer_report_encode(word, &b);
     /* An older release omits the fields about producers. */
-    size_t older = b.size - 3;
+    size_t older = b.size - 4;
     for (size_t size = 0; size < older; size++) {
         ck_assert_int_eq(peer_report_decode(b.data, size, &out), ERR_INVALID);
         ck_assert(out.n_lags == 0 && out.lags == NULL);
     }
     ck_assert_int_eq(peer_report_decode(b.data, older, &out), ERR_OK);
-    ck_assert(!out.slow && !out.busy && !out.corrupt);
+    ck_assert(!out.slow && !out.busy && !out.corrupt && !out.tight);
     peer_report_free(&out);
     buffer_append(&b, "later", 5); /* a newer release adds fields */
     ck_assert_int_eq(peer_report_decode(b.data, b.size, &out), ERR_OK);

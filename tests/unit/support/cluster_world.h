@@ -32,6 +32,7 @@ struct node {
 static struct sim *sim;
 static struct node nodes[N];
 static struct partition_config config;
+static struct tier_options tier_options;
 static bool small_buffer;
 static uint64_t recycle_ms;
 static uint32_t bypass_bytes; /* 0: nothing bypasses the WAL */
@@ -126,7 +127,7 @@ static void boot(struct env *env, void *arg)
         return;
     }
     ck_assert_int_eq(e, ERR_OK);
-    if (bypass_bytes > 0) {
+    if (bypass_bytes > 0 || tier_options.store != NULL) {
         raft_host_set_level(n->host, bypass_level);
     }
     struct partition_shard_options shard = {.env = env,
@@ -135,6 +136,7 @@ static void boot(struct env *env, void *arg)
                                             .open_files_max = 8,
                                             .read_bytes_max = 4 << 20,
                                             .recycle_ms = recycle_ms,
+                                            .tier = tier_options,
                                             .scrub_bytes_per_s = scrub};
     n->shard = partition_shard_new(&shard);
     struct group_creation creation = {.id = {{{7}}, 3},

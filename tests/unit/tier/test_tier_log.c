@@ -1,0 +1,607 @@
+/* Uploads and retention of a tiered partition on three simulated brokers. */
+#include "base/limits.h"
+#include "jepsen/support/random.h"
+#include "partition/tier/tier_object.h"
+#include "tests/sim/sim_bucket.h"
+#include "tests/unit/support/cluster_world.h"
+#include "tests/unit/support/foreign_records.h"
+
+#define OBJECT_BYTES 8000
+#define BATCH_BYTES_MAX 3200
+
+static struct sim_bucket *bucket;
+static atomic_bool store_works;
+static bool disk_is_tight;
+
+static bool peer_needs_space(void *arg, struct partition *p)
+{
+    (void)arg, (void)p;
+    return disk_is_tight;
+}
+
+static void prepare(int seed, int64_t local_bytes)
+{
+    world_begin((uint64_t)seed + 1);
+    producer_begin(1000);
+    bucket = sim_bucket_new(sim);
+    store_works = small_buffer = true;
+    disk_is_tight = false;
+    bypass_level = LEVEL_RECOVERY;
+    tier_options = (struct tier_options){.store = &bucket->store,
+                                         .store_works = &store_works,
+                                         .object_bytes = OBJECT_BYTES,
+                                         .upload_interval_ms = 1000,
+                                         .cache_bytes = 1 << 20,
+                                         .peer_needs_space = peer_needs_space};
+    config.segment_bytes = 30000;
+    config.tier = (struct tier_config){.enabled = true,
+                                       .version = 5,
+                                       .local_retention_ms = -1,
+                                       .local_retention_bytes = local_bytes,
+                                       .generation = {{1}}};
+}
+
+static void teardown(void)
+{
+    producer_end();
+    sim_free(sim);
+    sim_bucket_free(bucket);
+}
+
+/* Long enough for an election, the longest backoff and a retention check. */
+static void rest(void)
+{
+    sim_run_for(sim, 25 * SIM_S);
+}
+
+static void produce(int batches)
+{
+    ck_assert(produce_until(producer.n + batches, 120));
+    rest();
+}
+
+static void begin(int64_t local_bytes, int batches)
+{
+    prepare(0, local_bytes);
+    world_start();
+    produce(batches);
+}
+
+static void call_configure(struct env *env, void *arg)
+{
+    (void)env;
+    partition_configure(((struct node *)arg)->p, &config);
+}
+
+static void configure(void)
+{
+    for (int i = 0; i < N; i++) {
+        sim_node_call(nodes[i].sim_node, 0, call_configure, &nodes[i]);
+    }
+    rest();
+}
+
+static void replace_leader(void)
+{
+    struct node *old = leader();
+    crash(old, SIM_DROP_ALL);
+    rest();
+    sim_node_restart(old->sim_node);
+    rest();
+}
+
+static struct tier_status status(void)
+{
+    return partition_tier_status(leader()->p);
+}
+
+static int64_t log_start(void)
+{
+    return partition_log_start(leader()->p).v;
+}
+
+static struct sim_object *stored(const struct tier_entry *e)
+{
+    char key[OBJECT_KEY_MAX];
+    tier_entry_key(e, key);
+    struct sim_object *object = sim_bucket_find(bucket, key);
+    ck_assert(object != NULL && object->size == tier_entry_stored_bytes(e));
+    return object;
+}
+
+static struct tier_entry object_at(kafka_offset offset)
+{
+    const struct tier_list *list = partition_tier_list(leader()->p);
+    struct tier_entry e =
+        *tier_entries_find(list->entries, list->count, offset);
+    struct tier_page page;
+    while (tier_entry_is_page(&e)) {
+        ck_assert_int_eq(tier_page_parse(&e, stored(&e)->data, &page), ERR_OK);
+        e = *tier_entries_find(page.entries, page.count, offset);
+    }
+    return e;
+}
+
+/* The store has each offset of the log once, and the replicas agree. */
+static void check_store(void)
+{
+    uint64_t bytes = 0, objects = 0;
+    struct tier_status s = status();
+    ck_assert_int_eq(s.tiered_end.v, partition_end(leader()->p).v);
+    for (kafka_offset at = {log_start()}; at.v < s.tiered_end.v; objects++) {
+        struct tier_entry e = object_at(at);
+        ck_assert(objects == 0 ? e.base.v <= at.v : e.base.v == at.v);
+        bytes += stored(&e)->size - e.footer_size;
+        at = e.end;
+    }
+    ck_assert(s.remote_bytes == bytes && s.remote_objects == objects);
+    for (int i = 0; i < N; i++) {
+        ck_assert_int_eq(partition_tiered_end(nodes[i].p).v, s.tiered_end.v);
+        ck_assert_int_eq(partition_local_start(nodes[i].p).v, s.local_start.v);
+        ck_assert_uint_eq(nodes[i].shard->tier.upload_bytes, 0);
+    }
+}
+
+static void check_all(void)
+{
+    check_store();
+    check_replicas();
+}
+
+static void check_local_size(int64_t most)
+{
+    for (int i = 0; i < N; i++) {
+        ck_assert_int_le(partition_size_bytes(nodes[i].p), most);
+    }
+}
+
+/* ---- crashes and transfers ----------------------------------------------- */
+/* Each restart changes the segment size, so the replicas roll differently. */
+START_TEST(test_upload__survives_crashes_and_a_faulty_store)
+{
+    static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_RANDOM,
+                                         SIM_TORN};
+    prepare(_i, 20000);
+    struct prng *prng = sim_prng(sim);
+    bypass_bytes = _i % 2 == 0 ? 0 : 8192;
+    config.tier.local_retention_ms = _i % 4 < 2 ? -1 : 0;
+    bucket->faults = (struct sim_bucket_faults){
+        .delay_ms = 20, .fail_percent = 5, .garble_percent = 5, .late_ms = 900};
+    world_start();
+    for (int round = 0; round < 10; round++) {
+        produce_until(producer.first + 60, 5);
+        sim_run_for(sim, prng_below(prng, 1500) * SIM_MS);
+        for (int i = 0; i < N; i++) {
+            if (prng_chance(prng, 1, 2)) {
+                crash(&nodes[i], how[prng_below(prng, 4)]);
+                produce_until(producer.first + 20, 1);
+                config.segment_bytes = 10000 + (int32_t)prng_below(prng, 40000);
+                sim_node_restart(nodes[i].sim_node);
+            }
+        }
+    }
+    bucket->faults = (struct sim_bucket_faults){0};
+    produce(1);
+    ck_assert_int_eq(log_start(), 0);
+    check_local_size(120000);
+    check_all();
+}
+END_TEST
+
+/* In the second run, the leader has no segment at all. */
+START_TEST(test_transfer__carries_the_list_and_only_the_local_tail)
+{
+    begin(50000, 50);
+    struct node *away = &nodes[(leader()->id + 1) % N];
+    config.tier.local_retention_ms = _i - 1;
+    configure();
+    crash(away, SIM_KILL);
+    producer.size = 9000;
+    produce(400); /* more than the log buffer holds */
+    sim_node_restart(away->sim_node);
+    rest();
+    crash(away, SIM_DROP_ALL);
+    sim_node_restart(away->sim_node);
+    rest();
+    check_local_size(_i == 0 ? 80000 : 0);
+    ck_assert_int_eq(log_start(), 0);
+    check_all();
+}
+END_TEST
+
+static void call_salvage(struct env *env, void *arg)
+{
+    (void)env;
+    partition_salvage(((struct node *)arg)->p, SALVAGE_DROP);
+}
+
+static void salvage_all(void)
+{
+    rest();
+    for (int i = 0; i < N; i++) {
+        ck_assert(partition_is_unusable(nodes[i].p));
+        sim_node_call(nodes[i].sim_node, 0, call_salvage, &nodes[i]);
+    }
+    rest();
+}
+
+START_TEST(test_salvage__keeps_the_list)
+{
+    begin(50000, 150);
+    for (int i = 0; i < N; i++) {
+        char snapshot[LIMIT_PATH], index[LIMIT_PATH];
+        const struct partition *p = nodes[i].p;
+        const struct log_state *s = flush_state(&p->flush);
+        segment_path(snapshot, p->dir, (int64_t)s->snapshot_index.v,
+                     "producers");
+        segment_path(index, p->dir, s->base.v, "side");
+        uint64_t slots = s->slots;
+        crash(&nodes[i], SIM_KILL);
+        ck_assert(sim_disk_zero(nodes[i].sim_node, snapshot, 0, 40));
+        for (uint64_t slot = 1; slot < slots; slot++) {
+            ck_assert(
+                sim_disk_flip(nodes[i].sim_node, index, side_offset(slot), 1));
+        }
+        sim_node_restart(nodes[i].sim_node);
+    }
+    salvage_all();
+    ck_assert(log_start() == 0 && status().local_start.v > 0);
+    check_all();
+}
+END_TEST
+
+static void call_remove_segment(struct env *env, void *arg)
+{
+    const struct partition *p = ((struct node *)arg)->p;
+    char path[LIMIT_PATH];
+    segment_path(path, p->dir, flush_state(&p->flush)->base.v, "log");
+    ck_assert_int_eq(env_file_unlink(env, path), ERR_OK);
+}
+
+START_TEST(test_salvage__dropped_records_are_read_from_the_store)
+{
+    begin(-1, 50);
+    for (int i = 0; i < N; i++) {
+        sim_node_call(nodes[i].sim_node, 0, call_remove_segment, &nodes[i]);
+        crash(&nodes[i], SIM_KILL);
+        sim_node_restart(nodes[i].sim_node);
+    }
+    salvage_all();
+    produce(_i * 20);
+    check_all();
+}
+END_TEST
+
+/* ---- failures ------------------------------------------------------------ */
+/* In the second run, PUTs succeed but do not read back. */
+START_TEST(test_upload__failures_remove_nothing)
+{
+    prepare(0, 0);
+    config.retention_bytes = 250000;
+    *(_i == 0 ? &bucket->faults.fail_percent : &bucket->faults.garble_percent) =
+        100;
+    disk_is_tight = true;
+    world_start();
+    produce(100);
+    sim_run_for(sim, 900 * SIM_S);
+    ck_assert_uint_ge(bucket->n_requests[OBJECT_PUT], 100);
+    ck_assert_uint_lt(bucket->n_requests[OBJECT_PUT], 200);
+    ck_assert(status().local_start.v == 0 && status().tiered_end.v == 0);
+    ck_assert(status().wait == TIER_WAIT_RETRY && status().pending_ms > 900000);
+    bucket->faults = (struct sim_bucket_faults){0};
+    rest();
+    ck_assert(log_start() == 0 && status().error == NULL);
+    check_local_size(0);
+    check_all();
+}
+END_TEST
+
+START_TEST(test_upload__repairs_a_corrupt_batch_first)
+{
+    char path[LIMIT_PATH];
+    prepare(0, 0);
+    store_works = false;
+    world_start();
+    produce(50);
+    segment_path(path, leader()->p->dir, 0, "log");
+    ck_assert(sim_disk_flip(leader()->sim_node, path, 12000, 1));
+    store_works = true;
+    rest();
+    check_all();
+}
+END_TEST
+
+static void call_lose(struct env *env, void *arg)
+{
+    const struct tier_entry *e = arg;
+    (void)env;
+    partition_tier_object_lost(leader()->p, e->base, e->end);
+}
+
+/* The object is in nested pages that begin before the local start. */
+START_TEST(test_upload__replaces_a_lost_object_that_is_still_local)
+{
+    char key[OBJECT_KEY_MAX];
+    begin(2500000, 1300);
+    struct tier_entry lost =
+        object_at((kafka_offset){status().local_start.v + 20});
+    ck_assert_int_gt(status().local_start.v, 0);
+    ck_assert_uint_eq(partition_tier_list(leader()->p)->entries->page_entries,
+                      256);
+    tier_entry_key(&lost, key);
+    sim_bucket_remove(bucket, key);
+    disk_is_tight = true;
+    sim_node_call(leader()->sim_node, 0, call_lose, &lost);
+    rest();
+    check_local_size(0);
+    check_all();
+}
+END_TEST
+
+/* ---- retention ----------------------------------------------------------- */
+START_TEST(test_retention__counts_each_byte_once)
+{
+    begin(200000, 300);
+    config.retention_bytes = (int64_t)status().remote_bytes;
+    configure();
+    replace_leader();
+    replace_leader();
+    ck_assert_int_eq(log_start(), 0);
+
+    config.retention_bytes = 400000;
+    config.tier.frozen = true;
+    configure();
+    produce(20);
+    uint64_t pending = 0;
+    for (int i = 300; i < producer.n; i++) {
+        pending += producer.batches[i]->req.size;
+    }
+    ck_assert_uint_eq(status().pending_bytes, pending);
+    ck_assert_uint_ge(status().remote_bytes + pending, 400000);
+    ck_assert_uint_lt(status().remote_bytes + pending,
+                      400000 + OBJECT_BYTES + BATCH_BYTES_MAX);
+    check_replicas();
+}
+END_TEST
+
+START_TEST(test_retention__expires_everything_in_an_outage)
+{
+    begin(50000, 200);
+    bucket->faults.fail_percent = 100;
+    produce(50);
+    config.retention_ms = 1000;
+    configure();
+    ck_assert_int_eq(log_start(), producer.value);
+    ck_assert(status().remote_objects == 0 && status().error == NULL);
+    check_local_size(0);
+
+    config.retention_ms = -1;
+    bucket->faults.fail_percent = 0;
+    configure();
+    produce(100);
+    ck_assert_int_gt(status().local_start.v, log_start());
+    check_all();
+}
+END_TEST
+
+START_TEST(test_retention__overtakes_slow_uploads)
+{
+    prepare(0, -1);
+    bucket->faults.delay_ms = 1500;
+    world_start();
+    produce(500);
+    config.retention_bytes = 50000;
+    configure();
+    check_local_size(80000);
+}
+END_TEST
+
+static void deleted(struct partition_delete_records *req)
+{
+    ck_assert_int_eq(req->error, KAFKA_NONE);
+}
+
+static void call_delete(struct env *env, void *arg)
+{
+    (void)env;
+    partition_delete_records(leader()->p, arg);
+}
+
+/* The new log start is inside a batch: in the object that is being uploaded, or
+ * beyond it. */
+START_TEST(test_retention__delete_records_passes_the_list)
+{
+    begin(0, 30);
+    bucket->faults.delay_ms = 20000;
+    ck_assert(produce_until(90, 10));
+    sim_run_for(sim, SIM_S);
+    struct partition_delete_records req = {
+        .before = {producer.batches[_i == 0 ? 31 : 61]->value + 1},
+        .cb = deleted};
+    ck_assert_int_lt(status().tiered_end.v, req.before.v);
+    sim_node_call(leader()->sim_node, 0, call_delete, &req);
+    bucket->faults.delay_ms = 0;
+    rest();
+    ck_assert_int_eq(log_start(), req.before.v);
+    check_store();
+    read_replica(leader(), req.before.v + 1);
+}
+END_TEST
+
+START_TEST(test_retention__a_tight_disk_waits_for_a_working_store)
+{
+    begin(-1, 100);
+    store_works = false;
+    disk_is_tight = true;
+    rest();
+    ck_assert(status().local_start.v == 0 && status().wait == TIER_WAIT_STORE);
+    store_works = true;
+    rest();
+    check_local_size(0);
+    check_all();
+}
+END_TEST
+
+/* ---- settings ------------------------------------------------------------ */
+START_TEST(test_settings__only_newer_metadata_switches_off)
+{
+    begin(50000, 100);
+    int64_t local_start = status().local_start.v;
+    config.tier.enabled = false;
+    config.tier.version = 4;
+    configure();
+    ck_assert_int_eq(log_start(), 0);
+    config.tier.version = 6;
+    configure();
+    produce(50);
+    ck_assert(log_start() == local_start && status().remote_objects == 0);
+    config.tier.enabled = true;
+    config.tier.version = 7;
+    configure();
+    replace_leader();
+    ck_assert(log_start() == local_start &&
+              status().local_start.v > local_start);
+    check_all();
+}
+END_TEST
+
+static bool has_two_objects(void *arg)
+{
+    (void)arg;
+    return status().remote_objects >= 2;
+}
+
+/* The first leader has kept tombstones, and the records that they delete. The
+ * other replicas have dropped both. */
+START_TEST(test_settings__a_compacted_log_comes_from_one_replica)
+{
+    prepare(0, 0);
+    keyed = config.cleanup_compact = true;
+    config.tier.enabled = config.cleanup_delete = false;
+    config.delete_retention_ms = 1000;
+    world_start();
+    produce(25);
+    config.compaction_off = true;
+    sim_node_call(leader()->sim_node, 0, call_configure, leader());
+    produce(150);
+    config.tier.enabled = config.cleanup_delete = true;
+    store_works = config.cleanup_compact = false;
+    configure();
+    store_works = true;
+    ck_assert(sim_run_while_not(sim, has_two_objects, NULL, 60 * SIM_S));
+    replace_leader();
+    ck_assert_int_gt(status().local_start.v, 0);
+    check_store();
+    check_tables();
+}
+END_TEST
+
+/* ---- mirrors and transactions -------------------------------------------- */
+static void copied(struct partition_copy *copy)
+{
+    ck_assert_int_eq(copy->result, COPY_OK);
+}
+
+static void call_copy(struct env *env, void *arg)
+{
+    (void)env;
+    partition_copy(leader()->p, arg);
+}
+
+static void copy(struct foreign batch, int64_t source_start)
+{
+    struct buffer b = {0};
+    foreign_add(&b, batch);
+    struct partition_copy request = {.records = b.data,
+                                     .size = b.size,
+                                     .from = {batch.offset},
+                                     .log_start = {source_start},
+                                     .cb = copied};
+    sim_node_call(leader()->sim_node, 0, call_copy, &request);
+    rest();
+    buffer_free(&b);
+}
+
+static void begin_mirror(void)
+{
+    prepare(0, -1);
+    config.mirror =
+        (struct mirror_config){.goal = MIRROR_GOAL_COPY, .version = 1};
+    config.retention_ms = config.tier.local_retention_ms = 0;
+    world_start();
+    rest();
+}
+
+START_TEST(test_mirror__is_tiered_and_follows_the_start_of_its_source)
+{
+    begin_mirror();
+    copy((struct foreign){.offset = 0, .n = 10}, 0);
+    ck_assert(log_start() == 0 && status().local_start.v == 10);
+    copy((struct foreign){.offset = 500, .n = 10}, 500);
+    ck_assert(log_start() == 500 && status().local_start.v == 510);
+    replace_leader();
+    check_local_size(0);
+    check_store();
+}
+END_TEST
+
+/* The first transaction's marker follows the start of the second one, and so
+ * lies beyond the object. */
+START_TEST(test_upload__waits_for_the_outcome_of_a_transaction)
+{
+    struct foreign batch = {
+        .n = 5, .producer = 1, .attributes = BATCH_TRANSACTIONAL};
+    struct tier_footer footer;
+    begin_mirror();
+    copy(batch, 0);
+    batch.offset = 5;
+    batch.producer = 2;
+    copy(batch, 0);
+    ck_assert(status().wait == TIER_WAIT_TRANSACTION &&
+              status().producer_id == 1);
+    ck_assert_uint_eq(bucket->n_objects, 0);
+    copy((struct foreign){.offset = 10, .producer = 1, .marker = CONTROL_ABORT},
+         0);
+    ck_assert(status().tiered_end.v == 5 && status().producer_id == 2);
+    struct tier_entry e = object_at((kafka_offset){0});
+    ck_assert_int_eq(tier_footer_parse(&e, stored(&e)->data + e.bytes, &footer),
+                     ERR_OK);
+    ck_assert(footer.n_aborted == 1 && footer.aborted[0].marker.v == 10);
+    tier_footer_free(&footer);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("tiered log");
+    TCase *tc = tcase_create("log");
+    tcase_set_timeout(tc, 300);
+    tcase_add_checked_fixture(tc, NULL, teardown);
+    tcase_add_loop_test(tc, test_upload__survives_crashes_and_a_faulty_store, 0,
+                        4);
+    tcase_add_loop_test(
+        tc, test_transfer__carries_the_list_and_only_the_local_tail, 0, 2);
+    tcase_add_test(tc, test_salvage__keeps_the_list);
+    tcase_add_loop_test(tc, test_upload__failures_remove_nothing, 0, 2);
+    tcase_add_test(tc, test_upload__repairs_a_corrupt_batch_first);
+    tcase_add_test(tc, test_upload__replaces_a_lost_object_that_is_still_local);
+    tcase_add_test(tc, test_retention__counts_each_byte_once);
+    tcase_add_test(tc, test_retention__expires_everything_in_an_outage);
+    tcase_add_loop_test(tc, test_retention__delete_records_passes_the_list, 0,
+                        2);
+    tcase_add_test(tc, test_retention__a_tight_disk_waits_for_a_working_store);
+    tcase_add_test(tc, test_settings__only_newer_metadata_switches_off);
+    tcase_add_test(tc, test_settings__a_compacted_log_comes_from_one_replica);
+    tcase_add_test(tc,
+                   test_mirror__is_tiered_and_follows_the_start_of_its_source);
+    tcase_add_test(tc, test_upload__waits_for_the_outcome_of_a_transaction);
+    tcase_add_test(tc, test_retention__overtakes_slow_uploads);
+    tcase_add_loop_test(
+        tc, test_salvage__dropped_records_are_read_from_the_store, 0, 2);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
