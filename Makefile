@@ -49,7 +49,8 @@ COMPILE = $(CC) $(CFLAGS_ALL) -MMD -MP -c -o $@ $< 2>$@.warnings; status=$$?; \
 SYSROOT :=
 
 # $(call sources,FOLDERS): their C files, including those in subfolders.
-sources = $(sort $(foreach d,$(1),$(wildcard $(d)/*.c $(d)/*/*.c $(d)/*/*/*.c)))
+sources = $(sort $(foreach d,$(1),$(wildcard $(d)/*.c $(d)/*/*.c $(d)/*/*/*.c \
+  $(d)/*/*/*/*.c)))
 LIB_DIRS := base config auth raft partition metadata coordinator broker link net http admin
 LIB_SRC := $(call sources,$(LIB_DIRS))
 LIB_OBJ := $(LIB_SRC:%.c=$(B)/%.o)

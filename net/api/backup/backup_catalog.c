@@ -155,6 +155,11 @@ static void list_page(struct catalog_call *call)
     struct request *rq = call->step.rq;
     const char *after = api_cstr(rq, call->in.after);
     call->out.cluster_id = *image_cluster_id(rq->shard->image);
+    const char *tier_url =
+        broker_config_get(broker_current_config(rq->shard->broker), "tier.url");
+    if (tier_url != NULL && !call->in.describe) {
+        call->out.tier_url = api_copy(rq, tier_url);
+    }
     call->out.entries = api_alloc(rq, PAGE_ENTRIES, sizeof *call->out.entries);
     if (call->in.section == CONFIG_TOPIC) {
         list_topics(call, after);

@@ -4,6 +4,7 @@
 #include "base/buffer.h"
 #include "net/api/backup/backup_api.h"
 #include "net/route/partition_api.h"
+#include "partition/tier/tier.h"
 
 struct offsets_call {
     struct partition_fan fan;
@@ -17,6 +18,7 @@ struct offsets_part {
     struct partition_step step;
     struct partition_list_offset barrier;
     uint32_t delay_compaction_ms;
+    bool with_tier;
     struct backup_offsets_response_partition result, *out;
 };
 
@@ -51,6 +53,22 @@ static void describe(struct offsets_part *part, const struct partition *p)
     buffer_free(&open);
 }
 
+/* Leaves out a list that ends within a formerly compacted range. The rest of
+ * that range could come from another replica, which may lack its tombstones. */
+static void describe_tier(struct offsets_part *part, const struct partition *p)
+{
+    const struct tier_list *list = partition_tier_list(p);
+    struct buffer bytes = {0};
+    if (part->with_tier && list->count > 0 &&
+        partition_tiered_end(p).v >= list->compacted_end.v) {
+        tier_entries_put(&bytes, list->entries, list->count);
+        part->result.tier = (struct wire_bytes){
+            arena_copy(&part->step.arena, bytes.data, bytes.size),
+            (int32_t)bytes.size};
+        buffer_free(&bytes);
+    }
+}
+
 static void confirmed(struct partition_list_offset *barrier)
 {
     struct offsets_part *part = barrier->arg;
@@ -63,6 +81,7 @@ static void confirmed(struct partition_list_offset *barrier)
     } else {
         partition_delay_compaction(p, part->delay_compaction_ms);
         describe(part, p);
+        describe_tier(part, p);
     }
     shard_task_end(&part->step.task);
 }
@@ -106,6 +125,7 @@ static void part_begin(struct partition_fan *fan, int t, int p)
     }
     struct offsets_part *part = api_alloc(fan->rq, 1, sizeof *part);
     part->out = out;
+    part->with_tier = call->in.with_tier;
     part->result = *out;
     part->delay_compaction_ms = (uint32_t)call->in.delay_compaction_ms;
     partition_step_begin(fan, &part->step, &id, part_start, part_back);

@@ -9,6 +9,9 @@
     {                                                                 \
         "wait", 0, "SECONDS", "timeout without progress (default 30)" \
     }
+#define BACKUP_STORE_OPTIONS                                            \
+    {"store", 0, "KEY=VALUE", "set a tier.* key for the object store"}, \
+        BACKUP_WAIT_OPTION
 
 extern const struct cli_option backup_create_options[];
 extern const struct cli_option backup_list_options[];

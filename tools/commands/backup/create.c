@@ -17,8 +17,9 @@
 
 const struct cli_option backup_create_options[] = {
     {"full", 0, NULL, "copy everything again, and reuse no earlier file"},
+    {"tier", 0, NULL, "refer to records in tiered storage; do not copy them"},
     CLI_CLIENT_OPTIONS,
-    BACKUP_WAIT_OPTION,
+    BACKUP_STORE_OPTIONS,
     CLI_OUTPUT_OPTION,
     {0}};
 const char backup_create_more[] =
@@ -27,7 +28,8 @@ const char backup_create_more[] =
     "transaction\n"
     "is in it completely or not at all. Running the command again copies only "
     "what\n"
-    "is new, and resumes an interrupted backup.\n";
+    "is new, and resumes an interrupted backup. DIR may be "
+    "s3://BUCKET/PREFIX.\n";
 
 static const char permissions[] =
     "A backup needs ClusterAction and Describe on the cluster, Read on all "
@@ -73,6 +75,9 @@ static void inherit(struct backup *b, const struct backup_manifest *earlier)
     b->manifest.cluster_id = earlier->cluster_id;
     b->sink.next_file =
         earlier->next_file > b->first_file ? earlier->next_file : b->first_file;
+    if (b->sink.next_file < b->directory.first_free_file) {
+        b->sink.next_file = b->directory.first_free_file;
+    }
     for (int32_t t = 0; t < earlier->n_topics; t++) {
         const struct backup_manifest_topic *topic = &earlier->topics[t];
         for (int32_t i = 0; i < topic->n_partitions; i++) {
@@ -81,6 +86,9 @@ static void inherit(struct backup *b, const struct backup_manifest *earlier)
             bool reusable =
                 !cli_has(b->directory.cli, "full") ||
                 (p->n_files > 0 && p->files[0].number >= b->first_file);
+            /* Without --tier, a copy that lacks the tiered records is useless.
+             */
+            reusable = reusable && (b->refers_to_tier || p->tier.n <= 0);
             if (reusable && has_files(b, p)) {
                 log_copy_inherit(
                     &backup_partition(b, &topic->topic_id, i)->copy, p);
@@ -178,14 +186,15 @@ static void print_result(const struct backup *b, json_t *skipped)
     if (cli_output(b->brokers.cli) == OUTPUT_JSON) {
         uuid_format(&m->snapshot_id, id);
         json_t *result = json_pack(
-            "{sIsssIsIsIsIsIsIsisOsI}", "snapshot", (json_int_t)m->number, "id",
-            id, "topics", (json_int_t)totals.topics, "partitions",
+            "{sIsssIsIsIsIsIsIsisOsIsI}", "snapshot", (json_int_t)m->number,
+            "id", id, "topics", (json_int_t)totals.topics, "partitions",
             (json_int_t)totals.partitions, "records",
             (json_int_t)totals.records, "bytes", (json_int_t)totals.bytes,
             "copied_bytes", (json_int_t)b->sink.bytes, "commits_held_ms",
             (json_int_t)b->held_ms, "attempts", b->attempt + 1,
             "skipped_topics", skipped, "repeated_share_records",
-            (json_int_t)b->repeated_share_records);
+            (json_int_t)b->repeated_share_records, "tiered_bytes",
+            (json_int_t)totals.tiered_bytes);
         output_json(result);
         json_decref(result);
         return;
@@ -196,6 +205,10 @@ static void print_result(const struct backup *b, json_t *skipped)
            " record%s, %s (%s copied).\n",
            m->number, totals.topics, totals.topics == 1 ? "" : "s",
            totals.records, totals.records == 1 ? "" : "s", size, copied);
+    if (totals.tiered_bytes > 0) {
+        status_line_size(totals.tiered_bytes, size, sizeof size);
+        printf("It refers to another %s in tiered storage.\n", size);
+    }
     if (b->repeated_share_records > 0) {
         fflush(stdout);
         cli_fail(b->brokers.cli, EXIT_DONE,
@@ -251,7 +264,7 @@ static void backup_free(struct backup *b)
 
 int backup_create_run(struct cli *cli)
 {
-    struct backup b = {0};
+    struct backup b = {.refers_to_tier = cli_has(cli, "tier")};
     (void)cli_output(cli);
     if (brokers_open(&b.brokers, cli, permissions)) {
         b.brokers.status = directory_open(&b.directory, cli, DIRECTORY_CREATE);

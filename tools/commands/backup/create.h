@@ -39,6 +39,7 @@ struct backup {
     struct uuid transactions_topic;
     int32_t n_coordinators; /* the partitions of transactions_topic */
 
+    bool refers_to_tier; /* --tier */
     struct copy_sink sink;
     int64_t first_file; /* no snapshot lists a file from this number on */
     struct file_set unsynced;

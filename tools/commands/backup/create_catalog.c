@@ -34,6 +34,18 @@ static bool check_cluster(struct backup *b, const struct uuid *id)
                         b->directory.path, ours, theirs);
 }
 
+static bool note_tier_url(struct backup *b, struct wire_str url)
+{
+    if (!b->refers_to_tier || b->manifest.tier_url.n > 0) {
+        return true;
+    }
+    b->manifest.tier_url = keep(&b->arena, url);
+    return url.n > 0 ||
+           brokers_fail(&b->brokers, EXIT_FAILED,
+                        "This cluster has no tiered storage. Set tier.url on "
+                        "the brokers, or leave out --tier.");
+}
+
 /* Reads a section of the catalog, and appends each entry to `list` as a topic
  * struct. Entries that are not topics have only a name and settings. The name
  * of a topic that is being restored goes to `restoring`. */
@@ -49,7 +61,8 @@ static bool read_section(struct backup *b, enum config_scope section,
         int16_t error = brokers_request(&b->brokers, WIRE_NULL_STR, &x);
         if (!brokers_check(&b->brokers, error, WIRE_NULL_STR,
                            "read the cluster's metadata") ||
-            !check_cluster(b, &out.cluster_id)) {
+            !check_cluster(b, &out.cluster_id) ||
+            !note_tier_url(b, out.tier_url)) {
             return false;
         }
         for (int32_t i = 0; i < out.n_entries; i++) {

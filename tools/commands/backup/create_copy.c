@@ -20,48 +20,14 @@ static enum write_result write_batches(void *arg, int64_t file,
                                        int64_t position)
 {
     struct backup *b = arg;
-    const struct directory *d = &b->directory;
-    char folder[DIRECTORY_NAME_SIZE];
-    char name[DIRECTORY_NAME_SIZE];
-    bool unsupported = false;
     ASSERT(file >= b->first_file); /* a snapshot's files never change */
-    directory_folder_name(file, folder);
-    directory_file_name(file, name);
-    bool ok = position == 0 ? directory_make_folder(d, folder) &&
-                                  directory_write(d, name, &b->sink.batches)
-                            : directory_append(d, name, position,
-                                               &b->sink.batches, &unsupported);
-    if (ok) {
+    enum write_result result =
+        directory_write(&b->directory, file, position, &b->sink.batches);
+    if (result == WRITE_DONE) {
         file_set_insert(&b->unsynced, file);
-        return WRITE_DONE;
     }
-    if (unsupported) {
-        return WRITE_CANNOT_APPEND;
-    }
-    /* Remove the partial write. On a full disk, that may free enough space for
-     * a checkpoint. */
-    (void)directory_truncate(d, name, position);
-    b->write_failed = true;
-    return WRITE_FAILED;
-}
-
-static bool sync_files(struct backup *b)
-{
-    const int64_t *files = (void *)b->unsynced.numbers.data;
-    size_t n = b->unsynced.numbers.size / sizeof *files;
-    bool ok = true;
-    for (size_t i = 0; ok && i < n; i++) {
-        char name[DIRECTORY_NAME_SIZE];
-        directory_file_name(files[i], name);
-        ok = directory_sync(&b->directory, name);
-        if (ok && (i == 0 || files[i] / DATA_FILES_PER_FOLDER !=
-                                 files[i - 1] / DATA_FILES_PER_FOLDER)) {
-            directory_folder_name(files[i], name);
-            ok = directory_sync(&b->directory, name);
-        }
-    }
-    buffer_clear(&b->unsynced.numbers);
-    return ok && directory_sync(&b->directory, "data");
+    b->write_failed = b->write_failed || result == WRITE_FAILED;
+    return result;
 }
 
 bool backup_save(struct backup *b, int64_t number)
@@ -73,7 +39,8 @@ bool backup_save(struct backup *b, int64_t number)
         ASSERT(number == DIRECTORY_CHECKPOINT ||
                (p->copy.is_cut && p->copy.phase == PHASE_DONE &&
                 !p->copy.saved.unchecked_gap && !p->gone && !p->overtaken));
-        p->topic->partitions[p->item.id.partition] = p->copy.saved;
+        p->topic->partitions[p->item.id.partition] =
+            log_copy_describe(&p->copy);
     }
     m->next_file = b->sink.next_file;
     m->restore_unfinished = b->restoring.size > 0;
@@ -84,8 +51,10 @@ bool backup_save(struct backup *b, int64_t number)
         (int32_t)(b->share_offsets.size / sizeof *m->share_offsets);
     /* Never retry a failed save: a second fsync can succeed although the first
      * has lost the data. */
-    b->save_failed = b->save_failed || !sync_files(b) ||
+    b->save_failed = b->save_failed ||
+                     !directory_sync(&b->directory, &b->unsynced) ||
                      !directory_save(&b->directory, number, m);
+    buffer_clear(&b->unsynced.numbers);
     return brokers_require(&b->brokers, !b->save_failed);
 }
 

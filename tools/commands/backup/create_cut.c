@@ -10,6 +10,8 @@
 #include "tools/commands/backup/create.h"
 
 #define PARTITIONS_PER_REQUEST 2000
+/* With --tier, the response has up to 9 KiB for each partition. */
+#define TIERED_PARTITIONS_PER_REQUEST 500
 /* If the command dies, coordinators resume commits after this time, plus an
  * allowance for the size of the cluster. The time grows with each attempt. */
 #define HOLD_MS 2000
@@ -79,6 +81,8 @@ static void send_offsets(void *arg, struct leader_batch *batch)
     struct sampling *s = arg;
     struct backup_offsets_request in = {
         .delay_compaction_ms = s->backup->attempt * COMPACTION_DELAY_MS,
+        .with_tier =
+            s->backup->refers_to_tier && s->purpose != FOR_CONFIRMATION,
         .n_topics = batch->n};
     struct backup_offsets_response out;
     const struct exchange x = {API_BACKUP_OFFSETS, 0, &in, &out};
@@ -119,7 +123,9 @@ static bool sample(struct backup *b, enum purpose purpose)
     return brokers_each_leader(&b->brokers, b->listed, first,
                                PARTITIONS_PER_REQUEST, send_offsets, &s) &&
            brokers_each_leader(&b->brokers, b->listed + first,
-                               b->n_listed - first, PARTITIONS_PER_REQUEST,
+                               b->n_listed - first,
+                               b->refers_to_tier ? TIERED_PARTITIONS_PER_REQUEST
+                                                 : PARTITIONS_PER_REQUEST,
                                send_offsets, &s) &&
            s.valid;
 }

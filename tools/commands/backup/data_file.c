@@ -33,6 +33,23 @@ static void file_open(struct open_file *f, const struct directory *d,
     }
 }
 
+/* Opens a file of an object store by downloading it into the empty buffer. */
+static void file_download(struct open_file *f, const struct directory *d,
+                          const struct backup_manifest_file *entry,
+                          struct buffer *data)
+{
+    size_t size = (size_t)entry->size;
+    *f = (struct open_file){.entry = entry};
+    directory_file_name(entry->number, f->name);
+    f->problem =
+        directory_read(d, f->name, size, buffer_reserve(data, size + 1));
+    if (f->problem == NULL) {
+        buffer_added(data, size);
+        f->stream = fmemopen(data->data, size, "r");
+        f->problem = f->stream == NULL ? strerror(errno) : NULL;
+    }
+}
+
 static bool file_close(struct open_file *f, const struct directory *d,
                        const struct backup_manifest_topic *topic,
                        int32_t partition)
@@ -92,17 +109,22 @@ static const uint8_t *read_batch(struct open_file *f, struct buffer *out,
     return f->problem == NULL ? batch : NULL;
 }
 
-bool data_file_verify(const struct directory *d,
-                      const struct backup_manifest_topic *topic,
-                      int32_t partition,
-                      const struct backup_manifest_file *file)
+/* Leaves a file of an object store in `download`. */
+static bool verify(const struct directory *d,
+                   const struct backup_manifest_topic *topic, int32_t partition,
+                   const struct backup_manifest_file *file,
+                   struct buffer *download)
 {
     struct open_file f;
     struct buffer scratch = {0};
     struct batch_header h;
     uint32_t crc = 0;
     int64_t end = 0;
-    file_open(&f, d, file, 0);
+    if (d->remote != NULL) {
+        file_download(&f, d, file, download);
+    } else {
+        file_open(&f, d, file, 0);
+    }
     for (const uint8_t *batch;
          (batch = read_batch(&f, &scratch, &h)) != NULL;) {
         crc = crc32c(crc, batch, batch_size(&h));
@@ -117,6 +139,17 @@ bool data_file_verify(const struct directory *d,
     }
     buffer_free(&scratch);
     return file_close(&f, d, topic, partition);
+}
+
+bool data_file_verify(const struct directory *d,
+                      const struct backup_manifest_topic *topic,
+                      int32_t partition,
+                      const struct backup_manifest_file *file)
+{
+    struct buffer download = {0};
+    bool intact = verify(d, topic, partition, file, &download);
+    buffer_free(&download);
+    return intact;
 }
 
 static bool read_from(struct data_reader *r, const struct directory *d,
@@ -140,11 +173,45 @@ static bool read_from(struct data_reader *r, const struct directory *d,
     return file_close(&f, d, r->topic, r->partition);
 }
 
+static bool read_download(struct data_reader *r, size_t size,
+                          struct buffer *out)
+{
+    struct batch_header h;
+    size_t at = (size_t)r->position;
+    for (; out->size < size &&
+           batch_header_read(r->download.data + at, r->download.size - at,
+                             &h) == ERR_OK;
+         at += batch_size(&h)) {
+        if (batch_last_offset(&h).v >= r->next) {
+            buffer_append(out, r->download.data + at, batch_size(&h));
+            r->next = batch_last_offset(&h).v + 1;
+        }
+    }
+    r->position = (int64_t)at;
+    if (at == r->download.size) {
+        buffer_free(&r->download);
+        r->next = r->download_end;
+        r->position = 0;
+    }
+    return true;
+}
+
 bool data_reader_read(struct data_reader *reader, const struct directory *d,
                       size_t size, struct buffer *out)
 {
     const struct backup_manifest_partition *p =
         &reader->topic->partitions[reader->partition];
+    struct manifest_tier list;
+    if (reader->download.size > 0) {
+        return read_download(reader, size, out);
+    }
+    manifest_tier(p, &list);
+    if (list.count > 0 && reader->next < list.end) {
+        return tier_objects_read(reader->tier, reader->topic, reader->partition,
+                                 reader->next, &reader->download,
+                                 &reader->download_end) &&
+               read_download(reader, size, out);
+    }
     while (reader->file < p->n_files) {
         const struct backup_manifest_file *file = &p->files[reader->file];
         if (file->end_offset <= reader->next ||
@@ -153,6 +220,11 @@ bool data_reader_read(struct data_reader *reader, const struct directory *d,
             reader->position = 0;
         } else if (out->size >= size) {
             return true;
+        } else if (d->remote != NULL) {
+            reader->download_end = file->end_offset;
+            return verify(d, reader->topic, reader->partition, file,
+                          &reader->download) &&
+                   read_download(reader, size, out);
         } else if (!read_from(reader, d, file, size, out)) {
             return false;
         }

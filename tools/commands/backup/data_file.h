@@ -5,6 +5,7 @@
 #define TOOLS_COMMANDS_BACKUP_DATA_FILE_H
 
 #include "tools/commands/backup/directory.h"
+#include "tools/commands/backup/tier_objects.h"
 
 /* Checks every byte of a file of this partition. */
 bool data_file_verify(const struct directory *d,
@@ -12,18 +13,23 @@ bool data_file_verify(const struct directory *d,
                       int32_t partition,
                       const struct backup_manifest_file *file);
 
-/* A position in one partition. It holds no resources. The caller sets the first
- * three fields, and zeroes the rest. */
+/* A position in one partition. The caller sets the first four fields, zeroes
+ * the rest, and frees `download`. */
 struct data_reader {
     const struct backup_manifest_topic *topic;
     int32_t partition;
     int64_t next; /* the next offset to read */
+    struct tier_objects *tier;
     int32_t file;
-    int64_t position; /* the byte position in `file` */
+    int64_t position; /* the byte position in `file` or `download` */
+    /* The verified batches of the current file or tiered object, if it is in an
+     * object store, and the offset after them. */
+    struct buffer download;
+    int64_t download_end;
 };
 /* Appends the whole batches from `next` on, until `out` has at least `size`
- * bytes. After the partition's last batch, `next` is the partition's end
- * offset. */
+ * bytes or a download is used up. After the partition's last batch, `next` is
+ * the partition's end offset. */
 bool data_reader_read(struct data_reader *reader, const struct directory *d,
                       size_t size, struct buffer *out);
 

@@ -1,4 +1,5 @@
 /* A backup directory: its lock, its manifests, and the removal of unused files.
+ * It is in a file system or in an object store (store/medium.h).
  *
  * Invariants:
  * - A manifest appears atomically, after every file that it lists is durable.
@@ -10,7 +11,7 @@
 #define TOOLS_COMMANDS_BACKUP_DIRECTORY_H
 
 #include "tools/cli/cli.h"
-#include "tools/commands/backup/manifest.h"
+#include "tools/commands/backup/log_copy.h"
 
 #define DIRECTORY_NAME_SIZE 64
 #define DATA_FILES_PER_FOLDER 1000
@@ -24,7 +25,12 @@ struct directory {
     const struct cli *cli;
     enum directory_use use;
     const char *path;
-    int fd, lock;
+    const struct medium *medium;
+    int fd, lock;                /* in a file system */
+    struct bucket_files *remote; /* in an object store, or else NULL */
+    /* No new file gets a lower number, because an object store may carry out a
+     * DELETE long after it has timed out. */
+    int64_t first_free_file;
     /* The snapshot numbers found by directory_open, ascending. */
     int64_t *snapshots;
     size_t n_snapshots;
@@ -60,24 +66,20 @@ bool directory_sweep(const struct directory *d, int64_t first,
                      const struct file_set *used);
 
 /* ---- for data files ------------------------------------------------------ */
-void directory_folder_name(int64_t file, char name[DIRECTORY_NAME_SIZE]);
 void directory_file_name(int64_t file, char name[DIRECTORY_NAME_SIZE]);
-bool directory_make_folder(const struct directory *d, const char *name);
-/* Creates or replaces a file, without seeking. */
-bool directory_write(const struct directory *d, const char *name,
-                     const struct buffer *data);
-/* Extends a file of this size. If the file system cannot append, and has left
- * the file unchanged, this sets `unsupported` and prints nothing. */
-bool directory_append(const struct directory *d, const char *name, int64_t size,
-                      const struct buffer *data, bool *unsupported);
+/* Creates a file if `position` is 0, or else extends a file of that size. */
+enum write_result directory_write(const struct directory *d, int64_t file,
+                                  int64_t position, const struct buffer *data);
+/* Makes these files durable. */
+bool directory_sync(const struct directory *d, const struct file_set *files);
+/* Reads a file of this size. `into` needs space for one more byte. Returns
+ * NULL, or the reason for a failure, which it does not print. */
+const char *directory_read(const struct directory *d, const char *name,
+                           size_t size, uint8_t *into);
 /* Returns -1 after an error, and does not print the error. */
 int64_t directory_file_size(const struct directory *d, const char *name);
 /* Does not print an error if it fails. */
 bool directory_truncate(const struct directory *d, const char *name,
                         int64_t size);
-bool directory_sync(const struct directory *d, const char *name);
-/* Reports errno for an action ("write") on a file. Returns false. */
-bool directory_fail(const struct directory *d, const char *action,
-                    const char *name);
 
 #endif

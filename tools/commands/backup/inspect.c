@@ -9,14 +9,17 @@
 #include "tools/commands/backup/backup.h"
 #include "tools/commands/backup/data_file.h"
 
-const struct cli_option backup_list_options[] = {CLI_OUTPUT_OPTION, {0}};
+const struct cli_option backup_list_options[] = {
+    BACKUP_STORE_OPTIONS, CLI_OUTPUT_OPTION, {0}};
 const struct cli_option backup_verify_options[] = {
     {"snapshot", 0, "NUMBER", "check only this snapshot (default: all)"},
+    BACKUP_STORE_OPTIONS,
     CLI_OUTPUT_OPTION,
     {0}};
 const struct cli_option backup_prune_options[] = {
     {"keep", 0, "COUNT", "keep this many of the newest snapshots"},
     CLI_CONFIRM_OPTIONS,
+    BACKUP_STORE_OPTIONS,
     CLI_OUTPUT_OPTION,
     {0}};
 const char backup_verify_more[] =
@@ -54,11 +57,12 @@ static json_t *snapshot_row(const struct backup_manifest *m)
     }
     uuid_format(&m->snapshot_id, id);
     uuid_format(&m->cluster_id, cluster);
-    return json_pack("{sIsssIsIsIsIssss}", "snapshot", (json_int_t)m->number,
+    return json_pack("{sIsssIsIsIsIsssssI}", "snapshot", (json_int_t)m->number,
                      "time", when, "topics", (json_int_t)totals.topics,
                      "partitions", (json_int_t)totals.partitions, "records",
                      (json_int_t)totals.records, "bytes",
-                     (json_int_t)totals.bytes, "id", id, "cluster_id", cluster);
+                     (json_int_t)totals.bytes, "id", id, "cluster_id", cluster,
+                     "tiered_bytes", (json_int_t)totals.tiered_bytes);
 }
 
 static void print_rows(const struct cli *cli, json_t *rows)
@@ -73,11 +77,13 @@ static void print_rows(const struct cli *cli, json_t *rows)
         {"STATUS", "status", false, false},
         {"ID", "id", false, true},
         {"CLUSTER", "cluster_id", false, true},
+        {"TIERED", "tiered_bytes", true, true},
         {0}};
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
     } else {
         quantity_show_as_size(rows, "bytes");
+        quantity_show_as_size(rows, "tiered_bytes");
         output_table(cli, rows, columns);
     }
     json_decref(rows);
@@ -88,11 +94,13 @@ static void print_rows(const struct cli *cli, json_t *rows)
 struct verification {
     struct file_set checked;
     json_t *corrupt; /* an object with the files' names as keys */
+    struct tier_objects tier;
 };
 
 static void verification_free(struct verification *v)
 {
     json_decref(v->corrupt);
+    tier_objects_close(&v->tier);
     buffer_free(&v->checked.numbers);
 }
 
@@ -124,6 +132,32 @@ static bool verify_files(const struct directory *d,
     return intact;
 }
 
+/* Checks that the snapshot's tiered objects exist, and with `reads` also their
+ * bytes. */
+static bool verify_tier(const struct directory *d,
+                        const struct backup_manifest *m, struct verification *v,
+                        bool reads)
+{
+    bool intact = true;
+    if (!tier_objects_open(&v->tier, d->cli, m)) {
+        return false;
+    }
+    for (int32_t t = 0; m->tier_url.n > 0 && t < m->n_topics; t++) {
+        const struct backup_manifest_topic *topic = &m->topics[t];
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            int64_t start = 0;
+            if (!tier_objects_find_start(&v->tier, topic, i, &start)) {
+                return false;
+            }
+            bool readable =
+                !reads || tier_objects_verify(&v->tier, topic, i, start);
+            intact = intact && readable &&
+                     start == topic->partitions[i].start_offset;
+        }
+    }
+    return intact;
+}
+
 /* Prints these snapshots, and verifies their files unless `v` is NULL. */
 static int report(const struct directory *d, const int64_t *numbers, size_t n,
                   struct verification *v)
@@ -140,6 +174,9 @@ static int report(const struct directory *d, const int64_t *numbers, size_t n,
         const char *word = v == NULL ? "complete" : "verified";
         if (!loaded || (v != NULL && !verify_files(d, &m, v))) {
             word = loaded ? "corrupt" : "unreadable";
+            status = EXIT_FAILED;
+        } else if (v != NULL && !verify_tier(d, &m, v, true)) {
+            word = "incomplete";
             status = EXIT_FAILED;
         }
         json_object_set_new(row, "status", json_string(word));
@@ -221,6 +258,16 @@ static int check_kept_snapshot(const struct directory *d,
             "intact copy. Replace those files, or run `flotilla backup create "
             "--full` and delete this snapshot's manifest from %s/snapshots.",
             m->number, d->path);
+    }
+    /* Older snapshots are expected to lose tiered records to retention. */
+    if (m->number == d->snapshots[d->n_snapshots - 1] &&
+        !verify_tier(d, m, v, false)) {
+        return cli_fail(
+            d->cli, EXIT_FAILED,
+            "Nothing was deleted, because snapshot %" PRId64
+            " lacks tiered records, and an older one may be their only copy. "
+            "Run `flotilla tier verify` and `flotilla backup create` first.",
+            m->number);
     }
     return EXIT_DONE;
 }

@@ -16,12 +16,37 @@ struct chunk {
     bool gap;
 };
 
+/* Keeps the partition's tier list if it is valid, and returns the offset from
+ * which records must be copied. */
+static int64_t keep_tier(struct log_copy *c,
+                         const struct backup_manifest_partition *p)
+{
+    struct manifest_tier list;
+    manifest_tier(p, &list);
+    c->log_start = p->start_offset;
+    buffer_clear(&c->tier);
+    if (list.count > 0) {
+        buffer_append(&c->tier, p->tier.p, (size_t)p->tier.n);
+    }
+    return list.end;
+}
+
+struct backup_manifest_partition log_copy_describe(const struct log_copy *c)
+{
+    struct backup_manifest_partition p = c->saved;
+    p.start_offset = c->log_start;
+    p.tier = (struct wire_bytes){c->tier.data, (int32_t)c->tier.size};
+    return p;
+}
+
 void log_copy_inherit(struct log_copy *c,
                       const struct backup_manifest_partition *earlier)
 {
     size_t size = (size_t)earlier->n_files * sizeof *earlier->files;
     log_copy_free(c);
     *c = (struct log_copy){.saved = *earlier, .inherited = true};
+    c->saved.start_offset = keep_tier(c, earlier);
+    c->saved.tier = (struct wire_bytes){0};
     c->saved.files = mem_alloc(size);
     if (size > 0) {
         memcpy(c->saved.files, earlier->files, size);
@@ -31,6 +56,7 @@ void log_copy_inherit(struct log_copy *c,
 void log_copy_free(struct log_copy *c)
 {
     mem_free(c->saved.files);
+    buffer_free(&c->tier);
     txn_filter_clear(&c->tail);
 }
 
@@ -112,13 +138,18 @@ void log_copy_aim(struct log_copy *c,
                   bool is_cut, int64_t now_ms)
 {
     struct backup_manifest_partition *s = &c->saved;
-    bool went_back = now->log_start_offset < s->start_offset ||
-                     now->last_stable_offset < s->stable_offset;
+    const struct backup_manifest_partition reported = {
+        .start_offset = now->log_start_offset,
+        .stable_offset = now->last_stable_offset,
+        .tier = now->tier};
+    int64_t start = keep_tier(c, &reported);
+    bool went_back =
+        start < s->start_offset || now->last_stable_offset < s->stable_offset;
     bool retention_lowered =
         c->early_gap_ms != 0 && !is_early(c, c->early_gap_ms);
     bool missed_tombstones = (s->unchecked_gap || retention_lowered) &&
                              now->generation != s->generation;
-    s->start_offset = now->log_start_offset;
+    s->start_offset = start;
     s->unchecked_gap = false;
     c->stable_target = now->last_stable_offset;
     c->end_target = is_cut ? now->high_watermark : now->last_stable_offset;
@@ -200,8 +231,7 @@ static bool is_kept(struct log_copy *c, struct txn_filter *aborted,
     if (c->phase == PHASE_COPY_TAIL) {
         return txn_filter_keeps(&c->tail, h);
     }
-    bool plain = (h->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) == 0;
-    return plain ? h->record_count > 0 : txn_filter_keeps(aborted, h);
+    return txn_filter_keeps_stable(aborted, h);
 }
 
 static void keep(struct chunk *chunk, const struct batch_header *h)
@@ -286,7 +316,7 @@ static bool store(struct log_copy *c, const struct backup_manifest_file *kept,
         result = sink->write(sink->arg, last->number, last->size);
         sink->cannot_append = result == WRITE_CANNOT_APPEND;
     }
-    bool is_new = result == WRITE_CANNOT_APPEND;
+    bool is_new = result == WRITE_CANNOT_APPEND || result == WRITE_FILE_CLOSED;
     if (is_new) {
         result = sink->write(sink->arg, file.number, 0);
     }

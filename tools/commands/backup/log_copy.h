@@ -6,6 +6,7 @@
  *   range, and serve every later snapshot.
  * - The files from there on, the tail, belong to one snapshot. They end at that
  *   snapshot's end offset, the cut.
+ * - If the leader sends its tier list, the copy begins where that list ends.
  *
  * Pure: the caller fetches, writes and reads the clock. */
 #ifndef TOOLS_COMMANDS_BACKUP_LOG_COPY_H
@@ -46,6 +47,9 @@ struct log_copy {
     int64_t early_gap_ms;
     int64_t scan_offset;
     struct txn_filter tail;
+    /* The encoded tier list, from `log_start` up to `saved.start_offset`. */
+    struct buffer tier;
+    int64_t log_start;
 };
 
 /* Continues from an earlier manifest. */
@@ -57,6 +61,8 @@ void log_copy_free(struct log_copy *c);
 void log_copy_aim(struct log_copy *c,
                   const struct backup_offsets_response_partition *now,
                   bool is_cut, int64_t now_ms);
+/* The partition for a manifest. It points into `c`. */
+struct backup_manifest_partition log_copy_describe(const struct log_copy *c);
 /* The offset to fetch next. */
 int64_t log_copy_position(const struct log_copy *c);
 /* Offsets still to be stored. */
@@ -65,6 +71,7 @@ int64_t log_copy_remaining(const struct log_copy *c);
 enum write_result {
     WRITE_DONE,
     WRITE_FAILED,
+    WRITE_FILE_CLOSED,  /* this file can no longer be extended */
     WRITE_CANNOT_APPEND /* the file is unchanged */
 };
 /* Where the batches of a fetch go. */

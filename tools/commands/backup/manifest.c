@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "metadata/image/image.h"
@@ -18,10 +19,18 @@
 void manifest_encode(const struct backup_manifest *manifest, struct buffer *out)
 {
     struct wire_writer w;
+    int16_t version =
+        manifest->tier_url.n > 0 ? MANIFEST_VERSION_TIER : MANIFEST_VERSION;
+    for (int32_t t = 0; version == MANIFEST_VERSION && t < manifest->n_topics;
+         t++) {
+        for (int32_t p = 0; p < manifest->topics[t].n_partitions; p++) {
+            ASSERT(manifest->topics[t].partitions[p].tier.n <= 0);
+        }
+    }
     wire_writer_init(&w, 0);
     wire_write_raw(&w, MAGIC, MAGIC_SIZE);
-    wire_write_i16(&w, MANIFEST_VERSION);
-    backup_manifest_encode(&w, manifest, MANIFEST_VERSION);
+    wire_write_i16(&w, version);
+    backup_manifest_encode(&w, manifest, version);
     uint8_t *data = buffer_reserve(out, w.size + CRC_SIZE);
     wire_writer_copy(&w, data);
     put_u32(data + w.size, crc32c(0, data, w.size));
@@ -32,6 +41,36 @@ void manifest_encode(const struct backup_manifest *manifest, struct buffer *out)
 static bool is_within(int64_t value, int64_t min, int64_t max)
 {
     return value >= min && value <= max;
+}
+
+void manifest_tier(const struct backup_manifest_partition *p,
+                   struct manifest_tier *out)
+{
+    out->count = 0;
+    out->end = p->start_offset;
+    if (p->tier.n <= 0) {
+        return;
+    }
+    struct reader r = codec_reader(p->tier.p, (size_t)p->tier.n);
+    uint32_t n = tier_entries_get(&r, out->entries, TIER_LIST_MAX);
+    if (!codec_done(&r) || n == 0 || out->entries[0].base.v > p->start_offset ||
+        out->entries[n - 1].end.v > p->stable_offset) {
+        return;
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        if (out->entries[i].end.v > p->start_offset) {
+            out->end = out->entries[i].end.v;
+            out->entries[out->count++] = out->entries[i];
+        }
+    }
+}
+
+static bool tier_is_valid(const struct backup_manifest_partition *p,
+                          struct wire_str url)
+{
+    struct manifest_tier list;
+    manifest_tier(p, &list);
+    return p->tier.n <= 0 || (list.count > 0 && url.n > 0);
 }
 
 static bool partition_is_valid(const struct backup_manifest_partition *p,
@@ -62,7 +101,8 @@ static bool is_valid(const struct backup_manifest *m)
         valid = topic_name_is_valid(topic->name.p, (size_t)topic->name.n) &&
                 is_within(topic->n_partitions, 1, LIMIT_TOPIC_PARTITIONS);
         for (int32_t p = 0; valid && p < topic->n_partitions; p++) {
-            valid = partition_is_valid(&topic->partitions[p], m->next_file);
+            valid = partition_is_valid(&topic->partitions[p], m->next_file) &&
+                    tier_is_valid(&topic->partitions[p], m->tier_url);
         }
     }
     return valid;
@@ -79,11 +119,12 @@ const char *manifest_decode(const uint8_t *data, size_t size,
     if (get_u32(data + size) != crc32c(0, data, size)) {
         return "it is corrupt (checksum mismatch)";
     }
-    if (get_i16(data + MAGIC_SIZE) != MANIFEST_VERSION) {
+    int16_t version = get_i16(data + MAGIC_SIZE);
+    if (!is_within(version, MANIFEST_VERSION, MANIFEST_VERSION_TIER)) {
         return "its format version needs a newer release of Flotilla";
     }
     wire_reader_init(&r, data + HEADER_SIZE, size - HEADER_SIZE);
-    backup_manifest_decode(&r, MANIFEST_VERSION, arena, out);
+    backup_manifest_decode(&r, version, arena, out);
     return r.err == ERR_OK && wire_left(&r) == 0 && is_valid(out)
                ? NULL
                : "its contents are invalid";
@@ -115,6 +156,27 @@ bool config_text_contains(struct wire_str text, const char *word)
            memmem(text.p, (size_t)text.n, word, strlen(word)) != NULL;
 }
 
+/* Adds to a total, which stops growing long before it could overflow. */
+static void add_capped(int64_t *total, uint64_t n)
+{
+    const int64_t max = INT64_MAX / 2;
+    *total = *total < max && n < (uint64_t)(max - *total) ? *total + (int64_t)n
+                                                          : max;
+}
+
+/* Returns the end of the partition's tiered offsets, or 0 if it has none. */
+static int64_t count_tier(const struct backup_manifest_partition *p,
+                          struct manifest_totals *totals)
+{
+    struct manifest_tier list;
+    manifest_tier(p, &list);
+    add_capped(&totals->records, (uint64_t)(list.end - p->start_offset));
+    for (uint32_t i = 0; i < list.count; i++) {
+        add_capped(&totals->tiered_bytes, list.entries[i].bytes);
+    }
+    return list.count > 0 ? list.end : 0;
+}
+
 void manifest_count_topic(const struct backup_manifest_topic *topic,
                           struct manifest_totals *totals)
 {
@@ -124,9 +186,16 @@ void manifest_count_topic(const struct backup_manifest_topic *topic,
     }
     for (int32_t p = 0; p < topic->n_partitions; p++) {
         const struct backup_manifest_partition *part = &topic->partitions[p];
+        int64_t tier_end = count_tier(part, totals);
         for (int32_t i = 0; i < part->n_files; i++) {
-            totals->records += topic->internal ? 0 : part->files[i].records;
-            totals->bytes += part->files[i].size;
+            const struct backup_manifest_file *f = &part->files[i];
+            /* The first file may overlap the tiered offsets. */
+            int64_t most =
+                f->end_offset > tier_end ? f->end_offset - tier_end : 0;
+            if (!topic->internal) {
+                totals->records += f->records < most ? f->records : most;
+            }
+            totals->bytes += f->size;
         }
     }
 }

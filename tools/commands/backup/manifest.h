@@ -4,9 +4,13 @@
 #define TOOLS_COMMANDS_BACKUP_MANIFEST_H
 
 #include "base/buffer.h"
+#include "partition/tier/tier_list.h"
 #include "schema/backup_manifest.h"
 
 #define MANIFEST_VERSION 1
+/* The version of a manifest with a `tier_url`. An older release must reject it,
+ * or it would restore the snapshot without the tiered records. */
+#define MANIFEST_VERSION_TIER 2
 /* The maximum size of a manifest: enough for twenty million data files. */
 #define MANIFEST_BYTES_MAX ((size_t)1 << 30)
 /* A data file is closed at this size, which the last fetch may exceed. */
@@ -23,6 +27,17 @@ void manifest_encode(const struct backup_manifest *manifest,
 const char *manifest_decode(const uint8_t *data, size_t size,
                             struct arena *arena, struct backup_manifest *out);
 
+/* The objects and pages that hold a partition's records from its start offset
+ * up to `end`. The data files hold the rest. */
+struct manifest_tier {
+    struct tier_entry entries[TIER_LIST_MAX];
+    uint32_t count;
+    int64_t end; /* the start offset if there are no entries */
+};
+/* Leaves out the entries before the start offset. An invalid list is empty. */
+void manifest_tier(const struct backup_manifest_partition *p,
+                   struct manifest_tier *out);
+
 /* An empty string if the topic has no such setting. */
 struct wire_str manifest_config(const struct backup_manifest_topic *topic,
                                 const char *name);
@@ -30,9 +45,10 @@ struct wire_str manifest_config(const struct backup_manifest_topic *topic,
 int64_t config_text_number(struct wire_str text);
 bool config_text_contains(struct wire_str text, const char *word);
 
-/* Internal topics count only towards `bytes`. */
+/* Internal topics count only towards `bytes`. Each tiered offset counts as a
+ * record, and `bytes` is the size of the data files alone. */
 struct manifest_totals {
-    int64_t topics, partitions, records, bytes;
+    int64_t topics, partitions, records, bytes, tiered_bytes;
 };
 void manifest_count_topic(const struct backup_manifest_topic *topic,
                           struct manifest_totals *totals);

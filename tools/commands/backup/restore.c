@@ -14,9 +14,11 @@ const struct cli_option backup_restore_options[] = {
     {"snapshot", 0, "NUMBER", "restore this snapshot (default: the newest)"},
     {"replicas", 'r', "N", "replication factor (default: as backed up)"},
     {"config", 'c', "KEY=VALUE", "change a setting of the restored topics"},
+    {"skip-missing", 0, NULL,
+     "start partitions after their missing tiered records"},
     CLI_UNASKED_OPTIONS,
     CLI_CLIENT_OPTIONS,
-    BACKUP_WAIT_OPTION,
+    BACKUP_STORE_OPTIONS,
     CLI_OUTPUT_OPTION,
     {0}};
 const char backup_restore_more[] =
@@ -140,6 +142,34 @@ static int choose_topics(struct restore *r)
     return EXIT_DONE;
 }
 
+/* Checks that the tiered objects exist, before anything is created. With
+ * --skip-missing, it moves each start offset past the missing ones. */
+static bool restore_check_tier(struct restore *r)
+{
+    const struct cli *cli = r->brokers.cli;
+    bool ok = tier_objects_open(&r->tier, cli, &r->manifest);
+    bool complete = true;
+    for (int32_t t = 0; t < r->n_topics; t++) {
+        struct backup_manifest_topic *topic = &r->topics[t].source;
+        for (int32_t i = 0;
+             ok && !r->topics[t].was_finished && i < topic->n_partitions; i++) {
+            int64_t start = 0;
+            ok = tier_objects_find_start(&r->tier, topic, i, &start);
+            complete = complete && start == topic->partitions[i].start_offset;
+            topic->partitions[i].start_offset = start;
+        }
+    }
+    return brokers_require(&r->brokers, ok) &&
+           (complete || cli_has(cli, "skip-missing") ||
+            brokers_fail(
+                &r->brokers, EXIT_REFUSED,
+                "Snapshot %" PRId64
+                " refers to tiered records that have expired or are lost. If "
+                "the objects have moved, add --store tier.url=URL. To restore "
+                "only the records after those offsets, add --skip-missing.",
+                r->manifest.number));
+}
+
 /* ---- reporting ----------------------------------------------------------- */
 static bool has_expired_records(const struct backup_manifest_topic *topic)
 {
@@ -153,8 +183,11 @@ static bool has_expired_records(const struct backup_manifest_topic *topic)
     int64_t oldest_ms = (int64_t)time(NULL) * 1000 - retention_ms;
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         const struct backup_manifest_partition *p = &topic->partitions[i];
-        if (p->n_files > 0 && p->files->max_timestamp >= 0 &&
-            p->files->max_timestamp < oldest_ms) {
+        struct manifest_tier list;
+        int64_t first_ms = p->n_files > 0 ? p->files->max_timestamp : -1;
+        manifest_tier(p, &list);
+        first_ms = list.count > 0 ? list.entries->first_timestamp : first_ms;
+        if (first_ms >= 0 && first_ms < oldest_ms) {
             return true;
         }
     }
@@ -184,7 +217,7 @@ static json_t *topic_row(const struct target_topic *t, bool dry_run)
                      output_bytes(t->name.p, (size_t)t->name.n), "partitions",
                      (int)totals.partitions, "replicas", (int)t->replicas,
                      "records", (json_int_t)totals.records, "bytes",
-                     (json_int_t)totals.bytes, "status",
+                     (json_int_t)totals.bytes + totals.tiered_bytes, "status",
                      t->was_finished ? "already restored" : status);
 }
 
@@ -241,7 +274,7 @@ static int run(struct restore *r, const struct cli *cli)
 {
     bool dry_run = cli_has(cli, "dry-run");
     if (!brokers_open(&r->brokers, cli, permissions) ||
-        !restore_topics(r, RESTORE_VALIDATE)) {
+        !restore_topics(r, RESTORE_VALIDATE) || !restore_check_tier(r)) {
         return r->brokers.status;
     }
     warn_of_retention(r);
@@ -277,6 +310,7 @@ int backup_restore_run(struct cli *cli)
     HASH_CLEAR(by_id, r.by_id);
     json_decref(r.skipped_offsets);
     brokers_close(&r.brokers);
+    tier_objects_close(&r.tier);
     directory_close(&r.directory);
     arena_free(&r.arena);
     return status;

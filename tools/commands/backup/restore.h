@@ -10,6 +10,7 @@
 #include "net/api/backup/backup_api.h"
 #include "tools/commands/backup/brokers.h"
 #include "tools/commands/backup/directory.h"
+#include "tools/commands/backup/tier_objects.h"
 
 struct target_topic {
     /* As in the snapshot, but with the settings of --config. */
@@ -26,6 +27,7 @@ struct restore {
     struct brokers brokers;
     struct directory directory;
     struct backup_manifest manifest;
+    struct tier_objects tier;
     struct arena arena;
     struct target_topic *topics;
     int32_t n_topics;

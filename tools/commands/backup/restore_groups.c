@@ -115,7 +115,8 @@ static bool restore_partition(struct restore *r,
     struct replay replay = {.restore = r};
     struct data_reader reader = {.topic = log,
                                  .partition = index,
-                                 .next = log->partitions[index].start_offset};
+                                 .next = log->partitions[index].start_offset,
+                                 .tier = &r->tier};
     struct buffer batches = {0};
     struct buffer list = {0};
     while (reader.next < log->partitions[index].end_offset &&
@@ -139,6 +140,7 @@ static bool restore_partition(struct restore *r,
     while (replay.offsets != NULL) {
         forget(&replay, replay.offsets);
     }
+    buffer_free(&reader.download);
     buffer_free(&batches);
     return ok;
 }

@@ -10,6 +10,8 @@
 #define REQUEST_PARTITIONS 256
 #define REQUEST_BYTES ((size_t)8 << 20)
 #define PARTITION_BYTES ((size_t)1 << 20)
+/* No download starts while the partitions hold this many downloaded bytes. */
+#define DOWNLOADED_BYTES ((size_t)128 << 20)
 
 struct target_partition {
     struct leader_item item;
@@ -21,12 +23,14 @@ struct target_partition {
     bool sent; /* `located` was set when the request in flight was built. */
     int64_t sent_records;
     int64_t committed; /* the highest offset that the leader reported */
+    int64_t furthest;  /* the highest offset that was read */
 };
 
 struct upload {
     struct restore *restore;
     bool until_writable;
     struct buffer batches;
+    size_t downloaded;        /* the memory of all readers */
     int64_t offsets, records; /* for progress */
 };
 
@@ -75,12 +79,19 @@ static bool add_records(struct upload *u, struct target_partition *p,
     ASSERT(!p->topic->was_finished && !u->until_writable);
     out->log_start_offset = source_of(p)->start_offset;
     out->from_offset = p->reader.next;
+    u->downloaded -= p->reader.download.capacity;
     if (!data_reader_read(&p->reader, &u->restore->directory,
                           at + PARTITION_BYTES, &u->batches)) {
         return brokers_fail(
             &u->restore->brokers, EXIT_FAILED,
             "Replace that file from another copy of the backup. `flotilla "
             "backup verify` shows which snapshots are intact.");
+    }
+    u->downloaded += p->reader.download.capacity;
+    /* A slow download must not use up the time for the request. */
+    if (p->reader.next > p->furthest) {
+        p->furthest = p->reader.next;
+        brokers_advanced(&u->restore->brokers);
     }
     p->sent_records = make_plain(&u->batches, at);
     ASSERT(p->reader.next <= source_of(p)->end_offset);
@@ -100,23 +111,27 @@ static bool build_request(struct upload *u, struct leader_batch *batch,
     (void)buffer_reserve(&u->batches, REQUEST_BYTES);
     for (int i = 0; i < batch->n && u->batches.size < REQUEST_BYTES; i++) {
         struct target_partition *p = (struct target_partition *)batch->items[i];
-        if (!add_records(u, p, &parts[i])) {
+        struct restore_records_request_partition *part = &parts[in->n_topics];
+        if (p->located && p->reader.download.size == 0 &&
+            u->downloaded >= DOWNLOADED_BYTES) {
+            continue;
+        }
+        if (!add_records(u, p, part)) {
             return false;
         }
         in->topics[in->n_topics++] =
             (struct restore_records_request_topic){.topic_id = p->item.id.topic,
-                                                   .partitions = &parts[i],
+                                                   .partitions = part,
                                                    .n_partitions = 1};
     }
-    batch->n = in->n_topics;
     /* Set the pointers only now, when the buffer can no longer be
      * reallocated. */
     const uint8_t *records = u->batches.data;
-    for (int i = 0; i < batch->n; i++) {
+    for (int i = 0; i < in->n_topics; i++) {
         parts[i].records.p = records;
         records += parts[i].records.n;
     }
-    return true;
+    return in->n_topics > 0;
 }
 
 static void take_result(struct upload *u, struct target_partition *p,
@@ -148,9 +163,12 @@ static void take_result(struct upload *u, struct target_partition *p,
         p->committed = end;
     }
     if (p->reader.topic == NULL || p->reader.next != end) {
+        u->downloaded -= p->reader.download.capacity;
+        buffer_free(&p->reader.download);
         p->reader = (struct data_reader){.topic = &p->topic->source,
                                          .partition = p->item.id.partition,
-                                         .next = end};
+                                         .next = end,
+                                         .tier = &u->restore->tier};
     }
     p->located = true;
 }
@@ -207,6 +225,9 @@ static bool upload(struct restore *r, bool until_writable)
     }
     bool ok = brokers_each_leader(&r->brokers, items, n, REQUEST_PARTITIONS,
                                   send_records, &u);
+    for (size_t i = 0; i < n; i++) {
+        buffer_free(&((struct target_partition *)items[i])->reader.download);
+    }
     mem_free(items);
     arena_free(&arena);
     buffer_free(&u.batches);

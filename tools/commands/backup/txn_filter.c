@@ -90,6 +90,12 @@ bool txn_filter_keeps(struct txn_filter *f, const struct batch_header *h)
     return false;
 }
 
+bool txn_filter_keeps_stable(struct txn_filter *f, const struct batch_header *h)
+{
+    bool plain = (h->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) == 0;
+    return plain ? h->record_count > 0 : txn_filter_keeps(f, h);
+}
+
 void txn_filter_clear(struct txn_filter *f)
 {
     while (f->skipping != NULL) {

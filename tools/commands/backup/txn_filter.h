@@ -22,6 +22,10 @@ void txn_filter_scan(struct txn_filter *f, const struct batch_header *h,
 /* Whether the batch has committed records. After the first call, no more
  * exclusions may be added. */
 bool txn_filter_keeps(struct txn_filter *f, const struct batch_header *h);
+/* The same below the last stable offset, where a batch without the
+ * transactional flag is always committed. */
+bool txn_filter_keeps_stable(struct txn_filter *f,
+                             const struct batch_header *h);
 void txn_filter_clear(struct txn_filter *f);
 
 #endif

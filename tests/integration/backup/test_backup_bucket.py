@@ -1,0 +1,170 @@
+"""Backups in an object store."""
+
+import os
+import re
+import time
+from urllib.parse import parse_qs, urlsplit
+
+import pytest
+from backup_cluster import FETCH, Once, backup, commit, committed, producer, read, write
+from s3_servers import MockServer, s3_error
+
+URL = "s3://flotilla/nightly"
+
+
+class FolderBucket(MockServer):
+    """Serves a directory as a bucket. If fault(request) returns a response, that is sent."""
+
+    def __init__(self, root):
+        super().__init__(lambda request: self.fault(request) or self.serve(request))
+        self.root, self.folder = root, root / "nightly"
+        self.fault = lambda _: None
+
+    def listing(self, query):
+        """Pages of three keys, in descending order."""
+        found = (self.root / query["prefix"][0]).rglob("*")
+        paths = sorted(filter(os.path.isfile, found), reverse=True)
+        end = int(query.get("continuation-token", [0])[0]) + 3
+        text = f"<IsTruncated>{str(end < len(paths)).lower()}</IsTruncated>"
+        text += f"<NextContinuationToken>{end}</NextContinuationToken>" * (end < len(paths))
+        for path in paths[end - 3 : end]:
+            when = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(path.stat().st_mtime))
+            text += f"<Contents><Key>{path.relative_to(self.root)}</Key>"
+            text += f"<Size>{path.stat().st_size}</Size>"
+            text += f"<LastModified>{when}</LastModified></Contents>"
+        return 200, {}, f"<ListBucketResult>{text}</ListBucketResult>".encode()
+
+    def serve(self, request):
+        url = urlsplit(request.path)
+        path = self.root / url.path.removeprefix("/flotilla/")
+        if url.query:
+            return self.listing(parse_qs(url.query))
+        if request.command == "DELETE":
+            path.unlink(missing_ok=True)
+            return 204, {}, b""
+        if request.command == "PUT":
+            if request.headers["If-None-Match"] and path.exists():
+                return s3_error(412, "PreconditionFailed")
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(request.body)
+            return 200, {}, b""
+        if not path.exists():
+            return s3_error(404, "NoSuchKey")
+        first, last = map(int, re.findall(r"\d+", request.headers["Range"]))
+        part = path.read_bytes()[first : last + 1]
+        extent = f"bytes {first}-{first + len(part) - 1}/{path.stat().st_size}"
+        return (206, {"Content-Range": extent}, part) if part else s3_error(416, "InvalidRange")
+
+    def deny(self, pattern):
+        denied = s3_error(403, "AccessDenied")
+        self.fault = lambda request: re.match(pattern, request.requestline) and denied
+
+    def files(self):
+        return set(self.folder.glob("data/*/*"))
+
+
+@pytest.fixture
+def bucket(tmp_path, monkeypatch, cluster):
+    cluster.call("topic create orders -p 2")
+    write(producer(cluster), "orders", [(None, b"first")] * 5)
+    with FolderBucket(tmp_path) as server:
+        for name, value in server.environment.items():
+            monkeypatch.setenv(name, value)
+        yield server
+
+
+def restore(cluster, name, *words, status=0):
+    return backup(cluster, "restore", URL, "-t", "orders", "--as", name, *words, status=status)
+
+
+def test_every_subcommand_works_although_each_first_response_is_lost(cluster, bucket):
+    seen = set()
+
+    def lose_first(request):
+        if request.requestline in seen or "/locks/" in request.path:
+            return None
+        seen.add(request.requestline)
+        bucket.serve(request)
+        return s3_error(503, "SlowDown")
+
+    bucket.fault = lose_first
+    first = backup(cluster, "create", URL)
+    old_files = bucket.files()
+    write(producer(cluster), "orders", [(None, b"second")], partition=1)
+    second = backup(cluster, "create", URL)
+    assert second["copied_bytes"] == second["bytes"] - first["bytes"]
+    backup(cluster, "create", URL, "--full")
+    backup(cluster, "prune", URL, "--keep", 1, "--yes")
+    assert not old_files & bucket.files()
+    assert not list(bucket.folder.glob("locks/*"))
+
+    bucket.deny("PUT|DELETE")
+    assert [row["snapshot"] for row in backup(cluster, "list", URL)] == [3]
+    assert backup(cluster, "verify", URL) == backup(cluster, "verify", bucket.folder)
+    restore(cluster, "copy")
+    assert read(cluster, "copy") == read(cluster, "orders")
+
+
+@pytest.mark.parametrize("failing", ["log", "manifest"])
+def test_failed_upload_keeps_the_previous_snapshot_and_its_group_offsets(cluster, bucket, failing):
+    commit(cluster, failing, "orders", 2)
+    backup(cluster, "create", URL)
+    commit(cluster, failing, "orders", 4)
+    bucket.deny(rf"PUT .*\.{failing} ")
+    assert "No snapshot was added" in backup(cluster, "create", URL, status=1)
+    assert restore(cluster, "old")["snapshot"] == 1
+    assert committed(cluster, failing, "old").offset == 2
+
+    bucket.deny("nothing")
+    backup(cluster, "create", URL)
+    restore(cluster, "new")
+    assert committed(cluster, failing, "new").offset == 4
+
+
+def test_a_command_whose_lock_was_taken_over_adds_no_snapshot(cluster, bucket):
+    backup(cluster, "create", URL)
+    write(producer(cluster), "orders", [(None, b"second")])
+
+    def take_over():
+        (lock,) = bucket.folder.glob("locks/*")
+        os.utime(lock, (0, time.time() + 3600))
+        assert "Another `flotilla backup`" in backup(cluster, "create", URL, status=4)
+        os.utime(lock, (0, time.time() - 65))
+        backup(cluster, "prune", URL, "--keep", 1, "--yes")
+
+    assert "has expired" in cluster.stepped(Once(FETCH, take_over), "create", URL, status=1)
+    assert [row["snapshot"] for row in backup(cluster, "verify", URL)] == [1]
+
+
+def test_corrupt_objects_and_wrong_locations_are_named(cluster, bucket):
+    assert "has no complete snapshot" in backup(cluster, "list", URL, status=3)
+    assert "no setting region" in backup(cluster, "list", URL, "--store", "region=x", status=2)
+    assert "no tiered storage" in backup(cluster, "create", URL, "--tier", status=1)
+    backup(cluster, "create", URL)
+    assert "is not a backup" in backup(cluster, "create", URL + "/data", status=4)
+    (path,) = [path for path in bucket.files() if b"first" in path.read_bytes()]
+    intact = path.read_bytes()
+    for data in (intact[:-1], intact + b"x", intact.replace(b"first", b"First")):
+        path.write_bytes(data)
+        assert f"{path.name} (orders/0" in backup(cluster, "verify", URL, status=1)
+    assert "it is corrupt" in restore(cluster, "copy", status=1)
+
+
+@pytest.mark.slow
+def test_more_data_than_the_buffers_hold_is_downloaded_once(cluster, bucket):
+    cluster.call("topic create large -p 6 -r 1")
+    client = producer(cluster)
+    for partition in range(6):
+        write(client, "large", [(None, os.urandom(500_000)) for _ in range(70)], partition)
+    size = backup(cluster, "create", URL)["bytes"]
+    downloads = []
+
+    def count(request):
+        response = bucket.serve(request)
+        downloads.append(len(response[2]))
+        return response
+
+    bucket.fault = count
+    backup(cluster, "restore", URL, "-t", "large", "--as", "copy")
+    assert read(cluster, "copy") == read(cluster, "large")
+    assert sum(downloads) < 1.9 * size

@@ -1,0 +1,120 @@
+"""Backups of tiered topics: full copies, and snapshots that refer to the tiered objects."""
+
+import pytest
+from backup_cluster import TIMEOUT, backup, bounds, commit, committed, producer, read, write
+from members import TOLERATE_STALLS, Members
+from tier_cluster import LATEST, value_of
+
+ONE_BROKER = [
+    "transaction.state.log.num.partitions=1",
+    "transaction.state.log.replication.factor=1",
+    "transaction.state.log.min.isr=1",
+]
+
+
+def fill(cluster, numbers):
+    cluster.write("orders", numbers)
+    cluster.wait_remote("orders", cluster.offset("orders", LATEST))
+
+
+def first_object(cluster):
+    objects = [path for path in cluster.objects() if path.suffix == ".log"]
+    return min(objects, key=lambda path: int(path.name.split("-")[0]))
+
+
+def restore(cluster, folder, name, *words, status=0):
+    return backup(cluster, "restore", folder, "-t", "orders", "--as", name, *words, status=status)
+
+
+def test_both_kinds_restore_the_committed_records_without_a_store(
+    tier_cluster, build, port, tmp_path
+):
+    source = tier_cluster(1, *ONE_BROKER)
+    source.create_tiered("orders", partitions=2)
+    client = producer(source, "payments", **{"batch.size": 16384})
+    for end in (client.abort_transaction, client.commit_transaction) * 2:
+        client.begin_transaction()
+        write(client, "orders", [(None, value_of(n)) for n in range(150)])
+        end(TIMEOUT)
+    fill(source, range(2500))
+    assert any(path.suffix == ".page" for path in source.objects())
+    # An open transaction stops the uploads, so the records after it are only on the broker.
+    client.begin_transaction()
+    write(client, "orders", [(None, b"open")])
+    source.write("orders", range(10))
+    commit(source, "readers", "orders", 77)
+    snapshots = f"file://{source.bucket}/snapshots"
+    (source.bucket / "snapshots").mkdir()
+    small = backup(source, "create", snapshots, "--tier")
+    full = backup(source, "create", tmp_path / "full")
+    assert small["copied_bytes"] < 20_000 < 2_800_000 < full["copied_bytes"] < small["tiered_bytes"]
+    expected_bounds = [(0, source.offset("orders", LATEST)), (0, 0)]
+    client.abort_transaction(TIMEOUT)
+    fill(source, range(1))
+    expected = {at: r for at, r in read(source, "orders").items() if at[1] < expected_bounds[0][1]}
+    assert len(expected) == 2810
+    source.kill(1)
+
+    settings = [
+        TOLERATE_STALLS,
+        "offsets.topic.num.partitions=1",
+        "offsets.topic.replication.factor=1",
+    ]
+    with Members(build, 1, port + 50, settings) as target:
+        for name, folder in ("small", snapshots), ("full", tmp_path / "full"):
+            backup(target, "verify", folder)
+            restore(target, folder, name)
+            assert read(target, name) == expected
+            assert bounds(target, name) == expected_bounds
+            assert committed(target, "readers", name).offset == 77
+
+
+@pytest.mark.slow
+def test_the_kinds_alternate_in_one_backup_and_restored_topics_are_tiered(tier_cluster, tmp_path):
+    cluster = tier_cluster(3)
+    cluster.create_tiered("orders")
+    expected = []
+    for options in ([], ["--tier"], ["--tier"], []):
+        fill(cluster, range(100))
+        cluster.write("orders", range(5))
+        assert (backup(cluster, "create", tmp_path, *options)["tiered_bytes"] > 0) == bool(options)
+        expected.append(read(cluster, "orders"))
+    versions = [path.read_bytes()[9] for path in sorted(tmp_path.glob("snapshots/*"))]
+    assert versions == [1, 2, 2, 1]
+    for number, records in enumerate(expected, 1):
+        restore(cluster, tmp_path, f"copy{number}", "--snapshot", number)
+        cluster.wait_remote(f"copy{number}", len(records))
+        assert read(cluster, f"copy{number}") == records
+
+
+def test_missing_or_corrupt_objects_are_never_skipped_silently(tier_cluster, tmp_path):
+    cluster = tier_cluster(1)
+    cluster.create_tiered("orders")
+    fill(cluster, range(200))
+    folder, moved = tmp_path / "backup", tmp_path / "moved"
+    backup(cluster, "create", folder)
+    backup(cluster, "create", folder, "--tier")
+    for source in cluster.objects():
+        copy = moved / source.relative_to(cluster.bucket)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        copy.write_bytes(source.read_bytes())
+    store = "--store", f"tier.url=file://{moved}"
+    path = moved / first_object(cluster).relative_to(cluster.bucket)
+    end = int(path.name.split("-")[1])
+
+    path.write_bytes(path.read_bytes().replace(value_of(0), value_of(1)))
+    named = f"{path.name} (orders/0, offsets 0 to {end - 1}): it is corrupt"
+    assert named in backup(cluster, "verify", folder, *store, status=1)
+    assert named in restore(cluster, folder, "resumed", *store, status=1)
+    restore(cluster, folder, "resumed")
+    assert read(cluster, "resumed") == read(cluster, "orders")
+
+    path.unlink()
+    named = f"orders/0: the offsets 0 to {end - 1} are missing"
+    assert named in backup(cluster, "verify", folder, *store, status=1)
+    assert named in backup(cluster, "prune", folder, "--keep", 1, "--yes", *store, status=1)
+    assert len(backup(cluster, "list", folder)) == 2
+    assert named in restore(cluster, folder, "rest", *store, status=4)
+    restore(cluster, folder, "rest", "--skip-missing", *store)
+    assert cluster.read("rest") == {n: value_of(n) for n in range(end, 200)}
+    assert bounds(cluster, "rest") == [(end, 200)]

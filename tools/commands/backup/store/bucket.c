@@ -1,0 +1,232 @@
+#include "tools/commands/backup/store/bucket.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/env/store/store_open.h"
+#include "config/keys.h"
+#include "tools/cli/interrupt.h"
+#include "tools/client/loop.h"
+#include "tools/client/client.h"
+
+#define BACKOFF_MS_MIN 50
+#define BACKOFF_MS_MAX 2000
+/* A larger object is read in several ranges at once. */
+#define RANGE_BYTES ((size_t)8 << 20)
+
+/* ---- settings ------------------------------------------------------------ */
+const char *bucket_setting(const struct cli *cli, const char *key,
+                           const char *otherwise)
+{
+    for (int i = 0; cli_value_at(cli, "store", i) != NULL; i++) {
+        char name[128];
+        const char *value = cli_key_value(
+            cli, "store", cli_value_at(cli, "store", i), name, sizeof name);
+        if (strncmp(name, "tier.", 5) != 0 ||
+            config_key_find(CONFIG_BROKER, name) == NULL) {
+            cli_usage(cli,
+                      "--store has no setting %s. It takes the broker's "
+                      "tier.s3.* keys, tier.timeout.ms and tier.url.",
+                      name);
+        }
+        otherwise = strcmp(name, key) == 0 ? value : otherwise;
+    }
+    return otherwise;
+}
+
+static const char *get_setting(const void *cli, const char *key)
+{
+    return bucket_setting(cli, key, NULL);
+}
+
+bool bucket_open(struct bucket *b, const struct cli *cli, const char *url)
+{
+    const struct store_settings settings = {url, get_setting, cli};
+    b->cli = cli;
+    b->store = object_store_open(&settings, b->error, sizeof b->error);
+    if (b->store == NULL) {
+        cli_fail(cli, EXIT_FAILED, "%s", b->error);
+    }
+    return b->store != NULL;
+}
+
+void bucket_close(struct bucket *b)
+{
+    if (b->store != NULL) {
+        object_store_close(b->store);
+    }
+}
+
+/* ---- requests ------------------------------------------------------------ */
+struct attempt {
+    size_t in_flight;
+    bool done, must_repeat;
+};
+
+static void on_response(struct object_request *request)
+{
+    struct attempt *a = request->arg;
+    a->must_repeat = a->must_repeat || request->status == OBJECT_UNAVAILABLE;
+    a->done = --a->in_flight == 0;
+    env_uv_stop(loop_env());
+}
+
+/* Sends all requests, or only those that found the store unavailable. Returns
+ * whether each has a final result. */
+static bool attempt(struct bucket *b, struct object_request *requests, size_t n,
+                    bool all)
+{
+    struct attempt a = {0};
+    for (size_t i = 0; i < n; i++) {
+        if (all || requests[i].status == OBJECT_UNAVAILABLE) {
+            requests[i].cb = on_response;
+            requests[i].arg = &a;
+            a.in_flight++;
+            object_submit(b->store, loop_env(), &requests[i]);
+        }
+    }
+    a.done = a.in_flight == 0;
+    loop_run_until(&a.done);
+    return !a.must_repeat;
+}
+
+static void send_with_retries(struct bucket *b, struct object_request *requests,
+                              size_t n)
+{
+    ASSERT(n <= BUCKET_PARALLEL);
+    bool done = attempt(b, requests, n, true);
+    int64_t deadline_ms = cli_now_ms() + client_patience_ms(b->cli);
+    for (uint64_t ms = BACKOFF_MS_MIN;
+         !done && !interrupt_came() && cli_now_ms() < deadline_ms;
+         ms = 2 * ms < BACKOFF_MS_MAX ? 2 * ms : BACKOFF_MS_MAX) {
+        loop_sleep((int64_t)(ms / 2 + env_random(loop_env()) % ms));
+        done = attempt(b, requests, n, false);
+    }
+}
+
+static bool is_stored(struct bucket *b, const struct object_request *put)
+{
+    ASSERT(put->n_body == 1);
+    size_t size = put->body->iov_len;
+    struct object_request get = {.op = OBJECT_GET,
+                                 .key = put->key,
+                                 .length = size + 1,
+                                 .into = mem_alloc(size + 1)};
+    send_with_retries(b, &get, 1);
+    bool same = get.status == OBJECT_OK && get.got == size &&
+                memcmp(get.into, put->body->iov_base, size) == 0;
+    mem_free(get.into);
+    return same;
+}
+
+static enum object_status fail(struct bucket *b, enum object_status status,
+                               const char *reason)
+{
+    size_t n = strlen(reason);
+    n -= n > 0 && reason[n - 1] == '.';
+    snprintf(b->error, sizeof b->error, "%.*s", (int)n, reason);
+    return status;
+}
+
+enum object_status bucket_run(struct bucket *b, struct object_request *requests,
+                              size_t n)
+{
+    send_with_retries(b, requests, n);
+    for (const struct object_request *r = requests; r < requests + n; r++) {
+        if (r->status == OBJECT_EXISTS && is_stored(b, r)) {
+            continue;
+        }
+        if (r->status != OBJECT_OK) {
+            return fail(b, r->status,
+                        r->status == OBJECT_MISSING ? "there is no such object"
+                                                    : r->message);
+        }
+    }
+    return OBJECT_OK;
+}
+
+bool bucket_change(struct bucket *b, enum object_op op, const char *key)
+{
+    struct object_request request = {.op = op, .key = key};
+    return bucket_run(b, &request, 1) == OBJECT_OK;
+}
+
+enum object_status bucket_read(struct bucket *b, const char *key, size_t size,
+                               uint8_t *into)
+{
+    struct object_request ranges[BUCKET_PARALLEL];
+    size_t n = size / RANGE_BYTES + 1;
+    size_t got = 0;
+    n = n < BUCKET_PARALLEL ? n : BUCKET_PARALLEL;
+    for (size_t i = 0; i < n; i++) {
+        size_t from = (size + 1) * i / n;
+        ranges[i] =
+            (struct object_request){.op = OBJECT_GET,
+                                    .key = key,
+                                    .offset = from,
+                                    .length = (size + 1) * (i + 1) / n - from};
+        ranges[i].into = into + from;
+    }
+    enum object_status status = bucket_run(b, ranges, n);
+    for (size_t i = 0; i < n; i++) {
+        got += ranges[i].got;
+    }
+    return status == OBJECT_OK && got != size
+               ? fail(b, OBJECT_REJECTED, "it is corrupt (wrong size)")
+               : status;
+}
+
+/* ---- listings ------------------------------------------------------------ */
+bool bucket_list(struct bucket *b, const char *prefix, struct listing *out)
+{
+    struct object_request previous = {0};
+    bool ok = true;
+    do {
+        struct object_request page = {
+            .op = OBJECT_LIST, .key = prefix, .page = previous.next_page};
+        ok = bucket_run(b, &page, 1) == OBJECT_OK;
+        for (size_t i = 0; i < page.n_objects; i++) {
+            listing_add(out, &page.objects[i]);
+        }
+        object_request_clear(&previous);
+        previous = page;
+    } while (previous.next_page != NULL);
+    object_request_clear(&previous);
+    return ok;
+}
+
+static struct listed_object *find(const struct listing *l, const char *key)
+{
+    struct listed_object *o = NULL;
+    HASH_FIND(hh, l->objects, key, strlen(key), o);
+    return o;
+}
+
+void listing_add(struct listing *l, const struct object_info *info)
+{
+    struct listed_object *o = arena_zalloc(&l->arena, sizeof *o);
+    listing_remove(l, info->key);
+    o->info = *info;
+    o->info.key = arena_strdup(&l->arena, info->key);
+    HASH_ADD_KEYPTR(hh, l->objects, o->info.key, strlen(o->info.key), o);
+}
+
+void listing_remove(struct listing *l, const char *key)
+{
+    struct listed_object *o = find(l, key);
+    if (o != NULL) {
+        HASH_DEL(l->objects, o);
+    }
+}
+
+const struct object_info *listing_find(const struct listing *l, const char *key)
+{
+    const struct listed_object *o = find(l, key);
+    return o == NULL ? NULL : &o->info;
+}
+
+void listing_free(struct listing *l)
+{
+    HASH_CLEAR(hh, l->objects);
+    arena_free(&l->arena);
+}

@@ -1,0 +1,59 @@
+/* Blocking requests to an object store. A request is repeated while the store
+ * is unavailable, for up to --wait. No function but bucket_open prints; after a
+ * failure, `error` has the reason. */
+#ifndef TOOLS_COMMANDS_BACKUP_STORE_BUCKET_H
+#define TOOLS_COMMANDS_BACKUP_STORE_BUCKET_H
+
+#include "base/arena.h"
+#include "base/env/store/object_store.h"
+#include "base/hash.h"
+#include "tools/cli/cli.h"
+
+/* The most requests that are in flight at once. */
+#define BUCKET_PARALLEL 16
+
+struct bucket {
+    const struct cli *cli;
+    struct object_store *store;
+    char error[OBJECT_MESSAGE_MAX]; /* without a final period */
+};
+
+/* The value that --store gives this key, or `otherwise`. */
+const char *bucket_setting(const struct cli *cli, const char *key,
+                           const char *otherwise);
+bool bucket_open(struct bucket *b, const struct cli *cli, const char *url);
+/* Accepts a zeroed bucket. */
+void bucket_close(struct bucket *b);
+
+/* Runs up to BUCKET_PARALLEL requests, and returns the first failure. A PUT has
+ * at most one piece. With `if_absent`, it succeeds if the object already has
+ * these bytes, because the response to an earlier attempt may have been lost.
+ */
+enum object_status bucket_run(struct bucket *b, struct object_request *requests,
+                              size_t n);
+/* Deletes an object, or puts an empty one. */
+bool bucket_change(struct bucket *b, enum object_op op, const char *key);
+/* Reads an object. It is OBJECT_REJECTED unless it has exactly this size.
+ * `into` needs space for one more byte. */
+enum object_status bucket_read(struct bucket *b, const char *key, size_t size,
+                               uint8_t *into);
+
+struct listed_object {
+    struct object_info info;
+    UT_hash_handle hh;
+};
+/* A set of objects. All zero is empty. */
+struct listing {
+    struct listed_object *objects; /* uthash, by key */
+    struct arena arena;
+};
+/* Adds the objects below this prefix. */
+bool bucket_list(struct bucket *b, const char *prefix, struct listing *out);
+void listing_add(struct listing *l, const struct object_info *info);
+void listing_remove(struct listing *l, const char *key);
+/* Returns NULL if there is no such object. */
+const struct object_info *listing_find(const struct listing *l,
+                                       const char *key);
+void listing_free(struct listing *l);
+
+#endif

@@ -1,0 +1,43 @@
+/* Reads the objects of tiered storage that a snapshot refers to. It never
+ * writes to that store. Blocking. A function that returns false has printed the
+ * error. */
+#ifndef TOOLS_COMMANDS_BACKUP_TIER_OBJECTS_H
+#define TOOLS_COMMANDS_BACKUP_TIER_OBJECTS_H
+
+#include "tools/commands/backup/manifest.h"
+#include "tools/commands/backup/store/bucket.h"
+
+#define TIER_CACHED_PAGES 64
+
+/* All zero is closed. */
+struct tier_objects {
+    struct bucket bucket;
+    struct cached_page *pages; /* TIER_CACHED_PAGES, replaced in turn */
+    unsigned next_page;
+    struct listing verified;
+};
+
+/* Opens the store that --store tier.url or the manifest names, if any. It may
+ * be called again for another manifest. */
+bool tier_objects_open(struct tier_objects *t, const struct cli *cli,
+                       const struct backup_manifest *manifest);
+void tier_objects_close(struct tier_objects *t);
+
+/* Downloads and verifies the object that has `offset`, and puts its committed
+ * batches into the empty buffer. Sets `end` to the offset after the object. */
+bool tier_objects_read(struct tier_objects *t,
+                       const struct backup_manifest_topic *topic,
+                       int32_t partition, int64_t offset,
+                       struct buffer *batches, int64_t *end);
+/* Checks every byte of a partition's objects from offset `start` on. Each
+ * object is read only once. */
+bool tier_objects_verify(struct tier_objects *t,
+                         const struct backup_manifest_topic *topic,
+                         int32_t partition, int64_t start);
+/* Finds the offset from which all objects of a partition exist, and reports the
+ * missing offsets. Downloads no records. */
+bool tier_objects_find_start(struct tier_objects *t,
+                             const struct backup_manifest_topic *topic,
+                             int32_t partition, int64_t *start);
+
+#endif
