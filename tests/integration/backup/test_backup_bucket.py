@@ -1,5 +1,6 @@
 """Backups in an object store."""
 
+import hashlib
 import os
 import re
 import time
@@ -47,7 +48,7 @@ class FolderBucket(MockServer):
                 return s3_error(412, "PreconditionFailed")
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(request.body)
-            return 200, {}, b""
+            return 200, {"ETag": hashlib.md5(request.body).hexdigest()}, b""
         if not path.exists():
             return s3_error(404, "NoSuchKey")
         first, last = map(int, re.findall(r"\d+", request.headers["Range"]))
