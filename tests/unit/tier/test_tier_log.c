@@ -145,6 +145,11 @@ static void check_store(void)
 static void check_all(void)
 {
     check_store();
+    for (int i = 0; i < N; i++) {
+        struct reading r;
+        read_all(&nodes[i], log_start(), &r);
+        ck_assert_int_eq(r.records, producer.value - log_start());
+    }
     check_replicas();
 }
 
@@ -183,6 +188,7 @@ START_TEST(test_upload__survives_crashes_and_a_faulty_store)
     bucket->faults = (struct sim_bucket_faults){0};
     produce(1);
     ck_assert_int_eq(log_start(), 0);
+    sim_run_for(sim, 60 * SIM_S); /* a transfer delays the removal of files */
     check_local_size(120000);
     check_all();
 }
@@ -255,6 +261,8 @@ static void call_remove_segment(struct env *env, void *arg)
     const struct partition *p = ((struct node *)arg)->p;
     char path[LIMIT_PATH];
     segment_path(path, p->dir, flush_state(&p->flush)->base.v, "log");
+    ck_assert_int_eq(env_file_unlink(env, path), ERR_OK);
+    segment_path(path, p->dir, flush_state(&p->flush)->base.v, "side");
     ck_assert_int_eq(env_file_unlink(env, path), ERR_OK);
 }
 
