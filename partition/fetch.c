@@ -62,7 +62,8 @@ static bool is_tiered(const struct partition *p, kafka_offset offset)
  * does. */
 static uint32_t memory_find(const struct partition *p, kafka_offset offset)
 {
-    if (offset.v < segments_compacted(&p->segments).v) {
+    if (offset.v < segments_compacted(&p->segments).v ||
+        offset.v < partition_tier_list(p)->attach_end.v) {
         return ring_count(&p->ring);
     }
     uint32_t at = ring_find_offset(&p->ring, offset);
@@ -870,6 +871,9 @@ static enum kafka_error fetch_check(const struct partition *p,
     }
     if (req->offset.v < p->log_start.v) {
         return KAFKA_OFFSET_OUT_OF_RANGE;
+    }
+    if (partition_is_attaching(p)) {
+        return KAFKA_OFFSET_NOT_AVAILABLE;
     }
     if (is_ahead(p, req)) {
         /* A follower may simply not have it yet. */

@@ -107,6 +107,26 @@ enum kafka_error access_partition(const struct request *rq, enum access op,
     return beyond ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : e;
 }
 
+/* Tries one name for each pattern, and one that matches only the wildcard. No
+ * topic has a '*' in its name, so PREFIX* matches no longer pattern. */
+enum kafka_error access_every_topic(const struct request *rq, enum access op)
+{
+    const struct acls *acls = image_acls(rq->shard->image);
+    enum kafka_error error = access_topic_name(rq, op, WIRE_STR("*"));
+    for (int i = 0; error == KAFKA_NONE && i < acls->n; i++) {
+        const struct acl *acl = &acls->list[i];
+        char name[ACL_TEXT_MAX + 2];
+        bool repeats = i > 0 && acl[-1].pattern == acl->pattern &&
+                       strcmp(acl[-1].name, acl->name) == 0;
+        if (acl->resource == ACL_TOPIC && !repeats) {
+            snprintf(name, sizeof name, "%s%s", acl->name,
+                     acl->pattern == ACL_PREFIXED ? "*" : "");
+            error = access_topic_name(rq, op, wire_str_of(name));
+        }
+    }
+    return error;
+}
+
 enum kafka_error access_create_topic(const struct request *rq,
                                      struct wire_str name)
 {

@@ -44,6 +44,9 @@ enum kafka_error access_partition(const struct request *rq, enum access op,
  * topic. Returns NONE or TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_topic_name(const struct request *rq, enum access op,
                                    struct wire_str name);
+/* Authorizes `op` on every topic name, whether or not the topic exists. Returns
+ * NONE or TOPIC_AUTHORIZATION_FAILED. */
+enum kafka_error access_every_topic(const struct request *rq, enum access op);
 /* Creating a topic needs CREATE on the cluster or on the topic. Returns NONE or
  * TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_create_topic(const struct request *rq,

@@ -144,6 +144,11 @@ struct partition_copy {
     kafka_offset log_start;
     /* The source has nothing between the end of `records` and this offset. */
     kafka_offset fill_to;
+    /* At most TIER_LIST_MAX consecutive entries that hold the records from
+     * `log_start` on, for a request without records (mirror_attach.h). They are
+     * ignored if the mirror already has records. */
+    const struct tier_entry *attach;
+    uint32_t n_attach;
     enum copy_gaps gaps;
     int32_t source_epoch; /* the source's current leader epoch */
     /* Call `cb` only when the batches are committed, not just appended. */

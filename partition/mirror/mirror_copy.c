@@ -4,14 +4,15 @@
 
 #include "base/assert.h"
 #include "partition/limits.h"
+#include "partition/mirror/mirror_attach.h"
 #include "partition/partition_impl.h"
 #include "partition/record/foreign_batch.h"
 
 /* A Raft entry costs about as much CPU time as copying this many bytes. */
 #define ENTRY_COST 2048
 
-static bool fail(struct copy_job *job, enum copy_result result,
-                 const char *message)
+bool copy_job_fail(struct copy_job *job, enum copy_result result,
+                   const char *message)
 {
     job->copy->result = result;
     job->copy->message = message;
@@ -22,18 +23,21 @@ static bool fail(struct copy_job *job, enum copy_result result,
 static bool fail_with(struct copy_job *job, enum err status)
 {
     if (status == ERR_CORRUPT) {
-        return fail(job, COPY_CORRUPT,
-                    "the next record batch is corrupt: its CRC does not match");
+        return copy_job_fail(
+            job, COPY_CORRUPT,
+            "the next record batch is corrupt: its CRC does not match");
     }
     if (status == ERR_TOO_LARGE) {
-        return fail(job, COPY_TOO_LARGE,
-                    "the next record batch exceeds the broker's limit: half of "
-                    "wal.file.bytes, and at most 32 MiB");
+        return copy_job_fail(
+            job, COPY_TOO_LARGE,
+            "the next record batch exceeds the broker's limit: half of "
+            "wal.file.bytes, and at most 32 MiB");
     }
     if (status == ERR_NOSPACE) {
-        return fail(job, COPY_BUSY, "the broker's disk is full");
+        return copy_job_fail(job, COPY_BUSY, "the broker's disk is full");
     }
-    return fail(job, COPY_INVALID, "the next record batch is malformed");
+    return copy_job_fail(job, COPY_INVALID,
+                         "the next record batch is malformed");
 }
 
 /* ---- appending ----------------------------------------------------------- */
@@ -49,15 +53,16 @@ static bool propose(struct copy_job *job, const uint8_t *batch, size_t size)
     return mirror_proposed(p, status);
 }
 
-static bool fill_to(struct copy_job *job, kafka_offset to)
+bool copy_job_fill_to(struct copy_job *job, kafka_offset to)
 {
     struct partition *p = job->partition;
     uint8_t filler[BATCH_HEADER_SIZE];
     while (p->end.v < to.v) {
         int64_t gap = to.v - p->end.v;
         if (gap > LIMIT_MIRROR_GAP) {
-            return fail(job, COPY_INVALID,
-                        "the next record is more than 2^45 offsets ahead");
+            return copy_job_fail(
+                job, COPY_INVALID,
+                "the next record is more than 2^45 offsets ahead");
         }
         gap = gap < LIMIT_FILLER_OFFSETS ? gap : LIMIT_FILLER_OFFSETS;
         batch_write_empty(p->end, (int32_t)gap - 1, -1, filler);
@@ -84,8 +89,8 @@ static bool free_producer_slot(struct copy_job *job)
     }
     enum err status = control_propose_forget(p, UINT64_MAX);
     if (status == ERR_NOT_FOUND) {
-        return fail(job, COPY_INVALID,
-                    "the source has too many open transactions");
+        return copy_job_fail(job, COPY_INVALID,
+                             "the source has too many open transactions");
     }
     mirror_proposed_control(p, status);
     return false;
@@ -96,7 +101,7 @@ static bool append_batch(struct copy_job *job)
     struct partition *p = job->partition;
     const struct batch_header *h = &job->header;
     if (!mirror_term_covers(p, h->leader_epoch) || !free_producer_slot(job) ||
-        !fill_to(job, h->base_offset) ||
+        !copy_job_fill_to(job, h->base_offset) ||
         !propose(job, job->batch, batch_size(h))) {
         return false;
     }
@@ -147,7 +152,7 @@ static bool rewrite(struct copy_job *job)
     /* A second rewrite means that another leader appended during an
      * election. */
     if (has_rewritten(job)) {
-        return fail(job, COPY_STALE, "the end of the log has changed");
+        return copy_job_fail(job, COPY_STALE, "the end of the log has changed");
     }
     buffer_clear(&job->rewritten);
     job->rewritten_used = 0;
@@ -186,7 +191,8 @@ static bool check_next(struct copy_job *job)
         return fail_with(job, status);
     }
     if (job->header.base_offset.v < job->previous_end.v) {
-        return fail(job, COPY_INVALID, "the source's offsets do not increase");
+        return copy_job_fail(job, COPY_INVALID,
+                             "the source's offsets do not increase");
     }
     job->batch = data + used;
     return true;
@@ -198,11 +204,12 @@ static bool replace_control_batch(struct copy_job *job, kafka_offset end)
 {
     if (producers_in_transaction(job->partition->producers,
                                  job->header.producer_id)) {
-        return fail(job, COPY_DIVERGED,
-                    "the source no longer has the marker of a transaction "
-                    "that is open in the mirror");
+        return copy_job_fail(
+            job, COPY_DIVERGED,
+            "the source no longer has the marker of a transaction "
+            "that is open in the mirror");
     }
-    return fill_to(job, end);
+    return copy_job_fill_to(job, end);
 }
 
 /* Whether the copy may skip the offsets, if any, that are missing before or
@@ -221,11 +228,11 @@ static bool check_gap(struct copy_job *job)
         /* Fail only once the whole log is committed: an uncommitted marker may
          * still end the transaction. */
         return p->high_watermark.v == p->end.v &&
-               fail(job, COPY_GAP_IN_TRANSACTION,
-                    "records are missing while a transaction is open");
+               copy_job_fail(job, COPY_GAP_IN_TRANSACTION,
+                             "records are missing while a transaction is open");
     }
     return copy->gaps == COPY_GAPS_STABLE ||
-           fail(job, COPY_GAP, "records are missing");
+           copy_job_fail(job, COPY_GAP, "records are missing");
 }
 
 static bool copy_batch(struct copy_job *job, kafka_offset end)
@@ -240,16 +247,16 @@ static bool copy_batch(struct copy_job *job, kafka_offset end)
         return replace_control_batch(job, end);
     }
     if (h->record_count == 0 && (overlaps || older)) {
-        return fill_to(job, end);
+        return copy_job_fill_to(job, end);
     }
     if (older) {
-        return fail(job, COPY_DIVERGED,
-                    "the source's leader epoch has decreased");
+        return copy_job_fail(job, COPY_DIVERGED,
+                             "the source's leader epoch has decreased");
     }
     /* An overlap means divergence, unless the log ends with a filler (which has
      * no epoch). A filler can end inside a source batch. */
     if (overlaps && partition_mirror_position(p).last_epoch >= 0) {
-        return fail(
+        return copy_job_fail(
             job, COPY_DIVERGED,
             "the source's next record batch overlaps the mirror's last");
     }
@@ -257,7 +264,7 @@ static bool copy_batch(struct copy_job *job, kafka_offset end)
 }
 
 /* ---- stages -------------------------------------------------------------- */
-static bool is_within_reach(const struct partition *p, kafka_offset offset)
+bool copy_is_within_reach(const struct partition *p, kafka_offset offset)
 {
     return offset.v <= FOREIGN_OFFSET_MAX &&
            offset.v <= p->end.v + LIMIT_MIRROR_GAP;
@@ -268,14 +275,22 @@ static bool start(struct copy_job *job)
     struct partition *p = job->partition;
     const struct partition_copy *copy = job->copy;
     if (copy->from.v > p->end.v && copy->from.v > copy->log_start.v) {
-        return fail(job, COPY_STALE,
-                    "the records were read from beyond the end of the log");
+        return copy_job_fail(
+            job, COPY_STALE,
+            "the records were read from beyond the end of the log");
     }
-    if (!is_within_reach(p, copy->log_start) ||
-        !is_within_reach(p, copy->fill_to) ||
+    if (!copy_is_within_reach(p, copy->log_start) ||
+        !copy_is_within_reach(p, copy->fill_to) ||
         copy->source_epoch > FOREIGN_EPOCH_MAX) {
-        return fail(job, COPY_INVALID,
-                    "the source's offsets or leader epoch are too large");
+        return copy_job_fail(
+            job, COPY_INVALID,
+            "the source's offsets or leader epoch are too large");
+    }
+    if (partition_is_attaching(p) && copy->n_attach == 0 &&
+        copy->log_start.v < partition_tier_list(p)->attach_end.v) {
+        return copy_job_fail(
+            job, COPY_INVALID,
+            "this restore began with --attach; resume it with --attach");
     }
     if (copy->source_epoch > 0 && !mirror_term_covers(p, copy->source_epoch)) {
         return false;
@@ -331,9 +346,11 @@ static bool copy_tail(struct copy_job *job)
     struct partition *p = job->partition;
     const struct partition_copy *copy = job->copy;
     if (copy->fill_to.v > p->end.v && job->used < copy->size) {
-        return fail(job, COPY_INVALID, "the last record batch is truncated");
+        return copy_job_fail(job, COPY_INVALID,
+                             "the last record batch is truncated");
     }
-    if (!fill_to(job, copy->fill_to) || !fill_to(job, copy->log_start)) {
+    if (!copy_job_fill_to(job, copy->fill_to) ||
+        !copy_job_fill_to(job, copy->log_start)) {
         return false;
     }
     if (copy->log_start.v > p->log_start.v) {
@@ -341,7 +358,7 @@ static bool copy_tail(struct copy_job *job)
                                 control_propose_log_start(p, copy->log_start));
         return false;
     }
-    job->stage = COPY_STAGE_COMMIT;
+    job->stage = copy->n_attach > 0 ? COPY_STAGE_ATTACH : COPY_STAGE_COMMIT;
     return true;
 }
 
@@ -357,6 +374,8 @@ static bool step(struct copy_job *job)
             return copy_records(job);
         case COPY_STAGE_TAIL:
             return copy_tail(job);
+        case COPY_STAGE_ATTACH:
+            return mirror_attach_step(job);
         case COPY_STAGE_COMMIT:
             if (!job->copy->until_committed ||
                 p->high_watermark.v == p->end.v) {

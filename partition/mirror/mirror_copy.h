@@ -18,6 +18,7 @@ enum copy_stage {
     COPY_STAGE_SKIP,
     COPY_STAGE_RECORDS,
     COPY_STAGE_TAIL,
+    COPY_STAGE_ATTACH,
     COPY_STAGE_COMMIT,
     COPY_STAGE_DONE
 };
@@ -38,7 +39,9 @@ struct copy_job {
     kafka_offset rewrite_from;
     enum err rewrite_status;
     struct env_work work;
-    bool on_worker;
+    bool on_worker;             /* also while `probe` is set */
+    struct attach_probe *probe; /* the pending request to the store, or NULL */
+    bool probed;
 };
 
 /* Continues the copy; the partition must be a ready leader. Returns true when
@@ -53,5 +56,14 @@ static inline bool copy_job_is_on_worker(const struct copy_job *job)
 {
     return job->on_worker;
 }
+
+/* ---- for mirror_attach.c ------------------------------------------------- */
+/* Ends the job with this result. Returns false. */
+bool copy_job_fail(struct copy_job *job, enum copy_result result,
+                   const char *message);
+/* Appends fillers. Returns true once the log has reached `to`. */
+bool copy_job_fill_to(struct copy_job *job, kafka_offset to);
+/* Whether fillers may extend the log to this offset. */
+bool copy_is_within_reach(const struct partition *p, kafka_offset offset);
 
 #endif

@@ -5,7 +5,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/limits.h"
-#include "partition/mirror/mirror_copy.h"
+#include "partition/mirror/mirror_attach.h"
 #include "partition/partition_impl.h"
 
 /* The term stays this far above the source's epochs. A source that is cut off
@@ -322,6 +322,9 @@ void mirror_turn(struct partition *p)
     struct mirror_leader *m = leader_of(p);
     env_timer_stop(&m->retry);
     link_init(&done);
+    if (!partition_role(p).ready) {
+        mirror_attach_cancel(&m->job);
+    }
     if (!copy_job_is_on_worker(&m->job) && still_leads(m, &done)) {
         lead(m, &done);
     }

@@ -11,6 +11,8 @@ const struct tier_list *partition_tier_list(const struct partition *p);
 kafka_offset partition_local_start(const struct partition *p);
 /* The first offset that is not in the store; at least the log start. */
 kafka_offset partition_tiered_end(const struct partition *p);
+/* Whether a restore has begun to attach objects, and not listed all of them. */
+bool partition_is_attaching(const struct partition *p);
 /* Whether this leader is uploading or committing the object or page with this
  * nonce. No other unlisted key of its term will ever be listed. */
 bool partition_tier_is_pending(const struct partition *p, uint64_t nonce);

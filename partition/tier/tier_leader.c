@@ -220,7 +220,7 @@ static void consider_upload(struct tier_leader *l)
     struct partition *p = l->partition;
     uint64_t now = env_now_ms(p->env);
     if (l->upload != NULL || now < l->retry_at_ms ||
-        wait_reason(p) != TIER_WAIT_NONE ||
+        partition_is_attaching(p) || wait_reason(p) != TIER_WAIT_NONE ||
         compaction_is_running(&p->compaction)) {
         leave_queue(l);
     } else if (!upload_is_due(l)) {

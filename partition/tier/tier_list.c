@@ -1,6 +1,6 @@
 /* The formats, big-endian:
- *   list    i64 local start, i64 compacted end, u64 log bytes, u64 version,
- *           entries (tier_entry.c)
+ *   list    i64 local start, i64 compacted end, i64 attach end,
+ *           u64 log bytes, u64 version, entries (tier_entry.c)
  *   change  u8 kind, u64 version, i64 offset, u64 log bytes, and an entry for
  *           TIER_ADD and TIER_FOLD, or entries for TIER_REWIND */
 #include "partition/tier/tier_list.h"
@@ -123,6 +123,11 @@ kafka_offset tier_list_apply(struct tier_list *list,
         case TIER_REWIND:
             rewind_to(list, change, log_start);
             break;
+        case TIER_ATTACH:
+            if (log_start.v == end.v) {
+                list->attach_end = change->offset;
+            }
+            break;
         case TIER_CLEAR:
             if (change->version >= list->version) {
                 log_start = tier_list_local_start(list, log_start);
@@ -190,6 +195,7 @@ void tier_list_put(struct buffer *b, const struct tier_list *list)
 {
     codec_put_u64(b, (uint64_t)list->local_start.v);
     codec_put_u64(b, (uint64_t)list->compacted_end.v);
+    codec_put_u64(b, (uint64_t)list->attach_end.v);
     codec_put_u64(b, list->log_bytes);
     codec_put_u64(b, list->version);
     tier_entries_put(b, list->entries, list->count);
@@ -201,6 +207,7 @@ void tier_list_get(struct reader *r, struct tier_list *list)
     struct tier_list read = {.entries = entries};
     read.local_start.v = (int64_t)codec_get_u64(r);
     read.compacted_end.v = (int64_t)codec_get_u64(r);
+    read.attach_end.v = (int64_t)codec_get_u64(r);
     read.log_bytes = codec_get_u64(r);
     read.version = codec_get_u64(r);
     read.count = tier_entries_get(r, entries, TIER_LIST_MAX);
@@ -229,7 +236,7 @@ bool tier_change_read(const uint8_t *data, size_t size, struct tier_change *out)
 {
     struct reader r = codec_reader(data, size);
     uint8_t kind = codec_get_u8(&r);
-    if (kind < TIER_ADD || kind > TIER_REWIND) {
+    if (kind < TIER_ADD || kind > TIER_ATTACH) {
         return false;
     }
     *out = (struct tier_change){.kind = (enum tier_change_kind)kind};

@@ -11,7 +11,7 @@
 #include "partition/tier/tier_entry.h"
 
 #define TIER_LIST_MAX 72
-#define TIER_LIST_BYTES_MAX (36 + TIER_LIST_MAX * (TIER_ENTRY_BYTES + 1))
+#define TIER_LIST_BYTES_MAX (44 + TIER_LIST_MAX * (TIER_ENTRY_BYTES + 1))
 
 /* A zeroed list is that of a partition that was never tiered. */
 struct tier_list {
@@ -20,6 +20,9 @@ struct tier_list {
     kafka_offset local_start; /* has no effect below the log start */
     /* Replicas may have compacted the log differently up to this offset. */
     kafka_offset compacted_end;
+    /* Below this offset, the local log has only fillers for the objects that a
+     * restore attaches. */
+    kafka_offset attach_end;
     uint64_t log_bytes; /* of all batches ever, up to the end of the list */
     uint64_t version;   /* the newest tier_config.version of any change */
 };
@@ -35,7 +38,8 @@ enum tier_change_kind {
     TIER_CLEAR = 4,
     /* Drops the entry at `offset` and the later ones, as far as the local log
      * has their records. A page that stays is replaced with its contents. */
-    TIER_REWIND = 5
+    TIER_REWIND = 5,
+    TIER_ATTACH = 6 /* sets attach_end of an empty log to `offset` */
 };
 
 struct tier_change {

@@ -33,3 +33,8 @@ kafka_offset tier_intact_start(const struct partition *p)
     start = p->tier.gap_end.v > start.v ? p->tier.gap_end : start;
     return start.v < end.v ? start : end;
 }
+
+bool partition_is_attaching(const struct partition *p)
+{
+    return partition_tiered_end(p).v < p->tier.list.attach_end.v;
+}

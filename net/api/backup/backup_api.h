@@ -5,6 +5,7 @@
 #ifndef NET_API_BACKUP_BACKUP_API_H
 #define NET_API_BACKUP_BACKUP_API_H
 
+#include "metadata/tier/tier_state.h"
 #include "net/api/access.h"
 
 /* The most topics or resources in a restore request, so that it takes only one
@@ -28,6 +29,22 @@ static inline enum kafka_error backup_api_admit(const struct request *rq,
         return KAFKA_UNSUPPORTED_VERSION;
     }
     return error;
+}
+
+/* An object's key does not show which topic names its records have had, so only
+ * a client that may read all topics can attach objects. */
+static inline enum kafka_error restore_admit_attach(const struct request *rq)
+{
+    return access_every_topic(rq, ACCESS_READ);
+}
+
+/* The cluster deletes its own objects when their original topic no longer needs
+ * them, so it must not attach them to another topic. */
+static inline bool restore_can_attach(const struct request *rq,
+                                      const struct uuid *generation)
+{
+    const struct tier_state *tier = image_tier(rq->shard->image);
+    return !tier_is_owned(tier_generation_find(&tier->ownership, generation));
 }
 
 static inline bool topic_is_from_snapshot(const struct image_topic *topic,

@@ -5,6 +5,7 @@
 #include "net/api/backup/backup_api.h"
 #include "net/route/partition_api.h"
 #include "partition/mirror/mirror.h"
+#include "partition/tier/tier_list.h"
 
 struct records_call {
     struct partition_fan fan;
@@ -12,6 +13,8 @@ struct records_call {
     struct restore_records_response out;
     const struct image_topic *topic; /* the topic being processed */
     enum kafka_error error;
+    bool attach_checked; /* `attach_error` is set */
+    enum kafka_error attach_error;
 };
 
 struct records_part {
@@ -82,6 +85,44 @@ static void part_back(struct partition_step *step)
     *part->out = part->result;
 }
 
+/* Authorizes and decodes the objects to attach. */
+static enum kafka_error take_objects(
+    struct records_call *call,
+    const struct restore_records_request_partition *in,
+    struct records_part *part)
+{
+    struct request *rq = call->fan.rq;
+    struct tier_entry entries[TIER_LIST_MAX];
+    struct reader r = codec_reader(in->attach.p, (size_t)in->attach.n);
+    if (!call->attach_checked) {
+        call->attach_checked = true;
+        call->attach_error = restore_admit_attach(rq);
+    }
+    if (call->attach_error != KAFKA_NONE) {
+        return call->attach_error;
+    }
+    uint32_t n = tier_entries_get(&r, entries, TIER_LIST_MAX);
+    if (!codec_done(&r) || n == 0 || in->records.n > 0 ||
+        in->to_offset != in->log_start_offset) {
+        return KAFKA_INVALID_REQUEST;
+    }
+    if (!call->topic->tiered) {
+        part->out->error_message =
+            WIRE_STR("--attach needs remote.storage.enable=true on the topic");
+        return KAFKA_POLICY_VIOLATION;
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        if (!restore_can_attach(rq, &entries[i].origin.generation)) {
+            part->out->error_message =
+                WIRE_STR("a cluster cannot attach its own objects");
+            return KAFKA_POLICY_VIOLATION;
+        }
+    }
+    part->copy.attach = arena_copy(&rq->arena, entries, n * sizeof *entries);
+    part->copy.n_attach = n;
+    return KAFKA_NONE;
+}
+
 static void part_begin(struct partition_fan *fan, int t, int p)
 {
     struct records_call *call = (struct records_call *)fan;
@@ -114,7 +155,12 @@ static void part_begin(struct partition_fan *fan, int t, int p)
         .until_committed = true,
         .cb = copied,
         .arg = part};
-    partition_step_begin(fan, &part->step, &id, part_start, part_back);
+    if (in->attach.n > 0) {
+        out->error_code = (int16_t)take_objects(call, in, part);
+    }
+    if (out->error_code == KAFKA_NONE) {
+        partition_step_begin(fan, &part->step, &id, part_start, part_back);
+    }
 }
 
 static enum kafka_error find_topic(struct records_call *call,

@@ -229,6 +229,18 @@ static void synced(struct api_metadata_step *step)
     api_metadata_begin(rq, step);
 }
 
+static enum kafka_error check_attach(const struct request *rq,
+                                     const struct restore_topics_request *in)
+{
+    enum kafka_error error = restore_admit_attach(rq);
+    for (int i = 0; error == KAFKA_NONE && i < in->n_attach_generations; i++) {
+        if (!restore_can_attach(rq, &in->attach_generations[i])) {
+            error = KAFKA_POLICY_VIOLATION;
+        }
+    }
+    return error;
+}
+
 void api_restore_topics(struct request *rq)
 {
     struct topics_call *call = api_alloc(rq, 1, sizeof *call);
@@ -241,6 +253,9 @@ void api_restore_topics(struct request *rq)
         (in->n_topics > LIMIT_RESTORE_ITEMS || in->action < RESTORE_VALIDATE ||
          in->action > RESTORE_FINISH || uuid_is_zero(&in->snapshot_id))) {
         error = KAFKA_INVALID_REQUEST;
+    }
+    if (error == KAFKA_NONE && in->n_attach_generations > 0) {
+        error = check_attach(rq, in);
     }
     if (error != KAFKA_NONE) {
         call->out.error_code = (int16_t)error;

@@ -3,6 +3,7 @@
 #include "base/log/log.h"
 #include "partition/partition_impl.h"
 #include "partition/tier/read/tier_fault.h"
+#include "partition/tier/tier_restored.h"
 
 /* Corrupt bytes are retried too, because the transfer may have changed them. */
 #define ATTEMPTS_MAX 3
@@ -66,7 +67,15 @@ static void attempt_failed(struct tier_load *load, enum err status,
 
 static enum err verify_chunk(struct tier_block *b)
 {
-    return tier_chunk_is_intact(b->chunk, b->data) ? ERR_OK : ERR_CORRUPT;
+    if (!tier_chunk_is_intact(b->chunk, b->data)) {
+        return ERR_CORRUPT;
+    }
+    if (b->entry.restored) {
+        b->size = restored_keep_committed(&b->parent->footer, b->chunk->base,
+                                          b->chunk->end, b->data, b->size);
+        restored_make_plain(b->data, b->size);
+    }
+    return ERR_OK;
 }
 
 static void verify(struct env_work *work)

@@ -15,7 +15,7 @@
 #include "schema/backup_offsets.h"
 #include "schema/fetch.h"
 #include "tools/commands/backup/manifest.h"
-#include "tools/commands/backup/txn_filter.h"
+#include "partition/record/txn_filter.h"
 
 enum copy_phase {
     PHASE_DONE,

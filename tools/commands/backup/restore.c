@@ -14,6 +14,7 @@ const struct cli_option backup_restore_options[] = {
     {"snapshot", 0, "NUMBER", "restore this snapshot (default: the newest)"},
     {"replicas", 'r', "N", "replication factor (default: as backed up)"},
     {"config", 'c', "KEY=VALUE", "change a setting of the restored topics"},
+    {"attach", 0, NULL, "use tiered objects in place, without a download"},
     {"skip-missing", 0, NULL,
      "start partitions after their missing tiered records"},
     CLI_UNASKED_OPTIONS,
@@ -33,7 +34,8 @@ const char backup_restore_more[] =
 
 static const char permissions[] =
     "A restore needs Alter and AlterConfigs on the cluster, Create, Write and "
-    "Read on the topics, and Read on their groups.";
+    "Read on the topics, and Read on their groups. With --attach, it needs "
+    "Read on all topics, without exceptions.";
 
 /* ---- choosing ------------------------------------------------------------ */
 static void override_config(struct restore *r,
@@ -251,6 +253,12 @@ static void print_result(const struct restore *r, bool dry_run)
                    ". ACLs: %" PRId64 ".\n",
                    r->manifest.number, r->groups, r->settings, r->acls);
         }
+        if (!dry_run && r->attach) {
+            printf(
+                "The original cluster still owns the attached objects. If it "
+                "is permanently gone,\nrun `flotilla tier adopt` after the "
+                "last restore.\n");
+        }
     }
     json_decref(result);
 }
@@ -274,7 +282,8 @@ static int run(struct restore *r, const struct cli *cli)
 {
     bool dry_run = cli_has(cli, "dry-run");
     if (!brokers_open(&r->brokers, cli, permissions) ||
-        !restore_topics(r, RESTORE_VALIDATE) || !restore_check_tier(r)) {
+        !restore_topics(r, RESTORE_VALIDATE) || !restore_check_tier(r) ||
+        (r->attach && !restore_check_attach(r))) {
         return r->brokers.status;
     }
     warn_of_retention(r);
@@ -298,7 +307,8 @@ int backup_restore_run(struct cli *cli)
         (!cli_has(cli, "topic") || cli_value_at(cli, "topic", 1) != NULL)) {
         cli_usage(cli, "--as needs exactly one --topic.");
     }
-    struct restore r = {.skipped_offsets = json_array()};
+    struct restore r = {.attach = cli_has(cli, "attach"),
+                        .skipped_offsets = json_array()};
     int status = directory_open(&r.directory, cli, DIRECTORY_READ);
     if (status == EXIT_DONE) {
         status = choose_topics(&r);

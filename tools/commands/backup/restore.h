@@ -28,6 +28,7 @@ struct restore {
     struct directory directory;
     struct backup_manifest manifest;
     struct tier_objects tier;
+    bool attach;
     struct arena arena;
     struct target_topic *topics;
     int32_t n_topics;
@@ -39,6 +40,8 @@ struct restore {
 
 /* restore_metadata.c */
 bool restore_topics(struct restore *r, enum restore_action action);
+/* Asks the cluster whether the generations in `tier` can be attached. */
+bool restore_check_attach(struct restore *r);
 /* Restores users, quotas and group settings. */
 bool restore_settings(struct restore *r);
 bool restore_acls(struct restore *r);

@@ -44,6 +44,12 @@ static bool take_topic(struct restore *r, enum restore_action action,
             "Topic %.*s already exists (TOPIC_ALREADY_EXISTS). %.*s",
             STR_ARG(t->name), STR_ARG(advice));
     }
+    if (r->attach && result->untiered_reason.n > 0) {
+        return brokers_fail(&r->brokers, EXIT_REFUSED,
+                            "Cannot restore topic %.*s with --attach, because "
+                            "it cannot be tiered. %.*s",
+                            STR_ARG(t->name), STR_ARG(result->untiered_reason));
+    }
     if (action == RESTORE_VALIDATE && result->untiered_reason.n > 0) {
         cli_fail(r->brokers.cli, EXIT_DONE,
                  "Topic %.*s is restored without remote.storage.enable, so all "
@@ -88,6 +94,30 @@ bool restore_topics(struct restore *r, enum restore_action action)
         arena_free(&arena);
     }
     return ok;
+}
+
+bool restore_check_attach(struct restore *r)
+{
+    const struct restore_topics_request in = {
+        .snapshot_id = r->manifest.snapshot_id,
+        .action = RESTORE_VALIDATE,
+        .attach_generations = r->tier.generations,
+        .n_attach_generations = r->tier.n_generations};
+    struct restore_topics_response out;
+    const struct exchange x = {API_RESTORE_TOPICS, 0, &in, &out};
+    if (r->manifest.tier_url.n <= 0) {
+        return brokers_fail(&r->brokers, EXIT_REFUSED,
+                            "The snapshot refers to no tiered objects. Restore "
+                            "it without --attach.");
+    }
+    int16_t error = brokers_request(&r->brokers, WIRE_NULL_STR, &x);
+    if (error == KAFKA_POLICY_VIOLATION) {
+        return brokers_fail(&r->brokers, EXIT_REFUSED,
+                            "This cluster owns the snapshot's objects, and "
+                            "would delete them with their original topics "
+                            "(POLICY_VIOLATION). Restore without --attach.");
+    }
+    return brokers_check(&r->brokers, error, WIRE_NULL_STR, "attach objects");
 }
 
 /* ---- settings ------------------------------------------------------------ */

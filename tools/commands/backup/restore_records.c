@@ -3,7 +3,7 @@
 #include "schema/restore_records.h"
 
 #include "base/assert.h"
-#include "partition/record/batch.h"
+#include "partition/tier/tier_restored.h"
 #include "tools/commands/backup/data_file.h"
 #include "tools/commands/backup/restore.h"
 
@@ -29,6 +29,7 @@ struct target_partition {
 struct upload {
     struct restore *restore;
     bool until_writable;
+    bool attach;
     struct buffer batches;
     size_t downloaded;        /* the memory of all readers */
     int64_t offsets, records; /* for progress */
@@ -40,28 +41,27 @@ static const struct backup_manifest_partition *source_of(
     return &p->topic->source.partitions[p->item.id.partition];
 }
 
-/* Clears the batches' producer ids, transactional flags and leader epochs,
- * which mean nothing in another cluster. Returns the number of records. */
-static int64_t make_plain(struct buffer *batches, size_t at)
+/* Makes the leader attach the objects before it returns the end of its log. */
+static void add_objects(const struct target_partition *p,
+                        struct restore_records_request_partition *out)
 {
-    struct batch_header h;
-    int64_t records = 0;
-    for (; at < batches->size &&
-           batch_header_read(batches->data + at, batches->size - at, &h) ==
-               ERR_OK;
-         at += batch_size(&h)) {
-        uint8_t *batch = batches->data + at;
-        h.leader_epoch = 0;
-        h.attributes &= ~BATCH_TRANSACTIONAL;
-        h.producer_id = -1;
-        h.producer_epoch = -1;
-        h.base_sequence = -1;
-        batch_header_write(&h, batch);
-        h.crc = batch_crc(batch, batch_size(&h));
-        batch_header_write(&h, batch);
-        records += h.record_count;
+    out->log_start_offset = source_of(p)->start_offset;
+    out->from_offset = out->to_offset = out->log_start_offset;
+    out->attach = source_of(p)->tier;
+}
+
+static void report_unattached(const struct upload *u,
+                              const struct target_partition *p, int64_t end)
+{
+    struct manifest_tier list;
+    manifest_tier(source_of(p), &list);
+    if (end < list.end) {
+        cli_fail(u->restore->brokers.cli, EXIT_DONE,
+                 "The restore of %.*s/%d began without --attach, so the rest "
+                 "of its history is downloaded too. To attach it, delete the "
+                 "topic and restore it again.",
+                 STR_ARG(p->topic->name), (int)p->item.id.partition);
     }
-    return records;
 }
 
 static bool add_records(struct upload *u, struct target_partition *p,
@@ -72,6 +72,9 @@ static bool add_records(struct upload *u, struct target_partition *p,
     p->sent = p->located;
     p->located = false;
     if (!p->sent) {
+        if (u->attach) {
+            add_objects(p, out);
+        }
         return true;
     }
     /* Never send records to a finished topic, because clients may be writing to
@@ -93,7 +96,8 @@ static bool add_records(struct upload *u, struct target_partition *p,
         p->furthest = p->reader.next;
         brokers_advanced(&u->restore->brokers);
     }
-    p->sent_records = make_plain(&u->batches, at);
+    p->sent_records =
+        restored_make_plain(u->batches.data + at, u->batches.size - at);
     ASSERT(p->reader.next <= source_of(p)->end_offset);
     out->to_offset = p->reader.next;
     out->records.n = (int32_t)(u->batches.size - at);
@@ -150,6 +154,9 @@ static void take_result(struct upload *u, struct target_partition *p,
                        STR_ARG(p->topic->name), (int)p->item.id.partition)) {
         return;
     }
+    if (u->attach && p->reader.topic == NULL) {
+        report_unattached(u, p, end);
+    }
     p->item.pending =
         !u->until_writable &&
         !(p->sent && result->high_watermark >= source->end_offset);
@@ -200,7 +207,9 @@ static void send_records(void *arg, struct leader_batch *batch)
 
 static bool upload(struct restore *r, bool until_writable)
 {
-    struct upload u = {.restore = r, .until_writable = until_writable};
+    struct upload u = {.restore = r,
+                       .until_writable = until_writable,
+                       .attach = r->attach && !until_writable};
     struct arena arena = {0};
     struct leader_item **items = NULL;
     size_t n = 0;

@@ -3,8 +3,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "partition/tier/tier_object.h"
-#include "tools/commands/backup/txn_filter.h"
+#include "partition/tier/tier_restored.h"
 
 #define OBJECT_BYTES_MAX ((uint64_t)2 << 30)
 
@@ -43,6 +42,7 @@ void tier_objects_close(struct tier_objects *t)
     bucket_close(&t->bucket);
     listing_free(&t->verified);
     mem_free(t->pages);
+    mem_free(t->generations);
     *t = (struct tier_objects){0};
 }
 
@@ -120,31 +120,6 @@ static enum object_status seek(struct cursor *c, int64_t offset)
 }
 
 /* ---- reading ------------------------------------------------------------- */
-/* Removes the markers and the aborted batches from verified batches. */
-static void keep_committed(struct buffer *batches,
-                           const struct tier_footer *footer)
-{
-    struct txn_filter aborted = {0};
-    struct batch_header h;
-    size_t kept = 0;
-    for (uint32_t i = 0; i < footer->n_aborted; i++) {
-        const struct aborted_transaction *a = &footer->aborted[i];
-        if (a->marker.v >= footer->chunks[0].base.v) {
-            txn_filter_exclude(&aborted, a->producer_id, a->first.v);
-        }
-    }
-    for (size_t at = 0; batch_header_read(batches->data + at,
-                                          batches->size - at, &h) == ERR_OK;
-         at += batch_size(&h)) {
-        if (txn_filter_keeps_stable(&aborted, &h)) {
-            memmove(batches->data + kept, batches->data + at, batch_size(&h));
-            kept += batch_size(&h);
-        }
-    }
-    batches->size = kept;
-    txn_filter_clear(&aborted);
-}
-
 static enum object_status download(const struct cursor *c,
                                    struct buffer *batches)
 {
@@ -170,8 +145,8 @@ static enum object_status download(const struct cursor *c,
         intact = tier_chunk_is_intact(chunk, data + chunk->position);
     }
     if (intact) {
-        buffer_added(batches, e->bytes);
-        keep_committed(batches, &footer);
+        buffer_added(batches, restored_keep_committed(&footer, e->base, e->end,
+                                                      data, e->bytes));
     }
     tier_footer_free(&footer);
     return intact ? OBJECT_OK : corrupt(c);
@@ -217,6 +192,18 @@ bool tier_objects_verify(struct tier_objects *t,
     return intact;
 }
 
+static void note_generation(struct tier_objects *t, const struct uuid *id)
+{
+    for (int32_t i = 0; i < t->n_generations; i++) {
+        if (uuid_equal(&t->generations[i], id)) {
+            return;
+        }
+    }
+    t->generations = mem_realloc(t->generations,
+                                 (size_t)(t->n_generations + 1) * sizeof *id);
+    t->generations[t->n_generations++] = *id;
+}
+
 /* The listing of the folder that was needed last. */
 struct folder {
     char prefix[OBJECT_KEY_MAX];
@@ -229,6 +216,7 @@ static enum object_status look_up(const struct cursor *c, struct folder *folder)
     tier_origin_prefix(&c->entry.origin, prefix);
     if (strcmp(prefix, folder->prefix) != 0) {
         memcpy(folder->prefix, prefix, sizeof prefix);
+        note_generation(c->objects, &c->entry.origin.generation);
         listing_free(&folder->listing);
         if (!bucket_list(&c->objects->bucket, prefix, &folder->listing)) {
             return OBJECT_UNAVAILABLE;

@@ -15,6 +15,9 @@ struct tier_objects {
     struct cached_page *pages; /* TIER_CACHED_PAGES, replaced in turn */
     unsigned next_page;
     struct listing verified;
+    /* The generations in which tier_objects_find_start has looked. */
+    struct uuid *generations;
+    int32_t n_generations;
 };
 
 /* Opens the store that --store tier.url or the manifest names, if any. It may

@@ -1,4 +1,4 @@
-#include "tools/commands/backup/txn_filter.h"
+#include "partition/record/txn_filter.h"
 
 #include <stdlib.h>
 

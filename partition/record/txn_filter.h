@@ -1,7 +1,7 @@
 /* Separates a partition's committed batches from aborted and open ones. Pass
  * batches in offset order. A zeroed filter excludes nothing. Does no I/O. */
-#ifndef TOOLS_COMMANDS_BACKUP_TXN_FILTER_H
-#define TOOLS_COMMANDS_BACKUP_TXN_FILTER_H
+#ifndef PARTITION_RECORD_TXN_FILTER_H
+#define PARTITION_RECORD_TXN_FILTER_H
 
 #include "base/buffer.h"
 #include "partition/record/batch.h"
