@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Time and peak memory of `flotilla backup create`, `verify` and `restore` at several sizes.
 
-It needs free disk space for (1 + brokers) times the largest size."""
+It needs free disk space for (1 + brokers) times the largest size. With --attach, the topic is
+tiered to a directory store, and restored from a tier snapshot without a download."""
 
 import argparse
 import contextlib
@@ -15,15 +16,15 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
-from harness import expect
+from harness import comes_to, expect
 from members import Members
 
 ROW = "{:>8} {:<12} {:>8} {:>7} {:>7} {:>11} {:>10}"
 
 
 @contextlib.contextmanager
-def running(options):
-    cluster = Members(options.build, options.brokers, options.port)
+def running(options, settings=()):
+    cluster = Members(options.build, options.brokers, options.port, settings)
     try:
         cluster.start()
         yield cluster
@@ -69,6 +70,25 @@ def run_size(options, mb, folder):
         expect(result["topics"][0]["records"] == mb * 1000, repr(result))
 
 
+def run_attached(options, mb, folder):
+    store, snapshots = Path(folder, "tier"), f"{folder}/snapshots"
+    store.mkdir()
+    settings = [f"tier.url=file://{store}", "tier.upload.interval.ms=5000"]
+    tiered = "-c remote.storage.enable=true -c local.retention.bytes=1 -c segment.bytes=67108864"
+    with running(options, settings) as source:
+        source.call(f"topic create bench -p {options.partitions} -r {options.brokers} {tiered}")
+        source.call(f"bench produce bench -s 1000 -n {mb * 1000}")
+        comes_to(
+            lambda: source.ask("tier status")["topics"][0],
+            lambda topic: topic["remote_bytes"] >= mb * 10**6 and topic["pending_bytes"] == 0,
+            3600,
+        )
+        measure(source, mb, "snapshot", "create", snapshots, "--tier")
+    with running(options, settings) as target:
+        measure(target, mb, "attach", "restore", snapshots, "--attach")
+        target.call(f"bench consume bench -n {mb * 1000}")
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build", default="build")
@@ -76,11 +96,12 @@ def main():
     parser.add_argument("--brokers", type=int, default=1)
     parser.add_argument("--partitions", type=int, default=12)
     parser.add_argument("--port", type=int, default=29092)
+    parser.add_argument("--attach", action="store_true", help="measure `restore --attach`")
     options = parser.parse_args()
     print(ROW.format("MB", "step", "seconds", "MB/s", "CPU s", "command MB", "broker MB"))
     for mb in options.mb.split(","):
         with tempfile.TemporaryDirectory(prefix="flotilla-backup-") as folder:
-            run_size(options, int(mb), folder)
+            (run_attached if options.attach else run_size)(options, int(mb), folder)
 
 
 if __name__ == "__main__":
