@@ -799,6 +799,7 @@ static bool fetch_tiered(struct partition *p, struct partition_fetch *req)
 {
     struct tier_find find = {.offset = req->offset,
                              .wants_chunk = true,
+                             .skips_gaps = true,
                              .cb = chunk_found,
                              .arg = req};
     if (tier_find_now(p, &find) == ERR_OK) {
@@ -819,7 +820,8 @@ static bool fetch_tiered(struct partition *p, struct partition_fetch *req)
 bool partition_is_still_cold(struct partition *p,
                              const struct partition_fetch *req)
 {
-    struct tier_find find = {.offset = req->offset, .wants_chunk = true};
+    struct tier_find find = {
+        .offset = req->offset, .wants_chunk = true, .skips_gaps = true};
     if (partition_is_closed(p) || !is_tiered(p, req->offset) ||
         tier_find_now(p, &find) == ERR_OK) {
         return false;

@@ -42,6 +42,7 @@ struct tier_block {
     struct tier_footer footer;
     uint8_t *data;
     size_t size;
+    kafka_offset records_end; /* of the last batch that is not empty, or 0 */
 };
 
 /* Returns the block of `chunk`, or without one the entry's page or footer, and

@@ -3,8 +3,10 @@
 #include "base/assert.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
+#include "partition/tier/read/tier_ahead.h"
 #include "partition/tier/read/tier_cache.h"
 #include "partition/tier/read/tier_fault.h"
+#include "partition/tier/read/tier_gaps.h"
 #include "partition/tier/read/tier_load.h"
 
 /* ---- one attempt --------------------------------------------------------- */
@@ -35,6 +37,24 @@ static bool skips(struct tier_find *f, int64_t max_timestamp, kafka_offset end)
     return true;
 }
 
+/* Advances past the rest of the loaded chunk, if that has no records. */
+static bool skips_gap(struct tier_find *f)
+{
+    struct tier_block *b = f->chunk;
+    if (!f->skips_gaps || f->offset.v < b->records_end.v ||
+        b->key.end.v >= partition_local_start(f->partition).v) {
+        return false;
+    }
+    tier_gap_note(f->partition, f->offset, b->key.end);
+    f->offset = b->key.end;
+    f->chunk = NULL;
+    tier_block_pin(b);
+    tier_read_ahead(b);
+    tier_block_used(b, true);
+    tier_block_unpin(b);
+    return true;
+}
+
 static enum err find_chunk(struct tier_find *f, struct tier_block *footer)
 {
     const struct tier_chunk *c = footer->footer.chunks;
@@ -47,7 +67,8 @@ static enum err find_chunk(struct tier_find *f, struct tier_block *footer)
     }
     f->chunk =
         tier_cache_get(f->partition, footer, &footer->entry, c, f->ahead);
-    return block_status(f->chunk);
+    enum err status = block_status(f->chunk);
+    return status == ERR_OK && skips_gap(f) ? ERR_NOT_FOUND : status;
 }
 
 /* Descends from a top-level entry. ERR_NOT_FOUND: the offset has advanced. */
@@ -83,6 +104,7 @@ enum err tier_find_now(struct partition *p, struct tier_find *f)
         f->offset = p->log_start;
     }
     while (f->status == ERR_NOT_FOUND) {
+        f->offset = f->skips_gaps ? tier_gap_end(p, f->offset) : f->offset;
         const struct tier_entry *e = top_entry(p, f->offset);
         kafka_offset listed = e != NULL ? e->base : local_start;
         bool is_local = f->offset.v >= local_start.v;
@@ -156,6 +178,7 @@ void tier_reads_wake(struct partition *p)
 void tier_reads_closed(struct partition *p)
 {
     tier_fault_clear(p);
+    tier_gaps_clear(p);
     tier_reads_forget(p);
     for (struct tier_block *b = p->tier_reads.blocks; b != NULL;
          b = b->hh.next) {

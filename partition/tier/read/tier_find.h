@@ -15,6 +15,9 @@ struct tier_find {
     bool by_time;
     int64_t timestamp;
     bool wants_chunk;
+    /* Passes over chunks that have no more records, except the last chunk below
+     * the local start. */
+    bool skips_gaps;
     bool ahead; /* for read-ahead: no reader needs the result yet */
     void (*cb)(struct tier_find *find); /* never inside the call */
     void *arg;

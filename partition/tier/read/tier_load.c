@@ -75,6 +75,14 @@ static enum err verify_chunk(struct tier_block *b)
                                           b->chunk->end, b->data, b->size);
         restored_make_plain(b->data, b->size);
     }
+    struct batch_header h;
+    for (size_t at = 0;
+         batch_header_read(b->data + at, b->size - at, &h) == ERR_OK;
+         at += batch_size(&h)) {
+        if (h.record_count > 0) {
+            b->records_end.v = batch_last_offset(&h).v + 1;
+        }
+    }
     return ERR_OK;
 }
 

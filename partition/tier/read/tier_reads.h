@@ -22,6 +22,7 @@ struct tier_reads {
     struct tier_block *blocks;   /* uthash */
     struct partition_link finds; /* waiting for a block */
     struct tier_fault *fault;    /* or NULL */
+    struct tier_gap *gaps;       /* newest first, or NULL */
     uint64_t counted_second;     /* when it was last counted as a reader */
     uint64_t log_after_ms;
 };

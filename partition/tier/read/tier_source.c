@@ -93,7 +93,8 @@ static void read_chunk(struct source_read *r)
 {
     struct partition *p = r->partition;
     struct copy_job *job = mem_zalloc(sizeof *job);
-    struct tier_find find = {.offset = r->offset, .wants_chunk = true};
+    struct tier_find find = {
+        .offset = r->offset, .wants_chunk = true, .skips_gaps = true};
     job->read = r;
     r->status = tier_find_now(p, &find) == ERR_OK ? ERR_OK : ERR_BUSY;
     r->end = r->offset;

@@ -73,7 +73,7 @@ static void setup(void)
     tier_options = (struct tier_options){.store = &bucket->store,
                                          .object_bytes = 8000,
                                          .upload_interval_ms = 1000,
-                                         .cache_bytes = 1 << 20};
+                                         .cache_bytes = 1};
     config.tier = (struct tier_config){.enabled = true,
                                        .version = 5,
                                        .local_retention_ms = -1,
@@ -195,6 +195,8 @@ static void check_history(struct node *n)
                   h.attributes == 0);
         if (h.record_count > 0) {
             seen[h.base_offset.v] = history[h.base_offset.v];
+        } else {
+            ck_assert_int_eq(batch_last_offset(&h).v, END - 1);
         }
     }
     ck_assert_str_eq(seen, ".pcc...p........p.cpc...");

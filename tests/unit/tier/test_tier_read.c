@@ -295,8 +295,7 @@ START_TEST(test_fetch__continues_after_offsets_that_compaction_removed)
         struct batch_header h;
         ck_assert(batch_header_read(got.p, (size_t)got.n, &h) == ERR_OK);
         ck_assert_int_ge(h.base_offset.v, offset);
-        ck_assert(h.record_count > 0 ? h.base_offset.v == kept
-                                     : h.base_offset.v < kept);
+        ck_assert(h.record_count > 0 && h.base_offset.v == kept);
     }
 }
 END_TEST
