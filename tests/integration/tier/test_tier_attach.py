@@ -2,6 +2,7 @@
 
 import base64
 import struct
+import uuid
 
 import pytest
 from backup_cluster import (
@@ -135,7 +136,7 @@ def test_the_originals_objects_are_neither_copied_nor_deleted(original, tier_clu
 
 def attach_request(cluster, generation, size=None):
     """Sends a list with one object that does not exist, and returns the error code."""
-    wire, snapshot = WireClient(cluster), b"s" * 16
+    wire, snapshot = WireClient(cluster), uuid.UUID(int=1)
     tiered = {"name": "remote.storage.enable", "value": "true"}
     topic = {"name": "mine", "partition_count": 1, "replication_factor": 1, "configs": [tiered]}
     created = comes_to(
