@@ -77,7 +77,7 @@ def run_attached(options, mb, folder):
     tiered = "-c remote.storage.enable=true -c local.retention.bytes=1 -c segment.bytes=67108864"
     with running(options, settings) as source:
         source.call(f"topic create bench -p {options.partitions} -r {options.brokers} {tiered}")
-        source.call(f"bench produce bench -s 1000 -n {mb * 1000}")
+        source.call(f"bench produce bench -s 1000 -n {mb * 1000}", timeout=3600)
         comes_to(
             lambda: source.ask("tier status")["topics"][0],
             lambda topic: topic["remote_bytes"] >= mb * 10**6 and topic["pending_bytes"] == 0,
@@ -86,7 +86,7 @@ def run_attached(options, mb, folder):
         measure(source, mb, "snapshot", "create", snapshots, "--tier")
     with running(options, settings) as target:
         measure(target, mb, "attach", "restore", snapshots, "--attach")
-        target.call(f"bench consume bench -n {mb * 1000}")
+        target.call(f"bench consume bench --wait 3600 -n {mb * 1000}", timeout=3600)
 
 
 def main():

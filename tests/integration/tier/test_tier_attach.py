@@ -19,6 +19,7 @@ from backup_cluster import (
     write,
 )
 from harness import comes_to, until
+from s3_servers import MinIO
 from tier_cluster import EARLIEST_LOCAL, LAST_TIERED, LATEST, SETTINGS, value_of
 from wire_client import WireClient
 
@@ -206,6 +207,20 @@ def test_missing_objects_are_skipped_only_on_request(original, tier_cluster, tmp
 
 
 @pytest.mark.slow
+def test_a_cluster_comes_back_from_an_s3_bucket_alone(tier_cluster, port, monkeypatch):
+    with MinIO(port + 90) as server:
+        for name, value in server.environment.items():
+            monkeypatch.setenv(name, value)
+        lost, target = (tier_cluster(1, *server.settings) for _ in range(2))
+        lost.create_tiered("orders")
+        fill(lost, range(1500))
+        expected = read(lost, "orders")
+        backup(lost, "create", f"{server.url}/snapshots", "--tier")
+        lost.kill(1)
+        restore_both_ways(target, f"{server.url}/snapshots", expected)
+
+
+@pytest.mark.slow
 def test_a_restore_resumes_after_kills(tier_cluster, build, port, tmp_path):
     source = tier_cluster(1)
     source.create_tiered("orders", partitions=6)
@@ -215,7 +230,8 @@ def test_a_restore_resumes_after_kills(tier_cluster, build, port, tmp_path):
     expected = read(source, "orders")
     source.kill(1)
     words = "restore", tmp_path, "--attach", "-r", 3
-    with SteppedCluster(build, port + 50, [*SETTINGS, f"tier.url=file://{source.bucket}"]) as target:
+    settings = [*SETTINGS, f"tier.url=file://{source.bucket}"]
+    with SteppedCluster(build, port + 50, settings) as target:
         target.stepped(Once(RESTORE_RECORDS, lambda: target.process.kill(), 2), *words, status=-9)
         target.stepped(Once(RESTORE_RECORDS, lambda: target.kill(3)), *words)
         assert read(target, "orders") == expected

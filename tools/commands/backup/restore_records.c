@@ -72,7 +72,7 @@ static bool add_records(struct upload *u, struct target_partition *p,
     p->sent = p->located;
     p->located = false;
     if (!p->sent) {
-        if (u->attach) {
+        if (u->attach && source_of(p)->tier.n > 0) {
             add_objects(p, out);
         }
         return true;
