@@ -4,6 +4,7 @@ import shutil
 import signal
 
 import pytest
+from backup_cluster import backup
 from harness import run, until
 from tier_cluster import LAST_TIERED, value_of
 
@@ -78,6 +79,28 @@ def test_a_copy_deletes_the_originals_objects_only_after_adopting_them(tier_clus
     copy.refused(f"tier adopt {generation[:23]}{'A' * 22} --yes", REFUSED, "was not adopted")
     assert copy.ask(f"tier adopt {generation} --yes")[0]["adopted"]
     wait_deleted(copy, inherited)
+
+
+@pytest.mark.slow
+def test_attached_objects_expire_after_their_adoption(tier_cluster, tmp_path):
+    lost = tier_cluster(1)
+    lost.create_tiered("t")
+    older, newer = append(lost, 0, 100), append(lost, 100, 200)
+    backup(lost, "create", tmp_path, "--tier")
+    after_snapshot = append(lost, 200, 300)
+    (generation,) = generations(lost)
+    lost.end(1)
+
+    cluster = tier_cluster(1, *QUICK, f"tier.url=file://{lost.bucket}")
+    backup(cluster, "restore", tmp_path, "--attach")
+    until(lambda: generations(cluster).get(generation) == "borrowed", cluster.logs)
+    cluster.call(f"tier adopt {generation} --yes")
+    cluster.call("topic trim t --before 100 --yes")
+    wait_deleted(cluster, older)
+    assert cluster.read("t") == {n: value_of(n) for n in range(100, 200)}
+    assert all(path.exists() for path in after_snapshot)
+    cluster.call("topic delete t --yes")
+    wait_deleted(cluster, newer | after_snapshot)
 
 
 @pytest.mark.slow
