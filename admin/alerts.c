@@ -111,6 +111,11 @@ const struct alert alerts[] = {
      "{{ $labels.instance }} expires in {{ $value | humanizeDuration }}",
      "Clients reject an expired certificate. Replace the file; the broker "
      "reloads it automatically."},
+    {"FlotillaBackupOld",
+     "time() - max(flotilla_backup_timestamp_seconds > 0) > 26 * 3600",
+     "5m", "warning",
+     "The newest backup is {{ $value | humanizeDuration }} old",
+     "Check the output of the job that runs `flotilla backup create`."},
     {"FlotillaProduceFails",
      "sum by (error) (rate(flotilla_request_errors_total{api=\"Produce\", "
      "error=~\"NOT_ENOUGH_REPLICAS.*|KAFKA_STORAGE_ERROR|REQUEST_TIMED_OUT\"}"

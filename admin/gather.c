@@ -183,6 +183,8 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
             certificates_number(front_certificates(s->broker), i);
     }
     n->is_controller = broker_controller(s->broker) == broker_node(s->broker);
+    const struct audit_event *backup = image_audit(s->image)->last_backup;
+    n->backup_ms = backup == NULL ? 0 : backup->at_ms;
     link_stats_begin(&n->links, s);
     n->tier = tier_stats_of(s);
 }

@@ -22,6 +22,11 @@ static void ready(struct page *p, const struct broker_stats *n)
                       n->health.checks[HEALTH_IN_SYNC].ok);
 }
 
+static void last_backup(struct page *p, const struct broker_stats *n)
+{
+    page_count(p, (uint64_t)n->backup_ms / 1000);
+}
+
 static void registered(struct page *p, const struct broker_stats *n)
 {
     page_count(p, n->health.checks[HEALTH_REGISTERED].ok);
@@ -516,6 +521,9 @@ const struct metric metrics[] = {
      "1 if this broker is in contact with the controller.", registered},
     {"flotilla_controller", GAUGE, {0}, EACH, NULL,
      "1 if this broker is the controller.", controller},
+    {"flotilla_backup_timestamp_seconds", GAUGE, {0}, "max", NULL,
+     "When the newest backup finished, as Unix time; 0 if there is none.",
+     last_backup},
     {"flotilla_brokers", GAUGE, {"state"}, "max", "Brokers",
      "Brokers that are up and down, as seen by this broker.", brokers},
     {"flotilla_cluster_problem", GAUGE, {"kind"}, "max", NULL,

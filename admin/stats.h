@@ -23,6 +23,7 @@ struct broker_stats {
     struct health health;
     node_id node;
     bool is_controller;
+    int64_t backup_ms; /* when the newest backup finished; 0: never */
     uint32_t brokers, brokers_up; /* both count only registered brokers */
     struct unfit_broker {
         node_id node;

@@ -120,7 +120,7 @@ static const struct command commands[] = {
      NULL, read_options, txn_describe_run},
     {"txn abort", "[ID...]", CLI_ANY, "Abort open or hanging transactions.",
      txn_abort_more, txn_abort_options, txn_abort_run},
-    {"backup create", "DIR", 1, "Back up a running cluster to a directory.",
+    {"backup create", "DIR", 1, "Back up a cluster to a directory or bucket.",
      backup_create_more, backup_create_options, backup_create_run},
     {"backup list", "DIR", 1, "List the snapshots of a backup.",
      NULL, backup_list_options, backup_list_run},

@@ -20,7 +20,8 @@ const char *const audit_action_names[AUDIT_ACTION_COUNT] = {
     [AUDIT_MOVE_DIR] = "move-dir",
     [AUDIT_BACKUP] = "backup",
     [AUDIT_RESTORE] = "restore",
-    [AUDIT_HOLD_COMMITS] = "hold-commits"};
+    [AUDIT_HOLD_COMMITS] = "hold-commits",
+    [AUDIT_BACKUP_DONE] = "backup-done"};
 
 static size_t text_bytes(const char *text)
 {
@@ -47,6 +48,9 @@ static void drop(struct audit *audit, struct audit_event *e)
         DL_DELETE2(audit->reported, e, prev_reported, next_reported);
         audit->n_reported--;
         audit->reported_bytes -= e->bytes;
+    }
+    if (e == audit->last_backup) {
+        audit->last_backup = NULL;
     }
     DL_DELETE(audit->list, e);
     audit->n--;
@@ -91,6 +95,7 @@ static void add_reported(struct audit *audit, struct audit_event *event)
     while (audit->n_reported > LIMIT_AUDIT_REPORTED ||
            audit->reported_bytes > LIMIT_AUDIT_REPORTED_BYTES) {
         struct audit_event *most = audit->reported;
+        most = most == audit->last_backup ? most->next_reported : most;
         DL_FOREACH2(audit->reported, e, next_reported)
         {
             most = e->n_repeated > most->n_repeated ? e : most;
@@ -120,12 +125,16 @@ void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
     DL_APPEND(audit->list, e);
     audit->n++;
     audit->bytes += bytes;
+    if (strcmp(t->action, audit_action_names[AUDIT_BACKUP_DONE]) == 0) {
+        audit->last_backup = e;
+    }
     if (is_reported(t->action)) {
         add_reported(audit, e);
     }
     while (audit->n > LIMIT_AUDIT_EVENTS ||
            (audit->bytes > LIMIT_AUDIT_BYTES && audit->n > 1)) {
-        audit_drop_oldest(audit);
+        struct audit_event *first = audit->list;
+        drop(audit, first == audit->last_backup ? first->next : first);
     }
 }
 

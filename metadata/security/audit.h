@@ -23,6 +23,7 @@ enum audit_action {
     AUDIT_BACKUP,
     AUDIT_RESTORE,
     AUDIT_HOLD_COMMITS,
+    AUDIT_BACKUP_DONE,
     AUDIT_ACTION_COUNT
 };
 extern const char *const audit_action_names[AUDIT_ACTION_COUNT];
@@ -55,6 +56,9 @@ struct audit {
     struct audit_event *reported; /* the reported events within `list` */
     int n_reported;
     size_t reported_bytes;
+    /* The last AUDIT_BACKUP_DONE event, or NULL. It is never evicted, because
+     * the alert for an old backup depends on it. */
+    const struct audit_event *last_backup;
 };
 /* Adds an event with a copy of the texts. Evicts the oldest events beyond
  * LIMIT_AUDIT_EVENTS or LIMIT_AUDIT_BYTES. When reported events exceed their

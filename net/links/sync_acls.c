@@ -330,7 +330,15 @@ static int64_t revoked_at(const struct describe_audit_response *audit,
 static int64_t granted_at(const struct audit *audit,
                           const struct grant_texts *grant)
 {
-    int64_t at_ms = audit->list != NULL ? audit->list->at_ms : 0;
+    /* Backup events can outlive later events, so the log is complete only from
+     * the first event of another kind. */
+    const struct audit_event *first = audit->list;
+    while (first != NULL && first->next != NULL &&
+           strcmp(first->texts.action, audit_action_names[AUDIT_BACKUP_DONE]) ==
+               0) {
+        first = first->next;
+    }
+    int64_t at_ms = first != NULL ? first->at_ms : 0;
     for (const struct audit_event *e = audit->list; e != NULL; e = e->next) {
         if (strcmp(e->texts.action, AUDIT_ACL_ADDED) == 0 &&
             strcmp(e->texts.resource, grant->resource) == 0 &&

@@ -48,11 +48,21 @@ void fuzz_seeds(void)
     struct backup_manifest_topic topic = {.name = WIRE_STR("orders"),
                                           .partitions = &partition,
                                           .n_partitions = 1};
-    const struct backup_manifest m = {
+    struct backup_manifest m = {
         .number = 1, .next_file = 1, .topics = &topic, .n_topics = 1};
     struct buffer seed = {0};
     buffer_append(&seed, "\1", 1);
     manifest_encode(&m, &seed);
     fuzz_seed("manifest", seed.data, seed.size);
+    const struct tier_entry entry = {
+        .end = {3}, .term = {1}, .bytes = 100, .footer_size = 100};
+    struct buffer list = {0};
+    tier_entries_put(&list, &entry, 1);
+    partition.tier = (struct wire_bytes){list.data, (int32_t)list.size};
+    m.tier_url = WIRE_STR("s3://bucket");
+    seed.size = 1;
+    manifest_encode(&m, &seed);
+    fuzz_seed("tiered", seed.data, seed.size);
+    buffer_free(&list);
     buffer_free(&seed);
 }

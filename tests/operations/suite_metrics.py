@@ -72,6 +72,7 @@ class Metrics(Monitoring):
                 check("a share group", self.queue)
                 check("the age of an open transaction", self.transaction)
                 check("HTTP requests", self.rest)
+                check("the time of the newest backup", self.backup)
                 check("a cluster link", self.mirror)
                 check("corruption, before and after its repair", self.corruption)
                 check("segment reads and slow requests", self.reads_and_waits)
@@ -357,6 +358,12 @@ class Metrics(Monitoring):
             self.agree(1, lambda: {series: (1, time.monotonic() - before)})
             c.ask("end_txn", 3, {**me, "committed": True})
             self.agree(1, lambda: {series: 0})
+
+    def backup(self):
+        name, begun = "flotilla_backup_timestamp_seconds", int(time.time())
+        self.agree(1, lambda: {name: 0})
+        self.tool("backup", "create", self.cluster.path(1, "backup"), "--wait", "120")
+        self.agree(1, lambda: {name: (begun, time.time())})
 
     def rest(self):
         clients = [http.client.HTTPConnection("127.0.0.1", self.http_port) for _ in range(3)]

@@ -177,6 +177,19 @@ static void list_page(struct catalog_call *call)
     }
 }
 
+static void record_finished(struct catalog_call *call)
+{
+    struct request *rq = call->step.rq;
+    char id[UUID_TEXT_SIZE];
+    uuid_format(&call->in.snapshot_id, id);
+    /* An older broker would evict this event, and its audit log would differ.
+     */
+    if (image_level(rq->shard->image) >= LEVEL_RECOVERY) {
+        audit_event_add(rq, &call->audit, AUDIT_BACKUP_DONE, ACL_CLUSTER,
+                        WIRE_STR("kafka-cluster"), "snapshot=%s", id);
+    }
+}
+
 static void sync_start(struct api_metadata_step *step, struct metadata *m)
 {
     metadata_sync(m, SYNC_TIMEOUT_MS, &step->call);
@@ -186,7 +199,9 @@ static void synced(struct api_metadata_step *step)
 {
     struct catalog_call *call = (struct catalog_call *)step;
     call->out.error_code = (int16_t)step->call.error;
-    if (step->call.error == KAFKA_NONE) {
+    if (step->call.error == KAFKA_NONE && call->in.finished) {
+        record_finished(call);
+    } else if (step->call.error == KAFKA_NONE) {
         list_page(call);
     }
     audit_event_respond(step->rq, &call->audit,
@@ -200,7 +215,7 @@ void api_backup_catalog(struct request *rq)
         return;
     }
     call->out.filtered =
-        call->in.describe &&
+        call->in.describe && !call->in.finished &&
         access_cluster(rq, ACCESS_CLUSTER_ACTION) != KAFKA_NONE;
     enum kafka_error error = backup_api_admit(rq, needed_access(call));
     int8_t section = call->in.section;

@@ -7,8 +7,9 @@ import time
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
-from backup_cluster import FETCH, Once, backup, commit, committed, producer, read, write
-from s3_servers import MockServer, s3_error
+from backup_cluster import FETCH, Once, backup, commit, committed, producer, read, start, write
+from harness import comes_to, until
+from s3_servers import SERVERS, MockServer, s3_error
 
 URL = "s3://flotilla/nightly"
 
@@ -137,6 +138,7 @@ def test_a_command_whose_lock_was_taken_over_adds_no_snapshot(cluster, bucket):
     assert [row["snapshot"] for row in backup(cluster, "verify", URL)] == [1]
 
 
+@pytest.mark.slow
 def test_corrupt_objects_and_wrong_locations_are_named(cluster, bucket):
     assert "has no complete snapshot" in backup(cluster, "list", URL, status=3)
     assert "no setting region" in backup(cluster, "list", URL, "--store", "region=x", status=2)
@@ -169,3 +171,36 @@ def test_more_data_than_the_buffers_hold_is_downloaded_once(cluster, bucket):
     backup(cluster, "restore", URL, "-t", "large", "--as", "copy")
     assert read(cluster, "copy") == read(cluster, "large")
     assert sum(downloads) < 1.9 * size
+
+
+@pytest.mark.slow
+def test_a_schedule_continues_after_a_failure_and_reports_its_snapshots(cluster, bucket):
+    faults = [s3_error(403, "AccessDenied")]
+    bucket.fault = lambda request: "2.manifest" in request.path and faults and faults.pop()
+    process = start(cluster, "create", URL, "--every", "1s")
+    try:
+        until(lambda: any(bucket.folder.glob("snapshots/*3.manifest")), lambda: "no snapshot", 120)
+    finally:
+        process.terminate()
+    assert "No snapshot was added" in process.communicate()[1]
+    assert process.returncode == 0
+    first, second, *_ = [f"snapshot={row['id']}" for row in backup(cluster, "verify", URL)]
+    comes_to(
+        lambda: [e["detail"] for e in cluster.ask("audit") if e["action"] == "backup-done"],
+        lambda details: {first, second} <= set(details),
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", SERVERS)
+@pytest.mark.usefixtures("bucket")
+def test_real_servers(cluster, port, kind):
+    write(producer(cluster), "orders", [(None, os.urandom(500_000)) for _ in range(40)])
+    with SERVERS[kind](port) as server:
+        store = [f"--store={setting}" for setting in server.settings]
+        backup(cluster, "create", URL, *store)
+        backup(cluster, "create", URL, "--full", *store)
+        backup(cluster, "prune", URL, "--keep", 1, "--yes", *store)
+        assert [row["snapshot"] for row in backup(cluster, "verify", URL, *store)] == [2]
+        restore(cluster, "copy", *store)
+    assert read(cluster, "copy") == read(cluster, "orders")

@@ -99,6 +99,7 @@ static struct broker_stats *some_numbers(void)
     n->commit = "a\"b\\c\nd";
     n->started_ms = 1500;
     n->is_controller = true;
+    n->backup_ms = 2500;
     n->brokers = 3;
     n->brokers_up = 2;
     n->unfit[n->n_unfit++] =

@@ -426,6 +426,23 @@ START_TEST(test_reported__reach_the_controller)
 }
 END_TEST
 
+START_TEST(test_reported__the_last_backup_is_never_evicted)
+{
+    struct audit audit = {0};
+    struct audit_texts texts = {NULL, NULL, "backup-done", "cluster", ""};
+    audit_add(&audit, 1, WHEN - 1, &texts);
+    audit_add(&audit, 1, WHEN, &texts);
+    for (int i = 0; i < 2 * LIMIT_AUDIT_EVENTS; i++) {
+        texts.action = i <= LIMIT_AUDIT_REPORTED ? "trim" : "create";
+        audit_add(&audit, 2, WHEN + 1, &texts);
+    }
+    ck_assert_ptr_eq(audit.last_backup, audit.list);
+    ck_assert_int_eq(audit.list->at_ms, WHEN);
+    audit_clear(&audit);
+    ck_assert_ptr_null(audit.last_backup);
+}
+END_TEST
+
 START_TEST(test_reported__not_at_an_older_level)
 {
     image_free(image);
@@ -491,6 +508,7 @@ int main(void)
     tcase_add_test(t, test_change__tells_who);
     tcase_add_test(t, test_reported__reach_the_controller);
     tcase_add_test(t, test_reported__not_at_an_older_level);
+    tcase_add_test(t, test_reported__the_last_backup_is_never_evicted);
     tcase_add_loop_test(t, test_reported__a_flood_evicts_only_itself, 0, 2);
     tcase_add_test(t, test_quote);
     suite_add_tcase(s, t);

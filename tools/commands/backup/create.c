@@ -4,9 +4,12 @@
 
 #include <inttypes.h>
 
+#include "tools/cli/interrupt.h"
 #include "tools/cli/output.h"
+#include "tools/cli/time_text.h"
 #include "tools/cli/status_line.h"
 #include "tools/client/loop.h"
+#include "tools/client/request.h"
 #include "tools/commands/backup/backup.h"
 
 #define CUT_ATTEMPTS 10
@@ -14,10 +17,12 @@
 /* Catching up ends after a copy pass this short, or after this many passes. */
 #define SHORT_PASS_MS 1000
 #define BULK_PASSES 3
+#define INTERRUPT_POLL_MS 100
 
 const struct cli_option backup_create_options[] = {
     {"full", 0, NULL, "copy everything again, and reuse no earlier file"},
     {"tier", 0, NULL, "refer to records in tiered storage; do not copy them"},
+    {"every", 0, "DURATION", "repeat at this interval, such as 5m"},
     CLI_CLIENT_OPTIONS,
     BACKUP_STORE_OPTIONS,
     CLI_OUTPUT_OPTION,
@@ -231,6 +236,7 @@ static void run(struct backup *b)
          * it. */
         (void)(directory_remove(&b->directory, DIRECTORY_CHECKPOINT) &&
                sweep_new_files(b, &b->manifest));
+        backup_report_finished(b);
         json_t *skipped = report_skipped(b);
         print_result(b, skipped);
         json_decref(skipped);
@@ -262,7 +268,7 @@ static void backup_free(struct backup *b)
     brokers_close(&b->brokers);
 }
 
-int backup_create_run(struct cli *cli)
+static int create_once(const struct cli *cli)
 {
     struct backup b = {.refers_to_tier = cli_has(cli, "tier")};
     (void)cli_output(cli);
@@ -275,4 +281,37 @@ int backup_create_run(struct cli *cli)
     }
     backup_free(&b);
     return b.brokers.status;
+}
+
+/* Returns false if the command was interrupted. */
+static bool sleep_until(int64_t due_ms)
+{
+    fflush(stdout);
+    while (!interrupt_came() && cli_now_ms() < due_ms) {
+        loop_sleep(INTERRUPT_POLL_MS);
+    }
+    return !interrupt_came();
+}
+
+int backup_create_run(struct cli *cli)
+{
+    int64_t every_ms = 0;
+    if (cli_has(cli, "every") &&
+        (!time_text_span(cli_value(cli, "every", ""), &every_ms) ||
+         every_ms <= 0)) {
+        cli_usage(cli, "--every needs a duration such as 30s, 5m or 1h.");
+    }
+    int64_t began_ms = cli_now_ms();
+    int status = create_once(cli);
+    /* Only a failure of the first snapshot ends the command, because it usually
+     * means a wrong setting. */
+    if (every_ms == 0 || (status != EXIT_DONE && status != EXIT_PARTLY)) {
+        return status;
+    }
+    while (sleep_until(began_ms + every_ms)) {
+        began_ms = cli_now_ms();
+        client_restart_timeout();
+        (void)create_once(cli);
+    }
+    return EXIT_DONE;
 }

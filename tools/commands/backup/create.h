@@ -67,6 +67,8 @@ bool backup_find_coordinators(struct backup *b);
 /* Reads users, quotas, group settings and ACLs. */
 bool backup_read_settings(struct backup *b);
 bool backup_read_share_offsets(struct backup *b);
+/* Reports the stored snapshot to the cluster. A failure is only a warning. */
+void backup_report_finished(struct backup *b);
 
 /* create_cut.c */
 /* Sets each partition's copy target to its last stable offset. */

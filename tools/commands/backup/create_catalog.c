@@ -98,6 +98,20 @@ static bool read_section(struct backup *b, enum config_scope section,
     return true;
 }
 
+void backup_report_finished(struct backup *b)
+{
+    const struct backup_catalog_request in = {
+        .snapshot_id = b->manifest.snapshot_id, .finished = true};
+    struct backup_catalog_response out;
+    const struct exchange x = {API_BACKUP_CATALOG, 0, &in, &out};
+    if (brokers_request(&b->brokers, WIRE_NULL_STR, &x) != KAFKA_NONE) {
+        b->brokers.status =
+            cli_fail(b->brokers.cli, EXIT_DONE,
+                     "The snapshot is complete, but the cluster was not "
+                     "notified, so its metrics show an older backup.");
+    }
+}
+
 /* ---- topics -------------------------------------------------------------- */
 struct source_partition *backup_partition(struct backup *b,
                                           const struct uuid *topic,

@@ -170,6 +170,14 @@ groups:
     annotations:
       summary: 'The certificate of listener {{ $labels.listener }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
       description: 'Clients reject an expired certificate. Replace the file; the broker reloads it automatically.'
+  - alert: FlotillaBackupOld
+    expr: 'time() - max(flotilla_backup_timestamp_seconds > 0) > 26 * 3600'
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The newest backup is {{ $value | humanizeDuration }} old'
+      description: 'Check the output of the job that runs `flotilla backup create`.'
   - alert: FlotillaProduceFails
     expr: 'sum by (error) (rate(flotilla_request_errors_total{api="Produce", error=~"NOT_ENOUGH_REPLICAS.*|KAFKA_STORAGE_ERROR|REQUEST_TIMED_OUT"}[5m])) > 0'
     for: 5m
