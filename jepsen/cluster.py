@@ -87,6 +87,7 @@ class Broker:
             "wal.file.bytes": 4 * MIB,
             "log.buffer.bytes": 32 * MIB,
             "shards": c.shards,
+            **c.settings,
         }
         if c.gateway:
             values["advertised.listeners"] = values["listeners"] + ",GATEWAY://" + GATEWAY
@@ -206,6 +207,7 @@ class Cluster:
         self.run_dir, self.binary, self.n = run_dir, binary, n
         self.replicas = min(3, n)
         self.shards = shards
+        self.settings = {}  # additional ones for all brokers
         self.faketime = self.preload = None
         self.begun_ns = time.monotonic_ns()
         self.lock = threading.Lock()

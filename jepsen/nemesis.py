@@ -640,6 +640,23 @@ class Clone(Copying):
         pass
 
 
+class StoreOutage(Nemesis):
+    """Every request to the object store fails."""
+    name, touches = "store", {"store"}
+
+    def probe(self) -> None:
+        if "tier.url" not in self.cluster.settings:
+            raise Impossible("this fault needs --tier")
+        self.path = self.cluster.settings["tier.url"].removeprefix("file://")
+
+    def begin(self) -> str:
+        os.rename(self.path, self.path + ".away")
+        return "is unavailable"
+
+    def end(self) -> None:
+        os.rename(self.path + ".away", self.path)
+
+
 # ---- half-broken brokers
 
 class Gray(Nemesis):
@@ -781,7 +798,7 @@ class Exchange(Nemesis):
 KINDS = [Kill, Pause, Rolling, Partition, OneWay, Clients, Loss, Reset, Clock,
          Power, PowerAll, Steered, Full, SyncError, SyncSlow, Flip, Members,
          Replace, Rollback, Clone, DiskHang, BadLinks, Flapping]
-BY_NAME = [Exchange]  # not among "all"
+BY_NAME = [Exchange, StoreOutage]  # not among "all"
 
 
 class Schedule(threading.Thread):

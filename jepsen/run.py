@@ -27,6 +27,7 @@ import balancer  # noqa: E402
 import causes  # noqa: E402
 import freezer  # noqa: E402
 import nemesis  # noqa: E402
+import tiering  # noqa: E402
 from cluster import GATEWAY, Cluster  # noqa: E402
 from world import Impossible, Network, command, copy_sparse  # noqa: E402
 
@@ -58,6 +59,8 @@ def options():
     p.add_argument("--gateway", action="store_true",
                    help="clients use a balancer that sends each connection to the gateway "
                    "listener of a random broker")
+    p.add_argument("--tier", action="store_true",
+                   help="tier all topics to a directory, with a local retention of half a second")
     p.add_argument("--seed", type=int, default=None)
     p.add_argument("--nodes", type=int, default=3, choices=(1, 3, 5, 7))
     p.add_argument("--rate", type=int, default=500,
@@ -170,6 +173,8 @@ class Run:
         self.network = Network(o.nodes)
         self.cluster = Cluster(self.dir, disks, self.flotilla, o.nodes,
                                self.rng.choice([1, 2]), size, o.gateway)
+        if o.tier:
+            tiering.create_store(self.cluster)
         if o.gateway:
             self.started.append(balancer.start(GATEWAY, self.cluster.gateways()))
 
@@ -261,6 +266,9 @@ class Run:
                          for i in range(o.clients)]
         watches = [threading.Thread(target=f, daemon=True)
                    for f in (self.watch_clients, self.watch_machine)]
+        if o.tier:
+            watches.append(threading.Thread(target=tiering.tier_new_topics, daemon=True,
+                                            args=(self.cluster, self.stopping)))
         for w in watches:
             w.start()
         if o.control:
@@ -355,6 +363,8 @@ class Run:
         if status != 0:
             self.cluster.problem(
                 "partitions did not respond within %d s" % ASK_S)
+        if self.o.tier:
+            tiering.check(self.cluster)
         path = os.path.join(self.dir, "ends")
         with open(path, "w") as f:
             f.write(ends)
