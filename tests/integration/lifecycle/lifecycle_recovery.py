@@ -9,10 +9,12 @@ from pathlib import Path
 from command_line import tool
 from harness import expect
 from lifecycle_site import PATIENCE, Unavailable, patiently
-from lifecycle_traffic import end_transactions, trim_log, undelete, work_queue, write
+from lifecycle_traffic import end_transactions, produce, trim_log, undelete, work_queue, write
 from lifecycle_world import (
     GROUP,
     LINK,
+    QUEUE,
+    QUEUE_GROUP,
     TRANSACTIONS,
     Backup,
     Mirror,
@@ -77,6 +79,36 @@ def corrupt_producer_state(w):
         w.note("state file corrupted", path)
         flip_bit(path)
     w.primary.start_all()
+    if name == QUEUE and w.is_tiered(name) and w.primary.n == 1:
+        recover_queue(w)
+
+
+def recover_queue(w):
+    """The store has no acknowledgements, so a sole replica may lose its share group's state."""
+
+    def is_offline():
+        if "could not be rebuilt" in w.primary.log(1):
+            return True
+        w.primary.start_offset(QUEUE, 0)
+        return False
+
+    undelete(w)
+    if patiently(is_offline):
+        w.note("queue recovered")
+        (log,) = w.topics[QUEUE].logs
+        w.primary.run(f"partition force-recover {QUEUE} --drop-corrupt --yes {WAIT}")
+        check_topic(w.primary, QUEUE, w.topics[QUEUE])
+        start = max(log.start, log.queue_offset)
+        w.primary.run(f"group reset-offsets {QUEUE_GROUP} --share -t {QUEUE} --to {start} --yes")
+
+
+def interrupt_store(w):
+    """Producers continue without the store, and brokers start without it."""
+    away = w.store.rename(w.folder / "store-away")
+    produce(w)
+    restart(w)
+    produce(w)
+    away.rename(w.store)
 
 
 def stop_standby(w):
@@ -104,8 +136,9 @@ def reconnect(w):
 def back_up(w):
     backup = w.backups.setdefault(w.primary, Backup(w.folder / f"backup-{next(w.numbers)}"))
     full = "--full" if w.random.random() < 0.15 else ""
-    number = w.primary.json(f"backup create {backup.path} {full} {WAIT}")["snapshot"]
-    w.note("snapshot", backup.path.name, number, full)
+    tier = "--tier" if w.store and w.random.random() < 0.6 else ""
+    number = w.primary.json(f"backup create {backup.path} {full} {tier} {WAIT}")["snapshot"]
+    w.note("snapshot of the tier" if tier else "snapshot", backup.path.name, number, full)
     backup.snapshots[number] = copy.deepcopy(w.live_topics())
     for topic in backup.snapshots[number].values():
         for log in topic.logs:

@@ -37,11 +37,13 @@ def weights(w):
         traffic.trim: 2,
         traffic.expire: 0.5,
         traffic.outlast_tombstones: 2 if following else 8,
+        traffic.outlast_local_retention: 8 * bool(w.store),
         traffic.delete_topic: 1,
         traffic.undelete: 10 * (len(w.live_topics()) < len(w.topics)),
         recovery.restart: 2,
         recovery.stop_one_broker: 2 * (w.primary.n + w.standby.n > 2),
         recovery.corrupt_producer_state: 0.5,
+        recovery.interrupt_store: 2 * bool(w.store),
         recovery.stop_standby: 5 * following,
         recovery.pause_link: 2 * following,
         recovery.reconnect: 10 * behind,
@@ -65,6 +67,8 @@ def choose_steps(w, chooser):
         yield chooser.choices(list(steps), steps.values())[0]
     yield traffic.undelete
     yield recovery.fail_back if w.state is Standby.RETIRED else recovery.reconnect
+    if w.store:
+        yield traffic.outlast_local_retention
     yield traffic.work_queue
 
 
@@ -80,11 +84,15 @@ def run_steps(w, seed):
 def run_on_new_clusters(build, port, seed, stack):
     # Most clusters have one broker, which needs less CPU time.
     sizes = {"east": 3 if seed % 8 == 0 else 1, "west": 3 if seed % 8 == 4 else 1}
+    folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    store = folder / "store" if seed % 3 == 2 else None
+    if store:
+        store.mkdir()
     sites = []
     for name, n in sizes.items():
-        sites.append(LifecycleSite(name, build, n, port + len(sites) * PORTS // 2))
+        sites.append(LifecycleSite(name, build, n, port + len(sites) * PORTS // 2, store))
         stack.callback(sites[-1].close, failed=False)
-    w = World(*sites, Path(stack.enter_context(tempfile.TemporaryDirectory())))
+    w = World(*sites, folder, store)
     try:
         run_steps(w, seed)
     except Exception:

@@ -10,6 +10,7 @@ from harness import comes_to
 from lifecycle_model import Record, View
 from link_clusters import Site
 from suite_wire import crc32c, varint
+from tier_cluster import EARLIEST, EARLIEST_LOCAL
 from wire_client import APIS, WireClient
 
 PATIENCE = 60
@@ -22,6 +23,11 @@ SETTINGS = [
     "log.retention.check.interval.ms=100",
     "offsets.topic.num.partitions=1",
     "topic.delete.grace.ms=3600000",
+]
+TIER_SETTINGS = [
+    "log.local.retention.ms=1",
+    "tier.check.interval.ms=500",
+    "tier.upload.interval.ms=100",
 ]
 OUT_OF_ORDER_SEQUENCE = 45
 TRANSACTIONAL, CONTROL = 0x10, 0x20
@@ -103,8 +109,9 @@ def first_result(response):
 
 
 class LifecycleSite(Site):
-    def __init__(self, name, build, n, port):
-        super().__init__(build, n, port, *SETTINGS)
+    def __init__(self, name, build, n, port, store):
+        tier = [f"tier.url=file://{store}", *TIER_SETTINGS] if store else []
+        super().__init__(build, n, port, *SETTINGS, *tier)
         self.name = name
         self.running = set()
         self.connections = {}
@@ -210,10 +217,10 @@ class LifecycleSite(Site):
         configs = self.try_request("describe_configs", 1, fields, [node])["configs"]
         return {config["name"]: config["value"] for config in configs}
 
-    def start_offset(self, topic, index):
-        earliest = {"name": topic, "partitions": [{"partition_index": index, "timestamp": -2}]}
-        fields = {"replica_id": -1, "topics": [earliest]}
-        return self.try_request("list_offsets", 1, fields)["offset"]
+    def start_offset(self, topic, index, local=False):
+        query = {"partition_index": index, "timestamp": EARLIEST_LOCAL if local else EARLIEST}
+        fields = {"replica_id": -1, "topics": [{"name": topic, "partitions": [query]}]}
+        return self.try_request("list_offsets", 8, fields)["offset"]
 
     def view(self, topic, index):
         start = position = self.start_offset(topic, index)

@@ -4,8 +4,8 @@ import json
 
 from harness import expect, until
 from lifecycle_model import Log, Record
-from lifecycle_site import PATIENCE, patiently
-from lifecycle_world import GROUP, QUEUE, QUEUE_GROUP, TRANSACTIONS, options
+from lifecycle_site import PATIENCE, Unavailable, patiently
+from lifecycle_world import GROUP, QUEUE, QUEUE_GROUP, TRANSACTIONS, Standby, options
 from wire_client import wait_for_preferred_leaders
 
 KEYS = 8
@@ -106,7 +106,10 @@ def alter(w, name, settings):
 
 def change_settings(w):
     name = w.random.choice([name for name in w.live_topics() if name != QUEUE])
-    policy = w.random.choice(["delete", "compact", "compact,delete"])
+    policies = ["delete", "compact", "compact,delete"]
+    if w.store:  # a tiered topic cannot be compacted, and the link tiers all that are not
+        policies = [policy for policy in policies if (policy == "delete") == w.is_tiered(name)]
+    policy = w.random.choice(policies)
     size = str(w.random.randint(10_000, 99_999))
     alter(w, name, {"cleanup.policy": policy, "max.message.bytes": size})
 
@@ -159,6 +162,20 @@ def outlast_tombstones(w):
         PATIENCE,
         0.4,
     )
+
+
+def outlast_local_retention(w):
+    """The stable records of the tiered topics and their mirrors leave the brokers' disks."""
+
+    def require_remote(site, name, index, end):
+        if (start := site.start_offset(name, index, local=True)) < end:
+            raise Unavailable(f"{name}/{index} on {site.name} is local from {start}, not {end}")
+
+    for site in [w.primary, w.standby] if w.state is Standby.FOLLOWING else [w.primary]:
+        for name, index, log in partitions(w):
+            if w.is_tiered(name) and log.visible():
+                patiently(require_remote, site, name, index, log.visible()[-1].offset + 1)
+                w.note("only in the store", site.name, f"{name}/{index}")
 
 
 def delete_topic(w):

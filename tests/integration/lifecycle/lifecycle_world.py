@@ -106,8 +106,9 @@ def fence_transactions(site, topics):
 
 
 class World:
-    def __init__(self, primary, standby, folder):
+    def __init__(self, primary, standby, folder, store):
         self.primary, self.standby, self.folder = primary, standby, folder
+        self.store = store  # the directory that both clusters tier to, or None
         self.state = Standby.FOLLOWING
         self.topics, self.mirrors = {}, {}  # the models of the primary and the standby
         self.backups = {}  # by site
@@ -129,6 +130,9 @@ class World:
     def live_topics(self):
         return {name: topic for name, topic in self.topics.items() if not topic.deleted}
 
+    def is_tiered(self, name):
+        return bool(self.store) and POLICIES[name] == "delete"
+
     def logs(self):
         return [log for topic in self.topics.values() for log in topic.logs]
 
@@ -149,7 +153,8 @@ class World:
             if name not in self.topics:
                 topic = self.topics[name] = Topic([Log()])
                 topic.alter(TOPIC_SETTINGS | {"cleanup.policy": policy})
-                self.primary.topic(name, options=f"-p 1 {options(topic.settings)}")
+                tier = {"remote.storage.enable": "true"} if self.is_tiered(name) else {}
+                self.primary.topic(name, options=f"-p 1 {options(topic.settings | tier)}")
 
     def restart_applications(self):
         self.primary.find_coordinator(GROUP)
@@ -165,6 +170,7 @@ class World:
     def create_link(self, more=""):
         self.standby.start_all()
         self.standby.find_coordinator(GROUP)
+        more += " --tiered" if self.store else ""
         self.link.create(f"-c fetch.max.wait.ms=100 -c reconnect.backoff.max.ms=200 --yes {more}")
         self.state = Standby.FOLLOWING
 
