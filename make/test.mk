@@ -61,6 +61,14 @@ lifecycle: deps
 	@LIFECYCLE_SEED=$(SEED) LIFECYCLE_N=$(N) \
 	  $(TEST_PYTHON) -m pytest -qs --build=$(B) tests/integration/lifecycle $(ARGS)
 
+# MIB of records pass through brokers with a tenth as much disk, to real S3 servers.
+MIB = 10240
+.PHONY: tier-test
+tier-test: deps
+	+@$(SUBMAKE) $(B)/venv/.requirements all
+	@TIER_TEST_MIB=$(MIB) $(TEST_PYTHON) -m pytest -qs --build=$(B) \
+	  tests/integration/tier/test_tier_at_scale.py $(ARGS)
+
 # Over a hundred test programs are linked, and mold does that five times as fast.
 PACKAGES_FAST_LINKER := mold
 HAVE_MOLD = $(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo yes)

@@ -145,6 +145,11 @@ PARTS = [
     Part("chaos-gateway-txn", ALL, CLUSTER, "the same under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=90 PACE=fast RATE=30"
          " NEMESIS=kill,pause,reset,rolling,partition ARGS='--clients 2 --gateway'", root=True),
+    Part("chaos-tier", ALL, CLUSTER, "faults of brokers and the object store, with tiered topics",
+         f"{{make}} jepsen TIME={CHAOS_SECONDS or 180} NEMESIS=all,store ARGS=--tier", root=True),
+    Part("chaos-tier-txn", ALL, CLUSTER, "tiered topics under a transactional workload",
+         "{make} jepsen WORKLOAD=txn TIME=90 PACE=fast RATE=30"
+         " NEMESIS=kill,power,partition,replace,store ARGS='--clients 2 --tier'", root=True),
     suite("librdkafka", ALL, "librdkafka's own tests"),
     suite("security", ALL, "TLS, SASL, ACLs, audit, first users"),
     suite("commands", ALL, "our subcommands, invalid configurations, `flotilla dev`",
@@ -206,6 +211,8 @@ PARTS = [
          "{make} kill-test ROUNDS=2 PATIENCE=3", "{make} kill-test"),
     target("stop-test", BENCHMARK, "brokers stop within three seconds under load"),
     target("hang-test", BENCHMARK, "a hanging disk delays only its partitions", root=True),
+    target("tier-test", BENCHMARK, "10 GiB through 1 GiB disks to S3; broker replacement time",
+           root=True),
     target("turn-test", BENCHMARK, "no request holds the event loop for long"),
     target("memory-test", BENCHMARK, "resident memory stays within the stated bound"),
 ]

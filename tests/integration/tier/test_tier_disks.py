@@ -1,10 +1,10 @@
 """Tiered topics on disks that are smaller than their logs."""
 
 import os
-import subprocess
 
 import pytest
 from harness import until
+from small_disk import mount_small_disk
 from tier_cluster import EARLIEST, EARLIEST_LOCAL, LAST_TIERED, TierCluster, value_of
 
 KEEP_LOCAL = "local.retention.ms=-2", "segment.bytes=1073741824"
@@ -13,12 +13,8 @@ KEEP_LOCAL = "local.retention.ms=-2", "segment.bytes=1073741824"
 @pytest.fixture
 def small_disk(tmp_path):
     """The disk of broker 1, with 100 MiB."""
-    disk = tmp_path / "1"
-    disk.mkdir()
-    if subprocess.call(["mount", "-t", "tmpfs", "-o", "size=100m", "none", disk]) != 0:
-        pytest.skip("mounting a tmpfs needs root")
-    yield disk
-    subprocess.call(["umount", disk])
+    with mount_small_disk(tmp_path / "1", 100) as disk:
+        yield disk
 
 
 @pytest.fixture

@@ -1,0 +1,226 @@
+"""Far more records than the brokers' disks hold, on real S3 servers. See `make tier-test`."""
+
+import contextlib
+import os
+import random
+import shutil
+import statistics
+import time
+
+import pytest
+from backup_cluster import producer
+from confluent_kafka import Consumer, KafkaError, TopicPartition
+from harness import until
+from members import TOLERATE_STALLS, Members
+from s3_servers import SERVERS, MinIO
+from small_disk import mount_small_disk
+
+pytestmark = pytest.mark.slow
+
+MIB = 1 << 20
+HISTORY_MIB = int(os.environ.get("TIER_TEST_MIB", "1024"))
+DISK_MIB = max(HISTORY_MIB // 10, 200)
+RECORD_BYTES = 32 << 10
+RECORDS = HISTORY_MIB * MIB // RECORD_BYTES
+TOPIC, PARTITIONS = "history", 3
+PATIENCE = 300
+NOISE = random.Random(0).randbytes(MIB + RECORD_BYTES)
+
+
+def value_of(number):
+    start = number * 7919 % MIB
+    return number.to_bytes(8, "big") + NOISE[start : start + RECORD_BYTES - 8]
+
+
+class Writer:
+    """An idempotent producer that retries without a limit, and remembers each acknowledgement."""
+
+    def __init__(self, cluster):
+        settings = {"message.timeout.ms": 0, "queue.buffering.max.kbytes": 16384, "linger.ms": 5}
+        self.client = producer(cluster, **settings, **{"reconnect.backoff.max.ms": 500})
+        self.sent = 0
+        self.acknowledged = {}  # the numbers of the records, by partition and offset
+
+    def _delivered(self, error, message):
+        place = message.partition(), message.offset()
+        assert not error
+        assert place not in self.acknowledged
+        self.acknowledged[place] = int(message.key())
+
+    def _try_send(self):
+        record = value_of(self.sent), str(self.sent), self.sent % PARTITIONS
+        try:
+            self.client.produce(TOPIC, *record, on_delivery=self._delivered)
+        except BufferError:
+            return self.client.poll(0.5) > 0
+        self.sent += 1
+        return True
+
+    def send(self, count, give_up=lambda: False):
+        """Returns while records are still in flight. Calls give_up() when they make no progress."""
+        end, deadline = self.sent + count, time.monotonic() + PATIENCE
+        while self.sent < end:
+            if self._try_send():
+                deadline = time.monotonic() + PATIENCE
+            elif give_up():
+                return
+            assert time.monotonic() < deadline, f"the producer is stuck at record {self.sent}"
+
+    def flush(self):
+        assert self.client.flush(PATIENCE) == 0
+        assert len(self.acknowledged) == self.sent
+
+
+def read_back(cluster, acknowledged):
+    """Requires exactly the acknowledged records, in order. Yields the count after each record."""
+    settings = {
+        "bootstrap.servers": cluster.bootstrap,
+        "group.id": "unused",
+        "enable.auto.commit": False,
+        "enable.partition.eof": True,
+        "auto.offset.reset": "error",
+        "check.crcs": True,
+        "fetch.queue.backoff.ms": 10,
+        "reconnect.backoff.max.ms": 500,
+        "log_level": 0,
+    }
+    positions, finished = [0] * PARTITIONS, set()
+    with contextlib.closing(Consumer(settings)) as consumer:
+        consumer.assign([TopicPartition(TOPIC, index, 0) for index in range(PARTITIONS)])
+        while len(finished) < PARTITIONS:
+            message = consumer.poll(PATIENCE)
+            assert message is not None, f"the consumer is stuck at {positions}"
+            index = message.partition()
+            if message.error():
+                assert message.error().code() == KafkaError._PARTITION_EOF, message.error()
+                finished.add(index)
+                continue
+            assert message.offset() == positions[index]
+            assert message.value() == value_of(acknowledged[index, positions[index]])
+            positions[index] += 1
+            yield sum(positions)
+    assert sum(positions) == len(acknowledged)
+
+
+@contextlib.contextmanager
+def small_cluster(build, port, store, folder):
+    """Three brokers and the writer of a tiered topic. 1 GiB disks get the default object size."""
+
+    class OnSmallDisks(Members):
+        def settings(self, node):
+            return super().settings(node) | {"log.dirs": folder / str(node) / "data"}
+
+    settings = [
+        *store.settings,
+        TOLERATE_STALLS,
+        "offsets.topic.num.partitions=1",
+        "tier.check.interval.ms=2000",
+        f"tier.object.bytes={min(DISK_MIB // 16, 64) * MIB}",
+    ]
+    with contextlib.ExitStack() as stack:
+        for node in "123":
+            stack.enter_context(mount_small_disk(folder / node, DISK_MIB))
+        cluster = stack.enter_context(OnSmallDisks(build, 3, port, settings, dev=False))
+        cluster.call(f"topic create {TOPIC} -p {PARTITIONS} -r 3 -c remote.storage.enable=true")
+        writer = Writer(cluster)
+        stack.callback(writer.client.purge)  # or its retries would reach the next test's cluster
+        yield cluster, writer
+
+
+@contextlib.contextmanager
+def killed(cluster, *nodes):
+    cluster.end_all(nodes)
+    yield
+    for node in nodes:
+        cluster.restart(node)
+    cluster.wait_ready(*nodes, timeout=PATIENCE)
+
+
+def has_full_disk(cluster):
+    return b"disk is full" in cluster.call("cluster health", status=None)
+
+
+def write_under_faults(cluster, store, writer):
+    step = RECORDS // 20
+    for node in cluster.ports:
+        writer.send(step)
+        with killed(cluster, node):
+            writer.send(step)
+        writer.send(step)
+        store.kill()
+        if node == 2:  # this outage lasts until the disks are full
+            writer.send(RECORDS, give_up=lambda: has_full_disk(cluster))
+            assert writer.sent < RECORDS
+        with killed(cluster, *(cluster.ports if node > 1 else [])):
+            store.start()
+    writer.send(RECORDS - writer.sent)
+    writer.flush()
+
+
+@pytest.mark.parametrize("server", SERVERS)
+def test_kills_of_brokers_and_the_store_lose_nothing(build, port, tmp_path, server):
+    """The topic has no local retention, so only the lack of space removes local records."""
+    with (
+        SERVERS[server](port + 20) as store,
+        small_cluster(build, port, store, tmp_path) as (cluster, writer),
+    ):
+        begun = time.monotonic()
+        write_under_faults(cluster, store, writer)
+        written = time.monotonic()
+        for count in read_back(cluster, writer.acknowledged):
+            if count == RECORDS // 3:
+                store.kill()
+                with killed(cluster, cluster.partitions(TOPIC)[0]["leader"]):
+                    store.start()
+        read = time.monotonic()
+        (verified,) = cluster.ask(f"tier verify --wait {PATIENCE}")["topics"]
+        assert verified["intact_bytes"] > (HISTORY_MIB - DISK_MIB) * MIB
+        print(
+            f"\n{server}: {writer.sent} records, {HISTORY_MIB} MiB, disks of {DISK_MIB} MiB,"
+            f" {verified['intact_objects']} objects;"
+            f" written in {written - begun:.0f} s, read in {read - written:.0f} s"
+        )
+
+
+def grow_history(cluster, writer, records):
+    """Leaves that many records in the store, and a local tail of a fixed size."""
+    cluster.call(f"topic alter {TOPIC} -c local.retention.ms=1")
+    writer.send(records - writer.sent)
+    writer.flush()
+
+    def partitions():
+        return cluster.ask(f"tier status {TOPIC}")["topics"][0]["partitions"]
+
+    until(lambda: sum(p["local_start"] for p in partitions()) == records, partitions, PATIENCE)
+    cluster.call(f"topic alter {TOPIC} -c local.retention.ms=-2")
+    writer.send(RECORDS // 50)
+    writer.flush()
+
+
+def replace_disk(cluster, node):
+    """Returns the seconds from a start with an empty disk until the cluster is healthy."""
+    cluster.healthy()
+    cluster.end(node)
+    shutil.rmtree(cluster.properties(node)["log.dirs"])
+    begun = time.monotonic()
+    cluster.restart(node)
+    cluster.call(f"node replace-disk {node} --yes --wait {PATIENCE}")
+    cluster.healthy()
+    return time.monotonic() - begun
+
+
+@pytest.mark.skipif("TIER_TEST_MIB" not in os.environ, reason="a benchmark: run `make tier-test`")
+def test_replacing_a_broker_takes_no_longer_with_more_history(build, port, tmp_path):
+    with (
+        MinIO(port + 20) as store,
+        small_cluster(build, port, store, tmp_path) as (cluster, writer),
+    ):
+        medians = []
+        for records in RECORDS // 10, RECORDS:
+            grow_history(cluster, writer, records)
+            seconds = [round(replace_disk(cluster, node), 2) for node in cluster.ports]
+            print(f"\n{records * RECORD_BYTES // MIB} MiB of history: replaced in {seconds} s")
+            medians.append(statistics.median(seconds))
+        # Every disk has been replaced, so the list of objects has survived only in transfers.
+        assert max(read_back(cluster, writer.acknowledged)) == writer.sent
+        assert medians[1] <= 1.5 * medians[0]
