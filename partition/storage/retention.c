@@ -23,6 +23,7 @@
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 #include "partition/tier/tier_leader.h"
+#include "partition/tier/tier_retention.h"
 #include "raft/limits.h"
 
 #define CONTROL_VERSION 1
@@ -549,7 +550,7 @@ static bool spare_for_lease(struct partition *p)
         p->retention.spared_until_ms = now + SPARE_MS;
     }
     return transfer_is_leased(&p->catchup) &&
-           now < p->retention.spared_until_ms;
+           now < p->retention.spared_until_ms && !tier_overrides_lease(p);
 }
 
 void retention_remove(struct partition *p)

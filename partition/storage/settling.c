@@ -31,6 +31,7 @@
 #include "partition/state_snapshot.h"
 #include "partition/storage/tail.h"
 #include "partition/tier/tier_leader.h"
+#include "partition/tier/tier_retention.h"
 #include "raft/recovery/unusable.h"
 
 #define BLOB_VERSION 1
@@ -560,8 +561,8 @@ static void plan_anew(struct partition *p, struct settle *s)
     uint64_t rest = 0;
     size_t first = s->n_entries;
     bool gone = false; /* something that is not written yet */
-    if (!no_files && (partition_local_start(p).v < s->from.next.v ||
-                      transfer_is_leased(&p->catchup) ||
+    bool leased = transfer_is_leased(&p->catchup) && !tier_overrides_lease(p);
+    if (!no_files && (partition_local_start(p).v < s->from.next.v || leased ||
                       compaction_is_running(&p->compaction))) {
         return;
     }

@@ -96,6 +96,12 @@ static bool needs_space(struct partition *p)
             o->tier.peer_needs_space(o->tier.arg, p));
 }
 
+bool tier_overrides_lease(struct partition *p)
+{
+    return p->life == PARTITION_OPEN && partition_tier_list(p)->count > 0 &&
+           needs_space(p);
+}
+
 kafka_offset tier_local_retention(struct partition *p)
 {
     const struct tier_config *c = &p->config.tier;

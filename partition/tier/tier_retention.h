@@ -18,5 +18,8 @@ kafka_offset tier_total_retention(const struct partition *p,
 /* The local start that local retention or a low disk asks for. It may be beyond
  * the end of the list. */
 kafka_offset tier_local_retention(struct partition *p);
+/* Whether uploaded segments go even while a peer copies them. Otherwise they
+ * would fill this disk, or never fit on the disk of the peer. */
+bool tier_overrides_lease(struct partition *p);
 
 #endif

@@ -1,7 +1,9 @@
 /* Uploads and retention of a tiered partition on three simulated brokers. */
 #include "base/limits.h"
 #include "jepsen/support/random.h"
+#include "partition/repair/catchup.h"
 #include "partition/tier/tier_object.h"
+#include "raft/recovery/catchup.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/unit/support/cluster_world.h"
 #include "tests/unit/support/foreign_records.h"
@@ -450,6 +452,23 @@ START_TEST(test_retention__a_tight_disk_waits_for_a_working_store)
 }
 END_TEST
 
+static void call_lease(struct env *env, void *arg)
+{
+    (void)env;
+    partition_catchup_ops.lease(((struct node *)arg)->p, true);
+}
+
+START_TEST(test_retention__a_transfer_keeps_no_segment_on_a_tight_disk)
+{
+    begin(-1, 100);
+    sim_node_call(leader()->sim_node, 0, call_lease, leader());
+    disk_is_tight = true;
+    rest();
+    check_local_size(0);
+    check_all();
+}
+END_TEST
+
 /* ---- settings ------------------------------------------------------------ */
 START_TEST(test_settings__only_newer_metadata_switches_off)
 {
@@ -598,6 +617,8 @@ int main(void)
     tcase_add_loop_test(tc, test_retention__delete_records_passes_the_list, 0,
                         2);
     tcase_add_test(tc, test_retention__a_tight_disk_waits_for_a_working_store);
+    tcase_add_test(tc,
+                   test_retention__a_transfer_keeps_no_segment_on_a_tight_disk);
     tcase_add_test(tc, test_settings__only_newer_metadata_switches_off);
     tcase_add_test(tc, test_settings__a_compacted_log_comes_from_one_replica);
     tcase_add_test(tc,
