@@ -139,8 +139,11 @@ def back_up(w):
     tier = "--tier" if w.store and w.random.random() < 0.6 else ""
     number = w.primary.json(f"backup create {backup.path} {full} {tier} {WAIT}")["snapshot"]
     w.note("snapshot of the tier" if tier else "snapshot", backup.path.name, number, full)
+    if tier:
+        backup.of_tier.add(number)
     backup.snapshots[number] = copy.deepcopy(w.live_topics())
     for topic in backup.snapshots[number].values():
+        topic.restored = True
         for log in topic.logs:
             log.forget_transactions()
     for name, topic in backup.snapshots[number].items():
@@ -206,7 +209,9 @@ def restore_cluster(w):
     backup, number, _ = any_snapshot(w)
     for site in w.standby, w.primary:
         erase(w, site)
-    restore(w, backup, number)
+    attach = number in backup.of_tier and w.random.random() < 0.8
+    w.events["attached"] += attach
+    restore(w, backup, number, "--attach" if attach else "")
     w.topics, w.mirrors, w.volume_copy = copy.deepcopy(backup.snapshots[number]), {}, None
     w.create_missing_topics()
     w.restart_applications()

@@ -41,6 +41,14 @@ class Mirror:
     # A link need not rewind a group. By partition, the highest offset that it has had here.
     group_limits: Counter = field(default_factory=Counter)
 
+    @property
+    def may_differ(self):
+        return self.topic.compacted or self.source_replaced
+
+    def explains(self, report):
+        """A link cannot compare a log that ends with a gap, and it reports that."""
+        return self.topic.restored and "could be compared" in report and "faulted" not in report
+
     def follow(self, topic):
         for index, log in enumerate(self.topic.logs):
             self.group_limits[index] = max(self.group_limits[index], log.group_offset)
@@ -51,6 +59,7 @@ class Mirror:
 class Backup:
     path: Path
     snapshots: dict[int, dict[str, Topic]] = field(default_factory=dict)
+    of_tier: set[int] = field(default_factory=set)  # the snapshots that were taken with --tier
 
 
 def options(settings):
@@ -205,7 +214,7 @@ class World:
     def accept_report(self, name, report):
         self.note("fault reported", name, report)
         mirror = self.mirrors[name]
-        expect(mirror.topic.compacted or mirror.source_replaced, f"no cause for {name}: {report}")
+        expect(mirror.may_differ or mirror.explains(report), f"no cause for {name}: {report}")
 
     def await_mirror(self, name):
         """Returns the link's report of a fault, or None once the mirror is right."""
@@ -220,7 +229,8 @@ class World:
             except Unavailable:
                 # The status costs more than a comparison, and most differences are lag.
                 if next(attempts) % 8 == 0 and (report := self.reports().get(name)):
-                    return report
+                    if mirror.may_differ or not mirror.explains(report):
+                        return report
                 raise
             return None
 
