@@ -136,25 +136,32 @@ def killed(cluster, *nodes):
     cluster.wait_ready(*nodes, timeout=PATIENCE)
 
 
-def has_full_disk(cluster):
-    return b"disk is full" in cluster.call("cluster health", status=None)
-
-
 def write_under_faults(cluster, store, writer):
+    def has_full_disk():
+        return b"disk is full" in cluster.call("cluster health", status=None)
+
     step = RECORDS // 20
     for node in cluster.ports:
         writer.send(step)
         with killed(cluster, node):
-            writer.send(step)
+            writer.send(step, give_up=has_full_disk)  # a second fault may cost the majority
         writer.send(step)
+        cluster.healthy()
         store.kill()
-        if node == 2:  # this outage lasts until the disks are full
-            writer.send(RECORDS, give_up=lambda: has_full_disk(cluster))
+        if node == 2:  # the disks fill up, and this broker returns with its disk still full
+            writer.send(RECORDS, give_up=has_full_disk)
             assert writer.sent < RECORDS
-        with killed(cluster, *(cluster.ports if node > 1 else [])):
-            store.start()
+            with killed(cluster, node):
+                store.start()
+                resume_by = time.monotonic() + 60
+                writer.send(step, give_up=lambda end=resume_by: time.monotonic() > end)
+        else:
+            with killed(cluster, *cluster.ports):
+                store.start()
+        cluster.healthy()
     writer.send(RECORDS - writer.sent)
     writer.flush()
+    cluster.healthy()
 
 
 @pytest.mark.parametrize("server", SERVERS)
