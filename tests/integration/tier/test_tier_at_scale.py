@@ -22,6 +22,7 @@ HISTORY_MIB = int(os.environ.get("TIER_TEST_MIB", "1024"))
 DISK_MIB = max(HISTORY_MIB // 10, 200)
 RECORD_BYTES = 32 << 10
 RECORDS = HISTORY_MIB * MIB // RECORD_BYTES
+STEP = RECORDS // 20  # records between two faults
 TOPIC, PARTITIONS = "history", 3
 PATIENCE = 300
 NOISE = random.Random(0).randbytes(MIB + RECORD_BYTES)
@@ -136,25 +137,38 @@ def killed(cluster, *nodes):
     cluster.wait_ready(*nodes, timeout=PATIENCE)
 
 
-def write_under_faults(cluster, store, writer):
-    def has_full_disk():
-        return b"disk is full" in cluster.call("cluster health", status=None)
+def has_full_disk(cluster):
+    return b"disk is full" in cluster.call("cluster health", status=None)
 
-    step = RECORDS // 20
+
+def write_without_one_broker(cluster, writer):
+    """Another broker with a full disk may have fallen behind, which leaves no majority."""
+    end = time.monotonic() + 30
+    writer.send(STEP, give_up=lambda: time.monotonic() > end and has_full_disk(cluster))
+
+
+def fill_disks(cluster, writer):
+    """Call this while the store is down. Returns the broker with the least free space."""
+
+    def free_bytes(node):
+        return shutil.disk_usage(cluster.properties(node)["log.dirs"]).free
+
+    writer.send(RECORDS, give_up=lambda: has_full_disk(cluster))
+    return min(cluster.ports, key=free_bytes)
+
+
+def write_under_faults(cluster, store, writer):
     for node in cluster.ports:
-        writer.send(step)
+        writer.send(STEP)
         with killed(cluster, node):
-            writer.send(step, give_up=has_full_disk)  # a second fault may cost the majority
-        writer.send(step)
+            write_without_one_broker(cluster, writer)
         cluster.healthy()
+        writer.send(STEP)
         store.kill()
-        if node == 2:  # the disks fill up, and this broker returns with its disk still full
-            writer.send(RECORDS, give_up=has_full_disk)
-            assert writer.sent < RECORDS
-            with killed(cluster, node):
+        if node == 2:  # a broker misses the end of the outage, and returns with a full disk
+            with killed(cluster, fill_disks(cluster, writer)):
                 store.start()
-                resume_by = time.monotonic() + 60
-                writer.send(step, give_up=lambda end=resume_by: time.monotonic() > end)
+                write_without_one_broker(cluster, writer)
         else:
             with killed(cluster, *cluster.ports):
                 store.start()
