@@ -206,6 +206,9 @@ struct raft_host_options {
     bool (*knows_removal)(void *arg, const struct partition_id *group,
                           replica_id replica, log_index index);
     void *knows_arg;
+    /* Control entries will free a full disk without an operator, so a follower
+     * uses more of its WAL to accept the records that precede them. */
+    bool frees_full_disks;
     uint32_t tick_ms;          /* 50 */
     uint32_t heartbeat_ms;     /* 500 */
     uint32_t rest_ms;          /* groups idle so long rest; 0: never */

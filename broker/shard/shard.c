@@ -73,9 +73,19 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id,
         return NULL;
     }
     const struct image_partition *p = &topic->partitions[id->partition];
-    int full = 0;
+    int full = 0, down = 0;
     for (int i = 0; i < p->n_replicas; i++) {
-        full += peer_status_is_full(s->peer_status, p->replicas[i].node);
+        node_id node = p->replicas[i].node;
+        if (peer_status_is_full(s->peer_status, node)) {
+            full++;
+        } else if (!shard_broker_is_up(s, node)) {
+            down++;
+        }
+    }
+    /* Records that cannot commit would block the commit of an upload. */
+    if (topic->tiered && full > 0 && down > 0 &&
+        full + down > (p->n_replicas - 1) / 2) {
+        return "A majority of the partition's replicas are full or down";
     }
     return full > (p->n_replicas - 1) / 2
                ? "The disks of a majority of the partition's replicas are full"

@@ -195,6 +195,7 @@ enum err shard_open(struct broker_shard *s)
         .wal_file_bytes = (uint64_t)broker_config_int(c, "wal.file.bytes"),
         .bypass_bytes = (uint32_t)broker_config_int(c, "wal.apart.bytes"),
         .bypass_files_max = resources_bypass_files(c),
+        .frees_full_disks = s->broker->options.store != NULL,
         .wal_bytes_max = (uint64_t)broker_config_int(c, "wal.bytes.max"),
         .settle_ms = (uint32_t)broker_config_int(c, "settle.interval.ms"),
         .settle_bytes = (uint32_t)broker_config_int(c, "settle.bytes"),

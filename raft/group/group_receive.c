@@ -25,6 +25,29 @@ static bool log_is_half_full(const struct raft_host *host)
     return flush_backlog_bytes(&host->flush) > stats.file_bytes / 2;
 }
 
+/* Long enough for a leader to learn of a full disk, and reject producers. */
+#define UNBLOCK_MS 2000
+
+/* Uncommitted records are rejected at first, which stops a leader that needs
+ * this replica for its majority. If they stay uncommitted, they are accepted,
+ * because they block the entries that would free the disk. */
+static bool full_disk_rejects(struct group *g, bool committed)
+{
+    struct group_receiver *r = &g->receiver;
+    bool full = group_disk_is_full(g, ENTRY_DATA);
+    struct wal_stats stats;
+
+    if (!full || committed || !g->host->options.frees_full_disks) {
+        r->unblock_at_ms = 0;
+        return full && log_is_half_full(g->host);
+    }
+    if (r->unblock_at_ms == 0)
+        r->unblock_at_ms = group_now(g) + UNBLOCK_MS;
+    wal_stats(g->host->wal, &stats);
+    return group_now(g) < r->unblock_at_ms ||
+           flush_backlog_bytes(&g->host->flush) > stats.file_bytes / 8 * 7;
+}
+
 /* What came with a level waits until this broker's checkpoint names it: an
  * older release must refuse the log before it reads that. Entry 1 is every
  * group's. */
@@ -59,8 +82,8 @@ static bool reserve_first(struct group *g, const struct message *m,
             continue;
         if (is_ahead_of_log(g, e, m->prev_index + 1 + i))
             return false;
-        if (group_disk_is_full(g, (enum entry_type)e->type) &&
-            log_is_half_full(g->host))
+        if (e->type == ENTRY_DATA &&
+            full_disk_rejects(g, m->prev_index + 1 + i <= m->commit))
             return false;
         if (e->type == ENTRY_DATA && settle_is_late(g))
             return false;

@@ -27,6 +27,8 @@ struct group_receiver {
      * vote raises the term, but clients must not see two leaders in one
      * epoch. */
     uint64_t followed_term;
+    /* When a full disk may accept uncommitted records; 0: it rejects none. */
+    uint64_t unblock_at_ms;
     /* The following fields describe the message being delivered. */
     uint64_t append_end; /* the append's last index */
     enum delivery delivery;

@@ -3,9 +3,10 @@
 import os
 
 import pytest
+from backup_cluster import producer
 from harness import until
 from small_disk import mount_small_disk
-from tier_cluster import EARLIEST, EARLIEST_LOCAL, LAST_TIERED, TierCluster, value_of
+from tier_cluster import EARLIEST, EARLIEST_LOCAL, LAST_TIERED, LATEST, TierCluster, value_of
 
 KEEP_LOCAL = "local.retention.ms=-2", "segment.bytes=1073741824"
 
@@ -51,3 +52,24 @@ def test_a_tight_disk_of_a_follower_frees_tiered_records(small_disk, cluster):
         assert cluster.offset("t", EARLIEST, partition) == 0
     until(lambda: not list(small_disk.glob("partitions/t-*/*.log")), cluster.logs)
     assert cluster.read("t") == {number: value_of(number) for number in range(100)}
+
+
+@pytest.mark.slow
+def test_writes_resume_after_an_outage_has_filled_a_follower_of_the_majority(cluster):
+    cluster.create_tiered("t", *KEEP_LOCAL)
+    cluster.call("node drain 1")
+    cluster.write("t", range(100))
+    until(lambda: cluster.offset("t", LAST_TIERED) == 99, cluster.logs)
+    away = cluster.bucket.rename(cluster.bucket.with_name("away"))
+    cluster.end(3)
+    client = producer(cluster, **{"message.timeout.ms": 0})
+    for _ in range(1200):
+        client.produce("t", bytes(100_000))
+    cluster.wait_log(1, "the disk is full")
+    while client.poll(2):
+        pass
+    away.rename(cluster.bucket)
+    left = client.flush(120)
+    client.purge()
+    assert left == 0
+    assert cluster.offset("t", LATEST) == 1300
