@@ -24,7 +24,8 @@ def cluster(small_disk, build, port):
         def settings(self, node):
             return super().settings(node) | {"log.dirs": small_disk.parent / str(node)}
 
-    with OneSmallDisk(build, 3, port) as started:
+    # A new WAL file of the default size would fill the rest of this disk at once.
+    with OneSmallDisk(build, 3, port, ["wal.file.bytes=4194304"]) as started:
         yield started
 
 
