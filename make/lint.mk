@@ -15,7 +15,7 @@ CLANG ?= clang
 CLANG_FORMAT ?= $(LINT_VENV)/bin/clang-format
 CLANG_TIDY ?= clang-tidy
 CPPCHECK ?= cppcheck
-ACTIONLINT ?= go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
+ACTIONLINT := go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
 LINT_FLAGS = $(filter-out -Werror,$(WARN)) -iquote . -iquote $(B)/gen $(LIBRARY_CFLAGS) \
   $(CPPFLAGS)
 CLANG_FLAGS = $(LINT_FLAGS) -Wno-gnu-statement-expression
