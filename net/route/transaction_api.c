@@ -69,6 +69,14 @@ static void turn_begun(struct env_post *post)
     env_defer(step->rq->shard->env, &step->turn);
 }
 
+/* A message that is posted earlier may be delivered in the same iteration. */
+static void await_next_turn(struct env_deferred *d)
+{
+    struct transaction_step *step = d->arg;
+    step->post = (struct env_post){.cb = turn_begun, .arg = step};
+    env_post(step->rq->shard->env, &step->post);
+}
+
 void transaction_api_run(struct request *rq, struct transaction_step *step,
                          enum access op)
 {
@@ -92,8 +100,8 @@ void transaction_api_run(struct request *rq, struct transaction_step *step,
         (struct shard_task){.start = start, .finish = finish, .arg = step};
     if (rq->abandoned == abandoned) {
         step->owner = owner;
-        step->post = (struct env_post){.cb = turn_begun, .arg = step};
-        env_post(rq->shard->env, &step->post);
+        step->turn = (struct env_deferred){.cb = await_next_turn, .arg = step};
+        env_defer(rq->shard->env, &step->turn);
     } else {
         request_task_begin(rq, &step->task, owner);
     }
