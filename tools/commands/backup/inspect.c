@@ -236,8 +236,23 @@ static bool add_used(const struct directory *d, int64_t number,
     return ok;
 }
 
+/* Whether one of the oldest `n` snapshots was taken without --tier, and so has
+ * its own copy of the tiered records. */
+static bool has_full_copy(const struct directory *d, size_t n)
+{
+    bool found = false;
+    for (size_t i = 0; !found && i < n; i++) {
+        struct arena arena = {0};
+        struct backup_manifest m;
+        found = !directory_load(d, d->snapshots[i], &arena, &m) ||
+                m.tier_url.n <= 0;
+        arena_free(&arena);
+    }
+    return found;
+}
+
 static int check_kept_snapshot(const struct directory *d,
-                               const struct backup_manifest *m,
+                               const struct backup_manifest *m, size_t n_pruned,
                                struct verification *v)
 {
     if (m->restore_unfinished &&
@@ -260,8 +275,8 @@ static int check_kept_snapshot(const struct directory *d,
             m->number, d->path);
     }
     /* Older snapshots are expected to lose tiered records to retention. */
-    if (m->number == d->snapshots[d->n_snapshots - 1] &&
-        !verify_tier(d, m, v, false)) {
+    if (m->number == d->snapshots[d->n_snapshots - 1] && m->tier_url.n > 0 &&
+        !verify_tier(d, m, v, has_full_copy(d, n_pruned))) {
         return cli_fail(
             d->cli, EXIT_FAILED,
             "Nothing was deleted, because snapshot %" PRId64
@@ -282,7 +297,7 @@ static int check_kept(const struct directory *d, size_t n)
         struct arena arena = {0};
         struct backup_manifest m;
         status = directory_load(d, d->snapshots[i], &arena, &m)
-                     ? check_kept_snapshot(d, &m, &v)
+                     ? check_kept_snapshot(d, &m, n, &v)
                      : EXIT_FAILED;
         arena_free(&arena);
     }
