@@ -71,7 +71,7 @@ def test_both_restores_give_equal_records_also_from_an_attached_cluster(tier_clu
         transact(client, 100)
         end(TIMEOUT)
     fill(first, range(1000))
-    assert any(path.suffix == ".page" for path in first.objects())
+    first.wait_page()
     first.call("topic trim orders -p 0 --before 7 --yes")
     # An open transaction stops the uploads in the middle of one that is then aborted.
     transact(client, 50)
@@ -98,6 +98,8 @@ def test_both_restores_give_equal_records_also_from_an_attached_cluster(tier_clu
     for end in (client.commit_transaction, client.abort_transaction):
         transact(client, 20)
         end(TIMEOUT)
+    # The abort marker is written later, and must not get the highest timestamp.
+    second.wait_remote("orders", second.offset("downloaded", LATEST) + 2 * 21)
     fill(second, range(1000))
     later = read(second, "orders")
     assert (len(later), later | expected) == (len(expected) + 1020, later)

@@ -37,7 +37,7 @@ def test_both_kinds_restore_the_committed_records_without_a_store(
         write(client, "orders", [(None, value_of(n)) for n in range(150)])
         end(TIMEOUT)
     fill(source, range(2500))
-    assert any(path.suffix == ".page" for path in source.objects())
+    source.wait_page()
     # An open transaction stops the uploads, so the records after it are only on the broker.
     client.begin_transaction()
     write(client, "orders", [(None, b"open")])
@@ -105,6 +105,7 @@ def test_missing_or_corrupt_objects_are_never_skipped_silently(tier_cluster, tmp
     path.write_bytes(path.read_bytes().replace(value_of(0), value_of(1)))
     named = f"{path.name} (orders/0, offsets 0 to {end - 1}): it is corrupt"
     assert named in backup(cluster, "verify", folder, *store, status=1)
+    assert named in backup(cluster, "prune", folder, "--keep", 1, "--yes", *store, status=1)
     assert named in restore(cluster, folder, "resumed", *store, status=1)
     restore(cluster, folder, "resumed")
     assert read(cluster, "resumed") == read(cluster, "orders")
@@ -118,3 +119,5 @@ def test_missing_or_corrupt_objects_are_never_skipped_silently(tier_cluster, tmp
     restore(cluster, folder, "rest", "--skip-missing", *store)
     assert cluster.read("rest") == {n: value_of(n) for n in range(end, 200)}
     assert bounds(cluster, "rest") == [(end, 200)]
+    backup(cluster, "prune", folder, "--keep", 1, "--yes")
+    assert len(backup(cluster, "list", folder)) == 1

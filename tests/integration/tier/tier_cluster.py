@@ -1,6 +1,7 @@
 """Brokers that share an object store and tier within a fraction of a second."""
 
 import contextlib
+import glob
 import hashlib
 from pathlib import Path
 
@@ -90,4 +91,10 @@ class TierCluster(Members):
 
     def objects(self):
         """The files of all partitions in the directory store."""
-        return sorted(self.bucket.glob("*/*/*/[0-9]*/[0-9]*"))
+        # Path.glob fails if a broker removes an empty folder during the search.
+        names = glob.glob("*/*/*/[0-9]*/[0-9]*", root_dir=self.bucket)
+        return sorted(self.bucket / name for name in names)
+
+    def wait_page(self):
+        """Waits until a partition has stored a page of its list of objects."""
+        until(lambda: any(path.suffix == ".page" for path in self.objects()), self.logs)
