@@ -1,20 +1,27 @@
 #!/usr/bin/env bash
-# Downloads source packages of this Debian release, with its security updates, into the
-# current folder: source.sh PACKAGE...
+# Downloads source packages of this Debian release into the current folder, and unpacks
+# their upstream archives: source.sh PACKAGE...
 set -eu
-mkdir -p lists/partial
+packages=("$@")
 suite=$(. /etc/os-release && echo "$VERSION_CODENAME")
-# From the mirrors that binary packages come from.
-apt-get indextargets --format 'deb-src $(REPO_URI) $(CODENAME) main' 'Created-By: Packages' \
-    'Origin: Debian' | grep -E " $suite(-security)? main$" | sort -u >sources.list
 from=(-qq -o "Dir::Etc::sourcelist=$PWD/sources.list"
     -o Dir::Etc::sourceparts=/dev/null -o "Dir::State::lists=$PWD/lists"
     -o "Dir::Cache=$PWD" -o APT::Sandbox::User=root)
-apt-get "${from[@]}" update
-apt-get "${from[@]}" source --download-only "$@" >log 2>&1 || {
-    cat log >&2
-    exit 1
+mkdir -p lists/partial
+
+# download PATTERN uses the matching suites of the mirrors that binary packages come from.
+download() {
+    apt-get indextargets --format 'deb-src $(REPO_URI) $(CODENAME) main' \
+        'Created-By: Packages' 'Origin: Debian' | grep -E " $1 main$" | sort -u >sources.list
+    apt-get "${from[@]}" update && apt-get "${from[@]}" source --download-only "${packages[@]}"
 }
+
+if ! download "$suite(-security)?" >log 2>&1; then
+    echo "Warning: cannot get the security updates of the sources of $*;" \
+        "using the latest point release." >&2
+    rm -f ./*.tar.*
+    download "$suite" >log
+fi
 for archive in *.orig.tar.?z; do
     tar -xf "$archive"
 done
