@@ -7,8 +7,7 @@
 static const char *const operations[] = {[OBJECT_PUT] = "put",
                                          [OBJECT_GET] = "get",
                                          [OBJECT_LIST] = "list",
-                                         [OBJECT_DELETE] = "delete",
-                                         [OBJECT_COPY] = "copy"};
+                                         [OBJECT_DELETE] = "delete"};
 
 struct tier_sums tier_sums_of(const struct broker_shard *s,
                               const struct partition_id *id)
@@ -100,14 +99,14 @@ void tier_metric_shared(struct page *p, const struct broker_stats *n)
 
 void tier_metric_requests(struct page *p, const struct broker_stats *n)
 {
-    for (int op = 0; n->tier.store != NULL && op <= OBJECT_COPY; op++) {
+    for (int op = 0; n->tier.store != NULL && op <= OBJECT_DELETE; op++) {
         page_count(p, n->tier.store->counts[op].requests, operations[op]);
     }
 }
 
 void tier_metric_failures(struct page *p, const struct broker_stats *n)
 {
-    for (int op = 0; n->tier.store != NULL && op <= OBJECT_COPY; op++) {
+    for (int op = 0; n->tier.store != NULL && op <= OBJECT_DELETE; op++) {
         page_count(p, n->tier.store->counts[op].failures, operations[op]);
     }
 }
