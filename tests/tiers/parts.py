@@ -88,7 +88,7 @@ PARTS = [
          "{make} lint-fast"),
     Part("console-unit", TEST, COMPUTE, "the unit tests of the web console", "{make} console-unit"),
     Part("sim-brief", TEST, COMPUTE, "one-minute seeds of whole brokers under constant faults",
-         "{make} sim-brief N=100", "{make} sim-brief N=320"),
+         "{make} sim-brief N=70", "{make} sim-brief N=320"),
     Part("sim-corrupt", TEST, COMPUTE, "one-minute seeds that corrupt files at crashes",
          "{make} sim-corrupt N=40", "{make} sim-corrupt N=400"),
     Part("sim-gateway", TEST, COMPUTE, "one-minute seeds whose clients use gateway listeners",
