@@ -37,6 +37,7 @@
 #include "partition/storage/settling.h"
 #include "partition/storage/wal_bypass.h"
 #include "partition/tier/tier_replica.h"
+#include "partition/tier/read/tier_find.h"
 #include "partition/tier/read/tier_reads.h"
 #include "partition/txn/aborted.h"
 #include "partition/txn/producer_state.h"

@@ -23,6 +23,13 @@ struct tier_leader {
     struct tier_path oldest;
     kafka_offset lost; /* upload again from here; -1: nothing is lost */
     struct tier_path to_lost;
+    kafka_offset backlog_end; /* the upload limit when this leader began */
+
+    /* The objects with these offsets may be lost. Each is read before its local
+     * records are removed. */
+    kafka_offset unchecked_from, unchecked_end;
+    struct tier_find check;
+    bool checking;
 
     /* An upload waits in the shard's queue, runs, and then has a result. */
     struct partition_link waiting;
@@ -42,6 +49,11 @@ struct tier_leader {
 static kafka_offset earlier(kafka_offset a, kafka_offset b)
 {
     return a.v < b.v ? a : b;
+}
+
+static kafka_offset later(kafka_offset a, kafka_offset b)
+{
+    return a.v > b.v ? a : b;
 }
 
 static bool propose(struct tier_leader *l, struct tier_change *change)
@@ -88,6 +100,16 @@ static kafka_offset upload_limit(const struct partition *p)
     return earlier(flush_state(&p->flush)->next, partition_last_stable(p));
 }
 
+/* Other replicas may have compacted the backlog, even if this one has not. A
+ * successor must be able to upload all of it again, so it stays local until it
+ * is completely in the store. */
+static bool keeps_backlog(const struct tier_leader *l)
+{
+    struct partition *p = l->partition;
+    return partition_local_start(p).v == p->log_start.v &&
+           partition_tiered_end(p).v < l->backlog_end.v && !tier_needs_space(p);
+}
+
 static bool upload_is_due(struct tier_leader *l)
 {
     struct partition *p = l->partition;
@@ -100,7 +122,8 @@ static bool upload_is_due(struct tier_leader *l)
     return from.v < upload_limit(p).v &&
            (tier_pending_bytes(p) >= unflushed + o->object_bytes ||
             env_now_ms(p->env) - l->pending_since_ms >= o->upload_interval_ms ||
-            tier_local_retention(p).v > from.v);
+            tier_local_retention(p).v >
+                (keeps_backlog(l) ? p->log_start.v : from.v));
 }
 
 /* ---- the shard's queue --------------------------------------------------- */
@@ -145,17 +168,6 @@ static bool reserve(struct tier_leader *l)
 }
 
 /* ---- uploads ------------------------------------------------------------- */
-/* The end of this replica's last compacted segment, or 0. */
-static kafka_offset compacted_end(const struct partition *p)
-{
-    const struct segment *closed = segments_closed(&p->segments);
-    size_t n = segments_closed_count(&p->segments);
-    while (n > 0 && closed[n - 1].compaction == 0) {
-        n--;
-    }
-    return n > 0 ? closed[n - 1].end : (kafka_offset){0};
-}
-
 static void upload_succeeded(struct tier_leader *l,
                              const struct tier_change *change)
 {
@@ -170,7 +182,7 @@ static void upload_succeeded(struct tier_leader *l,
         return;
     }
     if (partition_tier_list(p)->count == 0 &&
-        compacted_end(p).v > p->log_start.v) {
+        tier_compacted_end(p).v > p->log_start.v) {
         /* Other replicas may have compacted further than this one. */
         l->result.offset = flush_state(&p->flush)->next;
     }
@@ -271,8 +283,15 @@ void partition_tier_object_lost(struct partition *p, kafka_offset base,
     struct tier_leader *l = p->tier.leader;
     kafka_offset from = base.v > p->log_start.v ? base : p->log_start;
     if (l != NULL && from.v < end.v && from.v >= partition_local_start(p).v) {
+        if (partition_local_start(p).v == p->log_start.v &&
+            from.v < tier_compacted_end(p).v) {
+            from = p->log_start; /* one replica uploads a compacted range */
+        }
         l->lost = l->lost.v < 0 ? from : earlier(l->lost, from);
         tier_leader_wake(p);
+    } else if (l != NULL && end.v > partition_local_start(p).v) {
+        l->unchecked_from = earlier(l->unchecked_from, from);
+        l->unchecked_end = later(l->unchecked_end, end);
     }
 }
 
@@ -323,6 +342,43 @@ static bool commit_upload(struct tier_leader *l)
     return true;
 }
 
+/* After a failure, the next retention check tries again. A lost object that is
+ * only partly local cannot be replaced, so a low disk gives up that part. */
+static void object_checked(struct tier_find *find)
+{
+    struct tier_leader *l = find->arg;
+    struct partition *p = l->partition;
+    bool may_remove = find->status == ERR_OK;
+    l->checking = false;
+    if (find->status == ERR_CORRUPT) {
+        partition_tier_object_lost(p, find->entry.base, find->entry.end);
+        may_remove = l->lost.v < 0 && tier_needs_space(p);
+    }
+    if (may_remove && l->unchecked_from.v >= find->entry.base.v) {
+        l->unchecked_from = find->entry.end;
+        tier_leader_wake(p);
+    }
+}
+
+/* Limits a new local start to the first unchecked object, and checks that. */
+static kafka_offset check_objects(struct tier_leader *l, kafka_offset start)
+{
+    struct partition *p = l->partition;
+    l->unchecked_from = later(l->unchecked_from, partition_local_start(p));
+    if (l->unchecked_from.v >= earlier(start, l->unchecked_end).v) {
+        return start;
+    }
+    if (!l->checking) {
+        l->checking = true;
+        l->check = (struct tier_find){.offset = l->unchecked_from,
+                                      .wants_chunk = true,
+                                      .cb = object_checked,
+                                      .arg = l};
+        tier_find(p, &l->check);
+    }
+    return l->unchecked_from;
+}
+
 static void advance_local_start(struct tier_leader *l)
 {
     struct partition *p = l->partition;
@@ -333,11 +389,15 @@ static void advance_local_start(struct tier_leader *l)
     }
     kafka_offset start =
         earlier(tier_local_retention(p), partition_tiered_end(p));
-    if (start.v <= partition_local_start(p).v) {
+    if (start.v <= partition_local_start(p).v || keeps_backlog(l)) {
         return;
     }
     /* A consumer must read a compacted range from a single source. */
-    start = start.v > list->compacted_end.v ? start : list->compacted_end;
+    start = check_objects(l, later(start, list->compacted_end));
+    if (start.v <= partition_local_start(p).v ||
+        start.v < list->compacted_end.v) {
+        return;
+    }
     propose(l,
             &(struct tier_change){.kind = TIER_LOCAL_START, .offset = start});
 }
@@ -383,11 +443,13 @@ static void leader_begin(struct partition *p)
     l->term = p->led_term;
     l->woken = true;
     l->lost.v = -1;
+    l->backlog_end = upload_limit(p);
+    l->unchecked_end = end; /* an earlier leader may have known of a loss */
     env_timer_init(p->env, &l->timer, timer_fired, p);
     /* One replica must upload all of a compacted range. This one may have
      * dropped the tombstones of records that another has uploaded. */
     if (end.v < partition_tier_list(p)->compacted_end.v ||
-        end.v < compacted_end(p).v) {
+        end.v < tier_compacted_end(p).v) {
         partition_tier_object_lost(p, p->log_start, end);
     }
 }
@@ -399,6 +461,7 @@ static void leader_end(struct tier_leader *l)
     abandon_upload(l);
     leave_queue(l);
     env_timer_stop(&l->timer);
+    tier_find_cancel(&l->check);
     tier_path_clear(&l->oldest);
     tier_path_clear(&l->to_lost);
     if (l->upload == NULL) {

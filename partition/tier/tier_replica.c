@@ -26,10 +26,23 @@ void tier_note_local_gap(struct partition *p, kafka_offset from,
     }
 }
 
+kafka_offset tier_compacted_end(const struct partition *p)
+{
+    const struct segment *closed = segments_closed(&p->segments);
+    size_t n = segments_closed_count(&p->segments);
+    while (n > 0 && closed[n - 1].compaction == 0) {
+        n--;
+    }
+    return n > 0 ? closed[n - 1].end : (kafka_offset){0};
+}
+
 kafka_offset tier_intact_start(const struct partition *p)
 {
     kafka_offset start = partition_local_start(p),
                  end = partition_tiered_end(p);
+    if (start.v > p->log_start.v && tier_compacted_end(p).v > start.v) {
+        start = tier_compacted_end(p);
+    }
     start = p->tier.gap_end.v > start.v ? p->tier.gap_end : start;
     return start.v < end.v ? start : end;
 }

@@ -20,7 +20,11 @@ struct shard_tier {
  * [from, end). Those that are in the store are read from there instead. */
 void tier_note_local_gap(struct partition *p, kafka_offset from,
                          kafka_offset end);
-/* The local start, or the end of such records if that is later. */
+/* The end of this replica's last compacted segment, or 0. */
+kafka_offset tier_compacted_end(const struct partition *p);
+/* Fetches below this offset use the store. It is the local start, or the end of
+ * a later gap or compacted segment: such a segment may lack the tombstones of
+ * the records below the local start. */
 kafka_offset tier_intact_start(const struct partition *p);
 
 #endif

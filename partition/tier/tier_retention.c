@@ -88,7 +88,7 @@ kafka_offset tier_total_retention(const struct partition *p,
     return local.v > start.v ? local : start;
 }
 
-static bool needs_space(struct partition *p)
+bool tier_needs_space(struct partition *p)
 {
     const struct partition_shard_options *o = &p->shard->options;
     return disk_space_is_tight(p->disk != NULL ? p->disk->space : o->space) ||
@@ -99,13 +99,13 @@ static bool needs_space(struct partition *p)
 bool tier_overrides_lease(struct partition *p)
 {
     return p->life == PARTITION_OPEN && partition_tier_list(p)->count > 0 &&
-           needs_space(p);
+           tier_needs_space(p);
 }
 
 kafka_offset tier_local_retention(struct partition *p)
 {
     const struct tier_config *c = &p->config.tier;
-    if (needs_space(p)) {
+    if (tier_needs_space(p)) {
         return p->high_watermark;
     }
     kafka_offset least = tier_intact_start(p);

@@ -15,6 +15,8 @@ void tier_measure(const struct partition *p, const struct tier_path *oldest,
  * not in memory expires only as a whole. */
 kafka_offset tier_total_retention(const struct partition *p,
                                   const struct tier_path *oldest);
+/* Whether the disk of any replica is low on space. */
+bool tier_needs_space(struct partition *p);
 /* The local start that local retention or a low disk asks for. It may be beyond
  * the end of the list. */
 kafka_offset tier_local_retention(struct partition *p);

@@ -348,7 +348,46 @@ START_TEST(test_upload__replaces_a_lost_object_that_is_still_local)
 }
 END_TEST
 
+/* Only the old leader learns of the loss, and cannot upload at that time. */
+START_TEST(test_upload__a_new_leader_finds_a_lost_object_again)
+{
+    char key[OBJECT_KEY_MAX];
+    begin(-1, 100);
+    struct tier_entry lost = object_at((kafka_offset){producer.value / 2});
+    tier_entry_key(&lost, key);
+    sim_bucket_remove(bucket, key);
+    store_works = false;
+    sim_node_call(leader()->sim_node, 0, call_lose, &lost);
+    replace_leader();
+    store_works = disk_is_tight = true;
+    rest();
+    check_local_size(0);
+    check_all();
+}
+END_TEST
+
 /* ---- retention ----------------------------------------------------------- */
+START_TEST(test_retention__keeps_the_local_part_of_a_lost_object)
+{
+    char key[OBJECT_KEY_MAX];
+    begin(50000, 100);
+    while (object_at(status().local_start).base.v == status().local_start.v) {
+        produce(20);
+    }
+    kafka_offset start = status().local_start;
+    struct tier_entry lost = object_at(start);
+    tier_entry_key(&lost, key);
+    sim_bucket_remove(bucket, key);
+    sim_node_call(leader()->sim_node, 0, call_lose, &lost);
+    produce(50);
+    replace_leader();
+    ck_assert_int_eq(status().local_start.v, start.v);
+    disk_is_tight = true;
+    rest();
+    check_local_size(0);
+}
+END_TEST
+
 START_TEST(test_retention__counts_each_byte_once)
 {
     begin(200000, 300);
@@ -523,6 +562,67 @@ START_TEST(test_settings__a_compacted_log_comes_from_one_replica)
 }
 END_TEST
 
+static bool has_removed_records(void *arg)
+{
+    (void)arg;
+    return status().local_start.v > 0;
+}
+
+/* Tiers a log of which only the followers have dropped tombstones. The store
+ * does not work yet. */
+static void begin_with_compacted_followers(void)
+{
+    prepare(0, -1);
+    keyed = config.cleanup_compact = true;
+    config.tier.enabled = config.cleanup_delete = false;
+    config.delete_retention_ms = 1000;
+    world_start();
+    rest();
+    config.compaction_off = true;
+    sim_node_call(leader()->sim_node, 0, call_configure, leader());
+    produce(175);
+    config.tier.enabled = config.cleanup_delete = true;
+    store_works = config.cleanup_compact = false;
+    configure();
+}
+
+/* In the second run, the uploader crashes after its first removal. */
+START_TEST(test_settings__the_uploader_has_never_compacted)
+{
+    begin_with_compacted_followers();
+    config.tier.local_retention_bytes = partition_size_bytes(leader()->p) / 2;
+    configure();
+    store_works = true;
+    ck_assert(sim_run_while_not(sim, has_removed_records, NULL, 60 * SIM_S));
+    if (_i == 1) {
+        replace_leader();
+    }
+    rest();
+    check_store();
+    check_tables();
+}
+END_TEST
+
+/* The new leader also replaces the objects before the lost one. */
+START_TEST(test_settings__a_lost_object_in_a_compacted_range)
+{
+    begin_with_compacted_followers();
+    store_works = true;
+    rest();
+    struct node *old = leader();
+    crash(old, SIM_KILL);
+    rest();
+    struct tier_entry lost = partition_tier_list(leader()->p)->entries[1];
+    sim_node_call(leader()->sim_node, 0, call_lose, &lost);
+    disk_is_tight = true;
+    rest();
+    sim_node_restart(old->sim_node);
+    rest();
+    ck_assert_int_eq(status().local_start.v, producer.value);
+    check_tables();
+}
+END_TEST
+
 /* ---- mirrors and transactions -------------------------------------------- */
 static void copied(struct partition_copy *copy)
 {
@@ -627,6 +727,11 @@ int main(void)
     tcase_add_test(tc, test_retention__overtakes_slow_uploads);
     tcase_add_loop_test(
         tc, test_salvage__dropped_records_are_read_from_the_store, 0, 2);
+    tcase_add_test(tc, test_upload__a_new_leader_finds_a_lost_object_again);
+    tcase_add_test(tc, test_retention__keeps_the_local_part_of_a_lost_object);
+    tcase_add_loop_test(tc, test_settings__the_uploader_has_never_compacted, 0,
+                        2);
+    tcase_add_test(tc, test_settings__a_lost_object_in_a_compacted_range);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
