@@ -26,6 +26,7 @@ struct seen_replica {
     uint64_t opened_ns;
     uint64_t term, last, last_term, commit, applied;
     uint64_t durable, durable_term; /* claimed, and its entry's term */
+    uint64_t last_at_close;         /* see note_stop; 0 while it is open */
     uint64_t checked;               /* commits compared up to here */
     uint64_t led_term;              /* as leader: of this term */
     uint64_t voted_term, voted;     /* newest durable vote */
@@ -283,6 +284,7 @@ static int claimed_durable(const struct seen_group *g,
     for (int i = 0; i < voters->n; i++) {
         int broker = voters->list[i].broker;
         n += g->seen[broker].durable >= index ||
+             g->seen[broker].last_at_close >= index ||
              seen_log_was_on(&g->log, &g->lost[broker], voters->list[i].id,
                              index, term);
     }
@@ -490,6 +492,7 @@ static void check_replica(struct probe *p, struct seen_group *g, int b,
         check_recovered(p, g, b, group, s);
     }
     s->unusable = group->proof.unusable;
+    s->last_at_close = 0;
     uint64_t last = group_last_index(group).v;
     uint64_t last_term =
         written || last != s->last ? group_term_at(group, last) : s->last_term;
@@ -537,6 +540,19 @@ static void check_memory(struct probe *p, struct whole_broker *b)
     }
 }
 
+/* A broker that stops cleanly can fsync an entry, acknowledge it and close its
+ * WAL in one event, so the whole log of a closed replica counts as durable.
+ * check_replica discards this note for the replicas that are still open. */
+static void note_stop(struct probe *p, const struct whole_broker *b)
+{
+    for (struct seen_group *g = p->groups; g != NULL; g = g->hh.next) {
+        struct seen_replica *s = &g->seen[b->at];
+        if (s->starts == sim_node_starts(b->node)) {
+            s->last_at_close = s->last;
+        }
+    }
+}
+
 void probe_event(void *world, struct sim_node *node)
 {
     struct world *w = world;
@@ -548,6 +564,9 @@ void probe_event(void *world, struct sim_node *node)
     }
     if (b == NULL || b->broker == NULL || !sim_node_up(node)) {
         return;
+    }
+    if (b->stopping) {
+        note_stop(w->probe, b);
     }
     for (unsigned k = 0; k < broker_n_shards(b->broker); k++) {
         const struct broker_shard *shard = broker_shard(b->broker, k);
