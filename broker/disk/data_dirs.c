@@ -25,7 +25,8 @@ struct replica_files {
     /* Remains of a move (partition/storage/relocate.h): `copy` holds the
      * unfinished destination, and `left` holds the abandoned source. */
     int copy, left;
-    char *name; /* the replica's subdirectory, if `copy` or `left` is set */
+    int empty;  /* holds the replica's subdirectory without any files */
+    char *name; /* that subdirectory, if `copy`, `left` or `empty` is set */
     UT_hash_handle hh;
 };
 
@@ -378,7 +379,6 @@ struct listing {
     struct env *env;
     struct data_dirs *dirs;
     int dir;
-    bool removed;
 };
 
 static struct replica_files *replica_of(struct data_dirs *dirs,
@@ -389,7 +389,7 @@ static struct replica_files *replica_of(struct data_dirs *dirs,
     if (one == NULL) {
         one = mem_zalloc(sizeof *one);
         one->key = *key;
-        one->dir = one->copy = one->left = -1;
+        one->dir = one->copy = one->left = one->empty = -1;
         HASH_ADD(hh, dirs->replicas, key, sizeof one->key, one);
     }
     return one;
@@ -443,6 +443,35 @@ static void remove_copy(struct env *env, const struct data_dirs *dirs, int dir,
              path, e == ERR_OK ? "done" : err_text(e));
 }
 
+/* A killed broker can leave name changes that are not durable. If startup
+ * chose a directory by them, a power failure could reverse that choice. */
+static void make_names_durable(struct env *env, const struct data_dirs *dirs,
+                               struct replica_files *one, int dir)
+{
+    char path[LIMIT_PATH];
+    if (dir < 0) {
+        return;
+    }
+    snprintf(path, sizeof path, "%s/%s", dirs->all[dir].partitions, one->name);
+    enum err e = env_dir_sync(env, path);
+    if (e != ERR_OK) {
+        log_error("disk",
+                  "cannot fsync %s: %s; the replica stays offline until the "
+                  "broker restarts",
+                  path, err_text(e));
+        one->dir = DATA_DIR_IN_DOUBT;
+    }
+}
+
+static void remove_empty(struct env *env, const struct data_dirs *dirs,
+                         struct replica_files *one)
+{
+    make_names_durable(env, dirs, one, one->empty);
+    if (one->dir != DATA_DIR_IN_DOUBT) {
+        remove_copy(env, dirs, one->empty, one->name, true);
+    }
+}
+
 static void note_replica(void *arg, const char *name)
 {
     struct listing *l = arg;
@@ -454,13 +483,6 @@ static void note_replica(void *arg, const char *name)
     }
     snprintf(path, sizeof path, "%s/%s", l->dirs->all[l->dir].partitions, name);
     enum relocation_state state = relocation_read_state(l->env, path);
-    if (state == RELOCATION_EMPTY) {
-        /* Remove the empty replica directory. The removal must be durable,
-         * because the replica may now be placed in another data directory. */
-        l->removed = true;
-        (void)!env_dir_remove(l->env, path);
-        return;
-    }
     struct replica_files *one = replica_of(l->dirs, &key);
     if (state == RELOCATION_UNREADABLE || one->dir == DATA_DIR_IN_DOUBT) {
         log_error("disk",
@@ -483,9 +505,14 @@ static void note_replica(void *arg, const char *name)
         one->dir = l->dir;
         return;
     }
-    *(state == RELOCATION_INCOMPLETE ? &one->copy : &one->left) = l->dir;
     if (one->name == NULL) {
         one->name = mem_strdup(name);
+    }
+    if (state == RELOCATION_EMPTY) {
+        remove_empty(l->env, l->dirs, one); /* an earlier one, if any */
+        one->empty = l->dir;
+    } else {
+        *(state == RELOCATION_INCOMPLETE ? &one->copy : &one->left) = l->dir;
     }
 }
 
@@ -494,6 +521,8 @@ static void resolve_interrupted_move(struct env *env, struct data_dirs *dirs,
                                      struct replica_files *one)
 {
     char path[LIMIT_PATH];
+    make_names_durable(env, dirs, one, one->dir);
+    make_names_durable(env, dirs, one, one->left);
     if (one->dir < 0 && one->dir != DATA_DIR_IN_DOUBT && one->copy >= 0 &&
         one->left >= 0) {
         snprintf(path, sizeof path, "%s/%s", dirs->all[one->copy].partitions,
@@ -511,6 +540,18 @@ static void resolve_interrupted_move(struct env *env, struct data_dirs *dirs,
     }
 }
 
+/* A replica whose segments have all expired or been tiered stays where it is,
+ * unless a missing directory may have its files. */
+static void resolve_empty(struct env *env, const struct data_dirs *dirs,
+                          struct replica_files *one)
+{
+    if (one->dir == -1 && !dirs->lacks_one) {
+        one->dir = one->empty;
+    } else {
+        remove_empty(env, dirs, one);
+    }
+}
+
 static void list_replicas(struct env *env, struct data_dirs *dirs)
 {
     struct replica_files *one, *next;
@@ -521,9 +562,6 @@ static void list_replicas(struct env *env, struct data_dirs *dirs)
         }
         enum err e =
             env_dir_list(env, dirs->all[i].partitions, note_replica, &l);
-        if (e == ERR_OK && l.removed) {
-            e = env_dir_sync(env, dirs->all[i].partitions);
-        }
         if (e != ERR_OK && e != ERR_NOT_FOUND) {
             log_error("disk", "cannot list the replicas in %s: %s",
                       dirs->all[i].partitions, err_text(e));
@@ -533,9 +571,10 @@ static void list_replicas(struct env *env, struct data_dirs *dirs)
     }
     HASH_ITER(hh, dirs->replicas, one, next)
     {
-        if (one->name != NULL) {
+        if (one->copy >= 0 || one->left >= 0) {
             resolve_interrupted_move(env, dirs, one);
         }
+        resolve_empty(env, dirs, one);
         if (one->dir >= 0) {
             atomic_fetch_add(&dirs->all[one->dir].n_replicas, 1);
         }

@@ -69,7 +69,7 @@ void relocation_free(struct relocation *r);
 enum relocation_state {
     RELOCATION_UNREADABLE, /* the state is unknown */
     RELOCATION_NONE,       /* the original, or a complete copy */
-    RELOCATION_EMPTY,      /* just created, or almost removed */
+    RELOCATION_EMPTY,      /* no segments, just created, or almost removed */
     /* Valid only if the old directory is marked as moved away. */
     RELOCATION_INCOMPLETE,
     RELOCATION_MOVED_AWAY
