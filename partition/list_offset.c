@@ -368,14 +368,18 @@ static void probe_run(struct env_work *work)
     if (s->status == ERR_OK && e.base_offset.v > s->from.v) {
         s->status = ERR_NOT_FOUND;
     }
+    if (s->status == ERR_NOT_FOUND && s->view.segment.compaction != 0) {
+        bool dropped;
+        s->status = segment_find_dropped(&s->view, s->from, &dropped);
+        s->status = dropped ? ERR_NOT_FOUND : s->status;
+    }
 }
 
 static void probe_done(struct env_work *work)
 {
     struct partition_list_offset *req = work->arg;
     struct offset_search *s = req->search;
-    bool dropped =
-        s->status == ERR_NOT_FOUND && s->view.segment.compaction == 0;
+    bool dropped = s->status == ERR_NOT_FOUND;
     partition_view_give(req->partition, &s->view);
     if (dropped) {
         s->gap_end.v = s->from.v + 1;

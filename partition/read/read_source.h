@@ -26,6 +26,9 @@ struct source_read {
     kafka_offset bad;  /* the corrupt batch that ended the read, or -1 */
     bool transactions; /* one of the batches is transactional */
     bool cached;       /* the batches came from memory */
+    /* A forced recovery has dropped local records at `offset`, which the store
+     * may still have. */
+    bool skips_dropped;
     struct aborted_list aborted; /* only from the tier; the caller frees it */
 };
 

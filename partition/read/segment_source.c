@@ -9,6 +9,7 @@ struct segment_job {
     struct source_read *read;
     struct segment_view view;
     struct segment_fetch fetch;
+    bool is_uploaded; /* the store has the requested offset too */
 };
 
 kafka_offset batches_end(const uint8_t *data, size_t size, kafka_offset from,
@@ -27,6 +28,19 @@ kafka_offset batches_end(const uint8_t *data, size_t size, kafka_offset from,
     return end;
 }
 
+/* A read stops at dropped records, so it can skip them only at its start. */
+static void check_skipped(struct segment_job *job)
+{
+    struct source_read *r = job->read;
+    enum err e = ERR_OK;
+    if (job->view.segment.compaction == 0) {
+        r->skips_dropped = true;
+    } else {
+        e = segment_find_dropped(&job->view, r->offset, &r->skips_dropped);
+    }
+    r->status = e == ERR_OK ? r->status : e;
+}
+
 static void job_run(struct env_work *work)
 {
     struct segment_job *job = work->arg;
@@ -36,6 +50,11 @@ static void job_run(struct env_work *work)
     r->status = segment_view_open(&job->view, true);
     if (r->status == ERR_OK) {
         r->status = segment_find_offset(&job->view, r->offset, &slot, &first);
+        bool skips = r->status == ERR_NOT_FOUND ||
+                     (r->status == ERR_OK && first.base_offset.v > r->offset.v);
+        if (skips && job->is_uploaded) {
+            check_skipped(job);
+        }
     }
     if (r->status == ERR_OK) {
         r->status = segment_fetch(&job->view, slot, &job->fetch);
@@ -66,8 +85,7 @@ static void job_done(struct env_work *work)
     r->size = job->fetch.size;
     r->bad = job->fetch.bad;
     r->cached = job->fetch.device_bytes == 0;
-    if (job->view.segment.compaction == 0) {
-        /* A read stops at a gap, so it can skip offsets only at its start. */
+    if (r->skips_dropped) {
         tier_note_local_gap(
             r->partition, r->offset,
             r->size > 0 ? (kafka_offset){get_i64(r->data)} : r->end);
@@ -83,6 +101,8 @@ static void read_segment(struct source_read *r)
     struct partition *p = r->partition;
     struct segment_job *job = mem_zalloc(sizeof *job);
     job->read = r;
+    job->is_uploaded = r->offset.v < partition_tiered_end(p).v;
+    r->skips_dropped = false;
     job->fetch = (struct segment_fetch){
         .max_bytes = r->max_bytes,
         .at_least_one = r->at_least_one,

@@ -288,7 +288,8 @@ static void log_dropped(const struct rebuild *b)
 static void put_gap(struct rebuild *b, const struct boundary *to, uint64_t gone)
 {
     struct side_entry e = gap_to(b, to, gone);
-    if (is_loss(b, &b->at, to) && require(b, b->job->mode == SALVAGE_DROP)) {
+    e.dropped = is_loss(b, &b->at, to);
+    if (e.dropped && require(b, b->job->mode == SALVAGE_DROP)) {
         if (b->dropped_end.v != b->at.next.v) {
             log_dropped(b);
             b->dropped_from = b->at.next;

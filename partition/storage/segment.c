@@ -627,6 +627,20 @@ enum err segment_find_offset(struct segment_view *v, kafka_offset offset,
     return status;
 }
 
+enum err segment_find_dropped(struct segment_view *v, kafka_offset offset,
+                              bool *dropped)
+{
+    struct side_cursor c = {0};
+    struct side_entry e;
+    enum err status = bisect(v, 1, reached_offset, offset.v, &c.next, &e);
+    while (status == ERR_OK && e.type != ENTRY_DATA && !e.dropped) {
+        status = side_cursor_next(v, &c, &e);
+    }
+    side_cursor_free(&c);
+    *dropped = status == ERR_OK && e.dropped;
+    return status == ERR_NOT_FOUND ? ERR_OK : status;
+}
+
 enum err segment_find_timestamp(struct segment_view *v, uint64_t from,
                                 int64_t timestamp, uint64_t *slot,
                                 struct side_entry *out)

@@ -173,6 +173,10 @@ MUST_USE enum err segment_read_entry(struct segment_view *v, uint64_t *slot,
 MUST_USE enum err segment_find_offset(struct segment_view *v,
                                       kafka_offset offset, uint64_t *slot,
                                       struct side_entry *out);
+/* Whether a forced recovery has dropped records between `offset` and the next
+ * batch. Offsets that only compaction has removed do not count. */
+MUST_USE enum err segment_find_dropped(struct segment_view *v,
+                                       kafka_offset offset, bool *dropped);
 /* The first batch at slot `from` or later whose maximum timestamp is at least
  * `timestamp`. ERR_NOT_FOUND. */
 MUST_USE enum err segment_find_timestamp(struct segment_view *v, uint64_t from,

@@ -8,6 +8,7 @@
 #define CRC_AT (SIDE_SLOT - 4)
 #define FLAG_REWRITTEN 1
 #define FLAG_COMMITS 2
+#define FLAG_DROPPED 4
 
 _Static_assert(8 + SIDE_CONTINUATION_BYTES <= CRC_AT, "payload fits its slot");
 
@@ -65,6 +66,7 @@ void side_entry_write(const struct side_entry *e, uint8_t slot[SIDE_SLOT])
     slot[1] = (uint8_t)e->type;
     put_u16(slot + 2,
             (uint16_t)((e->rewritten ? FLAG_REWRITTEN : 0) |
+                       (e->dropped ? FLAG_DROPPED : 0) |
                        (e->control == CONTROL_COMMIT ? FLAG_COMMITS : 0)));
     put_u32(slot + 4, e->size);
     put_u64(slot + 8, e->index.v);
@@ -121,6 +123,7 @@ enum err side_entry_read(const uint8_t slot[SIDE_SLOT], struct side_entry *out)
     }
     out->type = (enum entry_type)slot[1];
     out->rewritten = (get_u16(slot + 2) & FLAG_REWRITTEN) != 0;
+    out->dropped = gap && (get_u16(slot + 2) & FLAG_DROPPED) != 0;
     out->size = get_u32(slot + 4);
     out->index.v = get_u64(slot + 8);
     out->term.v = get_u64(slot + 16);

@@ -58,7 +58,7 @@
  * From LEVEL_RECOVERY on, a rebuilt index (repair/index_rebuild.h) of either
  * version may have gaps and rewritten entries. A gap's position may then skip
  * the bytes of dropped batches, whose timestamps may still count in the
- * running maximum.
+ * running maximum. Flag 4 distinguishes such a gap from those of compaction.
  *
  * Markers, and what is said of transactions elsewhere, come with
  * LEVEL_TRANSACTIONS (base/feature_level.h): a checkpoint of that level keeps
@@ -117,6 +117,7 @@ struct side_head {
 struct side_entry {
     enum entry_type type;
     bool rewritten; /* compaction took records out of this batch */
+    bool dropped;   /* a gap whose records a forced recovery has dropped */
     uint64_t gone;  /* a gap: so many entries up to `index`; else 0. It looks
                      * like an entry that is no batch */
     uint32_t size;

@@ -59,8 +59,7 @@ static void read_done(struct source_read *r)
     c->reading = false;
     if (c->cancelled) {
         mem_free(c);
-    } else if (succeeded && first.v > c->at.v &&
-               c->at.v >= tier_compacted_end(p).v) {
+    } else if (succeeded && r->skips_dropped && first.v > c->at.v) {
         c->gap_end = first;
         env_timer_start(&c->timer, 0);
     } else if (succeeded) {

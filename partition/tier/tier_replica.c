@@ -22,7 +22,8 @@ void tier_note_local_gap(struct partition *p, kafka_offset from,
 {
     if (from.v < end.v && from.v < partition_tiered_end(p).v &&
         end.v > p->tier.gap_end.v) {
-        p->tier.gap_end = end;
+        /* The store may have records whose tombstones are gone locally. */
+        p->tier.gap_end = tier_later(end, tier_compacted_end(p));
     }
 }
 

@@ -1,4 +1,5 @@
 /* Uploads and retention of a tiered partition on three simulated brokers. */
+#include "base/env/disk_space.h"
 #include "base/limits.h"
 #include "jepsen/support/random.h"
 #include "partition/repair/catchup.h"
@@ -218,17 +219,66 @@ START_TEST(test_transfer__carries_the_list_and_only_the_local_tail)
 }
 END_TEST
 
+static bool has_received_segments(void *arg)
+{
+    const struct node *n = arg;
+    return n->p != NULL && partition_received_bytes(n->p) > 500000;
+}
+
+static void call_run_out_of_space(struct env *env, void *arg)
+{
+    struct node *n = arg;
+    n->shard->options.space = disk_space_new(env, "topics", 1);
+    disk_space_take(n->shard->options.space, 0, 1 << 30);
+    ck_assert(disk_space_runs_low(n->shard->options.space));
+}
+
+static void count_segment(void *arg, const char *path, uint64_t size)
+{
+    (void)size;
+    *(size_t *)arg += strstr(path, "topics/") != NULL && strstr(path, ".log");
+}
+
+static size_t segment_files(const struct node *n)
+{
+    size_t count = 0;
+    sim_disk_list(n->sim_node, count_segment, &count);
+    return count;
+}
+
+START_TEST(test_transfer__a_cancelled_one_frees_a_low_disk)
+{
+    begin(-1, 50);
+    struct node *away = &nodes[(leader()->id + 1) % N];
+    size_t own = segment_files(away);
+    crash(away, SIM_KILL);
+    producer.size = 9000;
+    produce(400);
+    sim_node_restart(away->sim_node);
+    ck_assert(sim_run_while_not(sim, has_received_segments, away, 60 * SIM_S));
+    ck_assert_uint_gt(segment_files(away), own);
+    sim_disk_capacity(away->sim_node, 1 << 30);
+    sim_node_call(away->sim_node, 0, call_run_out_of_space, away);
+    for (int i = 1; i < N; i++) {
+        crash(&nodes[(away->id + i) % N], SIM_KILL);
+    }
+    sim_run_for(sim, 120 * SIM_S);
+    ck_assert_uint_eq(segment_files(away), own);
+    read_replica(away, 0);
+}
+END_TEST
+
 static void call_salvage(struct env *env, void *arg)
 {
     (void)env;
     partition_salvage(((struct node *)arg)->p, SALVAGE_DROP);
 }
 
-static void salvage_all(void)
+static void salvage_all(bool unusable)
 {
     rest();
     for (int i = 0; i < N; i++) {
-        ck_assert(partition_is_unusable(nodes[i].p));
+        ck_assert(partition_is_unusable(nodes[i].p) == unusable);
         sim_node_call(nodes[i].sim_node, 0, call_salvage, &nodes[i]);
     }
     rest();
@@ -253,30 +303,45 @@ START_TEST(test_salvage__keeps_the_list)
         }
         sim_node_restart(nodes[i].sim_node);
     }
-    salvage_all();
+    salvage_all(true);
     ck_assert(log_start() == 0 && status().local_start.v > 0);
     check_all();
 }
 END_TEST
 
+struct removal {
+    const struct partition *partition;
+    kafka_offset offset;
+};
+
 static void call_remove_segment(struct env *env, void *arg)
 {
-    const struct partition *p = ((struct node *)arg)->p;
+    const struct removal *r = arg;
+    const struct partition *p = r->partition;
+    struct segment s =
+        partition_segment_at(p, partition_segment_find(p, r->offset));
     char path[LIMIT_PATH];
-    segment_path(path, p->dir, flush_state(&p->flush)->base.v, "log");
+    segment_file(path, p->dir, &s, "log");
     ck_assert_int_eq(env_file_unlink(env, path), ERR_OK);
-    segment_path(path, p->dir, flush_state(&p->flush)->base.v, "side");
+    segment_file(path, p->dir, &s, "side");
     ck_assert_int_eq(env_file_unlink(env, path), ERR_OK);
+}
+
+static void drop_segments_at(kafka_offset offset)
+{
+    bool active = offset.v >= flush_state(&leader()->p->flush)->base.v;
+    for (int i = 0; i < N; i++) {
+        struct removal removal = {nodes[i].p, offset};
+        sim_node_call(nodes[i].sim_node, 0, call_remove_segment, &removal);
+        crash(&nodes[i], SIM_KILL);
+        sim_node_restart(nodes[i].sim_node);
+    }
+    salvage_all(active);
 }
 
 static void drop_active_segments(void)
 {
-    for (int i = 0; i < N; i++) {
-        sim_node_call(nodes[i].sim_node, 0, call_remove_segment, &nodes[i]);
-        crash(&nodes[i], SIM_KILL);
-        sim_node_restart(nodes[i].sim_node);
-    }
-    salvage_all();
+    drop_segments_at(partition_end(leader()->p));
 }
 
 START_TEST(test_salvage__dropped_records_are_read_from_the_store)
@@ -770,6 +835,31 @@ START_TEST(test_settings__a_low_disk_is_freed_during_the_first_uploads)
 }
 END_TEST
 
+static void call_delete_replica(struct env *env, void *arg)
+{
+    struct node *n = arg;
+    (void)env;
+    partition_delete(n->p);
+    n->p = NULL;
+}
+
+/* A paused follower leaves the leader's request for its compacted range in
+ * flight. */
+START_TEST(test_settings__the_leader_is_deleted_while_it_polls_the_replicas)
+{
+    begin_with_compacted_followers(175);
+    struct node *old = leader();
+    sim_node_pause(nodes[(old->id + 1) % N].sim_node, sim_now_ns(sim) + 10 * SIM_S);
+    store_works = true;
+    sim_node_call(old->sim_node, 0, call_configure, old);
+    ck_assert(sim_run_while_not(sim, has_two_objects, NULL, 5 * SIM_S));
+    sim_node_call(old->sim_node, 0, call_delete_replica, old);
+    sim_run_for(sim, 60 * SIM_S);
+    ck_assert_uint_eq(segment_files(old), 0);
+    ck_assert_int_eq(status().tiered_end.v, producer.value);
+}
+END_TEST
+
 /* The new leader also replaces the objects before the lost one. */
 START_TEST(test_settings__a_lost_object_in_a_compacted_range)
 {
@@ -811,6 +901,33 @@ START_TEST(test_settings__a_lost_object_in_a_page_with_compacted_records)
     free(lose(lost, key));
     rest();
     ck_assert(object_at((kafka_offset){0}).nonce != first);
+}
+END_TEST
+
+/* The first batches hold keys that are never written again. The store has them
+ * from a replica that never compacted. In odd runs, an object is lost too. From
+ * the third run on, the uploader has compacted like the others. */
+START_TEST(test_salvage__records_dropped_from_a_compacted_segment)
+{
+    char key[OBJECT_KEY_MAX];
+    begin_with_compacted_followers(175);
+    if (_i >= 2) {
+        replace_leader();
+    }
+    store_works = true;
+    rest();
+    drop_segments_at((kafka_offset){0});
+    if (tier_compacted_end(leader()->p).v == 0) {
+        replace_leader();
+    }
+    if (_i % 2 == 1) {
+        struct tier_entry lost = object_at((kafka_offset){producer.value / 2});
+        void *bytes = lose(lost, key);
+        rest();
+        sim_bucket_put(bucket, key, bytes, tier_entry_stored_bytes(&lost));
+        free(bytes);
+    }
+    check_tables();
 }
 END_TEST
 
@@ -934,6 +1051,15 @@ int main(void)
                    test_faults__an_older_one_does_not_pause_local_retention);
     tcase_add_test(
         tc, test_settings__a_lost_object_in_a_page_with_compacted_records);
+    suite_add_tcase(suite, tc);
+    tc = tcase_create("new");
+    tcase_set_timeout(tc, 300);
+    tcase_add_checked_fixture(tc, NULL, teardown);
+    tcase_add_loop_test(
+        tc, test_salvage__records_dropped_from_a_compacted_segment, 0, 4);
+    tcase_add_test(tc, test_transfer__a_cancelled_one_frees_a_low_disk);
+    tcase_add_test(
+        tc, test_settings__the_leader_is_deleted_while_it_polls_the_replicas);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
