@@ -10,6 +10,7 @@
 /* Flags of a new topic. Older releases read them as a boolean. */
 #define CREATE_INTERNAL 1
 #define CREATE_MIRROR 2
+#define CREATE_SOURCES 4
 
 /* ---- writing ------------------------------------------------------------- */
 static void put_assignments(struct buffer *b, int n,
@@ -42,10 +43,13 @@ static void put_create(struct buffer *b, const struct metadata_new_topic *t)
     codec_put_i32(b, t->replication_factor);
     bool mirror = t->mirror.state != MIRROR_NONE;
     codec_put_u8(
-        b, (t->internal ? CREATE_INTERNAL : 0) | (mirror ? CREATE_MIRROR : 0));
+        b, (t->internal ? CREATE_INTERNAL : 0) | (mirror ? CREATE_MIRROR : 0) | (t->tier_sources.n > 0 ? CREATE_SOURCES : 0));
     if (mirror) {
         image_mirror_put(b, &t->mirror);
         codec_put_uuid(b, &t->replaces);
+    }
+    if (t->tier_sources.n > 0) {
+        tier_sources_put(b, &t->tier_sources);
     }
     put_assignments(b, t->n_assignments, t->assignments);
     put_configs(b, t->n_configs, t->configs);
@@ -297,11 +301,15 @@ static void get_create(struct reader *r, struct metadata_new_topic *t)
     }
     t->replication_factor = (int16_t)factor;
     uint8_t flags = codec_get_u8(r);
-    r->bad = r->bad || flags > (CREATE_INTERNAL | CREATE_MIRROR);
+    r->bad = r->bad || flags > (CREATE_INTERNAL | CREATE_MIRROR | CREATE_SOURCES);
     t->internal = (flags & CREATE_INTERNAL) != 0;
     if ((flags & CREATE_MIRROR) != 0) {
         t->mirror = image_mirror_get(r);
         t->replaces = codec_get_uuid(r);
+    }
+    if ((flags & CREATE_SOURCES) != 0) {
+        t->tier_sources = tier_sources_get(r);
+        r->bad = r->bad || t->tier_sources.n == 0;
     }
     t->assignments = get_assignments(r, &t->n_assignments);
     t->configs = get_configs(r, &t->n_configs);

@@ -139,6 +139,7 @@ struct metadata_new_topic {
     struct image_mirror mirror; /* only from LEVEL_LINKS on */
     /* A mirror takes the name of the topic with this id, which is renamed. */
     struct uuid replaces;
+    struct tier_sources tier_sources; /* only from LEVEL_RECOVERY on */
 };
 struct metadata_topic_result {
     enum kafka_error error;

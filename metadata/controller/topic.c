@@ -406,7 +406,8 @@ static void put_topic(struct decide *d, const struct metadata_new_topic *t,
         .partitions = partitions,
         .n_configs = n,
         .configs = configs,
-        .mirror = decide_new_mirror(d, t->mirror)};
+        .mirror = decide_new_mirror(d, t->mirror),
+        .tier_sources = t->tier_sources};
     record_put_topic(decide_records(d), &topic);
     mem_free(topic.name);
     mem_free(configs);

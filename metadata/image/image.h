@@ -13,6 +13,7 @@
 #include "metadata/security/acl.h"
 #include "metadata/security/audit.h"
 #include "metadata/security/token.h"
+#include "metadata/tier/tier_sources.h"
 #include "raft/group.h"
 
 #define TOPIC_NAME_MAX 249
@@ -101,6 +102,7 @@ struct image_topic {
     bool tiered;                   /* a change is an IMAGE_TOPIC_CONFIG */
     /* The index of the entry that last set `tiered`; 0: it was never tiered. */
     uint64_t tier_version;
+    struct tier_sources tier_sources;
 };
 
 /* A feature of the cluster at a version other than the one that its level

@@ -653,6 +653,14 @@ static void apply_mirror(const struct applying *a, const struct record *r)
 
 static void apply_tier(const struct applying *a, const struct tier_record *r)
 {
+    if (r->kind == TIER_RECORD_SOURCES) {
+        struct topic_node *node =
+            image_find_topic_by_id(a->image, &r->u.lineage.topic);
+        if (node != NULL) {
+            node->topic.tier_sources = r->u.lineage.sources;
+        }
+        return;
+    }
     if (r->kind != TIER_RECORD_TOPIC) {
         if (tier_state_apply(&a->image->tier, r)) {
             changed(a, IMAGE_BROKER_CONFIG, NULL, NULL, -1);

@@ -192,6 +192,11 @@ void record_put_topic(struct buffer *b, const struct image_topic *topic)
     if (topic->mirror.state != MIRROR_NONE) {
         record_put_mirror(b, &topic->id, &topic->mirror);
     }
+    if (topic->tier_sources.n > 0) {
+        const struct tier_record record = {.kind = TIER_RECORD_SOURCES,
+                                           .u.lineage = tier_lineage_of(topic)};
+        record_put_tier(b, &record);
+    }
     if (topic->tier_version != 0) {
         const struct tier_record record = {
             .kind = TIER_RECORD_TOPIC,

@@ -57,18 +57,9 @@ static bool may_also_use(const struct image_topic *topic,
                          const struct uuid *folder,
                          const struct tier_lineage *user)
 {
-    const struct tier_lineage other = tier_lineage_of(topic);
-    if (topic->tier_version == 0 || uuid_equal(&other.topic, &user->topic)) {
-        return false;
-    }
-    if (uuid_equal(&other.topic, folder) || uuid_equal(&other.source, folder)) {
-        return true;
-    }
-    /* A topic in another snapshot may itself have been attached to the folder,
-     * which the metadata does not show. */
-    return uuid_equal(folder, &user->source) &&
-           !uuid_is_zero(&other.snapshot) &&
-           !uuid_equal(&other.snapshot, &user->snapshot);
+    return topic->tier_version != 0 && !uuid_equal(&topic->id, &user->topic) &&
+           (uuid_equal(&topic->id, folder) ||
+            tier_sources_contain(&topic->tier_sources, folder));
 }
 
 static bool is_exclusive(const struct image *image,
@@ -97,9 +88,11 @@ bool tier_next_folder(const struct image *image,
                       struct tier_folder *out)
 {
     const struct tier_ownership *o = &image_tier(image)->ownership;
-    while (*cursor < 2 * o->n) {
-        out->generation = o->generations[*cursor / 2];
-        out->topic = *cursor % 2 == 0 ? user->topic : user->source;
+    int per_generation = 1 + user->sources.n;
+    while (*cursor < per_generation * o->n) {
+        int i = *cursor % per_generation;
+        out->generation = o->generations[*cursor / per_generation];
+        out->topic = i == 0 ? user->topic : user->sources.topics[i - 1];
         (*cursor)++;
         if (is_exclusive(image, &out->generation, &out->topic, user)) {
             return true;

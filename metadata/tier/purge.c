@@ -16,6 +16,7 @@ static bool delete_if_time_remains(struct tier_round *r, const char *key)
     (void)key;
     r->purge.paused = r->purge.n_deleted >= DELETES_MIN && is_overdue(r);
     r->purge.n_deleted++;
+    r->scan.stopped = r->purge.paused;
     return !r->purge.paused;
 }
 
@@ -33,7 +34,7 @@ static void finish_topic(struct tier_round *r)
 {
     const struct tier_ownership *o = &r->state->ownership;
     struct tier_record record = {.u.purge = r->purge.topic};
-    bool parked = !uuid_is_zero(&r->purge.topic.lineage.source);
+    bool parked = r->purge.topic.lineage.sources.n > 0;
     for (int i = 0; i < o->n; i++) {
         parked = parked || !tier_is_owned(&o->generations[i]);
     }

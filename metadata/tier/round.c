@@ -94,7 +94,7 @@ static void continue_scan(struct tier_round *r)
             return;
         }
     }
-    if (r->scan.page.next_page != NULL) {
+    if (r->scan.page.next_page != NULL && !r->scan.stopped) {
         list_page(r, r->scan.page.next_page);
     } else {
         r->scan.done(r);
@@ -122,6 +122,7 @@ static void list_page(struct tier_round *r, const char *page)
 void round_scan(struct tier_round *r, round_filter deletes, round_step next)
 {
     r->scan.deletes = deletes;
+    r->scan.stopped = false;
     r->scan.done = next;
     r->scan.claims = (struct tier_claims){0};
     list_page(r, NULL);

@@ -29,6 +29,7 @@ struct tier_round {
         struct object_request page; /* only the results of the last LIST */
         size_t at;
         round_filter deletes;
+        bool stopped; /* set by the filter: lists no further page */
         round_step done;
         struct tier_claims claims; /* among all keys so far */
     } scan;

@@ -46,8 +46,7 @@ void tier_record_put(struct buffer *b, const struct tier_record *record)
             break;
         case TIER_RECORD_PURGE:
             codec_put_uuid(b, &record->u.purge.lineage.topic);
-            codec_put_uuid(b, &record->u.purge.lineage.snapshot);
-            codec_put_uuid(b, &record->u.purge.lineage.source);
+            tier_sources_put(b, &record->u.purge.lineage.sources);
             codec_put_u64(b, record->u.purge.since_ms);
             codec_put_bool(b, record->u.purge.parked);
             break;
@@ -58,6 +57,10 @@ void tier_record_put(struct buffer *b, const struct tier_record *record)
             codec_put_uuid(b, &record->u.recovery.partition.topic);
             codec_put_i32(b, record->u.recovery.partition.partition);
             codec_put_u64(b, record->u.recovery.term.v);
+            break;
+        case TIER_RECORD_SOURCES:
+            codec_put_uuid(b, &record->u.lineage.topic);
+            tier_sources_put(b, &record->u.lineage.sources);
             break;
     }
 }
@@ -80,8 +83,7 @@ struct tier_record *tier_record_get(struct reader *r)
             break;
         case TIER_RECORD_PURGE:
             record->u.purge.lineage.topic = codec_get_uuid(r);
-            record->u.purge.lineage.snapshot = codec_get_uuid(r);
-            record->u.purge.lineage.source = codec_get_uuid(r);
+            record->u.purge.lineage.sources = tier_sources_get(r);
             record->u.purge.since_ms = codec_get_u64(r);
             record->u.purge.parked = codec_get_bool(r);
             break;
@@ -92,6 +94,10 @@ struct tier_record *tier_record_get(struct reader *r)
             record->u.recovery.partition.topic = codec_get_uuid(r);
             record->u.recovery.partition.partition = codec_get_i32(r);
             record->u.recovery.term.v = codec_get_u64(r);
+            break;
+        case TIER_RECORD_SOURCES:
+            record->u.lineage.topic = codec_get_uuid(r);
+            record->u.lineage.sources = tier_sources_get(r);
             break;
         default:
             r->bad = true;

@@ -41,13 +41,7 @@ const char *tier_tenure_name(enum tier_tenure tenure)
 
 struct tier_lineage tier_lineage_of(const struct image_topic *topic)
 {
-    struct tier_lineage lineage = {.topic = topic->id};
-    if (topic->mirror.state == MIRROR_RESTORING ||
-        topic->mirror.state == MIRROR_RESTORED) {
-        lineage.snapshot = topic->mirror.link;
-        lineage.source = topic->mirror.source_topic;
-    }
-    return lineage;
+    return (struct tier_lineage){topic->id, topic->tier_sources};
 }
 
 /* ---- forced recoveries --------------------------------------------------- */
@@ -190,6 +184,7 @@ bool tier_state_apply(struct tier_state *state,
             tier_state_recovered(state, record->u.recovery);
             break;
         case TIER_RECORD_TOPIC:
+        case TIER_RECORD_SOURCES:
             UNREACHABLE("the image applies it to the topic");
     }
     return false;

@@ -6,9 +6,10 @@
  *   2 OWNERSHIP  u64 clock, u32 count, each: uuid cluster, uuid id, u8 tenure,
  *                u64 since
  *   3 CLAIM      u64 token
- *   4 PURGE      uuid topic, uuid snapshot, uuid source, u64 since, bool parked
+ *   4 PURGE      uuid topic, sources (tier_sources.h), u64 since, bool parked
  *   5 PURGED     uuid topic
- *   6 RECOVERY   uuid topic, i32 partition, u64 term */
+ *   6 RECOVERY   uuid topic, i32 partition, u64 term
+ *   7 SOURCES    uuid topic, sources */
 #ifndef METADATA_TIER_TIER_STATE_H
 #define METADATA_TIER_TIER_STATE_H
 
@@ -44,9 +45,10 @@ struct tier_ownership {
     struct tier_generation generations[TIER_GENERATIONS_MAX]; /* oldest first */
 };
 
-/* A topic, and where a restore took it from. Otherwise those ids are zero. */
+/* A topic, and where a restore took it from. */
 struct tier_lineage {
-    struct uuid topic, snapshot, source;
+    struct uuid topic;
+    struct tier_sources sources;
 };
 
 /* A deleted topic that may still have objects. */
@@ -96,7 +98,8 @@ struct tier_record {
         TIER_RECORD_CLAIM,
         TIER_RECORD_PURGE,
         TIER_RECORD_PURGED,
-        TIER_RECORD_RECOVERY
+        TIER_RECORD_RECOVERY,
+        TIER_RECORD_SOURCES
     } kind;
     union {
         struct {
@@ -108,6 +111,7 @@ struct tier_record {
         uint64_t claim;
         struct tier_purge purge; /* PURGED has only the topic id */
         struct tier_recovery recovery;
+        struct tier_lineage lineage; /* SOURCES */
     } u;
 };
 
@@ -116,7 +120,8 @@ void tier_record_put(struct buffer *b, const struct tier_record *record);
 struct tier_record *tier_record_get(struct reader *r);
 
 /* ---- for the image ------------------------------------------------------- */
-/* Applies any record but TOPIC. Returns true if a tenure has changed. */
+/* Applies any record but TOPIC and SOURCES. Returns true if a tenure has
+ * changed. */
 bool tier_state_apply(struct tier_state *state,
                       const struct tier_record *record);
 /* The cluster has a new id. Returns true if a tenure has changed. */

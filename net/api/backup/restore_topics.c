@@ -77,6 +77,16 @@ static const char *take_configs(struct request *rq,
     return obstacle;
 }
 
+static struct tier_sources sources_of(
+    const struct restore_topics_request_topic *in)
+{
+    struct tier_sources sources = {1, {in->source_topic_id}};
+    for (int i = 0; i < in->n_tier_topic_ids && i < TIER_SOURCES_MAX; i++) {
+        tier_sources_add(&sources, &in->tier_topic_ids[i]);
+    }
+    return sources;
+}
+
 static void plan_creation(struct topics_call *call, int i)
 {
     struct request *rq = call->step.rq;
@@ -95,6 +105,9 @@ static void plan_creation(struct topics_call *call, int i)
         .mirror = {.state = MIRROR_RESTORING,
                    .link = call->in.snapshot_id,
                    .source_topic = in->source_topic_id}};
+    if (image_level(rq->shard->image) >= LEVEL_RECOVERY) {
+        topic->tier_sources = sources_of(in);
+    }
     call->untiered[i] = take_configs(rq, in, topic);
 }
 

@@ -104,6 +104,35 @@ def test_attached_objects_expire_after_their_adoption(tier_cluster, tmp_path):
 
 
 @pytest.mark.slow
+def test_objects_that_were_attached_twice_expire_with_their_last_topic(tier_cluster, tmp_path):
+    first = tier_cluster(1)
+    first.create_tiered("t")
+    oldest = append(first, 0, 100)
+    backup(first, "create", tmp_path / "first", "--tier")
+    owned = list(generations(first))
+    first.end(1)
+
+    second = tier_cluster(1, f"tier.url=file://{first.bucket}")
+    second.bucket = first.bucket
+    backup(second, "restore", tmp_path / "first", "--attach")
+    backup(second, "restore", tmp_path / "first", "--attach", "-t", "t", "--as", "twin")
+    newer = append(second, 100, 200)
+    backup(second, "create", tmp_path / "second", "--tier")
+    owned += [name for name, state in generations(second).items() if state == "current"]
+    second.end(1)
+
+    third = tier_cluster(3, *QUICK, f"tier.url=file://{first.bucket}")
+    backup(third, "restore", tmp_path / "second", "--attach")
+    for generation in owned:
+        third.call(f"tier adopt {generation} --yes")
+    third.call("topic delete t --yes")
+    wait_deleted(third, newer)
+    assert third.read("twin") == {n: value_of(n) for n in range(100)}
+    third.call("topic delete twin --yes")
+    wait_deleted(third, oldest)
+
+
+@pytest.mark.slow
 def test_a_forced_recovery_keeps_the_objects_of_lost_records(tier_cluster):
     cluster = tier_cluster(5, *QUICK, "shards=1")
     cluster.wait_voters([1, 2, 3, 4, 5])

@@ -43,18 +43,18 @@ static void set_ownership(enum tier_tenure tenure, uint64_t clock_ms)
     commit();
 }
 
-static void create(char id, uint8_t snapshot, char source)
+static void create(char id, const char *sources)
 {
     struct image_partition partition = {.n_replicas = 1,
                                         .replicas = {{(replica_id)id, 1}}};
-    const struct image_topic topic = {
+    struct image_topic topic = {
         .id = ID((uint8_t)id),
         .name = (char[]){id, '\0'},
         .n_partitions = 1,
-        .partitions = &partition,
-        .mirror = {.state = snapshot != 0 ? MIRROR_RESTORED : MIRROR_NONE,
-                   .link = ID(snapshot),
-                   .source_topic = ID((uint8_t)source)}};
+        .partitions = &partition};
+    for (; *sources != '\0'; sources++) {
+        tier_sources_add(&topic.tier_sources, &ID((uint8_t)*sources));
+    }
     record_put_topic(&batch, &topic);
     record_put_topic_tiered(&batch, &topic.id, true);
     commit();
@@ -66,7 +66,7 @@ static void begin(void)
     record_batch_begin(&batch);
     record_put_cluster(&batch, &ID(9));
     set_ownership(TIER_SHARED, 1000);
-    create('a', 0, 0);
+    create('a', "");
 }
 
 static void end(void)
@@ -147,19 +147,33 @@ static const char *folders_of(const char *name)
 
 START_TEST(test_rules__only_owned_folders_with_one_user)
 {
-    create('b', 1, 'x');
-    create('c', 1, 'y');
+    create('b', "x");
+    create('c', "y");
     ck_assert_str_eq(folders_of("b"), "2b ");
     set_ownership(TIER_ADOPTED, 1000);
     ck_assert_str_eq(folders_of("a"), "1a 2a ");
     ck_assert_str_eq(folders_of("b"), "1b 1x 2b ");
-    create('d', 1, 'x');
+    create('d', "x");
     ck_assert_str_eq(folders_of("b"), "1b 2b ");
-    create('e', 1, 'a');
+    create('e', "a");
     ck_assert_str_eq(folders_of("a"), "2a ");
     ck_assert_str_eq(folders_of("e"), "1e 2e ");
     ck_assert_str_eq(folders_of("c"), "1c 1y 2c ");
-    create('f', 2, 'z');
+    create('f', "z");
+    ck_assert_str_eq(folders_of("c"), "1c 1y 2c ");
+    create('g', "vwy"); /* its source was itself attached */
+    ck_assert_str_eq(folders_of("c"), "1c 2c ");
+    ck_assert_str_eq(folders_of("g"), "1g 1v 1w 2g ");
+}
+END_TEST
+
+START_TEST(test_rules__a_failback_does_not_forget_the_sources)
+{
+    create('b', "x");
+    create('c', "x");
+    record_put_mirror(&batch, &ID('b'),
+                      &(struct image_mirror){.state = MIRROR_FAILED_OVER});
+    set_ownership(TIER_ADOPTED, 1000);
     ck_assert_str_eq(folders_of("c"), "1c 2c ");
 }
 END_TEST
@@ -282,6 +296,7 @@ int main(void)
     tcase_add_loop_test(c, test_rules__objects, 0, COUNT(OBJECTS));
     tcase_add_test(c, test_rules__only_owned_folders_with_one_user);
     tcase_add_test(c, test_rules__a_fork_owns_nothing);
+    tcase_add_test(c, test_rules__a_failback_does_not_forget_the_sources);
     tcase_add_test(c, test_rules__a_purge_waits_again_after_an_adoption);
     tcase_add_test(c, test_rules__a_forced_recovery_is_remembered);
     tcase_add_test(c, test_inventory__repeated_and_foreign_keys);

@@ -147,7 +147,7 @@ static bool verify_tier(const struct directory *d,
         const struct backup_manifest_topic *topic = &m->topics[t];
         for (int32_t i = 0; i < topic->n_partitions; i++) {
             int64_t start = topic->partitions[i].start_offset;
-            if (!tier_objects_find_start(&v->tier, topic, i, &start)) {
+            if (!tier_objects_find_start(&v->tier, topic, i, &start, NULL)) {
                 return false;
             }
             bool readable =

@@ -154,7 +154,7 @@ static bool check_objects(struct restore *r, struct target_topic *t,
     int64_t needed =
         t->reached != NULL ? t->reached[partition] : p->start_offset;
     int64_t start = needed;
-    bool ok = tier_objects_find_start(&r->tier, &t->source, partition, &start);
+    bool ok = tier_objects_find_start(&r->tier, &t->source, partition, &start, &t->tier);
     if (start > needed) {
         p->start_offset = start;
         *complete = false;
@@ -172,6 +172,7 @@ static bool restore_check_tier(struct restore *r)
               (!tiered || restore_locate(r));
     bool complete = true;
     for (struct target_topic *t = r->topics; t < r->topics + r->n_topics; t++) {
+        t->tier.sources = (struct tier_sources){1, {t->source.topic_id}};
         for (int32_t i = 0;
              ok && !t->was_finished && i < t->source.n_partitions; i++) {
             ok = check_objects(r, t, i, &complete);

@@ -23,6 +23,7 @@ struct target_topic {
     /* By partition, the offset up to which earlier runs copied records. NULL
      * unless restore_locate has read it. */
     int64_t *reached;
+    struct found_sources tier;
     UT_hash_handle by_name, by_id; /* keyed by the name and id in `source` */
 };
 

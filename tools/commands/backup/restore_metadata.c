@@ -17,7 +17,9 @@ static struct restore_topics_request_topic describe_topic(
         .source_topic_id = s->topic_id,
         .partition_count = s->n_partitions,
         .replication_factor = s->replication_factor,
-        .n_configs = s->n_configs};
+        .n_configs = s->n_configs,
+        .n_tier_topic_ids = t->tier.sources.n,
+        .tier_topic_ids = arena_copy(arena, t->tier.sources.topics, sizeof t->tier.sources.topics)};
     out.configs = arena_array(arena, (size_t)s->n_configs, sizeof *out.configs);
     for (int32_t i = 0; i < s->n_configs; i++) {
         out.configs[i] = (struct restore_topics_request_config){
@@ -109,6 +111,15 @@ bool restore_check_attach(struct restore *r)
         return brokers_fail(&r->brokers, EXIT_REFUSED,
                             "The snapshot refers to no tiered objects. Restore "
                             "it without --attach.");
+    }
+    for (int32_t i = 0; i < r->n_topics; i++) {
+        if (r->topics[i].tier.too_many) {
+            return brokers_fail(&r->brokers, EXIT_REFUSED,
+                                "The history of topic %.*s has already been "
+                                "attached %d times in a row. Restore it "
+                                "without --attach.",
+                                STR_ARG(r->topics[i].name), TIER_SOURCES_MAX);
+        }
     }
     int16_t error = brokers_request(&r->brokers, WIRE_NULL_STR, &x);
     if (error == KAFKA_POLICY_VIOLATION) {

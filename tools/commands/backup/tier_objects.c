@@ -18,6 +18,7 @@ struct cursor {
     struct manifest_tier list;
     struct tier_entry entry; /* an object, or the page that was unreadable */
     char key[OBJECT_KEY_MAX];
+    struct found_sources *found; /* of the entries visited; may be NULL */
 };
 
 bool tier_objects_open(struct tier_objects *t, const struct cli *cli,
@@ -101,6 +102,10 @@ static void choose(struct cursor *c, const struct tier_entry *entries,
     }
     c->entry = *entries;
     tier_entry_key(entries, c->key);
+    if (c->found != NULL &&
+        !tier_sources_add(&c->found->sources, &entries->origin.topic)) {
+        c->found->too_many = true;
+    }
 }
 
 /* Moves from a page to its entry that has this offset. */
@@ -271,7 +276,7 @@ static enum object_status look_up(const struct cursor *c, struct folder *folder)
 
 bool tier_objects_find_start(struct tier_objects *t,
                              const struct backup_manifest_topic *topic,
-                             int32_t partition, int64_t *start)
+                             int32_t partition, int64_t *start, struct found_sources *found)
 {
     struct cursor c;
     struct folder folder = {0};
@@ -279,6 +284,7 @@ bool tier_objects_find_start(struct tier_objects *t,
     int64_t missing = 0;
     bool ok = true;
     cursor_init(&c, t, topic, partition);
+    c.found = found;
     for (int64_t at = first; ok && at < c.list.end; at = c.entry.end.v) {
         enum object_status status = seek(&c, at);
         status = status == OBJECT_OK ? look_up(&c, &folder) : status;

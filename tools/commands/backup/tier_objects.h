@@ -4,6 +4,7 @@
 #ifndef TOOLS_COMMANDS_BACKUP_TIER_OBJECTS_H
 #define TOOLS_COMMANDS_BACKUP_TIER_OBJECTS_H
 
+#include "metadata/tier/tier_sources.h"
 #include "tools/commands/backup/manifest.h"
 #include "tools/commands/backup/store/bucket.h"
 
@@ -18,6 +19,12 @@ struct tier_objects {
     /* The generations in which tier_objects_find_start has looked. */
     struct uuid *generations;
     int32_t n_generations;
+};
+
+/* The topics in whose folders a snapshot's topic has objects or pages. */
+struct found_sources {
+    struct tier_sources sources;
+    bool too_many;
 };
 
 /* Opens the store that --store tier.url or the manifest names, if any. It may
@@ -49,9 +56,10 @@ bool tier_objects_compare(struct tier_objects *t,
                           int32_t partition, int64_t offset, int64_t *end,
                           bool *differs);
 /* Advances `start` to the offset from which all objects of a partition exist,
- * and reports the missing offsets. Downloads no records. */
+ * and reports the missing offsets. Adds the objects' topics to `found`, unless it
+ * is NULL. Downloads no records. */
 bool tier_objects_find_start(struct tier_objects *t,
                              const struct backup_manifest_topic *topic,
-                             int32_t partition, int64_t *start);
+                             int32_t partition, int64_t *start, struct found_sources *found);
 
 #endif
