@@ -42,8 +42,9 @@ static void put_create(struct buffer *b, const struct metadata_new_topic *t)
     codec_put_i32(b, t->n_partitions);
     codec_put_i32(b, t->replication_factor);
     bool mirror = t->mirror.state != MIRROR_NONE;
-    codec_put_u8(
-        b, (t->internal ? CREATE_INTERNAL : 0) | (mirror ? CREATE_MIRROR : 0) | (t->tier_sources.n > 0 ? CREATE_SOURCES : 0));
+    codec_put_u8(b, (t->internal ? CREATE_INTERNAL : 0) |
+                        (mirror ? CREATE_MIRROR : 0) |
+                        (t->tier_sources.n > 0 ? CREATE_SOURCES : 0));
     if (mirror) {
         image_mirror_put(b, &t->mirror);
         codec_put_uuid(b, &t->replaces);
@@ -301,7 +302,8 @@ static void get_create(struct reader *r, struct metadata_new_topic *t)
     }
     t->replication_factor = (int16_t)factor;
     uint8_t flags = codec_get_u8(r);
-    r->bad = r->bad || flags > (CREATE_INTERNAL | CREATE_MIRROR | CREATE_SOURCES);
+    r->bad =
+        r->bad || flags > (CREATE_INTERNAL | CREATE_MIRROR | CREATE_SOURCES);
     t->internal = (flags & CREATE_INTERNAL) != 0;
     if ((flags & CREATE_MIRROR) != 0) {
         t->mirror = image_mirror_get(r);

@@ -7,7 +7,8 @@
 #include "partition/tier/tier_entry.h"
 
 #define INVENTORY_FOLDERS_MAX ((1 + TIER_SOURCES_MAX) * TIER_GENERATIONS_MAX)
-_Static_assert(INVENTORY_FOLDERS_MAX <= UINT8_MAX + 1, "an item stores its folder in a byte");
+_Static_assert(INVENTORY_FOLDERS_MAX <= UINT8_MAX + 1,
+               "an item stores its folder in a byte");
 /* Further keys wait until older ones have been deleted. */
 #define INVENTORY_ITEMS_MAX (1u << 20)
 

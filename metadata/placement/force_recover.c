@@ -136,11 +136,6 @@ static const struct group_replica *choose(const struct decide *d,
                                           struct metadata_topic_result *result)
 {
     const struct group_replica *chosen = n == 1 ? left : NULL;
-    if (n == 0) {
-        decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-                      "The partition has no surviving replica. Delete the "
-                      "topic and create it again.");
-    }
     for (int i = 0; i < n; i++) {
         node_id node = left[i].node;
         const struct image_broker *b = image_broker(d->image, node);
@@ -197,6 +192,16 @@ void decide_recover(struct decide *d, const struct image_topic *topic,
         return;
     }
     int n = image_survivors(d->image, &id, left);
+    if (n == 0) {
+        decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                      "The partition has no surviving replica. %s",
+                      topic->tiered
+                          ? "Deleting the topic also deletes its tiered "
+                            "records, so first copy them with `flotilla backup "
+                            "restore --topic NAME --as NEW`."
+                          : "Delete the topic and create it again.");
+        return;
+    }
     const struct group_replica *one = choose(d, left, n, move, result);
     if (one == NULL) {
         return;

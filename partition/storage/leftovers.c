@@ -68,6 +68,28 @@ static void save_aside(void *arg, const char *name)
     }
 }
 
+static void save_last_copy(struct partition *p, const char *name)
+{
+    struct sweep s = {.partition = p, .action = LEFTOVERS_SAVE};
+    rename_name(&s, name);
+    if (s.renamed > 0) {
+        log_warn("partition",
+                 "%s: renamed %s/%s to *" LEFTOVERS_SAVED
+                 ", because it may hold the last copy of a lost object's "
+                 "records. Move or delete it to free its space",
+                 p->name, p->dir, name);
+    }
+}
+
+void leftovers_save_segment(struct partition *p, const struct segment *segment)
+{
+    char path[LIMIT_PATH];
+    segment_file(path, "", segment, "log");
+    save_last_copy(p, path + 1);
+    segment_file(path, "", segment, "side");
+    save_last_copy(p, path + 1);
+}
+
 static void sweep_name(void *arg, const char *name)
 {
     struct sweep *s = arg;
@@ -89,6 +111,10 @@ static void sweep_name(void *arg, const char *name)
                 partition_segment_at(p, partition_segment_find(p, file.base));
             corruption_note(p, (struct corrupt_segment){.segment = file});
         }
+    } else if ((strcmp(suffix, "log") == 0 || strcmp(suffix, "side") == 0) &&
+               s->action == LEFTOVERS_DELETE &&
+               tier_is_last_copy(p, file.base, partition_local_start(p))) {
+        save_last_copy(p, name);
     } else if (spare || s->action == LEFTOVERS_DELETE) {
         unlink_name(p, name);
     } else {

@@ -32,6 +32,10 @@ MUST_USE enum err leftovers_sweep(struct partition *p,
 /* Implements group_ops.set_aside: renames the replica's files to .aside,
  * including those that the checkpoint names. */
 MUST_USE enum err leftovers_set_all_aside(void *sm);
+/* Renames the files of a segment that has left the log to .saved. If that
+ * fails, the next start does it. */
+struct segment;
+void leftovers_save_segment(struct partition *p, const struct segment *segment);
 /* Turns .aside files into .saved files. */
 void leftovers_keep(struct partition *p);
 /* Deletes the .aside files on a worker, once the replica has recovered its

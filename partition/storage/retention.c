@@ -569,7 +569,8 @@ void retention_remove(struct partition *p)
     closed_segments_drop(p, n);
     size_t n_removed = 0;
     for (size_t i = 0; i < n; i++) {
-        if (!recycle_offer(p, &gone[i])) {
+        if (tier_is_last_copy(p, gone[i].base, gone[i].end) ||
+            !recycle_offer(p, &gone[i])) {
             gone[n_removed++] = gone[i];
         }
     }

@@ -220,9 +220,12 @@ void segments_remove(struct partition *p, const struct segment *segments,
     }
     struct removal *r = mem_zalloc(sizeof *r + n * sizeof r->segments[0]);
     r->partition = p;
-    r->n = n;
     for (size_t i = 0; i < n; i++) {
-        r->segments[i] = segments[i];
+        if (tier_is_last_copy(p, segments[i].base, segments[i].end)) {
+            leftovers_save_segment(p, &segments[i]);
+        } else {
+            r->segments[r->n++] = segments[i];
+        }
         file_cache_forget(p->shard->files, p->number, segments[i].base.v);
     }
     segments_removal_begins(p);

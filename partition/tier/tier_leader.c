@@ -16,6 +16,10 @@
 #define PROPOSE_RETRY_MS 20
 #define BACKOFF_MIN_MS 100
 #define BACKOFF_MAX_MS 10000
+/* A disk can stay low for other reasons, so it hastens an upload only if that
+ * has reached this size or age. */
+#define LOW_DISK_UPLOAD_BYTES (1 << 20)
+#define LOW_DISK_UPLOAD_MS 60000
 
 struct tier_leader {
     struct partition *partition;
@@ -102,10 +106,14 @@ static bool upload_is_due(struct tier_leader *l)
     if (tier_list_foldable(partition_tier_list(p)) != NULL) {
         return true;
     }
+    uint64_t age_ms = env_now_ms(p->env) - l->pending_since_ms;
+    bool frees_space = tier_needs_space(p) &&
+                       (tier_pending_bytes(p) >= LOW_DISK_UPLOAD_BYTES ||
+                        age_ms >= LOW_DISK_UPLOAD_MS || keeps_compacted(p));
     return from.v < upload_limit(p).v &&
            (tier_pending_bytes(p) >= unflushed + o->object_bytes ||
-            env_now_ms(p->env) - l->pending_since_ms >= o->upload_interval_ms ||
-            tier_local_retention(p).v >
+            age_ms >= o->upload_interval_ms ||
+            tier_local_retention(p, frees_space).v >
                 (keeps_compacted(p) ? p->log_start.v : from.v));
 }
 
@@ -209,6 +217,9 @@ static void consider_upload(struct tier_leader *l)
 {
     struct partition *p = l->partition;
     uint64_t now = env_now_ms(p->env);
+    if (p->config.tier.frozen) {
+        l->backoff_ms = 0; /* no retry will clear the failure */
+    }
     if (l->upload != NULL || now < l->retry_at_ms ||
         partition_is_attaching(p) || wait_reason(p) != TIER_WAIT_NONE ||
         compaction_is_running(&p->compaction) ||
@@ -319,8 +330,8 @@ static void advance_local_start(struct tier_leader *l)
     if (!tier_store_works(p) || (l->backoff_ms > 0 && l->store_failed)) {
         return;
     }
-    kafka_offset start =
-        tier_earlier(tier_local_retention(p), partition_tiered_end(p));
+    kafka_offset start = tier_earlier(
+        tier_local_retention(p, tier_needs_space(p)), partition_tiered_end(p));
     if (start.v <= partition_local_start(p).v) {
         return;
     }

@@ -142,7 +142,7 @@ static kafka_offset checked_end(const struct tier_find *find)
 }
 
 /* After a failure, the next retention check tries again. A lost object that is
- * only partly local cannot be replaced, so a low disk gives up that part. */
+ * only partly local cannot be replaced, so a low disk sets that part aside. */
 static void object_checked(struct tier_find *find)
 {
     struct tier_loss *l = find->arg;

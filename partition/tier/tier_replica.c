@@ -27,6 +27,15 @@ void tier_note_local_gap(struct partition *p, kafka_offset from,
     }
 }
 
+bool tier_is_last_copy(const struct partition *p, kafka_offset base,
+                       kafka_offset end)
+{
+    struct tier_faults faults = p->tier.list.faults;
+    tier_faults_clip(&faults, base,
+                     tier_earlier(end, partition_local_start(p)));
+    return faults.count > 0;
+}
+
 kafka_offset tier_compacted_end(const struct partition *p)
 {
     const struct segment *closed = segments_closed(&p->segments);

@@ -30,6 +30,10 @@ static inline kafka_offset tier_later(kafka_offset a, kafka_offset b)
  * [from, end). Those that are in the store are read from there instead. */
 void tier_note_local_gap(struct partition *p, kafka_offset from,
                          kafka_offset end);
+/* Whether files with these offsets may hold the last copy of records: local
+ * retention has passed them, but their object is lost. */
+bool tier_is_last_copy(const struct partition *p, kafka_offset base,
+                       kafka_offset end);
 /* The end of this replica's last compacted segment, or 0. */
 kafka_offset tier_compacted_end(const struct partition *p);
 /* Fetches below this offset use the store. It is the local start, or the end of

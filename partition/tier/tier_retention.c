@@ -82,6 +82,9 @@ kafka_offset tier_total_retention(const struct partition *p,
             return start;
         }
     }
+    if (start.v < partition_tiered_end(p).v) {
+        return start; /* the end of a page; the next check continues there */
+    }
     /* Uploads that lag must not keep the rest of the log from expiring. */
     kafka_offset local =
         retention_start(p, p->config.retention_ms, p->config.retention_bytes);
@@ -102,10 +105,10 @@ bool tier_frees_space(struct partition *p)
            tier_needs_space(p);
 }
 
-kafka_offset tier_local_retention(struct partition *p)
+kafka_offset tier_local_retention(const struct partition *p, bool needs_space)
 {
     const struct tier_config *c = &p->config.tier;
-    if (tier_needs_space(p)) {
+    if (needs_space) {
         return p->high_watermark;
     }
     kafka_offset least = tier_intact_start(p);

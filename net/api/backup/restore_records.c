@@ -128,7 +128,8 @@ static enum kafka_error take_objects(
                 WIRE_STR("a cluster cannot attach its own objects");
             return KAFKA_POLICY_VIOLATION;
         }
-        if (!tier_sources_contain(&call->topic->tier_sources,
+        if (entries[i].end.v > in->log_start_offset &&
+            !tier_sources_contain(&call->topic->tier_sources,
                                   &entries[i].origin.topic)) {
             part->out->error_message = WIRE_STR(
                 "the topic was not created for these objects; delete it, and "

@@ -285,10 +285,33 @@ START_TEST(test_purge__follows_the_grace_period_and_the_delay)
 }
 END_TEST
 
+START_TEST(test_purge__lists_only_what_a_round_can_delete)
+{
+    enum { KEYS = 700 };
+    char prefix[OBJECT_KEY_MAX];
+    tier_topic_prefix(&first, &topic_id, prefix);
+    for (int i = 0; i < KEYS; i++) {
+        sim_bucket_put(world.bucket,
+                       arena_printf(&world.arena, "%s9/%d", prefix, i), "", 0);
+    }
+    world_delete_topic("t");
+    world.bucket->faults.latency_ms = 20;
+    WORLD_AWAIT(n_objects() < RECORDS);
+    uint64_t lists = world.bucket->n_requests[OBJECT_LIST];
+    WORLD_AWAIT(image_tier(image())->n_purges == 0);
+    ck_assert_uint_lt(world.bucket->n_requests[OBJECT_LIST] - lists, KEYS / 2);
+}
+END_TEST
+
+/* In the second run, the tier is frozen, and the last record is only local. */
 START_TEST(test_purge__a_low_disk_does_not_cost_the_history)
 {
     struct data_dirs *dirs = broker_data_dirs(world.brokers[0].broker);
     const struct partition *replica = leader();
+    if (_i == 1) {
+        world_set_topic("t", "remote.log.copy.disable", "true");
+        world_produce(0, 1, 1);
+    }
     world_set_cluster("topic.delete.grace.ms", "3600000");
     world_delete_topic("t");
     for (uint64_t mib = 800; !disk_space_runs_low(data_dir(dirs, 0)->space);
@@ -296,11 +319,11 @@ START_TEST(test_purge__a_low_disk_does_not_cost_the_history)
         sim_disk_capacity(world.brokers[0].node, mib << 20);
         world_run_ms(1000);
     }
-    expect_objects(0, RECORDS);
+    expect_objects(0, RECORDS + _i);
     ck_assert_int_eq(world_undelete_topic(topic_id, "u"), KAFKA_NONE);
-    ck_assert_int_eq(partition_local_start(replica).v, RECORDS);
+    ck_assert_int_eq(partition_local_start(replica).v, RECORDS + _i);
     ck_assert_int_eq(partition_log_start(replica).v, 0);
-    expect_objects(0, RECORDS);
+    expect_objects(0, RECORDS + _i);
 }
 END_TEST
 
@@ -398,7 +421,9 @@ int main(void)
     tcase_add_test(c, test_sweep__a_missing_object_is_uploaded_again);
     tcase_add_test(c, test_sweep__the_objects_of_a_lost_page_are_kept);
     tcase_add_test(c, test_purge__follows_the_grace_period_and_the_delay);
-    tcase_add_test(c, test_purge__a_low_disk_does_not_cost_the_history);
+    tcase_add_loop_test(c, test_purge__a_low_disk_does_not_cost_the_history, 0,
+                        2);
+    tcase_add_test(c, test_purge__lists_only_what_a_round_can_delete);
     tcase_add_test(c,
                    test_owner__restored_disks_delete_nothing_until_they_adopt);
     tcase_add_test(c, test_owner__a_running_copy_prevents_purge_and_adoption);

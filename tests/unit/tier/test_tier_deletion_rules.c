@@ -47,11 +47,10 @@ static void create(char id, const char *sources)
 {
     struct image_partition partition = {.n_replicas = 1,
                                         .replicas = {{(replica_id)id, 1}}};
-    struct image_topic topic = {
-        .id = ID((uint8_t)id),
-        .name = (char[]){id, '\0'},
-        .n_partitions = 1,
-        .partitions = &partition};
+    struct image_topic topic = {.id = ID((uint8_t)id),
+                                .name = (char[]){id, '\0'},
+                                .n_partitions = 1,
+                                .partitions = &partition};
     for (; *sources != '\0'; sources++) {
         tier_sources_add(&topic.tier_sources, &ID((uint8_t)*sources));
     }

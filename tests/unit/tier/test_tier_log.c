@@ -581,9 +581,24 @@ START_TEST(test_faults__an_older_one_does_not_pause_local_retention)
 END_TEST
 
 /* ---- retention ----------------------------------------------------------- */
+static void call_expect_file(struct env *env, void *path)
+{
+    struct env_file *file;
+    ck_assert_int_eq(env_file_open(env, path, ENV_FILE_READ, &file), ERR_OK);
+    env_file_close(file);
+}
+
+static bool has_flushed_the_local_start(void *arg)
+{
+    const struct node *n = arg;
+    return flush_local_start(&n->p->flush).v == producer.value;
+}
+
+/* A low disk makes it a .saved file. In the second run, the power fails before
+ * that name is durable. */
 START_TEST(test_retention__keeps_the_local_part_of_a_lost_object)
 {
-    char key[OBJECT_KEY_MAX];
+    char key[OBJECT_KEY_MAX], path[LIMIT_PATH];
     begin(50000, 100);
     while (object_at(status().local_start).base.v == status().local_start.v) {
         produce(20);
@@ -594,9 +609,18 @@ START_TEST(test_retention__keeps_the_local_part_of_a_lost_object)
     produce(50);
     replace_leader();
     ck_assert_int_eq(status().local_start.v, start.v);
+    struct segment first = partition_segment_at(nodes[0].p, 0);
+    segment_file(path, nodes[0].p->dir, &first, "log.saved");
     disk_is_tight = true;
+    ck_assert(
+        sim_run_while_not(sim, has_flushed_the_local_start, nodes, 60 * SIM_S));
+    if (_i == 1) {
+        restart_all();
+    }
     rest();
     check_local_size(0);
+    sim_node_call(nodes[0].sim_node, 0, call_expect_file, path);
+    ck_assert_uint_eq(segment_files(nodes), 1);
 }
 END_TEST
 
@@ -700,6 +724,70 @@ START_TEST(test_retention__a_tight_disk_waits_for_a_working_store)
     rest();
     check_local_size(0);
     check_all();
+}
+END_TEST
+
+START_TEST(test_retention__a_tight_disk_does_not_upload_each_flush)
+{
+    prepare(0, -1);
+    tier_options.object_bytes = 64 << 20;
+    tier_options.upload_interval_ms = 900000;
+    disk_is_tight = true;
+    world_start();
+    for (int i = 1; i <= 100; i++) {
+        ck_assert(produce_until(i, 10));
+        sim_run_for(sim, SIM_S);
+    }
+    sim_run_for(sim, 100 * SIM_S);
+    ck_assert_uint_le(status().remote_objects, 3);
+    check_local_size(0);
+}
+END_TEST
+
+START_TEST(test_retention__a_frozen_tier_forgets_a_failed_upload)
+{
+    begin(-1, 100);
+    bucket->faults.fail_percent = 100;
+    produce(10);
+    config.tier.frozen = true;
+    configure();
+    bucket->faults.fail_percent = 0;
+    disk_is_tight = true;
+    rest();
+    ck_assert_int_eq(status().local_start.v, status().tiered_end.v);
+    ck_assert_ptr_null(status().error);
+}
+END_TEST
+
+static void produce_on_day(int64_t day, int batches)
+{
+    for (int i = 0; i < N; i++) {
+        sim_node_set_wall_offset_ms(nodes[i].sim_node, day * 86400000);
+    }
+    produce(batches);
+}
+
+/* A deleted record makes the first page look recent, although all its other
+ * records have expired. So have the local ones, but not those in between. */
+START_TEST(test_retention__stops_at_the_first_unexpired_object)
+{
+    prepare(0, 50000);
+    config.producer_id_expiration_ms = INT32_MAX;
+    config.timestamp_type = TIMESTAMP_APPEND;
+    world_start();
+    produce_on_day(2, 1);
+    struct partition_delete_records req = {.before = {producer.value},
+                                           .cb = deleted};
+    produce_on_day(0, 100);
+    int64_t recent = producer.value;
+    produce_on_day(2, 10);
+    produce_on_day(0, 100);
+    produce_on_day(2, 0);
+    sim_node_call(leader()->sim_node, 0, call_delete, &req);
+    rest();
+    config.retention_ms = 86400000;
+    configure();
+    ck_assert_int_eq(log_start(), recent);
 }
 END_TEST
 
@@ -849,7 +937,8 @@ START_TEST(test_settings__the_leader_is_deleted_while_it_polls_the_replicas)
 {
     begin_with_compacted_followers(175);
     struct node *old = leader();
-    sim_node_pause(nodes[(old->id + 1) % N].sim_node, sim_now_ns(sim) + 10 * SIM_S);
+    sim_node_pause(nodes[(old->id + 1) % N].sim_node,
+                   sim_now_ns(sim) + 10 * SIM_S);
     store_works = true;
     sim_node_call(old->sim_node, 0, call_configure, old);
     ck_assert(sim_run_while_not(sim, has_two_objects, NULL, 5 * SIM_S));
@@ -1036,7 +1125,6 @@ int main(void)
     tcase_add_loop_test(
         tc, test_salvage__dropped_records_are_read_from_the_store, 0, 2);
     tcase_add_test(tc, test_upload__a_new_leader_finds_a_lost_object_again);
-    tcase_add_test(tc, test_retention__keeps_the_local_part_of_a_lost_object);
     tcase_add_loop_test(tc, test_settings__the_uploader_has_never_compacted, 0,
                         4);
     tcase_add_loop_test(
@@ -1051,12 +1139,13 @@ int main(void)
                    test_faults__an_older_one_does_not_pause_local_retention);
     tcase_add_test(
         tc, test_settings__a_lost_object_in_a_page_with_compacted_records);
-    suite_add_tcase(suite, tc);
-    tc = tcase_create("new");
-    tcase_set_timeout(tc, 300);
-    tcase_add_checked_fixture(tc, NULL, teardown);
     tcase_add_loop_test(
         tc, test_salvage__records_dropped_from_a_compacted_segment, 0, 4);
+    tcase_add_loop_test(
+        tc, test_retention__keeps_the_local_part_of_a_lost_object, 0, 2);
+    tcase_add_test(tc, test_retention__a_tight_disk_does_not_upload_each_flush);
+    tcase_add_test(tc, test_retention__a_frozen_tier_forgets_a_failed_upload);
+    tcase_add_test(tc, test_retention__stops_at_the_first_unexpired_object);
     tcase_add_test(tc, test_transfer__a_cancelled_one_frees_a_low_disk);
     tcase_add_test(
         tc, test_settings__the_leader_is_deleted_while_it_polls_the_replicas);

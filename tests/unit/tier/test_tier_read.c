@@ -272,6 +272,21 @@ START_TEST(test_fetch__a_slow_consumer_keeps_its_unread_chunks)
 }
 END_TEST
 
+START_TEST(test_fetch__returns_many_remote_partitions_at_once)
+{
+    struct fetch_request_partition parts[MANY];
+    int delivered = 0;
+    begin_with_many_partitions(parts);
+    (void)fetch_many(parts, MANY, 500);
+    world_run_ms(300);
+    const struct fetch_response_partition *a = fetch_many(parts, MANY, 500);
+    for (int i = 0; i < MANY; i++) {
+        delivered += (int)advance(&a[i], 0);
+    }
+    ck_assert_int_ge(delivered, MANY / 4); /* the caches hold about half */
+}
+END_TEST
+
 START_TEST(test_fetch__an_abandoned_reader_delays_others_briefly)
 {
     struct fetch_request_partition parts[MANY];
@@ -446,8 +461,11 @@ START_TEST(test_committed__needs_only_the_footer_of_its_object)
         part.partition_max_bytes = 1;
         world.bucket->faults.latency_ms = 100;
         int64_t start = now_ms();
+        uint64_t gets = n_gets();
         const struct fetch_response_partition *a = fetch_many(&part, 1, 0);
-        ck_assert_int_lt(now_ms() - start, 300); /* at most two GETs */
+        ck_assert_int_lt(now_ms() - start, 300);
+        /* A footer and a chunk, and at most five blocks of read-ahead. */
+        ck_assert_uint_le(n_gets() - gets, 7);
         ck_assert_int_eq(a->n_aborted_transactions, i % 2 == 0);
         ck_assert(i % 2 == 1 ||
                   a->aborted_transactions->first_offset == part.fetch_offset);
@@ -744,6 +762,7 @@ int main(void)
                    test_fetch__continues_after_offsets_that_compaction_removed);
     tcase_add_test(tc, test_committed__needs_only_the_footer_of_its_object);
     tcase_add_test(tc, test_committed__an_abort_spans_both_tiers);
+    tcase_add_test(tc, test_fetch__returns_many_remote_partitions_at_once);
     tcase_add_test(tc, test_offsets__are_the_same_before_and_after_tiering);
     tcase_add_test(tc, test_lag__is_estimated_without_the_store);
     tcase_add_test(

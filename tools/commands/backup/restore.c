@@ -154,7 +154,8 @@ static bool check_objects(struct restore *r, struct target_topic *t,
     int64_t needed =
         t->reached != NULL ? t->reached[partition] : p->start_offset;
     int64_t start = needed;
-    bool ok = tier_objects_find_start(&r->tier, &t->source, partition, &start, &t->tier);
+    bool ok = tier_objects_find_start(&r->tier, &t->source, partition, &start,
+                                      &t->tier);
     if (start > needed) {
         p->start_offset = start;
         *complete = false;

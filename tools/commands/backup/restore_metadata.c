@@ -19,7 +19,8 @@ static struct restore_topics_request_topic describe_topic(
         .replication_factor = s->replication_factor,
         .n_configs = s->n_configs,
         .n_tier_topic_ids = t->tier.sources.n,
-        .tier_topic_ids = arena_copy(arena, t->tier.sources.topics, sizeof t->tier.sources.topics)};
+        .tier_topic_ids = arena_copy(arena, t->tier.sources.topics,
+                                     sizeof t->tier.sources.topics)};
     out.configs = arena_array(arena, (size_t)s->n_configs, sizeof *out.configs);
     for (int32_t i = 0; i < s->n_configs; i++) {
         out.configs[i] = (struct restore_topics_request_config){

@@ -276,7 +276,8 @@ static enum object_status look_up(const struct cursor *c, struct folder *folder)
 
 bool tier_objects_find_start(struct tier_objects *t,
                              const struct backup_manifest_topic *topic,
-                             int32_t partition, int64_t *start, struct found_sources *found)
+                             int32_t partition, int64_t *start,
+                             struct found_sources *found)
 {
     struct cursor c;
     struct folder folder = {0};

@@ -56,10 +56,11 @@ bool tier_objects_compare(struct tier_objects *t,
                           int32_t partition, int64_t offset, int64_t *end,
                           bool *differs);
 /* Advances `start` to the offset from which all objects of a partition exist,
- * and reports the missing offsets. Adds the objects' topics to `found`, unless it
- * is NULL. Downloads no records. */
+ * and reports the missing offsets. Adds the objects' topics to `found`, unless
+ * it is NULL. Downloads no records. */
 bool tier_objects_find_start(struct tier_objects *t,
                              const struct backup_manifest_topic *topic,
-                             int32_t partition, int64_t *start, struct found_sources *found);
+                             int32_t partition, int64_t *start,
+                             struct found_sources *found);
 
 #endif
