@@ -164,6 +164,7 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
                            const uint8_t *blob, uint32_t blob_size)
 {
     struct metadata *m = sm;
+    log_index before = m->applied;
     (void)term;
     m->applied = settled;
     heartbeat_soon(m);
@@ -183,6 +184,10 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
         e = snapshot_read(m->env, m->options.dir, &m->snapshot, load_batch, m);
     }
     m->snapshot_before = m->snapshot;
+    if (err_is_shortage(e)) { /* the caller retries or reports it */
+        m->applied = before;
+        return e;
+    }
     if (e == ERR_UNSUPPORTED) {
         metadata_refuse(m, "the metadata in %s %s", m->options.dir,
                         not_applied(e));
@@ -191,9 +196,7 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
         log_error("metadata",
                   "cannot load the metadata snapshot: %s index=%llu",
                   err_text(e), (unsigned long long)m->snapshot.index.v);
-        /* what a newer release wrote is not lost, nor what could not be opened
-         * for want of descriptors: nothing is begun anew */
-        if (e == ERR_UNSUPPORTED || err_is_shortage(e)) {
+        if (e == ERR_UNSUPPORTED) { /* a newer release's data is not lost */
             return e;
         }
         /* The image lacks these entries, so it must not count as current. */

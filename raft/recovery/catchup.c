@@ -17,6 +17,7 @@
 #include "base/log/log.h"
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
+#include "raft/recovery/unusable.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/log/wal_format.h"
 
@@ -901,18 +902,33 @@ void catchup_settle_failed(struct group *g, struct settle_job *job)
         transfer_end(g->catchup.transfer, err_text(job->status));
 }
 
-/* The state machine closes what it can do without before it says that there was
- * no descriptor; so a few tries are enough unless all others want them too. */
-#define RESTORE_TRIES 100
-
-static enum err restore_received(struct group *g)
+enum err catchup_load(struct group *g)
 {
     enum err e = ERR_NO_FILES;
+    char topic[UUID_TEXT_SIZE];
 
-    for (int i = 0; i < RESTORE_TRIES && err_is_shortage(e); i++)
+    /* A state machine closes its unused files when it lacks a descriptor. */
+    for (int i = 0; i < 2 && err_is_shortage(e); i++)
         e = g->ops->restore(g->sm, (log_index){g->settled},
                             (raft_term_t){g->settled_term}, g->blob,
                             g->blob_size);
+    if (e == ERR_OK)
+        return e;
+    uuid_format(&g->creation.id.topic, topic);
+    if (err_is_shortage(e)) {
+        if (!g->proof.loading)
+            log_warn("catchup",
+                     "cannot load the received state, will retry: %s topic=%s "
+                     "partition=%d",
+                     err_text(e), topic, g->creation.id.partition);
+    } else if (g->disk == NULL) {
+        env_fatal(
+            g->host->env,
+            "the state received for topic %s partition %d cannot be used: %s",
+            topic, g->creation.id.partition, err_text(e));
+    } else {
+        raft_disk_fail(g->disk, e);
+    }
     return e;
 }
 
@@ -937,18 +953,10 @@ void catchup_switch(struct group *g, struct settle_job *job)
     ops_of(t)->receive_end(g->sm, true);
     transfer_say(t, "completed", "the replica now uses the received state");
     transfer_free(t);
-    enum err e = restore_received(g);
-    if (e != ERR_OK && g->disk == NULL) {
-        char topic[UUID_TEXT_SIZE];
-
-        uuid_format(&g->creation.id.topic, topic);
-        env_fatal(
-            g->host->env,
-            "the state received for topic %s partition %d cannot be used: %s",
-            topic, g->creation.id.partition, err_text(e));
-    }
-    if (e != ERR_OK) {
-        raft_disk_fail(g->disk, e);
+    enum err e = catchup_load(g);
+    if (err_is_shortage(e)) {
+        unusable_await_load(g);
+    } else if (e != ERR_OK) {
         group_shelve(g);
         return;
     }

@@ -35,6 +35,7 @@ struct group_proof {
     bool asking;
     bool unusable;    /* its files are: see unusable.h */
     bool replaceable; /* and another replica has what they held */
+    bool loading;     /* they are intact, but could not be opened yet */
     bool has_tail;    /* the WAL may have entries after a hole */
     uint64_t term, index;
     uint64_t own_term; /* when the group was found */

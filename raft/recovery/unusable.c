@@ -9,8 +9,19 @@
 #include "raft/group/group_impl.h"
 #include "raft/recovery/proof.h"
 
+void unusable_await_load(struct group *g)
+{
+    g->proof.unusable = g->proof.loading = true;
+}
+
 void unusable_tick(struct group *g)
 {
+    if (g->proof.loading) {
+        ASSERT(g->proof.unusable && g->applied == g->settled);
+        if (!raft_disk_is_dead(g->disk) && catchup_load(g) == ERR_OK)
+            group_files_rebuilt(g);
+        return;
+    }
     if (!g->proof.replaceable || g->run >= RUN_NOW)
         return;
     ASSERT(g->proof.unusable && g->applied == g->settled);
@@ -32,7 +43,7 @@ void unusable_tick(struct group *g)
 void group_files_rebuilt(struct group *g)
 {
     proof_cancel(g);
-    g->proof.unusable = g->proof.replaceable = false;
+    g->proof.unusable = g->proof.replaceable = g->proof.loading = false;
 }
 
 bool group_log_is_intact(const struct group *g)

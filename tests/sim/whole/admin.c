@@ -1145,9 +1145,6 @@ static void check_path(void *arg, const char *path, uint64_t size)
     struct admin *a = arg;
     char id[UUID_TEXT_SIZE];
     (void)size;
-    if (strstr(path, ".saved/") != NULL) {
-        return; /* only the operator deletes a saved copy of a replica */
-    }
     for (size_t i = 0; i < a->n_ids; i++) {
         uuid_format(&a->ids[i].id, id);
         if (a->ids[i].dead && strstr(path, id) != NULL) {

@@ -646,6 +646,20 @@ struct txn_fetch {
     int part;
 };
 
+static void fetch(struct txn_reader *r, int part, int leader);
+
+/* A tiered fetch may return only one tiny chunk, so the reader could not reach
+ * the end in time if it paused between fetches. */
+static void catch_up(struct txn_reader *r, int part, int64_t end)
+{
+    const struct world *w = r->client.world;
+    int leader = r->client.parts[part_of(TXN_TOPIC, part)].leader;
+    if (w->tier != NULL && w->phase != PHASE_CHAOS && leader >= 0 &&
+        r->reading.position[part] < end) {
+        fetch(r, part, leader);
+    }
+}
+
 static void fetched(void *arg, const struct answer *a)
 {
     struct txn_fetch *f = arg;
@@ -660,6 +674,9 @@ static void fetched(void *arg, const struct answer *a)
             &in->responses[0].partitions[0];
         if (p->error_code == KAFKA_NONE) {
             read_all(r, f->part, p);
+            if (p->records.n > 0) {
+                catch_up(r, f->part, p->last_stable_offset);
+            }
             if (r->reading.position[f->part] == p->high_watermark &&
                 p->last_stable_offset == p->high_watermark) {
                 r->end_ns[f->part] = a->asked_ns;

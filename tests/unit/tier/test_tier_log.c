@@ -5,6 +5,7 @@
 #include "partition/repair/catchup.h"
 #include "partition/tier/read/tier_find.h"
 #include "partition/tier/tier_object.h"
+#include "raft/group/group_impl.h"
 #include "raft/recovery/catchup.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/unit/support/cluster_world.h"
@@ -225,6 +226,18 @@ static bool has_received_segments(void *arg)
     return n->p != NULL && partition_received_bytes(n->p) > 500000;
 }
 
+/* Returns a follower that has received a part of a transfer. */
+static struct node *start_transfer(void)
+{
+    struct node *away = &nodes[(leader()->id + 1) % N];
+    crash(away, SIM_KILL);
+    producer.size = 9000;
+    produce(400);
+    sim_node_restart(away->sim_node);
+    ck_assert(sim_run_while_not(sim, has_received_segments, away, 60 * SIM_S));
+    return away;
+}
+
 static void call_run_out_of_space(struct env *env, void *arg)
 {
     struct node *n = arg;
@@ -249,13 +262,8 @@ static size_t segment_files(const struct node *n)
 START_TEST(test_transfer__a_cancelled_one_frees_a_low_disk)
 {
     begin(-1, 50);
-    struct node *away = &nodes[(leader()->id + 1) % N];
-    size_t own = segment_files(away);
-    crash(away, SIM_KILL);
-    producer.size = 9000;
-    produce(400);
-    sim_node_restart(away->sim_node);
-    ck_assert(sim_run_while_not(sim, has_received_segments, away, 60 * SIM_S));
+    size_t own = segment_files(leader());
+    struct node *away = start_transfer();
     ck_assert_uint_gt(segment_files(away), own);
     sim_disk_capacity(away->sim_node, 1 << 30);
     sim_node_call(away->sim_node, 0, call_run_out_of_space, away);
@@ -265,6 +273,41 @@ START_TEST(test_transfer__a_cancelled_one_frees_a_low_disk)
     sim_run_for(sim, 120 * SIM_S);
     ck_assert_uint_eq(segment_files(away), own);
     read_replica(away, 0);
+}
+END_TEST
+
+static const struct group_ops *real_ops;
+
+static enum err restore_without_descriptors(void *sm, log_index settled,
+                                            raft_term_t term,
+                                            const uint8_t *blob, uint32_t size)
+{
+    struct partition *p = sm;
+    p->group->ops = real_ops;
+    sim_disk_short_files(nodes[p->replica - 1].sim_node, 1);
+    return real_ops->restore(sm, settled, term, blob, size);
+}
+
+static bool is_usable(void *arg)
+{
+    return !partition_is_unusable(((struct node *)arg)->p);
+}
+
+START_TEST(test_transfer__waits_for_descriptors_to_load_its_files)
+{
+    begin(-1, 50);
+    struct node *away = start_transfer();
+    struct group_ops ops = *(real_ops = away->p->group->ops);
+    ops.restore = restore_without_descriptors;
+    away->p->group->ops = &ops;
+    produce(10);
+    ck_assert(sim_node_up(away->sim_node) && partition_is_unusable(away->p));
+    uint64_t settled = away->p->group->settled;
+    sim_disk_short_files(away->sim_node, 0);
+    ck_assert(sim_run_while_not(sim, is_usable, away, SIM_S));
+    ck_assert_uint_ge(away->p->group->settled, settled);
+    rest();
+    check_all();
 }
 END_TEST
 
@@ -1146,6 +1189,7 @@ int main(void)
     tcase_add_test(tc, test_retention__a_tight_disk_does_not_upload_each_flush);
     tcase_add_test(tc, test_retention__a_frozen_tier_forgets_a_failed_upload);
     tcase_add_test(tc, test_retention__stops_at_the_first_unexpired_object);
+    tcase_add_test(tc, test_transfer__waits_for_descriptors_to_load_its_files);
     tcase_add_test(tc, test_transfer__a_cancelled_one_frees_a_low_disk);
     tcase_add_test(
         tc, test_settings__the_leader_is_deleted_while_it_polls_the_replicas);
