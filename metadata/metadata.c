@@ -164,7 +164,8 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
                            const uint8_t *blob, uint32_t blob_size)
 {
     struct metadata *m = sm;
-    log_index before = m->applied;
+    log_index applied = m->applied;
+    struct snapshot_ref loaded = m->snapshot;
     (void)term;
     m->applied = settled;
     heartbeat_soon(m);
@@ -183,11 +184,12 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
     if (e == ERR_OK) {
         e = snapshot_read(m->env, m->options.dir, &m->snapshot, load_batch, m);
     }
-    m->snapshot_before = m->snapshot;
     if (err_is_shortage(e)) { /* the caller retries or reports it */
-        m->applied = before;
+        m->applied = applied;
+        m->snapshot = loaded;
         return e;
     }
+    m->snapshot_before = m->snapshot;
     if (e == ERR_UNSUPPORTED) {
         metadata_refuse(m, "the metadata in %s %s", m->options.dir,
                         not_applied(e));

@@ -772,9 +772,12 @@ enum err data_dirs_open(struct env *env, const struct broker_config *c,
     }
     for (int i = 0; i < dirs->n; i++) {
         struct data_dir *dir = &dirs->all[i];
-        dir->space = atomic_load(&dir->failed)
-                         ? NULL
-                         : disk_space_new(env, dir->path, n_shards);
+        if (!atomic_load(&dir->failed)) {
+            /* A kill may have interrupted the creation of a replica's folder.
+             */
+            (void)!env_dir_sync(env, dir->partitions);
+            dir->space = disk_space_new(env, dir->path, n_shards);
+        }
     }
     return ERR_OK;
 }

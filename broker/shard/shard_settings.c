@@ -106,9 +106,7 @@ static void set_tier(struct broker_shard *s, const struct image_topic *t,
     const struct identity *own = &s->broker->identity;
     c->tier = (struct tier_config){
         .enabled = t->tiered,
-        /* A deleted topic must be able to leave a low disk. */
         .frozen =
-            !topic_is_deleted(t) &&
             strcmp(effective(s, t, "remote.log.copy.disable"), "true") == 0,
         .version = t->tier_version,
         .local_retention_ms = effective_int(s, t, "local.retention.ms"),

@@ -294,8 +294,10 @@ static void output_gap(struct compact_output *o)
 static void output_skip(struct compact_output *o, const struct side_entry *e)
 {
     uint64_t gone = o->gap.gone + (e->gone > 0 ? e->gone : 1);
+    bool dropped = e->dropped || (o->gap.gone > 0 && o->gap.dropped);
     o->gap = (struct side_entry){
         .type = ENTRY_NOOP,
+        .dropped = dropped,
         .gone = gone,
         .index = e->index,
         .term = e->term,

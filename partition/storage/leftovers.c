@@ -6,6 +6,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/partition_impl.h"
+#include "partition/storage/stranded.h"
 #include "raft/recovery/unusable.h"
 
 #define ASIDE ".aside"
@@ -90,6 +91,15 @@ void leftovers_save_segment(struct partition *p, const struct segment *segment)
     save_last_copy(p, path + 1);
 }
 
+/* The listing has a segment's .log file before its index. */
+static bool is_last_copy(const struct partition *p, const struct segment *file,
+                         const char *suffix)
+{
+    return (strcmp(suffix, "log") == 0 || strcmp(suffix, "side") == 0) &&
+           partition_tier_list(p)->faults.count > 0 &&
+           tier_is_last_copy(p, file->base, stranded_segment_end(p, file));
+}
+
 static void sweep_name(void *arg, const char *name)
 {
     struct sweep *s = arg;
@@ -111,9 +121,7 @@ static void sweep_name(void *arg, const char *name)
                 partition_segment_at(p, partition_segment_find(p, file.base));
             corruption_note(p, (struct corrupt_segment){.segment = file});
         }
-    } else if ((strcmp(suffix, "log") == 0 || strcmp(suffix, "side") == 0) &&
-               s->action == LEFTOVERS_DELETE &&
-               tier_is_last_copy(p, file.base, partition_local_start(p))) {
+    } else if (!s->all && is_last_copy(p, &file, suffix)) {
         save_last_copy(p, name);
     } else if (spare || s->action == LEFTOVERS_DELETE) {
         unlink_name(p, name);

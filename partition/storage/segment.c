@@ -467,6 +467,9 @@ enum err segment_view_open(struct segment_view *v, bool need_log)
     enum err status = ERR_OK;
     int flags = ENV_FILE_READ | ENV_FILE_WRITE;
     char path[LIMIT_PATH];
+    if (v->premature) {
+        return ERR_NO_FILES;
+    }
     if (v->side.file == NULL) {
         segment_file(path, v->dir, &v->segment, "side");
         status = env_file_open(v->env, path, flags, &v->side.file);
@@ -732,7 +735,7 @@ static enum err plan_make(struct segment_view *v, uint64_t slot,
     uint32_t n_others = 0;
     while (plan->n < READ_BATCHES && n_others < READ_OTHER_ENTRIES) {
         status = side_cursor_next(v, &c, &e);
-        if (status != ERR_OK) {
+        if (status != ERR_OK || (e.dropped && plan->n > 0)) {
             break;
         }
         if (e.type != ENTRY_DATA) {

@@ -160,6 +160,8 @@ struct segment_view {
     struct file_use log, side; /* opened here when they are not */
     bool past_cache;           /* log is opened for direct I/O */
     uint32_t era;              /* private to partition.c; 0: not taken */
+    /* The segment list was not loaded, so this may be the wrong segment. */
+    bool premature;
 };
 /* Are these e->size bytes the batch that the entry names, unharmed? */
 bool segment_batch_is(const uint8_t *batch, const struct side_entry *e);

@@ -76,6 +76,7 @@ static void view_take(struct partition *p, size_t i, bool past_cache,
     view->segment = partition_segment_at(p, i);
     view->era = p->segments.era;
     view->past_cache = past_cache;
+    view->premature = flush_awaits_load(&p->flush);
     p->segments.views++;
     struct file_key key = {p->number, view->segment.base.v,
                            past_cache ? FILE_LOG_DIRECT : FILE_LOG,

@@ -412,6 +412,7 @@ static enum err load(struct partition *p)
         p->flush.salvage = SALVAGE_EXACT;
     }
     p->flush.unusable = status != ERR_OK;
+    p->flush.awaits_load = err_is_shortage(status);
     p->flush.state.stable = partition_last_stable(p);
     return status;
 }

@@ -25,6 +25,7 @@ struct segment_flush {
     bool snapshot_wanted; /* the next flush writes a snapshot */
     bool
         unusable; /* the files could not be loaded (raft/recovery/unusable.h) */
+    bool awaits_load; /* and only descriptors or space were lacking */
     /* The salvage mode for the first load, or the mode of the last failed
      * load. */
     enum salvage_mode salvage;
@@ -38,6 +39,11 @@ static inline void flush_init(struct segment_flush *f, enum salvage_mode mode)
 static inline bool flush_is_unusable(const struct segment_flush *f)
 {
     return f->unusable;
+}
+
+static inline bool flush_awaits_load(const struct segment_flush *f)
+{
+    return f->unusable && f->awaits_load;
 }
 
 static inline enum salvage_mode flush_salvage_tried(

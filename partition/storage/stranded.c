@@ -62,6 +62,16 @@ kafka_offset stranded_end(const struct partition *p)
     return s.end.v > p->end.v ? s.end : (kafka_offset){0};
 }
 
+kafka_offset stranded_segment_end(const struct partition *p,
+                                  const struct segment *segment)
+{
+    char path[LIMIT_PATH];
+    struct side_entry last = {0};
+    segment_file(path, p->dir, segment, "side");
+    bool known = read_last_entry(p->env, path, &last) == ERR_OK;
+    return (kafka_offset){known ? side_last_offset(&last).v + 1 : INT64_MAX};
+}
+
 /* Copies bytes [start, end) of `from`, resuming after the bytes that `to`
  * already has. */
 static enum err copy_range(struct env_file *from, uint64_t start, uint64_t end,

@@ -9,6 +9,11 @@
 /* The end offset of the stranded records, or 0 if there are none beyond the end
  * of the log. */
 kafka_offset stranded_end(const struct partition *p);
+/* The end offset of a segment that the log does not have, by its index. If that
+ * is unreadable, the result is INT64_MAX. */
+struct segment;
+kafka_offset stranded_segment_end(const struct partition *p,
+                                  const struct segment *segment);
 /* Copies the stranded records of the active segment, which the next flush
  * overwrites, to a .saved file. Later segments are leftovers (leftovers.h). */
 MUST_USE enum err stranded_save(const struct partition *p);

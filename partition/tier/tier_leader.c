@@ -67,11 +67,20 @@ bool tier_store_works(const struct partition *p)
            (o->store_works == NULL || atomic_load(o->store_works));
 }
 
-static enum tier_wait wait_reason(const struct partition *p)
+/* A deleted topic is not purged early, so it must be able to leave a low disk.
+ */
+static bool is_frozen(const struct tier_leader *l)
 {
+    struct partition *p = l->partition;
+    return p->config.tier.frozen && !(p->config.deleted && tier_needs_space(p));
+}
+
+static enum tier_wait wait_reason(const struct tier_leader *l)
+{
+    const struct partition *p = l->partition;
     const struct tier_config *c = &p->config.tier;
     const struct tier_list *list = partition_tier_list(p);
-    if (c->frozen) {
+    if (is_frozen(l)) {
         return TIER_WAIT_FROZEN;
     }
     if (!tier_store_works(p)) {
@@ -217,11 +226,11 @@ static void consider_upload(struct tier_leader *l)
 {
     struct partition *p = l->partition;
     uint64_t now = env_now_ms(p->env);
-    if (p->config.tier.frozen) {
+    if (is_frozen(l)) {
         l->backoff_ms = 0; /* no retry will clear the failure */
     }
     if (l->upload != NULL || now < l->retry_at_ms ||
-        partition_is_attaching(p) || wait_reason(p) != TIER_WAIT_NONE ||
+        partition_is_attaching(p) || wait_reason(l) != TIER_WAIT_NONE ||
         compaction_is_running(&p->compaction) ||
         tier_loss_blocks_uploads(&l->loss)) {
         leave_queue(l);
@@ -279,7 +288,7 @@ static bool rewind_list(struct tier_leader *l)
 {
     struct partition *p = l->partition;
     struct tier_change change;
-    if (!tier_loss_next_rewind(&l->loss, wait_reason(p) == TIER_WAIT_NONE,
+    if (!tier_loss_next_rewind(&l->loss, wait_reason(l) == TIER_WAIT_NONE,
                                &change)) {
         return false;
     }
@@ -476,7 +485,7 @@ struct tier_status partition_tier_status(const struct partition *p)
     s.pending_ms =
         l->has_pending ? env_now_ms(p->env) - l->pending_since_ms : 0;
     s.error = l->backoff_ms > 0 ? l->error : NULL;
-    s.wait = wait_reason(p);
+    s.wait = wait_reason(l);
     if (s.wait == TIER_WAIT_NONE && s.error != NULL) {
         s.wait = TIER_WAIT_RETRY;
     } else if (s.wait == TIER_WAIT_NONE &&

@@ -14,6 +14,7 @@
 #include "metadata/metadata.h"
 #include "raft/group/group_impl.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/raft/starved_load.h"
 
 #define BROKERS_MAX 9
 #define PARTITIONS_MAX 400
@@ -1832,6 +1833,7 @@ END_TEST
 
 /* A broker that was away longer than the leader's log reaches back gets the
  * snapshot, and goes on from there. */
+/* In the second run, the broker first lacks the descriptors to load it. */
 START_TEST(test_away_for_long__gets_the_snapshot)
 {
     struct asked a = {0};
@@ -1856,6 +1858,13 @@ START_TEST(test_away_for_long__gets_the_snapshot)
     sim_run_for(sim, 3 * SIM_S);
     sim_node_restart(brokers[2].node);
     sim_run_for(sim, SIM_MS);
+    if (_i == 1) {
+        struct group *g = raft_host_find(brokers[2].host, &GROUP_METADATA);
+        starve_next_load(brokers[2].node, g);
+        sim_run_for(sim, 20 * SIM_S);
+        ck_assert(g->proof.loading && !brokers[2].ready);
+        sim_disk_short_files(brokers[2].node, 0);
+    }
     wait_ready(20 * SIM_S);
     sim_run_for(sim, 2 * SIM_S);
     assert_usable("after", 2);
@@ -1940,7 +1949,7 @@ int main(void)
                         0, 3);
     tcase_add_test(c, test_producer_ids__unique);
     tcase_add_test(c, test_sync__sees_what_was_committed);
-    tcase_add_test(c, test_away_for_long__gets_the_snapshot);
+    tcase_add_loop_test(c, test_away_for_long__gets_the_snapshot, 0, 2);
     tcase_add_test(c, test_runs_are_deterministic);
     suite_add_tcase(s, c);
     SRunner *r = srunner_create(s);

@@ -314,6 +314,8 @@ START_TEST(test_purge__a_low_disk_does_not_cost_the_history)
     }
     world_set_cluster("topic.delete.grace.ms", "3600000");
     world_delete_topic("t");
+    world_run_ms(2000);
+    ck_assert_int_eq(n_objects(), RECORDS);
     for (uint64_t mib = 800; !disk_space_runs_low(data_dir(dirs, 0)->space);
          mib -= 8) {
         sim_disk_capacity(world.brokers[0].node, mib << 20);

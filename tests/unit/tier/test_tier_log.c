@@ -5,11 +5,11 @@
 #include "partition/repair/catchup.h"
 #include "partition/tier/read/tier_find.h"
 #include "partition/tier/tier_object.h"
-#include "raft/group/group_impl.h"
 #include "raft/recovery/catchup.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/unit/support/cluster_world.h"
 #include "tests/unit/support/foreign_records.h"
+#include "tests/unit/support/raft/starved_load.h"
 
 #define OBJECT_BYTES 8000
 #define BATCH_BYTES_MAX 3200
@@ -276,16 +276,14 @@ START_TEST(test_transfer__a_cancelled_one_frees_a_low_disk)
 }
 END_TEST
 
-static const struct group_ops *real_ops;
-
-static enum err restore_without_descriptors(void *sm, log_index settled,
-                                            raft_term_t term,
-                                            const uint8_t *blob, uint32_t size)
+/* Stands for a read that was admitted before the switch. */
+static void call_open_view(struct env *env, void *partition)
 {
-    struct partition *p = sm;
-    p->group->ops = real_ops;
-    sim_disk_short_files(nodes[p->replica - 1].sim_node, 1);
-    return real_ops->restore(sm, settled, term, blob, size);
+    struct segment_view view = {0};
+    (void)env;
+    partition_view_take(partition, 0, &view);
+    ck_assert(err_is_shortage(segment_view_open(&view, true)));
+    partition_view_give(partition, &view);
 }
 
 static bool is_usable(void *arg)
@@ -297,13 +295,12 @@ START_TEST(test_transfer__waits_for_descriptors_to_load_its_files)
 {
     begin(-1, 50);
     struct node *away = start_transfer();
-    struct group_ops ops = *(real_ops = away->p->group->ops);
-    ops.restore = restore_without_descriptors;
-    away->p->group->ops = &ops;
+    starve_next_load(away->sim_node, away->p->group);
     produce(10);
     ck_assert(sim_node_up(away->sim_node) && partition_is_unusable(away->p));
     uint64_t settled = away->p->group->settled;
     sim_disk_short_files(away->sim_node, 0);
+    sim_node_call(away->sim_node, 0, call_open_view, away->p);
     ck_assert(sim_run_while_not(sim, is_usable, away, SIM_S));
     ck_assert_uint_ge(away->p->group->settled, settled);
     rest();
@@ -664,6 +661,34 @@ START_TEST(test_retention__keeps_the_local_part_of_a_lost_object)
     check_local_size(0);
     sim_node_call(nodes[0].sim_node, 0, call_expect_file, path);
     ck_assert_uint_eq(segment_files(nodes), 1);
+}
+END_TEST
+
+/* Only the first of the follower's outdated segments has lost records. In the
+ * second run, the follower has to load the transferred state twice. */
+START_TEST(test_transfer__saves_only_the_segments_of_lost_objects)
+{
+    char path[LIMIT_PATH];
+    begin(-1, 50);
+    struct node *away = &nodes[(leader()->id + 1) % N];
+    segment_path(path, away->p->dir, 0, "log.saved");
+    crash(away, SIM_KILL);
+    disk_is_tight = true;
+    producer.size = 9000;
+    produce(400);
+    corrupt_and_read(0);
+    corrupt_and_read(producer.value - 1);
+    sim_node_restart(away->sim_node);
+    sim_run_for(sim, SIM_MS);
+    if (_i == 1) {
+        starve_next_load(away->sim_node, away->p->group);
+    }
+    rest();
+    sim_disk_short_files(away->sim_node, 0);
+    rest();
+    sim_node_call(away->sim_node, 0, call_expect_file, path);
+    ck_assert_uint_eq(segment_files(away),
+                      partition_segment_count(away->p) + 1);
 }
 END_TEST
 
@@ -1063,6 +1088,28 @@ START_TEST(test_salvage__records_dropped_from_a_compacted_segment)
 }
 END_TEST
 
+static void call_refetch(struct env *env, void *partition)
+{
+    struct segment first = partition_segment_at(partition, 0);
+    (void)env;
+    ck_assert(refetch_begin(partition, &first));
+}
+
+START_TEST(test_salvage__a_refetched_segment_remembers_dropped_records)
+{
+    begin_with_compacted_followers(175);
+    struct node *follower = &nodes[(leader()->id + 1) % N];
+    store_works = true;
+    rest();
+    drop_segments_at((kafka_offset){0});
+    uint32_t generation = partition_segment_at(follower->p, 0).generation;
+    sim_node_call(follower->sim_node, 0, call_refetch, follower->p);
+    rest();
+    ck_assert(partition_segment_at(follower->p, 0).generation != generation);
+    check_tables();
+}
+END_TEST
+
 /* ---- mirrors and transactions -------------------------------------------- */
 static void copied(struct partition_copy *copy)
 {
@@ -1190,6 +1237,10 @@ int main(void)
     tcase_add_test(tc, test_retention__a_frozen_tier_forgets_a_failed_upload);
     tcase_add_test(tc, test_retention__stops_at_the_first_unexpired_object);
     tcase_add_test(tc, test_transfer__waits_for_descriptors_to_load_its_files);
+    tcase_add_loop_test(
+        tc, test_transfer__saves_only_the_segments_of_lost_objects, 0, 2);
+    tcase_add_test(tc,
+                   test_salvage__a_refetched_segment_remembers_dropped_records);
     tcase_add_test(tc, test_transfer__a_cancelled_one_frees_a_low_disk);
     tcase_add_test(
         tc, test_settings__the_leader_is_deleted_while_it_polls_the_replicas);
