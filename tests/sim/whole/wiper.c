@@ -10,6 +10,7 @@
 #include "jepsen/support/random.h"
 #include "metadata/metadata.h"
 #include "metadata/placement/replace_disk.h"
+#include "raft/group/group_impl.h"
 #include "schema/elect_leaders.h"
 #include "schema/incremental_alter_configs.h"
 #include "tests/sim/whole/impl.h"
@@ -23,11 +24,14 @@ struct wiper {
     enum { WIPER_WAITS, WIPER_REPLACES, WIPER_RECOVERS, WIPER_DONE } state;
     /* Bit mask of the brokers whose disk loss has not been reported yet. */
     unsigned untold;
-    uint64_t told_ns;
+    uint64_t wiped_ns, told_ns;
+    bool forced; /* by recover_last_voter */
 };
 
 /* Time after which no earlier report is still in flight. */
 #define AGAIN_NS (30 * SIM_S)
+/* Time after which a report that still fails suggests a lost majority. */
+#define STUCK_NS (70 * SIM_S)
 
 static void again(struct wiper *w)
 {
@@ -128,6 +132,7 @@ void wiper_replace(struct wiper *w, unsigned lost)
         }
     }
     w->untold = lost;
+    w->wiped_ns = sim_now_ns(world->sim);
     w->state = WIPER_REPLACES;
 }
 
@@ -175,6 +180,34 @@ static unsigned still_waiting(const struct wiper *w)
     return waiting;
 }
 
+/* Whether the metadata voters are only this broker and those in `lost`. */
+static bool is_last_voter(const struct whole_broker *b, unsigned lost)
+{
+    const struct metadata *m = b->broker == NULL ? NULL : b->broker->metadata;
+    const struct group *g = m == NULL ? NULL : metadata_group(m);
+    unsigned voters = 0;
+    for (int i = 0; g != NULL && i < g->members.n; i++) {
+        if (g->members.list[i].role == MEMBER_VOTER) {
+            voters |= 1u << (g->members.list[i].node - 1);
+        }
+    }
+    return (lost & 1u << b->at) == 0 && voters == (lost | 1u << b->at);
+}
+
+/* While a dead metadata voter is being replaced, only two vote. Losing one of
+ * their disks is the second failure of three, and needs a forced recovery. */
+static void recover_last_voter(void *arg)
+{
+    struct wiper *w = arg;
+    struct world *world = w->client.world;
+    for (int i = 0; i < world->plan.n_brokers && !w->forced; i++) {
+        if (w->untold != 0 && is_last_voter(&world->brokers[i], w->untold)) {
+            restart(&world->brokers[i]);
+            world->brokers[i].goes_alone = w->forced = true;
+        }
+    }
+}
+
 static void tick(struct env_timer *timer)
 {
     struct wiper *w = timer->arg;
@@ -188,6 +221,11 @@ static void tick(struct env_timer *timer)
         env_timer_start(
             timer, prng_between(&w->client.prng, 1, world->plan.change_ms_max));
     } else if (w->state == WIPER_REPLACES) {
+        if (world->plan.wipes == 1 &&
+            sim_now_ns(world->sim) > w->wiped_ns + STUCK_NS &&
+            world->phase != PHASE_CHAOS) {
+            sim_at(world->sim, sim_now_ns(world->sim), recover_last_voter, w);
+        }
         replace(w);
     } else if (w->state == WIPER_RECOVERS && probe_misses_disks(world)) {
         recover(w);
