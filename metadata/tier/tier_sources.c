@@ -1,6 +1,7 @@
 #include "metadata/tier/tier_sources.h"
 
 #include "base/assert.h"
+#include "base/codec/fields.h"
 
 bool tier_sources_contain(const struct tier_sources *sources,
                           const struct uuid *topic)

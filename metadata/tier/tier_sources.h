@@ -5,7 +5,12 @@
 #ifndef METADATA_TIER_TIER_SOURCES_H
 #define METADATA_TIER_TIER_SOURCES_H
 
-#include "base/codec/fields.h"
+#include <stdbool.h>
+
+#include "base/types.h"
+
+struct buffer;
+struct reader;
 
 /* Each restore of an attached topic adds one, until older objects expire. */
 #define TIER_SOURCES_MAX 7
