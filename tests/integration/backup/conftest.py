@@ -1,7 +1,8 @@
 """The clusters of the backup tests."""
 
 import pytest
-from backup_cluster import SteppedCluster, producer
+from backup_cluster import SteppedCluster, producer, write
+from folder_bucket import FolderBucket
 from members import TOLERATE_STALLS, Members
 from wire_client import wait_for_preferred_leaders
 
@@ -48,3 +49,13 @@ def new_cluster(build, port):
     yield start
     for each in clusters:
         each.close(failed=True)
+
+
+@pytest.fixture
+def bucket(tmp_path, monkeypatch, cluster):
+    cluster.call("topic create orders -p 2")
+    write(producer(cluster), "orders", [(None, b"first")] * 5)
+    with FolderBucket(tmp_path) as server:
+        for name, value in server.environment.items():
+            monkeypatch.setenv(name, value)
+        yield server
