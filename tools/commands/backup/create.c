@@ -66,11 +66,12 @@ static bool has_files(const struct backup *b,
 }
 
 static bool sweep_new_files(const struct backup *b,
-                            const struct backup_manifest *manifest)
+                            const struct backup_manifest *manifest,
+                            const struct backup_manifest *newest)
 {
     struct file_set used = {0};
     file_set_add(&used, manifest);
-    bool ok = directory_sweep(&b->directory, b->first_file, &used);
+    bool ok = directory_sweep(&b->directory, b->first_file, &used, newest);
     buffer_free(&used.numbers);
     return ok;
 }
@@ -122,7 +123,7 @@ static bool load_earlier(struct backup *b)
         inherit(b, earlier);
         /* Reading the settings verifies the cluster id and the permissions
          * before any file is deleted. */
-        ok = backup_read_settings(b) && sweep_new_files(b, earlier);
+        ok = backup_read_settings(b) && sweep_new_files(b, earlier, &latest);
     }
     arena_free(&arena);
     return brokers_require(&b->brokers, ok);
@@ -235,7 +236,7 @@ static void run(struct backup *b)
         /* The snapshot is valid even if this cleanup fails; `prune` finishes
          * it. */
         (void)(directory_remove(&b->directory, DIRECTORY_CHECKPOINT) &&
-               sweep_new_files(b, &b->manifest));
+               sweep_new_files(b, &b->manifest, &b->manifest));
         backup_report_finished(b);
         json_t *skipped = report_skipped(b);
         print_result(b, skipped);

@@ -235,10 +235,11 @@ bool file_set_has(const struct file_set *set, int64_t number)
 }
 
 bool directory_sweep(const struct directory *d, int64_t first,
-                     const struct file_set *used)
+                     const struct file_set *used,
+                     const struct backup_manifest *newest)
 {
     ASSERT(d->use != DIRECTORY_READ && first >= 0);
-    return d->medium->sweep(d, first, used);
+    return d->medium->sweep(d, first, used, newest);
 }
 
 /* ---- data files ---------------------------------------------------------- */

@@ -28,8 +28,8 @@ struct directory {
     const struct medium *medium;
     int fd, lock;                /* in a file system */
     struct bucket_files *remote; /* in an object store, or else NULL */
-    /* No new file gets a lower number, because an object store may carry out a
-     * DELETE long after it has timed out. */
+    /* No new file gets a lower number, because the files of an unfinished
+     * backup stay in an object store until the next snapshot. */
     int64_t first_free_file;
     /* The snapshot numbers found by directory_open, ascending. */
     int64_t *snapshots;
@@ -64,9 +64,11 @@ void file_set_add(struct file_set *set, const struct backup_manifest *manifest);
 /* Insertion is cheap if `number` is near the set's highest number. */
 void file_set_insert(struct file_set *set, int64_t number);
 bool file_set_has(const struct file_set *set, int64_t number);
-/* Removes the data files from number `first` on that are not in `used`. */
+/* Removes the data files from number `first` on that are not in `used`.
+ * An object store keeps those that a snapshot after `newest` could list. */
 bool directory_sweep(const struct directory *d, int64_t first,
-                     const struct file_set *used);
+                     const struct file_set *used,
+                     const struct backup_manifest *newest);
 
 /* ---- for data files ------------------------------------------------------ */
 void directory_file_name(int64_t file, char name[DIRECTORY_NAME_SIZE]);

@@ -298,16 +298,21 @@ static int check_kept(const struct directory *d, size_t n)
 static bool delete_oldest(const struct directory *d, size_t n)
 {
     struct file_set used = {0};
+    struct arena arena = {0};
+    struct backup_manifest newest;
     ASSERT(n < d->n_snapshots);
-    bool ok = !directory_has(d, DIRECTORY_CHECKPOINT) ||
-              add_used(d, DIRECTORY_CHECKPOINT, &used);
+    bool ok =
+        directory_load(d, d->snapshots[d->n_snapshots - 1], &arena, &newest) &&
+        (!directory_has(d, DIRECTORY_CHECKPOINT) ||
+         add_used(d, DIRECTORY_CHECKPOINT, &used));
     for (size_t i = n; ok && i < d->n_snapshots; i++) {
         ok = add_used(d, d->snapshots[i], &used);
     }
     for (size_t i = 0; ok && i < n; i++) {
         ok = directory_remove(d, d->snapshots[i]);
     }
-    ok = ok && directory_sweep(d, 0, &used);
+    ok = ok && directory_sweep(d, 0, &used, &newest);
+    arena_free(&arena);
     buffer_free(&used.numbers);
     return ok;
 }

@@ -285,8 +285,12 @@ static bool unpublish(const struct directory *d, const char *name)
     return delete_objects(d, &request, 1);
 }
 
+/* A DELETE may take effect at any later time, so it must name a file that no
+ * future snapshot can list. Those list only files of the newest snapshot, and
+ * files from its `next_file` on. */
 static bool sweep(const struct directory *d, int64_t first,
-                  const struct file_set *used)
+                  const struct file_set *used,
+                  const struct backup_manifest *newest)
 {
     bool ok = true;
     for (struct listed_object *o = d->remote->stored.objects;
@@ -295,7 +299,8 @@ static bool sweep(const struct directory *d, int64_t first,
         size_t n = 0;
         for (; o != NULL && n < BUCKET_PARALLEL; o = o->hh.next) {
             int64_t file = data_file_number(o->info.key);
-            if (file >= first && !file_set_has(used, file)) {
+            if (file >= first && file < newest->next_file &&
+                !file_set_has(used, file)) {
                 deletes[n++] = (struct object_request){.op = OBJECT_DELETE,
                                                        .key = o->info.key};
             }

@@ -354,8 +354,10 @@ static bool sweep_folder(const struct directory *d, int64_t number,
 }
 
 static bool sweep(const struct directory *d, int64_t first,
-                  const struct file_set *used)
+                  const struct file_set *used,
+                  const struct backup_manifest *newest)
 {
+    (void)newest; /* no operation outlasts the lock */
     size_t n = 0;
     int64_t *folders = list_numbers(d, "data", "", &n);
     bool ok = folders != NULL;

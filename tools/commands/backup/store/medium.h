@@ -25,7 +25,8 @@ struct medium {
     /* NULL if files cannot be truncated. */
     bool (*truncate)(const struct directory *d, const char *name, int64_t size);
     bool (*sweep)(const struct directory *d, int64_t first,
-                  const struct file_set *used);
+                  const struct file_set *used,
+                  const struct backup_manifest *newest);
 };
 
 extern const struct medium local_medium, bucket_medium;
