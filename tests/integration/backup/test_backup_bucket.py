@@ -48,7 +48,7 @@ def test_failed_upload_keeps_the_previous_snapshot_and_its_group_offsets(cluster
     backup(cluster, "create", URL)
     commit(cluster, failing, "orders", 4)
     bucket.deny(rf"PUT .*\.{failing} ")
-    assert "No snapshot was added" in backup(cluster, "create", URL, status=1)
+    assert "No snapshot was confirmed" in backup(cluster, "create", URL, status=1)
     assert restore(cluster, "old")["snapshot"] == 1
     assert committed(cluster, failing, "old").offset == 2
 
@@ -135,7 +135,7 @@ def test_a_schedule_continues_after_a_failure_and_reports_its_snapshots(cluster,
         until(lambda: any(bucket.folder.glob("snapshots/*3.manifest")), lambda: "no snapshot", 120)
     finally:
         process.terminate()
-    assert "No snapshot was added" in process.communicate()[1]
+    assert "No snapshot was confirmed" in process.communicate()[1]
     assert process.returncode == 0
     first, second, *_ = [f"snapshot={row['id']}" for row in backup(cluster, "verify", URL)]
     comes_to(

@@ -7,7 +7,7 @@ import signal
 import time
 
 import pytest
-from backup_cluster import HOLD_COMMITS, Once, backup, producer, write
+from backup_cluster import FETCH, HOLD_COMMITS, Once, backup, producer, write
 from folder_bucket import URL
 from s3_servers import s3_error
 
@@ -115,3 +115,37 @@ def test_a_late_checkpoint_revives_no_file_that_is_being_deleted(cluster, bucket
     snapshot = create(cluster, bucket)
     deletes.arrive()
     assert_newest(cluster, snapshot)
+
+
+@any_store
+def test_a_run_whose_manifest_stalls_beyond_its_lock_reports_no_success(cluster, bucket, store):
+    snapshots = []
+
+    def overtake(request):
+        if re.match(PUT_MANIFEST, request.requestline):
+            expire_locks(bucket)
+            snapshots.extend(create(cluster, bucket, "--full", store) for _ in range(2))
+            prune(cluster)
+
+    bucket.fault = overtake
+    messages = backup(cluster, "create", URL, store, "--store=tier.timeout.ms=600000", status=1)
+    assert "has expired" in messages
+    assert_no_garbage(cluster, bucket)
+    assert_newest(cluster, snapshots[1])
+
+
+def test_a_late_put_does_not_revive_an_expired_lock(cluster, bucket):
+    locks = []
+
+    def store_in_the_past(request):
+        if re.match("PUT .*/locks/", request.requestline):
+            locks.append(copy.copy(request))
+        expire_locks(bucket)
+
+    def take_over():
+        bucket.deny("nothing")
+        prune(cluster)
+        bucket.serve(locks[-1])
+
+    bucket.fault = store_in_the_past
+    assert "has expired" in cluster.stepped(Once(FETCH, take_over), "create", URL, status=1)

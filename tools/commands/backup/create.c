@@ -246,11 +246,14 @@ static void run(struct backup *b)
     if (b->sink.bytes > 0) {
         (void)backup_save(b, DIRECTORY_CHECKPOINT);
     }
-    cli_fail(cli, EXIT_FAILED,
-             "No snapshot was added, and earlier ones are unchanged. %s",
-             b->write_failed || b->save_failed
-                 ? "The backup can resume only after this error is resolved."
-                 : "Run the same command again to resume.");
+    /* An object store may have the manifest although its upload has failed. */
+    cli_fail(
+        cli, EXIT_FAILED,
+        "No snapshot was %s, and earlier ones are unchanged. %s",
+        b->save_failed && b->directory.remote != NULL ? "confirmed" : "added",
+        b->write_failed || b->save_failed
+            ? "The backup can resume only after this error is resolved."
+            : "Run the same command again to resume.");
 }
 
 static void backup_free(struct backup *b)

@@ -260,10 +260,12 @@ static bool publish(const struct directory *d, const char *name,
         .n_body = 1,
         .if_absent = !replaces && f->bucket.conditional};
     ASSERT(f->staged == NULL);
-    /* A command that took over the lease may have deleted the new files. */
+    /* A command that took over the lease may have deleted the new files,
+     * also while the manifest was in flight. */
     return lease_renew(&f->lease) &&
            (bucket_run(&f->bucket, &put, 1) == OBJECT_OK ||
-            fail(d, "upload the manifest to"));
+            fail(d, "upload the manifest to")) &&
+           (replaces || lease_renew(&f->lease));
 }
 
 /* ---- deleting ------------------------------------------------------------ */

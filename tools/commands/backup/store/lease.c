@@ -29,8 +29,18 @@ static bool put_new_key(struct lease *l, struct listing *locks)
     snprintf(l->key, sizeof l->key, FOLDER "%016" PRIx64,
              env_random(loop_env()));
     l->renewed_ms = elapsed_ms();
-    return bucket_change(l->bucket, OBJECT_PUT, l->key) &&
-           bucket_list(l->bucket, FOLDER, locks);
+    bool ok = bucket_change(l->bucket, OBJECT_PUT, l->key) &&
+              bucket_list(l->bucket, FOLDER, locks);
+    const struct object_info *own = listing_find(locks, l->key);
+    l->stored_ms = own == NULL ? 0 : own->modified_ms;
+    return ok;
+}
+
+/* Whether a late PUT may have recreated the key after it had expired. */
+static bool was_recreated(const struct lease *l, const struct listing *locks)
+{
+    const struct object_info *own = listing_find(locks, l->key);
+    return own != NULL && own->modified_ms - l->stored_ms >= EXPIRY_MS;
 }
 
 static bool delete_expired(const struct lease *l, const struct listing *locks)
@@ -82,7 +92,8 @@ bool lease_renew(struct lease *l)
         return false;
     }
     bool listed = put_new_key(l, &locks);
-    bool held = listed && listing_find(&locks, previous.key) != NULL;
+    bool held = listed && listing_find(&locks, previous.key) != NULL &&
+                !was_recreated(&previous, &locks);
     listing_free(&locks);
     if (!listed) {
         /* The store is failing, so both keys are left to expire. */

@@ -16,6 +16,7 @@ struct lease {
     struct bucket *bucket;
     char key[32]; /* empty while the lease is not held */
     int64_t renewed_ms;
+    int64_t stored_ms; /* when the key was put, by the store's clock */
 };
 
 /* Returns an exit status. */
