@@ -149,3 +149,24 @@ def test_a_late_put_does_not_revive_an_expired_lock(cluster, bucket):
 
     bucket.fault = store_in_the_past
     assert "has expired" in cluster.stepped(Once(FETCH, take_over), "create", URL, status=1)
+
+
+@any_store
+@pytest.mark.parametrize("pattern", [PUT_DATA, PUT_MANIFEST], ids=["data", "manifest"])
+def test_a_late_put_replaces_nothing(cluster, bucket, pattern, store):
+    puts = fail_with_late(cluster, bucket, pattern, store)
+    add_record(cluster)
+    snapshot = create(cluster, bucket, store)
+    puts.arrive()
+    assert_newest(cluster, snapshot)
+    assert_no_garbage(cluster, bucket)
+
+
+def test_prune_between_two_late_manifests_keeps_the_files_of_both(cluster, bucket):
+    second = fail_with_late(cluster, bucket, PUT_MANIFEST, UNCONDITIONAL, "--full")
+    third = fail_with_late(cluster, bucket, PUT_MANIFEST, UNCONDITIONAL)
+    second.arrive()
+    prune(cluster)
+    third.arrive()
+    assert [row["snapshot"] for row in backup(cluster, "verify", URL)] == [2, 3]
+    assert_no_garbage(cluster, bucket)

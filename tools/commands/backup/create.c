@@ -145,6 +145,14 @@ static bool catch_up(struct backup *b)
     return true;
 }
 
+static bool save_snapshot(struct backup *b)
+{
+    if (b->manifest.number < b->directory.first_free_snapshot) {
+        b->manifest.number = b->directory.first_free_snapshot;
+    }
+    return backup_save(b, b->manifest.number);
+}
+
 static bool take_snapshot(struct backup *b)
 {
     for (; b->attempt < CUT_ATTEMPTS && b->brokers.status == EXIT_DONE;
@@ -154,8 +162,7 @@ static bool take_snapshot(struct backup *b)
             backup_confirm_cut(b)) {
             /* Reread the settings, which may have changed during a long
              * copy. */
-            return backup_read_settings(b) &&
-                   backup_save(b, b->manifest.number);
+            return backup_read_settings(b) && save_snapshot(b);
         }
     }
     return brokers_fail(

@@ -31,6 +31,9 @@ struct directory {
     /* No new file gets a lower number, because the files of an unfinished
      * backup stay in an object store until the next snapshot. */
     int64_t first_free_file;
+    /* No new snapshot gets a lower number, because a manifest that would
+     * replace it may be in flight. */
+    int64_t first_free_snapshot;
     /* The snapshot numbers found by directory_open, ascending. */
     int64_t *snapshots;
     size_t n_snapshots;

@@ -7,6 +7,7 @@
 
 /* All open files are uploaded when they have this size in total. */
 #define STAGED_BYTES_MAX ((size_t)DATA_FILE_BYTES)
+#define CLAIMS "claims/"
 
 struct staged_file {
     int64_t number;
@@ -42,6 +43,15 @@ static int64_t data_file_number(const char *key)
     return strcmp(name, key) == 0 ? number : -1;
 }
 
+/* The number in a key with this folder and suffix, or -1 for any other key. */
+static int64_t number_in(const char *key, const char *folder,
+                         const char *suffix)
+{
+    return strncmp(key, folder, strlen(folder)) == 0
+               ? directory_parse_number(key + strlen(folder), suffix)
+               : -1;
+}
+
 /* ---- opening ------------------------------------------------------------- */
 /* Lists the backup only if it has a lock file, because any other prefix may
  * have a huge number of objects. Returns an exit status. */
@@ -68,7 +78,7 @@ static int require_lock_file(const struct directory *d)
                : EXIT_FAILED;
 }
 
-/* The lease cannot stop an upload that is already in flight. Only the condition
+/* The lease cannot stop an upload that is already in flight. The condition
  * keeps it from replacing a file of the lease's next holder. Returns an exit
  * status. */
 static int require_conditional_put(const struct directory *d)
@@ -85,10 +95,16 @@ static int require_conditional_put(const struct directory *d)
     return cli_fail(
         d->cli, EXIT_REFUSED,
         "The store of %s failed the check for conditional PUT (If-None-Match): "
-        "%s. A stalled backup could overwrite the files of a later one. If "
-        "your backups never overlap, add --store " BUCKET_CONDITIONAL_KEY
-        "=false.",
+        "%s. If the store does not support it, add "
+        "--store " BUCKET_CONDITIONAL_KEY "=false.",
         d->path, b->error);
+}
+
+static void skip_number(int64_t *first_free, int64_t taken)
+{
+    if (*first_free <= taken) {
+        *first_free = taken + 1;
+    }
 }
 
 static bool list_files(struct directory *d, struct file_set *snapshots)
@@ -102,17 +118,14 @@ static bool list_files(struct directory *d, struct file_set *snapshots)
     for (struct listed_object *o = f->stored.objects; o != NULL;
          o = o->hh.next) {
         const char *key = o->info.key;
-        int64_t file = data_file_number(key);
-        int64_t snapshot =
-            strncmp(key, folder, strlen(folder)) == 0
-                ? directory_parse_number(key + strlen(folder), ".manifest")
-                : -1;
+        int64_t snapshot = number_in(key, folder, ".manifest");
         if (snapshot >= 0) {
             file_set_insert(snapshots, snapshot);
         }
-        if (file >= d->first_free_file) {
-            d->first_free_file = file + 1;
-        }
+        skip_number(&d->first_free_file, data_file_number(key));
+        skip_number(&d->first_free_file, number_in(key, CLAIMS, ".log"));
+        skip_number(&d->first_free_snapshot,
+                    number_in(key, CLAIMS, ".manifest"));
     }
     return true;
 }
@@ -180,6 +193,22 @@ static const char *read_object(const struct directory *d, const char *name,
 }
 
 /* ---- writing ------------------------------------------------------------- */
+/* Without a condition, a late PUT would replace a later object of that name. A
+ * claim makes later commands skip the name's number, and all lower ones. */
+static bool claim(const struct directory *d, const char *name)
+{
+    struct bucket_files *f = d->remote;
+    char key[DIRECTORY_NAME_SIZE];
+    if (f->bucket.conditional) {
+        return true;
+    }
+    snprintf(key, sizeof key, CLAIMS "%s", strrchr(name, '/') + 1);
+    listing_add(&f->stored, &(struct object_info){.key = key});
+    return (bucket_change(&f->bucket, OBJECT_PUT, key) ||
+            fail(d, "write to")) &&
+           lease_keep(&f->lease);
+}
+
 static bool upload_some(const struct directory *d)
 {
     struct bucket_files *f = d->remote;
@@ -194,6 +223,10 @@ static bool upload_some(const struct directory *d)
                                           .body = &bodies[n],
                                           .n_body = 1,
                                           .if_absent = f->bucket.conditional};
+    }
+    /* Files are staged in the order of their numbers. */
+    if (!claim(d, puts[n - 1].key)) {
+        return false;
     }
     if (bucket_run(&f->bucket, puts, n) != OBJECT_OK) {
         return fail(d, "upload records to");
@@ -262,7 +295,7 @@ static bool publish(const struct directory *d, const char *name,
     ASSERT(f->staged == NULL);
     /* A command that took over the lease may have deleted the new files,
      * also while the manifest was in flight. */
-    return lease_renew(&f->lease) &&
+    return (replaces || claim(d, name)) && lease_renew(&f->lease) &&
            (bucket_run(&f->bucket, &put, 1) == OBJECT_OK ||
             fail(d, "upload the manifest to")) &&
            (replaces || lease_renew(&f->lease));
@@ -287,6 +320,28 @@ static bool unpublish(const struct directory *d, const char *name)
     return delete_objects(d, &request, 1);
 }
 
+/* Whether the newest snapshot and a later one are both still claimed. The later
+ * one may then have begun before the newest arrived, and list other files. */
+static bool is_contested(const struct directory *d, int64_t newest)
+{
+    for (const struct listed_object *o = d->remote->stored.objects; o != NULL;
+         o = o->hh.next) {
+        if (number_in(o->info.key, CLAIMS, ".manifest") == newest) {
+            return d->first_free_snapshot > newest + 1;
+        }
+    }
+    return false;
+}
+
+static bool is_obsolete_claim(const char *key,
+                              const struct backup_manifest *newest)
+{
+    int64_t file = number_in(key, CLAIMS, ".log");
+    int64_t snapshot = number_in(key, CLAIMS, ".manifest");
+    return (file >= 0 && file < newest->next_file) ||
+           (snapshot >= 0 && snapshot <= newest->number);
+}
+
 /* A DELETE may take effect at any later time, so it must name a file that no
  * future snapshot can list. Those list only files of the newest snapshot, and
  * files from its `next_file` on. */
@@ -294,6 +349,14 @@ static bool sweep(const struct directory *d, int64_t first,
                   const struct file_set *used,
                   const struct backup_manifest *newest)
 {
+    if (is_contested(d, newest->number)) {
+        return true;
+    }
+    /* A claimed manifest may still arrive, so its files are left to `prune`. */
+    if (d->use == DIRECTORY_CREATE && d->first_free_snapshot > 0 &&
+        first < d->first_free_file) {
+        first = d->first_free_file;
+    }
     bool ok = true;
     for (struct listed_object *o = d->remote->stored.objects;
          ok && o != NULL;) {
@@ -301,8 +364,9 @@ static bool sweep(const struct directory *d, int64_t first,
         size_t n = 0;
         for (; o != NULL && n < BUCKET_PARALLEL; o = o->hh.next) {
             int64_t file = data_file_number(o->info.key);
-            if (file >= first && file < newest->next_file &&
-                !file_set_has(used, file)) {
+            if (is_obsolete_claim(o->info.key, newest) ||
+                (file >= first && file < newest->next_file &&
+                 !file_set_has(used, file))) {
                 deletes[n++] = (struct object_request){.op = OBJECT_DELETE,
                                                        .key = o->info.key};
             }
