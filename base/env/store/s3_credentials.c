@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 #include "base/env/store/s3_parse.h"
@@ -17,6 +18,7 @@
 #define RETRY_MS 1000   /* the shortest time between calls to a server */
 #define REREAD_MS 60000 /* a key without an expiry is read again this often */
 #define NEVER INT64_MAX
+#define UTF8_BOM "\xEF\xBB\xBF"
 
 /* One attempt to get a key from the source. */
 struct renewal {
@@ -91,7 +93,8 @@ static char *read_file(struct renewal *r, const char *path)
         fclose(file);
     }
     text[n] = '\0';
-    return trim(text);
+    size_t bom = strlen(UTF8_BOM);
+    return trim(strncmp(text, UTF8_BOM, bom) == 0 ? text + bom : text);
 }
 
 static bool is_open(void *backend)
@@ -173,11 +176,11 @@ static void fetch_file(const struct source *source, struct renewal *r)
             selected = strcmp(trim(name + 1), source->profile) == 0;
         } else if (!selected || value == NULL) {
             continue;
-        } else if (strcmp(name, "aws_access_key_id") == 0) {
+        } else if (strcasecmp(name, "aws_access_key_id") == 0) {
             r->key.id = trim(value);
-        } else if (strcmp(name, "aws_secret_access_key") == 0) {
+        } else if (strcasecmp(name, "aws_secret_access_key") == 0) {
             r->key.secret = trim(value);
-        } else if (strcmp(name, "aws_session_token") == 0) {
+        } else if (strcasecmp(name, "aws_session_token") == 0) {
             r->key.token = trim(value);
         }
     }
@@ -246,11 +249,12 @@ static const char *variable(struct arena *arena, const char *name,
     return value == NULL ? NULL : arena_strdup(arena, value);
 }
 
+/* A variable that was filled from a file often ends in a line break. */
 static struct s3_key copy_key(struct arena *arena, struct s3_key key)
 {
-    return (struct s3_key){arena_strdup(arena, key.id),
-                           arena_strdup(arena, key.secret),
-                           arena_strdup(arena, key.token)};
+    return (struct s3_key){trim(arena_strdup(arena, key.id)),
+                           trim(arena_strdup(arena, key.secret)),
+                           trim(arena_strdup(arena, key.token))};
 }
 
 static const char *configure_static(struct source *s, struct arena *arena,

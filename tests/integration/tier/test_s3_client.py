@@ -231,6 +231,18 @@ def test_each_source_is_cached_and_follows_a_rotation(cloud, client):
     until(lambda: {send("put k 1") for send in clients} == {"OK"}, lambda: "an old key is in use")
 
 
+@pytest.mark.parametrize("edit", [("[tier]", "\ufeff[tier]"), ("aws_", "AWS_")])
+def test_a_credentials_file_may_have_a_bom_or_capitals(cloud, client, edit):
+    path = cloud.folder / "credentials"
+    path.write_bytes(path.read_text().replace(*edit).encode())
+    assert cloud.connect(client, "file")("put k 1") == "OK"
+
+
+def test_a_static_key_may_end_in_a_line_break(cloud, client):
+    key = {"AWS_ACCESS_KEY_ID": "id1\r", "AWS_SESSION_TOKEN": "session==\n"}
+    assert client(cloud.bucket, "tier.s3.access.key.id=", **key)("put k 1") == "OK"
+
+
 def test_a_source_is_used_only_if_it_is_configured(cloud, client):
     assert "ExpiredToken" in client(cloud.bucket, **cloud.environment)("put k 1")
     assert cloud.n_issued == 0
