@@ -14,13 +14,16 @@ static const struct known_error {
      "the bucket does not exist, so create it or correct the URL"},
     {"InvalidBucketName", OBJECT_REJECTED, "the bucket name is invalid"},
     {"InvalidAccessKeyId", OBJECT_REJECTED,
-     "the access key id is unknown, so check tier.s3.access.key.id"},
+     "the access key id is unknown, so check tier.s3.access.key.id or the "
+     "source of the credentials"},
     {"SignatureDoesNotMatch", OBJECT_REJECTED,
-     "the secret key is wrong, so check tier.s3.secret.access.key"},
+     "the secret key is wrong, so check tier.s3.secret.access.key or the "
+     "source of the credentials"},
     {"RequestTimeTooSkewed", OBJECT_REJECTED,
      "this machine's clock differs too much from the server's"},
     {"AuthorizationHeaderMalformed", OBJECT_REJECTED, "check tier.s3.region"},
     {"InvalidToken", OBJECT_REJECTED, "the session token is invalid"},
+    {"InvalidTokenId", OBJECT_REJECTED, "the session token is invalid"},
     {"ExpiredToken", OBJECT_UNAVAILABLE, "the credentials have expired"},
     {"RequestTimeout", OBJECT_UNAVAILABLE, "the upload was too slow"},
     {"IncompleteBody", OBJECT_UNAVAILABLE, "the upload was interrupted"},
@@ -102,7 +105,7 @@ void s3_fail_response(struct arena *arena, const struct s3_address *address,
                s3_is_name(region) && strcmp(region, address->region) != 0) {
         store_job_fail(
             job, OBJECT_REJECTED,
-            "The bucket %s is not in the region %s: set tier.s3.region=%s.",
+            "The bucket %s is not in the region %s: set tier.s3.region to %s.",
             address->bucket, address->region, region);
     } else {
         struct known_error error = explain(arena, x, code);

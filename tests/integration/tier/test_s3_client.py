@@ -93,7 +93,9 @@ RESPONSES = [
         s3_error(403, "AccessDenied", f"<Message>{SECRET}</Message>"),
         "REJECTED .*s3:PutObject",
     ),
-    ("put k 3", (301, {"x-amz-bucket-region": "eu-west-1"}, b""), "REJECTED .*region=eu-west-1"),
+    ("put k 3", (301, {"x-amz-bucket-region": "eu-west-1"}, b""), "REJECTED .*region to eu-west-1"),
+    ("put k 3", s3_error(403, "InvalidTokenId"), "REJECTED .*session token"),
+    ("put k 3", s3_error(403, "SignatureDoesNotMatch"), "REJECTED .*source of the credentials"),
     ("put k 3", (307, {"Location": "/elsewhere"}, b""), "REJECTED .*307"),
     ("put k 3", s3_error(200, "InternalError"), "UNAVAILABLE .*InternalError"),
     ("delete k", s3_error(404, "NoSuchKey"), "OK"),
@@ -352,6 +354,6 @@ def test_a_real_server_meets_the_contract(name, build, port, client):
         with Proxy(server, fault=corrupt) as proxy:
             assert "corrupted in transit" in client(proxy)("put k 5000")
         if name == "minio":  # SeaweedFS accepts any region
-            assert "set tier.s3.region=us-east-1" in client(server, "tier.s3.region=eu-west-1")(
+            assert "set tier.s3.region to us-east-1" in client(server, "tier.s3.region=eu-west-1")(
                 "list"
             )
