@@ -91,6 +91,12 @@ def test_a_store_without_conditional_puts_needs_a_setting(cluster, bucket, respo
     assert [row["snapshot"] for row in backup(cluster, "verify", URL)] == [2]
 
 
+@pytest.mark.usefixtures("bucket")
+def test_a_mistyped_setting_does_not_show_its_secret(cluster):
+    for text in "tier.s3.secret.access.key:hunter2", "tier.s3.secret.access.key hunter2==":
+        assert "hunter2" not in backup(cluster, "list", URL, "--store", text, status=2)
+
+
 @pytest.mark.slow
 def test_corrupt_objects_and_wrong_locations_are_named(cluster, bucket):
     assert "has no complete snapshot" in backup(cluster, "list", URL, status=3)

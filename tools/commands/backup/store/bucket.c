@@ -20,8 +20,13 @@ const char *bucket_setting(const struct cli *cli, const char *key,
 {
     for (int i = 0; cli_value_at(cli, "store", i) != NULL; i++) {
         char name[128];
-        const char *value = cli_key_value(
-            cli, "store", cli_value_at(cli, "store", i), name, sizeof name);
+        const char *text = cli_value_at(cli, "store", i);
+        /* The message does not quote the text, which may contain a secret. */
+        if (text[strcspn(text, "=: ")] != '=') {
+            cli_usage(cli, "Each --store must have the form KEY=VALUE.");
+        }
+        const char *value =
+            cli_key_value(cli, "store", text, name, sizeof name);
         if (strcmp(name, BUCKET_CONDITIONAL_KEY) != 0 &&
             (strncmp(name, "tier.", 5) != 0 ||
              config_key_find(CONFIG_BROKER, name) == NULL)) {
