@@ -2,11 +2,12 @@
 
 import shutil
 import signal
+import time
 
 import pytest
-from backup_cluster import backup
+from backup_cluster import SteppedCluster, backup
 from harness import run, until
-from tier_cluster import LAST_TIERED, value_of
+from tier_cluster import LAST_TIERED, SETTINGS, value_of
 
 REFUSED = 4
 QUICK = ("tier.check.interval.ms=100", "tier.delete.delay.ms=0")
@@ -160,3 +161,17 @@ def test_a_forced_recovery_keeps_the_objects_of_lost_records(tier_cluster):
     assert only_copies
     assert all(path.exists() for path in only_copies)
     assert "may hold records lost in a recovery" in cluster.whole_log()
+
+
+@pytest.mark.slow
+def test_an_adoption_may_outlast_the_default_request_timeout(tier_cluster, build, first_port):
+    original = tier_cluster(1, *QUICK)
+    until(lambda: any(original.bucket.glob("*/*/owner/claim-*")), original.logs)
+    (generation,) = generations(original)
+    original.end(1)
+    # The decision takes three check intervals, and the timeout is 30 seconds.
+    settings = [*SETTINGS, f"tier.url=file://{original.bucket}", "tier.check.interval.ms=10500"]
+    with SteppedCluster(build, first_port + 100, settings) as cluster:
+        cluster.hook = lambda *_: time.sleep(0.02)  # the latency of a network
+        adopt = [cluster.binary, "tier", "adopt", "--yes", "-b", cluster.gateway, "--", generation]
+        assert b"Adopted" in run(adopt, timeout=600)

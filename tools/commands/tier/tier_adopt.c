@@ -93,6 +93,7 @@ static int await_decision(const struct cli *cli, const char *name,
         loop_sleep(POLL_MS);
     }
     struct ownership now;
+    client_restart_timeout(); /* the decision takes longer than the timeout */
     int status = query_ownership(cli, generation, &now);
     if (status != EXIT_DONE || now.is_owned) {
         return status;
@@ -127,6 +128,7 @@ int tier_adopt_run(struct cli *cli)
     if (!cli_confirmed(cli, "Let this cluster delete objects in %s?", name)) {
         return EXIT_REFUSED;
     }
+    client_restart_timeout(); /* a prompt may have used up the timeout */
     status =
         broker_set(cli, -1, &(struct broker_setting){TIER_ADOPT_KEY, name}, 1);
     if (status == EXIT_DONE && !dry) {
