@@ -344,6 +344,13 @@ void cli_distinct(const struct cli *cli)
     }
 }
 
+static int64_t prompts_ms;
+
+int64_t cli_active_ms(void)
+{
+    return cli_now_ms() - prompts_ms;
+}
+
 bool cli_confirmed(const struct cli *cli, const char *format, ...)
 {
     char answer[16] = "";
@@ -365,8 +372,10 @@ bool cli_confirmed(const struct cli *cli, const char *format, ...)
     va_end(args);
     fprintf(stderr, "%s [y/N] ", question);
     mem_free(question);
+    int64_t asked_ms = cli_now_ms();
     bool yes = fgets(answer, sizeof answer, stdin) != NULL &&
                (answer[0] == 'y' || answer[0] == 'Y');
+    prompts_ms += cli_now_ms() - asked_ms;
     if (!yes) {
         cli_fail(cli, EXIT_REFUSED, "Cancelled. Nothing was changed.");
     }

@@ -133,6 +133,8 @@ enum cli_output cli_output(const struct cli *cli);
  * EXIT_REFUSED, a sentence was printed. */
 bool cli_confirmed(const struct cli *cli, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Like cli_now_ms, but stands still while cli_confirmed waits for the user. */
+int64_t cli_active_ms(void);
 
 /* Ends the process with EXIT_USAGE when an argument is there twice. */
 void cli_distinct(const struct cli *cli);

@@ -82,7 +82,7 @@ void client_restart_timeout(void)
 
 int client_timeout_ms(const struct cli *cli)
 {
-    int64_t now = cli_now_ms();
+    int64_t now = cli_active_ms();
     if (deadline_ms == 0) {
         deadline_ms = now + client_patience_ms(cli);
     }
@@ -330,7 +330,7 @@ static int no_quorum_ms; /* how long one was waited for; 0: not in vain */
 void client_note_no_quorum(const struct cli *cli, int waited_ms, int left_ms)
 {
     no_quorum_ms = waited_ms < 0 ? client_patience_ms(cli) : waited_ms;
-    deadline_ms = cli_now_ms() + left_ms;
+    deadline_ms = cli_active_ms() + left_ms;
 }
 
 bool client_lacks_quorum(void)

@@ -83,7 +83,7 @@ int link_alter(const struct cli *cli, enum link_action action, json_t *settings)
     struct arena arena;
     struct alter_link_request request;
     struct alter_link_response response;
-    client_restart_timeout(); /* a prompt may have used up the timeout */
+    client_restart_timeout();
     if (!links_are_supported(cli, &status)) {
         return status;
     }

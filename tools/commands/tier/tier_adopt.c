@@ -128,7 +128,6 @@ int tier_adopt_run(struct cli *cli)
     if (!cli_confirmed(cli, "Let this cluster delete objects in %s?", name)) {
         return EXIT_REFUSED;
     }
-    client_restart_timeout(); /* a prompt may have used up the timeout */
     status =
         broker_set(cli, -1, &(struct broker_setting){TIER_ADOPT_KEY, name}, 1);
     if (status == EXIT_DONE && !dry) {

@@ -1,0 +1,27 @@
+"""Commands that prompt for a confirmation."""
+
+import os
+import pty
+import subprocess
+import time
+
+import pytest
+
+WAIT_SECONDS = 5
+
+
+@pytest.mark.slow
+def test_the_time_at_a_prompt_does_not_count_towards_the_timeout(start_cluster):
+    cluster = start_cluster(1)
+    cluster.call("user create alice", stdin=b"a-long-password\n")
+    keyboard, terminal = pty.openpty()
+    command = cluster.command(f"user delete alice --wait {WAIT_SECONDS}")
+    with subprocess.Popen(command, stdin=terminal, stderr=subprocess.PIPE) as process:
+        assert b"[y/N]" in process.stderr.read1()
+        time.sleep(WAIT_SECONDS)  # the operator thinks it over
+        os.write(keyboard, b"y\n")
+        errors = process.communicate(timeout=60)[1]
+    os.close(keyboard)
+    os.close(terminal)
+    assert process.returncode == 0, errors
+    assert cluster.ask("user list") == []
