@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "jepsen/support/random.h"
+#include "tests/sim/whole/queue/queue.h"
 
 #define FINISH_NS (300 * SIM_S)
 
@@ -117,10 +118,11 @@ static void await_order(struct world *w)
 {
     uint64_t until_ns = sim_now_ns(w->sim) + FINISH_NS;
     char why[OBJECT_KEY_MAX + 100] = "the consumer has not read everything";
-    while (!consumer_done(w->consumers[0]) ||
+    while (!consumer_done(w->consumers[0]) || !queue_done(w) ||
            !audit_bucket(w, why, sizeof why)) {
         if (sim_now_ns(w->sim) >= until_ns) {
             consumer_print(w->consumers[0]);
+            queue_print(w);
             sim_fail(w->sim, "tier: %s", why);
         }
         sim_run_for(w->sim, 2 * SIM_S);
