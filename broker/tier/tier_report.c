@@ -42,6 +42,24 @@ static void judge_uploads(struct tier_report *r, uint64_t interval_ms)
     }
 }
 
+/* A sweep may be hours old, so corrects it for a restore or an adoption. */
+static void update_borrowed(struct sweep_report *r, const struct image *image,
+                            const struct tier_list *list)
+{
+    const struct tier_ownership *o = &image_tier(image)->ownership;
+    if (tier_is_owned(tier_generation_find(o, &r->borrowed_generation))) {
+        r->borrowed = 0;
+    }
+    for (uint32_t i = 0; i < list->count && r->borrowed == 0; i++) {
+        const struct tier_origin *origin = &list->entries[i].origin;
+        if (!tier_is_owned(tier_generation_find(o, &origin->generation))) {
+            r->borrowed = 1;
+            r->borrowed_cluster = origin->cluster;
+            r->borrowed_generation = origin->generation;
+        }
+    }
+}
+
 void tier_report_replica(const struct broker_shard *s,
                          const struct partition_id *id, struct tier_report *out)
 {
@@ -53,6 +71,8 @@ void tier_report_replica(const struct broker_shard *s,
                              .is_leader = partition_role(sp->partition).ready};
     if (out->is_leader) {
         out->sweep = sp->sweep_report;
+        update_borrowed(&out->sweep, s->image,
+                        partition_tier_list(sp->partition));
         judge_uploads(
             out, (uint64_t)broker_config_int(broker_current_config(s->broker),
                                              "tier.upload.interval.ms"));

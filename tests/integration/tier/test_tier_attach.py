@@ -137,6 +137,13 @@ def test_the_originals_objects_are_neither_copied_nor_deleted(original, tier_clu
     assert original.read("orders") == {n: value_of(n) for n in range(200)}
 
 
+def test_the_generation_to_adopt_is_listed_before_any_sweep(original, tier_cluster, tmp_path):
+    (own,) = original.ask("tier status")["generations"]
+    target = beside(tier_cluster, original, 1, "tier.check.interval.ms=600000")
+    backup(target, "restore", tmp_path, "--attach")
+    assert own | {"state": "borrowed"} in target.ask("tier status")["generations"]
+
+
 def test_a_restore_that_has_attached_resumes_only_with_attach(original, tier_cluster, tmp_path):
     """Without --attach, the operator expects a copy that does not need the original's objects."""
     commit(original, "readers", "orders", 77)
