@@ -245,13 +245,25 @@ static void check_leader(struct probe *p, struct seen_group *g, int b,
     }
 }
 
+/* A stopping broker can win an election and close the replica in one event. */
+static bool closed_as_candidate(const struct seen_replica *s, uint64_t term)
+{
+    return s->last_at_close > 0 && s->voted_term == term && s->voted == s->self;
+}
+
 /* Clients take the term for the leader's epoch, and one has one leader. */
-static void check_named_leader(struct probe *p, const struct seen_group *g,
-                               int b, const struct group *group)
+static void check_named_leader(struct probe *p, struct seen_group *g, int b,
+                               const struct group *group)
 {
     uint64_t term = group->role.term.v;
-    if (group->role.leader >= 0 && term < g->n_terms &&
-        g->leaders[term] != group->role.leader) {
+    if (group->role.leader < 0 || term >= g->n_terms) {
+        return;
+    }
+    if (g->leaders[term] == 0 &&
+        closed_as_candidate(&g->seen[group->role.leader - 1], term)) {
+        g->leaders[term] = group->role.leader;
+    }
+    if (g->leaders[term] != group->role.leader) {
         fail(p, g, b, "names b%d as leader of term %llu, not b%d",
              group->role.leader - 1, (unsigned long long)term,
              g->leaders[term] - 1);
