@@ -380,6 +380,9 @@ static void check_watermark(struct probe *p, struct seen_group *g, int b,
              (long long)s->watermark);
     }
     s->watermark = watermark;
+    if (group->proof.loading) {
+        return; /* it rejects fetches until it knows its open transactions */
+    }
     int64_t stable = partition_last_stable(partition).v;
     if (stable < s->stable || stable > watermark) {
         fail(p, g, b, "last stable offset %lld after %lld", (long long)stable,
@@ -503,7 +506,7 @@ static void check_replica(struct probe *p, struct seen_group *g, int b,
     if (s->starts != starts || s->group != group || was_reset) {
         check_recovered(p, g, b, group, s);
     }
-    s->unusable = group->proof.unusable;
+    s->unusable = group->proof.unusable && !group->proof.loading;
     s->last_at_close = 0;
     uint64_t last = group_last_index(group).v;
     uint64_t last_term =
