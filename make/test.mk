@@ -74,5 +74,6 @@ PACKAGES_FAST_LINKER := mold
 HAVE_MOLD = $(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo yes)
 FAST_LINKER = $(if $(HAVE_MOLD),-fuse-ld=mold)
 $(B)/unit/%: private SYSTEM_LIBS += $(FAST_LINKER)
+$(B)/unit/%: private TEST_LIBS += -Wl,--wrap=_mark_point # support/mark_point.c
 $(B)/sim_main: private SYSTEM_LIBS += $(FAST_LINKER)
 $(B)/fuzz_%: private SYSTEM_LIBS += $(FAST_LINKER)

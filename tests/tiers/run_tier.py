@@ -27,6 +27,12 @@ PORTS_PER_LANE = 1500
 # These limits only end a part that hangs.
 HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 1800, Tier.ALL: 4 * 3600}
 STOP_SECONDS = 10
+# Simulated disks and brokers allocate and free much memory. These settings avoid most of the
+# page faults. Real brokers keep the defaults.
+FAST_MALLOC = ":".join(
+    f"glibc.malloc.{setting}"
+    for setting in ("hugetlb=1", f"mmap_threshold={32 << 20}", f"trim_threshold={256 << 20}")
+)
 LOG_LINES = 150
 SUMMARY_LINES = 10
 FAILURE = re.compile(r"FAIL|PROBLEM|seed \d+: |missed: |E  ")
@@ -81,12 +87,15 @@ class Job:
         # Variables from make's command line stay; its job server is not inherited.
         flags = re.sub(r" (-j\d*|--jobserver-\S+)", "", os.environ.get("MAKEFLAGS", ""))
         port = str(FIRST_PORT + lane * PORTS_PER_LANE)
+        env = {**os.environ, "MAKEFLAGS": flags, "FLOTILLA_TEST_PORT": port}
+        if part.kind is Kind.COMPUTE and part.tier is not Tier.ALL:
+            env.setdefault("GLIBC_TUNABLES", FAST_MALLOC)
         with log.open("wb") as output:
             self.process = subprocess.Popen(
                 command.replace("{port}", port),
                 shell=True,
                 cwd=ROOT,
-                env={**os.environ, "MAKEFLAGS": flags, "FLOTILLA_TEST_PORT": port},
+                env=env,
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
