@@ -344,7 +344,9 @@ uint64_t disk_space_spare(const struct disk_space *space, bool frees)
     }
     uint64_t kept = reserve_of(atomic_load(&space->total));
     uint64_t available = atomic_load(&space->available);
-    kept = frees ? kept / 8 : kept;
+    if (frees) { /* or a disk with only its last blocks could never be freed */
+        kept = kept / 8 < available / 2 ? kept / 8 : available / 2;
+    }
     return available > kept ? available - kept : 0;
 }
 

@@ -211,6 +211,14 @@ static bool is_behind(const struct wal *wal)
            2 * (wal_writer_bytes_written(&wal->writer) - fill->logged);
 }
 
+/* Whether records have taken the space for the rest of an optional file.
+ * Filling it would use up the space that their flush needs. */
+static bool rest_does_not_fit(const struct wal *wal, uint64_t rest)
+{
+    return wal_files_count(&wal->files) >= 2 &&
+           !disk_space_for_log(wal->options.space, 0, rest / 2);
+}
+
 static void fill_done(struct env_work *work);
 
 static void fill_continue(struct wal *wal)
@@ -222,9 +230,11 @@ static void fill_continue(struct wal *wal)
     uint64_t piece = wanted ? FILL_PIECE_WANTED : FILL_PIECE;
     fill->step = rest < piece ? rest : piece;
     uint64_t size = fill->at + fill->step;
+    bool ends_early =
+        (wanted && size - fill->from >= wal->options.file_bytes / 4) ||
+        (size >= LIMIT_WAL_FIRST_FILE_BYTES && rest_does_not_fit(wal, rest));
     if (size == fill->bytes ||
-        (wanted && size - fill->from >= wal->options.file_bytes / 4 &&
-         size >= wal->zero_fill.requested_bytes)) {
+        (ends_early && size >= wal->zero_fill.requested_bytes)) {
         uint32_t number = fill->extends != NULL
                               ? fill->extends->number
                               : wal_files_count(&wal->files) + 1;

@@ -61,6 +61,26 @@ def test_a_tight_disk_of_a_follower_frees_tiered_records(small_disk, cluster):
 
 
 @pytest.mark.slow
+def test_the_last_megabyte_suffices_to_free_tiered_records(tmp_path, tier_cluster):
+    """Other files have taken the rest of the disk, including the broker's released reserve."""
+    with mount_small_disk(tmp_path / "1", 400) as disk:
+        cluster = tier_cluster(1, f"log.dirs={disk}", "shards=1", "wal.file.bytes=4194304")
+        cluster.create_tiered("t", *KEEP_LOCAL)
+        cluster.write("t", range(10_000))  # so that the WAL has made its files
+        until(lambda: cluster.offset("t", LAST_TIERED) == 9999, cluster.logs)
+        cluster.end(1)
+        assert list(disk.glob("partitions/t-*/*.log"))
+        (disk / "kept-space").unlink(missing_ok=True)
+        space = os.statvfs(disk)
+        (disk / "filler").write_bytes(bytes(space.f_bavail * space.f_frsize - 2**20))
+        cluster.restart(1)
+        try:
+            until(lambda: not list(disk.glob("partitions/t-*/*.log")), cluster.logs, 30)
+        finally:
+            cluster.end(1)
+
+
+@pytest.mark.slow
 def test_writes_resume_after_an_outage_has_filled_a_follower_of_the_majority(cluster):
     cluster.create_tiered("t", *KEEP_LOCAL)
     cluster.call("node drain 1")

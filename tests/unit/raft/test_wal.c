@@ -462,6 +462,28 @@ START_TEST(test_wal__a_file_needed_early_is_used_with_the_size_it_has)
 }
 END_TEST
 
+/* Records use up the disk while the second file is being extended. */
+START_TEST(test_wal__zero_filling_leaves_the_last_space_to_segments)
+{
+    log_with_large_files(8 << 20);
+    model_restart(&m);
+    sim_disk_capacity(m.node, 1 << 30);
+    in_node(small_disk, NULL);
+    ck_assert_int_eq(model_open(&m), ERR_OK);
+    in_node(reserve_large, NULL);
+    model_run_us(&m, 500000);
+    uint64_t before = bytes_of_files();
+    model_run_us(&m, 600000);
+    disk_space_take(m.options.space, 0, 1 << 30);
+    model_run_us(&m, 5000000);
+    ck_assert_uint_gt(bytes_of_files(), before);
+    ck_assert_uint_lt(bytes_of_files(), first + full);
+    in_node(small_disk_over, NULL);
+    m.options.space = NULL;
+    ck_assert_int_eq(reopen(), ERR_OK);
+}
+END_TEST
+
 static void arg_closed(void *arg)
 {
     *(bool *)arg = true;
@@ -1351,6 +1373,8 @@ int main(void)
     tcase_add_test(tcase, test_wal__largest_entries);
     tcase_add_test(tcase, test_wal__refuses_until_settled_but_terms_always_go);
     tcase_add_test(tcase, test_wal__goes_on_past_what_does_not_settle);
+    tcase_add_test(tcase,
+                   test_wal__zero_filling_leaves_the_last_space_to_segments);
     tcase_add_test(tcase, test_wal__the_next_file_is_filled_in_idle_time);
     tcase_add_test(tcase, test_wal__every_piece_is_written_once);
     tcase_add_test(tcase, test_wal__a_file_for_a_large_entry);
