@@ -2,7 +2,7 @@
 
 import contextlib
 import json
-import os
+import shutil
 import subprocess
 
 import pytest
@@ -17,8 +17,17 @@ def test_every_broker_reports_a_full_disk(build, port, tmp_path):
         health = json.loads(http_get(f"127.0.0.1:{port + 20 + node}", "/v1/cluster/health"))
         return [p["reason"] for p in health["problems"] if p["kind"] == "disk-full"]
 
-    def all_report(*reasons):
-        comes_to(lambda: [full_disks(node) for node in (1, 2, 3)], ([[*reasons]] * 3).__eq__)
+    def fill():
+        """The broker may be creating or removing a WAL file at the same time."""
+        with contextlib.suppress(OSError), (disk / "filler").open("ab") as filler:
+            filler.write(bytes(max(0, shutil.disk_usage(disk).free - 2**19)))
+
+    def all_report(*reasons, each_time=lambda: None):
+        def reports():
+            each_time()
+            return [full_disks(node) for node in (1, 2, 3)]
+
+        comes_to(reports, ([[*reasons]] * 3).__eq__)
 
     disk, reason = tmp_path / "3", "broker 3 rejects writes because its disk is full"
     settings = TOLERATE_STALLS, f"http.listener=127.0.0.1:{port + 21}", f"log.dirs={tmp_path}/{{n}}"
@@ -29,9 +38,7 @@ def test_every_broker_reports_a_full_disk(build, port, tmp_path):
         stack.callback(subprocess.call, ["umount", disk])
         cluster = stack.enter_context(Members(build, 3, port, settings))
         cluster.healthy()
-        space = os.statvfs(disk)
-        (disk / "filler").write_bytes(bytes(space.f_bavail * space.f_frsize - 2**19))
-        all_report(reason)
+        all_report(reason, each_time=fill)
         assert reason in tool(cluster, "cluster health").stdout
         (disk / "filler").unlink()
         all_report()
