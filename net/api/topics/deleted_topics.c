@@ -36,6 +36,15 @@ static void begin(struct request *rq, const struct codec_message *message,
     }
 }
 
+static enum kafka_error access_to_delete(const struct request *rq,
+                                         const struct uuid *id,
+                                         const struct image_topic **topic)
+{
+    return access_stored_topic(
+        rq, access_deletes_any_topic(rq) ? ACCESS_GRANTED : ACCESS_DELETE, id,
+        topic);
+}
+
 /* ---- list ---------------------------------------------------------------- */
 static void list_topics(struct request *rq, const char *name,
                         struct list_deleted_topics_response *out)
@@ -112,6 +121,11 @@ static void undelete_synced(struct api_metadata_step *step)
     if (*error == KAFKA_NONE) {
         *error = access_stored_topic(rq, ACCESS_READ, &in->topic_id, &topic);
     }
+    /* A new name takes the topic away from the ACLs of its old name. */
+    if (*error == KAFKA_NONE &&
+        !wire_str_equal(in->new_name, wire_str_of(topic->name))) {
+        *error = access_to_delete(rq, &in->topic_id, &topic);
+    }
     if (*error != KAFKA_NONE) {
         undelete_respond(step);
         return;
@@ -154,9 +168,7 @@ static void purge_synced(struct api_metadata_step *step)
                             "delete.topic.enable")) {
         step->call.error = KAFKA_TOPIC_DELETION_DISABLED;
     } else if (step->call.error == KAFKA_NONE) {
-        step->call.error = access_stored_topic(
-            rq, access_deletes_any_topic(rq) ? ACCESS_GRANTED : ACCESS_DELETE,
-            &in->topic_id, &topic);
+        step->call.error = access_to_delete(rq, &in->topic_id, &topic);
     }
     if (topic == NULL) {
         purge_respond(step);

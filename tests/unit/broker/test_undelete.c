@@ -333,6 +333,22 @@ START_TEST(test_undelete__needs_read_on_the_old_name_and_create_on_the_new)
     ck_assert_int_eq(world_undelete_topic(old, "t"),
                      KAFKA_TOPIC_AUTHORIZATION_FAILED);
     ck_assert_int_eq(purge(old, true), KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    allow(ACL_TOPIC, "t", ACL_CREATE);
+    ck_assert_int_eq(world_undelete_topic(old, "t"), KAFKA_NONE);
+}
+END_TEST
+
+/* Under another name, other users could purge, trim or change the topic. */
+START_TEST(test_undelete__another_name_needs_delete_on_the_old_name)
+{
+    struct uuid old = world_delete_topic("t");
+    allow(ACL_CLUSTER, ACL_CLUSTER_NAME, ACL_ALTER);
+    allow(ACL_TOPIC, "t", ACL_READ);
+    allow(ACL_TOPIC, "mine", ACL_ALL);
+    ck_assert_int_eq(world_undelete_topic(old, "mine"),
+                     KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    allow(_i ? ACL_CLUSTER : ACL_TOPIC, _i ? ACL_CLUSTER_NAME : "t",
+          ACL_DELETE);
     ck_assert_int_eq(world_undelete_topic(old, "mine"), KAFKA_NONE);
 }
 END_TEST
@@ -347,6 +363,8 @@ int main(void)
         c, test_undelete__beside_a_new_topic_and_across_restarts, 0, 2);
     tcase_add_test(c, test_undelete__offsets_follow_a_swap_during_a_failover);
     tcase_add_test(c, test_undelete__the_grace_period_ends);
+    tcase_add_loop_test(
+        c, test_undelete__another_name_needs_delete_on_the_old_name, 0, 2);
     tcase_add_test(c, test_undelete__a_low_disk_purges_only_what_it_needs);
     tcase_add_loop_test(c, test_undelete__an_open_transaction_still_commits, 0,
                         4);

@@ -159,7 +159,8 @@ static struct wire_str explain(const struct undelete_topic_response *response)
         case KAFKA_TOPIC_AUTHORIZATION_FAILED:
             return WIRE_STR(
                 "permission denied. The user needs READ on the old name and "
-                "CREATE on the new one");
+                "CREATE on the new one. With --as, it also needs DELETE on the "
+                "old name");
         case KAFKA_UNKNOWN_TOPIC_ID:
             return WIRE_STR("it has been purged");
         default:

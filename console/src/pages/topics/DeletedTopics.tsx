@@ -23,6 +23,8 @@ function Undelete({ topic }: { topic: Deleted }) {
     // A denial would not say whether it is for the old name or the new one.
     const create = { ...CREATE_TOPIC, name };
     if (!(await isAllowed(create))) throw new Error(`${missing(create)}.`);
+    const rename = { ...on("topic", topic.name, "Delete"), orCluster: true };
+    if (name !== topic.name && !(await isAllowed(rename))) throw new Error(`${missing(rename)}.`);
     await admin("undelete_topic", {
       topic_id: topic.topic_id,
       new_name: name,
