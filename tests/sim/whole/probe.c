@@ -18,6 +18,11 @@
 
 #define SHARDS_MAX 4
 
+/* An entry that is appended, but not fsynced yet. */
+struct seen_write {
+    uint64_t position, term; /* position: in the WAL */
+};
+
 /* A replica as it was seen last; survives its broker's crashes. */
 struct seen_replica {
     replica_id self;
@@ -26,13 +31,20 @@ struct seen_replica {
     uint64_t opened_ns;
     uint64_t term, last, last_term, commit, applied;
     uint64_t durable, durable_term; /* claimed, and its entry's term */
-    uint64_t last_at_close;         /* see note_stop; 0 while it is open */
     uint64_t checked;               /* commits compared up to here */
     uint64_t led_term;              /* as leader: of this term */
     uint64_t voted_term, voted;     /* newest durable vote */
     bool ready;
     bool unusable; /* its files: it restarts empty once a leader contacts it */
     int64_t watermark, stable;
+    bool closed; /* by a clean stop of its broker */
+    unsigned shard;
+};
+
+/* While a broker stops: the entries after a replica's `durable`. */
+struct seen_writes {
+    struct seen_write *list;
+    uint64_t first, n;
 };
 
 struct seen_entry {
@@ -63,6 +75,7 @@ struct seen_group {
     uint64_t n_terms, newest_term; /* newest: that anybody led */
     int64_t watermark, stable;     /* the highest of any replica, ever */
     struct seen_replica seen[BROKERS_MAX];
+    struct seen_writes writes[BROKERS_MAX];
     struct seen_disk lost[BROKERS_MAX]; /* as it was when it was taken away */
 };
 
@@ -248,7 +261,7 @@ static void check_leader(struct probe *p, struct seen_group *g, int b,
 /* A stopping broker can win an election and close the replica in one event. */
 static bool closed_as_candidate(const struct seen_replica *s, uint64_t term)
 {
-    return s->last_at_close > 0 && s->voted_term == term && s->voted == s->self;
+    return s->closed && s->voted_term == term && s->voted == s->self;
 }
 
 /* Clients take the term for the leader's epoch, and one has one leader. */
@@ -296,7 +309,6 @@ static int claimed_durable(const struct seen_group *g,
     for (int i = 0; i < voters->n; i++) {
         int broker = voters->list[i].broker;
         n += g->seen[broker].durable >= index ||
-             g->seen[broker].last_at_close >= index ||
              seen_log_was_on(&g->log, &g->lost[broker], voters->list[i].id,
                              index, term);
     }
@@ -507,7 +519,8 @@ static void check_replica(struct probe *p, struct seen_group *g, int b,
         check_recovered(p, g, b, group, s);
     }
     s->unusable = group->proof.unusable && !group->proof.loading;
-    s->last_at_close = 0;
+    s->closed = false;
+    g->writes[b].n = 0;
     uint64_t last = group_last_index(group).v;
     uint64_t last_term =
         written || last != s->last ? group_term_at(group, last) : s->last_term;
@@ -555,15 +568,41 @@ static void check_memory(struct probe *p, struct whole_broker *b)
     }
 }
 
-/* A broker that stops cleanly can fsync an entry, acknowledge it and close its
- * WAL in one event, so the whole log of a closed replica counts as durable.
- * check_replica discards this note for the replicas that are still open. */
-static void note_stop(struct probe *p, const struct whole_broker *b)
+/* A broker that stops cleanly can fsync an entry, acknowledge it and close the
+ * replica in one event. The probe therefore notes each entry's WAL position
+ * while the replica is open. */
+static void note_writes(struct seen_writes *w, const struct group *group)
+{
+    w->first = group->durable + 1;
+    w->n = group_last(group) - group->durable;
+    w->list = grown(w->list, (w->n + 1) * sizeof *w->list);
+    for (uint64_t i = 0; i < w->n; i++) {
+        const struct entry_slot *slot =
+            entry_table_at(&group->table, w->first + i);
+        w->list[i] = (struct seen_write){slot->place.position, slot->term};
+    }
+}
+
+/* Counts the entries that the WAL fsynced in the event that closed their
+ * replica. A later fsync cannot have been acknowledged. check_recovered looks
+ * for these entries after the restart. */
+static void note_closed(struct probe *p, const struct whole_broker *b)
 {
     for (struct seen_group *g = p->groups; g != NULL; g = g->hh.next) {
         struct seen_replica *s = &g->seen[b->at];
-        if (s->starts == sim_node_starts(b->node)) {
-            s->last_at_close = s->last;
+        const struct seen_writes *w = &g->writes[b->at];
+        if (s->starts != sim_node_starts(b->node) || s->closed) {
+            continue;
+        }
+        struct raft_host *host = broker_shard(b->broker, s->shard)->host;
+        const struct group *group =
+            host == NULL ? NULL : raft_host_find(host, &g->id);
+        s->closed = group == NULL || group->life != GROUP_OPEN;
+        for (uint64_t i = 0; s->closed && host != NULL && i < w->n &&
+                             w->list[i].position <= host->durable;
+             i++) {
+            s->durable = w->first + i;
+            s->durable_term = w->list[i].term;
         }
     }
 }
@@ -581,7 +620,7 @@ void probe_event(void *world, struct sim_node *node)
         return;
     }
     if (b->stopping) {
-        note_stop(w->probe, b);
+        note_closed(w->probe, b);
     }
     for (unsigned k = 0; k < broker_n_shards(b->broker); k++) {
         const struct broker_shard *shard = broker_shard(b->broker, k);
@@ -593,10 +632,14 @@ void probe_event(void *world, struct sim_node *node)
         w->probe->written[b->at][k] = position;
         for (uint32_t i = 0; i < shard->host->n_groups; i++) {
             const struct group *group = shard->host->groups[i];
-            if (group->life == GROUP_OPEN) { /* else its core does not run */
-                check_replica(w->probe,
-                              group_seen(w->probe, b->at, k, i, group), b->at,
-                              group, written);
+            if (group->life != GROUP_OPEN) {
+                continue; /* its core does not run */
+            }
+            struct seen_group *g = group_seen(w->probe, b->at, k, i, group);
+            check_replica(w->probe, g, b->at, group, written);
+            g->seen[b->at].shard = k;
+            if (b->stopping) {
+                note_writes(&g->writes[b->at], group);
             }
         }
     }
@@ -945,6 +988,9 @@ static void group_free_seen(struct seen_group *g)
     seen_log_free(&g->log);
     free(g->entries);
     free(g->leaders);
+    for (int b = 0; b < BROKERS_MAX; b++) {
+        free(g->writes[b].list);
+    }
     free(g);
 }
 
