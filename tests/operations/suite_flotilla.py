@@ -183,6 +183,7 @@ class Verbs:
                   "--dry-run")
         expect(value("retention.ms")["value"] == "604800000", "dry run")
         rows = self.rows("topic", "alter", name, "-c", "retention.ms=5000")
+        expect([r["kind"] for r in rows[0].pop("risks")] == ["records"], repr(rows))
         expect(rows == [{"key": "retention.ms", "before": "604800000",
                          "after": "5000"}], repr(rows))
         self.call("config", "set", "--topic", name, "max.message.bytes=9999")

@@ -5,6 +5,8 @@
 #include "tools/commands/apply/execute.h"
 #include "tools/commands/apply/load.h"
 #include "tools/commands/apply/lockout.h"
+#include "tools/query/pending_jobs.h"
+#include "tools/query/risks.h"
 
 #define ATTEMPTS_MAX 5
 
@@ -24,9 +26,10 @@ const struct cli_option apply_options[] = {
 const char apply_more[] =
     "The file has the format of `flotilla export`, and is validated before "
     "the\n"
-    "first change. Changes that lose data need confirmation. A KIND is "
-    "topics,\n"
-    "groups, quotas, acls, users, or settings (those of the listed entries).\n"
+    "first change. Changes that delete or expose data need confirmation. A "
+    "KIND\n"
+    "is topics, groups, quotas, acls, users, or settings (of the listed "
+    "entries).\n"
     "Examples:\n"
     "  flotilla apply -f cluster.yaml --dry-run\n"
     "  flotilla apply -f shop.yaml --prune topics,settings --prefix shop.\n";
@@ -114,6 +117,12 @@ static json_t *optional_text(const char *text)
 
 static json_t *row_of(const struct diff_step *step, const char *label)
 {
+    const char *noun = spec_sections[step->item->kind].noun, *risk = NULL;
+    for (const struct risk *r = step->risks.first; r != NULL; r = r->next) {
+        risk = risk == NULL
+                   ? r->message
+                   : arena_printf(step->risks.arena, "%s %s", risk, r->message);
+    }
     json_t *fields = json_array();
     for (int i = 0; i < step->n_edits; i++) {
         const struct diff_edit *e = &step->edits[i];
@@ -122,12 +131,16 @@ static json_t *row_of(const struct diff_step *step, const char *label)
             json_pack("{s:o, s:o, s:o}", "key", output_text(e->key), "from",
                       optional_text(e->from), "to", optional_text(e->to)));
     }
-    return json_pack("{s:s, s:s, s:o, s:o, s:s?}", "action",
-                     step->current == NULL  ? "create"
-                     : step->wanted == NULL ? "delete"
-                                            : "update",
-                     "kind", spec_sections[step->item->kind].noun, "name",
-                     output_text(label), "fields", fields, "risk", step->risk);
+    json_t *row = json_pack("{s:s, s:s, s:o, s:o, s:o}", "action",
+                            step->current == NULL  ? "create"
+                            : step->wanted == NULL ? "delete"
+                                                   : "update",
+                            "kind", noun, "name", output_text(label), "fields",
+                            fields, "risk", optional_text(risk));
+    json_t *risks = json_array();
+    risks_append(risks, noun, label, &step->risks);
+    risks_attach(row, risks);
+    return row;
 }
 
 static void print_step(const struct diff_step *step, const char *label)
@@ -149,8 +162,9 @@ static void print_step(const struct diff_step *step, const char *label)
         cli_print(stdout, "%s", e->to != NULL ? e->to : "(removed)");
         putchar('\n');
     }
-    if (step->risk != NULL) {
-        printf("    ! %s\n", step->risk);
+    for (const struct risk *r = step->risks.first; r != NULL; r = r->next) {
+        cli_print(stdout, "    ! %s", r->message);
+        putchar('\n');
     }
 }
 
@@ -161,14 +175,18 @@ static void show_step(struct apply *a, struct arena *arena,
     const char *label = spec_label(step->item, arena);
     uuid_format(&step->item->topic_id, id);
     const char *key =
-        arena_printf(arena, "%d %s %s %s", (int)action, id, step->item->name,
-                     step->risk != NULL ? step->risk : "");
+        arena_printf(arena, "%d %s %s", (int)action, id, step->item->name);
+    /* The number of jobs changes all the time, so it makes no step new. */
+    for (const struct risk *r = step->risks.first; r != NULL; r = r->next) {
+        key = arena_printf(arena, "%s %s", key,
+                           r->kind == RISK_JOBS ? r->key : r->message);
+    }
     if (json_object_get(a->seen, key) != NULL) {
         return;
     }
     json_object_set_new_nocheck(a->seen, key, json_true());
     json_array_append_new(a->rows, row_of(step, label));
-    a->n_unconfirmed += step->risk != NULL;
+    a->n_unconfirmed += step->risks.first != NULL;
     a->reassigns |= action == DIFF_SET_REPLICAS;
     if (cli_output(a->cli) != OUTPUT_JSON) {
         print_step(step, label);
@@ -236,6 +254,35 @@ static int summarize(const struct apply *a, int status)
 }
 
 /* ---- applying ------------------------------------------------------------ */
+/* Adds the pending jobs that the new settings of topics or groups can drop. */
+static void assess_jobs(const struct cli *cli, struct diff *d,
+                        enum diff_action action)
+{
+    bool groups = action == DIFF_CONFIGURE_GROUP;
+    struct pending_jobs jobs = {0};
+    json_t *names = json_object();
+    for (size_t i = 0; i < diff_count(d, action); i++) {
+        const struct diff_step *step = diff_at(d, action, i);
+        if (step->risks.jobs_key != NULL) {
+            json_object_set_new_nocheck(names, step->item->name, json_true());
+        }
+    }
+    if (json_object_size(names) > 0) {
+        pending_jobs_query(cli, groups ? names : NULL, groups ? NULL : names,
+                           &jobs);
+    }
+    for (size_t i = 0; i < diff_count(d, action); i++) {
+        struct diff_step *step = diff_at(d, action, i);
+        if (step->risks.jobs_key != NULL) {
+            pending_jobs_assess(&jobs, groups ? step->item->name : NULL,
+                                groups ? NULL : step->item->name, -1,
+                                &step->risks);
+        }
+    }
+    pending_jobs_free(&jobs);
+    json_decref(names);
+}
+
 static int apply_diff(struct apply *a, struct diff *d)
 {
     int status = lockout_check(a->cli, d);
@@ -250,10 +297,10 @@ static int apply_diff(struct apply *a, struct diff *d)
         return status;
     }
     if (a->n_unconfirmed > 0 &&
-        !cli_confirmed(
-            a->cli,
-            "%zu of the changes can lose data or access. Apply the file?",
-            a->n_unconfirmed)) {
+        !cli_confirmed(a->cli,
+                       "%zu of the changes can lose data, or change access. "
+                       "Apply the file?",
+                       a->n_unconfirmed)) {
         return EXIT_REFUSED;
     }
     a->n_unconfirmed = 0;
@@ -273,7 +320,12 @@ static int attempt(struct apply *a)
     client_restart_timeout();
     int status = spec_load_cluster(a->cli, &a->wanted, &current);
     if (status == EXIT_DONE) {
+        d.open_without_acls = a->prune.kinds[SPEC_ACL] &&
+                              spec_count(&current, SPEC_ACL) > 0 &&
+                              risks_open_without_acls(a->cli);
         diff_compute(&d);
+        assess_jobs(a->cli, &d, DIFF_CONFIGURE_TOPIC);
+        assess_jobs(a->cli, &d, DIFF_CONFIGURE_GROUP);
         client_restart_timeout();
         status = apply_diff(a, &d);
     }

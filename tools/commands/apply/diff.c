@@ -9,7 +9,6 @@
 
 #define DEAD_LETTER_TOPIC "errors.deadletterqueue.topic.name"
 #define DEAD_LETTER_ENABLE "errors.deadletterqueue.group.enable"
-#define DEAD_LETTER_COPY "errors.deadletterqueue.copy.record.enable"
 
 size_t diff_count(const struct diff *d, enum diff_action action)
 {
@@ -72,53 +71,27 @@ static const char *value_of(const struct spec_item *item, const char *key)
     return s != NULL ? s->value : "";
 }
 
-/* A negative limit is unlimited, and so converts to the largest values. */
-static bool lowers(const struct diff_edit *e)
-{
-    return e->from == NULL || e->to == NULL ||
-           (uint64_t)strtoll(e->to, NULL, 10) <
-               (uint64_t)strtoll(e->from, NULL, 10);
-}
-
-static bool adds_policy(const struct diff_edit *e, const char *policy)
-{
-    return (e->to == NULL || strstr(e->to, policy) != NULL) &&
-           (e->from == NULL || strstr(e->from, policy) == NULL);
-}
-
-/* The default that replaces a removed setting is unknown, so it counts as the
- * worst value. */
-static bool loses_data(const struct spec_item *current,
-                       const struct diff_edit *e)
-{
-    const char *policy = value_of(current, "cleanup.policy");
-    if (strcmp(e->key, "cleanup.policy") == 0) {
-        return adds_policy(e, "compact") || adds_policy(e, "delete");
-    }
-    if (strcmp(e->key, "retention.ms") == 0 ||
-        strcmp(e->key, "retention.bytes") == 0) {
-        return strstr(policy, "delete") != NULL && lowers(e);
-    }
-    if (strcmp(e->key, "delete.retention.ms") == 0 ||
-        strcmp(e->key, "min.compaction.lag.ms") == 0) {
-        return strstr(policy, "compact") != NULL && lowers(e);
-    }
-    if (strcmp(e->key, DEAD_LETTER_COPY) == 0) {
-        return e->from != NULL && strcmp(e->from, "true") == 0;
-    }
-    return strcmp(e->key, DEAD_LETTER_TOPIC) == 0 && e->from != NULL &&
-           (e->to == NULL || e->to[0] == '\0');
-}
-
-static void add_edit(struct diff *d, struct diff_step *step, struct diff_edit e)
+static void add_edit(struct diff_step *step, struct diff_edit e)
 {
     step->edits[step->n_edits++] = e;
-    if (step->current != NULL && loses_data(step->current, &e)) {
-        step->risk = arena_printf(&d->arena,
-                                  "%s%sThis change of %s can discard records.",
-                                  step->risk != NULL ? step->risk : "",
-                                  step->risk != NULL ? " " : "", e.key);
+}
+
+/* The catalog lacks the default that replaces a removed setting. */
+static void assess_settings(struct diff *d, struct diff_step *step)
+{
+    struct risk_settings before = {.unknown_defaults = true};
+    for (int i = 0; step->current != NULL && i < step->current->n_settings;
+         i++) {
+        const struct spec_setting *s = &step->current->settings[i];
+        risk_settings_set(&before, s->inherited ? RISK_CLUSTER : RISK_OWN,
+                          s->key, s->value, &d->arena);
     }
+    struct risk_settings after = before;
+    for (int i = 0; i < step->n_edits; i++) {
+        risk_settings_set(&after, RISK_OWN, step->edits[i].key,
+                          step->edits[i].to, &d->arena);
+    }
+    risk_of_settings(&step->risks, &before, &after);
 }
 
 /* The protocol sends quotas as doubles, which rounds the largest values. */
@@ -148,20 +121,19 @@ static void compare_settings(struct diff *d, enum diff_action action,
         const struct spec_setting *from = spec_setting(step.current, to->key);
         if (from == NULL || from->inherited ||
             !same_value(step.item->kind, from->value, to->value)) {
-            add_edit(
-                d, &step,
-                (struct diff_edit){to->key, from != NULL ? from->value : NULL,
-                                   to->value});
+            add_edit(&step, (struct diff_edit){
+                                to->key, from != NULL ? from->value : NULL,
+                                to->value});
         }
     }
     for (int i = 0; i < n_prunable; i++) {
         const struct spec_setting *from = &step.current->settings[i];
         if (!from->inherited && spec_setting(step.wanted, from->key) == NULL) {
-            add_edit(d, &step,
-                     (struct diff_edit){from->key, from->value, NULL});
+            add_edit(&step, (struct diff_edit){from->key, from->value, NULL});
         }
     }
     if (step.n_edits > 0) {
+        assess_settings(d, &step);
         add_step(d, action, step);
     }
 }
@@ -180,12 +152,11 @@ static void create_topic(struct diff *d, struct diff_step step)
     const struct spec_item *t = step.item;
     step.edits =
         arena_array(&d->arena, (size_t)t->n_settings + 2, sizeof *step.edits);
-    add_edit(d, &step, count_edit(d, "partitions", 0, t->partitions));
-    add_edit(d, &step, count_edit(d, "replication-factor", 0, t->replicas));
+    add_edit(&step, count_edit(d, "partitions", 0, t->partitions));
+    add_edit(&step, count_edit(d, "replication-factor", 0, t->replicas));
     for (int i = 0; i < t->n_settings; i++) {
-        add_edit(
-            d, &step,
-            (struct diff_edit){t->settings[i].key, NULL, t->settings[i].value});
+        add_edit(&step, (struct diff_edit){t->settings[i].key, NULL,
+                                           t->settings[i].value});
     }
     if (strcmp(t->name, OFFSETS_TOPIC) == 0 ||
         strcmp(t->name, TRANSACTIONS_TOPIC) == 0) {
@@ -209,8 +180,8 @@ static void compare_count(struct diff *d, enum diff_action action,
     if (uneven) {
         step.edits->from = arena_printf(&d->arena, "up to %d", from);
     }
-    if (to < from && replicas) {
-        step.risk = "A lower replication factor deletes copies of the records.";
+    if (replicas) {
+        risk_of_replication_factor(&step.risks, from, to);
     } else if (to < from) {
         step.error = arena_printf(
             &d->arena,
@@ -270,7 +241,7 @@ static void compare_topic(struct diff *d, struct diff_step step)
         compare_count(d, DIFF_ADD_PARTITIONS, step, step.current->partitions,
                       step.wanted->partitions);
     } else if (!is_protected(d, step.current)) {
-        step.risk = "This deletes all records of the topic.";
+        risk_of_topic_deletion(&step.risks);
         add_step(d, DIFF_DELETE_TOPIC, step);
     }
 }
@@ -303,7 +274,7 @@ static void compare_credential(struct diff *d, struct diff_step *step,
         listed = step->current == NULL || stored != NULL;
     }
     if (stored == NULL && listed) {
-        add_edit(d, step, (struct diff_edit){key, NULL, "(new password)"});
+        add_edit(step, (struct diff_edit){key, NULL, "(new password)"});
         if (password == NULL) {
             step->error =
                 "A new user or mechanism needs a password. Add password-file "
@@ -311,12 +282,12 @@ static void compare_credential(struct diff *d, struct diff_step *step,
                 "--skip-passwords.";
         }
     } else if (stored != NULL && !listed && prunes_settings(d, step)) {
-        add_edit(d, step, (struct diff_edit){key, "(password)", NULL});
-        step->risk = "A deleted password cannot be recovered.";
+        add_edit(step, (struct diff_edit){key, "(password)", NULL});
+        risk_add(&step->risks, RISK_ACCESS, NULL,
+                 "A deleted password cannot be recovered.");
     } else if (stored != NULL && password != NULL &&
                !password_matches(password, m, stored->value)) {
-        add_edit(d, step,
-                 (struct diff_edit){key, "(password)", "(new password)"});
+        add_edit(step, (struct diff_edit){key, "(password)", "(new password)"});
     }
 }
 
@@ -337,6 +308,7 @@ static void compare_user(struct diff *d, struct diff_step step)
 static void compare(struct diff *d, struct diff_step step)
 {
     enum spec_kind kind = step.item->kind;
+    step.risks.arena = &d->arena;
     if (kind == SPEC_TOPIC) {
         compare_topic(d, step);
     } else if (kind == SPEC_USER) {
@@ -355,6 +327,27 @@ static void compare(struct diff *d, struct diff_step step)
         }
         add_step(d, DIFF_CREATE_ACL, step);
     }
+}
+
+static void assess_acls(struct diff *d)
+{
+    struct acls remaining = {0};
+    size_t n = diff_count(d, DIFF_DELETE_ACL);
+    const struct spec *const specs[] = {d->current, d->wanted};
+    for (int k = 0; d->open_without_acls && n > 0 && k < 2; k++) {
+        for (size_t i = 0; i < spec_count(specs[k], SPEC_ACL); i++) {
+            acls_add(&remaining, &spec_at(specs[k], SPEC_ACL, i)->acl);
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        acls_remove(&remaining, &diff_at(d, DIFF_DELETE_ACL, i)->item->acl);
+    }
+    for (size_t i = 0; i < n; i++) {
+        struct diff_step *step = diff_at(d, DIFF_DELETE_ACL, i);
+        risk_of_acl_removal(&step->risks, &step->item->acl,
+                            d->open_without_acls ? &remaining : NULL);
+    }
+    acls_clear(&remaining);
 }
 
 void diff_compute(struct diff *d)
@@ -379,4 +372,5 @@ void diff_compute(struct diff *d)
             }
         }
     }
+    assess_acls(d);
 }

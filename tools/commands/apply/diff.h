@@ -3,6 +3,7 @@
 #ifndef TOOLS_COMMANDS_APPLY_DIFF_H
 #define TOOLS_COMMANDS_APPLY_DIFF_H
 
+#include "metadata/risk/risk.h"
 #include "tools/commands/apply/spec.h"
 
 /* Steps run in this order. ACLs and users are last, because changing them can
@@ -32,8 +33,8 @@ struct diff_step {
     const struct spec_item *item; /* `wanted` if it is set, or else `current` */
     struct diff_edit *edits;
     int n_edits;
-    const char *risk;  /* why the step needs confirmation, or NULL */
-    const char *error; /* why the step is not allowed, or NULL */
+    struct risks risks; /* why the step needs confirmation */
+    const char *error;  /* why the step is not allowed, or NULL */
 };
 
 struct diff_prune {
@@ -44,11 +45,12 @@ struct diff_prune {
 struct diff {
     const struct spec *wanted, *current;
     const struct diff_prune *prune;
+    bool open_without_acls; /* see risks_open_without_acls */
     struct arena arena;
     struct buffer steps[DIFF_ACTIONS];
 };
 
-/* The caller sets the first three fields, and zeroes the others. */
+/* The caller sets the first four fields, and zeroes the others. */
 void diff_compute(struct diff *d);
 void diff_free(struct diff *d);
 size_t diff_count(const struct diff *d, enum diff_action action);

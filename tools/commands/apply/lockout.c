@@ -41,9 +41,11 @@ static void check_login(const struct cli *cli, struct diff_step *step)
         } else if (e->from != NULL && e->to != NULL &&
                    strcmp(step->wanted->password,
                           client_property(cli, "sasl.password", "")) != 0) {
-            step->risk =
+            risk_add(
+                &step->risks, RISK_ACCESS, NULL,
                 "This changes your own password. Later commands need the new "
-                "one.";
+                "one.");
+            return;
         }
     }
 }
@@ -138,9 +140,10 @@ int lockout_check(const struct cli *cli, struct diff *d)
                 "or apply the file as a super user.",
                 t.user);
         } else if (t.some_lose) {
-            step->risk =
+            risk_add(
+                &step->risks, RISK_ACCESS, NULL,
                 "The changes to ACLs on the cluster lock out an administrator, "
-                "who may be you.";
+                "who may be you.");
         }
     }
     mem_free(t.settings.super_users);

@@ -12,7 +12,9 @@
 #include "tools/client/metadata.h"
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
+#include "tools/cli/row.h"
 #include "tools/query/configs.h"
+#include "tools/query/risks.h"
 
 #define DESCRIBE_VERSION 4
 #define ALTER_VERSION 1
@@ -61,6 +63,7 @@ const char config_get_more[] =
     "  flotilla config get --topic orders retention.ms\n"
     "  flotilla config get --node 1 --all -o wide\n";
 const char config_set_more[] =
+    "A change that can delete data prints a warning, also with --dry-run.\n"
     "Examples:\n"
     "  flotilla config set --topic orders retention.ms=3600000\n"
     "  flotilla config set --group workers share.retry.backoff.ms=1000\n"
@@ -405,6 +408,7 @@ int config_get_run(struct cli *cli)
 struct changes {
     int n;
     struct incremental_alter_configs_request_config list[KEYS_MAX];
+    json_t *risks;
 };
 
 static struct incremental_alter_configs_request_config *add_change(
@@ -453,6 +457,7 @@ static int send_changes(const struct cli *cli, const struct resource *r,
         .validate_only = cli_has(cli, "dry-run")};
     struct incremental_alter_configs_response response;
     int status = EXIT_DONE;
+    c->risks = risks_of_configs(cli, &resource);
     if (call(cli, r, API_INCREMENTAL_ALTER_CONFIGS, ALTER_VERSION, &request,
              NULL, &response, &status)) {
         if (response.n_responses != 1) {
@@ -469,7 +474,23 @@ static int send_changes(const struct cli *cli, const struct resource *r,
                              response.responses[0].error_message);
         }
     }
+    /* A rejected change deletes nothing. One that timed out still may. */
+    if (status != EXIT_FAILED) {
+        risks_warn(cli, c->risks);
+    }
     return status;
+}
+
+static json_t *risks_of_key(const struct changes *c, const char *key)
+{
+    json_t *rows = json_array();
+    for (size_t i = 0; i < json_array_size(c->risks); i++) {
+        json_t *risk = json_array_get(c->risks, i);
+        if (risk_key_index(row_text(risk, "key")) == risk_key_index(key)) {
+            json_array_append(rows, risk);
+        }
+    }
+    return rows;
 }
 
 /* Before and after, as the server sees them; with --dry-run after is what was
@@ -500,7 +521,9 @@ static void print_changes(const struct cli *cli, const struct answer *before,
         {0}};
     json_t *rows = json_array();
     for (int i = 0; i < c->n; i++) {
-        json_array_append_new(rows, change_row(before, after, &c->list[i]));
+        json_t *row = change_row(before, after, &c->list[i]);
+        risks_attach(row, risks_of_key(c, row_text(row, "key")));
+        json_array_append_new(rows, row);
     }
     output_rows(cli, rows, columns);
     json_decref(rows);
@@ -567,6 +590,7 @@ static int change(const struct cli *cli, struct resource *r, struct changes *c)
         print_changes(cli, &before, &after, c);
         arena_free(&after.arena);
     }
+    json_decref(c->risks);
     arena_free(&before.arena);
     return status;
 }

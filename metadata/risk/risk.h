@@ -1,0 +1,95 @@
+/* What a change would delete or expose. The commands and the console collect
+ * the facts, and present these results. Pure. */
+#ifndef METADATA_RISK_RISK_H
+#define METADATA_RISK_RISK_H
+
+#include "base/arena.h"
+#include "config/keys.h"
+#include "metadata/security/acl.h"
+
+enum risk_kind {
+    RISK_RECORDS,
+    RISK_HISTORY, /* records in the object store */
+    RISK_JOBS,    /* records that a share group has yet to deliver */
+    RISK_ACCESS
+};
+/* The kind's name in JSON. */
+const char *risk_kind_name(enum risk_kind kind);
+
+struct risk {
+    enum risk_kind kind;
+    const char *key;     /* the setting that causes it, or NULL */
+    const char *message; /* whole sentences, without the resource's name */
+    struct risk *next;
+};
+
+/* The risks of one change to one resource. Only `arena` needs a value. */
+struct risks {
+    struct arena *arena;
+    struct risk *first;
+    /* A changed setting that can drop pending jobs, or NULL. If it is set, the
+     * caller counts the resource's jobs, and calls risk_of_jobs. */
+    const char *jobs_key;
+};
+/* Does not copy the strings. */
+void risk_add(struct risks *out, enum risk_kind kind, const char *key,
+              const char *message);
+
+/* ---- settings ------------------------------------------------------------ */
+/* Where a value is set, in order of precedence. */
+enum risk_source {
+    RISK_OWN, /* on the topic or group */
+    RISK_BROKER,
+    RISK_CLUSTER,
+    RISK_FILE,
+    RISK_SOURCES
+};
+#define RISK_KEYS 10
+
+/* The settings that can delete the data of a topic or group. Starts zeroed. */
+struct risk_settings {
+    const char *values[RISK_KEYS][RISK_SOURCES];
+    /* A topic key without a value counts as having the worst one, instead of
+     * its built-in default. */
+    bool unknown_defaults;
+    /* They stand for all topics that inherit a broker's defaults. */
+    bool any_topic;
+};
+/* The key at `index`, which is below RISK_KEYS. */
+const struct config_key *risk_key(int index);
+/* The index of a topic or group key, or of the broker key that is its default.
+ * -1 if a change of the key at run time deletes nothing. */
+int risk_key_index(const char *name);
+/* Copies a value; NULL removes it. Ignores keys without an index, and values
+ * that a broker would reject. */
+void risk_settings_set(struct risk_settings *s, enum risk_source source,
+                       const char *name, const char *value,
+                       struct arena *arena);
+void risk_of_settings(struct risks *out, const struct risk_settings *before,
+                      const struct risk_settings *after);
+
+/* Every key declares whether some value of it can delete data. */
+enum risk_declaration { RISK_UNDECLARED, RISK_KEEPS_DATA, RISK_DELETES_DATA };
+enum risk_declaration risk_declaration(const struct config_key *key);
+
+/* ---- pending jobs -------------------------------------------------------- */
+/* A share group's records in one partition that wait for their delivery time or
+ * for a retry. */
+struct risk_jobs {
+    const char *group, *topic;
+    int32_t partition;
+    int64_t start_offset, waiting;
+    int64_t cut; /* the change affects the offsets below this one */
+};
+/* Entries with the same group and topic must be adjacent. */
+void risk_of_jobs(struct risks *out, const struct risk_jobs *jobs, size_t n);
+
+/* ---- other changes ------------------------------------------------------- */
+void risk_of_topic_deletion(struct risks *out);
+void risk_of_replication_factor(struct risks *out, int before, int after);
+/* `remaining` are the ACLs after the whole change. It is NULL if the brokers
+ * are known to deny access to resources without ACLs. */
+void risk_of_acl_removal(struct risks *out, const struct acl *acl,
+                         const struct acls *remaining);
+
+#endif

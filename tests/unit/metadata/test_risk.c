@@ -1,0 +1,227 @@
+/* What a change would delete or expose. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "metadata/risk/risk.h"
+
+static struct arena arena;
+static struct risks found;
+
+static void teardown(void)
+{
+    arena_free(&arena);
+}
+
+static struct risks *fresh(void)
+{
+    found = (struct risks){.arena = &arena};
+    return &found;
+}
+
+static bool reports(const char *text)
+{
+    const struct risk *r = found.first;
+    while (r != NULL && strstr(r->message, text) == NULL) {
+        r = r->next;
+    }
+    return r != NULL;
+}
+
+struct setting {
+    enum risk_source source;
+    const char *key, *value;
+};
+
+static void assess(struct risk_settings before, struct setting change)
+{
+    struct risk_settings after = before;
+    risk_settings_set(&after, change.source, change.key, change.value, &arena);
+    risk_of_settings(fresh(), &before, &after);
+}
+
+START_TEST(test_every_key__declares_whether_it_can_delete_data)
+{
+    const struct config_key *keys;
+    for (int i = 0, n = config_keys((enum config_scope)_i, &keys); i < n; i++) {
+        ck_assert_msg(risk_declaration(&keys[i]) != RISK_UNDECLARED,
+                      "Declare %s in metadata/risk/risk_keys.c, or give it a "
+                      "rule in risk_settings.c.",
+                      keys[i].name);
+    }
+    const struct config_key new_key = {.name = "new.key",
+                                       .scope = CONFIG_BROKER};
+    ck_assert_int_eq(risk_declaration(&new_key), RISK_UNDECLARED);
+}
+END_TEST
+
+#define OWN(key, value)      \
+    {                        \
+        RISK_OWN, key, value \
+    }
+#define COMPACTED OWN("cleanup.policy", "compact")
+#define DEAD_LETTERS "errors.deadletterqueue.topic.name"
+#define COPIES "errors.deadletterqueue.copy.record.enable"
+static const struct {
+    struct setting before[2], change;
+    const char *message; /* NULL: no risk */
+    bool drops_jobs;
+} cases[] = {
+    {{{0}}, OWN("retention.ms", " +7200000"), "older than 2 hours will", true},
+    {{{0}}, OWN("retention.ms", "0"), "older than 0 ms", true},
+    {{{0}}, OWN("retention.ms", "604800000"), NULL, false},
+    {{{0}}, OWN("retention.ms", "-1"), NULL, false},
+    {{{0}}, OWN("retention.ms", "soon"), NULL, false},
+    {{{0}}, OWN("retention.bytes", "5"), "(retention.bytes: -1 -> 5)", true},
+    {{{0}}, OWN("local.retention.ms", "1"), NULL, false},
+    {{COMPACTED}, OWN("retention.ms", "1"), NULL, false},
+    {{OWN("retention.ms", "-1")}, OWN("retention.ms", NULL), "7 days", true},
+    {{OWN("retention.ms", "5"), {RISK_FILE, "log.retention.ms", "4"}},
+     OWN("retention.ms", NULL),
+     "5 -> 4",
+     true},
+    {{OWN("retention.ms", "5")}, OWN("retention.ms", NULL), NULL, false},
+    {{{0}}, {RISK_CLUSTER, "log.retention.ms", "1000"}, "1 second will", true},
+    {{OWN("retention.ms", "-1")},
+     {RISK_CLUSTER, "log.retention.ms", "1"},
+     NULL,
+     false},
+    {{{RISK_BROKER, "log.retention.ms", "9"}},
+     {RISK_CLUSTER, "log.retention.ms", "1"},
+     NULL,
+     false},
+    {{{RISK_BROKER, "log.retention.ms", "9"},
+      {RISK_CLUSTER, "log.retention.ms", "1"}},
+     {RISK_BROKER, "log.retention.ms", NULL},
+     "9 -> 1",
+     true},
+    {{{0}},
+     OWN("cleanup.policy", "delete, compact"),
+     "latest of each key",
+     true},
+    {{COMPACTED}, OWN("cleanup.policy", NULL), "retention limits", true},
+    {{OWN("cleanup.policy", "compact,delete")}, COMPACTED, NULL, false},
+    {{{0}}, OWN("delete.retention.ms", "1"), NULL, false},
+    {{COMPACTED}, OWN("delete.retention.ms", "1"), "Tombstones", false},
+    {{COMPACTED, OWN("min.compaction.lag.ms", "9")},
+     OWN("min.compaction.lag.ms", NULL),
+     "Superseded",
+     true},
+    {{{0}}, OWN("remote.storage.enable", "true"), NULL, false},
+    {{OWN("remote.storage.enable", "True")},
+     OWN("remote.storage.enable", "FALSE"),
+     "object store",
+     true},
+    {{OWN("remote.storage.enable", "true")},
+     OWN("remote.storage.enable", NULL),
+     "object store",
+     true},
+    {{OWN(DEAD_LETTERS, "dlq.a")}, OWN(DEAD_LETTERS, ""), "discarded", false},
+    {{OWN(DEAD_LETTERS, "dlq.a")}, OWN(DEAD_LETTERS, "dlq.b"), NULL, false},
+    {{OWN(COPIES, "true")}, OWN(COPIES, NULL), "no copy", false},
+    {{{0}}, OWN("share.delivery.count.limit", "2"), NULL, true},
+    {{OWN(DEAD_LETTERS, "dlq.a")},
+     OWN("share.delivery.count.limit", "2"),
+     NULL,
+     false},
+    {{{0}}, {RISK_CLUSTER, "tier.adopt", "a"}, "another cluster", false},
+};
+
+START_TEST(test_settings__are_risky_if_the_effective_value_keeps_less)
+{
+    struct risk_settings before = {0};
+    for (int i = 0; i < 2 && cases[_i].before[i].key != NULL; i++) {
+        const struct setting *s = &cases[_i].before[i];
+        risk_settings_set(&before, s->source, s->key, s->value, &arena);
+    }
+    assess(before, cases[_i].change);
+    ck_assert(cases[_i].message != NULL ? reports(cases[_i].message)
+                                        : found.first == NULL);
+    ck_assert_int_eq(found.jobs_key != NULL, cases[_i].drops_jobs);
+}
+END_TEST
+
+START_TEST(test_unknown_defaults_and_topics__count_as_the_worst_case)
+{
+    struct risk_settings s = {.unknown_defaults = true};
+    risk_settings_set(&s, RISK_OWN, "retention.ms", "1", &arena);
+    assess(s, (struct setting)OWN("retention.ms", "2"));
+    ck_assert_ptr_null(found.first);
+    assess(s, (struct setting)OWN("retention.ms", NULL));
+    ck_assert(reports("older than the brokers' default"));
+    assess(
+        (struct risk_settings){.any_topic = true},
+        (struct setting){RISK_BROKER, "log.cleaner.delete.retention.ms", "1"});
+    ck_assert(reports("in topics that use the default"));
+}
+END_TEST
+
+START_TEST(test_jobs__are_summed_up_to_the_cut)
+{
+    const struct risk_jobs jobs[] = {{"a", "t", 0, 10, 5, 12},
+                                     {"a", "t", 1, 10, 5, INT64_MAX},
+                                     {"a", "u", 0, 10, 5, 10},
+                                     {"b", "u", 0, -1, 5, 10},
+                                     {"c", "u", 0, 0, 1, 10}};
+    risk_of_jobs(fresh(), jobs, 5);
+    ck_assert(reports("group a can lose up to 7 pending jobs in topic t."));
+    ck_assert(reports("group c can lose up to 1 pending job in topic u."));
+    ck_assert_ptr_null(found.first->next->next);
+}
+END_TEST
+
+static struct acl on_topic(enum acl_pattern pattern, const char *name)
+{
+    return (struct acl){.resource = ACL_TOPIC,
+                        .pattern = (uint8_t)pattern,
+                        .operation = ACL_READ,
+                        .permission = ACL_ALLOW,
+                        .name = arena_strdup(&arena, name),
+                        .principal = arena_strdup(&arena, "User:a"),
+                        .host = arena_strdup(&arena, "*")};
+}
+
+static bool exposes(struct acl removed, struct acl kept)
+{
+    struct acls remaining = {0};
+    acls_add(&remaining, &kept);
+    risk_of_acl_removal(fresh(), &removed, &remaining);
+    acls_clear(&remaining);
+    return found.first != NULL;
+}
+
+START_TEST(test_acls__expose_by_a_removed_deny_or_the_last_acl)
+{
+    struct acl acl = on_topic(ACL_LITERAL, "shop");
+    const struct acl prefix = on_topic(ACL_PREFIXED, "shop"),
+                     all = on_topic(ACL_LITERAL, "*");
+    ck_assert(!exposes(acl, prefix) && !exposes(prefix, all));
+    ck_assert(exposes(prefix, acl) && exposes(all, prefix));
+    risk_of_acl_removal(fresh(), &acl, NULL);
+    ck_assert_ptr_null(found.first);
+    acl.permission = ACL_DENY;
+    risk_of_acl_removal(fresh(), &acl, NULL);
+    ck_assert(reports("Deny") && found.first->kind == RISK_ACCESS);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("risk");
+    TCase *tc = tcase_create("risk");
+    tcase_add_checked_fixture(tc, NULL, teardown);
+    tcase_add_loop_test(tc, test_every_key__declares_whether_it_can_delete_data,
+                        CONFIG_TOPIC, CONFIG_USER + 1);
+    tcase_add_loop_test(
+        tc, test_settings__are_risky_if_the_effective_value_keeps_less, 0,
+        sizeof cases / sizeof *cases);
+    tcase_add_test(tc,
+                   test_unknown_defaults_and_topics__count_as_the_worst_case);
+    tcase_add_test(tc, test_jobs__are_summed_up_to_the_cut);
+    tcase_add_test(tc, test_acls__expose_by_a_removed_deny_or_the_last_acl);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
