@@ -399,6 +399,7 @@ static void partition_turn(struct env_deferred *d)
     hold_turn(p);
     produce_finish_turn(p);
     delete_records_turn(p);
+    forget_producers_turn(p);
     list_offset_turn(p);
     waiters_turn(p);
     share_turn(p);

@@ -16,6 +16,8 @@
 /* A marker that could not be written is tried again after this time. */
 #define MARK_AGAIN_MS 50
 #define FORGET_MS 600000
+/* The ids that a scan for unused ids visits in one event loop iteration. */
+#define FORGET_STEP_IDS 2000
 /* Markers of one transaction that are written at once. Sending all of them, or
  * handling all their results, would stall the event loop. */
 #define MARKERS_IN_FLIGHT_MAX 500
@@ -57,6 +59,9 @@ struct id_partition {
     struct transaction *active; /* list of ongoing and ending transactions */
     struct uuid hold_id;        /* id of the latest commit_hold */
     uint64_t hold_until_ms;     /* 0: the latest hold has ended */
+    /* The scan for unused ids continues at this id. NULL: it has ended. */
+    struct transaction *forget_next;
+    struct env_timer forget_step;
 };
 
 /* A prepared commit or abort. It lasts until all markers and the completion
@@ -176,6 +181,9 @@ static void id_free(struct transaction *t)
     if (t->active) {
         DL_DELETE2(t->owner->active, t, prev_active, next_active);
     }
+    if (t->owner->forget_next == t) {
+        t->owner->forget_next = t->hh.next;
+    }
     HASH_DEL(t->owner->ids, t);
     partitions_free(t);
     mem_free(t->id);
@@ -183,11 +191,15 @@ static void id_free(struct transaction *t)
 }
 
 /* ---- the log ------------------------------------------------------------- */
+static void expire_unused_ids(struct env_timer *timer);
+
 static void *begin(void *arg, struct replicated *log)
 {
     struct id_partition *ip = mem_zalloc(sizeof *ip);
     ip->ts = arg;
     ip->log = log;
+    env_timer_init(ip->ts->options.env, &ip->forget_step, expire_unused_ids,
+                   ip);
     return ip;
 }
 
@@ -265,6 +277,7 @@ static void live(void *state)
 static void end(void *state)
 {
     struct id_partition *ip = state;
+    env_timer_stop(&ip->forget_step);
     while (ip->ids != NULL) {
         id_free(ip->ids);
     }
@@ -936,39 +949,85 @@ static bool is_unused(const struct id_partition *ip,
            now_ms - t->state.updated_ms > ip->ts->options.id_expiration_ms;
 }
 
+/* One write that deletes unused ids. They are checked again when the write is
+ * decided, because it may have waited for space in the log. */
+struct id_deletion {
+    struct replicated_write write;
+    struct arena names;
+    int n;
+    struct wire_str ids[FORGET_STEP_IDS];
+};
+
 static enum kafka_error forget_decide(struct replicated_write *w,
                                       const void *state)
 {
     const struct id_partition *ip = state;
-    const struct own_write *own = w->arg;
-    const struct transaction *t = id_find(ip, own->id);
+    const struct id_deletion *deletion = w->arg;
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
-    if (t != NULL && is_unused(ip, t, now_ms)) {
-        struct transaction_record r = {.id = own->id, .tombstone = true};
-        transaction_record_add(replicated_records(w), now_ms, &r);
+    for (int i = 0; i < deletion->n; i++) {
+        const struct transaction *t = id_find(ip, deletion->ids[i]);
+        if (t != NULL && is_unused(ip, t, now_ms)) {
+            struct transaction_record r = {.id = id_text(t), .tombstone = true};
+            transaction_record_add(replicated_more_records(w), now_ms, &r);
+        }
     }
     return KAFKA_NONE;
 }
 
-static void forget_done(struct replicated_write *w, void *state)
+static void deletion_free(struct id_deletion *deletion)
 {
-    (void)state;
-    mem_free(w->arg);
+    arena_free(&deletion->names);
+    mem_free(deletion);
 }
 
-static void expire_unused_ids(void *arg, void *state)
+/* After an error the ids are left for the next scan. */
+static void forget_done(struct replicated_write *w, void *state)
 {
     struct id_partition *ip = state;
+    if (ip != NULL) {
+        env_timer_start(&ip->forget_step, 0);
+    }
+    deletion_free(w->arg);
+}
+
+/* Continues the scan for unused ids. The next step follows when this step's
+ * write has committed, so a scan deletes any number of ids. */
+static void expire_unused_ids(struct env_timer *timer)
+{
+    struct id_partition *ip = timer->arg;
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
-    (void)arg;
-    struct transaction *t, *next;
-    int n = 0;
-    HASH_ITER(hh, ip->ids, t, next)
-    {
-        if (is_unused(ip, t, now_ms) && n++ < LIMIT_REPLICATED_WAITING) {
-            own_write(ip, t, forget_decide, forget_done);
+    struct id_deletion *deletion = mem_zalloc(sizeof *deletion);
+    arena_init(&deletion->names, 0);
+    for (int i = 0; i < FORGET_STEP_IDS && ip->forget_next != NULL &&
+                    deletion->names.used < LIMIT_REPLICATED_BATCH;
+         i++) {
+        const struct transaction *t = ip->forget_next;
+        ip->forget_next = t->hh.next;
+        if (is_unused(ip, t, now_ms)) {
+            deletion->ids[deletion->n++] = (struct wire_str){
+                arena_copy(&deletion->names, t->id, (size_t)t->id_size),
+                t->id_size};
         }
     }
+    if (deletion->n > 0) {
+        deletion->write = (struct replicated_write){
+            .decide = forget_decide, .done = forget_done, .arg = deletion};
+        replicated_write(ip->ts->log, replicated_index(ip->log),
+                         &deletion->write);
+        return;
+    }
+    deletion_free(deletion);
+    if (ip->forget_next != NULL) {
+        env_timer_start(timer, 0);
+    }
+}
+
+static void begin_id_scan(void *arg, void *state)
+{
+    struct id_partition *ip = state;
+    (void)arg;
+    ip->forget_next = ip->ids;
+    env_timer_start(&ip->forget_step, 0);
 }
 
 static void tick(struct env_timer *timer)
@@ -977,7 +1036,7 @@ static void tick(struct env_timer *timer)
     (void)replicated_each(ts->log, check_timeouts, ts);
     if (env_now_ms(ts->options.env) >= ts->forget_ms) {
         ts->forget_ms = env_now_ms(ts->options.env) + FORGET_MS;
-        (void)replicated_each(ts->log, expire_unused_ids, ts);
+        (void)replicated_each(ts->log, begin_id_scan, ts);
     }
     env_timer_start(&ts->tick, TICK_MS);
 }

@@ -33,11 +33,15 @@
 #define CONTROL_MIRROR 4
 #define CONTROL_TIER 5
 #define CONTROL_HEAD 4
-/* Producers forgotten by one entry; the next round goes on. */
-#define FORGET_MAX 256
+/* The most producers that one entry expires. The next entry follows when it is
+ * applied, and no more producers than this can be added in between. */
+#define FORGET_MAX LIMIT_RAFT_ENTRIES
+/* At LIMIT_PRODUCERS, one entry makes space for this many new producers. */
+#define FORGET_EXCESS_MIN 256
 #define FORGET_SIZE 16
 
-/* Of producers, when there are too many. */
+/* Even beyond LIMIT_PRODUCERS a producer is kept this long, so that its retries
+ * are not appended twice. */
 #define FORGET_AGE_MS 5000
 
 /* How often retention and expiry are looked at: well below any time a user
@@ -419,35 +423,81 @@ static void retain(struct partition *p)
     }
 }
 
-enum err control_propose_forget(struct partition *p, uint64_t before_ms)
+/* Proposes to expire up to `max` producers that are idle since `before_ms`.
+ * Returns ERR_NOT_FOUND if there are none. */
+static enum err propose_forget(struct partition *p, uint64_t before_ms,
+                               size_t max)
 {
-    struct producer_expiry expired[FORGET_MAX];
-    uint8_t body[4 + FORGET_MAX * FORGET_SIZE];
-    size_t n = producers_expired(p->producers, before_ms, expired, FORGET_MAX);
-    ASSERT(n <= FORGET_MAX);
+    struct producer_expiry first;
+    if (producers_expired(p->producers, before_ms, &first, 1) == 0) {
+        return ERR_NOT_FOUND;
+    }
+    ASSERT(max > 0 && max <= FORGET_MAX);
+    struct producer_expiry *expired = mem_alloc(max * sizeof *expired);
+    size_t n = producers_expired(p->producers, before_ms, expired, max);
+    size_t size = 4 + n * FORGET_SIZE;
+    uint8_t *body = mem_alloc(size);
     put_u32(body, (uint32_t)n);
     for (size_t i = 0; i < n; i++) {
         put_i64(body + 4 + i * FORGET_SIZE, expired[i].producer_id);
         put_i64(body + 4 + i * FORGET_SIZE + 8, expired[i].last_offset.v);
     }
     log_index index;
-    return n == 0 ? ERR_NOT_FOUND
-                  : propose_control(p, CONTROL_FORGET, body,
-                                    4 + n * FORGET_SIZE, &index);
+    enum err status = propose_control(p, CONTROL_FORGET, body, size, &index);
+    if (status == ERR_OK) {
+        p->retention.forget_index = index;
+        p->retention.forget_term = p->led_term;
+    }
+    mem_free(body);
+    mem_free(expired);
+    return status;
+}
+
+enum err control_propose_forget(struct partition *p, uint64_t before_ms)
+{
+    return propose_forget(p, before_ms, FORGET_EXCESS_MIN);
+}
+
+static uint64_t ms_ago(const struct partition *p, uint64_t ms)
+{
+    uint64_t now = env_now_ms(p->env);
+    return now > ms ? now - ms : 0;
+}
+
+/* Whether this leader's last entry is still in flight. The next entry would
+ * name the same producers. */
+static bool is_forgetting(const struct partition *p)
+{
+    return p->retention.forget_term.v == p->led_term.v &&
+           p->retention.forget_index.v > p->applied.v;
+}
+
+void forget_producers_turn(struct partition *p)
+{
+    struct retention *r = &p->retention;
+    size_t count = producers_count(p->producers);
+    if ((r->forget_before_ms == 0 && count <= LIMIT_PRODUCERS) ||
+        !partition_role(p).ready || is_forgetting(p)) {
+        return;
+    }
+    /* A rejected proposal is repeated after the next commit or check. */
+    if (propose_forget(p, r->forget_before_ms, FORGET_MAX) != ERR_NOT_FOUND) {
+        return;
+    }
+    r->forget_before_ms = 0;
+    if (count > LIMIT_PRODUCERS) {
+        size_t n = count - LIMIT_PRODUCERS;
+        n = n > FORGET_EXCESS_MIN ? n : FORGET_EXCESS_MIN;
+        (void)!propose_forget(p, ms_ago(p, FORGET_AGE_MS),
+                              n < FORGET_MAX ? n : FORGET_MAX);
+    }
 }
 
 static void forget_producers(struct partition *p)
 {
-    uint64_t now = env_now_ms(p->env);
-    uint64_t age = (uint64_t)p->config.producer_id_expiration_ms;
-    if (producers_count(p->producers) > LIMIT_PRODUCERS) {
-        age = FORGET_AGE_MS;
-    }
-    if (producers_count(p->producers) == 0 || now < age) {
-        return;
-    }
-    /* If it is refused, the next round tries again. */
-    (void)!control_propose_forget(p, now - age);
+    p->retention.forget_before_ms =
+        ms_ago(p, (uint64_t)p->config.producer_id_expiration_ms);
+    forget_producers_turn(p);
 }
 
 /* The one behind it in the shard's list; NULL: none. */

@@ -18,6 +18,12 @@ struct retention {
     /* Expired segments are kept until this time for a peer that is copying
      * them. 0: no segments are being kept. */
     uint64_t spared_until_ms;
+    /* Producers that are idle since before this time are being expired. 0: none
+     * are. */
+    uint64_t forget_before_ms;
+    /* The last entry that this replica proposed to expire producers. */
+    log_index forget_index;
+    raft_term_t forget_term;
 };
 
 struct shard_retention {
@@ -52,6 +58,9 @@ MUST_USE enum err control_propose_tier(struct partition *p,
  * ERR_NOT_FOUND if no producer can be expired. */
 MUST_USE enum err control_propose_forget(struct partition *p,
                                          uint64_t before_ms);
+/* On a leader, proposes the next entry that expires idle or excess producers.
+ * Called after entries are applied, so that expiry keeps up with any rate. */
+void forget_producers_turn(struct partition *p);
 /* Parses a mirror entry. Returns false for any other kind of control entry. */
 bool control_read_mirror(const uint8_t *payload, uint32_t size,
                          struct mirror_entry *out);

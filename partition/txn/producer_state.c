@@ -30,6 +30,7 @@ struct producer {
     struct state applied;
     struct state appended;                  /* true only while pending > 0 */
     struct producer *next_open, *prev_open; /* in ps->open */
+    struct producer *next_idle, *prev_idle; /* in ps->idle */
     UT_hash_handle hh;
 };
 
@@ -38,6 +39,8 @@ struct producers {
     struct producer *latest; /* that appended or applied something; or NULL */
     struct producer *open;   /* in a transaction of the applied layer, by where
                               * that began */
+    /* The known producers that are not in `open`, longest idle first. */
+    struct producer *idle;
 };
 
 struct producers *producers_new(void)
@@ -59,7 +62,7 @@ static void producers_clear(struct producers *ps)
     {
         producer_drop(ps, p);
     }
-    ps->open = NULL;
+    ps->open = ps->idle = NULL;
 }
 
 void producers_free(struct producers *ps)
@@ -279,7 +282,13 @@ kafka_offset producers_apply(struct producers *ps, const struct batch_header *h,
     struct producer *p = producer_get(ps, h->producer_id);
     kafka_offset before = p->applied.transaction;
     ASSERT(before.v < 0 || ps->open != NULL);
+    if (p->known && before.v < 0) {
+        DL_DELETE2(ps->idle, p, prev_idle, next_idle);
+    }
     state_add(&p->applied, h, control);
+    if (p->applied.transaction.v < 0) {
+        DL_APPEND2(ps->idle, p, prev_idle, next_idle);
+    }
     if (before.v < 0 && p->applied.transaction.v >= 0) {
         p->open_ms = now_ms;
         DL_APPEND2(ps->open, p, prev_open, next_open);
@@ -311,10 +320,10 @@ size_t producers_expired(const struct producers *ps, uint64_t before_ms,
                          struct producer_expiry *out, size_t max)
 {
     size_t n = 0;
-    for (const struct producer *p = ps->by_id; p != NULL && n < max;
-         p = p->hh.next) {
-        if (p->known && p->pending == 0 && p->seen_ms < before_ms &&
-            p->applied.transaction.v < 0) {
+    for (const struct producer *p = ps->idle;
+         p != NULL && p->seen_ms < before_ms && n < max; p = p->next_idle) {
+        ASSERT(p->known && p->applied.transaction.v < 0);
+        if (p->pending == 0) {
             out[n].producer_id = p->id;
             out[n++].last_offset = p->applied.last_offset;
         }
@@ -326,6 +335,8 @@ static void producer_forget(struct producers *ps, struct producer *p)
 {
     if (p->applied.transaction.v >= 0) {
         DL_DELETE2(ps->open, p, prev_open, next_open);
+    } else if (p->known) {
+        DL_DELETE2(ps->idle, p, prev_idle, next_idle);
     }
     if (p->pending > 0) {
         /* What is appended behind keeps its own view; applying it later makes
@@ -508,6 +519,24 @@ static void open_restore(struct producers *ps)
     mem_free(open);
 }
 
+static int compare_last_offsets(const struct producer *a,
+                                const struct producer *b)
+{
+    int64_t x = a->applied.last_offset.v, y = b->applied.last_offset.v;
+    return (x > y) - (x < y);
+}
+
+/* A snapshot has no times, but the offsets show which producer wrote last. */
+static void idle_restore(struct producers *ps)
+{
+    for (struct producer *p = ps->by_id; p != NULL; p = p->hh.next) {
+        if (p->applied.transaction.v < 0) {
+            DL_APPEND2(ps->idle, p, prev_idle, next_idle);
+        }
+    }
+    DL_SORT2(ps->idle, compare_last_offsets, prev_idle, next_idle);
+}
+
 enum err producers_load(struct producers *ps, const uint8_t *data, size_t size,
                         uint64_t now_ms)
 {
@@ -529,6 +558,7 @@ enum err producers_load(struct producers *ps, const uint8_t *data, size_t size,
         return ERR_CORRUPT;
     }
     open_restore(ps);
+    idle_restore(ps);
     return ERR_OK;
 }
 

@@ -1004,6 +1004,60 @@ START_TEST(test_transactions__hold_that_ended_early_cannot_be_released)
 }
 END_TEST
 
+#define UNUSED_IDS 5000
+
+static void call_begin_many(struct env *env, void *arg)
+{
+    struct asked *all = arg;
+    static char names[UNUSED_IDS][8];
+    for (int i = 0; i < UNUSED_IDS; i++) {
+        snprintf(names[i], sizeof names[i], "%d", i);
+        all[i].req = (struct transaction_request){
+            .kind = TRANSACTION_BEGIN,
+            .index = INDEX,
+            .transactional_id = wire_str_of(names[i]),
+            .producer = {-1, -1},
+            .timeout_ms = TIMEOUT_MS,
+            .spare_id = 1000 + i,
+            .cb = request_cb,
+            .arg = &all[i]};
+        call_request(env, &all[i]);
+    }
+}
+
+static void count_id(void *count, const struct transaction_view *v)
+{
+    (void)v;
+    ++*(int *)count;
+}
+
+static int count_ids(void)
+{
+    int count = 0;
+    ck_assert_int_eq(transactions_each(w.ts, count_id, &count), KAFKA_NONE);
+    return count;
+}
+
+START_TEST(test_transactions__any_number_of_unused_ids_expires_in_one_check)
+{
+    struct asked *all = calloc(UNUSED_IDS, sizeof *all);
+    world_begin(1);
+    (void)begun();
+    sim_node_call(w.node, 0, call_begin_many, all);
+    run_ms(3500 * 1000);
+    ck_assert_int_eq(count_ids(), UNUSED_IDS + 1);
+    (void)begun();
+    run_ms(710 * 1000);
+    ck_assert_int_eq(count_ids(), 1);
+    restart();
+    run_ms(1000);
+    ck_assert_int_eq(count_ids(), 1);
+    ck_assert_int_eq(phase_now(), TRANSACTION_EMPTY);
+    world_end();
+    free(all);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("transactions");
@@ -1045,6 +1099,8 @@ int main(void)
         tc, test_transactions__hold_that_ended_early_cannot_be_released, 0, 2);
     tcase_add_test(tc,
                    test_transactions__epochs_after_a_restart_are_unpredictable);
+    tcase_add_test(
+        tc, test_transactions__any_number_of_unused_ids_expires_in_one_check);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);

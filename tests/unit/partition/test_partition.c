@@ -1621,6 +1621,59 @@ START_TEST(test_partition__producers_expire)
 }
 END_TEST
 
+#define FIRST_SHORT_LIVED 100
+
+/* Adds producers that have written one batch each. */
+static void call_add_producers(struct env *env, void *count)
+{
+    const struct control_batch none = {CONTROL_NONE, -1};
+    for (int i = 0; i < *(int *)count; i++) {
+        struct batch_header h = {.producer_id = FIRST_SHORT_LIVED + i};
+        producers_apply(w.p->producers, &h, &none, env_now_ms(env));
+    }
+}
+
+START_TEST(test_partition__any_number_of_producers_expires_in_one_check)
+{
+    int count = 30000;
+    world_begin(18);
+    w.config.producer_id_expiration_ms = 30000;
+    partition_configure(w.p, &w.config);
+    (void)produce_as(9, 0, 0, 1, KAFKA_NONE);
+    sim_node_call(w.node, 0, call_add_producers, &count);
+    sim_run_for(w.sim, 29 * SIM_S);
+    ck_assert_uint_eq(producers_count(w.p->producers), 30001);
+    (void)produce_as(10, 0, 0, 1, KAFKA_NONE);
+    sim_run_for(w.sim, 7 * SIM_S);
+    ck_assert_uint_eq(producers_count(w.p->producers), 1);
+    settle_and_evict();
+    crash(SIM_DROP_ALL);
+    ck_assert_uint_eq(producers_count(w.p->producers), 1);
+    ck_assert(producers_known(w.p->producers, 10));
+    world_end();
+}
+END_TEST
+
+START_TEST(test_partition__excess_producers_expire_longest_idle_first)
+{
+    int excess = 20000, count = LIMIT_PRODUCERS + excess - 1;
+    world_begin(18);
+    (void)produce_as(9, 0, 0, 1, KAFKA_NONE);
+    sim_node_call(w.node, 0, call_add_producers, &count);
+    (void)produce_as(9, 0, 1, 1, KAFKA_NONE);
+    sim_run_for(w.sim, 4 * SIM_S); /* they may still retry */
+    ck_assert_uint_eq(producers_count(w.p->producers), (size_t)count + 1);
+    sim_run_for(w.sim, 7 * SIM_S);
+    ck_assert_uint_eq(producers_count(w.p->producers), LIMIT_PRODUCERS);
+    ck_assert(producers_known(w.p->producers, 9));
+    ck_assert(!producers_known(w.p->producers, FIRST_SHORT_LIVED + excess - 1));
+    /* A new producer does not wait for the periodic check. */
+    (void)produce_as(10, 0, 0, 1, KAFKA_NONE);
+    ck_assert_uint_le(producers_count(w.p->producers), LIMIT_PRODUCERS);
+    world_end();
+}
+END_TEST
+
 struct dumped {
     struct dump_summary sum;
     int64_t next;
@@ -1989,6 +2042,10 @@ int main(void)
     tcase_add_test(tc, test_partition__append_time);
     tcase_add_test(tc, test_partition__records_without_time);
     tcase_add_test(tc, test_partition__producers_expire);
+    tcase_add_test(
+        tc, test_partition__any_number_of_producers_expires_in_one_check);
+    tcase_add_test(tc,
+                   test_partition__excess_producers_expire_longest_idle_first);
     tcase_add_test(tc, test_partition__dump);
     tcase_add_test(tc, test_partition__transfer_ends_at_its_first_manifest);
     tcase_add_loop_test(tc, test_partition__random_beside_model, 0, 8);
