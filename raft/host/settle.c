@@ -29,6 +29,7 @@
 #include "raft/host/host_store.h"
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
+#include "raft/log/log_chunk.h"
 
 /* Rounds begin at least this far apart, so that due groups accumulate. */
 #define ROUND_GAP_MS 50
@@ -253,6 +254,12 @@ static void look_at_disks(struct raft_host *host)
 #define MANY_DIRTY 512
 #define SETTLE_MS_MANY 30000
 #define MANY_TICKS 5
+/* A Raft group is due when this many eighths of the log buffer have been filled
+ * after its oldest unflushed entry. The rest takes the writes during the flush.
+ * Without this rule, many small Raft groups fill the buffer before any is due.
+ */
+#define BUFFER_EIGHTHS_DUE 4
+#define BUFFER_EIGHTHS_NEARLY_DUE 3
 
 static uint64_t due_bytes(const struct raft_host *host)
 {
@@ -292,6 +299,25 @@ static bool has_content(const struct group *g)
     return unsettled_bytes(g) > 0;
 }
 
+static bool holds_old_chunk(const struct group *g, unsigned eighths)
+{
+    const struct entry_slot *oldest = entry_table_at(&g->table, g->settled + 1);
+
+    return g->host->wal != NULL && oldest != NULL &&
+           oldest->place.chunk != NULL &&
+           log_chunk_age_bytes(oldest->place.chunk) >=
+               wal_buffer_bytes_max(g->host->wal) / 8 * eighths;
+}
+
+/* Whether the oldest unflushed entry has waited for `ms`, or for `eighths` of
+ * the log buffer to be filled. */
+static bool has_waited(const struct group *g, uint64_t ms, unsigned eighths)
+{
+    return has_content(g) && g->flush.dirty_ms != 0 &&
+           (group_now(g) - g->flush.dirty_ms >= ms ||
+            holds_old_chunk(g, eighths));
+}
+
 static void due_push(struct group *g)
 {
     if (!g->flush.in_progress && g->life == GROUP_OPEN)
@@ -315,8 +341,7 @@ void settle_check(struct group *g)
         return;
     if (g->flush.wanted || unsettled_bytes(g) >= due_bytes(g->host) ||
         g->applied - g->settled >= LIMIT_RAFT_ENTRIES / 8 ||
-        (has_content(g) && g->flush.dirty_ms != 0 &&
-         group_now(g) - g->flush.dirty_ms >= due_ms(g->host)))
+        has_waited(g, due_ms(g->host), BUFFER_EIGHTHS_DUE))
         due_push(g);
 }
 
@@ -399,8 +424,7 @@ static void gather_due(struct raft_host *host)
 
         if (g->applied > g->settled && !catchup_holds_files(g) &&
             (unsettled_bytes(g) >= bytes ||
-             (has_content(g) && g->flush.dirty_ms != 0 &&
-              group_now(g) - g->flush.dirty_ms >= half)))
+             has_waited(g, half, BUFFER_EIGHTHS_NEARLY_DUE)))
             due_push(g);
     }
 }

@@ -179,6 +179,8 @@ struct log_chunk *log_buffer_add(struct log_buffer *buffer, uint64_t bytes)
     }
     chunk->refs = 1;
     chunk->id = buffer->next_id++;
+    buffer->bytes_added += chunk->counts;
+    chunk->added_at = buffer->bytes_added;
     chunk->next = NULL;
     if (buffer->newest != NULL) {
         buffer->newest->next = chunk;

@@ -35,6 +35,7 @@ struct log_chunk {
     uint32_t refs;
     uint32_t lent;        /* of these, lent */
     uint64_t id;          /* only grows; 0 is never used */
+    uint64_t added_at;    /* the buffer's bytes_added, including this chunk */
     struct wal_pins pins; /* groups whose entries lie here */
     struct log_run *runs;
     uint32_t n_runs, runs_capacity;
@@ -48,6 +49,7 @@ struct log_buffer {
     uint64_t bytes_live;  /* of chunks that are referenced */
     uint64_t bytes_count; /* the same as they count */
     uint64_t bytes_lent;  /* of these, lent to somebody */
+    uint64_t bytes_added; /* what all chunks so far counted when added */
     uint64_t next_id;
     struct log_chunk *oldest, *newest;
     struct log_chunk *free;
@@ -67,6 +69,11 @@ void log_buffer_close(struct log_buffer *buffer);
 /* A new youngest chunk with room for at least `bytes`, one reference being
  * the buffer's. */
 struct log_chunk *log_buffer_add(struct log_buffer *buffer, uint64_t bytes);
+/* The bytes of the chunks that were added after this one. */
+static inline uint64_t log_chunk_age_bytes(const struct log_chunk *chunk)
+{
+    return chunk->buffer->bytes_added - chunk->added_at;
+}
 /* Allocates a huge page if the next chunk would need one; else NULL. */
 uint8_t *log_buffer_next_page(const struct log_buffer *buffer);
 /* Turns such a page into free chunks. NULL is ignored. */

@@ -14,6 +14,7 @@ static struct sim *sim;
 static struct unit_broker broker;
 static struct arena arena;
 static int unacknowledged;
+static int first_partition; /* of the next send_batches */
 static void (*prepare_disk)(struct sim_node *node);
 
 static struct partition *replica(int32_t partition)
@@ -40,7 +41,7 @@ static void send_all(struct env *env, void *request)
     for (int i = unacknowledged; i-- > 0;) {
         struct partition_produce *copy = mem_alloc(sizeof *copy);
         *copy = *(struct partition_produce *)request;
-        partition_produce(replica(i), copy);
+        partition_produce(replica(first_partition + i), copy);
     }
 }
 
@@ -268,6 +269,25 @@ START_TEST(test_scheduling__a_flush_of_many_partitions_yields_to_the_wal)
 }
 END_TEST
 
+/* No partition is due by its size or age when the log buffer fills: with
+ * records (_i = 0), or with the padding of small WAL writes (1). */
+START_TEST(test_scheduling__a_filling_log_buffer_starts_a_flush)
+{
+    const int partitions = 300, at_once = _i == 0 ? 30 : 1;
+    begin(partitions,
+          "message.max.bytes=100000\nlog.buffer.bytes=2097152\nsettle.interval."
+          "ms=6000");
+    sim_disk_latency(broker.node, 100 * SIM_US, 100 * SIM_US, 100 * SIM_US);
+    for (int i = 0; i < (_i == 0 ? 200 : 1200); i++) {
+        first_partition = i * at_once % partitions;
+        send_batches(at_once, _i == 0 ? 1000 : 10);
+        ck_assert(sim_run_while_not(sim, is_acknowledged, NULL, 50 * SIM_MS));
+        sim_run_for(sim, _i == 0 ? 15 * SIM_MS : 2 * SIM_MS);
+    }
+    first_partition = 0;
+}
+END_TEST
+
 static void mount_partitions(struct sim_node *node)
 {
     sim_disk_mount(node, "/data/partitions");
@@ -315,6 +335,8 @@ int main(void)
     tcase_add_test(c,
                    test_scheduling__the_bypass_frees_its_buffers_after_a_load);
     tcase_add_loop_test(c, test_flush__of_many_partitions_is_durable, 0, 3);
+    tcase_add_loop_test(c, test_scheduling__a_filling_log_buffer_starts_a_flush,
+                        0, 2);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
