@@ -9,6 +9,10 @@
 /* More than any burst. */
 #define TOKENS_FULL 1e300
 
+/* A connection gets this part of the unreserved quota, to leave some for the
+ * other connections. */
+#define CREDIT_PART 4
+
 struct window {
     uint64_t since_ms;
     double sum;
@@ -21,6 +25,10 @@ struct bucket {
     double tokens; /* QUOTA_MUTATION: what is left, below 0 when too much was
                     * taken */
     int newest;    /* of `windows`, a ring; -1: none yet */
+    /* The credit that is still held, of that given in `credit_window` and in
+     * the window before. */
+    double credit[2];
+    uint64_t credit_window;
     size_t key_size;
     uint8_t *key; /* behind the windows */
     struct window windows[];
@@ -165,11 +173,17 @@ static double measure(const struct quotas *q, const struct bucket *b,
     return sum;
 }
 
+/* A rate's amount in the unit of its limit times seconds. That of QUOTA_REQUEST
+ * is a percent of a second. */
+static double unit_of(enum quota_kind kind)
+{
+    return kind == QUOTA_REQUEST ? 1e7 : 1;
+}
+
 static void use_rate(struct quotas *q, enum quota_kind kind, struct bucket *b,
                      uint64_t now_ms, struct quota_use *use)
 {
-    /* of QUOTA_REQUEST: percent of a second's nanoseconds */
-    double amount = kind == QUOTA_REQUEST ? use->amount / 1e7 : use->amount;
+    double amount = use->amount / unit_of(kind);
     double ms;
     b->used_ms = now_ms;
     count(q, b, now_ms, amount);
@@ -184,6 +198,44 @@ static void use_rate(struct quotas *q, enum quota_kind kind, struct bucket *b,
     if (use->take_back) {
         b->windows[b->newest].sum -= amount;
     }
+}
+
+/* ---- credit for pipelined requests --------------------------------------- */
+double quota_credit_amount(struct quota_windows rates,
+                           const struct quota_credit *credit, double limit,
+                           uint64_t now_ms)
+{
+    bool same_limit = !(credit->limit < limit || credit->limit > limit);
+    return same_limit && now_ms / rates.ms <= credit->window + 1
+               ? credit->amount
+               : 0;
+}
+
+static void renew_credit(const struct quotas *q, enum quota_kind kind,
+                         struct bucket *b, uint64_t now_ms,
+                         struct quota_use *use)
+{
+    uint64_t window = now_ms / q->rates.ms;
+    if (window != b->credit_window) {
+        b->credit[1] = window == b->credit_window + 1 ? b->credit[0] : 0;
+        b->credit[0] = 0;
+        b->credit_window = window;
+    }
+    uint64_t age = window - use->credit.window;
+    if (age < 2) {
+        double rest = b->credit[age] - use->credit.amount;
+        b->credit[age] = rest > 0 ? rest : 0;
+    }
+    double ms, used = measure(q, b, now_ms, &ms);
+    double unused = quota_burst(q->rates, use->match.limit) - used;
+    double unreserved = unused * unit_of(kind) - b->credit[0] - b->credit[1];
+    double part = unreserved / CREDIT_PART;
+    ASSERT(use->in_flight >= 0);
+    use->credit = (struct quota_credit){
+        .amount = part > use->in_flight ? part : use->in_flight,
+        .limit = use->match.limit,
+        .window = window};
+    b->credit[0] += use->credit.amount;
 }
 
 /* ---- mutations ----------------------------------------------------------- */
@@ -215,6 +267,10 @@ void quotas_use(struct quotas *q, enum quota_kind kind, struct wire_str client,
         use_tokens(q, b, now_ms, use);
     } else {
         use_rate(q, kind, b, now_ms, use);
+    }
+    if (use->renews_credit) {
+        ASSERT(kind != QUOTA_MUTATION);
+        renew_credit(q, kind, b, now_ms, use);
     }
 }
 

@@ -20,6 +20,19 @@ struct quotas *quotas_new(struct quota_windows rates,
                           struct quota_windows mutations);
 void quotas_free(struct quotas *q);
 
+/* A part of a rate quota that is reserved for one connection's pipelined
+ * requests. It lapses at the end of the window after the one it was given in.
+ */
+struct quota_credit {
+    double amount;   /* in the unit of quota_use.amount */
+    double limit;    /* of the quota that it is a part of */
+    uint64_t window; /* the time divided by the length of a window */
+};
+/* The credit's amount, or 0 if it has lapsed or the limit has changed. */
+double quota_credit_amount(struct quota_windows rates,
+                           const struct quota_credit *credit, double limit,
+                           uint64_t now_ms);
+
 /* One use of a quota by a client, and what came of it. */
 struct quota_use {
     bool on; /* there is a quota of this kind for the client */
@@ -30,6 +43,12 @@ struct quota_use {
     bool take_back; /* not counted when it is too much: it will not be sent */
     bool strict;    /* of QUOTA_MUTATION: refused, not counted, when nothing
                      * is left */
+    /* Returns `credit`, and replaces it with a part of what is neither used nor
+     * reserved for other connections, but at least with `in_flight`, which the
+     * connection's other requests will use anyway. */
+    bool renews_credit;
+    double in_flight;
+    struct quota_credit credit;
     /* out */
     bool refused;
     uint32_t throttle_ms; /* 0: all is well */

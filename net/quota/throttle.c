@@ -77,16 +77,37 @@ static bool any_quota(const struct request *rq)
            image_resources(rq->shard->image, CONFIG_CLIENT, &all) > 0;
 }
 
+/* NULL: this kind of quota does not limit pipelining. */
+static struct pipeline_quota *pipeline_of(const struct request *rq,
+                                          enum quota_kind kind)
+{
+    return rq->pipeline == NULL    ? NULL
+           : kind == QUOTA_PRODUCE ? &rq->pipeline->bytes
+           : kind == QUOTA_REQUEST ? &rq->pipeline->time
+                                   : NULL;
+}
+
+static bool exceeds_credit(const struct request *rq, enum quota_kind kind,
+                           uint64_t amount)
+{
+    const struct pipeline_quota *p = pipeline_of(rq, kind);
+    struct quota_match match;
+    if (!quota_find(rq->shard->image, rq->client->principal, rq->client_id,
+                    kind, &match)) {
+        return false;
+    }
+    return p == NULL || (double)(p->in_flight + amount) >=
+                            quota_credit_amount(
+                                front_throttle(rq->shard->broker)->rates,
+                                &p->credit, match.limit, env_now_ms(rq->env));
+}
+
 bool throttle_concerns(const struct request *rq)
 {
-    struct quota_match match;
-    const struct image *image = any_quota(rq) ? rq->shard->image : NULL;
-    return image != NULL && !rq->client->forwarded &&
-           (quota_find(image, rq->client->principal, rq->client_id,
-                       QUOTA_REQUEST, &match) ||
+    return any_quota(rq) && !rq->client->forwarded &&
+           (exceeds_credit(rq, QUOTA_REQUEST, 0) ||
             (rq->api_key == API_PRODUCE &&
-             quota_find(image, rq->client->principal, rq->client_id,
-                        QUOTA_PRODUCE, &match)));
+             exceeds_credit(rq, QUOTA_PRODUCE, rq->body_size)));
 }
 
 void throttle_begin(struct request *rq)
@@ -121,6 +142,13 @@ static bool want(struct ask *ask, enum quota_kind kind, double amount)
         use->user = (struct wire_str){
             arena_copy(&rq->arena, user.p, (size_t)user.n), user.n};
     }
+    struct pipeline_quota *p = use->on ? pipeline_of(rq, kind) : NULL;
+    if (p != NULL && !p->renewing) {
+        p->renewing = use->renews_credit = true;
+        use->credit = p->credit;
+        double others = (double)p->in_flight - amount;
+        use->in_flight = others > 0 ? others : 0;
+    }
     return use->on;
 }
 
@@ -150,6 +178,11 @@ static void ask_finish(struct shard_task *task)
     struct ask *ask = task->arg;
     struct request *rq = ask->rq;
     for (int kind = 0; kind < QUOTA_KINDS; kind++) {
+        if (ask->uses[kind].renews_credit) {
+            struct pipeline_quota *p = pipeline_of(rq, (enum quota_kind)kind);
+            p->credit = ask->uses[kind].credit;
+            p->renewing = false;
+        }
         if (ask->uses[kind].throttle_ms > rq->throttle_ms) {
             rq->throttle_ms = ask->uses[kind].throttle_ms;
             usage_add_throttle(request_usage(rq), request_usage_client(rq),

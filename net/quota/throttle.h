@@ -19,9 +19,22 @@ struct broker_config;
 struct throttle *throttle_new(const struct broker_config *config);
 void throttle_free(struct throttle *t);
 
-/* Whether this request may cost its client a wait. Such a one is begun only
- * when those before it on its connection are answered, as in Kafka: with many
- * under way all would be taken before the first is told to wait. */
+/* What the requests in flight on a connection will add to one quota, and how
+ * much they may add. */
+struct pipeline_quota {
+    uint64_t in_flight; /* kept by the connection */
+    struct quota_credit credit;
+    bool renewing; /* a request is getting new credit on shard 0 */
+};
+struct pipeline_quotas {
+    struct pipeline_quota bytes; /* of the requests' bodies */
+    struct pipeline_quota time;  /* nanoseconds of their handlers */
+};
+
+/* Whether this request may cost its client a wait, because it exceeds its
+ * connection's credit. Such a one is begun only when those before it on its
+ * connection are answered, as in Kafka: with many under way all would be taken
+ * before the first is told to wait. */
 bool throttle_concerns(const struct request *rq);
 
 /* Around a handler: how long it takes. */

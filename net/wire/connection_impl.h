@@ -3,6 +3,7 @@
 #define NET_WIRE_CONNECTION_IMPL_H
 
 #include "net/limits.h"
+#include "net/quota/throttle.h"
 #include "net/wire/connection.h"
 #include "net/wire/inner.h"
 #include "net/wire/stats.h"
@@ -38,6 +39,7 @@ struct slot {
     size_t answer;    /* and connections.answers */
     uint64_t read_ns; /* when it was there */
     uint64_t begun_ms, answered_ms;
+    uint64_t pipelined_bytes, pipelined_ns; /* its part of c->pipeline */
     struct wire_writer out;
     struct iovec *iov; /* pieces of `out`, when they need several writes */
     int n_iov, n_sent;
@@ -96,6 +98,7 @@ struct connection {
     bool muted;  /* its client has to wait: nothing of it is read or begun */
     uint64_t muted_until_ms;
     struct env_timer unmute;
+    struct pipeline_quotas pipeline;
     bool starved;    /* waits for memory: not read */
     uint64_t ticket; /* its number among those that waited */
     enum want want;  /* what it waits for */

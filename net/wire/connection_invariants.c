@@ -50,6 +50,8 @@ void connection_check(const struct connection *c)
     check_life(c);
     check_frame(c);
     ASSERT(c->n_begun <= c->n_slots && c->n_begun <= LIMIT_REQUESTS_IN_FLIGHT);
+    ASSERT(IMPLIES(c->n_begun == 0, c->pipeline.bytes.in_flight == 0 &&
+                                        c->pipeline.time.in_flight == 0));
     ASSERT(c->waiting == NULL || c->waiting->state == SLOT_WAITING);
     ASSERT(c->all->answers <= c->all->memory);
     ASSERT(c->all->building <= c->all->memory);

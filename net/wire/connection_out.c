@@ -25,6 +25,7 @@ static struct slot *slot_new(struct connection *c)
     s->rq.shard = c->all->options.shard;
     s->rq.env = c->all->env;
     s->rq.client = &c->client;
+    s->rq.pipeline = &c->pipeline;
     s->rq.deliver = slot_deliver;
     s->rq.begun = slot_begun;
     s->rq.may_gather = gathering_may_continue;
@@ -248,6 +249,12 @@ void connection_begin_requests(struct connection *c)
         if (s->hurried && s->state == SLOT_BEGUN && s->rq.abandoned != NULL) {
             s->rq.abandoned(&s->rq);
         }
+        if (s->state == SLOT_BEGUN) {
+            s->pipelined_bytes = s->rq.body_size;
+            s->pipelined_ns = s->rq.spent_ns;
+            c->pipeline.bytes.in_flight += s->pipelined_bytes;
+            c->pipeline.time.in_flight += s->pipelined_ns;
+        }
         /* answered or not, it is freed at the end of the turn at the
          * earliest */
         slot_charge(s, 0);
@@ -276,6 +283,8 @@ static void slot_deliver(struct request *rq, struct wire_writer *frame,
     ASSERT(rq->n_tasks == 0 && !rq->in_pieces && s->paused_prev == NULL);
     rq->state = REQUEST_DELIVERED;
     c->n_begun--;
+    c->pipeline.bytes.in_flight -= s->pipelined_bytes;
+    c->pipeline.time.in_flight -= s->pipelined_ns;
     c->all->parked -= s->parked;
     s->parked = 0;
     connections_return_building(c->all, s->building);

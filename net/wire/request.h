@@ -85,7 +85,8 @@ struct request {
     uint32_t throttle_ms; /* the client is to wait: its connection is not read
                            * for as long once it is answered; set before
                            * `deliver` */
-    bool counted;         /* quotas know of it */
+    struct pipeline_quotas *pipeline; /* of its connection, or NULL */
+    bool counted;                     /* quotas know of it */
     /* Records in the response to a ShareFetch. They are locked, so they are
      * sent even if the client is over its quota. */
     int64_t acquired_bytes;

@@ -126,8 +126,9 @@ void unit_client_receive(struct unit_client *c, int16_t key, int version,
     ck_assert(!c->closed);
     const uint8_t *copy = arena_copy(c->arena, c->in.data, c->in.size);
     wire_reader_init(&r, copy, c->in.size);
-    buffer_clear(&c->in);
-    (void)wire_read_i32(&r);
+    size_t size = 4 + (size_t)wire_read_i32(&r);
+    buffer_consume(&c->in, size);
+    wire_reader_init(&r, copy + 4, size - 4);
     response_header_decode(&r, codec_response_header(api, version), c->arena,
                            &answered);
     codec_decode(api->response, &r, version, c->arena, response);

@@ -22,8 +22,8 @@ void unit_client_connect(struct unit_client *c, struct sim *sim,
                          struct sim_node *host, const char *address,
                          struct arena *arena);
 void unit_client_close(struct unit_client *c);
-/* One request at a time. `send` sends it, `receive` waits for the response, and
- * `call` does both. */
+/* `send` sends a request, `receive` waits for the next response, and `call`
+ * does both. */
 void unit_client_send(struct unit_client *c, int16_t key, int version,
                       const void *body);
 void unit_client_receive(struct unit_client *c, int16_t key, int version,
