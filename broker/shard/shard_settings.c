@@ -118,8 +118,7 @@ static void set_tier(struct broker_shard *s, const struct image_topic *t,
         c->tier.cluster = generation->cluster;
         c->tier.generation = generation->id;
     }
-    /* The controller cannot reject a default in this broker's own file. */
-    c->cleanup_compact = c->cleanup_compact && !t->tiered;
+    ASSERT(!(c->cleanup_compact && t->tiered));
 }
 
 struct partition_config shard_topic_settings(struct broker_shard *s,

@@ -5,6 +5,11 @@
 
 #include "base/assert.h"
 
+const char *config_policy_without_compaction(const char *policy)
+{
+    return strstr(policy, "delete") != NULL ? "delete" : "";
+}
+
 const char *config_topic_effective(const struct image *image,
                                    const struct image_topic *topic,
                                    const struct broker_config *broker,
@@ -33,6 +38,11 @@ const char *config_topic_effective(const struct image *image,
     if (value == NULL) {
         *source = 5;
         value = key->default_value;
+    }
+    /* The controller cannot reject a default in a broker's own file. */
+    if (topic != NULL && topic->tiered &&
+        strcmp(key->name, "cleanup.policy") == 0) {
+        return config_policy_without_compaction(value);
     }
     return value;
 }

@@ -5,9 +5,12 @@
 #include "config/keys.h"
 #include "metadata/image/image.h"
 
+/* This cleanup.policy without `compact`: "delete" or "". */
+const char *config_policy_without_compaction(const char *policy);
 /* The effective value of a topic key. In order of precedence: topic override,
  * dynamic broker setting, static broker setting, default. *source gets the
- * config_source of DescribeConfigs (1 to 5). */
+ * config_source of DescribeConfigs (1 to 5). A tiered topic does not inherit
+ * compaction. */
 const char *config_topic_effective(const struct image *image,
                                    const struct image_topic *topic,
                                    const struct broker_config *broker,

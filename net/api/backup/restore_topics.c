@@ -28,17 +28,21 @@ struct topics_call {
     int n_sent;
 };
 
+/* Whether every broker has this default, as far as this broker can see. */
 static bool is_default(const struct broker_shard *s,
                        const struct image_config *config)
 {
     const struct config_key *key = config_key_find(CONFIG_TOPIC, config->name);
-    int source = 0;
-    const char *value =
-        key == NULL ? NULL
-                    : config_topic_effective(
-                          s->image, NULL, broker_current_config(s->broker),
-                          broker_node(s->broker), key, &source);
-    return value != NULL && strcmp(value, config->value) == 0;
+    const struct image_broker *const *brokers = NULL;
+    int n = image_brokers(s->image, &brokers);
+    bool same = key != NULL;
+    for (int i = 0; same && i < n; i++) {
+        const char *value = config_topic_effective(
+            s->image, NULL, broker_current_config(s->broker), brokers[i]->node,
+            key, &(int){0});
+        same = value != NULL && strcmp(value, config->value) == 0;
+    }
+    return same;
 }
 
 /* Returns the reason if a tiered topic has to be restored without tiering. */

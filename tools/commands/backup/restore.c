@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <time.h>
 
+#include "metadata/image/config_effective.h"
 #include "tools/cli/output.h"
 #include "tools/cli/quantity.h"
 #include "tools/commands/backup/backup.h"
@@ -60,6 +61,30 @@ static void override_config(struct restore *r,
     topic->n_configs = n;
 }
 
+/* Snapshots of release 0.4.0 record the brokers' default policy for a tiered
+ * topic even if that is `compact`, although the topic was never compacted. */
+static void drop_inherited_compaction(struct restore *r, struct target_topic *t)
+{
+    struct backup_manifest_topic *s = &t->source;
+    if (!wire_str_is(manifest_config(s, "remote.storage.enable"), "true")) {
+        return;
+    }
+    for (int32_t i = 0; i < s->n_configs; i++) {
+        struct backup_manifest_config *c = &s->configs[i];
+        if (c->inherited && wire_str_is(c->name, "cleanup.policy") &&
+            config_text_contains(c->value, "compact")) {
+            c->value = wire_str_of(config_policy_without_compaction(
+                arena_printf(&r->arena, "%.*s", STR_ARG(c->value))));
+            cli_fail(r->directory.cli, EXIT_DONE,
+                     "Topic %.*s has remote.storage.enable=true, so it does "
+                     "not inherit compaction from the original brokers. To "
+                     "compact it, restore it with --config "
+                     "cleanup.policy=compact.",
+                     STR_ARG(t->name));
+        }
+    }
+}
+
 static void add_topic(struct restore *r,
                       const struct backup_manifest_topic *source)
 {
@@ -78,6 +103,7 @@ static void add_topic(struct restore *r,
     for (int i = 0; cli_value_at(cli, "config", i) != NULL; i++) {
         override_config(r, &t->source, cli_value_at(cli, "config", i));
     }
+    drop_inherited_compaction(r, t);
     HASH_ADD_KEYPTR(by_name, r->by_name, source->name.p, (size_t)source->name.n,
                     t);
     HASH_ADD(by_id, r->by_id, source.topic_id, sizeof t->id, t);
