@@ -32,8 +32,8 @@ static void respond_with_health(struct waiter *w, bool in_time)
         const struct health_check *c = &h->checks[i];
         bool counts = decides(w->kind, (enum health_check_id)i);
         ok = ok && (c->ok || !counts);
-        if (c->ok && (i == HEALTH_CREDENTIALS || i == HEALTH_IN_SERVICE)) {
-            continue; /* these two checks are listed only on failure */
+        if (c->ok && i > HEALTH_IN_SYNC) {
+            continue; /* these checks are listed only on failure */
         }
         if (c->ok) {
             text_add(&body, "[+]%s ok\n", c->name);

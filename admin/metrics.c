@@ -16,10 +16,12 @@ static void build_info(struct page *p, const struct broker_stats *n)
 
 static void ready(struct page *p, const struct broker_stats *n)
 {
-    page_count(p, n->health.checks[HEALTH_STARTED].ok &&
-                      n->health.checks[HEALTH_CREDENTIALS].ok &&
-                      n->health.checks[HEALTH_IN_SERVICE].ok &&
-                      n->health.checks[HEALTH_IN_SYNC].ok);
+    bool ready = true;
+    for (int i = 0; i < HEALTH_CHECKS; i++) {
+        ready = ready && (n->health.checks[i].ok ||
+                          !health_decides_readiness((enum health_check_id)i));
+    }
+    page_count(p, ready);
 }
 
 static void last_backup(struct page *p, const struct broker_stats *n)

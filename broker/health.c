@@ -8,6 +8,7 @@
 #include "broker/cluster_health.h"
 #include "broker/peers/fitness_text.h"
 #include "broker/peers/peer_status.h"
+#include "broker/tier/store_monitor.h"
 #include "metadata/placement/replace_disk.h"
 
 static bool has_local_replica(const struct broker *b,
@@ -103,6 +104,27 @@ static void check_service(const struct broker *b, struct health_check *c)
     }
 }
 
+static enum store_gate store_gate_of(struct broker *b)
+{
+    return store_monitor_gate(
+        b, b->ready && peer_status_any_uses_store(b->shards[0]->peer_status));
+}
+
+bool health_lacks_store(struct broker *b)
+{
+    return store_gate_is_blocked(store_gate_of(b));
+}
+
+static void check_store(struct broker *b, struct health_check *c)
+{
+    enum store_gate gate = store_gate_of(b);
+    /* Before the broker serves, HEALTH_STARTED says why it is not ready. */
+    c->ok = !b->ready || gate == STORE_GATE_OPEN;
+    if (!c->ok) {
+        snprintf(c->why, sizeof c->why, "%s", store_gate_reason(gate));
+    }
+}
+
 void broker_health(struct broker *b, struct health *out)
 {
     static const char *const names[] = {
@@ -111,6 +133,7 @@ void broker_health(struct broker *b, struct health *out)
         [HEALTH_IN_SYNC] = "replicas-were-in-sync",
         [HEALTH_CREDENTIALS] = "oauth-keys",
         [HEALTH_IN_SERVICE] = "in-service",
+        [HEALTH_STORE] = "tier-store",
     };
     struct health_check *c = out->checks;
     ASSERT(env_is_current(b->env));
@@ -127,6 +150,7 @@ void broker_health(struct broker *b, struct health *out)
     c[HEALTH_CREDENTIALS].ok = !b->options.front->lacks_credentials(
         b->front_shared, c[HEALTH_CREDENTIALS].why, sizeof c->why);
     check_service(b, &c[HEALTH_IN_SERVICE]);
+    check_store(b, &c[HEALTH_STORE]);
     if (!c[HEALTH_STARTED].ok) {
         const char *what = b->stopping ? "" : broker_waiting_for(b);
         snprintf(c[HEALTH_STARTED].why, sizeof c->why, "%s",

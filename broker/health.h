@@ -14,6 +14,7 @@ enum health_check_id {
                          * at least once */
     HEALTH_CREDENTIALS, /* every listener can check logins */
     HEALTH_IN_SERVICE,  /* not taken out of service (peers/fitness.h) */
+    HEALTH_STORE,       /* can read tiered records (tier/store_gate.h) */
     HEALTH_CHECKS
 };
 struct health {
@@ -35,5 +36,8 @@ static inline bool health_decides_readiness(enum health_check_id id)
 
 /* Updates HEALTH_IN_SYNC. The broker calls this a few times a second. */
 void health_update_in_sync(struct broker *broker);
+/* Updates HEALTH_STORE, and returns whether the broker is known to have no
+ * access to the tiered records. The broker calls this just as often. */
+bool health_lacks_store(struct broker *broker);
 
 #endif

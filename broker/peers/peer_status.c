@@ -59,11 +59,13 @@ struct view_post {
 
 static void take_view(struct broker_shard *s, struct peer_status_view *view)
 {
-    bool disks =
-        peer_status_any_full(s->peer_status) || peer_status_any_full(view);
+    bool relieves = peer_status_any_full(s->peer_status) ||
+                    peer_status_any_full(view) ||
+                    peer_status_any_lacks_store(s->peer_status) ||
+                    peer_status_any_lacks_store(view);
     peer_status_view_unref(s->peer_status);
     s->peer_status = view;
-    if (disks && s->host != NULL && !s->closing) {
+    if (relieves && s->host != NULL && !s->closing) {
         shard_relieve(s);
     }
     if (s->host != NULL) {
@@ -138,6 +140,8 @@ static void own_renew(struct peer_status_exchange *desk)
     desk->own.version = version;
     desk->own.full = data_dirs_any_full(b->dirs);
     desk->own.tight = any_disk_is_tight(b->dirs);
+    desk->own.uses_store = atomic_load(&b->store_usable);
+    desk->own.lacks_store = health_lacks_store(b);
     desk->own.corrupt = atomic_load(&b->corrupt_replicas) > 0;
     desk->own.slow = copy_rate_is_slow(b);
     desk->own.busy = copy_rate_is_busy(b);
@@ -316,9 +320,12 @@ static void exchange_tick(struct peer_status_exchange *desk)
 {
     struct neighbour *other = NULL;
     uint64_t now = env_now_ms(desk->broker->env);
+    bool lacks_store = health_lacks_store(desk->broker);
     update_neighbours(desk);
     desk->own_changed =
         desk->own_changed ||
+        desk->own.uses_store != atomic_load(&desk->broker->store_usable) ||
+        desk->own.lacks_store != lacks_store ||
         desk->own.full != data_dirs_any_full(desk->broker->dirs) ||
         desk->own.tight != any_disk_is_tight(desk->broker->dirs) ||
         desk->own.corrupt !=

@@ -14,10 +14,11 @@
  * follows. Otherwise three lists follow, each with a u32 count: the reachable
  * brokers (i32); the brokers that lag in partitions omitted from the next list
  * (i32); the lagging partitions (16-byte topic id, i32 partition, u8 n, n i32
- * brokers). Then come five u8 flags: disk full, producers delayed
- * (copy_rate.h), has producers, has corrupt replicas, disk space is tight.
- * Older releases omit the last four flags. Later releases may append to both
- * messages. */
+ * brokers). Then come u8 flags: disk full, producers delayed
+ * (copy_rate.h), has producers, has corrupt replicas, disk space is tight, uses
+ * the object store, lacks the object store.
+ * Older releases omit all flags but the first. Later releases may append to
+ * both messages. */
 #ifndef BROKER_PEERS_PEER_STATUS_H
 #define BROKER_PEERS_PEER_STATUS_H
 
@@ -56,6 +57,8 @@ struct peer_report {
     bool busy; /* the broker has active producers */
     bool corrupt; /* the broker has corrupt replicas that cannot be repaired */
     bool tight;   /* disk_space_is_tight for one of its disks */
+    bool uses_store;  /* its latest check of the object store has passed */
+    bool lacks_store; /* health_lacks_store */
 };
 /* Frees the contents of the report, but not the struct itself. */
 void peer_report_free(struct peer_report *word);
@@ -111,6 +114,9 @@ bool peer_status_is_stale(const struct peer_status_view *view, node_id node);
 bool peer_status_is_full(const struct peer_status_view *view, node_id node);
 bool peer_status_is_corrupt(const struct peer_status_view *view, node_id node);
 bool peer_status_is_tight(const struct peer_status_view *view, node_id node);
+bool peer_status_lacks_store(const struct peer_status_view *view, node_id node);
+bool peer_status_any_lacks_store(const struct peer_status_view *view);
+bool peer_status_any_uses_store(const struct peer_status_view *view);
 bool peer_status_any_full(const struct peer_status_view *view);
 bool peer_status_any_slow(const struct peer_status_view *view);
 bool peer_status_any_busy(const struct peer_status_view *view);

@@ -98,6 +98,8 @@ void peer_report_encode(const struct peer_report *word, struct buffer *out)
     codec_put_bool(out, word->busy);
     codec_put_bool(out, word->corrupt);
     codec_put_bool(out, word->tight);
+    codec_put_bool(out, word->uses_store);
+    codec_put_bool(out, word->lacks_store);
 }
 
 static void get_nodes(struct reader *r, struct peer_status_nodes *out)
@@ -145,6 +147,8 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
     out->busy = r.left > 0 && codec_get_bool(&r);
     out->corrupt = r.left > 0 && codec_get_bool(&r);
     out->tight = r.left > 0 && codec_get_bool(&r);
+    out->uses_store = r.left > 0 && codec_get_bool(&r);
+    out->lacks_store = r.left > 0 && codec_get_bool(&r);
     if (!codec_ok(&r)) {
         peer_report_free(out);
         return ERR_INVALID;
@@ -156,6 +160,7 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
 struct view_broker {
     node_id node;
     bool gone, reached, silent, heard, full, corrupt, tight;
+    bool uses_store, lacks_store;
     struct fitness fitness;
     struct peer_status_nodes vague;
 };
@@ -164,6 +169,7 @@ struct peer_status_view {
     atomic_int refs;
     int n_brokers, n_lags;
     bool any_full, any_slow, any_busy;
+    bool any_uses_store, any_lacks_store;
     struct view_broker *brokers;
     struct peer_status_lag *lags; /* from all reports, sorted by partition */
 };
@@ -215,6 +221,8 @@ static void fill_broker(struct view_broker *out,
     out->full = b->word != NULL && b->word->full;
     out->corrupt = b->word != NULL && b->word->corrupt;
     out->tight = b->word != NULL && b->word->tight;
+    out->uses_store = b->reached && b->word != NULL && b->word->uses_store;
+    out->lacks_store = b->word != NULL && b->word->lacks_store;
     out->gone = majority && !anybody_reaches(brokers, n, b->node);
     for (int k = 0; b->word != NULL && k < b->word->vague.n; k++) {
         peer_status_nodes_add(&out->vague, b->word->vague.nodes[k]);
@@ -238,6 +246,8 @@ struct peer_status_view *peer_status_view_new(
     for (int i = 0; i < n; i++) {
         fill_broker(&view->brokers[i], brokers, n, i, reached > n / 2);
         view->any_full = view->any_full || view->brokers[i].full;
+        view->any_uses_store |= view->brokers[i].uses_store;
+        view->any_lacks_store |= view->brokers[i].lacks_store;
         if (brokers[i].word != NULL) {
             view->any_slow = view->any_slow || brokers[i].word->slow;
             view->any_busy = view->any_busy || brokers[i].word->busy;
@@ -323,6 +333,22 @@ bool peer_status_is_tight(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
     return b != NULL && b->tight;
+}
+
+bool peer_status_lacks_store(const struct peer_status_view *view, node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL && b->lacks_store;
+}
+
+bool peer_status_any_lacks_store(const struct peer_status_view *view)
+{
+    return view != NULL && view->any_lacks_store;
+}
+
+bool peer_status_any_uses_store(const struct peer_status_view *view)
+{
+    return view != NULL && view->any_uses_store;
 }
 
 bool peer_status_any_full(const struct peer_status_view *view)

@@ -255,8 +255,8 @@ void shard_limit_newcomers(struct broker_shard *s)
 }
 
 /* Tells the Raft groups which brokers should not lead: drained brokers,
- * dedicated controllers, and brokers with a full disk, because another leader
- * may still accept records. */
+ * dedicated controllers, brokers with a full disk, because another leader may
+ * still accept records, and brokers that cannot read the tiered records. */
 void shard_relieve(struct broker_shard *s)
 {
     const struct image_broker *const *brokers = NULL;
@@ -265,7 +265,8 @@ void shard_relieve(struct broker_shard *s)
     for (int i = 0; i < n; i++) {
         if (image_drain(s->image, brokers[i]->node) != DRAIN_NONE ||
             is_dedicated_controller(brokers[i]) ||
-            peer_status_is_full(s->peer_status, brokers[i]->node)) {
+            peer_status_is_full(s->peer_status, brokers[i]->node) ||
+            peer_status_lacks_store(s->peer_status, brokers[i]->node)) {
             nodes[n_relieved++] = brokers[i]->node;
         }
     }

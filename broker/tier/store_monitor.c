@@ -6,6 +6,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "metadata/image/topic_history.h"
 #include "metadata/tier/owner_keys.h"
 
 #define PROBE_FOLDER "probes/"
@@ -23,7 +24,11 @@ struct store_monitor {
     struct uuid generation; /* whose marker was read last; zero: none */
     char marker_key[OBJECT_KEY_MAX];
     uint8_t marker_byte;
+    atomic_bool marker_missing;
     char failure[OBJECT_MESSAGE_MAX];
+    enum store_gate gate;
+    bool serving;
+    uint64_t serving_since_ms;
 };
 
 static const struct tier_generation *current(const struct store_monitor *m)
@@ -72,13 +77,16 @@ static void check_done(struct store_monitor *m, const char *failure)
 
 static void marker_read(struct object_request *request)
 {
+    struct store_monitor *m = request->arg;
+    if (request->status == OBJECT_OK || request->status == OBJECT_MISSING) {
+        atomic_store(&m->marker_missing, request->status == OBJECT_MISSING);
+    }
     if (request->status == OBJECT_MISSING) {
-        check_done(request->arg,
+        check_done(m,
                    "The store lacks this cluster's marker; check that tier.url "
                    "names the same store as before, on all brokers.");
     } else {
-        check_done(request->arg,
-                   request->status == OBJECT_OK ? NULL : request->message);
+        check_done(m, request->status == OBJECT_OK ? NULL : request->message);
     }
 }
 
@@ -111,12 +119,12 @@ static void check_begin(struct env_timer *timer)
 
 void store_monitor_start(struct broker *b)
 {
+    struct store_monitor *m = b->store_monitor = mem_alloc(sizeof *m);
+    *m = (struct store_monitor){.broker = b,
+                                .retry_ms = RETRY_FIRST_MS,
+                                .probe = {.cb = probed, .arg = m}};
+    env_timer_init(b->env, &m->timer, check_begin, m);
     if (b->options.store != NULL) {
-        struct store_monitor *m = b->store_monitor = mem_alloc(sizeof *m);
-        *m = (struct store_monitor){.broker = b,
-                                    .retry_ms = RETRY_FIRST_MS,
-                                    .probe = {.cb = probed, .arg = m}};
-        env_timer_init(b->env, &m->timer, check_begin, m);
         env_timer_start(&m->timer, 0);
     }
 }
@@ -124,7 +132,9 @@ void store_monitor_start(struct broker *b)
 void store_monitor_image_changed(struct broker *b)
 {
     struct store_monitor *m = b->store_monitor;
-    if (m != NULL && !m->stopped && has_new_generation(m)) {
+    if (m != NULL && b->options.store != NULL && !m->stopped &&
+        has_new_generation(m)) {
+        atomic_store(&m->marker_missing, false);
         atomic_store(&b->store_usable, false);
         if (m->phase == MONITOR_IDLE) {
             env_timer_start(&m->timer, 0);
@@ -150,6 +160,50 @@ bool store_monitor_stop(struct broker *b)
 void store_monitor_free(struct broker *b)
 {
     mem_free(b->store_monitor);
+}
+
+/* A deleted topic counts, because it may be undeleted. */
+static bool has_tiered_topics(const struct image *image)
+{
+    const struct image_topic *const *topics = NULL;
+    for (int i = 0, n = image_stored_topics(image, &topics); i < n; i++) {
+        if (topics[i]->tiered) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum store_gate store_monitor_gate(struct broker *b, bool usable_on_peer)
+{
+    struct store_monitor *m = b->store_monitor;
+    if (m == NULL || !b->ready || m->gate == STORE_GATE_OPEN) {
+        return m != NULL ? m->gate : STORE_GATE_CHECKING;
+    }
+    if (!m->serving) {
+        m->serving = true;
+        m->serving_since_ms = env_now_ms(b->env);
+    }
+    const struct store_facts facts = {
+        .has_tiered_topics = has_tiered_topics(b->shards[0]->image),
+        .has_url = b->options.store != NULL,
+        .usable = atomic_load(&b->store_usable),
+        .marker_missing = atomic_load(&m->marker_missing),
+        .usable_on_peer = usable_on_peer,
+        .waited_ms = env_now_ms(b->env) - m->serving_since_ms};
+    enum store_gate next = store_gate_next(m->gate, &facts);
+    if (next != m->gate && store_gate_is_blocked(next)) {
+        log_warn("tier", "this broker is not ready, and avoids leadership: %s",
+                 store_gate_reason(next));
+    }
+    m->gate = next;
+    return next;
+}
+
+bool store_monitor_lacks_marker(const struct broker *b)
+{
+    return b->store_monitor != NULL &&
+           atomic_load(&b->store_monitor->marker_missing);
 }
 
 struct store_health store_monitor_health(const struct broker *b)

@@ -6,15 +6,22 @@
 
 #include <stdbool.h>
 
+#include "broker/tier/store_gate.h"
+
 struct broker;
 
-/* These functions do nothing on a broker without a store. */
 void store_monitor_start(struct broker *b);
 /* Checks at once if the cluster has a new generation. */
 void store_monitor_image_changed(struct broker *b);
 /* Returns false while a check is still ending; then call it again. */
 bool store_monitor_stop(struct broker *b);
 void store_monitor_free(struct broker *b);
+
+/* Advances the gate, and returns its state. Call it a few times a second. */
+enum store_gate store_monitor_gate(struct broker *b, bool usable_on_peer);
+/* Whether the store lacked this cluster's marker when it last responded. Any
+ * shard may call this. */
+bool store_monitor_lacks_marker(const struct broker *b);
 
 struct store_health {
     const struct object_store *store; /* NULL: tier.url is not set */

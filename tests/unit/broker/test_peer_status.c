@@ -120,10 +120,10 @@ static void put_through(struct peer_report *word)
 {
     struct buffer b = {0};
     struct peer_report out;
-    word->busy = word->corrupt = true;
+    word->busy = word->corrupt = word->lacks_store = true;
     peer_report_encode(word, &b);
     /* An older release omits the fields about producers. */
-    size_t older = b.size - 4;
+    size_t older = b.size - 6;
     for (size_t size = 0; size < older; size++) {
         ck_assert_int_eq(peer_report_decode(b.data, size, &out), ERR_INVALID);
         ck_assert(out.n_lags == 0 && out.lags == NULL);
@@ -134,7 +134,7 @@ static void put_through(struct peer_report *word)
     buffer_append(&b, "later", 5); /* a newer release adds fields */
     ck_assert_int_eq(peer_report_decode(b.data, b.size, &out), ERR_OK);
     ck_assert_uint_eq(out.version, word->version);
-    ck_assert(out.busy && out.corrupt);
+    ck_assert(out.busy && out.corrupt && !out.uses_store && out.lacks_store);
     ck_assert_int_eq(out.reaches.n, word->reaches.n);
     ck_assert_int_eq(out.n_lags, word->n_lags);
     ck_assert_int_eq(
