@@ -1,9 +1,12 @@
 #include "base/env/store/s3_errors.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/env/store/s3_parse.h"
 #include "base/env/store/store_threads.h"
+
+#define REGION_ADVICE ": set tier.s3.region to "
 
 static const struct known_error {
     const char *code;
@@ -103,10 +106,10 @@ void s3_fail_response(struct arena *arena, const struct s3_address *address,
                        job->key);
     } else if ((x->status / 100 == 3 || x->status == 400) &&
                s3_is_name(region) && strcmp(region, address->region) != 0) {
-        store_job_fail(
-            job, OBJECT_REJECTED,
-            "The bucket %s is not in the region %s: set tier.s3.region to %s.",
-            address->bucket, address->region, region);
+        store_job_fail(job, OBJECT_REJECTED,
+                       "The bucket %s is not in the region %s" REGION_ADVICE
+                       "%s.",
+                       address->bucket, address->region, region);
     } else {
         struct known_error error = explain(arena, x, code);
         store_job_fail(
@@ -115,4 +118,16 @@ void s3_fail_response(struct arena *arena, const struct s3_address *address,
             address->origin, x->status, code[0] == '\0' ? "" : " ", code,
             address->bucket, error.advice);
     }
+}
+
+bool s3_failure_region(const char *message, char region[S3_REGION_MAX])
+{
+    const char *advice = strstr(message, REGION_ADVICE);
+    const char *name = advice != NULL ? advice + strlen(REGION_ADVICE) : "";
+    size_t n = strcspn(name, ".");
+    if (n == 0 || n >= S3_REGION_MAX) {
+        return false;
+    }
+    snprintf(region, S3_REGION_MAX, "%.*s", (int)n, name);
+    return true;
 }

@@ -13,4 +13,9 @@ void s3_fail_transport(const struct s3_address *address,
 void s3_fail_response(struct arena *arena, const struct s3_address *address,
                       const struct http_exchange *x);
 
+#define S3_REGION_MAX 64
+/* If the message of a failure says that the bucket is in another region, copies
+ * the name of that region. */
+bool s3_failure_region(const char *message, char region[S3_REGION_MAX]);
+
 #endif

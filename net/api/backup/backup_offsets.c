@@ -2,6 +2,8 @@
 #include "schema/backup_offsets.h"
 
 #include "base/buffer.h"
+#include "broker/tier/store_monitor.h"
+#include "broker/tier/tier_report.h"
 #include "net/api/backup/backup_api.h"
 #include "net/route/partition_api.h"
 #include "partition/tier/tier.h"
@@ -53,6 +55,18 @@ static void describe(struct offsets_part *part, const struct partition *p)
     buffer_free(&open);
 }
 
+static const char *find_tier_fault(struct partition_step *step)
+{
+    struct tier_report report;
+    if (store_monitor_lacks_marker(step->task.to->broker)) {
+        return "the store lacks this cluster's marker";
+    }
+    tier_report_replica(step->task.to, &step->id, &report);
+    return report.state == TIER_STATE_FAULTED
+               ? arena_strdup(&step->arena, report.detail)
+               : "";
+}
+
 /* Leaves out a list that ends within a formerly compacted range. The rest of
  * that range could come from another replica, which may lack its tombstones. */
 static void describe_tier(struct offsets_part *part, const struct partition *p)
@@ -65,6 +79,7 @@ static void describe_tier(struct offsets_part *part, const struct partition *p)
         part->result.tier = (struct wire_bytes){
             arena_copy(&part->step.arena, bytes.data, bytes.size),
             (int32_t)bytes.size};
+        part->result.tier_fault = wire_str_of(find_tier_fault(&part->step));
         buffer_free(&bytes);
     }
 }

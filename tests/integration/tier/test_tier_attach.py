@@ -20,7 +20,7 @@ from backup_cluster import (
 )
 from harness import comes_to, until
 from s3_servers import MinIO
-from tier_cluster import EARLIEST_LOCAL, LAST_TIERED, LATEST, SETTINGS, value_of
+from tier_cluster import AUTHORIZER, EARLIEST_LOCAL, LAST_TIERED, LATEST, SETTINGS, value_of
 from wire_client import WireClient
 
 FAILED, REFUSED, MAX_TIMESTAMP = 1, 4, -3
@@ -29,10 +29,6 @@ TRANSACTIONS = [
     f"transaction.state.log.{key}=1" for key in ("num.partitions", "replication.factor", "min.isr")
 ]
 QUICK_DELETION = ["tier.check.interval.ms=100", "tier.delete.delay.ms=0"]
-AUTHORIZER = [
-    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    "allow.everyone.if.no.acl.found=true",
-]
 
 
 def beside(tier_cluster, original, n, *settings):

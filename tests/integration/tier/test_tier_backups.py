@@ -3,8 +3,10 @@
 import pytest
 from backup_cluster import TIMEOUT, backup, bounds, commit, committed, producer, read, start, write
 from command_line import tool
+from folder_bucket import FolderBucket
 from harness import until
 from members import TOLERATE_STALLS, Members
+from s3_servers import MockServer, s3_error
 from tier_cluster import LAST_TIERED, LATEST, value_of
 
 ONE_BROKER = [
@@ -276,3 +278,29 @@ def test_a_resumed_restore_reports_the_records_that_an_earlier_run_skipped(stopp
     result = restore(stopped, tmp_path, "copy", "--skip-missing")
     assert result["topics"][0]["records"] == 300 - end
     assert stopped.read("copy") == {n: value_of(n) for n in range(end, 300)}
+
+
+def test_the_tier_may_have_another_region_or_server_than_the_snapshots(tier_cluster, tmp_path):
+    def require_region(request):
+        if "/eu-west-1/" not in request.headers["Authorization"]:
+            return s3_error(400, "AuthorizationHeaderMalformed", "<Region>eu-west-1</Region>")
+        return None
+
+    with FolderBucket(tmp_path) as bucket:
+        bucket.fault = require_region
+        cluster = tier_cluster(1, *bucket.settings, "tier.s3.region=eu-west-1")
+        cluster.create_tiered("orders")
+        fill(cluster, range(100))
+        folder = tmp_path / "backup"
+        backup(cluster, "create", folder, "--tier")
+        elsewhere = [f"--store={each}" for each in bucket.settings[1:]]
+        elsewhere.append("--store=tier.s3.region=eu-north-1")
+        backup(cluster, "verify", folder, *elsewhere)
+        restore(cluster, folder, "copy", *elsewhere)
+        assert read(cluster, "copy") == read(cluster, "orders")
+
+        with MockServer(lambda _: s3_error(404, "NoSuchBucket")) as other:
+            elsewhere.append(f"--store=tier.s3.endpoint={other.endpoint}")
+            assert "--tier-store" in backup(cluster, "verify", folder, *elsewhere, status=1)
+            elsewhere.append(f"--tier-store=tier.s3.endpoint={bucket.endpoint}")
+            backup(cluster, "verify", folder, *elsewhere)

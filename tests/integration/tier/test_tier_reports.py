@@ -3,9 +3,9 @@
 import json
 
 import pytest
-from backup_cluster import TIMEOUT, producer, write
+from backup_cluster import TIMEOUT, backup, producer, write
 from harness import comes_to, free_ports, http_get
-from tier_cluster import EARLIEST_LOCAL, LAST_TIERED
+from tier_cluster import AUTHORIZER, EARLIEST_LOCAL, LAST_TIERED
 
 
 @pytest.fixture
@@ -45,7 +45,7 @@ def batch_bytes(path):
     return len(data) - int.from_bytes(data[-4:], "big")
 
 
-def test_sizes_and_lost_objects(cluster):
+def test_sizes_and_lost_objects(cluster, tmp_path):
     objects = log_objects(cluster)
     size = sum(map(batch_bytes, objects))
     expected = {"start": 0, "tiered_end": 500, "end": 500, "pending_bytes": 0}
@@ -77,9 +77,36 @@ def test_sizes_and_lost_objects(cluster):
     assert missing.name in wait_state(cluster, "faulted")["detail"]
     assert metric(cluster, 'faulted_replicas{topic="t"}') == 1
     wait_warning(cluster, "with a missing or corrupt object: t/0")
+    snapshot = f"backup create {tmp_path} --tier -o json"
+    faulted = json.loads(cluster.call(snapshot, status=5))["faulted_partitions"]
+    assert faulted == [{"topic": "t", "partition": 0}]
     for path, data in saved.items():
         path.write_bytes(data)
     cluster.call("tier verify")
+    wait_state(cluster, "ok")
+    cluster.call(snapshot)
+    snapshots = backup(cluster, "list", tmp_path)
+    assert [row["status"] for row in snapshots] == ["incomplete", "complete"]
+
+    cluster.bucket.rename(cluster.bucket.with_name("lost"))
+    cluster.bucket.mkdir()
+    wait_warning(cluster, "lacks this cluster's marker")
+    cluster.refused(snapshot, 5, "cannot restore all tiered records of t/0")
+
+
+def test_topics_that_the_user_cannot_see_are_not_verified_silently(tier_cluster):
+    cluster = tier_cluster(1, *AUTHORIZER)
+    for topic in "secret", "shown":
+        cluster.create_tiered(topic)
+    cluster.call("tier verify")
+    for topic, text in ("secret", "1 tiered topic is"), ("shown", "2 tiered topics are"):
+        cluster.call(f"acl deny ANONYMOUS all topic:{topic}")
+        cluster.refused("tier verify", 1, f"{text} left out")
+        assert not json.loads(cluster.call("tier verify -o json", status=1))["complete"]
+        assert text in cluster.ask("tier status")["warnings"][-1]
+    for subcommand, status in ("verify", 1), ("status", 0):
+        assert b"No topic is tiered" not in cluster.call(f"tier {subcommand}", status=status)
+    cluster.refused("tier verify secret", 1, "AUTHORIZATION_FAILED")
 
 
 @pytest.mark.slow
@@ -133,7 +160,7 @@ def test_an_open_transaction_freezing_and_switching_off(cluster):
 def test_a_broker_that_restarts_without_its_store(cluster):
     cluster.end(1)
     cluster.restart(1, "tier.url=", "log.cleanup.policy=compact")
-    cluster.healthy()
+    cluster.wait_all()
     wait_warning(cluster, "Broker 1 has no tier.url")
     assert metric(cluster, "store_up") == 0
     cluster.write("t", [500])  # a compacted topic would reject a record without a key

@@ -21,6 +21,10 @@ SETTINGS = [
     "tier.upload.interval.ms=200",
     TOLERATE_STALLS,
 ]
+AUTHORIZER = [
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "allow.everyone.if.no.acl.found=true",
+]
 TIERED = ["remote.storage.enable=true", "local.retention.ms=1", "segment.bytes=65536"]
 
 

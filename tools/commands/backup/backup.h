@@ -12,6 +12,12 @@
 #define BACKUP_STORE_OPTIONS                                           \
     {"store", 0, "KEY=VALUE", "set a tier.* key, or conditional.put"}, \
         BACKUP_WAIT_OPTION
+/* For the subcommands that read tiered objects. */
+#define BACKUP_TIER_STORE_OPTION                        \
+    {                                                   \
+        "tier-store", 0, "KEY=VALUE",                   \
+            "like --store, for the tiered objects only" \
+    }
 
 extern const struct cli_option backup_create_options[];
 extern const struct cli_option backup_list_options[];

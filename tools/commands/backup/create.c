@@ -189,7 +189,32 @@ static json_t *report_skipped(struct backup *b)
     return skipped;
 }
 
-static void print_result(const struct backup *b, json_t *skipped)
+/* Reports the partitions whose tiered records cannot all be restored, and
+ * returns them. */
+static json_t *report_faulted(struct backup *b)
+{
+    json_t *faulted = json_array();
+    for (size_t i = 0; i < b->n_listed; i++) {
+        const struct source_partition *p = backup_listed(b, i);
+        struct wire_str name = p->topic->name;
+        if (p->tier_fault == NULL) {
+            continue;
+        }
+        json_array_append_new(
+            faulted,
+            json_pack("{sosi}", "topic", output_bytes(name.p, (size_t)name.n),
+                      "partition", (int)p->item.id.partition));
+        b->brokers.status = cli_fail(
+            b->brokers.cli, EXIT_PARTLY,
+            "This snapshot cannot restore all tiered records of %.*s/%d (%s). "
+            "Keep the older snapshots, and run `flotilla tier verify`.",
+            STR_ARG(name), (int)p->item.id.partition, p->tier_fault);
+    }
+    return faulted;
+}
+
+static void print_result(const struct backup *b, json_t *skipped,
+                         json_t *faulted)
 {
     const struct backup_manifest *m = &b->manifest;
     struct manifest_totals totals = manifest_count(m);
@@ -199,7 +224,7 @@ static void print_result(const struct backup *b, json_t *skipped)
     if (cli_output(b->brokers.cli) == OUTPUT_JSON) {
         uuid_format(&m->snapshot_id, id);
         json_t *result = json_pack(
-            "{sIsssIsIsIsIsIsIsisOsIsI}", "snapshot", (json_int_t)m->number,
+            "{sIsssIsIsIsIsIsIsisOsIsIsO}", "snapshot", (json_int_t)m->number,
             "id", id, "topics", (json_int_t)totals.topics, "partitions",
             (json_int_t)totals.partitions, "records",
             (json_int_t)totals.records, "bytes", (json_int_t)totals.bytes,
@@ -207,7 +232,7 @@ static void print_result(const struct backup *b, json_t *skipped)
             (json_int_t)b->held_ms, "attempts", b->attempt + 1,
             "skipped_topics", skipped, "repeated_share_records",
             (json_int_t)b->repeated_share_records, "tiered_bytes",
-            (json_int_t)totals.tiered_bytes);
+            (json_int_t)totals.tiered_bytes, "faulted_partitions", faulted);
         output_json(result);
         json_decref(result);
         return;
@@ -246,7 +271,9 @@ static void run(struct backup *b)
                sweep_new_files(b, &b->manifest, &b->manifest));
         backup_report_finished(b);
         json_t *skipped = report_skipped(b);
-        print_result(b, skipped);
+        json_t *faulted = report_faulted(b);
+        print_result(b, skipped, faulted);
+        json_decref(faulted);
         json_decref(skipped);
         return;
     }

@@ -16,6 +16,8 @@ struct source_partition {
     struct log_copy copy;
     bool gone;      /* the partition's topic was deleted */
     bool overtaken; /* retention deleted records before they were copied */
+    /* Why the tiered objects at the cut cannot all be read, or NULL. */
+    const char *tier_fault;
     UT_hash_handle hh;
 };
 

@@ -33,6 +33,7 @@ static enum write_result write_batches(void *arg, int64_t file,
 bool backup_save(struct backup *b, int64_t number)
 {
     struct backup_manifest *m = &b->manifest;
+    m->tier_faulted = false;
     for (size_t i = 0; i < b->n_listed; i++) {
         const struct source_partition *p = backup_listed(b, i);
         /* A snapshot has every partition, copied up to the cut. */
@@ -41,6 +42,7 @@ bool backup_save(struct backup *b, int64_t number)
                 !p->copy.saved.unchecked_gap && !p->gone && !p->overtaken));
         p->topic->partitions[p->item.id.partition] =
             log_copy_describe(&p->copy);
+        m->tier_faulted = m->tier_faulted || p->tier_fault != NULL;
     }
     m->next_file = b->sink.next_file;
     m->restore_unfinished = b->restoring.size > 0;

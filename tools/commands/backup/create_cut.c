@@ -7,6 +7,7 @@
 #include "coordinator/txn/limits.h"
 #include "schema/hold_commits.h"
 #include "tools/client/loop.h"
+#include "tools/client/request.h"
 #include "tools/commands/backup/create.h"
 
 #define PARTITIONS_PER_REQUEST 2000
@@ -66,6 +67,9 @@ static void take_offsets(struct sampling *s, struct source_partition *p,
             s->valid = reject(b, p, "changed its leader");
         }
         p->overtaken = false;
+        p->tier_fault = s->purpose == FOR_CUT && now->tier_fault.n > 0
+                            ? client_text(&b->arena, now->tier_fault)
+                            : NULL;
         log_copy_aim(&p->copy, now, s->purpose == FOR_CUT, cli_now_ms());
     } else if (!log_copy_confirm(&p->copy, now->generation)) {
         s->valid = reject(b, p,

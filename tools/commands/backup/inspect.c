@@ -14,12 +14,14 @@ const struct cli_option backup_list_options[] = {
     BACKUP_STORE_OPTIONS, CLI_OUTPUT_OPTION, {0}};
 const struct cli_option backup_verify_options[] = {
     {"snapshot", 0, "NUMBER", "check only this snapshot (default: all)"},
+    BACKUP_TIER_STORE_OPTION,
     BACKUP_STORE_OPTIONS,
     CLI_OUTPUT_OPTION,
     {0}};
 const struct cli_option backup_prune_options[] = {
     {"keep", 0, "COUNT", "keep this many of the newest snapshots"},
     CLI_CONFIRM_OPTIONS,
+    BACKUP_TIER_STORE_OPTION,
     BACKUP_STORE_OPTIONS,
     CLI_OUTPUT_OPTION,
     {0}};
@@ -173,7 +175,9 @@ static int report(const struct directory *d, const int64_t *numbers, size_t n,
         json_t *row =
             loaded ? snapshot_row(&m)
                    : json_pack("{sI}", "snapshot", (json_int_t)numbers[i]);
-        const char *word = v == NULL ? "complete" : "verified";
+        const char *listed =
+            loaded && m.tier_faulted ? "incomplete" : "complete";
+        const char *word = v == NULL ? listed : "verified";
         if (!loaded || (v != NULL && !verify_files(d, &m, v))) {
             word = loaded ? "corrupt" : "unreadable";
             status = EXIT_FAILED;

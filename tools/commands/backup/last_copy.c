@@ -100,9 +100,9 @@ static bool add_partition(struct check *c,
 
 static bool add_snapshot(struct check *c, const struct backup_manifest *m)
 {
-    bool same_store =
-        bucket_setting(c->directory->cli, "tier.url", NULL) != NULL ||
-        wire_str_equal(m->tier_url, c->oldest_kept.tier_url);
+    bool same_store = bucket_setting(c->directory->cli, BUCKET_OF_TIER,
+                                     "tier.url", NULL) != NULL ||
+                      wire_str_equal(m->tier_url, c->oldest_kept.tier_url);
     bool ok = true;
     for (int32_t t = 0; t < m->n_topics; t++) {
         for (int32_t i = 0; ok && i < m->topics[t].n_partitions; i++) {

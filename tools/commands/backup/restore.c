@@ -20,6 +20,7 @@ const struct cli_option backup_restore_options[] = {
      "start partitions after their missing tiered records"},
     CLI_UNASKED_OPTIONS,
     CLI_CLIENT_OPTIONS,
+    BACKUP_TIER_STORE_OPTION,
     BACKUP_STORE_OPTIONS,
     CLI_OUTPUT_OPTION,
     {0}};
@@ -329,6 +330,11 @@ static int run(struct restore *r, const struct cli *cli)
         !restore_topics(r, RESTORE_VALIDATE) || !restore_check_tier(r) ||
         (r->attach && !restore_check_attach(r))) {
         return r->brokers.status;
+    }
+    if (r->attach && r->manifest.tier_faulted) {
+        cli_fail(cli, EXIT_DONE,
+                 "A tiered object was missing or corrupt when this snapshot "
+                 "was taken. Run `flotilla tier verify` after the restore.");
     }
     warn_of_retention(r);
     if (!dry_run && !run_steps(r)) {

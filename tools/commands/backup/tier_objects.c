@@ -26,14 +26,14 @@ bool tier_objects_open(struct tier_objects *t, const struct cli *cli,
 {
     char saved[2 * OBJECT_KEY_MAX];
     snprintf(saved, sizeof saved, "%.*s", STR_ARG(manifest->tier_url));
-    const char *url = bucket_setting(cli, "tier.url", saved);
+    const char *url = bucket_setting(cli, BUCKET_OF_TIER, "tier.url", saved);
     if (saved[0] == '\0' ||
         (t->bucket.store != NULL && strcmp(t->bucket.store->url, url) == 0)) {
         return true;
     }
     tier_objects_close(t);
     t->pages = mem_zalloc(TIER_CACHED_PAGES * sizeof *t->pages);
-    return bucket_open(&t->bucket, cli, url);
+    return bucket_open(&t->bucket, cli, BUCKET_OF_TIER, url);
 }
 
 void tier_objects_close(struct tier_objects *t)
@@ -57,11 +57,15 @@ static void cursor_init(struct cursor *c, struct tier_objects *t,
 static bool report(const struct cursor *c)
 {
     const struct bucket *b = &c->objects->bucket;
+    bool shares_settings = b->rejected && cli_has(b->cli, "store");
     cli_fail(b->cli, EXIT_FAILED,
              "Cannot read %s/%s (%.*s/%d, offsets %" PRId64 " to %" PRId64
-             "): %s.",
+             "): %s.%s",
              b->store->url, c->key, STR_ARG(c->topic->name), (int)c->partition,
-             c->entry.base.v, c->entry.end.v - 1, b->error);
+             c->entry.base.v, c->entry.end.v - 1, b->error,
+             shares_settings ? " If the tier needs other settings than "
+                               "--store, give them with --tier-store."
+                             : "");
     return false;
 }
 

@@ -16,6 +16,9 @@ struct tier_selection {
     struct tier_overview overview;
     const tiered_topic **topics;
     int n_topics;
+    /* Unless topics are named: a sentence about the tiered topics that the user
+     * may not describe, or NULL if there are none. */
+    const char *hidden;
 };
 /* Calls `run` with the selection, or prints an error. Returns the exit status.
  */

@@ -56,6 +56,44 @@ static int select_topics(const struct cli *cli,
     return EXIT_DONE;
 }
 
+static bool is_hidden(struct tier_selection *s, const tiered_topic *topic,
+                      const struct rd_kafka_metadata *cluster)
+{
+    return client_find_topic(
+               cluster, client_text(&s->overview.arena, topic->name)) == NULL;
+}
+
+/* Brokers list every tiered topic, but the metadata has only those that the
+ * user may describe. A topic is hidden if the metadata lacks it both before and
+ * after that listing; otherwise it was just created or deleted. */
+static int note_hidden(const struct cli *cli,
+                       const struct rd_kafka_metadata *before,
+                       struct tier_selection *s)
+{
+    const struct describe_log_dirs_response_tier *all =
+        s->overview.brokers->tier;
+    const struct rd_kafka_metadata *after = NULL;
+    int status = EXIT_DONE, n = 0;
+    for (int i = 0; i < all->n_topics; i++) {
+        if (!is_hidden(s, &all->topics[i], before)) {
+            continue;
+        }
+        if (after == NULL && (after = client_metadata(cli, &status)) == NULL) {
+            return status;
+        }
+        n += is_hidden(s, &all->topics[i], after);
+    }
+    if (n > 0) {
+        s->hidden = arena_printf(
+            &s->overview.arena,
+            "%d tiered topic%s left out, because the user may not describe %s "
+            "(TOPIC_AUTHORIZATION_FAILED).",
+            n, n == 1 ? " is" : "s are", n == 1 ? "it" : "them");
+    }
+    client_metadata_free(after);
+    return EXIT_DONE;
+}
+
 int tier_with_selection(const struct cli *cli,
                         int (*run)(const struct cli *cli,
                                    struct tier_selection *selection))
@@ -70,6 +108,9 @@ int tier_with_selection(const struct cli *cli,
     }
     tier_overview_query(cli, cluster, client_attempt_ms(cli), &s.overview);
     status = select_topics(cli, cluster, &s);
+    if (status == EXIT_DONE && cli_n_arguments(cli) == 0) {
+        status = note_hidden(cli, cluster, &s);
+    }
     if (status == EXIT_DONE) {
         status = run(cli, &s);
     }

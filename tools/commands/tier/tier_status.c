@@ -175,7 +175,8 @@ static void print_partitions(const struct cli *cli, const json_t *topics)
     }
 }
 
-static void print_summary(const struct cli *cli, const json_t *all)
+static void print_summary(const struct cli *cli, const json_t *all,
+                          bool some_hidden)
 {
     static const struct output_column brokers[] = {
         {"BROKER", "node", true, false},
@@ -211,7 +212,8 @@ static void print_summary(const struct cli *cli, const json_t *all)
     }
     rows = json_object_get(all, "topics");
     if (json_array_size(rows) == 0) {
-        puts("No topic is tiered.");
+        puts(some_hidden ? "No tiered topic is visible."
+                         : "No topic is tiered.");
     } else {
         print_with_sizes(cli, rows, topics);
     }
@@ -224,6 +226,9 @@ static int show(const struct cli *cli, struct tier_selection *s)
     for (int i = 0; i < s->n_topics; i++) {
         json_array_append_new(topics, topic_row(o, s->topics[i]));
     }
+    if (s->hidden != NULL) {
+        json_array_append_new(o->warnings, output_text(s->hidden));
+    }
     topics = output_sorted(topics, "topic");
     json_t *all = json_pack("{s:o, s:o, s:o, s:O}", "brokers", broker_rows(o),
                             "generations", generation_rows(o), "topics", topics,
@@ -234,7 +239,7 @@ static int show(const struct cli *cli, struct tier_selection *s)
     } else if (cli_n_arguments(cli) > 0) {
         print_partitions(cli, topics);
     } else {
-        print_summary(cli, all);
+        print_summary(cli, all, s->hidden != NULL);
     }
     json_decref(all);
     return EXIT_DONE;

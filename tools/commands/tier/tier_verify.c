@@ -139,12 +139,14 @@ static int verify(const struct cli *cli, struct tier_selection *s)
     for (int i = 0; complete && i < s->n_topics; i++) {
         complete = verify_topic(&v, s->topics[i]);
     }
-    json_t *all = json_pack("{s:b, s:o, s:o}", "complete", complete, "topics",
-                            v.topics, "faults", v.faults);
+    json_t *all =
+        json_pack("{s:b, s:o, s:o}", "complete", complete && s->hidden == NULL,
+                  "topics", v.topics, "faults", v.faults);
     size_t n_faults = json_array_size(v.faults);
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(all);
-    } else if (complete || n_faults > 0) {
+    } else if ((complete && (s->n_topics > 0 || s->hidden == NULL)) ||
+               n_faults > 0) {
         print_tables(cli, &v);
     }
     if (n_faults > 0) {
@@ -153,6 +155,13 @@ static int verify(const struct cli *cli, struct tier_selection *s)
                            "a version or copy of the bucket, or skip its "
                            "records with `flotilla topic trim`.",
                            n_faults, n_faults == 1 ? " is" : "s are");
+    }
+    if (s->hidden != NULL) {
+        v.brokers.status = cli_fail(
+            cli, EXIT_FAILED,
+            "%s Allow it to read all tiered topics, or name the topics to "
+            "verify.",
+            s->hidden);
     }
     json_decref(all);
     brokers_close(&v.brokers);

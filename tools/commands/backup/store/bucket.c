@@ -15,50 +15,67 @@
 #define RANGE_BYTES ((size_t)8 << 20)
 
 /* ---- settings ------------------------------------------------------------ */
-const char *bucket_setting(const struct cli *cli, const char *key,
-                           const char *otherwise)
+static const char *option_setting(const struct cli *cli, const char *option,
+                                  const char *key, const char *otherwise)
 {
-    for (int i = 0; cli_value_at(cli, "store", i) != NULL; i++) {
+    for (int i = 0; cli_value_at(cli, option, i) != NULL; i++) {
         char name[128];
-        const char *text = cli_value_at(cli, "store", i);
+        const char *text = cli_value_at(cli, option, i);
         /* The message does not quote the text, which may contain a secret. */
         if (text[strcspn(text, "=: ")] != '=') {
-            cli_usage(cli, "Each --store must have the form KEY=VALUE.");
+            cli_usage(cli, "Each --%s must have the form KEY=VALUE.", option);
         }
-        const char *value =
-            cli_key_value(cli, "store", text, name, sizeof name);
+        const char *value = cli_key_value(cli, option, text, name, sizeof name);
         if (strcmp(name, BUCKET_CONDITIONAL_KEY) != 0 &&
             (strncmp(name, "tier.", 5) != 0 ||
              config_key_find(CONFIG_BROKER, name) == NULL)) {
-            cli_usage(
-                cli,
-                "--store has no setting %s. It takes " BUCKET_CONDITIONAL_KEY
-                " and the broker's tier.s3.* keys, tier.timeout.ms and "
-                "tier.url.",
-                name);
+            cli_usage(cli,
+                      "--%s has no setting %s. It takes " BUCKET_CONDITIONAL_KEY
+                      " and the broker's tier.s3.* keys, tier.timeout.ms and "
+                      "tier.url.",
+                      option, name);
         }
         otherwise = strcmp(name, key) == 0 ? value : otherwise;
     }
     return otherwise;
 }
 
-static const char *get_setting(const void *cli, const char *key)
+const char *bucket_setting(const struct cli *cli, enum bucket_use use,
+                           const char *key, const char *otherwise)
 {
-    return bucket_setting(cli, key, NULL);
+    const char *value = option_setting(cli, "store", key, otherwise);
+    return use == BUCKET_OF_TIER ? option_setting(cli, "tier-store", key, value)
+                                 : value;
 }
 
-bool bucket_open(struct bucket *b, const struct cli *cli, const char *url)
+static const char *get_setting(const void *arg, const char *key)
 {
-    const struct store_settings settings = {url, get_setting, cli};
+    const struct bucket *b = arg;
+    return b->region[0] != '\0' && strcmp(key, "tier.s3.region") == 0
+               ? b->region
+               : bucket_setting(b->cli, b->use, key, NULL);
+}
+
+static struct object_store *open_store(struct bucket *b, const char *url)
+{
+    const struct store_settings settings = {url, get_setting, b};
+    return object_store_open(&settings, b->error, sizeof b->error);
+}
+
+bool bucket_open(struct bucket *b, const struct cli *cli, enum bucket_use use,
+                 const char *url)
+{
     const char *conditional =
-        bucket_setting(cli, BUCKET_CONDITIONAL_KEY, "true");
+        bucket_setting(cli, use, BUCKET_CONDITIONAL_KEY, "true");
     b->cli = cli;
+    b->use = use;
+    b->region[0] = '\0';
     b->conditional = strcmp(conditional, "true") == 0;
     if (!b->conditional && strcmp(conditional, "false") != 0) {
         cli_usage(cli,
                   "--store " BUCKET_CONDITIONAL_KEY " must be true or false.");
     }
-    b->store = object_store_open(&settings, b->error, sizeof b->error);
+    b->store = open_store(b, url);
     if (b->store == NULL) {
         cli_fail(cli, EXIT_FAILED, "%s", b->error);
     }
@@ -143,11 +160,32 @@ static enum object_status fail(struct bucket *b, enum object_status status,
     return status;
 }
 
+/* Reopens the tier's store, once, in the region that a rejection names. A
+ * snapshot does not record that region. */
+static bool follow_region(struct bucket *b, const struct object_request *r)
+{
+    if (b->use != BUCKET_OF_TIER || b->region[0] != '\0' ||
+        r->status != OBJECT_REJECTED ||
+        !s3_failure_region(r->message, b->region)) {
+        return false;
+    }
+    struct object_store *store = open_store(b, b->store->url);
+    if (store != NULL) {
+        object_store_close(b->store);
+        b->store = store;
+    }
+    return store != NULL;
+}
+
 enum object_status bucket_run(struct bucket *b, struct object_request *requests,
                               size_t n)
 {
     send_with_retries(b, requests, n);
+    if (n > 0 && follow_region(b, requests)) {
+        send_with_retries(b, requests, n);
+    }
     for (const struct object_request *r = requests; r < requests + n; r++) {
+        b->rejected = r->status == OBJECT_REJECTED;
         if (r->status == OBJECT_EXISTS && is_stored(b, r)) {
             continue;
         }

@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "base/env/store/object_store.h"
+#include "base/env/store/s3_errors.h"
 #include "base/hash.h"
 #include "tools/cli/cli.h"
 
@@ -15,17 +16,28 @@
 /* The only key of --store that brokers do not have. */
 #define BUCKET_CONDITIONAL_KEY "conditional.put"
 
+enum bucket_use {
+    BUCKET_OF_BACKUP,
+    /* The tiered objects. --tier-store overrides --store, and the bucket may be
+     * in another region than the settings say. */
+    BUCKET_OF_TIER
+};
+
 struct bucket {
     const struct cli *cli;
+    enum bucket_use use;
+    char region[S3_REGION_MAX]; /* as the server has named it, or "" */
     struct object_store *store;
+    bool rejected;                  /* by the store, in the latest bucket_run */
     bool conditional;               /* whether a PUT may have `if_absent` */
     char error[OBJECT_MESSAGE_MAX]; /* without a final period */
 };
 
-/* The value that --store gives this key, or `otherwise`. */
-const char *bucket_setting(const struct cli *cli, const char *key,
-                           const char *otherwise);
-bool bucket_open(struct bucket *b, const struct cli *cli, const char *url);
+/* The value that the command line gives this key, or `otherwise`. */
+const char *bucket_setting(const struct cli *cli, enum bucket_use use,
+                           const char *key, const char *otherwise);
+bool bucket_open(struct bucket *b, const struct cli *cli, enum bucket_use use,
+                 const char *url);
 /* Accepts a zeroed bucket. */
 void bucket_close(struct bucket *b);
 

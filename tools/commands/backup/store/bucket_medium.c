@@ -133,7 +133,7 @@ static bool list_files(struct directory *d, struct file_set *snapshots)
 static int open_bucket(struct directory *d, struct file_set *snapshots)
 {
     struct bucket_files *f = d->remote = mem_zalloc(sizeof *f);
-    if (!bucket_open(&f->bucket, d->cli, d->path)) {
+    if (!bucket_open(&f->bucket, d->cli, BUCKET_OF_BACKUP, d->path)) {
         return EXIT_FAILED;
     }
     if (d->use != DIRECTORY_READ) {
