@@ -404,11 +404,41 @@ static void shard_is_up(struct env_post *post)
     }
 }
 
+/* With a foreign WAL, the broker would vote as another replica, or without the
+ * votes and records that it has acknowledged. */
+static void check_owner(void *arg, const struct group_creation *creation)
+{
+    struct shard_start *start = arg;
+    const struct broker_shard *s = start->shard;
+    const struct broker *b = s->broker;
+    char dir[BROKER_PATH_SIZE];
+    /* The metadata reports a missing meta.properties. */
+    bool other_broker =
+        b->identity.state != IDENTITY_EMPTY &&
+        !uuid_equal(&creation->directory, &b->identity.directory);
+    bool other_shard =
+        partition_id_shard(&creation->id, b->options.n_shards) != s->index;
+    if (start->status == ERR_OK && (other_broker || other_shard)) {
+        layout_shard_dir(&b->layout, b->dir, s->index, dir);
+        log_error("broker",
+                  "the WAL in %s was written %s; restore the files that belong "
+                  "together, or replace the disk",
+                  dir,
+                  other_broker
+                      ? "in a different data directory than meta.properties"
+                      : "by another shard");
+        start->status = ERR_CORRUPT;
+    }
+}
+
 static void shard_begin(struct env_post *post)
 {
     struct shard_start *start = post->arg;
     struct broker_shard *s = start->shard;
     start->status = shard_open(s);
+    if (start->status == ERR_OK) {
+        raft_host_recovered(s->host, check_owner, start);
+    }
     start->post = (struct env_post){.cb = shard_is_up, .arg = start};
     env_post(s->broker->env, &start->post);
 }

@@ -414,6 +414,14 @@ enum err env_file_write_whole(struct env *env, const char *path,
 enum err env_file_read_whole(struct env *env, const char *path, size_t limit,
                              void **data, size_t *size)
 {
+    return env_file_read_whole_with(env_file_pread, env, path, limit, data,
+                                    size);
+}
+
+enum err env_file_read_whole_with(env_read_fn read, struct env *env,
+                                  const char *path, size_t limit, void **data,
+                                  size_t *size)
+{
     struct env_file *file;
     uint64_t file_size;
     *data = NULL;
@@ -428,7 +436,7 @@ enum err env_file_read_whole(struct env *env, const char *path, size_t limit,
     }
     if (e == ERR_OK) {
         *data = mem_alloc((size_t)file_size);
-        e = env_file_pread(file, *data, (size_t)file_size, 0, size);
+        e = read(file, *data, (size_t)file_size, 0, size);
     }
     if (e != ERR_OK) {
         mem_free(*data);

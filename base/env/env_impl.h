@@ -126,6 +126,13 @@ void env_timers_fire(struct env *env);
 /* Runs the deferred queue until it is empty. */
 void env_turn_end(struct env *env);
 
+/* env_file_read_whole, with `read` in place of env_file_pread. */
+typedef enum err (*env_read_fn)(struct env_file *file, void *buf, size_t size,
+                                uint64_t offset, size_t *got);
+MUST_USE enum err env_file_read_whole_with(env_read_fn read, struct env *env,
+                                           const char *path, size_t limit,
+                                           void **data, size_t *size);
+
 /* Runs one operation of a batch with a blocking call. */
 void env_file_op_run(struct env_file_op *op);
 

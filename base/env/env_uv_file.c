@@ -114,6 +114,18 @@ void uv_file_close(struct env_file *file)
     mem_free(file);
 }
 
+/* The kernel reads ahead in units of many blocks, and one bad block fails its
+ * whole unit. From now on it reads only the blocks that are requested. */
+static enum err read_failed(struct uv_file *file, uint64_t offset, size_t size)
+{
+    enum err e = err_from_errno(errno);
+    if (e == ERR_IO && !file->direct) {
+        (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_RANDOM);
+        uv_file_evict(&file->base, offset, size);
+    }
+    return e;
+}
+
 enum err uv_file_pread(struct env_file *base, void *buf, size_t size,
                        uint64_t offset, size_t *got)
 {
@@ -128,7 +140,7 @@ enum err uv_file_pread(struct env_file *base, void *buf, size_t size,
             continue;
         }
         if (n < 0) {
-            return err_from_errno(errno);
+            return read_failed(file, offset, size);
         }
         done += (size_t)n;
         /* A piece that is no whole block is the end; asking on from there

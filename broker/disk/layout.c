@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/env/stored_file.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "raft/log/reshard.h"
@@ -88,7 +89,8 @@ static enum err file_read(struct env *env, const char *dir, struct layout *out)
     void *bytes = NULL;
     size_t size = 0;
     file_path(dir, path);
-    enum err e = env_file_read_whole(env, path, FILE_BYTES_MAX, &bytes, &size);
+    enum err e =
+        stored_file_read_whole(env, path, FILE_BYTES_MAX, &bytes, &size);
     if (e != ERR_OK) {
         return e == ERR_TOO_LARGE ? ERR_CORRUPT : e;
     }

@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "base/codec/fields.h"
+#include "base/env/stored_file.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
@@ -473,8 +474,8 @@ static enum err load(struct peer_history *h)
 {
     void *bytes;
     size_t size;
-    enum err e = env_file_read_whole(h->b->env, h->path, HISTORY_BYTES_MAX,
-                                     &bytes, &size);
+    enum err e = stored_file_read_whole(h->b->env, h->path, HISTORY_BYTES_MAX,
+                                        &bytes, &size);
     if (e != ERR_OK && e != ERR_TOO_LARGE) {
         return e == ERR_NOT_FOUND ? ERR_OK : e;
     }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/limits.h"
@@ -20,6 +21,9 @@
 struct transfer {
     struct env *env;
     char path[LIMIT_PATH];
+    /* The snapshot to verify before the read; index 0: none. */
+    struct snapshot_ref verify;
+    char dir[LIMIT_PATH];
 };
 
 struct finishing {
@@ -64,12 +68,17 @@ static enum err read_run(struct catchup_job *job)
     struct transfer *t = job->arg;
     struct env_file *file;
     size_t got = 0;
+    if (t->verify.index.v != 0) {
+        /* This repairs the file from its copy. The receiver reports the rest.
+         */
+        (void)!snapshot_read(t->env, t->dir, &t->verify, NULL, NULL);
+    }
     enum err e = env_file_open(t->env, t->path, ENV_FILE_READ, &file);
     if (e != ERR_OK) {
         return e;
     }
-    e = env_file_pread(file, job->data, job->range.size, job->range.offset,
-                       &got);
+    e = stored_file_read(file, job->data, job->range.size, job->range.offset,
+                         &got);
     env_file_close(file);
     return e == ERR_OK && got != job->range.size ? ERR_NOT_FOUND : e;
 }
@@ -82,6 +91,10 @@ static enum err read_begin(void *sm, struct catchup_job *job)
     }
     struct transfer *t = transfer_new(m);
     snapshot_path(m->options.dir, (log_index){job->range.file}, t->path);
+    if (job->range.offset == 0 && job->range.file == m->snapshot.index.v) {
+        t->verify = m->snapshot;
+        snprintf(t->dir, sizeof t->dir, "%s", m->options.dir);
+    }
     job->arg = t;
     job->run = read_run;
     return ERR_OK;

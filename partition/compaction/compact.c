@@ -205,6 +205,7 @@ enum err compact_find_linked(struct compact *c, bool *found, bool *done)
             bytes += ENV_BLOCK_SIZE;
             status = env_file_pread(c->view.log.file, head, sizeof head,
                                     e.position + BATCH_HEADER_SIZE, &got);
+            status = status == ERR_IO ? ERR_CORRUPT : status;
             *found = status == ERR_OK && has_linked_frame(&e, head, got);
         }
     }

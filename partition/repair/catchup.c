@@ -32,6 +32,7 @@
 #include "partition/repair/catchup.h"
 
 #include "base/codec/be.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -157,8 +158,8 @@ static enum err transfer_read_run(struct catchup_job *job)
         file = r->kind == TRANSFER_LOG ? r->view.log.file : r->view.side.file;
     }
     if (status == ERR_OK) {
-        status = env_file_pread(file, job->data, job->range.size,
-                                job->range.offset, &got);
+        status = stored_file_read(file, job->data, job->range.size,
+                                  job->range.offset, &got);
         if (status == ERR_OK && got < job->range.size) {
             status = ERR_NOT_FOUND;
         }

@@ -2,6 +2,7 @@
  * workers. Each write also verifies some of the batches received before it,
  * so that little is left to verify at the end. */
 #include "base/assert.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "partition/repair/catchup_internal.h"
@@ -166,9 +167,13 @@ static enum err transfer_write_run(struct catchup_job *job)
         }
     }
     if (status == ERR_OK) {
+        /* The range may begin within the last block of the local log. */
+        uint64_t at = job->range.offset, before = at % ENV_BLOCK_SIZE;
+        status = stored_file_clear_unreadable(file, at - before, before, NULL);
         /* Fsync as the transfer proceeds. One fsync of whole segments at the
          * end would stall the WAL's writes. */
-        status = env_file_pwritev(file, &iov, 1, job->range.offset, false);
+        status = status == ERR_OK ? env_file_pwritev(file, &iov, 1, at, false)
+                                  : status;
         if (status == ERR_OK && w->syncs) {
             status = transfer_sync(file);
             env_file_evict(file, w->cold_from, w->cold_bytes);

@@ -6,10 +6,12 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/repair/batch_scan.h"
+#include "partition/repair/foreign_segment.h"
 #include "partition/storage/tail.h"
 #include "partition/txn/producer_state.h"
 
@@ -107,7 +109,8 @@ static struct boundary boundary_before(const struct side_entry *e,
 static enum err read_head(const struct index_rebuild *job,
                           const struct segment *s, struct side_head *out)
 {
-    struct segment_view v = {.env = job->env, .dir = job->dir, .segment = *s};
+    struct segment_view v = {
+        .env = job->env, .dir = job->dir, .group = &job->group, .segment = *s};
     enum err e = segment_view_open(&v, false);
     e = e == ERR_OK ? segment_read_head(&v, out) : e;
     segment_view_close(&v);
@@ -117,8 +120,10 @@ static enum err read_head(const struct index_rebuild *job,
 static bool read_last_entry(struct rebuild *b, const struct segment *s,
                             struct side_entry *out)
 {
-    struct segment_view v = {
-        .env = b->job->env, .dir = b->job->dir, .segment = *s};
+    struct segment_view v = {.env = b->job->env,
+                             .dir = b->job->dir,
+                             .group = &b->job->group,
+                             .segment = *s};
     uint64_t size = 0, slot = 0;
     if (found(b, segment_view_open(&v, false)) &&
         found(b, env_file_size(v.side.file, &size))) {
@@ -180,7 +185,6 @@ static bool find_start(struct rebuild *b)
                                      .chain = start.chain,
                                      .compaction = s->compaction};
     }
-    require(b, partition_id_equal(&b->head.group, &b->job->group));
     b->at = (struct boundary){.slot = 1,
                               .next = s->base,
                               .index = {b->head.first.v - 1},
@@ -528,6 +532,8 @@ static void recreate_marker(struct rebuild *b, struct side_entry *e)
         e->rewritten = e->rewritten || crc != e->payload_crc;
         e->payload_crc = crc;
         e->head_crc = crc32c(0, made.data, BATCH_CRC_FROM);
+        succeeds(b, stored_file_clear_unreadable(b->log.file, e->position, size,
+                                                 NULL));
         write_at(b, b->log.file, made.data, size, e->position);
     }
     buffer_free(&made);
@@ -587,8 +593,8 @@ static void save_tail(struct rebuild *b)
 {
     uint8_t block[ENV_BLOCK_SIZE];
     size_t size = b->end.position % ENV_BLOCK_SIZE, got = 0;
-    if (succeeds(b, env_file_pread(b->log.file, block, size,
-                                   b->end.position - size, &got)) &&
+    if (succeeds(b, stored_file_read(b->log.file, block, size,
+                                     b->end.position - size, &got)) &&
         require(b, got == size)) {
         succeeds(b, tail_save(b->out, &b->job->state, block));
     }
@@ -708,15 +714,15 @@ static enum err rebuild_segment(struct index_rebuild *job, size_t i)
 enum err index_rebuild(struct index_rebuild *job, size_t i)
 {
     struct side_head head;
-    enum err e = ERR_OK;
     bool checks_batches = job->checks_batches;
     size_t end = i + 1;
     ASSERT(i < job->n_segments);
+    enum err e = foreign_segment_save(job, i);
     /* A segment's end comes from the next segment's header. So first rebuild
      * any following segments with corrupt headers, last to first. */
-    while (end < job->n_segments &&
+    while (e == ERR_OK && end < job->n_segments &&
            read_head(job, &job->segments[end], &head) == ERR_CORRUPT) {
-        end++;
+        e = foreign_segment_save(job, end++);
     }
     while (e == ERR_OK && end-- > i) {
         job->checks_batches = checks_batches && end == i;

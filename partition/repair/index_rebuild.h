@@ -35,7 +35,8 @@ struct index_rebuild {
 
 /* Rebuilds the index of segment `i` if necessary. Returns ERR_CORRUPT, and
  * leaves the index unchanged, if `mode` forbids the necessary repair or the
- * files contradict each other. */
+ * files contradict each other. Foreign files are first moved out of the way
+ * (foreign_segment.h). */
 MUST_USE enum err index_rebuild(struct index_rebuild *job, size_t i);
 
 #endif

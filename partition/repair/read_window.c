@@ -1,5 +1,6 @@
 #include "partition/repair/read_window.h"
 
+#include "base/env/stored_file.h"
 #include "base/mem.h"
 
 #define READ_BYTES ((size_t)64 << 10)
@@ -16,8 +17,8 @@ static enum err load(struct read_window *w, uint64_t at, size_t size)
     w->at = at - before;
     w->size = 0;
     for (size_t got = READ_BYTES; got == READ_BYTES && w->size < wanted;) {
-        enum err e = env_file_pread(w->file, w->bytes + w->size, READ_BYTES,
-                                    w->at + w->size, &got);
+        enum err e = stored_file_read(w->file, w->bytes + w->size, READ_BYTES,
+                                      w->at + w->size, &got);
         if (e != ERR_OK) {
             return e;
         }

@@ -10,6 +10,7 @@
  *   the side head   from a replica with a segment of the same name; the chain
  *                   into the first entry proves it when it is looked at again
  * and written durably in its place; then the segment is looked through again.
+ * Files of another partition are left to the rebuild, which moves them away.
  * A batch that no replica has is taken from the object store, if it is there.
  * Anything else is rebuilt locally if possible (index_rebuild.h). The
  * rest is not served, is reported (corruption.h), and is tried again later.
@@ -23,6 +24,7 @@
 #include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/crc32c.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -45,7 +47,7 @@
 /* Partitions looked at in one tick for something to scrub. */
 #define SCRUB_LOOKS 256
 
-enum damage_kind { DAMAGE_BATCH, DAMAGE_SLOTS, DAMAGE_HEAD };
+enum damage_kind { DAMAGE_BATCH, DAMAGE_SLOTS, DAMAGE_HEAD, DAMAGE_FOREIGN };
 
 struct damage {
     enum damage_kind kind;
@@ -75,6 +77,7 @@ struct repair {
     struct segment_view view;
     struct env_work work;
     bool working, stopped, scrubs, taken;
+    bool closed; /* the segment was closed when the repair began */
     struct scan scan;
     enum err status;
     struct damage items[ITEMS_MAX];
@@ -139,6 +142,7 @@ static enum err open_files(struct repair *r)
 {
     static const char *const suffix[] = {"log", "side"};
     struct segment_view *v = &r->view;
+    v->group = NULL; /* scan_head checks it */
     enum err e = segment_view_open(v, true);
     for (int k = 0; k < 2 && e == ERR_CORRUPT; k++) {
         struct env_file *file;
@@ -161,7 +165,10 @@ static enum err scan_head(struct repair *r)
     struct scan *s = &r->scan;
     uint8_t bytes[SIDE_SLOT];
     struct side_head head;
-    enum err e = read_slot(r, 0, bytes);
+    /* Nothing else reads or repairs the copies of the tails. */
+    enum err e = stored_file_clear_unreadable(
+        r->view.side.file, SIDE_TAILS_AT, SIDE_SLOTS_AT - SIDE_TAILS_AT, NULL);
+    e = e == ERR_OK ? read_slot(r, 0, bytes) : e;
     if (e != ERR_OK) {
         return e;
     }
@@ -169,9 +176,10 @@ static enum err scan_head(struct repair *r)
     s->position = 0;
     s->running_max = -1;
     s->aborted_slot = 0;
-    if (side_head_read(bytes, &head) == ERR_OK &&
-        head.base.v == r->view.segment.base.v &&
-        partition_id_equal(&head.group, &r->partition->id)) {
+    if (segment_is_foreign(&r->view, &r->partition->id, &head)) {
+        damage_add(r, DAMAGE_FOREIGN);
+        s->over = true;
+    } else if (side_head_read(bytes, &head) == ERR_OK) {
         s->next = head.first;
         s->chain = head.chain;
         s->chain_known = true;
@@ -513,8 +521,17 @@ static void write_run(struct env_work *work)
     uint64_t at = log                      ? d->entry.position
                   : d->kind == DAMAGE_HEAD ? 0
                                            : side_offset(d->slot_from);
-    r->status = env_file_pwritev(log ? r->view.log.file : r->view.side.file,
-                                 &iov, 1, at, true);
+    struct env_file *file = log ? r->view.log.file : r->view.side.file;
+    const struct segment *s = &r->view.segment;
+    bool cleared = false;
+    r->status = stored_file_clear_unreadable(file, at, iov.iov_len, &cleared);
+    if (r->status == ERR_OK && cleared && r->closed) {
+        r->status =
+            segment_cut_file(file, log ? s->bytes : side_offset(s->slots));
+    }
+    if (r->status == ERR_OK) {
+        r->status = env_file_pwritev(file, &iov, 1, at, true);
+    }
 }
 
 static void write_done(struct env_work *work)
@@ -922,7 +939,8 @@ static void begin(struct partition *p, size_t segment, bool scrubs)
     if (scrubs) {
         p->shard->scrub.current = p;
     }
-    if (segment == segments_closed_count(&p->segments)) {
+    r->closed = segment < segments_closed_count(&p->segments);
+    if (!r->closed) {
         r->snapshot = flush_state(&p->flush)->snapshot_index;
     }
     r->taken = true;
@@ -1156,7 +1174,7 @@ static enum err serve_piece(struct segment_view *v, const struct side_entry *e,
     }
     uint8_t *batch = mem_alloc(e->size);
     enum err status =
-        env_file_pread(v->log.file, batch, e->size, e->position, &got);
+        stored_file_read(v->log.file, batch, e->size, e->position, &got);
     if (status == ERR_OK && (got < e->size || !segment_batch_is(batch, e))) {
         status = ERR_CORRUPT;
     }
@@ -1188,7 +1206,7 @@ static enum err serve_entry(const struct repair_serving *s,
     }
     if (e.type == ENTRY_DATA) {
         status =
-            env_file_pread(v->log.file, job->data, e.size, e.position, &got);
+            stored_file_read(v->log.file, job->data, e.size, e.position, &got);
         return status == ERR_OK &&
                        (got < e.size || !segment_batch_is(job->data, &e))
                    ? ERR_CORRUPT
@@ -1206,7 +1224,8 @@ static enum err serve_run(struct catchup_job *job)
 {
     const struct repair_serving *s = job->arg;
     struct segment_view v = {.env = s->partition->env,
-                             .dir = s->partition->dir};
+                             .dir = s->partition->dir,
+                             .group = &s->partition->id};
     enum err e = serve_find(s, &v);
     if (e == ERR_OK) {
         e = serve_entry(s, &v, job);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/env/stored_file.h"
 #include "base/feature_level.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -136,7 +137,8 @@ static void forget_source(struct partition *p, struct replay *r)
 static enum err replay_segment(struct partition *p, struct segment segment,
                                struct replay *r)
 {
-    struct segment_view v = {.env = p->env, .dir = p->dir, .segment = segment};
+    struct segment_view v = {
+        .env = p->env, .dir = p->dir, .group = &p->id, .segment = segment};
     struct side_cursor c = {0};
     struct side_entry e;
     enum err status = segment_view_open(&v, false);
@@ -239,7 +241,8 @@ enum err salvage_state(struct partition *p, enum salvage_mode mode)
     segment_path(path, p->dir,
                  (int64_t)flush_state(&p->flush)->snapshot_index.v,
                  "producers");
-    e = env_file_read_whole(p->env, path, LIMIT_SNAPSHOT_BYTES, &data, &size);
+    e = stored_file_read_whole(p->env, path, LIMIT_SNAPSHOT_BYTES, &data,
+                               &size);
     if (err_is_shortage(e)) {
         return e;
     }

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/crc32c.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "partition/storage/segment.h"
@@ -86,7 +87,7 @@ static bool dump_entry_batch(struct dump *d, struct env_file *log,
                            .term = e->term};
     size_t got = 0;
     *buffer = mem_realloc(*buffer, e->size + 1u);
-    if (env_file_pread(log, *buffer, e->size, e->position, &got) != ERR_OK) {
+    if (stored_file_read(log, *buffer, e->size, e->position, &got) != ERR_OK) {
         got = 0;
     }
     if (got < e->size || e->size < BATCH_HEADER_SIZE) {

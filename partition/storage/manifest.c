@@ -9,15 +9,19 @@
  * up to which the log is compacted; per segment i64 base, i64 end, u64 bytes,
  * u64 slots, i64 maximum timestamp, u32 generation, u32 second in which its
  * first batch was made (0: not known), u64 id of its compaction, i64 horizon;
- * u32 CRC-32C of all before. Version 1 is the same without what compaction
- * needs. */
+ * u32 owner, the CRC-32C of the name of the replica's directory; u32 CRC-32C of
+ * all before. Releases up to 0.4.0 write no owner, and ignore it. Version 1 is
+ * the same without the owner and what compaction needs. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/crc32c.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
+#include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/storage/segment.h"
@@ -25,6 +29,7 @@
 #define MANIFEST_VERSION 2
 #define MANIFEST_HEAD 16
 #define MANIFEST_SEGMENT 64
+#define MANIFEST_OWNER 4
 #define MANIFEST_1_HEAD 8
 #define MANIFEST_1_SEGMENT 40
 
@@ -32,6 +37,13 @@ static void manifest_path(char *path, const char *dir)
 {
     int n = snprintf(path, LIMIT_PATH, "%s/segments", dir);
     ASSERT(n > 0 && n < LIMIT_PATH);
+}
+
+static uint32_t owner_of(const char *dir)
+{
+    const char *slash = strrchr(dir, '/');
+    const char *name = slash != NULL ? slash + 1 : dir;
+    return crc32c(0, name, strlen(name));
 }
 
 static uint32_t seconds_of(int64_t ms)
@@ -45,7 +57,7 @@ enum err manifest_write(struct env *env, const char *dir,
                         kafka_offset compacted, bool frames_good)
 {
     char path[LIMIT_PATH];
-    size_t size = MANIFEST_HEAD + n * MANIFEST_SEGMENT + 4;
+    size_t size = MANIFEST_HEAD + n * MANIFEST_SEGMENT + MANIFEST_OWNER + 4;
     uint8_t *bytes = mem_zalloc(size), *to = bytes + MANIFEST_HEAD;
     put_u16(bytes, MANIFEST_VERSION);
     put_u16(bytes + 2, frames_good ? 1 : 0);
@@ -62,7 +74,8 @@ enum err manifest_write(struct env *env, const char *dir,
         put_u64(to + 48, segments[i].compaction);
         put_i64(to + 56, segments[i].horizon);
     }
-    put_u32(to, crc32c(0, bytes, size - 4));
+    put_u32(to, owner_of(dir));
+    put_u32(to + MANIFEST_OWNER, crc32c(0, bytes, size - 4));
     manifest_path(path, dir);
     enum err status = env_file_write_whole(env, path, bytes, size);
     mem_free(bytes);
@@ -281,12 +294,51 @@ static enum err manifest_rebuild(struct env *env, const char *dir,
     return status == ERR_NOT_FOUND ? ERR_OK : status;
 }
 
+/* Whether the indexes show that another segment precedes the active one. */
+static bool contradicts_indexes(struct env *env, const char *dir,
+                                const struct segment *listed)
+{
+    struct candidates c = {.active = listed->end};
+    struct side_head next;
+    struct segment found;
+    enum err status = active_head(env, dir, c.active, &next);
+    struct candidate named = {listed->base, listed->generation};
+    if (status == ERR_OK) {
+        status = probe(env, dir, &named, &next, &found);
+    }
+    if (status == ERR_NOT_FOUND) {
+        status = env_dir_list(env, dir, add_candidate, &c);
+        status =
+            status == ERR_OK ? probe_all(env, dir, &c, &next, &found) : status;
+    }
+    mem_free(c.list);
+    return status == ERR_OK &&
+           (found.base.v != listed->base.v || found.bytes != listed->bytes ||
+            found.slots != listed->slots ||
+            found.compaction != listed->compaction ||
+            found.max_timestamp != listed->max_timestamp);
+}
+
+/* Of a list that was parsed. One without an owner is judged by its newest
+ * segment. */
+static bool list_is_foreign(struct env *env, const char *dir,
+                            const uint8_t *bytes, size_t size,
+                            const struct segment_list *list)
+{
+    if (get_u16(bytes) == MANIFEST_VERSION &&
+        (size - MANIFEST_HEAD - 4) % MANIFEST_SEGMENT == MANIFEST_OWNER) {
+        return get_u32(bytes + size - 4 - MANIFEST_OWNER) != owner_of(dir);
+    }
+    return list->n > 0 &&
+           contradicts_indexes(env, dir, &list->segments[list->n - 1]);
+}
+
 static enum err read_manifest(struct env *env, const char *dir, void **bytes,
                               size_t *size)
 {
     char path[LIMIT_PATH];
     manifest_path(path, dir);
-    return env_file_read_whole(env, path, LIMIT_MANIFEST_BYTES, bytes, size);
+    return stored_file_read_whole(env, path, LIMIT_MANIFEST_BYTES, bytes, size);
 }
 
 enum err manifest_read(struct env *env, const char *dir, struct segment **out,
@@ -331,6 +383,14 @@ enum err manifest_load(struct env *env, const char *dir, kafka_offset start,
         good = manifest_parse(bytes, size, active, &list, compacted) &&
                list_covers(&list, start, active);
         lost = !checksum_holds(bytes, size);
+        if (good && list_is_foreign(env, dir, bytes, size, &list)) {
+            log_error("partition",
+                      "%s/segments is not this replica's file; rebuilding it "
+                      "from the segment indexes",
+                      dir);
+            good = false;
+            lost = true;
+        }
         *frames_good = good && list_frames_good(bytes);
         mem_free(bytes);
     } else if (status != ERR_NOT_FOUND) {

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/crc32c.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "partition/limits.h"
@@ -218,6 +219,9 @@ static enum err writer_resume(struct writer *w)
     w->side_from = s->from.slots;
     if (status == ERR_OK) {
         status = tail_load(w->log, w->side, &s->from, s->scratch);
+    }
+    if (status == ERR_OK) {
+        status = tail_prepare_index(w->side, &s->from, s->dir);
     }
     return status;
 }
@@ -479,6 +483,11 @@ enum err segment_view_open(struct segment_view *v, bool need_log)
         segment_file(path, v->dir, &v->segment, "log");
         status = env_file_open(v->env, path, flags, &v->log.file);
     }
+    struct side_head head;
+    if (status == ERR_OK && v->group != NULL &&
+        segment_is_foreign(v, v->group, &head)) {
+        status = ERR_CORRUPT;
+    }
     /* Files that a checkpoint names and that are gone are damage. */
     return status == ERR_NOT_FOUND ? ERR_CORRUPT : status;
 }
@@ -487,7 +496,7 @@ static enum err read_whole(struct env_file *file, void *to, size_t size,
                            uint64_t at)
 {
     size_t got;
-    enum err status = env_file_pread(file, to, size, at, &got);
+    enum err status = stored_file_read(file, to, size, at, &got);
     if (status == ERR_OK && got < size) {
         status = ERR_CORRUPT;
     }
@@ -580,13 +589,29 @@ enum err segment_find_index(struct segment_view *v, log_index index,
     return found ? ERR_OK : ERR_NOT_FOUND;
 }
 
-enum err segment_read_head(struct segment_view *v, struct side_head *out)
+static enum err read_any_head(const struct segment_view *v,
+                              struct side_head *out)
 {
     uint8_t slot[SIDE_SLOT];
     enum err status = read_whole(v->side.file, slot, SIDE_SLOT, 0);
-    if (status == ERR_OK) {
-        status = side_head_read(slot, out);
-    }
+    return status == ERR_OK ? side_head_read(slot, out) : status;
+}
+
+bool segment_is_foreign(const struct segment_view *v,
+                        const struct partition_id *group,
+                        struct side_head *head)
+{
+    const struct segment *s = &v->segment;
+    /* A segment without slots is known only by the name of its file. */
+    return read_any_head(v, head) == ERR_OK &&
+           (!partition_id_equal(&head->group, group) ||
+            head->base.v != s->base.v ||
+            (s->slots > 0 && head->compaction != s->compaction));
+}
+
+enum err segment_read_head(struct segment_view *v, struct side_head *out)
+{
+    enum err status = read_any_head(v, out);
     if (status == ERR_OK && out->base.v != v->segment.base.v) {
         status = ERR_CORRUPT;
     }
@@ -792,8 +817,8 @@ static enum err read_blocks(struct env_file *file, const struct read_plan *plan,
     read_allocate(read, (blocks + 1) * ENV_BLOCK_SIZE);
     uintptr_t odd = (uintptr_t)read->memory % ENV_BLOCK_SIZE;
     uint8_t *block = read->memory + (odd == 0 ? 0 : ENV_BLOCK_SIZE - odd);
-    enum err status = env_file_pread(file, block, blocks * ENV_BLOCK_SIZE,
-                                     plan->from - before, &got);
+    enum err status = stored_file_read(file, block, blocks * ENV_BLOCK_SIZE,
+                                       plan->from - before, &got);
     read->data = block + before;
     return status == ERR_OK && got < wanted ? ERR_CORRUPT : status;
 }
@@ -992,7 +1017,7 @@ enum err snapshot_file_verify(struct env *env, const char *path)
     void *data;
     size_t size;
     enum err status =
-        env_file_read_whole(env, path, LIMIT_SNAPSHOT_BYTES, &data, &size);
+        stored_file_read_whole(env, path, LIMIT_SNAPSHOT_BYTES, &data, &size);
     if (status == ERR_OK) {
         status = state_snapshot_verify(data, size);
         mem_free(data);

@@ -156,6 +156,8 @@ MUST_USE enum err segment_cut_file(struct env_file *file, uint64_t size);
 struct segment_view {
     struct env *env;
     const char *dir;
+    /* The owner that segment_view_open checks; NULL: no check. */
+    const struct partition_id *group;
     struct segment segment;    /* for the active one: as far as settled */
     struct file_use log, side; /* opened here when they are not */
     bool past_cache;           /* log is opened for direct I/O */
@@ -165,7 +167,14 @@ struct segment_view {
 };
 /* Are these e->size bytes the batch that the entry names, unharmed? */
 bool segment_batch_is(const uint8_t *batch, const struct side_entry *e);
+/* ERR_CORRUPT: a file is missing, or the index is foreign. */
 MUST_USE enum err segment_view_open(struct segment_view *v, bool need_log);
+/* Whether the open index has an intact header, `head`, of another partition,
+ * segment or compaction. Batches are verified against the index, so the .log
+ * file needs no such check. */
+bool segment_is_foreign(const struct segment_view *v,
+                        const struct partition_id *group,
+                        struct side_head *head);
 
 /* The entry that slot `*slot` belongs to; moves *slot to its first slot. */
 MUST_USE enum err segment_read_entry(struct segment_view *v, uint64_t *slot,
@@ -251,7 +260,7 @@ MUST_USE enum err manifest_write(struct env *env, const char *dir,
                                  const struct segment *segments, size_t n,
                                  kafka_offset compacted, bool frames_good);
 /* The closed segments from `start` up to `active`, from the file, or if that is
- * missing or damaged or does not fit, from the side files themselves
+ * missing, damaged, foreign or does not fit, from the side files themselves
  * (`compacted` is 0 then, and the frames are to be looked at). mem_free(*out).
  */
 MUST_USE enum err manifest_load(struct env *env, const char *dir,

@@ -73,6 +73,7 @@ static void view_take(struct partition *p, size_t i, bool past_cache,
     ASSERT(view->era == 0 && view->log.cached == NULL); /* not in use */
     view->env = p->env;
     view->dir = p->dir;
+    view->group = &p->id;
     view->segment = partition_segment_at(p, i);
     view->era = p->segments.era;
     view->past_cache = past_cache;

@@ -21,12 +21,14 @@
 
 #include "base/assert.h"
 #include "base/codec/be.h"
+#include "base/env/stored_file.h"
 #include "base/feature_level.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
+#include "partition/storage/snapshot_check.h"
 #include "partition/storage/stranded.h"
 #include "partition/state_snapshot.h"
 #include "partition/storage/tail.h"
@@ -225,6 +227,7 @@ static enum err check_active(struct partition *p)
 {
     struct segment_view v = {.env = p->env,
                              .dir = p->dir,
+                             .group = &p->id,
                              .segment = partition_segment_at(
                                  p, segments_closed_count(&p->segments))};
     uint64_t log_size, side_size;
@@ -245,13 +248,6 @@ static enum err check_active(struct partition *p)
                              side_slots_in(side_size) < p->flush.state.slots)) {
         status = ERR_CORRUPT;
     }
-    /* Slots behind it are of batches that may not have been written: who reads
-     * the files without the checkpoint would take those for damaged. */
-    if (status == ERR_OK && side_size > side_offset(p->flush.state.slots) &&
-        leftover_action(p) != LEFTOVERS_SET_ASIDE) {
-        status =
-            env_file_truncate(v.side.file, side_offset(p->flush.state.slots));
-    }
     if (status == ERR_OK) {
         /* After a failed fsync, a cached last block may hide a torn one. */
         uint64_t end = p->flush.state.position;
@@ -259,17 +255,23 @@ static enum err check_active(struct partition *p)
         env_file_evict(v.side.file, side_offset(p->flush.state.slots), 1);
         status = tail_repair(v.log.file, v.side.file, &p->flush.state, p->name);
     }
+    /* Slots behind it are of batches that may not have been written: who reads
+     * the files without the checkpoint would take those for damaged. */
+    if (status == ERR_OK && leftover_action(p) != LEFTOVERS_SET_ASIDE) {
+        status =
+            segment_cut_file(v.side.file, side_offset(p->flush.state.slots));
+    }
     if (status == ERR_OK) {
         status = segment_read_head(&v, &head);
-    }
-    if (status == ERR_OK && !partition_id_equal(&head.group, &p->id)) {
-        status = ERR_CORRUPT;
     }
     if (status == ERR_OK && v.segment.slots > 1) {
         struct side_entry last;
         uint64_t slot = v.segment.slots - 1;
         status = segment_read_entry(&v, &slot, &last);
         p->flush.state.aborted_slot = side_newest_aborted(&last, slot);
+        if (status == ERR_OK && last.chain != p->flush.state.chain) {
+            status = ERR_CORRUPT; /* from a log with another history */
+        }
     }
     segment_view_close(&v);
     return status;
@@ -285,13 +287,20 @@ static enum err load_snapshot(struct partition *p)
     }
     segment_path(path, p->dir, (int64_t)p->flush.state.snapshot_index.v,
                  "producers");
-    enum err status =
-        env_file_read_whole(p->env, path, LIMIT_SNAPSHOT_BYTES, &data, &size);
+    enum err status = stored_file_read_whole(p->env, path, LIMIT_SNAPSHOT_BYTES,
+                                             &data, &size);
     if (status == ERR_OK) {
         status = state_snapshot_load(p->producers, &p->shares.table, data, size,
                                      env_now_ms(p->env));
         p->flush.state.snapshot_bytes = size; /* it may have been rebuilt */
         mem_free(data);
+    }
+    if (status == ERR_OK && snapshot_contradicts_log(p)) {
+        log_error("partition",
+                  "%s: %s is not this partition's file: it describes batches "
+                  "that the log does not have",
+                  p->name, path);
+        status = ERR_CORRUPT;
     }
     return status == ERR_NOT_FOUND || status == ERR_TOO_LARGE ? ERR_CORRUPT
                                                               : status;

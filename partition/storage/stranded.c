@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -27,7 +28,7 @@ static enum err read_last_entry(struct env *env, const char *path,
          i++) {
         uint8_t slot[SIDE_SLOT];
         size_t got = 0;
-        e = env_file_pread(file, slot, sizeof slot, side_offset(n - i), &got);
+        e = stored_file_read(file, slot, sizeof slot, side_offset(n - i), &got);
         found = got == sizeof slot && side_entry_read(slot, out) == ERR_OK;
     }
     env_file_close(file);
@@ -82,9 +83,9 @@ static enum err copy_range(struct env_file *from, uint64_t start, uint64_t end,
     enum err e = env_file_size(to, &done);
     while (e == ERR_OK && start + done < end && piece.iov_len > 0) {
         uint64_t left = end - start - done;
-        e = env_file_pread(from, piece.iov_base,
-                           left < PIECE ? (size_t)left : PIECE, start + done,
-                           &piece.iov_len);
+        e = stored_file_read(from, piece.iov_base,
+                             left < PIECE ? (size_t)left : PIECE, start + done,
+                             &piece.iov_len);
         if (e == ERR_OK && piece.iov_len > 0) {
             e = env_file_pwritev(to, &piece, 1, done, true);
         }

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/crc32c.h"
+#include "base/env/stored_file.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 
@@ -44,8 +45,10 @@ enum err tail_save(struct env_file *side, const struct log_state *state,
     uint32_t log_bytes = rest_of(state->position);
     uint32_t side_bytes = rest_of(side_end);
     size_t size = TAIL_HEAD + log_bytes + side_bytes;
-    uint8_t *copy = mem_zalloc(size);
-    ASSERT(size <= TAIL_MAX);
+    /* Whole blocks, which the kernel need not read first. */
+    size_t padded = size + (ENV_BLOCK_SIZE - 1 - rest_of(size - 1));
+    uint8_t *copy = mem_zalloc(padded);
+    ASSERT(size <= TAIL_MAX && padded <= SIDE_TAIL_BYTES);
     put_u32(copy, TAIL_MAGIC);
     put_u64(copy + 8, state->index.v);
     put_u64(copy + 16, state->position);
@@ -56,7 +59,7 @@ enum err tail_save(struct env_file *side, const struct log_state *state,
     enum err status = read_exactly(side, copy + TAIL_HEAD + log_bytes,
                                    side_bytes, side_end - side_bytes);
     if (status == ERR_OK) {
-        struct iovec iov = {copy, size};
+        struct iovec iov = {copy, padded};
         put_u32(copy + 4, tail_crc(copy, size));
         status = env_file_pwritev(side, &iov, 1, place_of(state), false);
     }
@@ -98,9 +101,9 @@ enum err tail_load(struct env_file *log, struct env_file *side,
     uint32_t size = rest_of(state->position);
     uint8_t *copy = mem_alloc(TAIL_MAX);
     size_t got = 0;
-    enum err status =
-        size == 0 ? ERR_OK
-                  : env_file_pread(side, copy, TAIL_MAX, place_of(state), &got);
+    enum err status = size == 0 ? ERR_OK
+                                : stored_file_read(side, copy, TAIL_MAX,
+                                                   place_of(state), &got);
     if (status == ERR_OK && size > 0 && copy_fits(copy, got, state)) {
         memcpy(block, copy + TAIL_HEAD, size);
     } else if (status == ERR_OK && size > 0) {
@@ -124,10 +127,11 @@ static enum err put_back(struct env_file *file, const uint8_t *bytes,
     if (status != ERR_OK || memcmp(now, bytes, size) == 0) {
         return status;
     }
-    log_info("partition",
-             "%s: the last block of a segment was torn by an interrupted "
-             "write; restored its %u bytes from the segment index",
-             name, size);
+    log_info(
+        "partition",
+        "%s: the last block of a segment was torn by an interrupted "
+        "write, or unreadable; restored its %u bytes from the segment index",
+        name, size);
     return env_file_pwritev(file, &iov, 1, end - size, true);
 }
 
@@ -142,17 +146,27 @@ static enum err replace_copy(struct env_file *log, struct env_file *side,
     return status == ERR_OK ? env_file_sync(side) : status;
 }
 
+/* An unreadable last block is then like a torn one. */
+static enum err clear_unreadable(struct env_file *file, uint64_t end)
+{
+    return stored_file_clear_unreadable(file, end - rest_of(end), rest_of(end),
+                                        NULL);
+}
+
 enum err tail_repair(struct env_file *log, struct env_file *side,
                      const struct log_state *state, const char *name)
 {
     uint8_t *copy = mem_alloc(TAIL_MAX);
     size_t got = 0;
-    enum err status = ERR_OK;
+    enum err status = clear_unreadable(log, state->position);
+    if (status == ERR_OK) {
+        status = clear_unreadable(side, side_offset(state->slots));
+    }
     /* One wrong read must not cost an intact copy. */
     for (int reads = 0;
          reads < 2 && status == ERR_OK && !copy_fits(copy, got, state);
          reads++) {
-        status = env_file_pread(side, copy, TAIL_MAX, place_of(state), &got);
+        status = stored_file_read(side, copy, TAIL_MAX, place_of(state), &got);
     }
     if (status == ERR_OK && !copy_fits(copy, got, state)) {
         /* An intact copy of another state belongs to a lost checkpoint. */
@@ -177,6 +191,30 @@ enum err tail_repair(struct env_file *log, struct env_file *side,
     return status;
 }
 
+enum err tail_prepare_index(struct env_file *side,
+                            const struct log_state *state, const char *name)
+{
+    uint64_t end = side_offset(state->slots);
+    uint8_t byte;
+    size_t got = 0;
+    if (rest_of(end) == 0 ||
+        env_file_pread(side, &byte, 1, end - 1, &got) != ERR_IO) {
+        return ERR_OK;
+    }
+    uint8_t *copy = mem_alloc(TAIL_MAX);
+    enum err status =
+        stored_file_read(side, copy, TAIL_MAX, place_of(state), &got);
+    if (status == ERR_OK && copy_fits(copy, got, state)) {
+        status = clear_unreadable(side, end);
+        if (status == ERR_OK) {
+            status = put_back(side, copy + TAIL_HEAD + rest_of(state->position),
+                              rest_of(end), end, name);
+        }
+    }
+    mem_free(copy);
+    return status;
+}
+
 uint64_t tail_slots_written(struct env_file *side)
 {
     uint8_t *copy = mem_zalloc(TAIL_MAX);
@@ -185,7 +223,7 @@ uint64_t tail_slots_written(struct env_file *side)
         struct log_state s = {.tail_area = area != 0};
         size_t got = 0;
         enum err status =
-            env_file_pread(side, copy, TAIL_MAX, place_of(&s), &got);
+            stored_file_read(side, copy, TAIL_MAX, place_of(&s), &got);
         bool valid = status == ERR_OK && copy_state(copy, got, &s);
         if (!valid || s.slots < fewest) {
             fewest = valid ? s.slots : 0;

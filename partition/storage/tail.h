@@ -30,6 +30,11 @@ MUST_USE enum err tail_load(struct env_file *log, struct env_file *side,
  * the files. */
 MUST_USE enum err tail_repair(struct env_file *log, struct env_file *side,
                               const struct log_state *state, const char *name);
+/* Before slots are appended: restores the last block of the index from the copy
+ * if it is unreadable. */
+MUST_USE enum err tail_prepare_index(struct env_file *side,
+                                     const struct log_state *state,
+                                     const char *name);
 
 /* The slots that are certainly complete; 0: unknown. They are those of the
  * older copy, because a crash may have interrupted the flush that wrote the

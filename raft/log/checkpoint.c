@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -257,8 +258,9 @@ static enum err save_copy(struct env *env, const char *dir, const void *bytes,
     struct iovec iov = {(void *)(uintptr_t)bytes, size};
     uint64_t old_size = 0;
     snprintf(path, sizeof path, COPY_PATH, dir);
-    enum err e =
-        env_file_open(env, path, ENV_FILE_WRITE | ENV_FILE_CREATE, &file);
+    enum err e = env_file_open(
+        env, path, ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE, &file);
+    e = e == ERR_OK ? stored_file_clear_unreadable(file, size - 1, 1, NULL) : e;
     e = e == ERR_OK ? env_file_size(file, &old_size) : e;
     e = e == ERR_OK ? env_file_pwritev(file, &iov, 1, 0, false) : e;
     e = e == ERR_OK && old_size > size ? env_file_truncate(file, size) : e;
@@ -278,8 +280,8 @@ static bool load_copy(struct env *env, const char *dir, uint64_t least,
     void *bytes = NULL;
     size_t size = 0;
     snprintf(path, sizeof path, COPY_PATH, dir);
-    enum err e =
-        env_file_read_whole(env, path, LIMIT_CHECKPOINT_BYTES, &bytes, &size);
+    enum err e = stored_file_read_whole(env, path, LIMIT_CHECKPOINT_BYTES,
+                                        &bytes, &size);
     if (e != ERR_OK || checkpoint_decode(bytes, size, out) != ERR_OK) {
         mem_free(bytes);
         return false;
@@ -323,8 +325,8 @@ static enum err load_one(struct env *env, const char *dir, uint64_t seq,
     void *bytes = NULL;
     size_t size = 0;
     checkpoint_path(dir, seq, path);
-    enum err e =
-        env_file_read_whole(env, path, LIMIT_CHECKPOINT_BYTES, &bytes, &size);
+    enum err e = stored_file_read_whole(env, path, LIMIT_CHECKPOINT_BYTES,
+                                        &bytes, &size);
     if (e != ERR_OK) {
         log_error("wal", "cannot read checkpoint %s: %s", path, err_text(e));
         return e == ERR_TOO_LARGE ? ERR_CORRUPT : e;

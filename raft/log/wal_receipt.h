@@ -50,6 +50,7 @@ struct wal_receipts {
      * write. */
     struct wal_receipt found[WAL_RECEIPT_SLOTS];
     unsigned n_found;
+    unsigned n_unused; /* slots that recovery found empty */
 };
 
 /* ---- writing ------------------------------------------------------------- */
@@ -75,6 +76,8 @@ MUST_USE enum err wal_receipts_load(struct wal *wal);
  * it. */
 bool wal_receipts_confirm(const struct wal_receipts *receipts,
                           const struct wal_flush_header *flush);
+/* Whether no receipt can have been lost: each slot is valid or unused. */
+bool wal_receipts_are_intact(const struct wal_receipts *receipts);
 /* The position of the newest flush that has a receipt; 0 if there is none. */
 uint64_t wal_receipts_position(const struct wal_receipts *receipts);
 /* The receipt of the flush before `last`, if it has a copy and recovery needs

@@ -8,11 +8,16 @@
  *   4. What follows the last valid flush is torn only if no valid flush lies
  *      behind it.
  *   5. The last valid flush is torn too if it refers to torn runs.
- *   6. A flush with a receipt is never torn: it is restored, or is corrupt. */
+ *   6. A flush with a receipt is never torn: it is restored, or is corrupt.
+ *
+ * An unreadable block counts as a corrupt one (stored_file.h). Where the next
+ * flush could be, it counts as torn or unused only if the receipts are intact.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "raft/limits.h"
@@ -57,6 +62,14 @@ struct recover {
     /* No valid flush lies at or behind it. */
     const struct wal_file *end_file;
     uint64_t end_at;
+    /* The last call of flush_at has failed on an unreadable block. */
+    bool hit_unreadable;
+    /* Such a place, where a flush may follow the last valid one: the number of
+     * its file, or 0, and its offset. */
+    uint32_t doubted_number;
+    uint64_t doubted_at;
+    bool any_unreadable;
+    bool other_log; /* a file has a flush of another WAL */
 };
 
 static enum err damaged(const struct recover *r, const struct wal_file *file,
@@ -93,13 +106,21 @@ static enum err read_at(struct recover *r, struct wal_file *file, uint64_t at,
         }
         reader->file = NULL;
         size_t got = 0;
-        enum err e = env_file_pread(file->file, reader->data, want, at, &got);
+        enum err e = stored_file_read(file->file, reader->data, want, at, &got);
         if (e != ERR_OK || got < size) {
             log_error("wal",
                       "cannot read WAL file %s/wal-%08u.log at byte %llu: %s",
                       r->wal->dir, file->number, (unsigned long long)at,
                       e == ERR_OK ? "unexpected end of file" : err_text(e));
             return e == ERR_OK ? ERR_CORRUPT : e;
+        }
+        if (!r->any_unreadable &&
+            stored_file_has_filler(reader->data, got - got % WAL_BLOCK)) {
+            r->any_unreadable = true;
+            log_warn("wal",
+                     "WAL file %s/wal-%08u.log has an unreadable block, which "
+                     "is treated as corrupt; check the health of the disk",
+                     r->wal->dir, file->number);
         }
         reader->file = file;
         reader->from = at;
@@ -119,10 +140,12 @@ static enum err flush_at(struct recover *r, struct wal_file *file, uint64_t at,
     if (e != ERR_OK) {
         return e;
     }
+    r->hit_unreadable = stored_file_has_filler(*data, WAL_BLOCK);
     if (!wal_flush_read(*data, header)) {
         *why = "a write has no valid header";
     } else if (header->log_id != r->wal->log_id) {
         *why = "a write belongs to a different WAL";
+        r->other_log = true;
     } else if ((uint64_t)header->length + header->free > file->bytes - at ||
                header->length > FLUSH_BYTES_MAX) {
         *why = "a write has an invalid length";
@@ -133,8 +156,15 @@ static enum err flush_at(struct recover *r, struct wal_file *file, uint64_t at,
     e = read_at(r, file, at, header->length, data);
     if (e == ERR_OK && !wal_flush_check(*data, header)) {
         *why = "a write fails its checksum";
+        r->hit_unreadable = stored_file_has_filler(*data, header->length);
     }
     return e;
+}
+
+static void doubt(struct recover *r, const struct wal_file *file, uint64_t at)
+{
+    r->doubted_number = file->number;
+    r->doubted_at = at;
 }
 
 static bool is_zero(const uint8_t *block)
@@ -303,8 +333,8 @@ static bool follows_damage(const struct last_flush *last,
             header->oldest >= last->header.oldest);
 }
 
-/* No valid flush at `at`: is there one behind it? Remembers where there was
- * none. */
+/* flush_at has found no valid flush at `at`: is there one behind it? Remembers
+ * where there was none. */
 static enum err find_behind(struct recover *r, struct wal_file *file,
                             uint64_t at, uint64_t *found)
 {
@@ -312,8 +342,12 @@ static enum err find_behind(struct recover *r, struct wal_file *file,
     if (r->end_file == file && r->end_at == at) {
         return ERR_OK;
     }
+    bool unreadable = r->hit_unreadable;
     enum err e = find_later(r, file, at, file->generation, found);
     if (e == ERR_OK && *found == UINT64_MAX) {
+        if (unreadable) {
+            doubt(r, file, at);
+        }
         r->end_file = file;
         r->end_at = at;
     }
@@ -455,7 +489,7 @@ static enum err meta_read(struct recover *r, uint32_t *n, uint64_t *bytes)
     size_t size = 0;
     struct wal_meta meta;
     wal_meta_path(r->wal->dir, path);
-    enum err e = env_file_read_whole(
+    enum err e = stored_file_read_whole(
         r->wal->env, path, wal_meta_bytes(WAL_FILES_MAX), &data, &size);
     if (e != ERR_OK) {
         log_error("wal", "cannot read the WAL's file list %s: %s", path,
@@ -494,8 +528,8 @@ static enum err files_make_durable(struct wal *wal, uint32_t from)
     return env_dir_sync(wal->env, wal->dir);
 }
 
-/* The log's id as the first flushes of its files have it. A flush of another
- * log counts as damage later. */
+/* The log's id as the first flushes of its files have it, or else the
+ * checkpoint. A flush of another log counts as damage later. */
 static enum err log_id_find(struct recover *r)
 {
     struct wal *wal = r->wal;
@@ -519,6 +553,9 @@ static enum err log_id_find(struct recover *r)
         }
     }
     wal->made_ms = (uint64_t)env_wall_ms(wal->env);
+    if (wal->log_id == 0) {
+        wal->log_id = wal->options.expect.log_id;
+    }
     if (wal->log_id != 0) {
         return files_make_durable(wal, 0);
     }
@@ -544,6 +581,9 @@ static enum err generation_read(struct recover *r, struct wal_file *file)
     }
     enum err e = flush_at(r, file, 0, &header, &data, &why);
     if (e == ERR_OK && why != NULL) {
+        if (r->hit_unreadable) {
+            doubt(r, file, 0);
+        }
         e = find_later(r, file, WAL_BLOCK, 1, &found);
         if (e == ERR_OK && found != UINT64_MAX) {
             e = flush_at(r, file, found, &header, &data, &why);
@@ -657,6 +697,21 @@ static enum err check_expected(struct recover *r)
                   "position %llu had been fsynced",
                   r->wal->dir, (unsigned long long)position,
                   (unsigned long long)synced);
+        return ERR_CORRUPT;
+    }
+    if (r->doubted_number != 0 && !wal_receipts_are_intact(&r->wal->receipts)) {
+        log_error("wal",
+                  "WAL file %s/wal-%08u.log is unreadable at or after byte "
+                  "%llu, and wal.receipts is missing or corrupt, so an "
+                  "acknowledged write may be there; no data was discarded",
+                  r->wal->dir, r->doubted_number,
+                  (unsigned long long)r->doubted_at);
+        return ERR_CORRUPT;
+    }
+    if (!r->last.any && r->other_log) {
+        log_error("wal",
+                  "%s/wal.meta and the WAL files belong to different WALs",
+                  r->wal->dir);
         return ERR_CORRUPT;
     }
     if (r->last.any && last->checkpoint > expect->checkpoint_seq &&
@@ -853,7 +908,7 @@ static enum err file_is_blank(struct recover *r, struct wal_file *file,
         if (e != ERR_OK) {
             return e;
         }
-        *blank = !wal_flush_read(data, &header);
+        *blank = !wal_flush_read(data, &header) && !r->any_unreadable;
     }
     return ERR_OK;
 }

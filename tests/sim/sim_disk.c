@@ -14,7 +14,7 @@
  * interrupted is old, new or garbage.
  *
  * Failure modes on demand: the n-th operation fails, no space, slow, stalled,
- * bits flipped. */
+ * bits flipped, unreadable blocks. */
 #include <string.h>
 
 #include "base/assert.h"
@@ -32,6 +32,7 @@ struct inode {
     struct sim_image seen, durable;
     /* One byte per page: whether an ENV_FILE_CACHED file has cached it. */
     struct sim_image cached;
+    struct sim_image unreadable; /* one byte per page too */
     bool stale; /* a flipped bit is only in the cache, or only on the device */
     int64_t written_ms;      /* wall clock; outlives whatever happens */
     uint32_t refs;           /* of names and of the journal */
@@ -163,6 +164,7 @@ static void inode_free_if_unused(struct sim_disk *disk, struct inode *inode)
     }
     sim_image_free(&inode->seen);
     sim_image_free(&inode->cached);
+    sim_image_free(&inode->unreadable);
     sim_image_free(&inode->durable);
     mem_free(inode);
 }
@@ -1109,6 +1111,65 @@ bool sim_disk_zero(struct sim_node *node, const char *path, uint64_t offset,
     return changed;
 }
 
+static struct inode *inode_named(struct sim_node *node, const char *path)
+{
+    char clean[LIMIT_PATH];
+    path_clean(path, clean);
+    struct name *name = names_find(&node->disk->seen, clean);
+    return name == NULL ? NULL : name->inode;
+}
+
+bool sim_disk_bad_block(struct sim_node *node, const char *path,
+                        uint64_t offset)
+{
+    struct inode *inode = inode_named(node, path);
+    if (inode == NULL || offset >= inode->seen.size) {
+        return false;
+    }
+    sim_image_write(&inode->unreadable, offset / SIM_PAGE, &(uint8_t){1}, 1);
+    return true;
+}
+
+static bool is_unreadable(const struct inode *inode, uint64_t offset,
+                          uint64_t size)
+{
+    uint8_t bad = 0;
+    for (uint64_t page = offset / SIM_PAGE;
+         !bad && size > 0 && page * SIM_PAGE < offset + size &&
+         page < inode->unreadable.size;
+         page++) {
+        sim_image_read(&inode->unreadable, page, &bad, 1);
+    }
+    return bad != 0;
+}
+
+bool sim_disk_has_bad_block(struct sim_node *node, const char *path)
+{
+    const struct inode *inode = inode_named(node, path);
+    return inode != NULL && is_unreadable(inode, 0, inode->seen.size);
+}
+
+bool sim_disk_replace(struct sim_node *node, const char *path,
+                      struct sim_node *source, const char *source_path)
+{
+    struct sim_disk *disk = node->disk;
+    const struct inode *from = inode_named(source, source_path);
+    char clean[LIMIT_PATH];
+    ASSERT(!node->up);
+    if (from == NULL) {
+        return false;
+    }
+    path_clean(path, clean);
+    struct inode *inode = inode_new(disk);
+    inode->written_ms = from->written_ms;
+    inode->mounted = is_mounted(disk, clean);
+    sim_image_copy(&inode->seen, &from->seen);
+    sim_image_copy(&inode->durable, &from->seen);
+    names_set(disk, &disk->seen, clean, inode);
+    names_set(disk, &disk->durable, clean, inode);
+    return true;
+}
+
 int64_t sim_disk_durable(struct sim_node *node, const char *path, void **data)
 {
     char clean[LIMIT_PATH];
@@ -1368,6 +1429,10 @@ enum err sim_file_pread(struct env_file *base, void *buf, size_t size,
     *got = 0;
     enum err e = op_begin(disk, file->inode->mounted, SIM_DISK_READ,
                           disk->read_ns, size);
+    if (e == ERR_OK && offset < file->inode->seen.size &&
+        is_unreadable(file->inode, offset, size)) {
+        e = ERR_IO;
+    }
     if (e == ERR_OK) {
         *got = file_read(file, buf, size, offset);
         read_rot(disk, file->inode, buf, *got);
@@ -1418,6 +1483,23 @@ static uint8_t *iov_gather(const struct iovec *iov, int n_iov, uint64_t size)
     return data;
 }
 
+/* Writing a whole block makes it readable again. The kernel must read a block
+ * to write a part of it, so that fails. */
+static bool overwrite_unreadable(struct inode *inode, uint64_t offset,
+                                 uint64_t size)
+{
+    uint64_t end = offset + size;
+    if ((offset % SIM_PAGE != 0 && is_unreadable(inode, offset, 1)) ||
+        (end % SIM_PAGE != 0 && is_unreadable(inode, end, 1))) {
+        return false;
+    }
+    for (uint64_t page = offset / SIM_PAGE;
+         page < end / SIM_PAGE && page < inode->unreadable.size; page++) {
+        sim_image_write(&inode->unreadable, page, &(uint8_t){0}, 1);
+    }
+    return true;
+}
+
 enum err sim_file_pwritev(struct env_file *base, const struct iovec *iov,
                           int n_iov, uint64_t offset, bool durable)
 {
@@ -1437,6 +1519,9 @@ enum err sim_file_pwritev(struct env_file *base, const struct iovec *iov,
     }
     if (!has_space(disk, file->inode, offset + size)) {
         return ERR_NOSPACE;
+    }
+    if (!overwrite_unreadable(file->inode, offset, size)) {
+        return ERR_IO;
     }
     struct op *op = op_new(disk, OP_WRITE, file->inode);
     op->offset = offset;
@@ -1519,6 +1604,10 @@ enum err sim_file_truncate(struct env_file *base, uint64_t size)
     }
     if (!has_space(disk, file->inode, size)) {
         return ERR_NOSPACE;
+    }
+    uint64_t pages = (size + SIM_PAGE - 1) / SIM_PAGE;
+    if (pages < file->inode->unreadable.size) {
+        sim_image_truncate(&file->inode->unreadable, pages);
     }
     struct op *op = op_new(disk, OP_TRUNCATE, file->inode);
     op->size = size;

@@ -208,6 +208,15 @@ uint64_t sim_disk_rotten(const struct sim_node *node);
  * the file goes. false: no such file, or there are only zeros. */
 bool sim_disk_zero(struct sim_node *node, const char *path, uint64_t offset,
                    size_t size);
+/* Reads and partial writes of the block at this offset fail with ERR_IO, until
+ * the whole block is written. false: no such file or byte. */
+bool sim_disk_bad_block(struct sim_node *node, const char *path,
+                        uint64_t offset);
+bool sim_disk_has_bad_block(struct sim_node *node, const char *path);
+/* Puts a copy of another file at `path`, on a node that is down. false: there
+ * is no such source. */
+bool sim_disk_replace(struct sim_node *node, const char *path,
+                      struct sim_node *source, const char *source_path);
 /* What would survive SIM_DROP_ALL now. *size < 0 of a missing file. `data` is
  * the caller's to mem_free; NULL out-pointers are fine. */
 int64_t sim_disk_durable(struct sim_node *node, const char *path, void **data);

@@ -1,4 +1,5 @@
 /* Writes receipts, and restores flushes from them (wal_receipt.h). */
+#include "base/env/stored_file.h"
 #include "raft/log/wal_receipt.h"
 
 #include <stdio.h>
@@ -135,13 +136,10 @@ enum err wal_receipts_load(struct wal *wal)
     enum err e = file_open(wal, path);
     for (unsigned slot = 0; slot < WAL_RECEIPT_SLOTS && e == ERR_OK; slot++) {
         size_t at = slot * WAL_RECEIPT_SLOT_BYTES, got;
-        e = env_file_pread(r->file, r->slots + at, WAL_RECEIPT_SLOT_BYTES, at,
-                           &got);
+        e = stored_file_read(r->file, r->slots + at, WAL_RECEIPT_SLOT_BYTES, at,
+                             &got);
         note_slot(wal, slot);
-        if (e == ERR_IO) { /* treated like a corrupt receipt */
-            log_warn("wal", "ignoring an unreadable part of %s", path);
-            e = ERR_OK;
-        }
+        r->n_unused += got > 0 && le_get64(r->slots + at) == 0;
     }
     if (e != ERR_OK && e != ERR_NOT_FOUND) {
         log_error("wal", "cannot read %s: %s", path, err_text(e));
@@ -226,6 +224,11 @@ bool wal_receipts_confirm(const struct wal_receipts *r,
         }
     }
     return false;
+}
+
+bool wal_receipts_are_intact(const struct wal_receipts *r)
+{
+    return r->n_found + r->n_unused == WAL_RECEIPT_SLOTS;
 }
 
 uint64_t wal_receipts_position(const struct wal_receipts *r)

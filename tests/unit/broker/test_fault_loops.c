@@ -438,7 +438,8 @@ static void loop_disk(int kinds)
     }
     printf("%llu operations of kind %d, %d ended the broker, %d were refused\n",
            (unsigned long long)all, kinds, n_fatal, n_refused);
-    ck_assert_int_gt(n_fatal + n_refused, 0);
+    /* A failed read is tried again. */
+    ck_assert(kinds == SIM_DISK_READ || n_fatal + n_refused > 0);
 }
 
 START_TEST(test_loop__reads)
@@ -716,9 +717,8 @@ static bool small_damaged(const char *path, uint64_t at, size_t zeros)
     return started == 1;
 }
 
-START_TEST(test_loop__bytes_of_small_files)
+static void live_and_crash(void)
 {
-    begin();
     sim_node_start(node, unit_broker_boot, &unit);
     live();
     ck_assert_int_eq(n_acknowledged(), BATCHES);
@@ -726,6 +726,12 @@ START_TEST(test_loop__bytes_of_small_files)
     unit.ready = unit.stopped = down = false;
     sim_node_call(host, 0, call_close, NULL);
     sim_run_for(sim, 100 * SIM_MS);
+}
+
+START_TEST(test_loop__bytes_of_small_files)
+{
+    begin();
+    live_and_crash();
     n_small = 0;
     sim_disk_list(node, note_small, NULL);
     ck_assert_int_ge(n_small, 3);
@@ -739,6 +745,97 @@ START_TEST(test_loop__bytes_of_small_files)
         (void)small_damaged(small[i].path, 0, 512);
     }
     sim_free(sim);
+}
+END_TEST
+
+/* ---- unreadable files, and those of another shard ------------------------ */
+static int start_without_block(void *arg)
+{
+    const struct small_damage *d = arg;
+    ck_assert(sim_disk_bad_block(node, d->path, d->at));
+    sim_node_restart(node);
+    ck_assert(sim_run_while_not(sim, is_ready, NULL, 60 * SIM_S) && !down);
+    check_acknowledged();
+    sim_run_for(sim, SIM_S);
+    return down;
+}
+
+static void try_last_block(void *failures, const char *path, uint64_t size)
+{
+    bool has_only_copy = strstr(path, "/partitions/") != NULL &&
+                         (strstr(path, ".log") || strstr(path, ".side"));
+    struct small_damage d = {path, size - 1, 0};
+    if (size > 0 && !has_only_copy && in_child(start_without_block, &d) != 0) {
+        printf("the broker does not survive an unreadable %s\n", path);
+        ++*(int *)failures;
+    }
+}
+
+START_TEST(test_loop__unreadable_files)
+{
+    int failures = 0;
+    begin();
+    live_and_crash();
+    sim_disk_list(node, try_last_block, &failures);
+    ck_assert_int_eq(failures, 0);
+    sim_free(sim);
+}
+END_TEST
+
+struct shard_copy {
+    struct sim_node *source;
+    const char *from, *to;
+};
+
+static void empty_dir(struct env *env, void *dir)
+{
+    ck_assert_int_eq(env_dir_remove(env, dir), ERR_OK);
+    ck_assert_int_eq(env_dir_make(env, dir), ERR_OK);
+    ck_assert_int_eq(env_dir_sync(env, dir), ERR_OK);
+}
+
+static void copy_shard_file(void *arg, const char *path, uint64_t size)
+{
+    const struct shard_copy *c = arg;
+    char to[200];
+    (void)size;
+    if (strncmp(path, c->from, strlen(c->from)) == 0) {
+        snprintf(to, sizeof to, "%s%s", c->to, path + strlen(c->from));
+        ck_assert(sim_disk_replace(node, to, c->source, path));
+    }
+}
+
+START_TEST(test_loop__the_wal_of_another_shard_or_broker)
+{
+    struct unit_broker usual = unit;
+    unit.properties =
+        "node.id=1\nlisteners=PLAINTEXT://b:9092\npeer.listener=b:9093\n"
+        "log.dirs=/data\nshards=3\nnum.partitions=3\n"
+        "wal.bytes.max=16777216\nwal.file.bytes=4194304\n";
+    unit.n_shards = 3;
+    begin();
+    sim_node_set_shards(node, 3);
+    live_and_crash();
+    struct shard_copy c = {sim_node_add(sim, "source", 1),
+                           _i == 0 ? "/data/shard-2" : "/data/shard-1",
+                           "/data/shard-1"};
+    struct sim_disk_copy *disk = sim_disk_copy(node);
+    sim_disk_restore(c.source, disk);
+    sim_disk_copy_free(disk);
+    if (_i == 1) {
+        sim_disk_wipe(node);
+        live_and_crash();
+    }
+    sim_node_start(node, empty_dir, (void *)(uintptr_t)c.to);
+    sim_run_for(sim, SIM_S);
+    sim_node_crash(node, SIM_KEEP_ALL);
+    sim_disk_list(c.source, copy_shard_file, &c);
+    n_refused = 0;
+    sim_node_start(node, unit_broker_boot, &unit);
+    ck_assert(sim_run_while_not(sim, is_ready, NULL, 60 * SIM_S));
+    ck_assert_int_eq(n_refused, 1);
+    sim_free(sim);
+    unit = usual;
 }
 END_TEST
 
@@ -760,6 +857,12 @@ int main(void)
     tcase_add_test(deleted, test_loop__deleted_topic);
     tcase_add_test(deleted, test_loop__directory_of_no_topic);
     suite_add_tcase(suite, deleted);
+    TCase *bad_files = tcase_create("bad_files");
+    tcase_set_timeout(bad_files, 300);
+    tcase_add_test(bad_files, test_loop__unreadable_files);
+    tcase_add_loop_test(bad_files,
+                        test_loop__the_wal_of_another_shard_or_broker, 0, 2);
+    suite_add_tcase(suite, bad_files);
     TCase *bytes = tcase_create("every_byte");
     tcase_set_timeout(bytes, 900);
     tcase_add_test(bytes, test_loop__bytes_of_small_files);

@@ -1831,9 +1831,19 @@ START_TEST(test_sync__sees_what_was_committed)
 }
 END_TEST
 
+static void make_snapshot_unreadable(void *node, const char *path,
+                                     uint64_t size)
+{
+    const char *suffix = strrchr(path, '.');
+    if (suffix != NULL && strcmp(suffix, ".snapshot") == 0) {
+        ck_assert(sim_disk_bad_block(node, path, size / 2));
+    }
+}
+
 /* A broker that was away longer than the leader's log reaches back gets the
  * snapshot, and goes on from there. */
-/* In the second run, the broker first lacks the descriptors to load it. */
+/* In the second run, the broker first lacks the descriptors to load it. In the
+ * third, the leader can read only the snapshot's copy. */
 START_TEST(test_away_for_long__gets_the_snapshot)
 {
     struct asked a = {0};
@@ -1856,6 +1866,10 @@ START_TEST(test_away_for_long__gets_the_snapshot)
         first_id = i == 0 ? ids.call.first_id : first_id;
     }
     sim_run_for(sim, 3 * SIM_S);
+    for (int i = 0; i < 2 && _i == 2; i++) {
+        sim_disk_list(brokers[i].node, make_snapshot_unreadable,
+                      brokers[i].node);
+    }
     sim_node_restart(brokers[2].node);
     sim_run_for(sim, SIM_MS);
     if (_i == 1) {
@@ -1949,7 +1963,7 @@ int main(void)
                         0, 3);
     tcase_add_test(c, test_producer_ids__unique);
     tcase_add_test(c, test_sync__sees_what_was_committed);
-    tcase_add_loop_test(c, test_away_for_long__gets_the_snapshot, 0, 2);
+    tcase_add_loop_test(c, test_away_for_long__gets_the_snapshot, 0, 3);
     tcase_add_test(c, test_runs_are_deterministic);
     suite_add_tcase(s, c);
     SRunner *r = srunner_create(s);

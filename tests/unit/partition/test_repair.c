@@ -1,5 +1,6 @@
 /* Damage on one of three brokers that is down: it starts, repairs itself from
  * its peers, and has what they have; and it does not vote before. */
+#include "base/crc32c.h"
 #include "base/limits.h"
 #include "jepsen/support/random.h"
 #include "tests/unit/support/cluster_world.h"
@@ -1090,6 +1091,277 @@ START_TEST(test_repair__the_chain_can_be_followed_back)
 }
 END_TEST
 
+/* ---- unreadable blocks --------------------------------------------------- */
+static void count_bad_blocks(void *count, const char *path, uint64_t size)
+{
+    (void)size;
+    *(int *)count += sim_disk_has_bad_block(sweep_victim->sim_node, path);
+}
+
+struct bad_block {
+    const char *path;
+    uint64_t at;
+    bool restarts;
+};
+
+/* The broker must not exit, and its replica must keep its vote. */
+static int repair_bad_block(void *arg)
+{
+    const struct bad_block *b = arg;
+    struct node *n = sweep_victim;
+    int bad_files = 0;
+    ck_assert(sim_disk_bad_block(n->sim_node, b->path, b->at));
+    if (b->restarts) {
+        crash(n, SIM_DROP_ALL);
+        sim_node_restart(n->sim_node);
+    }
+    for (int checkpoints = 0; checkpoints < 2; checkpoints++) {
+        ck_assert(produce_until(producer.n + 10, 60));
+        check_replicas();
+        sim_run_for(sim, 3 * SIM_S);
+    }
+    sim_disk_list(n->sim_node, count_bad_blocks, &bad_files);
+    ck_assert_int_eq(bad_files, 0);
+    ck_assert(proven(n) && is_whole(n));
+    ck_assert(!corruption_is_known(&n->p->corruption));
+    return 0;
+}
+
+START_TEST(test_repair__every_unreadable_block)
+{
+    static const char *const parts[] = {".log", ".side", ".producers",
+                                        "/segments", "checkpoint-"};
+    world_begin((uint64_t)_i + 301);
+    scrub = 64 << 20;
+    config.segment_bytes = 20000;
+    producer_begin(100);
+    world_start();
+    ck_assert(produce_until(110, 60));
+    sim_run_for(sim, 3 * SIM_S);
+    sweep_victim = leader();
+    ck_assert_uint_eq(partition_segment_count(sweep_victim->p), 2);
+    files.n = 0;
+    sim_disk_list(sweep_victim->sim_node, note_file,
+                  (void *)(uintptr_t)parts[_i / 2]);
+    ck_assert_int_gt(files.n, 0);
+    for (int i = 0; i < files.n; i++) {
+        struct bad_block b = {files.paths[i], 0, _i % 2 == 0};
+        if (!b.restarts && strstr(b.path, "/segments") != NULL) {
+            continue; /* only a start reads it */
+        }
+        for (; b.at < files.sizes[i]; b.at += ENV_BLOCK_SIZE) {
+            ck_assert_msg(in_child(repair_bad_block, &b) == 0, "%s, byte %llu",
+                          b.path, (unsigned long long)b.at);
+        }
+    }
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
+static bool knows_corruption(void *arg)
+{
+    return corruption_is_known(&((struct node *)arg)->p->corruption);
+}
+
+/* Health and a forced recovery present this report. */
+START_TEST(test_repair__a_block_that_no_replica_can_read_is_reported)
+{
+    char path[LIMIT_PATH], text[200];
+    world_begin(321);
+    scrub = 64 << 20;
+    producer_begin(10000);
+    world_start();
+    ck_assert(produce_until(30, 60));
+    sim_run_for(sim, 3 * SIM_S);
+    for (int i = 0; i < N; i++) {
+        segment_path(path, nodes[i].p->dir, 0, "log");
+        ck_assert(sim_disk_bad_block(nodes[i].sim_node, path, 20000));
+    }
+    ck_assert(sim_run_while_not(sim, knows_corruption, nodes, 60 * SIM_S));
+    ck_assert_int_eq(partition_condition(nodes[0].p, text, sizeof text),
+                     REPLICA_CORRUPT);
+    ck_assert_str_eq(text, "1 corrupt batch at offsets 1 to 2");
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
+/* The leader cannot read a block that it sends, and the receiver cannot read
+ * the blocks that it appends to. */
+START_TEST(test_repair__unreadable_blocks_in_a_transfer)
+{
+    char path[LIMIT_PATH];
+    world_begin(331);
+    small_buffer = true;
+    producer_begin(4000);
+    world_start();
+    ck_assert(produce_until(10, 20));
+    sim_run_for(sim, 3 * SIM_S);
+    struct node *sender = leader();
+    struct node *late = sender == &nodes[0] ? &nodes[1] : &nodes[0];
+    sim_net_cut_both(sim, late->sim_node, NULL);
+    ck_assert(produce_until(800, 120));
+    sim_run_for(sim, 60 * SIM_S);
+    const struct log_state *end = &late->p->flush.state;
+    segment_path(path, late->p->dir, 0, _i == 0 ? "log" : "side");
+    ck_assert(sim_disk_bad_block(
+        late->sim_node, path,
+        (_i == 0 ? end->position : side_offset(end->slots)) - 1));
+    segment_file(path, sender->p->dir, &sender->p->segments.closed[1],
+                 _i == 0 ? "log" : "side");
+    ck_assert(sim_disk_bad_block(sender->sim_node, path, SIDE_SLOTS_AT));
+    sim_net_heal_all(sim);
+    ck_assert(sim_run_while_not(sim, has_all, late, 120 * SIM_S));
+    check_replicas();
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
+/* Only the checkpoint still has the WAL's id. */
+START_TEST(test_repair__list_of_log_files_and_first_write)
+{
+    world_begin(335);
+    struct node *victim = begin_with_damage("raft/wal.meta", 20, 100);
+    ck_assert(sim_disk_flip(victim->sim_node, wal_path, WAL_BLOCK - 1, 0));
+    sim_node_restart(victim->sim_node);
+    check_replicas();
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
+/* ---- files of another partition ------------------------------------------ */
+#define OTHER_PRODUCER 78
+#define OTHER_TIME 2000
+
+static void produce_to_other(struct env *env, void *arg)
+{
+    struct sent *s = arg;
+    (void)env;
+    partition_produce(s->node->other, &s->req);
+}
+
+static bool is_done(void *arg)
+{
+    return ((struct sent *)arg)->done;
+}
+
+/* Gives the other partition batches of the same offsets and sizes, so that its
+ * files have the same names and sizes. */
+static void fill_other(void)
+{
+    static const uint8_t value[100];
+    struct node *n = nodes;
+    while (!partition_role(n->other).is_leader) {
+        n++;
+    }
+    for (int i = 0; i < producer.n; i++) {
+        struct sent s = {.node = n};
+        size_t size;
+        batch_builder_init(&s.builder, CODEC_NONE);
+        s.builder.producer_id = OTHER_PRODUCER;
+        s.builder.producer_epoch = 0;
+        s.builder.base_sequence = (int32_t)producer.batches[i]->value;
+        for (int k = 0; k <= i % 3; k++) {
+            batch_builder_add(&s.builder, OTHER_TIME, NULL, -1, value,
+                              sizeof value, NULL, 0);
+        }
+        s.req = (struct partition_produce){
+            .acks = -1, .api_version = 11, .cb = sent_cb, .arg = &s};
+        ck_assert_int_eq(batch_builder_finish(&s.builder, &s.req.batch, &size),
+                         ERR_OK);
+        s.req.size = (uint32_t)size;
+        sim_node_call(n->sim_node, 0, produce_to_other, &s);
+        ck_assert(sim_run_while_not(sim, is_done, &s, SIM_S));
+        ck_assert_int_eq(s.req.error, KAFKA_NONE);
+        batch_builder_free(&s.builder);
+    }
+}
+
+enum foreign {
+    FOREIGN_SEGMENT,
+    FOREIGN_INDEX,
+    FOREIGN_LOG,
+    FOREIGN_ACTIVE,
+    FOREIGN_SNAPSHOT,
+    FOREIGN_LIST,
+    FOREIGN_OLD_LIST,
+    FOREIGN_KINDS
+};
+
+static void file_to_replace(const struct partition *p, enum foreign kind,
+                            const char *suffix, char path[LIMIT_PATH])
+{
+    const struct log_state *s = &p->flush.state;
+    if (kind >= FOREIGN_LIST) {
+        snprintf(path, LIMIT_PATH, "%s/segments", p->dir);
+    } else if (kind == FOREIGN_SNAPSHOT) {
+        segment_path(path, p->dir, (int64_t)s->snapshot_index.v, "producers");
+    } else {
+        segment_path(
+            path, p->dir,
+            kind == FOREIGN_ACTIVE ? s->base.v : p->segments.closed[1].base.v,
+            suffix);
+    }
+}
+
+/* Rewrites a segment list as release 0.4.0 wrote it, without its owner. */
+static void remove_owner(struct env *env, void *path)
+{
+    void *data;
+    size_t size;
+    ck_assert_int_eq(env_file_read_whole(env, path, 4096, &data, &size),
+                     ERR_OK);
+    size = 16 + 64 * (size_t)get_u32((uint8_t *)data + 4);
+    put_u32((uint8_t *)data + size, crc32c(0, data, size));
+    ck_assert_int_eq(env_file_write_whole(env, path, data, size + 4), ERR_OK);
+    mem_free(data);
+}
+
+START_TEST(test_repair__files_of_another_partition)
+{
+    enum foreign kind = (enum foreign)_i;
+    char from[2][LIMIT_PATH], to[2][LIMIT_PATH];
+    world_begin((uint64_t)_i + 341);
+    with_other = true;
+    config.segment_bytes = 10000;
+    producer_begin(100);
+    world_start();
+    ck_assert(produce_until(130, 60));
+    fill_other();
+    sim_run_for(sim, 3 * SIM_S);
+    struct node *n = &nodes[0];
+    for (int k = 0; k < 2; k++) {
+        bool log = kind == FOREIGN_LOG || (k == 0 && kind != FOREIGN_INDEX);
+        file_to_replace(n->other, kind, log ? "log" : "side", from[k]);
+        file_to_replace(n->p, kind, log ? "log" : "side", to[k]);
+    }
+    if (kind == FOREIGN_OLD_LIST) {
+        sim_node_call(n->sim_node, 0, remove_owner, from[0]);
+    }
+    crash(n, SIM_DROP_ALL);
+    for (int k = 0; k < 2; k++) {
+        ck_assert(sim_disk_replace(n->sim_node, to[k], n->sim_node, from[k]));
+    }
+    sim_node_restart(n->sim_node);
+    sim_run_for(sim, SIM_MS);
+    check_replicas();
+    sim_run_for(sim, 3 * SIM_S);
+    ck_assert(is_well(n));
+    ck_assert(!producers_known(n->p->producers, OTHER_PRODUCER));
+    ck_assert_int_ne(n->p->segments.closed[0].max_timestamp, OTHER_TIME);
+    files.n = 0;
+    sim_disk_list(n->sim_node, note_file, LEFTOVERS_SAVED);
+    ck_assert_int_eq(files.n, kind == FOREIGN_SEGMENT || kind == FOREIGN_ACTIVE
+                                  ? 2
+                                  : kind == FOREIGN_INDEX);
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("repair");
@@ -1129,6 +1401,17 @@ int main(void)
                         0, 3);
     tcase_add_test(compacted, test_repair__one_wrong_read_costs_no_replica);
     suite_add_tcase(suite, compacted);
+    TCase *bad_files = tcase_create("bad_files");
+    tcase_set_timeout(bad_files, 300);
+    tcase_add_loop_test(bad_files, test_repair__every_unreadable_block, 0, 10);
+    tcase_add_test(bad_files,
+                   test_repair__a_block_that_no_replica_can_read_is_reported);
+    tcase_add_loop_test(bad_files, test_repair__unreadable_blocks_in_a_transfer,
+                        0, 2);
+    tcase_add_loop_test(bad_files, test_repair__files_of_another_partition, 0,
+                        FOREIGN_KINDS);
+    tcase_add_test(bad_files, test_repair__list_of_log_files_and_first_write);
+    suite_add_tcase(suite, bad_files);
     TCase *bytes = tcase_create("every_byte");
     tcase_set_timeout(bytes, 36000);
     tcase_add_loop_test(bytes, test_repair__every_byte, 0,

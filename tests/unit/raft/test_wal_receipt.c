@@ -273,6 +273,71 @@ START_TEST(test_recovery__one_read_error_discards_nothing)
 }
 END_TEST
 
+static int recover_without_block(void *arg)
+{
+    const struct corruption *c = arg;
+    ck_assert(sim_disk_bad_block(m.node, c->path, c->at));
+    return (int)recover();
+}
+
+static int verdict_without_block(const char *path, uint64_t at)
+{
+    return in_child(recover_without_block, &(struct corruption){path, at, 0});
+}
+
+START_TEST(test_recovery__an_unreadable_block_is_corruption)
+{
+    struct written w = write_and_crash(_i < 2 ? SMALL : LARGE, _i % 2 == 1);
+    for (uint64_t at = w.from; at < w.to; at += WAL_BLOCK) {
+        int verdict = verdict_without_block(w.path, at);
+        ck_assert_int_ne(verdict, MODEL_WRONG);
+        ck_assert_int_eq(verdict, verdict_after(w.path, at, WAL_BLOCK));
+    }
+    ck_assert_int_eq(verdict_without_block(w.path, w.to), MODEL_WHOLE);
+    ck_assert_int_eq(verdict_without_block(w.path, w.to + 3 * WAL_BLOCK),
+                     MODEL_WHOLE);
+    ck_assert_int_eq(verdict_without_block("/data/log/wal.meta", 0),
+                     MODEL_WHOLE);
+}
+END_TEST
+
+/* Without its receipt, nothing shows that the write was not acknowledged. */
+START_TEST(test_recovery__an_unreadable_write_is_never_taken_for_torn)
+{
+    struct written w = write_and_crash(_i % 2 == 0 ? SMALL : LARGE, _i / 2 % 2);
+    for (unsigned slot = 0; slot < WAL_RECEIPT_SLOTS; slot++) {
+        uint64_t at = slot * WAL_RECEIPT_SLOT_BYTES;
+        ck_assert(_i < 4 ? sim_disk_bad_block(m.node, RECEIPTS, at)
+                         : sim_disk_flip(m.node, RECEIPTS, at + 30, 0));
+    }
+    ck_assert_int_eq(verdict_without_block(w.path, w.from), MODEL_REFUSED);
+    ck_assert_int_eq(verdict_without_block(w.path, w.to - 1), MODEL_REFUSED);
+    ck_assert_int_eq(verdict_without_block(w.path, w.to + 3 * WAL_BLOCK),
+                     MODEL_WHOLE);
+}
+END_TEST
+
+static void write_other_meta(struct env *env, void *arg)
+{
+    uint8_t bytes[WAL_META_HEADER + 12];
+    struct wal_meta meta = {
+        .log_id = 1, .n_files = 1, .bytes = &(uint64_t){WAL_BLOCK}};
+    (void)arg;
+    wal_meta_encode(&meta, bytes);
+    ck_assert_int_eq(
+        env_file_write_whole(env, "/data/log/wal.meta", bytes, sizeof bytes),
+        ERR_OK);
+}
+
+/* There is no checkpoint that would name the WAL. */
+START_TEST(test_recovery__the_file_list_of_another_wal_discards_nothing)
+{
+    write_and_crash(SMALL, false);
+    sim_node_call(m.node, 0, write_other_meta, NULL);
+    ck_assert_int_eq(recover(), MODEL_REFUSED);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("wal_receipt");
@@ -294,6 +359,12 @@ int main(void)
     tcase_add_test(tc, test_receipt__restores_an_attested_flush);
     tcase_add_loop_test(
         tc, test_recovery__a_corrupt_vote_is_never_taken_for_an_entry, 0, 20);
+    tcase_add_loop_test(tc, test_recovery__an_unreadable_block_is_corruption, 0,
+                        4);
+    tcase_add_loop_test(
+        tc, test_recovery__an_unreadable_write_is_never_taken_for_torn, 0, 8);
+    tcase_add_test(
+        tc, test_recovery__the_file_list_of_another_wal_discards_nothing);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
