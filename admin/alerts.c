@@ -21,6 +21,12 @@ const struct alert alerts[] = {
      "Broker {{ $labels.broker }} is unfit to lead: {{ $labels.cause }}",
      "Other brokers lead in its place, but cannot tolerate another failure. "
      "`flotilla cluster health` explains the cause."},
+    {"FlotillaClockWrong",
+     "flotilla_clock_offset_seconds != 0 or flotilla_expiry_delay_seconds > 0",
+     "1m", "warning",
+     "The clock of {{ $labels.instance }} is wrong or has jumped",
+     "Correct the clocks (NTP). If most of them have jumped ahead, retention "
+     "follows them after clock.jump.pause.ms, and deletes records."},
     {"FlotillaNoController", "sum(flotilla_controller) < 1", "1m", "critical",
      "The cluster has no controller",
      "A majority of the metadata voters must be up and reach each other. "

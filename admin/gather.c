@@ -3,6 +3,7 @@
  * Concurrent requests share the result. */
 #include "admin/impl.h"
 #include "admin/page.h"
+#include "base/env/env_clock.h"
 #include "base/mem.h"
 #include "broker/disk/data_dirs.h"
 #include "broker/peers/peer_status.h"
@@ -160,6 +161,11 @@ static void post_to(struct gathering *g, struct env *env,
     env_post(env, &g->post);
 }
 
+static int64_t clock_difference_ms(int64_t a, int64_t b)
+{
+    return clocks_agree(a, b) ? 0 : a - b;
+}
+
 static void add_cluster(struct gathering *g, struct broker_shard *s)
 {
     const struct image_broker *const *brokers = NULL;
@@ -185,6 +191,10 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
     n->is_controller = broker_controller(s->broker) == broker_node(s->broker);
     const struct audit_event *backup = image_audit(s->image)->last_backup;
     n->backup_ms = backup == NULL ? 0 : backup->at_ms;
+    n->clock_offset_ms =
+        clock_difference_ms(env_machine_ms(s->env), env_wall_ms(s->env));
+    n->expiry_delay_ms =
+        clock_difference_ms(env_wall_ms(s->env), env_expiry_ms(s->env));
     link_stats_begin(&n->links, s);
     n->tier = tier_stats_of(s);
 }

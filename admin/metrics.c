@@ -63,6 +63,16 @@ static void demoted(struct page *p, const struct broker_stats *n)
     page_count(p, count);
 }
 
+static void clock_offset(struct page *p, const struct broker_stats *n)
+{
+    page_number(p, (double)n->clock_offset_ms / 1000);
+}
+
+static void expiry_delay(struct page *p, const struct broker_stats *n)
+{
+    page_number(p, (double)n->expiry_delay_ms / 1000);
+}
+
 /* ---- clients ------------------------------------------------------------- */
 /* Converts "init_producer_id" to "InitProducerId". Valid until the next
  * call. */
@@ -538,6 +548,12 @@ const struct metric metrics[] = {
     {"flotilla_demoted_brokers", GAUGE, {0}, "max", "Demoted brokers",
      "Unfit brokers whose leaderships are moved away, as seen by this broker.",
      demoted},
+    {"flotilla_clock_offset_seconds", GAUGE, {0}, "max", NULL,
+     "How far this machine's clock is ahead of the cluster time. 0 within five "
+     "seconds.", clock_offset},
+    {"flotilla_expiry_delay_seconds", GAUGE, {0}, "max", NULL,
+     "How far retention and expiry stay behind the cluster time, because that "
+     "time has jumped or is unconfirmed.", expiry_delay},
 
     {"flotilla_leaderless_partitions", GAUGE, {0}, "max",
      "Partitions without a leader",

@@ -24,6 +24,7 @@ struct broker_stats {
     node_id node;
     bool is_controller;
     int64_t backup_ms; /* when the newest backup finished; 0: never */
+    int64_t clock_offset_ms, expiry_delay_ms; /* from the cluster time */
     uint32_t brokers, brokers_up; /* both count only registered brokers */
     struct unfit_broker {
         node_id node;

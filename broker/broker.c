@@ -13,6 +13,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/clock/clock_monitor.h"
 #include "broker/tier/store_monitor.h"
 #include "broker/memory.h"
 #include "broker/disk/orphans.h"
@@ -181,6 +182,7 @@ static void metadata_ready(void *arg)
     struct broker *b = arg;
     atomic_store(&b->controller, metadata_leader(b->metadata));
     if (!b->ready && !b->failed && !b->stopping) {
+        clock_monitor_update(b);
         shard_partitions_caught_up(b);
         orphans_sweep(b->shards[0]);
         peer_status_meet(b); /* clients may ask at once who is in sync */
@@ -397,6 +399,7 @@ static void shard_is_up(struct env_post *post)
         for (unsigned i = 0; i < b->n_up; i++) {
             transport_set_shards(b->transports[i], b->transports, b->n_up);
         }
+        clock_monitor_start(b);
         store_monitor_start(b);
         if (peer_history_open(b)) {
             start_metadata(b);
@@ -612,6 +615,7 @@ void broker_free(struct broker *b)
     start_check_stop(b);
     peer_history_free(b);
     store_monitor_free(b);
+    clock_monitor_free(b);
     if (b->metadata != NULL) {
         metadata_free(b->metadata);
     }

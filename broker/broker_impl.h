@@ -38,6 +38,7 @@ struct broker {
     struct data_dirs *dirs;
     struct peer_status_exchange *peer_status;
     struct fitness_monitor *fitness;
+    struct clock_monitor *clock;
     struct store_monitor *store_monitor;
     atomic_bool store_usable;    /* the verdict of store_monitor */
     _Atomic uint64_t slow, busy; /* a bit for each shard: copy_rate.h */

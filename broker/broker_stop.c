@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/clock/clock_monitor.h"
 #include "broker/tier/store_monitor.h"
 #include "broker/share/share_route.h"
 #include "broker/disk/orphans.h"
@@ -64,6 +65,7 @@ static void shard_partitions_gone(void *arg)
     struct broker_shard *s = stop->shard;
     if (relocations_busy(s) || shard_disks_busy(s) || s->shares->n_busy > 0 ||
         (s->index == 0 && !store_monitor_stop(s->broker)) ||
+        (s->index == 0 && !clock_monitor_stop(s->broker)) ||
         s->sweeper != NULL ||
         (s->index == 0 && peer_history_is_writing(s->broker))) {
         env_timer_init(s->env, &stop->timer, workers_due, stop);

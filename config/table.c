@@ -392,6 +392,9 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "No effect: Java classes cannot be loaded. Only the quotas by user, "
         "client id and IP address are enforced."),
+    DYNAMIC("clock.jump.pause.ms", LONG, "600000", 0, INT64_MAX, NULL,
+        "After the clocks of most brokers, or of the only one, have jumped, "
+        "retention and expiry keep to the earlier time for this long."),
     DYNAMIC("cluster.balance", STRING, "none", INT64_MIN, INT64_MAX,
         "none|once",
         "once evens out replicas and leaders, and then resets itself. Set by "
@@ -747,7 +750,8 @@ const struct config_key config_broker_table[] = {
     DYNAMIC("leader.demotion.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX,
         NULL,
         "Move leadership away from a broker with a stalled or slow disk, "
-        "failing links or repeated failures. Use one value on all brokers."),
+        "failing links, repeated failures or a wrong clock. Use one value on "
+        "all brokers."),
     NO_OP("leader.imbalance.check.interval.seconds", LONG, "300", true,
         INT64_MIN, INT64_MAX, NULL,
         "No effect: leadership always returns to the preferred replica once "

@@ -1,5 +1,6 @@
 /* Deletes expired offsets and groups, and the offsets of deleted topics. */
 #include "base/assert.h"
+#include "base/env/env_clock.h"
 #include "coordinator/offsets.h"
 #include "coordinator/roster/roster.h"
 #include "metadata/image/topic_history.h"
@@ -160,7 +161,7 @@ static enum kafka_error expire_decide(struct replicated_write *w,
                                       const void *state)
 {
     const struct group_partition *gp = state;
-    int64_t now = env_wall_ms(gp->c->options.env);
+    int64_t now = env_expiry_ms(gp->c->options.env);
     int64_t before = now - gp->c->options.offsets_retention_ms;
     for (struct classic_group *g = gp->groups; g != NULL; g = g->hh.next) {
         if (roster_is_share_group(g)) {

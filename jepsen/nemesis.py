@@ -290,8 +290,8 @@ class Clock(Nemesis):
     """wall clocks jump, once or to and fro"""
     name, touches = "clock", {"clock"}
     JUMPS = (-86400, -3600, -60, -2, 2, 60, 3600, 86400)
-    # Who is so far behind refuses what clients write now, as Kafka does
-    # (message.timestamp.after.max.ms): no majority can help.
+    # If all clocks are this far behind, a restarted broker rejects current
+    # timestamps, as Kafka does (message.timestamp.after.max.ms).
     REFUSES = -3600
 
     def probe(self):
@@ -306,7 +306,7 @@ class Clock(Nemesis):
         kind, self.hit = self.some(("one", "minority", "all"))
         jump = self.rng.choice(self.JUMPS)
         strobe = self.rng.random() < 0.3
-        self.refuses = jump <= self.REFUSES
+        self.refuses = jump <= self.REFUSES and kind == "all"
         if self.refuses:
             self.cluster.mark(0, self.name, True)
         self.stop = threading.Event()

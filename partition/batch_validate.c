@@ -1,6 +1,7 @@
 #include "partition/batch_validate.h"
 
 #include "base/assert.h"
+#include "base/env/env_clock.h"
 #include "base/feature_level.h"
 #include "base/mem.h"
 #include "partition/limits.h"
@@ -23,18 +24,30 @@ static bool needs_recompression(const struct partition_produce *req,
                                req->size - BATCH_HEADER_SIZE));
 }
 
+/* After a jump of all clocks, such as a resume from suspension, producers are
+ * ahead of the cluster time until the broker has noticed the jump. So the limit
+ * counts from the machine's clock if that is later. */
+static int64_t after_max_ms(const struct partition *p, int64_t now_ms)
+{
+    int64_t limit = p->config.timestamp_after_max_ms;
+    int64_t lead = env_machine_ms(p->env) - now_ms;
+    return lead > CLOCK_TOLERANCE_MS && limit <= INT64_MAX - lead ? limit + lead
+                                                                  : limit;
+}
+
 static struct batch_limits limits_of(const struct partition *p,
                                      const struct partition_produce *req)
 {
     const struct partition_config *c = &p->config;
+    int64_t now_ms = env_wall_ms(p->env);
     return (struct batch_limits){
         .max_message_bytes = c->max_message_bytes,
         .segment_bytes = c->segment_bytes,
         .needs_keys = c->cleanup_compact,
         .append_time = c->timestamp_type == TIMESTAMP_APPEND,
         .timestamp_before_max_ms = c->timestamp_before_max_ms,
-        .timestamp_after_max_ms = c->timestamp_after_max_ms,
-        .now_ms = env_wall_ms(p->env),
+        .timestamp_after_max_ms = after_max_ms(p, now_ms),
+        .now_ms = now_ms,
         .api_version = req->api_version,
         .transactions = group_level(p->group) >= LEVEL_TRANSACTIONS,
         .own = req->own,

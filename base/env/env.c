@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/env/env_clock.h"
 #include "base/env/env_impl.h"
 #include "base/env/env_peer.h"
 #include "base/env/env_redirect.h"
@@ -15,11 +16,15 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 
+/* The origin of a time that follows the machine's clock. */
+#define NO_ORIGIN INT64_MIN
+
 void env_base_init(struct env *env, const struct env_ops *ops, uint64_t seed)
 {
     memset(env, 0, sizeof *env);
     env->ops = ops;
     prng_seed(&env->prng, seed);
+    env_set_clock_origins(env, NO_ORIGIN, NO_ORIGIN);
 }
 
 void env_base_free(struct env *env)
@@ -39,9 +44,41 @@ uint64_t env_now_ns(const struct env *env)
     return env->ops->now_ns(env);
 }
 
-int64_t env_wall_ms(const struct env *env)
+int64_t env_machine_ms(const struct env *env)
 {
     return env->ops->wall_ms(env);
+}
+
+int64_t env_monotonic_ms(const struct env *env)
+{
+    return (int64_t)(env_now_ns(env) / 1000000);
+}
+
+static int64_t time_since(const struct env *env, int64_t origin)
+{
+    int64_t machine = env_machine_ms(env);
+    if (origin == NO_ORIGIN) {
+        return machine;
+    }
+    int64_t time = origin + env_monotonic_ms(env);
+    return clocks_agree(machine, time) ? machine : time;
+}
+
+int64_t env_wall_ms(const struct env *env)
+{
+    return time_since(env, env->wall_origin);
+}
+
+int64_t env_expiry_ms(const struct env *env)
+{
+    return time_since(env, env->expiry_origin);
+}
+
+void env_set_clock_origins(struct env *env, int64_t wall, int64_t expiry)
+{
+    ASSERT(expiry <= wall);
+    env->wall_origin = wall;
+    env->expiry_origin = expiry;
 }
 
 void env_usage(const struct env *env, struct env_usage *out)
@@ -274,10 +311,24 @@ enum err env_file_pread(struct env_file *file, void *buf, size_t size,
     return file->env->ops->file_pread(file, buf, size, offset, got);
 }
 
+/* The kernel stamps a changed file with the machine's clock, but records
+ * without timestamps expire by their file's time. Returns `status`. */
+static enum err correct_file_time(struct env_file *file, enum err status)
+{
+    if (status == ERR_OK && file->env->wall_origin != NO_ORIGIN) {
+        int64_t wall_ms = env_wall_ms(file->env);
+        if (wall_ms > 0 && !clocks_agree(wall_ms, env_machine_ms(file->env))) {
+            (void)!env_file_set_time(file, wall_ms);
+        }
+    }
+    return status;
+}
+
 enum err env_file_pwritev(struct env_file *file, const struct iovec *iov,
                           int n_iov, uint64_t offset, bool durable)
 {
-    return file->env->ops->file_pwritev(file, iov, n_iov, offset, durable);
+    return correct_file_time(
+        file, file->env->ops->file_pwritev(file, iov, n_iov, offset, durable));
 }
 
 enum err env_file_sync(struct env_file *file)
@@ -292,7 +343,7 @@ enum err env_file_size(struct env_file *file, uint64_t *size)
 
 enum err env_file_truncate(struct env_file *file, uint64_t size)
 {
-    return file->env->ops->file_truncate(file, size);
+    return correct_file_time(file, file->env->ops->file_truncate(file, size));
 }
 
 enum err env_file_time(struct env_file *file, int64_t *wall_ms)
@@ -323,6 +374,9 @@ enum err env_file_batch(struct env *env, struct env_file_op *ops, unsigned n)
     ASSERT(n <= ENV_BATCH_MAX);
     if (n > 1 && env->ops->file_batch != NULL) {
         env->ops->file_batch(env, ops, n);
+        for (unsigned i = 0; i < n; i++) {
+            ops[i].status = correct_file_time(ops[i].file, ops[i].status);
+        }
     } else {
         for (unsigned i = 0; i < n; i++) {
             env_file_op_run(&ops[i]);

@@ -23,7 +23,7 @@ struct env;
 /* Monotonic; ms is sampled once per loop turn, ns is read afresh. */
 uint64_t env_now_ms(const struct env *env);
 uint64_t env_now_ns(const struct env *env);
-/* Wall clock, milliseconds since 1970; may jump. For record timestamps only. */
+/* The cluster time, for timestamps; may jump. Expiry uses env_clock.h. */
 int64_t env_wall_ms(const struct env *env);
 uint64_t env_random(struct env *env);
 

@@ -99,6 +99,7 @@ struct env {
     uint32_t n_timers, timers_capacity;
     uint64_t timer_order; /* of the newest start */
     struct env_deferred *deferred_first, *deferred_last;
+    _Atomic int64_t wall_origin, expiry_origin; /* env_clock.h */
 };
 struct env_file {
     struct env *env;

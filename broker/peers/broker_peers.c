@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/clock/clock_monitor.h"
 #include "broker/limits.h"
 #include "broker/peers/fitness_monitor.h"
 #include "broker/peers/peer_status.h"
@@ -84,6 +85,7 @@ static void peer_changed(struct broker_shard *s, node_id node, bool up)
     if (s->index == 0) {
         peer_status_peer_changed(s->broker, node, up);
         peer_history_peer_changed(s->broker, up);
+        clock_monitor_peer_changed(s->broker, node, up);
     }
     if (s->index == 0 && s->broker->metadata != NULL) {
         metadata_peer_changed(s->broker->metadata, node);

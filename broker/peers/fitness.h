@@ -6,10 +6,11 @@
 
 #include <stdbool.h>
 
-/* Why a broker is unfit to lead, least severe first. The numbers are part of
- * the peer protocol. */
+/* Why a broker is unfit to lead, least severe first. The order is part of
+ * the peer protocol (fitness_report.c). */
 enum fitness_cause {
     FITNESS_OK,
+    FITNESS_CLOCK,        /* a majority disagrees with its clock */
     FITNESS_UNSTABLE,     /* repeated crashes or pauses */
     FITNESS_DISK_SLOW,    /* WAL writes are far slower than on its peers */
     FITNESS_PACKET_LOSS,  /* packet loss on the links to most peers */

@@ -25,6 +25,7 @@ const char *fitness_cause_name(enum fitness_cause cause)
 {
     static const char *const names[FITNESS_CAUSES] = {
         [FITNESS_OK] = "ok",
+        [FITNESS_CLOCK] = "clock",
         [FITNESS_UNSTABLE] = "unstable",
         [FITNESS_DISK_SLOW] = "disk-slow",
         [FITNESS_PACKET_LOSS] = "packet-loss",
@@ -361,6 +362,9 @@ void fitness_decide(const struct fitness_cluster *c, bool may_demote,
     find_broken(c, broken);
     for (int x = 0; x < c->n; x++) {
         out[x] = merged_finding(c, x);
+        if (out[x].cause == FITNESS_OK && c->brokers[x].has_wrong_clock) {
+            out[x].cause = FITNESS_CLOCK;
+        }
     }
     for (int x = 0; x < c->n; x++) {
         struct fitness *f = &out[x];

@@ -20,6 +20,7 @@ struct fitness_cluster {
         node_id node;
         const struct fitness_report *report; /* NULL: no recent report */
         bool controller_only;                /* the node stores no partitions */
+        bool has_wrong_clock;
     } brokers[LIMIT_BROKERS];
 };
 

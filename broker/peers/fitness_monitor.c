@@ -5,6 +5,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/clock/clock_monitor.h"
 #include "broker/peers/fitness_judge.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
@@ -164,7 +165,7 @@ static enum demotion demotion_of(struct fitness f)
     if (!f.demoted) {
         return f.partly_connected ? DEMOTION_CONTROLLER : DEMOTION_NONE;
     }
-    if (f.recovering || f.cause == FITNESS_UNSTABLE) {
+    if (f.recovering || f.cause <= FITNESS_UNSTABLE) {
         return DEMOTION_SUSPECT;
     }
     if (f.cause < FITNESS_ISOLATED) {
@@ -278,7 +279,8 @@ static void gather(const struct fitness_monitor *m, uint64_t max_age_ms,
         bool recent = i == m->self ||
                       (b->report_ms != 0 && now - b->report_ms <= max_age_ms);
         out->brokers[i] = (struct fitness_broker){
-            b->node, recent ? &b->report : NULL, b->controller_only};
+            b->node, recent ? &b->report : NULL, b->controller_only,
+            clock_monitor_is_wrong(m->broker, b->node)};
     }
 }
 

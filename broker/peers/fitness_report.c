@@ -1,6 +1,21 @@
 #include "broker/peers/fitness_report.h"
 
+#include "base/assert.h"
+
 #define ENTRY_BYTES 9
+
+/* Reports have no number for FITNESS_CLOCK, because release 0.4.0 would reject
+ * them. Each broker reports its own clock instead (clock_monitor.h). */
+static uint8_t cause_number(enum fitness_cause cause)
+{
+    ASSERT(cause != FITNESS_CLOCK);
+    return (uint8_t)(cause - (cause > FITNESS_CLOCK));
+}
+
+static enum fitness_cause cause_of(uint8_t number)
+{
+    return (enum fitness_cause)(number + (number >= FITNESS_CLOCK));
+}
 
 void fitness_report_encode(const struct fitness_report *report,
                            uint16_t padding, struct buffer *out)
@@ -16,7 +31,7 @@ void fitness_report_encode(const struct fitness_report *report,
         codec_put_u8(out, (uint8_t)e->link);
         codec_put_u8(out, e->lossy_seconds);
         codec_put_bool(out, e->unstable);
-        codec_put_u8(out, (uint8_t)e->cause);
+        codec_put_u8(out, cause_number(e->cause));
         codec_put_bool(out, e->recovering);
     }
     codec_put_u16(out, padding);
@@ -45,7 +60,7 @@ bool fitness_report_decode(struct reader *r, struct fitness_report *out)
         e->link = (enum link_quality)get_below(r, QUALITY_COUNT);
         e->lossy_seconds = get_below(r, FITNESS_LOSS_SECONDS + 1);
         e->unstable = codec_get_bool(r);
-        e->cause = (enum fitness_cause)get_below(r, FITNESS_CAUSES);
+        e->cause = cause_of(get_below(r, FITNESS_CAUSES - 1));
         e->recovering = codec_get_bool(r);
     }
     return codec_ok(r);

@@ -7,6 +7,7 @@
 void fitness_describe(struct fitness f, char *out, size_t size)
 {
     static const char *const causes[FITNESS_CAUSES] = {
+        [FITNESS_CLOCK] = "its clock disagrees with most brokers' clocks",
         [FITNESS_UNSTABLE] = "it has crashed or paused repeatedly",
         [FITNESS_DISK_SLOW] = "its fsyncs take far longer than its peers'",
         [FITNESS_PACKET_LOSS] = "its links to other brokers lose packets",

@@ -10,7 +10,8 @@
 #define FITNESS_TEXT_SIZE 200
 
 /* Whether the broker has a fault right now, which makes the cluster unhealthy.
- * An unstable or recovering broker works, and is only waiting to lead again. */
+ * A broker that is unstable, is recovering or has a wrong clock works, and is
+ * only waiting to lead again. */
 static inline bool fitness_is_faulty(struct fitness f)
 {
     return f.cause > FITNESS_UNSTABLE && !f.recovering;

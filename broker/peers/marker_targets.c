@@ -1,5 +1,6 @@
 #include "broker/peers/marker_targets.h"
 
+#include "base/env/env_clock.h"
 #include "metadata/image/topic_history.h"
 
 /* A time margin that covers clock skew between the coordinator and the
@@ -12,7 +13,7 @@ static bool is_abandoned(const struct broker_shard *s,
                          const struct transaction_marker *marker,
                          const struct image_topic *topic)
 {
-    int64_t before = env_wall_ms(s->env) - MARGIN_MS;
+    int64_t before = env_expiry_ms(s->env) - MARGIN_MS;
     node_id leader;
     int32_t epoch;
     shard_leader_of(s, topic, marker->partition, &leader, &epoch);

@@ -92,7 +92,7 @@ static bool may_lead(const struct broker_shard *s, node_id node)
 {
     struct fitness f = peer_status_fitness(s->peer_status, node);
     return shard_broker_is_up(s, node) ||
-           (f.demoted && !f.recovering && f.cause != FITNESS_UNSTABLE &&
+           (f.demoted && !f.recovering && f.cause > FITNESS_UNSTABLE &&
             peer_status_is_reached(s->peer_status, node));
 }
 

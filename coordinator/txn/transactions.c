@@ -5,6 +5,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/env_clock.h"
 #include "base/hash.h"
 #include "base/log/log.h"
 #include "coordinator/txn/limits.h"
@@ -885,7 +886,7 @@ static enum kafka_error timeout_decide(struct replicated_write *w,
     const struct own_write *own = w->arg;
     const struct transaction *t = id_find(ip, own->id);
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
-    if (t != NULL && is_expired(t, now_ms)) {
+    if (t != NULL && is_expired(t, env_expiry_ms(ip->ts->options.env))) {
         struct transaction_state next = transaction_fence(&t->state, now_ms);
         put_record(w, t, own->id, &next, t->partitions, t->n_partitions,
                    now_ms);
@@ -925,7 +926,7 @@ static void check_timeouts(void *arg, void *state)
     struct id_partition *ip = state;
     struct transactions *ts = arg;
     uint64_t now_ms = env_now_ms(ts->options.env);
-    int64_t wall_ms = env_wall_ms(ts->options.env);
+    int64_t wall_ms = env_expiry_ms(ts->options.env);
     struct transaction *t, *next;
     if (ip->hold_until_ms != 0 && now_ms >= ip->hold_until_ms) {
         hold_end(ip);
@@ -966,7 +967,7 @@ static enum kafka_error forget_decide(struct replicated_write *w,
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
     for (int i = 0; i < deletion->n; i++) {
         const struct transaction *t = id_find(ip, deletion->ids[i]);
-        if (t != NULL && is_unused(ip, t, now_ms)) {
+        if (t != NULL && is_unused(ip, t, env_expiry_ms(ip->ts->options.env))) {
             struct transaction_record r = {.id = id_text(t), .tombstone = true};
             transaction_record_add(replicated_more_records(w), now_ms, &r);
         }
@@ -995,7 +996,7 @@ static void forget_done(struct replicated_write *w, void *state)
 static void expire_unused_ids(struct env_timer *timer)
 {
     struct id_partition *ip = timer->arg;
-    int64_t now_ms = env_wall_ms(ip->ts->options.env);
+    int64_t now_ms = env_expiry_ms(ip->ts->options.env);
     struct id_deletion *deletion = mem_zalloc(sizeof *deletion);
     arena_init(&deletion->names, 0);
     for (int i = 0; i < FORGET_STEP_IDS && ip->forget_next != NULL &&

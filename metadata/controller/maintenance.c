@@ -1,5 +1,6 @@
 #include "metadata/controller/maintenance.h"
 
+#include "base/env/env_clock.h"
 #include "metadata/controller/decide.h"
 #include "metadata/limits.h"
 #include "metadata/metadata_impl.h"
@@ -91,7 +92,7 @@ static void relocate(struct metadata *m)
     d.usable = sessions_broker_usable;
     d.awaited = broker_awaited;
     d.usable_arg = m;
-    d.wall_ms = env_wall_ms(m->env);
+    d.wall_ms = env_expiry_ms(m->env);
     apply_replica_policy(m, &d);
     decide_due_purges(&d);
     if (d.records.size == 0) {
@@ -113,6 +114,7 @@ static void relocate(struct metadata *m)
         }
     }
     if (d.records.size > 0) {
+        d.wall_ms = env_wall_ms(m->env); /* the time of the audit events */
         decide_audit(&d, NULL);
         /* on failure, the next round retries */
         (void)controller_propose(m, &d.records, &t->proposed);

@@ -80,6 +80,7 @@ static const char *const keeping_broker_keys[] = {
     "broker.drain.until.ms",
     "broker.id",
     "broker.rack",
+    "clock.jump.pause.ms",
     "cluster.balance",
     "cluster.finalize.after.ms",
     "cluster.upkeep",

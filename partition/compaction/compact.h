@@ -49,8 +49,9 @@ struct compact {
     struct env *env;
     const char *dir;
     struct partition_id group;
-    uint64_t id; /* of this run, for side_head; not 0 */
-    int64_t now_ms, delete_retention_ms;
+    uint64_t id;                         /* of this run, for side_head; not 0 */
+    int64_t now_ms, delete_retention_ms; /* for new delete horizons */
+    int64_t expiry_ms; /* a horizon up to this time has passed */
     bool keeps_markers;
     kafka_offset from; /* compacted up to here before */
     kafka_offset to;   /* the map's end: moved back when it is full */

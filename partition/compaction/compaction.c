@@ -22,6 +22,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/env/env_clock.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/compaction/compact.h"
@@ -134,7 +135,7 @@ static bool wants_compaction(const struct partition *p)
 
 uint64_t partition_compaction_backlog(const struct partition *p)
 {
-    int64_t now_ms = env_wall_ms(p->env);
+    int64_t now_ms = env_expiry_ms(p->env);
     uint64_t bytes = 0;
     if (!p->config.cleanup_compact || need(p, now_ms) == 0) {
         return 0;
@@ -214,6 +215,7 @@ static struct compaction *compaction_new(struct partition *p, size_t n)
     c->group = p->id;
     c->id = env_random(p->env) | 1;
     c->now_ms = env_wall_ms(p->env);
+    c->expiry_ms = env_expiry_ms(p->env);
     c->to = c->end = k->inputs[n - 1].end;
     p->compaction.run = k;
     p->shard->compaction.current = p;
@@ -221,10 +223,9 @@ static struct compaction *compaction_new(struct partition *p, size_t n)
     return k;
 }
 
-static void compaction_begin(struct partition *p)
+static void compaction_begin(struct partition *p, int64_t now_ms)
 {
-    struct compaction *k =
-        compaction_new(p, compactable(p, env_wall_ms(p->env)));
+    struct compaction *k = compaction_new(p, compactable(p, now_ms));
     struct compact *c = &k->c;
     uint64_t secret[2] = {env_random(p->env), env_random(p->env)};
     size_t memory = p->shard->options.compaction_bytes;
@@ -784,7 +785,7 @@ void compaction_look(struct partition *p)
     if (wants_frames(p)) {
         n = INFINITY; /* before anything else */
     } else if (wants_compaction(p)) {
-        n = need(p, env_wall_ms(p->env));
+        n = need(p, env_expiry_ms(p->env));
     }
     if (n > shard->compaction.dirtiest_need) {
         shard->compaction.dirtiest = p;
@@ -805,11 +806,11 @@ void compaction_consider(struct partition_shard *shard)
         return;
     }
     if (most != NULL && may_begin(most)) {
+        int64_t now_ms = env_expiry_ms(most->env);
         if (wants_frames(most)) {
             frames_begin(most);
-        } else if (wants_compaction(most) &&
-                   need(most, env_wall_ms(most->env)) > 0) {
-            compaction_begin(most); /* it may have been set otherwise since */
+        } else if (wants_compaction(most) && need(most, now_ms) > 0) {
+            compaction_begin(most, now_ms);
         }
     }
 }

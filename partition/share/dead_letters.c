@@ -187,7 +187,7 @@ static void job_start(struct share_queue *q)
         .group = {job->group, q->group.n},
         .failed = failed,
         .copies = policy->copies_records,
-        .wall_ms = q->delivery.wall_ms,
+        .wall_ms = env_wall_ms(q->partition->env),
         .max_bytes = job->target.max_bytes,
     };
     uuid_format(&p->id.topic, job->batch.topic_id);

@@ -2,6 +2,7 @@
 
 #include <utlist.h>
 
+#include "base/env/env_clock.h"
 #include "base/feature_level.h"
 #include "base/mem.h"
 #include "partition/limits.h"
@@ -173,7 +174,7 @@ void share_queue_refresh(struct share_queue *q, uint64_t partition_ranges)
     struct delivery *d = &q->delivery;
     o->share->read_policy(o->share_arg, q->group, &d->policy);
     d->now_ms = (int64_t)env_now_ms(p->env);
-    d->wall_ms = env_wall_ms(p->env);
+    d->wall_ms = env_expiry_ms(p->env);
     d->large = group_level(p->group) >= LEVEL_RECOVERY;
     uint64_t limit = d->large ? LIMIT_SHARE_LARGE_PARTITION_RANGES
                               : LIMIT_SHARE_PARTITION_RANGES;

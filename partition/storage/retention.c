@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/codec/be.h"
+#include "base/env/env_clock.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -355,7 +356,7 @@ static bool segment_expired(const struct segment *s, int64_t limit_ms,
 
 bool retention_covers(const struct partition *p, const struct segment *s)
 {
-    return segment_expired(s, p->config.retention_ms, env_wall_ms(p->env)) ||
+    return segment_expired(s, p->config.retention_ms, env_expiry_ms(p->env)) ||
            (p->config.retention_bytes >= 0 &&
             partition_size_bytes(p) >= p->config.retention_bytes);
 }
@@ -385,7 +386,7 @@ static bool active_expired(const struct partition *p, int64_t limit_ms,
 kafka_offset retention_start(const struct partition *p, int64_t limit_ms,
                              int64_t limit_bytes)
 {
-    int64_t now_ms = env_wall_ms(p->env);
+    int64_t now_ms = env_expiry_ms(p->env);
     uint64_t size = (uint64_t)partition_size_bytes(p);
     kafka_offset start = p->log_start;
     bool all = true;

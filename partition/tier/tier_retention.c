@@ -1,6 +1,7 @@
 #include "partition/tier/tier_retention.h"
 
 #include "base/env/disk_space.h"
+#include "base/env/env_clock.h"
 #include "partition/partition_impl.h"
 
 uint64_t tier_pending_bytes(const struct partition *p)
@@ -55,7 +56,7 @@ static bool has_expired(const struct partition *p, const struct tier_entry *e,
     return e->end.v <= p->log_start.v ||
            (c->retention_bytes >= 0 && newer >= (uint64_t)c->retention_bytes) ||
            (c->retention_ms >= 0 &&
-            e->retention_time_ms < env_wall_ms(p->env) - c->retention_ms);
+            e->retention_time_ms < env_expiry_ms(p->env) - c->retention_ms);
 }
 
 kafka_offset tier_total_retention(const struct partition *p,

@@ -188,6 +188,7 @@ enum rpc_kind {
     RPC_HISTORY, /* broker: how far a directory has got (peer_history.h) */
     RPC_SHARE,   /* broker: share groups (share_wire.h); on the bulk lane, and
                   * served by the shard of its partition */
+    RPC_CLOCK,   /* broker: the machine's clock (clock_monitor.h) */
     RPC_KIND_COUNT
 };
 #define RPC_SIZE_MAX (64u << 20)

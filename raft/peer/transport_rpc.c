@@ -103,6 +103,7 @@ static enum peer_lane lane_of(enum rpc_kind kind)
         case RPC_END_OFFSETS:
         case RPC_JOIN:
         case RPC_HISTORY:
+        case RPC_CLOCK:
         case RPC_KIND_COUNT:
             break;
     }

@@ -209,6 +209,7 @@ bool security_is_metadata(unsigned code, const uint8_t *body, size_t size)
         case RPC_BROKER_LEVELS:
         case RPC_JOIN:
         case RPC_HISTORY:
+        case RPC_CLOCK:
             return true;
         case RPC_CATCHUP:
             return names_metadata(body, size);

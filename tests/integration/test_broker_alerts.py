@@ -12,6 +12,8 @@ FIRING = 'count by (alertname) (ALERTS{alertstate="firing", alertname!="Flotilla
     ("alert", "series", "values", "minutes"),
     [
         ("BrokerUnfit", 'broker_unfit{broker="3",cause="isolated"}', "_ _ 1 1 stale", (2, 4)),
+        ("ClockWrong", "clock_offset_seconds", "0 0 -90 -90 -90 0", (3, 5)),
+        ("ClockWrong", "expiry_delay_seconds", "0 0 90 90 90 0", (3, 5)),
         ("DirectoryOffline", "offline_directories", "0 0 1 1 1 0", (3, 5)),
         ("CorruptionFound", 'corruptions_found_total{file="segment"}', "0x69 1x70", (71, 130)),
         ("CorruptionFound", 'corruptions_found_total{file="wal"}', "1x70", (1, 60)),

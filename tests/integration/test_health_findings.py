@@ -44,11 +44,13 @@ def test_clock_skew_is_a_warning(start_cluster, monkeypatch):
 
     def only_the_clock(report):
         """A broker that is still starting causes a warning too."""
-        return report["healthy"] and ["clock" in text for text in report["warnings"]] == [True]
+        clocks = ["clock" in text for text in report["warnings"]]
+        return report["healthy"] and clocks == [True, True]
 
     status, report = comes_to(lambda: health(cluster, 1), lambda got: only_the_clock(got[1]))
     assert status == 0
-    (warning,) = report["warnings"]
+    demotion, warning = sorted(report["warnings"])
+    assert demotion.startswith("Broker 3 is unfit to lead (clock)")
     assert warning.startswith("The clock of broker 3 is ")
     assert abs(int(warning.split()[6]) - 3600) < 10
 

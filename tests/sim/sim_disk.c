@@ -19,6 +19,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/env/env_clock.h"
 #include "base/limits.h"
 #include "jepsen/support/random.h"
 #include "tests/sim/sim_image.h"
@@ -1532,7 +1533,7 @@ enum err sim_file_pwritev(struct env_file *base, const struct iovec *iov,
     mark_pages(file->inode, offset, size, op->cached);
     sim_hash_add(disk->node->sim, crc32c((uint32_t)offset, op->data,
                                          op->data == NULL ? 0 : (size_t)size));
-    file->inode->written_ms = env_wall_ms(base->env);
+    file->inode->written_ms = env_machine_ms(base->env);
     op_apply(disk, op, false);
     op_done(disk, SIM_DISK_WRITE);
     settle_if_direct(disk, op);
@@ -1611,7 +1612,7 @@ enum err sim_file_truncate(struct env_file *base, uint64_t size)
     }
     struct op *op = op_new(disk, OP_TRUNCATE, file->inode);
     op->size = size;
-    file->inode->written_ms = env_wall_ms(base->env);
+    file->inode->written_ms = env_machine_ms(base->env);
     op_apply(disk, op, false);
     op_done(disk, SIM_DISK_WRITE);
     return ERR_OK;

@@ -2,6 +2,7 @@
  * request extends DescribeQuorum, so that an older release returns an
  * unknown-topic error. A new API would make that release close the connection.
  * The partition's error message says why the broker is not ready. */
+#include "base/env/env_clock.h"
 #include "broker/health.h"
 #include "net/api/api.h"
 #include "schema/describe_quorum.h"
@@ -47,7 +48,7 @@ static void respond(struct api_metadata_step *step)
     *self = (struct describe_quorum_response_replica_state){
         .replica_id = broker_node(rq->shard->broker),
         .log_end_offset = -1,
-        .last_fetch_timestamp = env_wall_ms(rq->shard->env),
+        .last_fetch_timestamp = env_machine_ms(rq->shard->env),
         .last_caught_up_timestamp = -1};
     *partition = (struct describe_quorum_response_partition){
         .error_message = why_not_ready(call),

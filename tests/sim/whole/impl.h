@@ -93,8 +93,11 @@ struct plan {
     int n_id_partitions; /* of __transaction_state */
     bool txn_compacted;  /* the topic that transactions write to */
     struct keyed_plan keyed;
-    int rotten;      /* the one broker whose disk may rot, with FAULT_ROT */
-    uint32_t faults; /* mask of fault_kind */
+    int rotten; /* the one broker whose disk may rot, with FAULT_ROT */
+    /* With FAULT_CLOCK, the only broker whose clock jumps, by up to years. -1:
+     * any number of clocks jump by up to an hour. */
+    int wrong_clock;
+    uint32_t faults;                     /* mask of fault_kind */
     uint64_t fault_ms_min, fault_ms_max; /* between two */
     uint64_t change_ms_max; /* between two moves; a drain lasts for some */
     uint64_t chaos_ns;
@@ -115,6 +118,8 @@ struct plan {
     char properties[2048];      /* of every broker */
 };
 void plan_make(struct plan *plan, const struct whole_options *options);
+/* Whether the clocks of a majority can be wrong. If not, ages are exact. */
+bool plan_moves_cluster_time(const struct plan *plan);
 void plan_print(const struct plan *plan);
 
 /* ---- brokers: broker.c --------------------------------------------------- */

@@ -11,8 +11,8 @@
  * What is there has the offset, time, sequence and content that it was
  * acknowledged with, in order, with leader epochs that never go back.
  *
- * Where brokers' clocks jump their ages are of no use, but for those that are
- * longer than any jump. */
+ * Where most brokers' clocks jump their ages are of no use, but for those that
+ * are longer than any jump. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -211,7 +211,7 @@ int64_t keys_low(const struct world *w, int index)
 /* ---- the beginning ------------------------------------------------------- */
 static int64_t jumps_ms(const struct world *w)
 {
-    return w->plan.faults & UINT32_C(1) << FAULT_CLOCK ? JUMPS_MS : 0;
+    return plan_moves_cluster_time(&w->plan) ? JUMPS_MS : 0;
 }
 
 /* By the time when it was told that it is gone. */

@@ -382,6 +382,21 @@ bool nemesis_rots(const struct world *w, int broker)
            broker == w->plan.rotten;
 }
 
+static void jump_clock(struct world *w, struct whole_broker *b)
+{
+    static const int64_t hours[] = {0, 3, -3, 720, -720, 87600, -87600, 87600};
+    const int64_t hour_ms = 3600000;
+    if (w->plan.wrong_clock >= 0) {
+        uint64_t pick = prng_below(&w->prng, sizeof hours / sizeof *hours);
+        sim_node_set_wall_offset_ms(w->brokers[w->plan.wrong_clock].node,
+                                    hours[pick] * hour_ms);
+        return;
+    }
+    int64_t ms = (int64_t)prng_between(&w->prng, 0, 2 * hour_ms) - hour_ms;
+    sim_node_set_wall_offset_ms(b->node, ms);
+    queue_note_clock(w, ms);
+}
+
 /* False: it had no effect. */
 static bool strike_with(struct world *w, enum fault_kind kind)
 {
@@ -444,12 +459,9 @@ static bool strike_with(struct world *w, enum fault_kind kind)
             }
             fail_disk(w, b);
             return true;
-        case FAULT_CLOCK: {
-            int64_t ms = (int64_t)prng_between(&w->prng, 0, 7200000) - 3600000;
-            sim_node_set_wall_offset_ms(b->node, ms);
-            queue_note_clock(w, ms);
+        case FAULT_CLOCK:
+            jump_clock(w, b);
             return true;
-        }
         case FAULT_STOP:
             return broker_stop_cleanly(b);
         case FAULT_RESHARD:

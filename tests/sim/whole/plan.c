@@ -334,6 +334,23 @@ static void draw_coordinators(struct plan *p, uint64_t seed)
     }
 }
 
+/* Two in three of the seeds with clock jumps have them on one broker only. */
+static void draw_clocks(struct plan *p, uint64_t seed)
+{
+    struct prng rng;
+    prng_seed(&rng, seed * 8209 + 73);
+    p->wrong_clock = (int)prng_below(&rng, (uint64_t)p->n_brokers);
+    if (prng_chance(&rng, 1, 3)) {
+        p->wrong_clock = -1;
+        add(p, "clock.jump.pause.ms", ONE_OF(&rng, 0, 3000));
+    }
+}
+
+bool plan_moves_cluster_time(const struct plan *p)
+{
+    return (p->faults >> FAULT_CLOCK & 1) != 0 && p->wrong_clock < 0;
+}
+
 static void make_brief(struct plan *p)
 {
     p->chaos_ns = 60 * SIM_S;
@@ -396,6 +413,7 @@ void plan_make(struct plan *p, const struct whole_options *o)
     draw_protocols(p, o->seed);
     draw_coordinators(p, o->seed);
     draw_files(p, o->seed);
+    draw_clocks(p, o->seed);
     draw_directories(p, o->seed);
     p->n_founders = p->n_first = p->n_brokers;
     if (!o->no_moves) {

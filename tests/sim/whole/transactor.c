@@ -153,7 +153,7 @@ void transactor_failed(struct transactor *t, enum kafka_error e)
 {
     struct world *w = t->client.world;
     uint64_t ms = (sim_now_ns(w->sim) - t->began_ns) / SIM_MS;
-    bool clocks = (w->plan.faults & UINT32_C(1) << FAULT_CLOCK) != 0;
+    bool clocks = plan_moves_cluster_time(&w->plan);
     if (transactor_error_passes(e)) {
         transactor_find_again(t);
     } else if (is_fenced(e) &&

@@ -100,6 +100,7 @@ static struct broker_stats *some_numbers(void)
     n->started_ms = 1500;
     n->is_controller = true;
     n->backup_ms = 2500;
+    n->clock_offset_ms = n->expiry_delay_ms = 6000;
     n->brokers = 3;
     n->brokers_up = 2;
     n->unfit[n->n_unfit++] =

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/buffer.h"
+#include "base/env/env_clock.h"
 #include "base/mem.h"
 #include "broker/peers/fitness_monitor.h"
 #include "broker/broker_impl.h"
@@ -512,6 +513,18 @@ static bool turns_demotion_off(const struct config_key *key)
     return off && fitness_may_demote(s);
 }
 
+static bool ends_the_pause(const struct config_key *key)
+{
+    const struct env *env = sim_env(unit.node, 0);
+    sim_node_set_wall_offset_ms(unit.node, 60000);
+    sim_run_for(sim, SIM_S);
+    bool paused = env_expiry_ms(env) < env_machine_ms(env);
+    set(key, "0");
+    sim_run_for(sim, SIM_S);
+    set(key, NULL);
+    return paused && env_expiry_ms(env) == env_machine_ms(env);
+}
+
 /* The key ends the current drain, but does not affect a later one. */
 static bool ends_the_drain(const struct config_key *key)
 {
@@ -681,6 +694,7 @@ static const struct {
     {"max.connections", limits_connections},
     {"max.connections.per.ip", limits_connections},
     {"max.connections.per.ip.overrides", limits_an_address},
+    {"clock.jump.pause.ms", ends_the_pause},
     {"leader.demotion.enable", turns_demotion_off},
     {"metadata.voter", names_a_voter},
     {"moves.bytes.per.second", throttles_new_replicas},

@@ -17,7 +17,8 @@ static void healthy(int n)
 {
     cluster = (struct fitness_cluster){.n = n};
     for (int a = 0; a < n; a++) {
-        cluster.brokers[a] = (struct fitness_broker){a + 1, &reports[a], false};
+        cluster.brokers[a] =
+            (struct fitness_broker){.node = a + 1, .report = &reports[a]};
         reports[a] = (struct fitness_report){
             .disk = {.best_ms = 1, .typical_ms = 2}, .n = n};
         for (int b = 0; b < n; b++) {
@@ -65,7 +66,7 @@ static const char *judge(int self)
     memset(letters, 0, sizeof letters);
     for (int i = 0; i < c.n; i++) {
         letters[i] =
-            (verdicts[i].demoted ? "!UDPLIS" : ".udplis")[verdicts[i].cause];
+            (verdicts[i].demoted ? "!CUDPLIS" : ".cudplis")[verdicts[i].cause];
     }
     return letters;
 }
@@ -355,7 +356,9 @@ START_TEST(test_fitness__reports_are_validated)
     }
     fitness_report_encode(&out, 0, &again);
     ck_assert_mem_eq(b.data, again.data, b.size);
-    b.data[needed - 2] = FITNESS_CAUSES;
+    /* The number of release 0.4.0, and the first one that it rejects. */
+    ck_assert_int_eq(b.data[needed - 2], 5);
+    b.data[needed - 2] = 7;
     struct reader r = codec_reader(b.data, b.size);
     ck_assert(!fitness_report_decode(&r, &out));
     buffer_free(&b);

@@ -153,6 +153,7 @@ START_TEST(test_schedule__survives_failover_compaction_moves_and_deletion)
     world_restart(0);
     skip_ms(1000 * DAY_MS);
     ck_assert_int_eq(drain(), 1000);
+    WORLD_AWAIT(world_leader("t", 0) == 0); /* it would fail a produce */
 
     world_set_topic("t", "cleanup.policy", "compact,delete");
     world_set_topic("t", "min.cleanable.dirty.ratio", "0.01");

@@ -152,9 +152,8 @@ void broker_self_check_clocks(const struct health_check *check)
     if (skew_ms > SKEW_MAX_MS) {
         health_warn(check,
                     "The clock of broker %d is %lld s ahead of the clock of "
-                    "broker %d. Retention, record timestamps and the expiry of "
-                    "offsets and tokens depend on it. Synchronize the clocks "
-                    "(NTP).",
+                    "broker %d. The brokers ignore a wrong clock only while "
+                    "most clocks are right. Synchronize the clocks (NTP).",
                     (int)ahead.node, (long long)(skew_ms + 500) / 1000,
                     (int)behind.node);
     }

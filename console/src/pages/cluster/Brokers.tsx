@@ -13,6 +13,7 @@ export function BrokerState({ broker: { state, notReady, unfit, drain } }: { bro
   if (unfit?.faulty) return <Badge tone="bad">Unfit: {unfit.cause}</Badge>;
   if (state !== "up") return <Badge tone="bad">{words(state)}</Badge>;
   if (notReady) return <Badge tone="warn">Not ready</Badge>;
+  if (unfit?.cause === "clock") return <Badge tone="warn">Wrong clock</Badge>;
   if (unfit) return <Badge tone="warn">Recovering: {unfit.cause}</Badge>;
   return drain ? <Badge tone="info">Drain: {drain}</Badge> : <Badge tone="good">Up</Badge>;
 }

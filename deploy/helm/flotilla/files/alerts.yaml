@@ -34,6 +34,14 @@ groups:
     annotations:
       summary: 'Broker {{ $labels.broker }} is unfit to lead: {{ $labels.cause }}'
       description: 'Other brokers lead in its place, but cannot tolerate another failure. `flotilla cluster health` explains the cause.'
+  - alert: FlotillaClockWrong
+    expr: 'flotilla_clock_offset_seconds != 0 or flotilla_expiry_delay_seconds > 0'
+    for: 1m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The clock of {{ $labels.instance }} is wrong or has jumped'
+      description: 'Correct the clocks (NTP). If most of them have jumped ahead, retention follows them after clock.jump.pause.ms, and deletes records.'
   - alert: FlotillaNoController
     expr: 'sum(flotilla_controller) < 1'
     for: 1m

@@ -112,7 +112,7 @@ static void begin(const struct levels *levels, const char *tier_settings)
             "org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
             "allow.everyone.if.no.acl.found=true\n"
             "log.dirs=/data\nshards=%d\nseeds=b0:9093,b1:9093,b2:9093\n"
-            "offsets.topic.num.partitions=1\n"
+            "offsets.topic.num.partitions=1\nclock.jump.pause.ms=0\n"
             "transaction.state.log.num.partitions=1\n"
             "errors.deadletterqueue.auto.create.topics.enable=true\n"
             "group.share.max.share.sessions=%d\n%s",

@@ -1,0 +1,188 @@
+/* The rule for which time a broker trusts. The true time has the origin 0. */
+#include <check.h>
+
+#include "base/env/env_clock.h"
+#include "broker/clock/cluster_time.h"
+#include "jepsen/support/random.h"
+
+#define HOUR INT64_C(3600000)
+#define YEAR (8760 * HOUR)
+#define PAUSE 600000
+
+static struct cluster_time t;
+static uint64_t now;
+
+static void step(uint64_t ms, int n_voters, int n, const int64_t *origins)
+{
+    struct clock_readings r = {.n_voters = n_voters, .n = n};
+    for (int i = 0; i < n; i++) {
+        r.origins[i] = origins[i];
+    }
+    now += ms;
+    cluster_time_step(&t, &r, PAUSE, now);
+}
+/* After `ms`, these clocks of `n_voters` brokers are known, our own first. */
+#define STEP(ms, n_voters, ...)                              \
+    step(ms, n_voters, sizeof((int64_t[]){__VA_ARGS__}) / 8, \
+         (int64_t[]){__VA_ARGS__})
+
+static void expect(int64_t expiry, int64_t wall)
+{
+    ck_assert_int_eq(t.expiry, expiry);
+    ck_assert_int_eq(t.wall, wall);
+}
+
+static void start_after(int64_t downtime, int64_t own)
+{
+    t = cluster_time_start(own, &(int64_t){-downtime}, now);
+}
+
+START_TEST(test_time__a_wrong_minority_is_ignored_however_few_brokers_are_left)
+{
+    int64_t wrong = _i == 0 ? YEAR : -YEAR;
+    t = cluster_time_start(0, NULL, now);
+    STEP(100, 3, 0, 0, 0);
+    for (int round = 0; round < 3; round++) {
+        STEP(PAUSE, 3, wrong, 0, 0);
+        expect(0, 0);
+        STEP(PAUSE, 3, wrong, 0);
+        expect(0, 0);
+        STEP(PAUSE, 3, wrong);
+        expect(0, 0);
+        STEP(PAUSE, 3, 0, wrong);
+        expect(0, 0);
+    }
+}
+END_TEST
+
+START_TEST(test_time__a_jump_of_the_majority_is_trusted_after_the_pause)
+{
+    int n = _i / 2 == 0 ? 1 : 3;
+    int64_t to = _i % 2 == 0 ? YEAR : -YEAR;
+    t = cluster_time_start(0, NULL, now);
+    step(100, n, n, (int64_t[]){0, 0, 0});
+    step(100, n, n, (int64_t[]){to, to, 0});
+    step(PAUSE - 1, n, n, (int64_t[]){to, to, 0});
+    expect(to < 0 ? to : 0, to < 0 ? 0 : to);
+    step(1, n, n, (int64_t[]){to, to, 0});
+    expect(to, to);
+}
+END_TEST
+
+START_TEST(test_time__each_jump_starts_the_pause_again)
+{
+    start_after(1000, 0);
+    for (int round = 0; round < 3; round++) {
+        STEP(100, 1, YEAR);
+        STEP(PAUSE - 1, 1, YEAR);
+        expect(0, YEAR);
+        STEP(100, 1, 0);
+        expect(0, 0);
+    }
+    STEP(100, 1, HOUR);
+    STEP(PAUSE - 1, 1, YEAR);
+    STEP(PAUSE - 1, 1, YEAR);
+    expect(0, YEAR);
+}
+END_TEST
+
+START_TEST(test_time__a_long_downtime_is_a_jump_unless_peers_confirm_it)
+{
+    start_after(HOUR, 0);
+    expect(0, 0);
+    start_after(2 * HOUR, 0);
+    expect(-2 * HOUR, 0);
+    STEP(100, 1, 0);
+    expect(-2 * HOUR, 0);
+    STEP(PAUSE, 1, 0);
+    expect(0, 0);
+
+    start_after(2 * HOUR, 0);
+    STEP(2 * PAUSE, 3, 0);
+    expect(-2 * HOUR, 0);
+    STEP(100, 3, 0, 0);
+    expect(0, 0);
+}
+END_TEST
+
+START_TEST(test_time__a_new_broker_with_a_wrong_clock_learns_from_one_peer)
+{
+    t = cluster_time_start(YEAR, NULL, now);
+    STEP(100, 5, YEAR, 0);
+    expect(0, YEAR);
+    STEP(100, 5, YEAR);
+    expect(0, YEAR);
+    STEP(100, 5, YEAR, 0, 0, 0);
+    expect(0, 0);
+}
+END_TEST
+
+START_TEST(test_time__only_a_lasting_disagreement_makes_a_clock_wrong)
+{
+    t = cluster_time_start(0, NULL, now);
+    STEP(PAUSE, 3, CLOCK_TOLERANCE_MS, 0, 0);
+    STEP(PAUSE, 3, YEAR, 0); /* either may be wrong */
+    STEP(CLOCK_WRONG_AFTER_MS - 1, 3, YEAR, 0, 0);
+    ck_assert(!t.is_own_wrong);
+    STEP(1, 3, YEAR, 0, 0);
+    ck_assert(t.is_own_wrong);
+    STEP(CLOCK_RIGHT_AFTER_MS - 1, 3, 0, 0, 0);
+    ck_assert(t.is_own_wrong);
+    STEP(1, 3, 0, 0, 0);
+    ck_assert(!t.is_own_wrong);
+}
+END_TEST
+
+/* Any minority of the clocks jumps, any peers are down, and we restart. */
+START_TEST(test_time__a_minority_never_makes_anything_expire_early)
+{
+    static const int64_t jumps[] = {0, 3 * HOUR, -3 * HOUR, YEAR, -YEAR};
+    struct prng rng;
+    prng_seed(&rng, 1);
+    for (int run = 0; run < 2000; run++) {
+        int n = 3 + run % 5, n_wrong = (n - 1) / 2;
+        int first_wrong = (int)prng_below(&rng, 2);
+        for (int round = 0; round < 50; round++) {
+            int64_t origins[8];
+            int n_known = 0;
+            for (int i = 0; i < n; i++) {
+                bool wrong = i >= first_wrong && i < first_wrong + n_wrong;
+                origins[n_known] = wrong ? jumps[prng_below(&rng, 5)] : 0;
+                n_known += i == 0 || prng_chance(&rng, 2, 3);
+            }
+            if (round == 0 || prng_chance(&rng, 1, 10)) {
+                start_after(0, origins[0]);
+            }
+            step(prng_below(&rng, 2 * (uint64_t)PAUSE), n, n_known, origins);
+            ck_assert(t.expiry <= 0 && t.wall >= 0);
+            ck_assert(n_known < n || t.wall == t.expiry);
+        }
+    }
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("cluster_time");
+    TCase *c = tcase_create("cluster_time");
+    tcase_set_timeout(c, 300);
+    tcase_add_loop_test(
+        c, test_time__a_wrong_minority_is_ignored_however_few_brokers_are_left,
+        0, 2);
+    tcase_add_loop_test(
+        c, test_time__a_jump_of_the_majority_is_trusted_after_the_pause, 0, 4);
+    tcase_add_test(c, test_time__each_jump_starts_the_pause_again);
+    tcase_add_test(
+        c, test_time__a_long_downtime_is_a_jump_unless_peers_confirm_it);
+    tcase_add_test(
+        c, test_time__a_new_broker_with_a_wrong_clock_learns_from_one_peer);
+    tcase_add_test(c,
+                   test_time__only_a_lasting_disagreement_makes_a_clock_wrong);
+    tcase_add_test(c, test_time__a_minority_never_makes_anything_expire_early);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

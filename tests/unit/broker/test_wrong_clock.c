@@ -1,0 +1,367 @@
+/* What clients see of brokers whose clocks jump. Broker 0 has the wrong clock,
+ * and leads partition 0 of every topic unless it is demoted. */
+#include <check.h>
+#include <stdio.h>
+
+#include "base/env/env_clock.h"
+#include "broker/shard/shard.h"
+#include "metadata/image/topic_history.h"
+#include "partition/record/batch.h"
+#include "schema/apis.h"
+#include "schema/create_topics.h"
+#include "schema/delete_topics.h"
+#include "schema/fetch.h"
+#include "schema/find_coordinator.h"
+#include "schema/metadata.h"
+#include "schema/offset_commit.h"
+#include "schema/offset_fetch.h"
+#include "schema/produce.h"
+#include "tests/unit/support/unit_broker.h"
+#include "tests/unit/support/unit_client.h"
+
+#define BROKERS_MAX 3
+#define GROUPS 9
+#define MONTH (INT64_C(30) * 86400000)
+#define NO_DEMOTION "leader.demotion.enable=false"
+#define PAUSE_S 100
+
+static struct sim *sim;
+static struct sim_node *host;
+static struct unit_broker units[BROKERS_MAX];
+static int n_brokers;
+static char properties[BROKERS_MAX][768];
+static struct arena arena;
+
+static void send_request(int at, int16_t api, int version, const void *q,
+                         void *a)
+{
+    static char address[16];
+    static struct unit_client client;
+    snprintf(address, sizeof address, "b%d:9092", at);
+    unit_client_connect(&client, sim, host, address, &arena);
+    unit_client_call(&client, api, version, q, a);
+    unit_client_close(&client);
+    sim_run_for(sim, 10 * SIM_MS);
+}
+
+static int64_t true_ms(void)
+{
+    return env_machine_ms(sim_env(host, 0));
+}
+
+static void create(const char *name, const char *key, const char *value)
+{
+    int32_t replicas[] = {1, 2, 3};
+    struct create_topics_request_assignment assignment = {
+        .broker_ids = replicas, .n_broker_ids = n_brokers};
+    struct create_topics_request_config config = {wire_str_of(key),
+                                                  wire_str_of(value)};
+    struct create_topics_request_topic t = {.name = wire_str_of(name),
+                                            .num_partitions = -1,
+                                            .replication_factor = -1,
+                                            .assignments = &assignment,
+                                            .n_assignments = 1,
+                                            .configs = &config,
+                                            .n_configs = 1};
+    struct create_topics_request q = {
+        .topics = &t, .n_topics = 1, .timeout_ms = 9000};
+    struct create_topics_response a;
+    send_request(0, API_CREATE_TOPICS, 4, &q, &a);
+    ck_assert_int_eq(a.topics[0].error_code, KAFKA_NONE);
+}
+
+static void begin(int n, const char *setting)
+{
+    sim = sim_new(1);
+    arena_init(&arena, 0);
+    n_brokers = n;
+    for (int i = 0; i < n; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "b%d", i);
+        snprintf(properties[i], sizeof properties[i],
+                 "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
+                 "peer.listener=b%d:9093\nlog.dirs=/data\nshards=2\n"
+                 "seeds=b0:9093%s\noffsets.topic.num.partitions=3\n"
+                 "offsets.retention.check.interval.ms=1000\n"
+                 "topic.delete.grace.ms=86400000\nlog.roll.ms=1000\n"
+                 "log.cleaner.min.cleanable.ratio=0\n"
+                 "clock.jump.pause.ms=%d\n%s\n",
+                 i + 1, i, i, n > 1 ? ",b1:9093,b2:9093" : "", PAUSE_S * 1000,
+                 setting);
+        units[i] = (struct unit_broker){
+            .properties = properties[i], .n_shards = 2, .ends = true};
+        unit_broker_start(sim, name, &units[i]);
+    }
+    host = sim_node_add(sim, "host", 1);
+    sim_node_start(host, NULL, NULL);
+    sim_run_for(sim, 10 * SIM_S);
+    create("t", "cleanup.policy", "delete");
+}
+
+static void end(void)
+{
+    sim_free(sim);
+    arena_free(&arena);
+}
+
+static void set_clock(int at, int64_t offset_ms, uint64_t then_run_s)
+{
+    sim_node_set_wall_offset_ms(units[at].node, offset_ms);
+    sim_run_for(sim, then_run_s * SIM_S);
+}
+
+static void restart_with_clock(int64_t offset_ms)
+{
+    sim_node_crash(units[0].node, SIM_KILL);
+    sim_node_set_wall_offset_ms(units[0].node, offset_ms);
+    sim_node_restart(units[0].node);
+    sim_run_for(sim, 40 * SIM_S);
+}
+
+static struct metadata_response describe(const char *name)
+{
+    struct metadata_request_topic topic = {.name = wire_str_of(name)};
+    struct metadata_request q = {.topics = &topic, .n_topics = 1};
+    struct metadata_response a;
+    send_request(0, API_METADATA, 9, &q, &a);
+    return a;
+}
+
+static int leader(const char *name)
+{
+    return describe(name).topics[0].partitions[0].leader_id - 1;
+}
+
+/* Writes a record without a value. Returns its append time, or -1. */
+static int64_t produce(const char *name, const char *key, int64_t timestamp)
+{
+    struct batch_builder builder;
+    struct produce_request_partition p = {0};
+    size_t size;
+    batch_builder_init(&builder, CODEC_NONE);
+    batch_builder_add(&builder, timestamp, (const uint8_t *)key, 1, NULL, -1,
+                      NULL, 0);
+    ck_assert(batch_builder_finish(&builder, &p.records.p, &size) == ERR_OK);
+    p.records.n = (int32_t)size;
+    struct produce_request_topic t = {
+        .name = wire_str_of(name), .partition_data = &p, .n_partition_data = 1};
+    struct produce_request q = {.transactional_id = WIRE_NULL_STR,
+                                .acks = -1,
+                                .timeout_ms = 9000,
+                                .topic_data = &t,
+                                .n_topic_data = 1};
+    struct produce_response a;
+    send_request(leader(name), API_PRODUCE, 8, &q, &a);
+    batch_builder_free(&builder);
+    ck_assert_int_eq(a.responses[0].partition_responses[0].error_code, 0);
+    return a.responses[0].partition_responses[0].log_append_time_ms;
+}
+
+/* The offset of the first record that a consumer gets; -1: retention has
+ * deleted offset 0. */
+static int64_t first_record(const char *name)
+{
+    struct fetch_request_partition p = {.current_leader_epoch = -1,
+                                        .partition_max_bytes = 10000};
+    struct fetch_request_topic t = {
+        .topic = wire_str_of(name), .partitions = &p, .n_partitions = 1};
+    struct fetch_request q;
+    struct fetch_response a;
+    struct batch_header h;
+    fetch_request_init(&q);
+    q.topics = &t;
+    q.n_topics = 1;
+    send_request(leader(name), API_FETCH, 4, &q, &a);
+    const struct fetch_response_partition *got = a.responses[0].partitions;
+    if (got->error_code == KAFKA_OFFSET_OUT_OF_RANGE) {
+        return -1;
+    }
+    ck_assert_int_eq(got->error_code, KAFKA_NONE);
+    ck_assert(batch_header_read(got->records.p, (size_t)got->records.n, &h) ==
+              ERR_OK);
+    return h.base_offset.v +
+           (h.record_count == 0 ? h.last_offset_delta + 1 : 0);
+}
+
+static int coordinator(const char *group)
+{
+    struct find_coordinator_request q = {.key = wire_str_of(group)};
+    struct find_coordinator_response a;
+    for (int i = 0; i < 100; i++) {
+        send_request(0, API_FIND_COORDINATOR, 2, &q, &a);
+        if (a.error_code == KAFKA_NONE) {
+            return a.node_id - 1;
+        }
+        sim_run_for(sim, 100 * SIM_MS);
+    }
+    ck_abort_msg("no coordinator");
+}
+
+static void commit(const char *group)
+{
+    struct offset_commit_request_partition p = {.committed_offset = 1};
+    struct offset_commit_request_topic t = {
+        .name = WIRE_STR("t"), .partitions = &p, .n_partitions = 1};
+    struct offset_commit_request q;
+    struct offset_commit_response a;
+    offset_commit_request_init(&q);
+    q.group_id = wire_str_of(group);
+    q.topics = &t;
+    q.n_topics = 1;
+    send_request(coordinator(group), API_OFFSET_COMMIT, 5, &q, &a);
+    ck_assert_int_eq(a.topics[0].partitions[0].error_code, KAFKA_NONE);
+}
+
+static bool has_offset(const char *group)
+{
+    struct offset_fetch_request_topic t = {.name = WIRE_STR("t"),
+                                           .partition_indexes = &(int32_t){0},
+                                           .n_partition_indexes = 1};
+    struct offset_fetch_request q = {
+        .group_id = wire_str_of(group), .topics = &t, .n_topics = 1};
+    struct offset_fetch_response a;
+    send_request(coordinator(group), API_OFFSET_FETCH, 5, &q, &a);
+    ck_assert_int_eq(a.error_code, KAFKA_NONE);
+    return a.topics[0].partitions[0].committed_offset == 1;
+}
+
+/* Creates one of everything that expires, and groups on every broker. */
+static void fill(void)
+{
+    create("appended", "message.timestamp.type", "LogAppendTime");
+    create("untimed", "cleanup.policy", "delete");
+    create("keyed", "cleanup.policy", "compact");
+    create("deleted", "cleanup.policy", "delete");
+    produce("t", "a", true_ms());
+    int64_t before = true_ms(), stamped = produce("appended", "a", 1);
+    ck_assert(stamped >= before - 10 && stamped <= true_ms() + 10);
+    produce("untimed", "a", -1);
+    produce("keyed", "a", true_ms());
+    (void)coordinator("0");
+    sim_run_for(sim, 5 * SIM_S);
+    produce("keyed", "b", true_ms()); /* closes the tombstone's segment */
+    for (int i = 0; i < GROUPS; i++) {
+        commit((char[]){(char)('0' + i), 0});
+    }
+    struct delete_topics_request q = {.topic_names = &WIRE_STR("deleted"),
+                                      .n_topic_names = 1,
+                                      .timeout_ms = 9000};
+    struct delete_topics_response a;
+    send_request(0, API_DELETE_TOPICS, 4, &q, &a);
+    ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
+    sim_run_for(sim, 45 * SIM_S); /* flushes, and compacts once */
+}
+
+static void expect_kept(bool kept)
+{
+    const struct image_topic *const *deleted;
+    ck_assert_int_eq(first_record("t"), kept ? 0 : -1);
+    ck_assert_int_eq(first_record("appended"), kept ? 0 : -1);
+    ck_assert_int_eq(first_record("untimed"), kept ? 0 : -1);
+    ck_assert_int_eq(first_record("keyed"), kept ? 0 : 1);
+    for (int i = 0; i < GROUPS; i++) {
+        ck_assert(has_offset((char[]){(char)('0' + i), 0}) == kept);
+    }
+    ck_assert_int_eq(
+        image_deleted_topics(broker_shard(units[0].broker, 0)->image, &deleted),
+        kept);
+}
+
+/* Without demotion, the broker with the wrong clock makes the decisions. */
+START_TEST(test_clock__ahead_on_one_broker_expires_nothing)
+{
+    begin(3, NO_DEMOTION);
+    fill();
+    ck_assert(leader("t") == 0 && describe("t").controller_id == 1);
+    if (_i == 1) {
+        restart_with_clock(MONTH);
+    } else if (_i == 2) {
+        sim_node_crash(units[2].node, SIM_KILL);
+    }
+    set_clock(0, MONTH, 2 * (uint64_t)PAUSE_S);
+    ck_assert_int_eq(leader("t"), 0);
+    expect_kept(true);
+    end();
+}
+END_TEST
+
+START_TEST(test_clock__behind_on_one_broker_makes_nothing_look_old)
+{
+    begin(_i == 0 ? 3 : 1, NO_DEMOTION);
+    set_clock(0, -MONTH, 1);
+    fill();
+    set_clock(0, 0, 20);
+    expect_kept(true);
+    restart_with_clock(0); /* reads the time of the file without timestamps */
+    ck_assert_int_eq(leader("untimed"), 0);
+    expect_kept(true);
+    end();
+}
+END_TEST
+
+START_TEST(test_clock__a_jump_of_all_clocks_expires_after_the_pause)
+{
+    begin(_i == 0 ? 3 : 1, "");
+    fill();
+    if (_i == 2) {
+        restart_with_clock(MONTH);
+    }
+    for (int i = 0; i < n_brokers; i++) {
+        set_clock(i, MONTH, 0);
+    }
+    create("late", "cleanup.policy", "delete");
+    produce("late", "a", true_ms() + MONTH);
+    sim_run_for(sim, PAUSE_S / 2 * SIM_S);
+    expect_kept(true);
+    sim_run_for(sim, PAUSE_S * SIM_S);
+    expect_kept(false);
+    ck_assert_int_eq(first_record("late"), 0);
+    end();
+}
+END_TEST
+
+/* As after a resume from suspension, where the producer has jumped too. */
+START_TEST(test_clock__a_producer_is_accepted_right_after_a_jump)
+{
+    begin(3, "");
+    set_clock(0, MONTH, 0);
+    produce("t", "a", true_ms() + MONTH);
+    end();
+}
+END_TEST
+
+START_TEST(test_clock__leadership_leaves_a_wrong_clock_and_returns)
+{
+    begin(3, "");
+    set_clock(0, _i == 0 ? MONTH : -10000, 5);
+    for (int i = 0; i < 30; i++) {
+        ck_assert(leader("t") > 0 && describe("t").controller_id > 1);
+        sim_run_for(sim, SIM_S);
+    }
+    set_clock(0, 0, 25);
+    ck_assert_int_eq(leader("t"), 0);
+    end();
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("wrong_clock");
+    TCase *c = tcase_create("wrong_clock");
+    tcase_set_timeout(c, 300);
+    tcase_add_loop_test(c, test_clock__ahead_on_one_broker_expires_nothing, 0,
+                        3);
+    tcase_add_loop_test(
+        c, test_clock__behind_on_one_broker_makes_nothing_look_old, 0, 2);
+    tcase_add_loop_test(
+        c, test_clock__a_jump_of_all_clocks_expires_after_the_pause, 0, 3);
+    tcase_add_test(c, test_clock__a_producer_is_accepted_right_after_a_jump);
+    tcase_add_loop_test(
+        c, test_clock__leadership_leaves_a_wrong_clock_and_returns, 0, 2);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
