@@ -7,7 +7,8 @@ import tempfile
 from harness import ROOT, Failed, expect, tail
 
 # The commit of each release, and the feature level of a cluster that it creates.
-RELEASES = {"0.1": ("35df6507d777", 0), "0.2": ("5678aecd67c7", 11), "0.3": ("6236231f448b", 16)}
+RELEASES = {"0.1": ("35df6507d777", 0), "0.2": ("5678aecd67c7", 11), "0.3": ("6236231f448b", 16),
+            "0.4.0": ("86809c769f5d", 17)}
 LEVELS = dict(RELEASES.values())
 
 

@@ -122,6 +122,7 @@ PARTS = [
     upgrade(1, "0.1"),
     upgrade(2, "0.2"),
     upgrade(3, "0.3"),
+    upgrade(4, "0.4.0"),
     Part("console", TEST, CLUSTER, "the web console in headless Chromium",
          PYTEST + "/console -m 'not slow'", PYTEST + "/console"),
     suite("java", TEST, "Kafka's Java clients and tools"),
