@@ -98,6 +98,28 @@ def acl_operations(request: Json) -> Json:
     return {"get": operation("list_acls", "List the ACLs with their warnings", acls), "post": post}
 
 
+def risk_operation(name: str, summary: str, request: Json) -> Json:
+    kind = {"enum": ["records", "history", "jobs", "access"]}
+    risk = object_of({"kind": kind, "key": {"type": ["string", "null"]}, "message": STRING})
+    post = operation(name, summary, object_of({"risks": {"type": "array", "items": risk}}))
+    post["requestBody"] = {"required": True, **content(request)}
+    return {"post": post}
+
+
+def risk_facts() -> Json:
+    setting = object_of(
+        {"name": STRING, "source": integer(0, 127)}, {"value": {"type": ["string", "null"]}}
+    )
+    number = SCALARS["i64"]
+    job = object_of(
+        {"group": STRING, "topic": STRING, "start_offset": number, "waiting": number},
+        {"cut": number},
+    )
+    lists = {"settings": setting, "changes": setting, "jobs": job}
+    fields: Json = {name: {"type": "array", "items": item} for name, item in lists.items()}
+    return object_of({}, fields | {"any_topic": SCALARS["bool"]})
+
+
 def paths() -> Iterator[tuple[str, Json]]:
     settings = object_of({"cluster_name": STRING, "schema_registry": SCALARS["bool"]})
     yield "/v1/console", {"get": operation("settings", "Get the console's settings", settings)}
@@ -110,6 +132,9 @@ def paths() -> Iterator[tuple[str, Json]]:
     }
     allowed = object_of({"allowed": SCALARS["bool"]})
     yield "/v1/permission", {"get": operation("permission", summary, allowed, "query", **asked)}
+
+    summary = "Say what changed settings would delete; without changes, count the dropped jobs"
+    yield "/v1/risks", risk_operation("risks", summary, risk_facts())
 
     number, schema = integer(1, 2**31 - 1), object_of({"schema": STRING})
     summary = "Get a schema from the configured registry"
@@ -125,6 +150,8 @@ def paths() -> Iterator[tuple[str, Json]]:
         yield f"/v1/admin/{name}", {"post": post}
         if name == "create_acls":
             yield "/v1/acls", acl_operations(request)
+            summary = "Say what removing the one listed ACL would expose"
+            yield "/v1/risks/acl", risk_operation("acl_risks", summary, request)
 
 
 def openapi() -> Json:

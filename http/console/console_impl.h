@@ -3,6 +3,7 @@
 #define HTTP_CONSOLE_CONSOLE_IMPL_H
 
 #include "http/console/console.h"
+#include "metadata/security/acl.h"
 
 /* With its field names, JSON is about this much larger than the structs. */
 #define CONSOLE_JSON_EXPANSION 4
@@ -22,7 +23,13 @@ void console_post_admin(struct rest_call *call);
 void console_get_acls(struct rest_call *call);
 void console_post_acls(struct rest_call *call);
 
-/* permissions.c */
+/* risks.c */
+void console_post_risks(struct rest_call *call);
+void console_post_acl_risks(struct rest_call *call);
+
+/* permissions.c. Without a resource name, permission on any one resource of the
+ * type is enough. */
+bool console_is_allowed(const struct rest_call *call, struct acl_question q);
 void console_get_permission(struct rest_call *call);
 
 /* registry.c */

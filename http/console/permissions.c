@@ -7,9 +7,7 @@
 #include "net/api/authorizer.h"
 #include "net/front.h"
 
-/* Whether the user may perform the operation. Without a resource name,
- * permission on any one resource of the type is enough. */
-static bool is_allowed(const struct rest_call *call, struct acl_question q)
+bool console_is_allowed(const struct rest_call *call, struct acl_question q)
 {
     const struct authorizer *authorizer = front_authorizer(call->shard->broker);
     const struct acls *acls = image_acls(call->shard->image);
@@ -37,6 +35,6 @@ void console_get_permission(struct rest_call *call)
                              .resource = (enum acl_resource)resource,
                              .name = rest_query(call, "resource_name")};
     json_out_object(&call->out, NULL);
-    json_out_bool(&call->out, "allowed", is_allowed(call, q));
+    json_out_bool(&call->out, "allowed", console_is_allowed(call, q));
     rest_respond_ok(call);
 }

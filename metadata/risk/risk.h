@@ -44,6 +44,8 @@ enum risk_source {
     RISK_FILE,
     RISK_SOURCES
 };
+/* Converts Kafka's config_source. A built-in default gives RISK_SOURCES. */
+enum risk_source risk_source_of(int config_source);
 #define RISK_KEYS 10
 
 /* The settings that can delete the data of a topic or group. Starts zeroed. */

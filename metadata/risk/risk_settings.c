@@ -254,6 +254,23 @@ int risk_key_index(const char *name)
     return -1;
 }
 
+enum risk_source risk_source_of(int config_source)
+{
+    switch (config_source) {
+        case 1:
+        case 8:
+            return RISK_OWN;
+        case 2:
+            return RISK_BROKER;
+        case 3:
+            return RISK_CLUSTER;
+        case 4:
+            return RISK_FILE;
+        default:
+            return RISK_SOURCES;
+    }
+}
+
 void risk_settings_set(struct risk_settings *s, enum risk_source source,
                        const char *name, const char *value, struct arena *arena)
 {

@@ -32,6 +32,7 @@ static const round_stage sync_stages[] = {
     stage_record_states,
     stage_limit_partitions,
     stage_read_configs,
+    stage_report_defaults,
     stage_create_topics,
     stage_add_partitions,
     stage_write_configs,

@@ -2,6 +2,7 @@
  * so the same filters apply to both. */
 #include "base/mem.h"
 #include "metadata/image/config_effective.h"
+#include "metadata/risk/risk.h"
 #include "metadata/tier/tier_settings.h"
 #include "net/api/api.h"
 #include "net/links/sync_impl.h"
@@ -60,6 +61,21 @@ static void add_change(struct comparison *c, const char *name,
     }
 }
 
+/* The first value that a round sees counts. */
+static void remember_default(struct survey *s, const struct config_key *key,
+                             const char *value)
+{
+    struct source_default **at = &s->defaults;
+    while (*at != NULL && (*at)->key != key) {
+        at = &(*at)->next;
+    }
+    if (*at == NULL) {
+        const struct source_default found = {
+            key, arena_strdup(&s->round.arena, value), NULL};
+        *at = arena_copy(&s->round.arena, &found, sizeof found);
+    }
+}
+
 static void compare_one(struct comparison *c,
                         const struct describe_configs_response_config *source)
 {
@@ -77,6 +93,9 @@ static void compare_one(struct comparison *c,
         add_change(
             c, name,
             plan_config(name, spelled, overrides, local_default(c->s, key)));
+        if (!overrides && key->synonym != NULL) {
+            remember_default(c->s, key, spelled);
+        }
         mem_free(spelled);
     } else if (overrides &&
                survey_selects(c->s, &c->s->config_filter, source->name)) {
@@ -260,6 +279,44 @@ bool stage_read_configs(struct round *round)
     }
     request_source_configs(call, API_RESOURCE_TOPIC, names);
     return true;
+}
+
+static void report_default(struct survey *s, const struct source_default *d)
+{
+    const char *name = d->key->name, *local = local_default(s, d->key);
+    struct risks risks = {.arena = &s->round.arena};
+    struct risk_settings before = {.any_topic = true}, after = before;
+    if (local == NULL || plan_config(name, d->value, false, local) == NULL ||
+        !survey_selects(s, &s->config_filter, wire_str_of(name))) {
+        return;
+    }
+    risk_settings_set(&before, RISK_CLUSTER, name, d->value, risks.arena);
+    risk_settings_set(&after, RISK_CLUSTER, name, local, risks.arena);
+    risk_of_settings(&risks, &before, &after);
+    survey_notice(
+        s, false, "defaults", wire_str_of(name),
+        "The default is %s on the source, and %s here. To align them, "
+        "run `flotilla config set %s=%s`. Until then, mirrors have an "
+        "override, which tools such as Terraform remove.%s%s",
+        d->value, local, d->key->synonym, d->value,
+        risks.first != NULL ? " " : "",
+        risks.first != NULL ? risks.first->message : "");
+}
+
+/* A round may read the settings of only some topics, so it keeps the defaults
+ * that earlier rounds have seen. */
+bool stage_report_defaults(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    const struct survey *last = s->task->report;
+    for (const struct source_default *d = last != NULL ? last->defaults : NULL;
+         d != NULL; d = d->next) {
+        remember_default(s, d->key, d->value);
+    }
+    for (const struct source_default *d = s->defaults; d != NULL; d = d->next) {
+        report_default(s, d);
+    }
+    return false;
 }
 
 static void on_written(struct round_call *call)

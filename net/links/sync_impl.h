@@ -55,6 +55,13 @@ struct sync_notice {
     const char *resource, *message;
 };
 
+/* A default of the source's brokers that mirrors get as an override. */
+struct source_default {
+    const struct config_key *key;
+    const char *value;
+    struct source_default *next;
+};
+
 struct name_filter {
     struct topic_pattern *include, *exclude; /* NULL matches nothing */
 };
@@ -75,6 +82,7 @@ struct survey {
     struct name_filter topic_filter, group_filter, config_filter;
     const struct metadata_response *metadata;
     int metadata_version;
+    struct source_default *defaults; /* at most one for each topic key */
 
     struct sync_group *groups;
     int n_groups, n_synced_groups;
@@ -237,6 +245,7 @@ bool stage_add_partitions(struct round *round);
 
 /* ---- sync_configs.c ---- */
 bool stage_read_configs(struct round *round);
+bool stage_report_defaults(struct round *round);
 bool stage_write_configs(struct round *round);
 /* request_source_configs sends DescribeConfigs for the call's items.
  * find_config_result returns one item's result, or NULL. */

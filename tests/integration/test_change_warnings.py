@@ -5,7 +5,7 @@ import time
 
 from command_line import tool
 from harness import comes_to
-from members import TOLERATE_STALLS
+from members import TOLERATE_STALLS, Members
 
 DAY_MS = 86_400_000
 AUTHORIZER = [
@@ -77,7 +77,9 @@ def test_removing_an_override_considers_the_default_of_every_broker(start_cluste
 
 def test_disabling_tiered_storage_needs_confirmation(start_cluster, tmp_path):
     cluster = start_cluster(1, f"tier.url=file://{tmp_path}")
-    cluster.call("topic create t -c remote.storage.enable=true -c remote.log.delete.on.disable=true")
+    cluster.call(
+        "topic create t -c remote.storage.enable=true -c remote.log.delete.on.disable=true"
+    )
     text = "topics: [{name: t, config: {remote.log.delete.on.disable: true, %s}}]"
     assert kinds(rejected_risks(cluster, text % "remote.storage.enable: false")) == ["history"]
     assert kinds(rejected_risks(cluster, text % "", "--prune settings --all")) == ["history"]
@@ -94,9 +96,10 @@ def test_pruning_acls_that_grants_access_needs_confirmation(start_cluster):
     cluster.call(f"apply -f - {prune}", stdin=f"acls: [{ann}, {deny}]".encode())
     [risk] = rejected_risks(cluster, f"acls: [{ann}]", prune)
     assert "Deny" in risk["message"]
-    cluster.call("acl remove eve read topic:pay")
+    assert "Removing a Deny" in warnings(cluster, "acl remove eve read topic:pay")
     [risk] = rejected_risks(cluster, "acls: []", prune)
     assert "every user" in risk["message"]
+    assert risks(cluster, "acl remove ann read topic:pay") == [("access", "")]
 
 
 def test_settings_that_drop_pending_jobs_say_so(start_cluster):
@@ -112,3 +115,38 @@ def test_settings_that_drop_pending_jobs_say_so(start_cluster):
     assert warnings(cluster, "config set --group idle share.delivery.count.limit=2") == ""
     text = "topics: [{name: jobs, config: {retention.ms: 1000}}]"
     assert kinds(rejected_risks(cluster, text)) == ["records", "jobs"]
+
+
+def test_deletions_that_drop_pending_jobs_say_so(start_cluster):
+    cluster = start_cluster(1)
+    schedule_jobs(cluster, 5)
+    for line, count, name in [
+        ("topic trim jobs --before 2", 2, "jobs"),
+        ("topic trim jobs --before end", 5, "jobs"),
+        ("group reset-offsets w --to 3", 3, "w"),
+        ("group delete-offsets w -t jobs", 5, "w"),
+        ("group delete w", 5, "w"),
+        ("topic delete jobs", 5, "jobs"),
+    ]:
+        assert f"up to {count} pending jobs" in warnings(cluster, f"{line} --dry-run")
+        assert risks(cluster, f"{line} --dry-run") == [("jobs", name)]
+    assert warnings(cluster, "topic trim jobs --before 0 --dry-run") == ""
+    assert tool(cluster, "topic trim jobs --before 2").returncode == 4
+    assert "up to 2 pending jobs" in warnings(cluster, "topic trim jobs --before 2 --yes")
+
+
+def test_a_link_reports_differing_defaults_until_they_are_aligned(start_cluster, build, port):
+    cluster = start_cluster(1)
+    align = f"config set log.retention.ms={30 * DAY_MS}"
+    with Members(build, 1, port + 20) as source:
+        source.call(align)
+        source.call("topic create orders -p 1")
+        create = (
+            f"link create old --from {source.bootstrap} --topics orders -c sync.interval.ms=500"
+        )
+        for line in create, "link status old", "link promote old --dry-run -o json":
+            text = warnings(cluster, line)
+            assert f"`flotilla {align}`" in text
+            assert "Records older than 7 days will be deleted" in text
+        cluster.call(align)
+        comes_to(lambda: warnings(cluster, "link status old"), lambda text: text == "")

@@ -494,19 +494,6 @@ rd_kafka_topic_t *client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
     return topic;
 }
 
-int client_delete(struct cli *cli, const char *kind, client_deleting dry,
-                  client_deleting really)
-{
-    int status = EXIT_FAILED;
-    if (client_meet(cli, &status)) {
-        json_t *rows = json_array();
-        status = (cli_has(cli, "dry-run") ? dry : really)(cli, rows);
-        output_deletions(cli, rows, kind);
-        json_decref(rows);
-    }
-    return status;
-}
-
 const struct rd_kafka_metadata_topic *client_find_topic(
     const struct rd_kafka_metadata *metadata, const char *name)
 {

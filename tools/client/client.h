@@ -62,11 +62,6 @@ bool client_reach(const struct cli *cli, rd_kafka_t *rk, int *status);
  * and says that. The caller destroys it; NULL: as false above. */
 rd_kafka_topic_t *client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
                                      const char *name, int *status);
-/* Deletes what the arguments name, or with --dry-run says what would be: gives
- * the exit status. Either adds its rows by output_deleted; `kind` as there. */
-typedef int (*client_deleting)(const struct cli *cli, json_t *rows);
-int client_delete(struct cli *cli, const char *kind, client_deleting dry,
-                  client_deleting really);
 /* NULL: there is no such topic (nothing printed). */
 const struct rd_kafka_metadata_topic *client_find_topic(
     const struct rd_kafka_metadata *metadata, const char *name);

@@ -159,6 +159,19 @@ void pending_jobs_query(const struct cli *cli, const json_t *groups,
     buffer_free(&c.found);
 }
 
+void pending_jobs_cut(struct pending_jobs *jobs,
+                      const rd_kafka_topic_partition_list_t *list)
+{
+    for (size_t i = 0; i < jobs->n; i++) {
+        struct risk_jobs *j = &jobs->list[i];
+        const rd_kafka_topic_partition_t *p =
+            rd_kafka_topic_partition_list_find(list, j->topic, j->partition);
+        j->cut = p == NULL                              ? 0
+                 : p->err != RD_KAFKA_RESP_ERR_NO_ERROR ? INT64_MAX
+                                                        : p->offset;
+    }
+}
+
 void pending_jobs_free(struct pending_jobs *jobs)
 {
     arena_free(&jobs->arena);

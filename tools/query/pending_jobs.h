@@ -5,6 +5,7 @@
 #define TOOLS_QUERY_PENDING_JOBS_H
 
 #include <jansson.h>
+#include <librdkafka/rdkafka.h>
 
 #include "metadata/risk/risk.h"
 #include "tools/cli/cli.h"
@@ -20,6 +21,10 @@ struct pending_jobs {
  * selects all that the user may describe. */
 void pending_jobs_query(const struct cli *cli, const json_t *groups,
                         const json_t *topics, struct pending_jobs *out);
+/* Limits the change to the offsets below those in the list. It affects no other
+ * partition, and all offsets of a partition that has an error. */
+void pending_jobs_cut(struct pending_jobs *jobs,
+                      const rd_kafka_topic_partition_list_t *list);
 void pending_jobs_free(struct pending_jobs *jobs);
 /* Calls risk_of_jobs for one group, topic or partition. NULL and -1 select all.
  */

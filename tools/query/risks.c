@@ -3,13 +3,14 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "base/buffer.h"
+#include "net/api/security/acl_wire.h"
 #include "tools/cli/row.h"
 #include "tools/client/address.h"
 #include "tools/client/metadata.h"
 #include "tools/query/configs.h"
-#include "tools/query/pending_jobs.h"
 
 #define DESCRIBE_BATCH 500
 #define BROKER_MS 2000  /* for a broker whose defaults are rarely special */
@@ -87,24 +88,6 @@ void risks_attach(json_t *result, json_t *rows)
 }
 
 /* ---- reading settings ---------------------------------------------------- */
-/* Kafka's config_source; RISK_SOURCES for a built-in default. */
-static enum risk_source source_of(int8_t source)
-{
-    switch (source) {
-        case 1:
-        case 8:
-            return RISK_OWN;
-        case 2:
-            return RISK_BROKER;
-        case 3:
-            return RISK_CLUSTER;
-        case 4:
-            return RISK_FILE;
-        default:
-            return RISK_SOURCES;
-    }
-}
-
 /* Kafka reports a retention time in the unit in which it was set. */
 static const char *synonym_value(
     const struct describe_configs_response_synonym *s, struct arena *arena)
@@ -129,7 +112,7 @@ static struct risk_settings settings_of(
         const char *name = client_text(arena, c->name);
         /* Of two synonyms from one source, the first counts. */
         for (int k = c->n_synonyms - 1; k >= 0; k--) {
-            enum risk_source source = source_of(c->synonyms[k].source);
+            enum risk_source source = risk_source_of(c->synonyms[k].source);
             if (source != RISK_SOURCES && c->synonyms[k].value.n >= 0) {
                 risk_settings_set(&s, source, name,
                                   synonym_value(&c->synonyms[k], arena), arena);
@@ -414,6 +397,65 @@ json_t *risks_of_configs(
     return a.rows;
 }
 
+/* ---- commands that drop jobs --------------------------------------------- */
+int risks_count_jobs(const struct cli *cli, bool of_groups,
+                     struct pending_jobs *out)
+{
+    int status = EXIT_DONE;
+    *out = (struct pending_jobs){0};
+    if ((cli_has(cli, "yes") || cli_has(cli, "dry-run") ||
+         isatty(STDIN_FILENO)) &&
+        client_meet(cli, &status)) {
+        json_t *names = json_object();
+        for (int i = 0; i < cli_n_arguments(cli); i++) {
+            json_object_set_new_nocheck(names, cli_argument(cli, i),
+                                        json_true());
+        }
+        pending_jobs_query(cli, of_groups ? names : NULL,
+                           of_groups ? NULL : names, out);
+        json_decref(names);
+    }
+    return status;
+}
+
+json_t *risks_of_jobs(const struct pending_jobs *jobs, const char *group,
+                      const char *topic, int32_t partition)
+{
+    struct arena arena = {0};
+    struct risks risks = {.arena = &arena};
+    json_t *rows = json_array();
+    pending_jobs_assess(jobs, group, topic, partition, &risks);
+    risks_append(rows, group != NULL ? "group" : "topic",
+                 group != NULL ? group : topic, &risks);
+    arena_free(&arena);
+    return rows;
+}
+
+void risks_warn_of_jobs(const struct cli *cli, const struct pending_jobs *jobs)
+{
+    json_t *rows = risks_of_jobs(jobs, NULL, NULL, -1);
+    risks_warn(cli, rows);
+    json_decref(rows);
+}
+
+int risks_report_deletions(const struct cli *cli,
+                           const struct pending_jobs *jobs, const char *kind,
+                           int (*run)(const struct cli *cli, json_t *rows))
+{
+    bool groups = strcmp(kind, "group") == 0;
+    json_t *rows = json_array();
+    int status = run(cli, rows);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        const char *name = row_text(row, kind);
+        risks_attach(row, risks_of_jobs(jobs, groups ? name : NULL,
+                                        groups ? NULL : name, -1));
+    }
+    output_deletions(cli, rows, kind);
+    json_decref(rows);
+    return status;
+}
+
 /* ---- access -------------------------------------------------------------- */
 bool risks_open_without_acls(const struct cli *cli)
 {
@@ -446,4 +488,36 @@ bool risks_open_without_acls(const struct cli *cli)
     bool open = !wire_str_is(value, "false");
     arena_free(&arena);
     return open;
+}
+
+static void add_acl(void *acls, const struct acl *acl)
+{
+    acls_add(acls, acl);
+}
+
+json_t *risks_of_removed_acl(const struct cli *cli, const struct acl *acl)
+{
+    const struct client_request call = {
+        .cli = cli, .api = API_DESCRIBE_ACLS, .version = 2};
+    const struct describe_acls_request in = acl_describe_request(NULL);
+    struct describe_acls_response out;
+    struct arena arena = {0};
+    struct acls remaining = {0};
+    struct risks risks = {.arena = &arena};
+    json_t *rows = json_array();
+    /* A user who has just lost the permission to list ACLs is not warned of the
+     * last one. */
+    bool listed = client_request(&call, &in, &arena, &out) &&
+                  out.error_code == KAFKA_NONE;
+    if (listed) {
+        acl_each_described(&out, &arena, add_acl, &remaining);
+        acls_remove(&remaining, acl);
+    }
+    risk_of_acl_removal(
+        &risks, acl,
+        listed && risks_open_without_acls(cli) ? &remaining : NULL);
+    risks_append(rows, "acl", "", &risks);
+    acls_clear(&remaining);
+    arena_free(&arena);
+    return rows;
 }

@@ -12,12 +12,14 @@ import {
   setConfig,
   sourceName,
 } from "../model/configs";
+import { useSettingRisks } from "../model/risks";
 import { ChangeButton } from "../ui/ChangeButton";
 import { Checkbox, Input } from "../ui/controls";
 import { FormDialog } from "../ui/Dialog";
 import { Card, Facts } from "../ui/layout";
-import { Badge, Loaded, Notice } from "../ui/status";
+import { Badge, Loaded } from "../ui/status";
 import { actions, type Column, FilteredTable } from "../ui/Table";
+import { Risks } from "./Risks";
 
 function inUnits(name: string, value: string): string | undefined {
   const format = name.endsWith(".ms") ? duration : name.endsWith(".bytes") ? bytes : undefined;
@@ -37,41 +39,26 @@ function Value({ config, value }: { config: Config; value?: string | null }) {
   );
 }
 
-/** The records that a change deletes, if any. */
-function lossFrom(
-  { name, value: before }: Config,
-  after: string | null | undefined,
-): string | undefined {
-  const key = name.replace(/^log\./, "");
-  // The broker reports no default that comes from log.retention.hours.
-  if (key === "retention.ms" && after === undefined)
-    return "Records older than the default retention";
-  if (!after || after === before) return undefined;
-  const lowered =
-    Number(after) >= 0 && (!before || Number(before) < 0 || Number(after) < Number(before));
-  const gains = (policy: string) => after.includes(policy) && !before?.includes(policy);
-  if (key === "retention.ms" && lowered) return `Records older than ${duration(Number(after))}`;
-  if (key === "retention.bytes" && lowered)
-    return `The oldest records beyond ${bytes(Number(after))} in each partition`;
-  if (key === "cleanup.policy" && gains("compact")) return "All records but the latest of each key";
-  if (key === "cleanup.policy" && gains("delete")) return "Records beyond the retention limits";
-  return undefined;
+interface EditProps {
+  resource: Resource;
+  config: Config;
+  all: Config[];
 }
 
-function EditSetting({ resource, config }: { resource: Resource; config: Config }) {
+function EditSetting({ resource, config, all }: EditProps) {
   const [value, setValue] = useState(config.value ?? "");
   const [inherit, setInherit] = useState(false);
   const inherited = config.synonyms.find(({ source }) => source !== config.config_source);
   const next = inherit ? inherited?.value : value;
-  const loss = lossFrom(config, next);
+  const risks = useSettingRisks(resource, all, config.name, inherit ? null : value);
   const run = () =>
     setConfig(resource, config.name, inherit ? null : value).then(() => `Changed ${config.name}.`);
   return (
     <FormDialog
       title={config.name}
       action="Save"
-      destructive={!!loss}
-      disabled={!inherit && value === (config.value ?? "")}
+      destructive={!!risks.data?.length}
+      disabled={(!inherit && value === (config.value ?? "")) || !(risks.data || risks.error)}
       run={run}
     >
       <p class="muted">{config.documentation}</p>
@@ -93,7 +80,7 @@ function EditSetting({ resource, config }: { resource: Resource; config: Config 
             next === undefined ? "the default" : <Value config={config} value={next} />,
         }}
       />
-      {loss && <Notice tone="warn">{loss} will be deleted permanently.</Notice>}
+      <Risks query={risks} />
     </FormDialog>
   );
 }
@@ -107,6 +94,7 @@ const relevance = (c: Config) =>
       : 100;
 
 export function Settings(resource: Resource) {
+  const query = useQuery(["configs", resource.type, resource.name], () => loadConfigs(resource));
   const columns: Column<Config>[] = [
     {
       title: "Key",
@@ -141,7 +129,7 @@ export function Settings(resource: Resource) {
           <ChangeButton
             label={`Edit ${c.name}`}
             needs={[needToAlter(resource)]}
-            dialog={<EditSetting resource={resource} config={c} />}
+            dialog={<EditSetting resource={resource} config={c} all={query.data ?? []} />}
           >
             Edit
           </ChangeButton>
@@ -150,9 +138,7 @@ export function Settings(resource: Resource) {
   ];
   return (
     <Card>
-      <Loaded
-        query={useQuery(["configs", resource.type, resource.name], () => loadConfigs(resource))}
-      >
+      <Loaded query={query}>
         {(configs) => (
           <FilteredTable
             noun="settings"

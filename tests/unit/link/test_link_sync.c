@@ -91,6 +91,24 @@ START_TEST(test_partitions_beyond_the_limit__are_reported_and_hold_a_promotion)
 END_TEST
 
 /* KAFKA-13255 */
+START_TEST(test_differing_defaults__give_a_notice_unless_excluded)
+{
+    begin_with("log.retention.hours=720\nlog.segment.bytes=5000000\n", "");
+    link_up(FROM_A);
+    ck_assert(
+        site_has_notice(&b, "defaults:retention.ms",
+                        "`flotilla config set log.retention.ms=2592000000`"));
+    ck_assert(site_has_notice(&b, "defaults:retention.ms",
+                              "(retention.ms: 2592000000 -> 604800000)."));
+    ck_assert_int_eq(site_status(&b)->n_notices, 1);
+    site_configure(&a, "t", "retention.ms", "77777777");
+    several_rounds();
+    ck_assert_int_eq(site_status(&b)->n_notices, 1);
+    site_link(&b, LINK_UPDATE, "configs.exclude=retention.ms");
+    EVENTUALLY(site_status(&b)->n_notices == 0);
+}
+END_TEST
+
 START_TEST(test_settings__follow_and_filters_hold_at_creation)
 {
     begin_with("log.retention.ms=-1\nlog.segment.bytes=5000000\n", "");
@@ -770,6 +788,7 @@ int main(void)
     tcase_add_test(
         tc,
         test_partitions_beyond_the_limit__are_reported_and_hold_a_promotion);
+    tcase_add_test(tc, test_differing_defaults__give_a_notice_unless_excluded);
     tcase_add_test(tc, test_settings__follow_and_filters_hold_at_creation);
     tcase_add_test(tc,
                    test_deleted_and_recreated_source__shows_and_can_be_rebuilt);

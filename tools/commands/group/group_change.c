@@ -8,6 +8,7 @@
 #include "tools/commands/group/group_call.h"
 #include "tools/cli/output.h"
 #include "tools/client/quorum_check.h"
+#include "tools/query/risks.h"
 #include "tools/query/where.h"
 #include "tools/commands/group/group_dry_run.h"
 #include "tools/commands/group/membership.h"
@@ -96,11 +97,21 @@ int group_delete_run(struct cli *cli)
 {
     cli_output(cli);
     cli_distinct(cli);
-    if (!cli_confirmed(cli, "Delete %d group(s) and their committed offsets?",
-                       cli_n_arguments(cli))) {
-        return EXIT_REFUSED;
+    struct pending_jobs jobs;
+    int status = risks_count_jobs(cli, true, &jobs);
+    if (status != EXIT_DONE) {
+        return status;
     }
-    return client_delete(cli, "group", dry_delete_groups, delete_groups);
+    risks_warn_of_jobs(cli, &jobs);
+    status = EXIT_REFUSED;
+    if (cli_confirmed(cli, "Delete %d group(s) and their committed offsets?",
+                      cli_n_arguments(cli))) {
+        status = risks_report_deletions(
+            cli, &jobs, "group",
+            cli_has(cli, "dry-run") ? dry_delete_groups : delete_groups);
+    }
+    pending_jobs_free(&jobs);
+    return status;
 }
 
 /* ---- delete-offsets ------------------------------------------------------ */
@@ -166,6 +177,7 @@ static rd_kafka_topic_partition_list_t *committed_there(const struct cli *cli,
 
 /* What became of each in the list. */
 static int print_offsets_deleted(const struct cli *cli,
+                                 const struct pending_jobs *jobs,
                                  const rd_kafka_topic_partition_list_t *list)
 {
     static const struct output_column columns[] = {
@@ -188,18 +200,21 @@ static int print_offsets_deleted(const struct cli *cli,
             failed++;
             continue;
         }
-        json_array_append_new(
-            rows,
+        json_t *row =
             json_pack("{s:s, s:i, s:I, s:b}", "topic", p->topic, "partition",
                       (int)p->partition, "committed", (json_int_t)p->offset,
-                      "deleted", !cli_has(cli, "dry-run")));
+                      "deleted", !cli_has(cli, "dry-run"));
+        risks_attach(row, risks_of_jobs(jobs, cli_argument(cli, 0), p->topic,
+                                        p->partition));
+        json_array_append_new(rows, row);
     }
     output_rows_or(cli, rows, columns, "");
     json_decref(rows);
     return failed > 0 && failed < list->cnt ? EXIT_PARTLY : status;
 }
 
-static int delete_offsets(const struct cli *cli)
+static int delete_offsets(const struct cli *cli,
+                          const struct pending_jobs *jobs)
 {
     bool share;
     int status = membership_is_share(cli, cli_argument(cli, 0), &share);
@@ -226,30 +241,46 @@ static int delete_offsets(const struct cli *cli)
         status = group_delete_offsets(cli, cli_argument(cli, 0), list);
     }
     if (status == EXIT_DONE) {
-        status = print_offsets_deleted(cli, list);
+        status = print_offsets_deleted(cli, jobs, list);
     }
     rd_kafka_topic_partition_list_destroy(list);
     return status;
 }
 
+static void spare_other_topics(const struct cli *cli, struct pending_jobs *jobs)
+{
+    for (size_t i = 0; i < jobs->n; i++) {
+        const char *topic;
+        bool named = false;
+        for (int k = 0; (topic = cli_value_at(cli, "topic", k)) != NULL; k++) {
+            named |= strcmp(topic, jobs->list[i].topic) == 0;
+        }
+        jobs->list[i].cut = named ? INT64_MAX : 0;
+    }
+}
+
 int group_delete_offsets_run(struct cli *cli)
 {
-    int status = EXIT_FAILED;
     if (!cli_has(cli, "topic")) {
         cli_usage(cli,
                   "--topic is required. To delete all offsets of the group, "
                   "use `flotilla group delete`.");
     }
     cli_output(cli);
-    if (!cli_confirmed(cli,
-                       "Delete the selected committed offsets of group %s?",
-                       cli_argument(cli, 0))) {
-        return EXIT_REFUSED;
+    struct pending_jobs jobs;
+    int status = risks_count_jobs(cli, true, &jobs);
+    if (status != EXIT_DONE) {
+        return status;
     }
-    if (client_meet(cli, &status)) {
+    spare_other_topics(cli, &jobs);
+    risks_warn_of_jobs(cli, &jobs);
+    status = EXIT_REFUSED;
+    if (cli_confirmed(cli, "Delete the selected committed offsets of group %s?",
+                      cli_argument(cli, 0))) {
         quorum_shorten_wait(cli);
-        status = delete_offsets(cli);
+        status = delete_offsets(cli, &jobs);
     }
+    pending_jobs_free(&jobs);
     return status;
 }
 
@@ -332,7 +363,7 @@ static int shift(const struct cli *cli,
     return status;
 }
 
-static int print_reset(const struct cli *cli,
+static int print_reset(const struct cli *cli, const struct pending_jobs *jobs,
                        const rd_kafka_topic_partition_list_t *before,
                        const rd_kafka_topic_partition_list_t *after)
 {
@@ -356,11 +387,13 @@ static int print_reset(const struct cli *cli,
             failed++;
             continue;
         }
-        json_array_append_new(
-            rows, json_pack("{s:s, s:i, s:o, s:I}", "topic", p->topic,
-                            "partition", (int)p->partition, "before",
-                            was < 0 ? json_null() : json_integer(was), "after",
-                            (json_int_t)p->offset));
+        json_t *row = json_pack("{s:s, s:i, s:o, s:I}", "topic", p->topic,
+                                "partition", (int)p->partition, "before",
+                                was < 0 ? json_null() : json_integer(was),
+                                "after", (json_int_t)p->offset);
+        risks_attach(row, risks_of_jobs(jobs, cli_argument(cli, 0), p->topic,
+                                        p->partition));
+        json_array_append_new(rows, row);
     }
     output_rows_or(cli, rows, columns, "");
     json_decref(rows);
@@ -368,22 +401,23 @@ static int print_reset(const struct cli *cli,
 }
 
 /* Where it would go is shown also while members are in the way. */
-static int dry_reset(const struct cli *cli,
+static int dry_reset(const struct cli *cli, const struct pending_jobs *jobs,
                      const rd_kafka_topic_partition_list_t *before,
                      rd_kafka_topic_partition_list_t *list)
 {
     int refused = group_dry_run_offsets(cli, cli_argument(cli, 0), true, list);
-    int status = print_reset(cli, before, list);
+    int status = print_reset(cli, jobs, before, list);
     return refused != EXIT_DONE ? refused : status;
 }
 
 static int alter_offsets(const struct cli *cli, bool share,
+                         const struct pending_jobs *jobs,
                          const rd_kafka_topic_partition_list_t *before,
                          rd_kafka_topic_partition_list_t *list)
 {
     int status = (share ? share_offsets_alter : group_commit)(
         cli, cli_argument(cli, 0), list);
-    return status == EXIT_DONE ? print_reset(cli, before, list) : status;
+    return status == EXIT_DONE ? print_reset(cli, jobs, before, list) : status;
 }
 
 static int reset(const struct cli *cli)
@@ -413,11 +447,18 @@ static int reset(const struct cli *cli)
             cli_has(cli, "shift-by")
                 ? shift(cli, before, list)
                 : where_resolve(cli, NULL, where_option(cli, "to", ""), list);
-        if (status == EXIT_DONE) {
-            status = cli_has(cli, "dry-run")
-                         ? dry_reset(cli, before, list)
-                         : alter_offsets(cli, share, before, list);
+        struct pending_jobs jobs = {0};
+        if (status == EXIT_DONE && share) {
+            status = risks_count_jobs(cli, true, &jobs);
         }
+        if (status == EXIT_DONE) {
+            pending_jobs_cut(&jobs, list);
+            risks_warn_of_jobs(cli, &jobs);
+            status = cli_has(cli, "dry-run")
+                         ? dry_reset(cli, &jobs, before, list)
+                         : alter_offsets(cli, share, &jobs, before, list);
+        }
+        pending_jobs_free(&jobs);
     }
     rd_kafka_topic_partition_list_destroy(before);
     if (list != NULL) {

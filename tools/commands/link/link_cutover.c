@@ -332,6 +332,7 @@ static int cut_over(const struct cli *cli, enum link_action action,
         print_plan(cli, action, link);
         fflush(stdout);
     }
+    link_report_defaults(cli, link, NULL);
     if (action == LINK_PROMOTE && uncompared_differ(cli, link, false, seen)) {
         return cli_fail(
             cli, EXIT_FAILED,
@@ -352,6 +353,7 @@ static int cut_over(const struct cli *cli, enum link_action action,
     bool waits = !dry_run && !cli_has(cli, "no-wait");
     json_t *after = NULL;
     status = waits ? follow(cli, &after) : EXIT_DONE;
+    link_report_defaults(cli, after, link);
     if (status == EXIT_DONE || cli_output(cli) == OUTPUT_JSON) {
         print_result(cli, action, link, waits && status == EXIT_DONE);
     }

@@ -129,6 +129,16 @@ static void add_topic_notices(json_t *notices, const json_t *topic)
     }
 }
 
+/* The key of a notice about differing defaults, or NULL for other notices. */
+static const char *default_key(const json_t *notice)
+{
+    static const char prefix[] = "defaults:";
+    const char *resource = row_text(notice, "resource");
+    return strncmp(resource, prefix, strlen(prefix)) == 0
+               ? resource + strlen(prefix)
+               : NULL;
+}
+
 void link_report_notices(const json_t *link)
 {
     size_t i;
@@ -141,8 +151,10 @@ void link_report_notices(const json_t *link)
     json_t *of_sync = json_object();
     json_array_foreach(json_object_get(link, "notices"), i, row)
     {
-        add_notice(of_sync, row_text(row, "message"),
-                   json_string(row_text(row, "resource")));
+        if (default_key(row) == NULL) {
+            add_notice(of_sync, row_text(row, "message"),
+                       json_string(row_text(row, "resource")));
+        }
     }
     /* Faults appear in both sets of notices, and are printed only once. */
     json_object_update_missing_new(notices, of_sync);
@@ -160,4 +172,32 @@ void link_report_notices(const json_t *link)
         putchar('\n');
     }
     json_decref(notices);
+}
+
+static bool has_notice(const json_t *link, const json_t *notice)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(json_object_get(link, "notices"), i, row)
+    {
+        if (json_equal(row, notice)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void link_report_defaults(const struct cli *cli, const json_t *link,
+                          const json_t *shown)
+{
+    size_t i;
+    json_t *row;
+    fflush(stdout);
+    json_array_foreach(json_object_get(link, "notices"), i, row)
+    {
+        if (default_key(row) != NULL && !has_notice(shown, row)) {
+            cli_fail(cli, EXIT_DONE, "Warning: %s: %s", default_key(row),
+                     row_text(row, "message"));
+        }
+    }
 }

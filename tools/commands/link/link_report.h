@@ -12,6 +12,10 @@ void link_report_table(const struct cli *cli, json_t *rows,
 void link_report_heading(const json_t *link);
 /* Prints a row for each partition of the link. */
 void link_report_partitions(const struct cli *cli, const json_t *link);
+/* Warns on standard error of each default that differs from the source's.
+ * `shown` is an earlier status whose warnings were printed, or NULL. */
+void link_report_defaults(const struct cli *cli, const json_t *link,
+                          const json_t *shown);
 /* Prints the link's faults and whatever is not synced, if anything. */
 void link_report_notices(const json_t *link);
 

@@ -187,6 +187,7 @@ static int report_contact(const struct cli *cli)
             json_array_size(json_object_get(link, "topics")), name);
         link_report_notices(link);
     }
+    link_report_defaults(cli, link, NULL);
     json_decref(link);
     return status;
 }

@@ -127,6 +127,7 @@ int link_status_run(struct cli *cli)
     } else {
         print_status(cli, link);
     }
+    link_report_defaults(cli, link, NULL);
     json_decref(link);
     return EXIT_DONE;
 }

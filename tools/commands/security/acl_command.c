@@ -21,6 +21,7 @@
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
 #include "tools/query/configs.h"
+#include "tools/query/risks.h"
 
 #define VERSION 3
 
@@ -273,7 +274,11 @@ static void note_removed(struct removal *x,
             x->status =
                 print_rejection(x->cli, m->error_code, m->error_message);
         } else {
-            json_array_append_new(x->rows, row_of(&acl));
+            json_t *row = row_of(&acl),
+                   *risks = risks_of_removed_acl(x->cli, &acl);
+            risks_warn(x->cli, risks);
+            risks_attach(row, risks);
+            json_array_append_new(x->rows, row);
             x->removed_deny |= acl.permission == ACL_DENY;
         }
     }
@@ -294,7 +299,9 @@ static void remove_acl(struct removal *x, const char *principal,
         .permission_type = x->removed_deny ? ACL_ALLOW : ACL_PERMISSION_ANY};
     struct delete_acls_request request = {.filters = &filter, .n_filters = 1};
     struct delete_acls_response response;
-    if (call(x->cli, API_DELETE_ACLS, &request, NULL, &response, &x->status)) {
+    struct arena arena = {0};
+    if (call(x->cli, API_DELETE_ACLS, &request, &arena, &response,
+             &x->status)) {
         if (response.n_filter_results != 1) {
             x->status =
                 cli_fail(x->cli, EXIT_FAILED,
@@ -304,6 +311,7 @@ static void remove_acl(struct removal *x, const char *principal,
             note_removed(x, &response.filter_results[0]);
         }
     }
+    arena_free(&arena);
 }
 
 /* Other clients can store a principal or name literally, in a form that this

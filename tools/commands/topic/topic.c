@@ -15,6 +15,7 @@
 #include "tools/cli/output.h"
 #include "tools/commands/cluster/unreachable_brokers.h"
 #include "tools/query/configs.h"
+#include "tools/query/risks.h"
 #include "tools/query/topic_match.h"
 #include "tools/commands/cluster/two_replicas.h"
 #include "tools/commands/topic/topic_sizes.h"
@@ -626,19 +627,30 @@ int topic_delete_run(struct cli *cli)
     if (cli_has(cli, "id") && !cli_has(cli, "now")) {
         cli_usage(cli, "--id requires --now.");
     }
-    if (!internal_is_meant(cli) ||
-        !cli_confirmed(cli, "Delete %d topic(s) and all their records?",
-                       cli_n_arguments(cli))) {
+    if (!internal_is_meant(cli)) {
         return EXIT_REFUSED;
     }
-    int status = EXIT_FAILED;
-    if (cli_has(cli, "now") && !client_meet(cli, &status)) {
+    struct pending_jobs jobs;
+    int status = risks_count_jobs(cli, false, &jobs);
+    if (status != EXIT_DONE) {
         return status;
     }
-    /* A cluster with an older broker has no grace period. */
-    bool purges =
-        cli_has(cli, "id") ||
-        (cli_has(cli, "now") && !admin_broker_predates(cli, LEVEL_LINKS));
-    return purges ? topic_purge(cli)
-                  : client_delete(cli, "topic", dry_delete, delete_topics);
+    /* With --id, the jobs are those of another topic that has the name now. */
+    jobs.n = cli_has(cli, "id") ? 0 : jobs.n;
+    risks_warn_of_jobs(cli, &jobs);
+    if (!cli_confirmed(cli, "Delete %d topic(s) and all their records?",
+                       cli_n_arguments(cli))) {
+        status = EXIT_REFUSED;
+    } else if (cli_has(cli, "id") ||
+               (cli_has(cli, "now") &&
+                !admin_broker_predates(cli, LEVEL_LINKS))) {
+        /* A cluster with an older broker has no grace period. */
+        status = topic_purge(cli);
+    } else {
+        status = risks_report_deletions(
+            cli, &jobs, "topic",
+            cli_has(cli, "dry-run") ? dry_delete : delete_topics);
+    }
+    pending_jobs_free(&jobs);
+    return status;
 }

@@ -8,6 +8,7 @@
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
 #include "tools/client/quorum_check.h"
+#include "tools/query/risks.h"
 #include "tools/query/where.h"
 
 /* ---- add-partitions ------------------------------------------------------ */
@@ -183,7 +184,7 @@ static int tell_failed(const struct cli *cli,
     return EXIT_DONE;
 }
 
-static int print_trimmed(const struct cli *cli,
+static int print_trimmed(const struct cli *cli, const struct pending_jobs *jobs,
                          const rd_kafka_topic_partition_list_t *starts,
                          const rd_kafka_topic_partition_list_t *list)
 {
@@ -203,8 +204,10 @@ static int print_trimmed(const struct cli *cli,
             failed++;
             continue;
         }
-        json_array_append_new(rows, trim_row(p, starts->elems[i].offset,
-                                             !cli_has(cli, "dry-run")));
+        json_t *row =
+            trim_row(p, starts->elems[i].offset, !cli_has(cli, "dry-run"));
+        risks_attach(row, risks_of_jobs(jobs, NULL, p->topic, p->partition));
+        json_array_append_new(rows, row);
     }
     output_rows_or(cli, rows, columns, "");
     json_decref(rows);
@@ -308,7 +311,7 @@ static bool lacks_leader(const rd_kafka_topic_partition_list_t *list)
 
 /* One partition without a leader keeps no other from being trimmed: it may be
  * the full disk that has it so. It is asked for again until it has one. */
-static int trim_topic(const struct cli *cli)
+static int trim_topic(const struct cli *cli, const struct pending_jobs *jobs)
 {
     int status;
     rd_kafka_topic_partition_list_t *list =
@@ -327,15 +330,34 @@ static int trim_topic(const struct cli *cli)
         place(cli, starts, list);
         where_each_leader(cli, list, trim, NULL);
     } while (lacks_leader(list) && client_pause(cli));
-    status = print_trimmed(cli, starts, list);
+    status = print_trimmed(cli, jobs, starts, list);
     rd_kafka_topic_partition_list_destroy(starts);
     rd_kafka_topic_partition_list_destroy(list);
     return status;
 }
 
+/* A partition whose new start cannot be found now may lose all its jobs. */
+static void cut_jobs(const struct cli *cli, struct pending_jobs *jobs)
+{
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new(0);
+    for (size_t i = 0; i < jobs->n; i++) {
+        const struct risk_jobs *j = &jobs->list[i];
+        if (where_has_partition(cli, j->partition) &&
+            rd_kafka_topic_partition_list_find(list, j->topic, j->partition) ==
+                NULL) {
+            rd_kafka_topic_partition_list_add(list, j->topic, j->partition);
+        }
+    }
+    if (list->cnt > 0) {
+        where_place(cli, NULL, where_option(cli, "before", ""), list, false);
+    }
+    pending_jobs_cut(jobs, list);
+    rd_kafka_topic_partition_list_destroy(list);
+}
+
 int topic_trim_run(struct cli *cli)
 {
-    int status = EXIT_FAILED;
     if (!cli_has(cli, "before")) {
         cli_usage(cli, "--before is required: " WHERE_WORDS ".");
     }
@@ -348,13 +370,19 @@ int topic_trim_run(struct cli *cli)
                   before);
     }
     cli_output(cli);
-    if (!cli_confirmed(cli, "Delete the records of %s before %s?",
-                       cli_argument(cli, 0), cli_value(cli, "before", ""))) {
-        return EXIT_REFUSED;
+    struct pending_jobs jobs;
+    int status = risks_count_jobs(cli, false, &jobs);
+    if (status != EXIT_DONE) {
+        return status;
     }
-    if (client_meet(cli, &status)) {
+    cut_jobs(cli, &jobs);
+    risks_warn_of_jobs(cli, &jobs);
+    status = EXIT_REFUSED;
+    if (cli_confirmed(cli, "Delete the records of %s before %s?",
+                      cli_argument(cli, 0), before)) {
         quorum_shorten_wait(cli);
-        status = trim_topic(cli);
+        status = trim_topic(cli, &jobs);
     }
+    pending_jobs_free(&jobs);
     return status;
 }

@@ -8,12 +8,14 @@ import { useQuery } from "../../lib/query";
 import { link, navigate } from "../../lib/router";
 import { type Group, lagText, summarize } from "../../model/groups";
 import { applyReset, planReset, type Step, type Target } from "../../model/reset";
+import { useJobRisks } from "../../model/risks";
 import { partitionName } from "../../model/topics";
 import { Input, Select } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
 import { Card, Facts } from "../../ui/layout";
 import { Loaded, Notice } from "../../ui/status";
 import { type Column, numeric, offsets, Table } from "../../ui/Table";
+import { Risks } from "../Risks";
 
 const TARGETS = [
   ["earliest", "The beginning"],
@@ -143,6 +145,7 @@ export function ResetOffsets({ group }: { group: Group }) {
           A reset also discards the acknowledgements and delivery counts of these partitions.
         </p>
       )}
+      <Risks query={useJobRisks({ group: group.name }, plan)} />
       {value !== undefined && <Loaded query={query}>{() => <Preview plan={plan} />}</Loaded>}
     </FormDialog>
   );
@@ -174,6 +177,7 @@ export function DeleteGroup({ group }: { group: Group }) {
           "Unread records": lagText(summarize(group.progress)),
         }}
       />
+      <Risks query={useJobRisks({ group: group.name })} />
     </FormDialog>
   );
 }

@@ -18,12 +18,14 @@ import {
   RESOURCES,
   TOPIC,
 } from "../../model/acls";
+import { useAclRemovalRisks } from "../../model/risks";
 import { ChangeButton } from "../../ui/ChangeButton";
 import { Checkbox, Input, Select } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
 import { Card, Page } from "../../ui/layout";
 import { Badge, Empty, Loaded, Notice } from "../../ui/status";
 import { actions, type Column, FilteredTable } from "../../ui/Table";
+import { Risks } from "../Risks";
 
 type Rule = Omit<Acl, "operation">;
 
@@ -145,11 +147,10 @@ function DeleteAcl({ acl }: { acl: Acl }) {
       <Notice tone="info">
         {sentence(acl, [operationName(acl)])} <strong>{acl.warning}</strong>
       </Notice>
-      <p>
-        {acl.permission_type === ALLOW
-          ? "Clients that depend on it lose this permission at once."
-          : "The principal gets this permission at once if another ACL allows it."}
-      </p>
+      {acl.permission_type === ALLOW && (
+        <p>Clients that depend on it lose this permission at once.</p>
+      )}
+      <Risks query={useAclRemovalRisks(acl)} />
     </FormDialog>
   );
 }

@@ -6,6 +6,7 @@ import { count, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { link, navigate } from "../../lib/router";
 import { describeReaders } from "../../model/groups";
+import { useJobRisks } from "../../model/risks";
 import {
   byTopic,
   checkNotRecreated,
@@ -18,6 +19,7 @@ import { Input, Select } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
 import { Facts } from "../../ui/layout";
 import { Loaded, Notice } from "../../ui/status";
+import { Risks } from "../Risks";
 import { recordsChanged } from "../records/changes";
 
 const DEFAULT = "Cluster default";
@@ -168,6 +170,7 @@ export function DeleteTopic({ topic }: { topic: Topic }) {
       <Loaded query={useSnapshot(topic)}>
         {(ranges) => <Loss topic={topic} ranges={ranges} />}
       </Loaded>
+      <Risks query={useJobRisks({ topic: topic.name })} />
     </FormDialog>
   );
 }
@@ -198,6 +201,7 @@ export function DeleteRecords({ topic }: { topic: Topic }) {
         now on.
       </p>
       <Loaded query={snapshot}>{(ranges) => <Loss topic={topic} ranges={ranges} />}</Loaded>
+      <Risks query={useJobRisks({ topic: topic.name })} />
     </FormDialog>
   );
 }
