@@ -110,7 +110,8 @@ def publish(results):
         Path(harness.ROOT, "README.md"):
             {"headlines": table(results, plan.HEADLINES, PUBLISHED, targets=False)},
         Path(harness.ROOT, "docs", "performance.md"):
-            {name: table(results, lines, PUBLISHED) for name, lines in plan.TABLES.items()},
+            {name: table(results, lines, PUBLISHED, targets=False)
+             for name, lines in plan.TABLES.items()},
     }
     texts = {path: with_blocks(path, blocks | {"method": method(results)})
              for path, blocks in pages.items()}
