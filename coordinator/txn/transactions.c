@@ -931,6 +931,9 @@ static void check_timeouts(void *arg, void *state)
     if (ip->hold_until_ms != 0 && now_ms >= ip->hold_until_ms) {
         hold_end(ip);
     }
+    if (ip->forget_next != NULL) { /* a full write queue interrupts the scan */
+        env_timer_start(&ip->forget_step, 0);
+    }
     DL_FOREACH_SAFE2(ip->active, t, next, next_active)
     {
         expire_waiting(t, now_ms);
