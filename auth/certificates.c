@@ -16,6 +16,7 @@
 
 #include "auth/limits.h"
 #include "base/crc32c.h"
+#include "base/env/env_clock.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "config/listeners.h"
@@ -385,7 +386,7 @@ static void poll_begin(struct certificates *all);
 static void poll_done(struct env_work *work)
 {
     struct certificates *all = work->arg;
-    int64_t now_ms = env_wall_ms(all->env);
+    int64_t now_ms = env_machine_ms(all->env);
     all->under_way = false;
     if (all->stopped) {
         env_defer(all->env, &all->finish);

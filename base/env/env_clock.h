@@ -3,7 +3,8 @@
  * - env_wall_ms (env.h) is the cluster time. Use it for timestamps.
  * - env_expiry_ms is the time that deletion and expiry may rely on. It equals
  *   the cluster time, except that it stays behind while that time is in doubt.
- * - env_machine_ms is the machine's own clock, which may be wrong.
+ * - env_machine_ms is the machine's own clock, which may be wrong. Certificates
+ *   and logins use it, because the cluster time needs connections to peers.
  *
  * A broker sets the first two (broker/clock/). They then advance with the
  * monotonic clock, so a jump of the machine's clock never shows in them.

@@ -5,6 +5,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/env_clock.h"
 #include "base/env/env_impl.h"
 #include "base/env/env_peer.h"
 #include "base/limits.h"
@@ -625,7 +626,7 @@ void env_tls_accept(struct env_tls *all, struct env_stream *inner,
         return;
     }
     accept_with_session(all, inner,
-                        tls_session_new(context, env_wall_ms(all->env)),
+                        tls_session_new(context, env_machine_ms(all->env)),
                         LIMIT_HANDSHAKE_MS, cb, arg);
 }
 
@@ -633,9 +634,9 @@ void env_tls_accept_any(struct env_tls *all, struct env_stream *inner,
                         struct tls_context *context, env_tls_cb cb, void *arg)
 {
     ASSERT(!all->stopping);
-    accept_with_session(all, inner,
-                        tls_session_accept_peer(context, env_wall_ms(all->env)),
-                        LIMIT_PEER_HANDSHAKE_MS, cb, arg);
+    accept_with_session(
+        all, inner, tls_session_accept_peer(context, env_machine_ms(all->env)),
+        LIMIT_PEER_HANDSHAKE_MS, cb, arg);
 }
 
 struct env_stream *env_tls_connect(struct env_tls *all, const char *address,
@@ -648,7 +649,7 @@ struct env_stream *env_tls_connect(struct env_tls *all, const char *address,
     /* Ignore an invalid address here, because connecting fails below. */
     (void)env_address_split(address, host, &port);
     struct tls_stream *s = stream_new(
-        all, tls_session_connect(context, host, env_wall_ms(all->env)),
+        all, tls_session_connect(context, host, env_machine_ms(all->env)),
         address);
     s->base.ops = ops;
     s->base.arg = arg;

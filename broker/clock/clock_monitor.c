@@ -145,7 +145,7 @@ static void decide(struct clock_monitor *m)
     if (m->broker->ready) {
         log_changes(m, readings.origins[0]);
     }
-    if (m->time.basis == TIME_AGREED) {
+    if (m->time.is_confirmed) {
         time_record_update(&m->record, m->time.trusted + env_monotonic_ms(env));
     }
 }

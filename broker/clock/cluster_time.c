@@ -51,13 +51,8 @@ static void set_result(struct cluster_time *t, int64_t a, int64_t b)
 struct cluster_time cluster_time_start(int64_t own, const int64_t *recorded,
                                        uint64_t now_ms)
 {
-    struct cluster_time t = {.trusted = own, .confirmed_ms = now_ms};
-    if (recorded != NULL && own >= *recorded - CLOCK_TOLERANCE_MS &&
-        own <= *recorded + CLOCK_DOWNTIME_MS) {
-        t.basis = TIME_PLAUSIBLE;
-    } else if (recorded != NULL) {
-        t.trusted = *recorded;
-    }
+    struct cluster_time t = {.trusted = recorded != NULL ? *recorded : own,
+                             .judged_ms = now_ms};
     set_result(&t, t.trusted, own);
     return t;
 }
@@ -82,9 +77,9 @@ static void follow(struct cluster_time *t, int64_t supported, uint64_t pause_ms,
 static void judge_own(struct cluster_time *t, bool disagrees, uint64_t now_ms)
 {
     uint64_t delay = disagrees ? CLOCK_WRONG_AFTER_MS : CLOCK_RIGHT_AFTER_MS;
-    if (disagrees == t->is_own_wrong || now_ms - t->confirmed_ms >= delay) {
+    if (disagrees == t->is_own_wrong || now_ms - t->judged_ms >= delay) {
         t->is_own_wrong = disagrees;
-        t->confirmed_ms = now_ms;
+        t->judged_ms = now_ms;
     }
 }
 
@@ -100,6 +95,15 @@ static void span_readings(struct cluster_time *t,
     }
 }
 
+/* Whether the difference from the previous run's time is downtime, and not a
+ * jump. Peers that agree prove that. A single broker can only guess. */
+static bool explains_downtime(const struct cluster_time *t,
+                              const struct clock_readings *r)
+{
+    int64_t downtime = r->origins[0] - t->trusted;
+    return r->n_voters > 1 || (downtime >= 0 && downtime <= CLOCK_DOWNTIME_MS);
+}
+
 void cluster_time_step(struct cluster_time *t, const struct clock_readings *r,
                        uint64_t pause_ms, uint64_t now_ms)
 {
@@ -108,18 +112,15 @@ void cluster_time_step(struct cluster_time *t, const struct clock_readings *r,
     struct time_range range = {0};
     bool has_majority = supported_range(r, &range);
     bool agreed = has_majority && clocks_agree(range.earliest, range.latest);
-    if (agreed && r->n_voters > 1 && t->basis != TIME_AGREED) {
-        /* This is no jump: the peers know how long this broker was down. */
+    if (agreed && !t->is_confirmed && explains_downtime(t, r)) {
         t->trusted = nearest_in(range, own);
     }
-    if (!agreed && t->basis == TIME_UNCHECKED) {
+    if (!agreed && !t->is_confirmed) {
         span_readings(t, r);
     } else if (has_majority) {
         follow(t, nearest_in(range, t->trusted), pause_ms, now_ms);
     }
-    if (agreed && !t->has_jumped) {
-        t->basis = TIME_AGREED;
-    }
+    t->is_confirmed = t->is_confirmed || (agreed && !t->has_jumped);
     judge_own(t, has_majority && !clocks_agree(own, nearest_in(range, own)),
               now_ms);
     ASSERT(t->expiry <= t->wall);

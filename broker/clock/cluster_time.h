@@ -15,31 +15,25 @@
 
 #include "metadata/limits.h"
 
-/* At startup, the machine's clock is plausible if it is at most this far ahead
- * of the time that the previous run recorded. */
+/* A single broker trusts its clock at startup, if that is at most this far
+ * ahead of the time that the previous run recorded. */
 #define CLOCK_DOWNTIME_MS 3600000
 /* A broker's clock counts as wrong once it has disagreed with a majority for
  * the first duration, and until it has not for the second. */
 #define CLOCK_WRONG_AFTER_MS 2000
 #define CLOCK_RIGHT_AFTER_MS 10000
 
-enum time_basis {
-    TIME_UNCHECKED, /* nothing supports the machine's clock yet */
-    TIME_PLAUSIBLE, /* it fits the previous run */
-    TIME_AGREED,    /* a majority has supported the trusted time in this run */
-};
-
 struct cluster_time {
     int64_t wall, expiry; /* the result; expiry <= wall */
     bool is_own_wrong;    /* this broker's clock disagrees with a majority */
-    enum time_basis basis;
+    bool is_confirmed;    /* a majority has supported `trusted` in this run */
     int64_t trusted;
     /* The majority has supported `jump_to` instead of `trusted` since
      * `jump_ms`. */
     bool has_jumped;
     int64_t jump_to;
     uint64_t jump_ms;
-    uint64_t confirmed_ms; /* when the readings last matched `is_own_wrong` */
+    uint64_t judged_ms; /* when the readings last matched `is_own_wrong` */
 };
 
 struct clock_readings {

@@ -1,6 +1,7 @@
 #include "http/auth/authenticate.h"
 
 #include "auth/sasl.h"
+#include "base/env/env_clock.h"
 #include "base/log/log.h"
 #include "http/auth/password.h"
 #include "net/api/security/credentials.h"
@@ -43,7 +44,7 @@ static struct sasl_world world_of(struct rest_call *call)
     return (struct sasl_world){.find = credentials_find,
                                .arg = call->shard,
                                .now_ms = env_now_ms(call->shard->env),
-                               .wall_ms = env_wall_ms(call->shard->env)};
+                               .wall_ms = env_machine_ms(call->shard->env)};
 }
 
 static void attempt_free(void *arg)
@@ -73,7 +74,7 @@ static bool is_still_valid(struct rest_call *call)
     const struct rest_identity *id = &c->identity;
     uint8_t key[REST_KEY_SIZE];
     if (id->expires_ms != 0 &&
-        id->expires_ms <= env_wall_ms(call->shard->env)) {
+        id->expires_ms <= env_machine_ms(call->shard->env)) {
         return false;
     }
     return id->method != REST_BY_PASSWORD ||

@@ -2,6 +2,7 @@
 
 #include "auth/sasl.h"
 #include "base/codec/fields.h"
+#include "base/env/env_clock.h"
 #include "base/mem.h"
 #include "http/call/controller.h"
 #include "http/limits.h"
@@ -106,7 +107,7 @@ const char *password_cookie_read(struct rest_call *call,
     int64_t expires_ms = (int64_t)codec_get_u64(&r);
     struct text name = codec_get_text(&r);
     const uint8_t *given = codec_take(&r, sizeof mac);
-    if (!codec_done(&r) || expires_ms <= env_wall_ms(call->shard->env)) {
+    if (!codec_done(&r) || expires_ms <= env_machine_ms(call->shard->env)) {
         return NULL;
     }
     const char *user =

@@ -1,5 +1,6 @@
 /* /v1/session: a login for browsers. The cookie is self-contained, so the
  * brokers store nothing. */
+#include "base/env/env_clock.h"
 #include "broker/shard/shard.h"
 #include "http/auth/authenticate.h"
 #include "http/auth/password.h"
@@ -54,7 +55,7 @@ static void set_cookie(struct rest_call *call, const char *value)
 static void begin_password_session(struct rest_call *call)
 {
     call_of(call)->identity.expires_ms =
-        env_wall_ms(call->shard->env) + LIMIT_REST_SESSION_MS;
+        env_machine_ms(call->shard->env) + LIMIT_REST_SESSION_MS;
     set_cookie(call, arena_printf(&call->arena, REST_COOKIE_PASSWORD ".%s",
                                   password_cookie_write(call)));
     describe(call);

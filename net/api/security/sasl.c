@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/env/env_clock.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "net/api/api.h"
@@ -125,7 +126,7 @@ static void find_token(void *arg, enum scram_mechanism m, const char *id,
     struct scram_credential real;
     fake_credential(rq, m, id, out);
     owner[0] = '\0';
-    if (t == NULL || t->expires_ms <= env_wall_ms(rq->shard->env)) {
+    if (t == NULL || t->expires_ms <= env_machine_ms(rq->shard->env)) {
         return;
     }
     const char *text =
@@ -144,7 +145,7 @@ static struct sasl_world world_of(struct request *rq)
                                .find_token = find_token,
                                .arg = rq,
                                .now_ms = env_now_ms(rq->shard->env),
-                               .wall_ms = env_wall_ms(rq->shard->env)};
+                               .wall_ms = env_machine_ms(rq->shard->env)};
 }
 
 /* A failure response is delayed, to slow down password guessing. */

@@ -384,7 +384,7 @@ bool nemesis_rots(const struct world *w, int broker)
 
 static void jump_clock(struct world *w, struct whole_broker *b)
 {
-    static const int64_t hours[] = {0, 3, -3, 720, -720, 87600, -87600, 87600};
+    static const int64_t hours[] = {0, 1, -1, 720, -720, 87600, -87600, 87600};
     const int64_t hour_ms = 3600000;
     if (w->plan.wrong_clock >= 0) {
         uint64_t pick = prng_below(&w->prng, sizeof hours / sizeof *hours);

@@ -72,6 +72,7 @@ END_TEST
 START_TEST(test_time__each_jump_starts_the_pause_again)
 {
     start_after(1000, 0);
+    STEP(100, 1, 0);
     for (int round = 0; round < 3; round++) {
         STEP(100, 1, YEAR);
         STEP(PAUSE - 1, 1, YEAR);
@@ -89,6 +90,7 @@ END_TEST
 START_TEST(test_time__a_long_downtime_is_a_jump_unless_peers_confirm_it)
 {
     start_after(HOUR, 0);
+    STEP(100, 1, 0);
     expect(0, 0);
     start_after(2 * HOUR, 0);
     expect(-2 * HOUR, 0);
@@ -136,7 +138,7 @@ END_TEST
 /* Any minority of the clocks jumps, any peers are down, and we restart. */
 START_TEST(test_time__a_minority_never_makes_anything_expire_early)
 {
-    static const int64_t jumps[] = {0, 3 * HOUR, -3 * HOUR, YEAR, -YEAR};
+    static const int64_t jumps[] = {0, HOUR / 2, -HOUR / 2, YEAR, -YEAR};
     struct prng rng;
     prng_seed(&rng, 1);
     for (int run = 0; run < 2000; run++) {
