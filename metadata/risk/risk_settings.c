@@ -174,6 +174,13 @@ static void check_tiered(const struct edit *e)
         report_with_jobs(e, RISK_HISTORY,
                          "All records that are only in the object store will "
                          "be deleted");
+        /* A tiered topic ignores a default that compacts. */
+        const char *policy = effective(e->after, POLICY);
+        if (policy != NULL && strstr(policy, "compact") != NULL) {
+            report(e, RISK_RECORDS,
+                   "All local records but the latest of each key will be "
+                   "deleted");
+        }
     }
 }
 

@@ -150,3 +150,22 @@ def test_a_link_reports_differing_defaults_until_they_are_aligned(start_cluster,
             assert "Records older than 7 days will be deleted" in text
         cluster.call(align)
         comes_to(lambda: warnings(cluster, "link status old"), lambda text: text == "")
+
+
+def test_a_new_default_names_the_topics_that_can_be_undeleted(start_cluster):
+    cluster = start_cluster(1, "topic.delete.grace.ms=3600000")
+    for name in "live", "gone":
+        cluster.call(f"topic create {name} -p 1")
+    cluster.call("topic delete gone --yes")
+    shorter = "config set log.retention.ms=1000 --dry-run"
+    assert risks(cluster, shorter) == [("records", "live"), ("records", "gone")]
+    assert "Deleted topic gone: Records older than 1 second" in warnings(cluster, shorter)
+
+
+def test_disabling_tiered_storage_warns_of_a_default_that_compacts(start_cluster, tmp_path):
+    cluster = start_cluster(1, f"tier.url=file://{tmp_path}", "log.cleanup.policy=compact")
+    cluster.call("config set log.cleanup.policy=delete")
+    cluster.call("topic create t -c remote.storage.enable=true")
+    cluster.call("config set --unset log.cleanup.policy")
+    off = "topic alter t -c remote.storage.enable=false -c remote.log.delete.on.disable=true"
+    assert risks(cluster, off) == [("history", "t"), ("records", "t")]

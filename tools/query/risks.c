@@ -7,6 +7,7 @@
 
 #include "base/buffer.h"
 #include "net/api/security/acl_wire.h"
+#include "schema/list_deleted_topics.h"
 #include "tools/cli/row.h"
 #include "tools/client/address.h"
 #include "tools/client/metadata.h"
@@ -264,8 +265,8 @@ static void assess(struct assessment *a, const char *resource, const char *name,
          * keys unless a topic is named, since topics may be hidden. */
         bool of_broker = config_key_find(CONFIG_BROKER, r->key) != NULL;
         if (!has_row(a->rows, first_row, "message", r->message) &&
-            (own->any_topic ? !has_row(a->rows, 0, "key", r->key)
-                            : !of_broker)) {
+            (name[0] == '\0' ? !has_row(a->rows, 0, "key", r->key)
+                             : !of_broker)) {
             json_array_append_new(a->rows, row_of(resource, name, r));
         }
     }
@@ -308,6 +309,24 @@ static bool assess_batch(struct assessment *a, int8_t type,
     return complete;
 }
 
+/* Retention and compaction continue in a topic that can still be undeleted. Its
+ * own settings cannot be read. */
+static void assess_deleted_topics(struct assessment *a)
+{
+    const struct client_request call = {
+        .cli = a->cli,
+        .api = API_LIST_DELETED_TOPICS,
+        .timeout_ms = client_attempt_ms(a->cli)};
+    const struct list_deleted_topics_request in = {WIRE_NULL_STR};
+    struct list_deleted_topics_response out;
+    bool listed = !admin_broker_predates(a->cli, LEVEL_LINKS) &&
+                  client_request(&call, &in, &a->arena, &out);
+    for (int i = 0; listed && i < out.n_topics; i++) {
+        assess(a, "deleted topic", client_text(&a->arena, out.topics[i].name),
+               &(struct risk_settings){.any_topic = true});
+    }
+}
+
 static bool assess_all_topics(struct assessment *a)
 {
     struct wire_str names[DESCRIBE_BATCH];
@@ -326,6 +345,7 @@ static bool assess_all_topics(struct assessment *a)
         add_defaults(a, (struct risk_settings){.unknown_defaults = true});
     }
     assess(a, "cluster", "", &(struct risk_settings){.any_topic = true});
+    assess_deleted_topics(a);
     return complete;
 }
 
