@@ -3,6 +3,20 @@
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+POLICY, RETENTION = "cleanup.policy", "retention.ms"
+DAY_MS = 86_400_000
+# The topic keys that change at random: the broker key of the default, and the values.
+# No record becomes old enough for these retention times.
+VARIED = {
+    POLICY: ("log.cleanup.policy", ["delete", "compact", "compact,delete"]),
+    RETENTION: ("log.retention.ms", ["-1", str(DAY_MS), str(30 * DAY_MS)]),
+    "max.message.bytes": ("message.max.bytes", ["20000", "50000", "90000"]),
+}
+
+
+def any_settings(chooser):
+    return {key: chooser.choice(values) for key, (_, values) in VARIED.items()}
+
 
 class Record(NamedTuple):
     offset: int
@@ -89,10 +103,18 @@ class Topic:
     settings: dict[str, str] = field(default_factory=dict)
     compacted: bool = False  # now or in the past
     deleted: bool = False  # and within its grace period
+    inherited: set[str] = field(default_factory=set)  # the keys without an override, as last read
+
+    def loses_records_by(self, settings):
+        """Whether these effective settings can delete records that the present ones keep."""
+        before, after = self.settings, self.settings | settings
+        old, new = (set(each[POLICY].split(",")) - {""} for each in (before, after))
+        old_ms, new_ms = (int(each[RETENTION]) % (1 << 64) for each in (before, after))
+        return bool(new - old) or ("delete" in new and new_ms < old_ms)
 
     def alter(self, settings):
         self.settings |= settings
         self.compacted |= self.has_policy("compact")
 
     def has_policy(self, policy):
-        return policy in self.settings["cleanup.policy"]
+        return policy in self.settings[POLICY]

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from command_line import tool
 from harness import expect
+from lifecycle_model import any_settings
 from lifecycle_site import PATIENCE, Unavailable, patiently
 from lifecycle_traffic import end_transactions, produce, trim_log, undelete, work_queue, write
 from lifecycle_world import (
@@ -48,6 +49,7 @@ def erase(w, site):
     for node in site.ports:
         shutil.rmtree(site.path(node, "data"))
     w.backups.pop(site, None)
+    site.dynamic_defaults = {}
     site.start_all()
 
 
@@ -145,9 +147,27 @@ def back_up(w):
     for topic in backup.snapshots[number].values():
         for log in topic.logs:
             log.forget_transactions()
-    for name, topic in backup.snapshots[number].items():
-        if topic.compacted:  # these are the hard ones for an incremental backup
-            check_snapshot(w, backup, number, name)
+    rehearse_restore(w, backup, number)
+
+
+def rehearse_restore(w, backup, number):
+    """Restores the whole snapshot in a new cluster that has other defaults, and maybe no store."""
+    store = w.store if w.random.random() < 0.7 else None
+    attach = "--attach" if store and number in backup.of_tier and w.random.random() < 0.7 else ""
+    site = w.new_site(store, any_settings(w.random))
+    w.note("rehearsed" + (" with --attach" if attach else ""), site.file_defaults)
+    try:
+        site.start_all()
+        site.run(f"backup restore {backup.path} {attach} {WAIT}")
+        site.find_coordinator(GROUP)
+        for name, topic in backup.snapshots[number].items():
+            check_topic(site, name, topic)
+    except Exception:
+        print(f"{site.name}:\n{site.logs(6000)}")
+        raise
+    finally:
+        site.stop_brokers()
+        site.close(failed=False)
 
 
 def any_snapshot(w):
@@ -224,6 +244,7 @@ def copy_volumes(w):
     for node in w.primary.ports:
         copy_directory(w.primary.path(node, "data"), w.folder / "volumes" / str(node))
     w.volume_copy = copy.deepcopy(w.topics)
+    w.volume_defaults = dict(w.primary.dynamic_defaults)
     w.primary.start_all()
 
 
@@ -238,6 +259,7 @@ def restore_volumes(w):
         copy_directory(w.folder / "volumes" / str(node), w.primary.path(node, "data"))
     w.primary.start_all()
     lost, w.topics = w.topics, copy.deepcopy(w.volume_copy)
+    w.primary.dynamic_defaults = dict(w.volume_defaults)
     w.replace_source(*w.topics)
     w.restart_applications()
     w.check()

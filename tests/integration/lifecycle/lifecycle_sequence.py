@@ -1,6 +1,7 @@
 """Chooses and runs the steps of one seed."""
 
 import contextlib
+import functools
 import io
 import random
 import shutil
@@ -10,13 +11,16 @@ import traceback
 from pathlib import Path
 
 import lifecycle_recovery as recovery
+import lifecycle_settings as settings
 import lifecycle_traffic as traffic
 from command_line import tool
+from lifecycle_model import any_settings
 from lifecycle_site import LifecycleSite
 from lifecycle_world import LINK, Standby, World
 
 STEPS = 50
-PORTS = 20
+SITE_PORTS = 10
+PORTS = 3 * SITE_PORTS
 MEMORY_DISK = Path("/dev/shm")
 MEMORY_DISK_FREE_MIN = 4 << 30
 
@@ -32,14 +36,15 @@ def weights(w):
         traffic.end_transactions: 4,
         traffic.commit_offsets: 3,
         traffic.work_queue: 2,
-        traffic.change_settings: 3,
         traffic.add_partition: 0.5,
         traffic.trim: 2,
-        traffic.expire: 0.5,
         traffic.outlast_tombstones: 2 if following else 8,
         traffic.outlast_local_retention: 8 * bool(w.store),
         traffic.delete_topic: 1,
         traffic.undelete: 10 * (len(w.live_topics()) < len(w.topics)),
+        settings.change_settings: 3,
+        settings.change_defaults: 3,
+        settings.expire: 1,
         recovery.restart: 2,
         recovery.stop_one_broker: 2 * (w.primary.n + w.standby.n > 2),
         recovery.corrupt_producer_state: 0.5,
@@ -90,9 +95,11 @@ def run_on_new_clusters(build, port, seed, stack):
         store.mkdir()
     sites = []
     for name, n in sizes.items():
-        sites.append(LifecycleSite(name, build, n, port + len(sites) * PORTS // 2, store))
+        defaults = any_settings(random.Random(f"{seed}/{name}"))
+        sites.append(LifecycleSite(name, build, n, port + len(sites) * SITE_PORTS, store, defaults))
         stack.callback(sites[-1].close, failed=False)
-    w = World(*sites, folder, store)
+    new_site = functools.partial(LifecycleSite, "spare", build, 1, port + 2 * SITE_PORTS)
+    w = World(*sites, new_site, folder, store)
     try:
         run_steps(w, seed)
     except Exception:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import messages
 from harness import comes_to
-from lifecycle_model import Record, View
+from lifecycle_model import VARIED, Record, View
 from link_clusters import Site
 from suite_wire import crc32c, varint
 from tier_cluster import EARLIEST, EARLIEST_LOCAL
@@ -32,7 +32,7 @@ TIER_SETTINGS = [
 OUT_OF_ORDER_SEQUENCE = 45
 TRANSACTIONAL, CONTROL = 0x10, 0x20
 ABORT_MARKER = bytes(4)
-TOPIC_RESOURCE = 2
+TOPIC_RESOURCE, TOPIC_OVERRIDE = 2, 1
 
 
 class Unavailable(Exception):
@@ -109,12 +109,17 @@ def first_result(response):
 
 
 class LifecycleSite(Site):
-    def __init__(self, name, build, n, port, store):
+    def __init__(self, name, build, n, port, store, defaults):
         tier = [f"tier.url=file://{store}", *TIER_SETTINGS] if store else []
-        super().__init__(build, n, port, *SETTINGS, *tier)
+        in_file = [f"{VARIED[key][0]}={value}" for key, value in defaults.items()]
+        super().__init__(build, n, port, *SETTINGS, *tier, *in_file)
+        self.file_defaults, self.dynamic_defaults = defaults, {}  # by topic key
         self.name = name
         self.running = set()
         self.connections = {}
+
+    def default(self, key):
+        return (self.file_defaults | self.dynamic_defaults)[key]
 
     # ---- processes
 
@@ -211,11 +216,17 @@ class LifecycleSite(Site):
         fields = {"group_id": group, "topics": [{"name": topic, "partition_indexes": [index]}]}
         return self.try_request("offset_fetch", 5, fields)["committed_offset"]
 
-    def topic_settings(self, node, topic, keys):
+    def describe_topic(self, topic, keys, nodes=None):
         resource = {"resource_type": TOPIC_RESOURCE, "resource_name": topic}
         fields = {"resources": [resource | {"configuration_keys": list(keys)}]}
-        configs = self.try_request("describe_configs", 1, fields, [node])["configs"]
-        return {config["name"]: config["value"] for config in configs}
+        return self.try_request("describe_configs", 1, fields, nodes)["configs"]
+
+    def topic_settings(self, node, topic, keys):
+        return {c["name"]: c["value"] for c in self.describe_topic(topic, keys, [node])}
+
+    def inherited_keys(self, topic):
+        configs = self.describe_topic(topic, VARIED)
+        return {c["name"] for c in configs if c["config_source"] != TOPIC_OVERRIDE}
 
     def start_offset(self, topic, index, local=False):
         query = {"partition_index": index, "timestamp": EARLIEST_LOCAL if local else EARLIEST}

@@ -5,7 +5,7 @@ import json
 from harness import expect, until
 from lifecycle_model import Log, Record
 from lifecycle_site import PATIENCE, Unavailable, patiently
-from lifecycle_world import GROUP, QUEUE, QUEUE_GROUP, TRANSACTIONS, Standby, options
+from lifecycle_world import GROUP, QUEUE, QUEUE_GROUP, TRANSACTIONS, Standby
 from wire_client import wait_for_preferred_leaders
 
 KEYS = 8
@@ -98,22 +98,6 @@ def work_queue(w):
     log.queue_offset = max(log.queue_offset, log.stable)
 
 
-def alter(w, name, settings):
-    w.note("setting", name, settings)
-    w.primary.run(f"topic alter {name} {options(settings)}")
-    w.topics[name].alter(settings)
-
-
-def change_settings(w):
-    name = w.random.choice([name for name in w.live_topics() if name != QUEUE])
-    policies = ["delete", "compact", "compact,delete"]
-    if w.store:  # a tiered topic cannot be compacted, and the link tiers all that are not
-        policies = [policy for policy in policies if (policy == "delete") == w.is_tiered(name)]
-    policy = w.random.choice(policies)
-    size = str(w.random.randint(10_000, 99_999))
-    alter(w, name, {"cleanup.policy": policy, "max.message.bytes": size})
-
-
 def add_partition(w):
     name = w.random.choice([name for name in w.live_topics() if name != QUEUE])
     logs = w.topics[name].logs
@@ -132,17 +116,6 @@ def trim_log(w, site, name, index, log):
 def trim(w):
     for partition in some(w, partitions(w, "delete"))[:1]:
         trim_log(w, w.primary, *partition)
-
-
-def expire(w):
-    """Retention deletes all records of a topic."""
-    end_transactions(w, TRANSACTIONS)
-    for name, _, _ in some(w, partitions(w, "delete"))[:1]:
-        alter(w, name, {"retention.ms": "1"})
-        for log in w.topics[name].logs:
-            log.start = log.end
-        w.check()
-        alter(w, name, {"retention.ms": "-1"})
 
 
 def outlast_tombstones(w):
@@ -183,6 +156,7 @@ def delete_topic(w):
     w.check()
     name = w.random.choice(list(w.topics))
     w.note("deleted", name)
+    w.topics[name].inherited = patiently(w.primary.inherited_keys, name)
     w.primary.run(f"topic delete {name} --yes")
     w.topics[name].deleted = True
     w.replace_source(name)

@@ -8,7 +8,7 @@ from enum import Enum
 from pathlib import Path
 
 from harness import expect
-from lifecycle_model import Log, Topic
+from lifecycle_model import POLICY, RETENTION, Log, Topic, any_settings
 from lifecycle_site import Unavailable, patiently
 from link_clusters import Link
 
@@ -18,7 +18,6 @@ TRANSACTIONS = ("first", "second")
 # Differences that `link status` reports without the state `faulted`.
 REPORTS = ("rebuild the mirror", "flotilla link verify")
 TOPIC_SETTINGS = {
-    "retention.ms": "-1",
     "segment.ms": "100",
     "delete.retention.ms": "1000",
     "min.cleanable.dirty.ratio": "0.0",
@@ -111,13 +110,15 @@ def fence_transactions(site, topics):
 
 
 class World:
-    def __init__(self, primary, standby, folder, store):
+    def __init__(self, primary, standby, new_site, folder, store):
         self.primary, self.standby, self.folder = primary, standby, folder
+        self.new_site = new_site  # returns a third cluster, given its store and its defaults
         self.store = store  # the directory that both clusters tier to, or None
         self.state = Standby.FOLLOWING
         self.topics, self.mirrors = {}, {}  # the models of the primary and the standby
         self.backups = {}  # by site
         self.volume_copy = None  # the model of the copied data directories
+        self.volume_defaults = {}  # their dynamic defaults
         self.producers = []  # idempotent ones, which outlive restores and cutovers
         self.transactors = {}
         self.numbers = itertools.count()
@@ -138,11 +139,27 @@ class World:
     def is_tiered(self, name):
         return bool(self.store) and POLICIES[name] == "delete"
 
+    def policies(self, name):
+        """A tiered topic cannot be compacted, and the link tiers all topics that are not."""
+        if name == QUEUE or self.is_tiered(name):
+            return ["delete"]
+        return ["compact", "compact,delete", *["delete"] * (not self.store)]
+
+    def may_inherit(self, name, key):
+        if name == QUEUE:
+            return False
+        if key != POLICY or not self.store:
+            return True
+        return self.is_tiered(name) and self.primary.default(key) == "delete"
+
     def logs(self):
         return [log for topic in self.topics.values() for log in topic.logs]
 
     def begin(self):
         self.primary.start_all()
+        if self.store:  # the file's default may compact the tiered topics once this is unset
+            self.primary.run("config set log.cleanup.policy=delete")
+            self.primary.dynamic_defaults[POLICY] = "delete"
         self.create_missing_topics()
         self.primary.run(
             f"config set --group {QUEUE_GROUP}"
@@ -157,9 +174,16 @@ class World:
         for name, policy in POLICIES.items():
             if name not in self.topics:
                 topic = self.topics[name] = Topic([Log()])
-                topic.alter(TOPIC_SETTINGS | {"cleanup.policy": policy})
+                own = TOPIC_SETTINGS | any_settings(self.random) | {POLICY: policy}
+                inherited = {
+                    key: self.primary.default(key)
+                    for key in (POLICY, RETENTION)
+                    if self.may_inherit(name, key) and self.random.random() < 0.7
+                }
+                topic.alter(own | inherited)
+                own = {key: value for key, value in own.items() if key not in inherited}
                 tier = {"remote.storage.enable": "true"} if self.is_tiered(name) else {}
-                self.primary.topic(name, options=f"-p 1 {options(topic.settings | tier)}")
+                self.primary.topic(name, options=f"-p 1 {options(own | tier)}")
 
     def restart_applications(self):
         self.primary.find_coordinator(GROUP)
