@@ -458,6 +458,7 @@ static int send_changes(const struct cli *cli, const struct resource *r,
     struct incremental_alter_configs_response response;
     int status = EXIT_DONE;
     c->risks = risks_of_configs(cli, &resource);
+    risks_warn(cli, c->risks);
     if (call(cli, r, API_INCREMENTAL_ALTER_CONFIGS, ALTER_VERSION, &request,
              NULL, &response, &status)) {
         if (response.n_responses != 1) {
@@ -473,10 +474,6 @@ static int send_changes(const struct cli *cli, const struct resource *r,
                              response.responses[0].error_code,
                              response.responses[0].error_message);
         }
-    }
-    /* A rejected change deletes nothing. One that timed out still may. */
-    if (status != EXIT_FAILED) {
-        risks_warn(cli, c->risks);
     }
     return status;
 }
