@@ -67,6 +67,8 @@ def weights(w):
 def choose_steps(w, chooser):
     yield World.begin
     yield traffic.produce
+    if w.store:
+        yield settings.uncover_file_policy
     for _ in range(STEPS):
         steps = weights(w)
         yield chooser.choices(list(steps), steps.values())[0]

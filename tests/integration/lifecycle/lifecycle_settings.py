@@ -75,6 +75,7 @@ def set_default(w, key, value):
         inherited = site.default(key)
         if name in tiered:
             inherited = inherited.removeprefix("compact").removeprefix(",")
+            w.events["compaction ignored"] += inherited != site.default(key)
         update(w, name, {key: inherited}, named)
 
 
@@ -91,6 +92,11 @@ def change_settings(w):
 def change_defaults(w):
     for key in some(w, list(VARIED)):
         set_default(w, key, w.random.choice([None, None, *VARIED[key][1]]))
+
+
+def uncover_file_policy(w):
+    """No command can reject the policy in the brokers' file, even if it compacts."""
+    set_default(w, POLICY, None)
 
 
 def expire(w):
