@@ -9,6 +9,7 @@
 #include "base/types.h"
 #include "schema/apis.h"
 #include "tests/sim/sim_env.h"
+#include "tests/sim/whole/corruption/bad_segment.h"
 #include "tests/sim/whole/whole.h"
 
 #define BROKERS_MAX 7
@@ -549,6 +550,7 @@ struct corruption {
     uint64_t progress;           /* of that WAL before the write */
     uint64_t log_id, last_flush; /* of that WAL at the crash */
     bool may_refuse;             /* the last corruption can prevent the start */
+    struct bad_segment segment;
 };
 void corruption_start(struct world *w);
 /* After each event. */

@@ -348,10 +348,11 @@ static bool rot_partitions(struct world *w, struct whole_broker *b)
     }
     uint64_t at = prng_below(&w->prng, c.size);
     unsigned bit = (unsigned)prng_below(&w->prng, 8);
-    sim_note(w->sim, "b%d: byte %llu of %s rots", b->at, (unsigned long long)at,
-             c.path);
+    sim_note(w->sim, "b%d: byte %llu of %s %s", b->at, (unsigned long long)at,
+             c.path, bit < 2 ? "is unreadable" : "rots");
     w->result.rot++;
-    return sim_disk_flip(b->node, c.path, at, bit);
+    return bit < 2 ? sim_disk_bad_block(b->node, c.path, at)
+                   : sim_disk_flip(b->node, c.path, at, bit);
 }
 
 /* Its next start reads one of its own files wrong, once. */

@@ -199,7 +199,7 @@ static bool all_done(void *arg)
 {
     struct world *w = arg;
     char why[256];
-    if (!brokers_ready(w)) {
+    if (!brokers_ready(w) || w->corruption.segment.broker != NULL) {
         return false;
     }
     for (int i = 0; i < w->n_producers; i++) {
@@ -278,6 +278,10 @@ static void explain(struct world *w)
         txn_reader_print(w->txn_reader);
     }
     queue_print(w);
+    if (w->corruption.segment.broker != NULL) {
+        fprintf(stderr, "a bad segment is still not served at offset %lld\n",
+                (long long)w->corruption.segment.base.v);
+    }
     if (w->drainer != NULL && !drainer_done(w->drainer)) {
         fprintf(stderr, "a broker is still drained\n");
     }

@@ -118,8 +118,8 @@ static void offer_last_write(void *arg, const char *path, uint64_t size)
     mem_free(bytes);
 }
 
-/* Flips a bit, or zeroes a sector or a block. WAL files are mostly unused, so
- * half of the offsets are near the start. */
+/* Flips a bit, zeroes a sector or a block, or makes a block unreadable. WAL
+ * files are mostly unused, so half of the offsets are near the start. */
 static void corrupt(const struct choice *c)
 {
     static const size_t zeros[] = {0, 0, SECTOR, WAL_BLOCK};
@@ -130,6 +130,12 @@ static void corrupt(const struct choice *c)
     }
     uint64_t at = prng_below(&w->prng, r->size);
     at = r->from + (prng_chance(&w->prng, 1, 2) ? at : at / 16);
+    if (prng_chance(&w->prng, 1, 4)) {
+        sim_note(w->sim, "b%d: %s is unreadable at byte %llu", c->b->at,
+                 r->path, (unsigned long long)at);
+        w->result.rot += sim_disk_bad_block(c->b->node, r->path, at);
+        return;
+    }
     size_t size = zeros[prng_below(&w->prng, 4)];
     sim_note(w->sim, "b%d: corruption in %s at byte %llu, %zu zeros", c->b->at,
              r->path, (unsigned long long)at, size);
@@ -200,6 +206,7 @@ static void crash_and_corrupt(void *world)
     }
     w->result.faults++;
     corrupt_any_file(w);
+    bad_segment_plant(&state->segment, victim(w));
 }
 
 void corruption_event(struct world *w)
