@@ -1843,7 +1843,7 @@ static void make_snapshot_unreadable(void *node, const char *path,
 /* A broker that was away longer than the leader's log reaches back gets the
  * snapshot, and goes on from there. */
 /* In the second run, the broker first lacks the descriptors to load it. In the
- * third, the leader can read only the snapshot's copy. */
+ * third, the leader can read only the copy of each snapshot. */
 START_TEST(test_away_for_long__gets_the_snapshot)
 {
     struct asked a = {0};
@@ -1866,10 +1866,6 @@ START_TEST(test_away_for_long__gets_the_snapshot)
         first_id = i == 0 ? ids.call.first_id : first_id;
     }
     sim_run_for(sim, 3 * SIM_S);
-    for (int i = 0; i < 2 && _i == 2; i++) {
-        sim_disk_list(brokers[i].node, make_snapshot_unreadable,
-                      brokers[i].node);
-    }
     sim_node_restart(brokers[2].node);
     sim_run_for(sim, SIM_MS);
     if (_i == 1) {
@@ -1878,6 +1874,12 @@ START_TEST(test_away_for_long__gets_the_snapshot)
         sim_run_for(sim, 20 * SIM_S);
         ck_assert(g->proof.loading && !brokers[2].ready);
         sim_disk_short_files(brokers[2].node, 0);
+    }
+    for (int ms = 0; _i == 2 && !brokers[2].ready; ms++) {
+        struct sim_node *node = brokers[ms % 2].node;
+        ck_assert_int_lt(ms, 20000);
+        sim_disk_list(node, make_snapshot_unreadable, node);
+        sim_run_for(sim, SIM_MS);
     }
     wait_ready(20 * SIM_S);
     sim_run_for(sim, 2 * SIM_S);
