@@ -759,8 +759,8 @@ const struct metric metrics[] = {
      "waited for.", slow_requests},
     {"flotilla_corruptions_found_total", COUNTER, {"file"}, EACH,
      "Corruption found",
-     "Times that corruption was found in a segment, or in a shard's WAL at "
-     "startup. A replica counts once until it is repaired.", corruptions_found},
+     "Times that corruption was found in a segment, or in a shard's WAL. "
+     "A replica counts once until it is repaired.", corruptions_found},
     {"flotilla_corruptions_repaired_total", COUNTER, {0}, EACH, NULL,
      "Corrupt segments that were repaired from another replica.",
      corruptions_repaired},

@@ -13,6 +13,7 @@
 #include "broker/disk/orphans.h"
 #include "broker/shard/copy_rate.h"
 #include "broker/disk/relocations.h"
+#include "broker/disk/startup_files.h"
 #include "broker/peers/peer_status.h"
 #include "broker/peers/transaction_calls.h"
 #include "metadata/image/topic_history.h"
@@ -48,6 +49,7 @@ static void shard_stopped(struct env_post *post)
     b->n_stopped++;
     broker_check(b);
     if (b->n_stopped == b->options.n_shards) {
+        startup_files_restore(b);
         b->options.stopped(b->options.arg);
     }
 }

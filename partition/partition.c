@@ -45,6 +45,7 @@ struct partition_shard *partition_shard_new(
     tier_cache_init(shard);
     retention_start_shard(shard);
     scrub_start(shard);
+    segment_watch_start(shard);
     return shard;
 }
 
@@ -56,6 +57,7 @@ void partition_shard_free(struct partition_shard *shard)
            refetch_current(&shard->refetch) == NULL);
     retention_stop_shard(shard);
     scrub_stop(shard);
+    segment_watch_stop(shard);
     read_buffers_free(shard);
     tier_cache_free(shard);
     file_cache_free(shard->files);
@@ -382,6 +384,7 @@ void partition_unref(struct partition *p)
     }
     ASSERT(partition_is_closed(p));
     if (p->life == PARTITION_CLOSED) {
+        segment_watch_closed(p);
         partition_gone(p);
         return;
     }

@@ -34,6 +34,7 @@
 #include "partition/storage/relocate.h"
 #include "partition/storage/retention.h"
 #include "partition/storage/segment_list.h"
+#include "partition/storage/watch/segment_watch.h"
 #include "partition/storage/settling.h"
 #include "partition/storage/wal_bypass.h"
 #include "partition/tier/tier_replica.h"
@@ -66,6 +67,7 @@ struct partition_shard {
     struct shard_retention retention;
     struct shard_compaction compaction;
     struct shard_scrub scrub;
+    struct segment_watch watch;
     struct shard_refetch refetch;
     struct shard_fetch fetch;
     struct shard_cache cache;

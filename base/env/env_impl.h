@@ -5,6 +5,7 @@
 
 #include "base/env/env.h"
 #include "base/env/env_http.h"
+#include "base/env/restore/file_restore.h"
 #include "base/limits.h"
 #include "base/prng.h"
 
@@ -43,6 +44,8 @@ struct env_ops {
     /* NULL: one operation after the other */
     void (*file_batch)(struct env *env, struct env_file_op *ops, unsigned n);
     bool (*file_has_links)(struct env_file *file); /* NULL: no file has any */
+    enum file_place (*file_place)(struct env_file *file, const char *path);
+    bool (*path_is_missing)(struct env *env, const char *path);
     uint64_t (*file_uncached)(struct env_file *file, uint64_t offset,
                               uint64_t size);
     void (*file_evict)(struct env_file *file, uint64_t offset, uint64_t size);

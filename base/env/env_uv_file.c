@@ -258,6 +258,25 @@ bool uv_file_has_links(struct env_file *file)
     return fstat(uv_file_fd(file), &st) != 0 || st.st_nlink > 1;
 }
 
+bool uv_path_is_missing(struct env *env, const char *path)
+{
+    struct stat st;
+    (void)env;
+    return stat(path, &st) != 0 && errno == ENOENT;
+}
+
+enum file_place uv_file_place(struct env_file *file, const char *path)
+{
+    struct stat named, opened;
+    bool found = stat(path, &named) == 0;
+    if ((!found && errno != ENOENT) || fstat(uv_file_fd(file), &opened) != 0 ||
+        (found && named.st_dev == opened.st_dev &&
+         named.st_ino == opened.st_ino)) {
+        return FILE_IN_PLACE;
+    }
+    return opened.st_nlink == 0 ? FILE_DELETED : FILE_ELSEWHERE;
+}
+
 enum err uv_file_truncate(struct env_file *base, uint64_t size)
 {
     int status;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/env/restore/file_restore.h"
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -49,7 +50,7 @@ struct data_dirs {
 };
 
 /* ---- the list ------------------------------------------------------------ */
-static enum err list_save(struct env *env, const struct data_dirs *dirs)
+enum err data_dirs_save_list(struct env *env, const struct data_dirs *dirs)
 {
     char path[LIMIT_PATH], id[UUID_TEXT_SIZE];
     struct buffer text = {0};
@@ -69,6 +70,13 @@ static enum err list_save(struct env *env, const struct data_dirs *dirs)
     enum err e = env_file_write_whole(env, path, text.data, text.size);
     buffer_free(&text);
     return e;
+}
+
+bool data_dirs_list_is_missing(struct env *env, const struct data_dirs *dirs)
+{
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "%s/" LIST_NAME, dirs->all[0].path);
+    return dirs->n_listed > 0 && env_path_is_missing(env, path);
 }
 
 /* Parses the `directories` file: one id and path per line, then a line with the
@@ -639,7 +647,7 @@ void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs)
     }
     if (kept < dirs->n_listed) {
         dirs->n_listed = kept;
-        enum err saved = list_save(env, dirs);
+        enum err saved = data_dirs_save_list(env, dirs);
         if (saved != ERR_OK) {
             log_warn("disk",
                      "cannot update the list of data directories in %s: %s",
@@ -764,7 +772,7 @@ enum err data_dirs_open(struct env *env, const struct broker_config *c,
         list_replicas(env, dirs);
     }
     news = rank_missing_last(dirs) || news;
-    if (news && (e = list_save(env, dirs)) != ERR_OK) {
+    if (news && (e = data_dirs_save_list(env, dirs)) != ERR_OK) {
         snprintf(why, why_size,
                  "the data directory %.400s cannot be written: %s",
                  dirs->all[0].path, err_text(e));

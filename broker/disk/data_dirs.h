@@ -82,6 +82,10 @@ void data_dirs_offline(struct data_dirs *dirs, int n);
  * replicas are open and none is offline. An empty directory in log.dirs is then
  * treated as new at the next start. */
 void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs);
+/* The file `directories`. Not while data_dirs_forget_missing runs. */
+bool data_dirs_list_is_missing(struct env *env, const struct data_dirs *dirs);
+MUST_USE enum err data_dirs_save_list(struct env *env,
+                                      const struct data_dirs *dirs);
 /* Whether any directory is full, so that its replicas reject writes. */
 bool data_dirs_any_full(const struct data_dirs *dirs);
 /* Chooses the directory with the fewest replicas for a new replica, and

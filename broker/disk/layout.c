@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/env/stored_file.h"
+#include "base/env/restore/file_restore.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "raft/log/reshard.h"
@@ -132,6 +133,13 @@ enum err layout_record(struct env *env, const char *dir, struct layout *layout)
     enum err e = env_file_write_whole(env, path, text, (size_t)n);
     layout->recorded = e == ERR_OK;
     return e;
+}
+
+bool layout_is_missing(struct env *env, const char *dir)
+{
+    char path[LAYOUT_PATH_MAX];
+    file_path(dir, path);
+    return env_path_is_missing(env, path);
 }
 
 void layout_shard_dir(const struct layout *layout, const char *dir,

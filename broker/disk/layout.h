@@ -42,5 +42,6 @@ void layout_adopt(const struct layout_options *options,
 /* Durably writes the file: the logs of all shards are made. */
 MUST_USE enum err layout_record(struct env *env, const char *dir,
                                 struct layout *layout);
+bool layout_is_missing(struct env *env, const char *dir);
 
 #endif

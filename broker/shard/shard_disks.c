@@ -5,9 +5,11 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/disk/startup_files.h"
 #include "broker/shard/shard_salvage.h"
 #include "broker/shard/traffic.h"
 #include "broker/peers/peer_status.h"
+#include "metadata/member/stored_files.h"
 #include "metadata/placement/drain.h"
 #include "raft/host/disk.h"
 
@@ -42,13 +44,15 @@ struct shard_moved {
 };
 
 /* Periodic check, on shard 0, that the data directories are still
- * accessible. */
+ * accessible, and have the files that the next start needs. */
 struct watch {
     struct env_timer timer;
     struct env_work work;
     struct broker_shard *shard;
     struct shard_disks *disks; /* NULL if freed during a check */
     bool checking, over;
+    log_index snapshot; /* of the metadata */
+    bool files_missing;
     enum err found[LIMIT_DATA_DIRS];
 };
 
@@ -326,6 +330,7 @@ static void watch_run(struct env_work *work)
 {
     struct watch *w = work->arg;
     struct broker *b = w->shard->broker;
+    w->files_missing = startup_files_are_missing(work->env, b, w->snapshot);
     for (int i = 1; i < data_dirs_count(b->dirs); i++) {
         const struct data_dir *dir = data_dir(b->dirs, i);
         w->found[i] =
@@ -353,12 +358,19 @@ static void watch_done(struct env_work *work)
             shard_disks_fail(s, i, w->found[i]);
         }
     }
+    if (w->files_missing) {
+        startup_files_restore(s->broker);
+    }
     env_timer_start(&w->timer, WATCH_MS);
 }
 
 static void watch_submit(struct env_timer *timer)
 {
     struct watch *w = timer->arg;
+    const struct broker *b = w->shard->broker;
+    if (b->ready) {
+        w->snapshot = metadata_snapshot_index(b->metadata);
+    }
     w->checking = true;
     w->work = (struct env_work){.run = watch_run, .done = watch_done, .arg = w};
     env_work_submit(w->shard->env, ENV_POOL_IO, &w->work);
@@ -366,8 +378,7 @@ static void watch_submit(struct env_timer *timer)
 
 static void watch_begin(struct broker_shard *s)
 {
-    if (s->index > 0 || (data_dirs_count(s->broker->dirs) == 1 &&
-                         !data_dirs_lack_one(s->broker->dirs))) {
+    if (s->index > 0) {
         return;
     }
     struct watch *w = mem_zalloc(sizeof *w);

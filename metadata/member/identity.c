@@ -7,6 +7,7 @@
 #include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
+#include "base/env/restore/file_restore.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "config/limits.h"
@@ -90,6 +91,13 @@ static bool is_whole(const struct identity *i)
 static void path_of(const char *dir, const char *name, char path[LIMIT_PATH])
 {
     snprintf(path, LIMIT_PATH, "%s/%s", dir, name);
+}
+
+bool identity_is_missing(struct env *env, const char *dir)
+{
+    char path[LIMIT_PATH];
+    path_of(dir, FILE_NAME, path);
+    return env_path_is_missing(env, path);
 }
 
 enum err identity_save(struct env *env, const char *dir,

@@ -55,6 +55,7 @@ MUST_USE enum err identity_load(struct env *env, const char *dir, node_id node,
 MUST_USE enum err identity_look(struct env *env, const char *dir, node_id node,
                                 struct identity *out, char *why,
                                 size_t why_size);
+bool identity_is_missing(struct env *env, const char *dir);
 /* Replaces the file, durably; blocking, also for workers. */
 MUST_USE enum err identity_save(struct env *env, const char *dir,
                                 const struct identity *identity);

@@ -129,6 +129,20 @@ void file_cache_take(struct file_cache *cache, const struct file_key *key,
     shrink(cache);
 }
 
+bool file_cache_take_open(struct file_cache *cache, const struct file_key *key,
+                          struct file_use *use)
+{
+    struct cached_file *f;
+    HASH_FIND(hh, cache->files, key, sizeof *key, f);
+    if (f == NULL || f->file == NULL) {
+        return false;
+    }
+    f->refs++;
+    use->cached = f;
+    use->file = use->had = f->file;
+    return true;
+}
+
 void file_cache_give(struct file_cache *cache, struct file_use *use)
 {
     struct cached_file *f = use->cached;
@@ -156,10 +170,17 @@ void file_cache_give(struct file_cache *cache, struct file_use *use)
 
 void file_cache_forget(struct file_cache *cache, uint64_t owner, int64_t base)
 {
+    file_cache_forget_kinds(cache, owner, base, ~0U);
+}
+
+void file_cache_forget_kinds(struct file_cache *cache, uint64_t owner,
+                             int64_t base, unsigned kinds)
+{
     struct cached_file *f, *next;
     HASH_ITER(hh, cache->files, f, next)
     {
-        if (f->key.owner != owner || (base >= 0 && f->key.base != base)) {
+        if (f->key.owner != owner || (base >= 0 && f->key.base != base) ||
+            (kinds & 1U << f->key.kind) == 0) {
             continue;
         }
         if (f->refs == 0) {

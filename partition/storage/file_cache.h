@@ -39,6 +39,9 @@ struct file_use {
 };
 void file_cache_take(struct file_cache *cache, const struct file_key *key,
                      struct file_use *use);
+/* Takes the file only if it is open, and does not count that as a use. */
+bool file_cache_take_open(struct file_cache *cache, const struct file_key *key,
+                          struct file_use *use);
 /* The job is done; what it opened stays open for the next one. NULL use->file
  * when opening failed. */
 void file_cache_give(struct file_cache *cache, struct file_use *use);
@@ -47,5 +50,8 @@ void file_cache_close_unused(struct file_cache *cache);
 /* The files of a segment are about to be removed, or all of a partition when
  * `base` is -1: closed as soon as nobody uses them. */
 void file_cache_forget(struct file_cache *cache, uint64_t owner, int64_t base);
+/* The same for some files. `kinds` has a bit for each enum file_kind. */
+void file_cache_forget_kinds(struct file_cache *cache, uint64_t owner,
+                             int64_t base, unsigned kinds);
 
 #endif

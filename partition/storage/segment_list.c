@@ -151,7 +151,9 @@ void segments_written(struct partition *p, enum err status)
     if (p->group != NULL) {
         group_flush_resume(p->group);
     }
-    if (status != ERR_OK && !err_is_shortage(status)) {
+    /* A missing directory is left to the next flush. */
+    if (status != ERR_OK && !err_is_shortage(status) &&
+        status != ERR_NOT_FOUND) {
         partition_write_failed(p, "the segment list", status);
     }
 }

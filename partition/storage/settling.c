@@ -964,6 +964,11 @@ void flush_index_rebuilt(struct partition *p, uint64_t aborted_slot)
 {
     ASSERT(!p->flush.running);
     p->flush.state.aborted_slot = aborted_slot;
+    flush_request_snapshot(p);
+}
+
+void flush_request_snapshot(struct partition *p)
+{
     p->flush.snapshot_wanted = true;
     retention_touch(p);
 }

@@ -117,6 +117,8 @@ MUST_USE enum err settled_decode(const uint8_t *blob, uint32_t size,
                                  raft_term_t term, struct log_state *state,
                                  kafka_offset *log_start, struct epochs *epochs,
                                  struct tier_list *tier);
+/* The next flush writes the state snapshot again. */
+void flush_request_snapshot(struct partition *p);
 void flush_check(const struct partition *p);
 
 #endif

@@ -9,6 +9,7 @@
 #include "raft/recovery/catchup_impl.h"
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
+#include "raft/log/watch/wal_watch.h"
 #include "raft/recovery/proof.h"
 
 /* ---- the log and the transport as the groups see them -------------------- */
@@ -677,6 +678,7 @@ void raft_host_stop(struct raft_host *host, uint32_t ms,
     host->store.stopped_arg = arg;
     env_timer_init(host->env, &host->store.stop_timer, stop_due, host);
     env_timer_start(&host->store.stop_timer, ms);
+    wal_watch_tick(host->wal, true); /* before the descriptors are closed */
     settle_now(host);
     if (!settle_busy(host))
         stop_close(host);

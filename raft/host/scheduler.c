@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "raft/group/group_impl.h"
 #include "raft/limits.h"
+#include "raft/log/watch/wal_watch.h"
 
 /* Each Raft group runs once in this many ticks, or at every tick during an
  * election or a leadership transfer. */
@@ -148,6 +149,8 @@ void raft_host_tick(struct raft_host *host)
 {
     if (!scheduler_is_stalled(host) && !host->held)
         groups_tick(host);
+    if (host->wal != NULL && host->life < HOST_CLOSING)
+        wal_watch_tick(host->wal, false);
     catchup_tick(host);
     /* Retry the waiting proposers: a slow follower that held them up may have
      * timed out. */

@@ -30,6 +30,7 @@
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
 #include "raft/log/log_chunk.h"
+#include "raft/log/watch/wal_watch.h"
 
 /* Rounds begin at least this far apart, so that due groups accumulate. */
 #define ROUND_GAP_MS 50
@@ -47,6 +48,8 @@
 /* Up to so many files are synced one by one. */
 #define SYNC_EACH_MAX 16
 #define SHORT_RETRY_MS 1000
+/* How long deleted files have to come back (wal_watch.h). */
+#define MISSING_MS 10000
 /* Rounds of up to so many bytes in a few groups, as a moderate load makes them,
  * run one job after the other if nobody waits for them: several at once gain
  * little time, and the log's writes, which clients do wait for, queue behind
@@ -471,6 +474,20 @@ static void disk_failed(struct raft_host *host, struct raft_disk *disk,
     raft_disk_fail(disk, status);
 }
 
+/* If a file on the WAL's disk is missing, the WAL may have been deleted too.
+ * The process must not end before it has restored that. */
+static bool may_retry(struct raft_host *host, const struct raft_disk *disk,
+                      enum err status)
+{
+    uint64_t now = env_now_ms(host->env);
+
+    if (status != ERR_NOT_FOUND || disk != NULL)
+        return err_is_shortage(status);
+    if (host->flush.missing_until_ms == 0 || wal_watch_is_failing(host->wal))
+        host->flush.missing_until_ms = now + MISSING_MS;
+    return now < host->flush.missing_until_ms || wal_watch_is_busy(host->wal);
+}
+
 static void pause_ended(struct env_timer *timer)
 {
     round_next(timer->arg);
@@ -506,8 +523,9 @@ static void item_done(struct env_work *work)
     round_moved(item->round);
     lane_of(item->round->host, item->round->disk)->scratch_used[item->slot] =
         false;
-    if (item->status != ERR_OK && !err_is_shortage(item->status) &&
-        !(item->transferred && item->status == item->job.status))
+    if (item->status != ERR_OK &&
+        !(item->transferred && item->status == item->job.status) &&
+        !may_retry(item->round->host, item->round->disk, item->status))
         disk_failed(item->round->host, item->round->disk,
                     "cannot flush the WAL to segments in", item->status);
     if (pauses_after(item))
@@ -591,7 +609,9 @@ static void round_over(struct settle_round *round, enum err status)
     for (uint32_t i = 0; i < round->n; i++) {
         struct settle_item *item = &round->items[i];
 
-        if (lacks == ERR_OK && err_is_shortage(item->status))
+        if (lacks == ERR_OK &&
+            (err_is_shortage(item->status) ||
+             (item->status == ERR_NOT_FOUND && !item->transferred)))
             lacks = item->status;
         if (item->status == ERR_NOSPACE)
             disk_space_ran_out(group_space(item->group));
@@ -606,6 +626,8 @@ static void round_over(struct settle_round *round, enum err status)
         log_info("raft", "flushing the WAL to segments has resumed dir=%s",
                  LOG_VALUE(dir));
     lane->lacks = lacks;
+    if (lacks != ERR_NOT_FOUND && round->disk == NULL)
+        host->flush.missing_until_ms = 0;
     if (lacks != ERR_OK)
         lane->next_ms = env_now_ms(host->env) + SHORT_RETRY_MS;
     mem_free(round->items);
@@ -637,7 +659,7 @@ static void checkpoint_done(struct env_work *work)
     enum err status = c->status;
 
     ASSERT(host->flush.checkpoint == c);
-    if (status != ERR_OK && !err_is_shortage(status))
+    if (status != ERR_OK && !may_retry(host, NULL, status))
         env_fatal(host->env, "cannot write the checkpoint in %s: %s", host->dir,
                   err_text(status));
     if (status == ERR_OK) {
@@ -927,7 +949,8 @@ static void item_init(struct settle_round *round, struct settle_item *item,
 static bool needs_checkpoint(const struct raft_host *host)
 {
     return host_store_n_deleted(&host->store) > 0 ||
-           host->level != host->level_saved;
+           host->level != host->level_saved ||
+           wal_watch_lacks_checkpoint(host->wal);
 }
 
 /* On a full disk nothing is begun that will not fit, so that what makes room
@@ -1154,7 +1177,8 @@ void settle_poll(struct raft_host *host)
     }
     /* One that stops waits until no disk has a round: no new ones then. */
     if (host->wal == NULL || host->life != HOST_RUNNING ||
-        (host->lists[LIST_DUE].n == 0 && host->level == host->level_saved) ||
+        (host->lists[LIST_DUE].n == 0 && host->level == host->level_saved &&
+         !wal_watch_lacks_checkpoint(host->wal)) ||
         !any_lane_is_free(host))
         return;
     lanes_poll(host, false);
@@ -1162,7 +1186,8 @@ void settle_poll(struct raft_host *host)
 
 void settle_now(struct raft_host *host)
 {
-    host->flush.postponed = host->wal != NULL && wal_is_bypassing(host->wal);
+    host->flush.postponed = host->wal != NULL && (wal_is_bypassing(host->wal) ||
+                                                  wal_watch_is_busy(host->wal));
     if (host->flush.postponed)
         return;
     for (uint32_t i = 0; i < host->n_groups; i++)

@@ -45,9 +45,11 @@ struct host_flush {
     uint64_t checkpoint_seq;              /* the newest checkpoint's number */
     uint64_t looked_ms;                   /* the last check for hung disks */
     uint64_t owed; /* bytes that flushing everything would write */
+    /* A missing file ends the process after this time; 0: none is missing. */
+    uint64_t missing_until_ms;
     uint32_t ticks;
     bool wanted;    /* some Raft group needs a flush */
-    bool postponed; /* settle_now waits for the WAL bypass */
+    bool postponed; /* settle_now waits for the WAL's bypass or check */
 };
 
 /* Whether the Raft group is part of a running flush round. */

@@ -2,6 +2,7 @@
 
 #include "base/env/disk_space.h"
 #include "raft/group/group_impl.h"
+#include "raft/log/watch/wal_watch.h"
 #include "raft/limits.h"
 
 #define GROUPS_AT_ONCE 3000 /* a millisecond of work */
@@ -80,7 +81,8 @@ void raft_host_stats(const struct raft_host *host, struct raft_stats *sum)
     histogram_sum(&sum->flush, &log.flush);
     sum->log_written += log.bytes_written;
     sum->log_bypassed += log.bytes_bypassed;
-    sum->corrupt_logs += !wal_was_whole(host->wal);
+    sum->corrupt_logs +=
+        !wal_was_whole(host->wal) + wal_watch_repairs(host->wal);
     sum->log_files += log.files;
     sum->log_bytes += log.file_bytes;
     sum->log_bytes_max += log_bytes_max(host, log.file_bytes);

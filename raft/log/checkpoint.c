@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/env/stored_file.h"
+#include "base/env/restore/file_restore.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -213,6 +214,13 @@ static void checkpoint_path(const char *dir, uint64_t seq, char out[LIMIT_PATH])
 {
     snprintf(out, LIMIT_PATH, "%s/checkpoint-%020llu", dir,
              (unsigned long long)seq);
+}
+
+bool checkpoint_is_missing(struct env *env, const char *dir, uint64_t seq)
+{
+    char path[LIMIT_PATH];
+    checkpoint_path(dir, seq, path);
+    return env_path_is_missing(env, path);
 }
 
 static bool name_seq(const char *name, uint64_t *seq)

@@ -79,5 +79,6 @@ MUST_USE enum err checkpoint_load(struct env *env, const char *dir,
 /* By group, or NULL; of a loaded one. */
 const struct checkpoint_group *checkpoint_find(
     const struct checkpoint *checkpoint, const struct partition_id *id);
+bool checkpoint_is_missing(struct env *env, const char *dir, uint64_t seq);
 
 #endif

@@ -189,6 +189,7 @@ static void turn_end(struct env_deferred *d)
     }
     wal_groups_collect(wal);
     wal_files_retire(wal);
+    wal_watch_turn(wal);
     wal_files_request_flush(wal);
     wal_relog_turn(wal);
     wal_fill_maybe(wal);

@@ -110,6 +110,11 @@ static inline uint64_t wal_files_checkpoint(const struct wal_files *f)
     return f->checkpoint;
 }
 
+static inline uint64_t wal_files_newest_checkpoint(const struct wal_files *f)
+{
+    return f->checkpoint_seq;
+}
+
 static inline uint64_t wal_files_oldest_durable(const struct wal_files *f)
 {
     return f->oldest_durable;

@@ -14,6 +14,7 @@
 #include "raft/log/wal_receipt.h"
 #include "raft/log/wal_relog.h"
 #include "raft/log/wal_reserve.h"
+#include "raft/log/watch/wal_watch.h"
 #include "raft/log/wal_writer.h"
 #include "raft/log/wal_zero_fill.h"
 
@@ -45,6 +46,7 @@ struct wal {
     struct wal_writer writer;
     struct wal_bypass bypass;
     struct wal_receipts receipts;
+    struct wal_watch watch;
 
     struct env_deferred turn;
     struct wal_recovered_group *recovered;

@@ -53,6 +53,14 @@ struct wal_receipts {
     unsigned n_unused; /* slots that recovery found empty */
 };
 
+void wal_receipts_path(const struct wal *wal, char out[LIMIT_PATH]);
+
+/* The WAL's thread may replace the descriptor with that of a copy. */
+static inline struct env_file **wal_receipts_file(struct wal_receipts *receipts)
+{
+    return &receipts->file;
+}
+
 /* ---- writing ------------------------------------------------------------- */
 /* Creates wal.receipts if it is missing. Call once recovery has succeeded. */
 MUST_USE enum err wal_receipts_prepare(struct wal *wal);

@@ -202,6 +202,10 @@ static void flush_run(struct env_work *work)
     struct wal *wal = work->arg;
     const struct wal_flush *flush = wal->writer.queue;
     wal->writer.work_bypass_status = ERR_OK;
+    if (wal_watch_blocks_writes(&wal->watch)) {
+        wal->writer.work_status = ERR_NOSPACE; /* which is waited out */
+        return;
+    }
     if (wal_bypass_flushes(&wal->bypass) > 0 && round_write(wal, flush)) {
         return;
     }
@@ -324,7 +328,7 @@ static void queue_drop(struct wal *wal)
  * it is told to be durable. */
 static void flush_waits(struct wal *wal)
 {
-    if (!wal->writer.no_space) {
+    if (!wal->writer.no_space && !wal_watch_is_failing(wal)) {
         log_error("wal",
                   "cannot write WAL file %s/wal-%08u.log: no space left on "
                   "device; writes are blocked until you free disk space",
@@ -498,6 +502,7 @@ bool wal_writer_drain(struct wal *wal)
     }
     flush_submit(wal);
     if (!is_idle(wal) || wal_fill_in_progress(wal) ||
+        wal_watch_is_running(&wal->watch) ||
         wal_buffer_is_growing(&wal->buffer)) {
         return false;
     }

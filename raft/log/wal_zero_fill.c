@@ -76,7 +76,7 @@ static void file_remove(struct env *env, const char *path,
     if (file != NULL) {
         env_file_close(file);
         enum err e = env_file_unlink(env, path);
-        if (e != ERR_OK) {
+        if (e != ERR_OK && e != ERR_NOT_FOUND) {
             log_warn("wal",
                      "cannot delete the unused WAL file %s: %s; check the disk "
                      "and the directory's permissions",
@@ -107,13 +107,19 @@ static enum err fill_step(struct env *env, struct wal_fill *fill)
     return e;
 }
 
+/* A directory that was deleted comes back (wal_watch.h). */
+static bool may_retry(enum err e)
+{
+    return err_is_shortage(e) || e == ERR_NOT_FOUND;
+}
+
 /* Writes one piece. A new file is removed only after a resource shortage. After
  * any other failure, wal.meta may already list the file. */
 static void fill_run(struct env_work *work)
 {
     struct wal_fill *fill = work->arg;
     fill->status = fill_step(work->env, fill);
-    if (err_is_shortage(fill->status) && fill->extends == NULL) {
+    if (may_retry(fill->status) && fill->extends == NULL) {
         file_remove(work->env, fill->path, fill->file);
         fill->file = NULL;
     }
@@ -142,7 +148,7 @@ static void fill_ok(struct wal *wal, struct wal_fill *fill)
 
 static void fill_failed(struct wal *wal, struct wal_fill *fill)
 {
-    if (!err_is_shortage(fill->status)) {
+    if (!may_retry(fill->status)) {
         env_fatal(wal->env, "cannot create WAL file %s: %s", fill->path,
                   err_text(fill->status));
     }
@@ -225,6 +231,13 @@ static void fill_continue(struct wal *wal)
 {
     struct wal_fill *fill = wal->zero_fill.job;
     ASSERT(!fill->running);
+    if (wal_watch_is_busy(wal)) {
+        env_timer_start(&wal->zero_fill.timer, FILL_PAUSE_MS);
+        return;
+    }
+    if (fill->extends != NULL) { /* the check may have replaced it */
+        fill->file = fill->extends->file;
+    }
     bool wanted = is_wanted(wal);
     uint64_t rest = fill->bytes - fill->at;
     uint64_t piece = wanted ? FILL_PIECE_WANTED : FILL_PIECE;
@@ -254,6 +267,9 @@ static void fill_done(struct env_work *work)
     bool over = fill->status != ERR_OK || fill->meta != NULL;
     fill->running = false;
     fill->at += fill->step;
+    if (wal_watch_is_busy(wal) && wal->life != WAL_CLOSING) {
+        wal_turn_defer(wal); /* the check has waited for this step */
+    }
     if (fill->status != ERR_OK) {
         fill_failed(wal, fill);
     } else if (over) {
@@ -367,7 +383,6 @@ static void fill_begin(struct wal *wal, struct wal_file *extends)
     if (extends != NULL) {
         extends->state = WAL_FILE_FILLING;
         fill->extends = extends;
-        fill->file = extends->file;
         fill->from = fill->at = extends->bytes;
     }
     wal_file_path(
@@ -441,6 +456,11 @@ void wal_fill_clear_request(struct wal *wal)
 bool wal_fill_in_progress(const struct wal *wal)
 {
     return wal->zero_fill.job != NULL;
+}
+
+bool wal_fill_is_writing(const struct wal *wal)
+{
+    return wal->zero_fill.job != NULL && wal->zero_fill.job->running;
 }
 
 bool wal_fill_is_extending(const struct wal *wal, const struct wal_file *file)

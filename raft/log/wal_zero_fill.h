@@ -49,6 +49,8 @@ bool wal_fill_possible(const struct wal *wal);
 void wal_fill_request(struct wal *wal, uint64_t bytes);
 void wal_fill_clear_request(struct wal *wal);
 bool wal_fill_in_progress(const struct wal *wal);
+/* Whether a worker is writing a piece now. */
+bool wal_fill_is_writing(const struct wal *wal);
 bool wal_fill_is_extending(const struct wal *wal, const struct wal_file *file);
 /* Stops the timer. */
 void wal_fill_stop(struct wal *wal);

@@ -1318,6 +1318,32 @@ void sim_file_close(struct env_file *base)
     mem_free(file);
 }
 
+bool sim_path_is_missing(struct env *env, const char *path)
+{
+    char clean[LIMIT_PATH];
+    path_clean(path, clean);
+    return !path_is_root(clean) &&
+           names_find(&disk_of(env)->seen, clean) == NULL;
+}
+
+enum file_place sim_file_place(struct env_file *file, const char *path)
+{
+    const struct names *names = &disk_of(file->env)->seen;
+    const struct inode *inode = sim_file_of(file)->inode;
+    char clean[LIMIT_PATH];
+    path_clean(path, clean);
+    const struct name *name = names_find(names, clean);
+    if (name != NULL && name->inode == inode) {
+        return FILE_IN_PLACE;
+    }
+    for (size_t i = 0; i < names->size; i++) {
+        if (names->all[i].inode == inode) {
+            return FILE_ELSEWHERE;
+        }
+    }
+    return FILE_DELETED;
+}
+
 static void check_direct(const struct sim_file *file, const void *memory,
                          uint64_t offset, size_t size)
 {

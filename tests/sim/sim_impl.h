@@ -193,6 +193,8 @@ enum err sim_file_sync(struct env_file *file);
 enum err sim_file_size(struct env_file *file, uint64_t *size);
 uint64_t sim_file_uncached(struct env_file *file, uint64_t offset,
                            uint64_t size);
+enum file_place sim_file_place(struct env_file *file, const char *path);
+bool sim_path_is_missing(struct env *env, const char *path);
 void sim_file_evict(struct env_file *file, uint64_t offset, uint64_t size);
 void sim_file_allocate(struct env_file *file, uint64_t offset, uint64_t size);
 enum err sim_file_truncate(struct env_file *file, uint64_t size);

@@ -95,7 +95,7 @@ static bool decode(const uint8_t *slot, struct wal_receipt *out)
 }
 
 /* ---- the file ------------------------------------------------------------ */
-static void path_of(const struct wal *wal, char out[LIMIT_PATH])
+void wal_receipts_path(const struct wal *wal, char out[LIMIT_PATH])
 {
     int n = snprintf(out, LIMIT_PATH, "%s/wal.receipts", wal->dir);
     ASSERT(n > 0 && n < LIMIT_PATH);
@@ -132,7 +132,7 @@ enum err wal_receipts_load(struct wal *wal)
     ASSERT(r->slots == NULL);
     r->slots = mem_alloc_aligned(WAL_BLOCK, FILE_BYTES);
     memset(r->slots, 0, FILE_BYTES);
-    path_of(wal, path);
+    wal_receipts_path(wal, path);
     enum err e = file_open(wal, path);
     for (unsigned slot = 0; slot < WAL_RECEIPT_SLOTS && e == ERR_OK; slot++) {
         size_t at = slot * WAL_RECEIPT_SLOT_BYTES, got;
@@ -158,7 +158,7 @@ enum err wal_receipts_prepare(struct wal *wal)
     if (r->file != NULL) {
         return env_dir_sync(wal->env, wal->dir);
     }
-    path_of(wal, path);
+    wal_receipts_path(wal, path);
     enum err e = env_file_write_whole(wal->env, path, r->slots, FILE_BYTES);
     return e == ERR_OK ? file_open(wal, path) : e;
 }

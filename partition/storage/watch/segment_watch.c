@@ -1,0 +1,239 @@
+#include "partition/storage/watch/segment_watch.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "base/assert.h"
+#include "base/env/restore/file_restore.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "partition/partition_impl.h"
+
+#define CHECK_MS 1000
+#define PARTITIONS_PER_CHECK 256
+/* One deleted file suggests more. */
+#define HURRY_MS 10
+#define HURRY_FOR_MS 1000
+
+enum { LOG, INDEX, FILES };
+
+struct active_files {
+    struct partition *partition;
+    kafka_offset base;
+    struct file_use uses[FILES];
+    bool misplaced;
+};
+
+struct segment_check {
+    struct env_work work;
+    struct segment_check *next;
+    struct partition_shard *shard;
+    struct raft_disk *disk;
+    bool submitted;
+    int n;
+    struct active_files all[PARTITIONS_PER_CHECK];
+};
+
+/* ---- one replica --------------------------------------------------------- */
+static bool take_if_open(struct active_files *a, enum file_kind kind, int file)
+{
+    struct partition *p = a->partition;
+    struct file_key key = {p->number, a->base.v, kind, 0};
+    return file_cache_take_open(p->shard->files, &key, &a->uses[file]);
+}
+
+/* Returns false if no file of the active segment is open. */
+static bool files_take(struct partition *p, struct active_files *a)
+{
+    *a = (struct active_files){.partition = p,
+                               .base = flush_state(&p->flush)->base};
+    if (flush_state(&p->flush)->slots == 0 || flush_is_unusable(&p->flush)) {
+        return false;
+    }
+    bool log = take_if_open(a, FILE_LOG_FLUSH, LOG) ||
+               take_if_open(a, FILE_LOG_DIRECT, LOG);
+    return take_if_open(a, FILE_SIDE_FLUSH, INDEX) || log;
+}
+
+static void files_give(struct active_files *a)
+{
+    for (int i = 0; i < FILES; i++) {
+        file_cache_give(a->partition->shard->files, &a->uses[i]);
+    }
+}
+
+/* Whether the file must be restored at `path`. If a whole data directory has
+ * gone, only deleted files of the first one are: another disk goes offline, and
+ * a directory that was moved or unmounted still has its files. */
+static bool is_misplaced(const struct active_files *a, int file,
+                         char path[LIMIT_PATH])
+{
+    const struct partition *p = a->partition;
+    char replicas[LIMIT_PATH];
+    if (a->uses[file].file == NULL) {
+        return false;
+    }
+    segment_path(path, p->dir, a->base.v, file == LOG ? "log" : "side");
+    enum file_place place = env_file_place(a->uses[file].file, path);
+    if (place == FILE_IN_PLACE) {
+        return false;
+    }
+    snprintf(replicas, sizeof replicas, "%.*s",
+             (int)(strrchr(p->dir, '/') - p->dir), p->dir);
+    return (place == FILE_DELETED && p->disk == NULL) ||
+           !env_path_is_missing(p->env, replicas);
+}
+
+/* Returns true if it restored a file. */
+static bool restore(struct partition *p)
+{
+    struct active_files a;
+    char path[LIMIT_PATH];
+    bool any = false;
+    (void)files_take(p, &a);
+    for (int i = 0; i < FILES; i++) {
+        if (!is_misplaced(&a, i, path)) {
+            continue;
+        }
+        enum err e = env_file_restore(a.uses[i].file, path, 0, NULL);
+        log_error("partition",
+                  "%s: %s was deleted or replaced while the broker was "
+                  "running, and %s%s. Never delete files in a data directory",
+                  p->name, path,
+                  e == ERR_OK ? "has been restored" : "cannot be restored: ",
+                  e == ERR_OK ? "" : err_text(e));
+        if (e == ERR_OK) {
+            any = true;
+            file_cache_forget_kinds(
+                p->shard->files, p->number, a.base.v,
+                i == LOG ? 1U << FILE_LOG | 1U << FILE_LOG_DIRECT |
+                               1U << FILE_LOG_FLUSH
+                         : 1U << FILE_SIDE | 1U << FILE_SIDE_FLUSH);
+        }
+    }
+    files_give(&a);
+    return any;
+}
+
+void segment_watch_closed(struct partition *p)
+{
+    if (p->disk == NULL) { /* another disk may be closed because it hangs */
+        (void)restore(p);
+    }
+}
+
+static bool is_being_written(const struct partition *p)
+{
+    return flush_is_running(&p->flush) || transfer_is_receiving(&p->catchup) ||
+           repair_is_running(&p->repair) || refetch_is_running(&p->refetch) ||
+           segments_switching(&p->segments);
+}
+
+/* ---- the checks ---------------------------------------------------------- */
+static void check_run(struct env_work *work)
+{
+    struct segment_check *c = work->arg;
+    char path[LIMIT_PATH];
+    for (int i = 0; i < c->n; i++) {
+        struct active_files *a = &c->all[i];
+        a->misplaced =
+            is_misplaced(a, LOG, path) || is_misplaced(a, INDEX, path);
+    }
+}
+
+/* Returns true if it restored a file. Tries again soon if they are in use. */
+static bool try_restore(struct partition *p)
+{
+    struct segment_watch *w = &p->shard->watch;
+    bool busy = is_being_written(p);
+    bool restored = !busy && restore(p);
+    if (restored) {
+        bypass_invalidate(p); /* runs may have gone to another file */
+        flush_request_snapshot(p);
+        repair_verify_all(p, SALVAGE_EXACT);
+    }
+    if (busy || restored) {
+        w->hurry_until_ms = env_now_ms(p->env) + HURRY_FOR_MS;
+        env_timer_start(&w->timer, HURRY_MS);
+    }
+    return restored;
+}
+
+/* Restores one replica at most, so that the shard keeps serving. */
+static void check_done(struct env_work *work)
+{
+    struct segment_check *c = work->arg;
+    bool restored = false;
+    LL_DELETE(c->shard->watch.checks, c);
+    for (int i = 0; i < c->n; i++) {
+        struct partition *p = c->all[i].partition;
+        files_give(&c->all[i]);
+        if (c->all[i].misplaced && !restored && p->life == PARTITION_OPEN) {
+            restored = try_restore(p);
+        }
+        partition_unref(p);
+    }
+    mem_free(c);
+}
+
+static void check_add(struct partition *p)
+{
+    struct segment_watch *w = &p->shard->watch;
+    struct segment_check *c;
+    struct active_files a;
+    LL_SEARCH_SCALAR(w->checks, c, disk, p->disk);
+    if ((c != NULL && c->submitted) || p->life != PARTITION_OPEN ||
+        raft_disk_is_dead(p->disk) || !files_take(p, &a)) {
+        return;
+    }
+    if (c == NULL) {
+        c = mem_zalloc(sizeof *c);
+        c->shard = p->shard;
+        c->disk = p->disk;
+        LL_PREPEND(w->checks, c);
+    }
+    ASSERT(c->n < PARTITIONS_PER_CHECK);
+    c->all[c->n++] = a;
+    partition_ref(p);
+}
+
+static void watch_due(struct env_timer *timer)
+{
+    struct partition_shard *shard = timer->arg;
+    struct segment_watch *w = &shard->watch;
+    struct env *env = shard->options.env;
+    struct partition_link *l = shard->partitions.next;
+    for (int n = 0; l != &shard->partitions && n < PARTITIONS_PER_CHECK;
+         l = l->next) {
+        struct partition *p = LINK_OF(struct partition, link, l);
+        if (p->number >= w->next_number) {
+            w->next_number = p->number + 1;
+            check_add(p);
+            n++;
+        }
+    }
+    if (l == &shard->partitions) {
+        w->next_number = 0;
+    }
+    for (struct segment_check *c = w->checks; c != NULL; c = c->next) {
+        if (!c->submitted) {
+            c->submitted = true;
+            partition_work(env, &c->work, check_run, check_done, c);
+        }
+    }
+    env_timer_start(timer,
+                    env_now_ms(env) < w->hurry_until_ms ? HURRY_MS : CHECK_MS);
+}
+
+void segment_watch_start(struct partition_shard *shard)
+{
+    env_timer_init(shard->options.env, &shard->watch.timer, watch_due, shard);
+    env_timer_start(&shard->watch.timer, CHECK_MS);
+}
+
+void segment_watch_stop(struct partition_shard *shard)
+{
+    ASSERT(shard->watch.checks == NULL);
+    env_timer_stop(&shard->watch.timer);
+}

@@ -1,0 +1,27 @@
+/* Checks that the active segments are still in their directories. A flush to a
+ * deleted or replaced segment succeeds, and the WAL then forgets those records.
+ * Such a segment is copied back from the descriptor that flushes use, and the
+ * replica's other segments are verified.
+ *
+ * Workers check, with at most one job per disk. The copy blocks the shard's
+ * thread, so that no flush, transfer or repair can overlap it. */
+#ifndef PARTITION_STORAGE_WATCH_SEGMENT_WATCH_H
+#define PARTITION_STORAGE_WATCH_SEGMENT_WATCH_H
+
+#include "partition/partition.h"
+
+struct segment_check;
+
+struct segment_watch {
+    struct env_timer timer;
+    struct segment_check *checks; /* in progress */
+    uint64_t next_number;         /* of the partition to check next */
+    uint64_t hurry_until_ms;      /* no pauses until then: a file was missing */
+};
+
+void segment_watch_start(struct partition_shard *shard);
+void segment_watch_stop(struct partition_shard *shard);
+/* Checks a closed replica for the last time, before its files are closed. */
+void segment_watch_closed(struct partition *p);
+
+#endif

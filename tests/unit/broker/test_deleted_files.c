@@ -1,0 +1,235 @@
+/* Files are deleted, replaced or truncated under all three simulated brokers at
+ * once, so no broker can get them back from a peer. */
+#include "broker/shard/shard.h"
+#include "partition/storage/relocate.h"
+#include "tests/unit/support/share/share_world.h"
+
+enum harm { DELETE, REPLACE, TRUNCATE, REMOVE_TREE };
+
+static const struct damage {
+    const char *part; /* of the paths */
+    enum harm harm;
+} damages[] = {
+    {"/wal-0", DELETE},
+    {"/wal-0", REPLACE},
+    {"/shard-", DELETE},
+    {"/partitions/", DELETE},
+    {"/data", REMOVE_TREE},
+    /* A clean stop need not repair the following without delay. */
+    {"/wal-0", TRUNCATE},
+    {"/checkpoint-", DELETE},
+    {"/meta.properties", DELETE},
+    {"/metadata-", DELETE},
+    {"/shards", DELETE},
+};
+#define DAMAGES ((int)(sizeof damages / sizeof *damages))
+#define DAMAGES_BEFORE_STOP 5
+
+#define PATHS_MAX 64
+static struct {
+    const struct damage *damage;
+    const char *paths[PATHS_MAX];
+    int n;
+} found;
+
+static void note_path(void *arg, const char *path, uint64_t size)
+{
+    (void)arg, (void)size;
+    if (strstr(path, found.damage->part) != NULL) {
+        ck_assert_int_lt(found.n, PATHS_MAX);
+        found.paths[found.n++] = arena_strdup(&world.arena, path);
+    }
+}
+
+static enum err harm_file(struct env *env, const char *path)
+{
+    struct env_file *file = NULL;
+    if (found.damage->harm == REPLACE) {
+        return env_file_write_whole(env, path, "other", 5);
+    }
+    if (found.damage->harm != TRUNCATE) {
+        return env_file_unlink(env, path);
+    }
+    enum err e = env_file_open(env, path, ENV_FILE_WRITE, &file);
+    e = e == ERR_OK ? env_file_truncate(file, 0) : e;
+    env_file_close(file);
+    return e;
+}
+
+static void harm_files(struct env *env, void *arg)
+{
+    (void)arg;
+    for (int i = 0; i < found.n; i++) {
+        ck_assert_int_eq(harm_file(env, found.paths[i]), ERR_OK);
+    }
+    ck_assert_int_eq(env_fs_sync(env, "/data"), ERR_OK);
+    if (found.damage->harm == REMOVE_TREE) {
+        ck_assert_int_eq(env_dir_remove(env, found.damage->part), ERR_OK);
+    }
+}
+
+static void harm_all(const struct damage *damage)
+{
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        found.damage = damage;
+        found.n = 0;
+        sim_disk_list(world.brokers[i].node, note_path, NULL);
+        ck_assert_int_gt(found.n, 0);
+        sim_node_call(world.brokers[i].node, 0, harm_files, NULL);
+    }
+}
+
+/* Ten records are in a segment, and ten only in the WAL. */
+static void begin(void)
+{
+    world_begin();
+    world_produce(0, 2, 5);
+    world_run_ms(5000);
+    world_produce(0, 2, 5);
+}
+
+static void restart_and_expect(int64_t n_records)
+{
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        world_kill(i);
+    }
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        world_restart(i);
+    }
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        WORLD_AWAIT(world.brokers[i].ready);
+    }
+    const struct partition *p = world_replica(world_leader("t", 0), "t", 0);
+    ck_assert_int_eq(partition_high_watermark(p).v, n_records);
+    struct share_member *m = member_new("m");
+    for (int first = 0; first < n_records; first += 5) {
+        ck_assert_str_eq(
+            member_fetch(m, 5),
+            arena_printf(&world.arena, "%d-%d:1", first, first + 4));
+    }
+}
+
+START_TEST(test_deleted_files__survive_a_power_failure_seconds_later)
+{
+    harm_all(&damages[_i]);
+    world_produce(0, 1, 5);
+    world_run_ms(4000);
+    world_produce(0, 1, 5);
+    restart_and_expect(30);
+}
+END_TEST
+
+/* These records bypass the WAL, and reach their segment before the flush. */
+START_TEST(test_deleted_files__survive_among_large_batches)
+{
+    world.value_bytes = 20000;
+    world_produce(0, 2, 5);
+    harm_all(&damages[_i]);
+    for (int i = 0; i < 20; i++) {
+        world_produce(0, 1, 5);
+        world_run_ms(200);
+    }
+    restart_and_expect(130);
+}
+END_TEST
+
+START_TEST(test_deleted_files__survive_an_immediate_clean_stop)
+{
+    harm_all(&damages[_i]);
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        unit_broker_stop(&world.brokers[i]);
+    }
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        WORLD_AWAIT(world.brokers[i].stopped);
+        unit_broker_free(&world.brokers[i]);
+    }
+    restart_and_expect(20);
+}
+END_TEST
+
+/* The flush and its checkpoint meet the missing directory before the check. */
+START_TEST(test_deleted_files__a_flush_waits_for_the_directory)
+{
+    world_run_ms(1600 + 100 * (uint64_t)_i);
+    harm_all(&(struct damage){"/data", REMOVE_TREE});
+    world_run_ms(5000);
+    restart_and_expect(20);
+}
+END_TEST
+
+START_TEST(test_deleted_files__nothing_is_committed_until_the_wal_is_back)
+{
+    struct partition *p = world_replica(0, "t", 0);
+    struct group *g = partition_group(p);
+    harm_all(&damages[0]);
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        sim_disk_capacity(world.brokers[i].node, 1);
+    }
+    world_run_ms(3000);
+    log_index committed = group_commit_index(g);
+    world_kill(2); /* the others must commit that it is down */
+    struct group *metadata = raft_host_find(
+        broker_shard(world.brokers[0].broker, 0)->host, &GROUP_METADATA);
+    log_index durable = group_durable_index(metadata);
+    world_run_ms(60000);
+    ck_assert_uint_eq(group_commit_index(g).v, committed.v);
+    ck_assert_uint_eq(group_durable_index(metadata).v, durable.v);
+    for (int i = 0; i < 2; i++) {
+        sim_disk_capacity(world.brokers[i].node, 0);
+    }
+    WORLD_AWAIT(group_durable_index(metadata).v > durable.v);
+    for (int i = 0; i < 2; i++) {
+        world_kill(i);
+        world_restart(i);
+    }
+    p = world_replica(world_leader("t", 0), "t", 0);
+    ck_assert_int_eq(partition_high_watermark(p).v, 20);
+}
+END_TEST
+
+static void move_away(struct env *env, void *arg)
+{
+    (void)arg;
+    ck_assert_int_eq(relocation_set_aside(env, "/data/shard-1"), ERR_OK);
+}
+
+static void on_fatal(void *arg, struct sim_node *node, const char *line)
+{
+    (void)arg, (void)node;
+    ck_assert_ptr_nonnull(strstr(line, "was moved or unmounted"));
+}
+
+START_TEST(test_deleted_files__a_moved_directory_ends_the_process)
+{
+    sim_on_fatal(world.sim, on_fatal, NULL);
+    sim_node_call(world.brokers[1].node, 0, move_away, NULL);
+    world_run_ms(2000);
+    ck_assert(!sim_node_up(world.brokers[1].node));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("deleted_files");
+    TCase *c = tcase_create("deleted_files");
+    tcase_set_timeout(c, 900);
+    tcase_add_checked_fixture(c, begin, world_end);
+    tcase_add_loop_test(
+        c, test_deleted_files__survive_a_power_failure_seconds_later, 0,
+        DAMAGES);
+    tcase_add_loop_test(c, test_deleted_files__survive_an_immediate_clean_stop,
+                        0, DAMAGES_BEFORE_STOP);
+    tcase_add_loop_test(c, test_deleted_files__survive_among_large_batches, 3,
+                        6);
+    tcase_add_loop_test(c, test_deleted_files__a_flush_waits_for_the_directory,
+                        0, 4);
+    tcase_add_test(
+        c, test_deleted_files__nothing_is_committed_until_the_wal_is_back);
+    tcase_add_test(c, test_deleted_files__a_moved_directory_ends_the_process);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
