@@ -24,9 +24,10 @@ struct broker {
     struct reconfiguring *reconfiguring; /* under way */
     struct env *env;                     /* of shard 0 */
     struct identity identity;
-    atomic_bool controller_lost; /* it does not respond to heartbeats */
-    atomic_int corrupt_replicas; /* that no other replica could repair */
-    struct layout layout;        /* of the shards' directories */
+    atomic_bool controller_lost;    /* it does not respond to heartbeats */
+    atomic_int corrupt_replicas;    /* that no other replica could repair */
+    atomic_bool has_diverged_files; /* disk/diverged.h */
+    struct layout layout;           /* of the shards' directories */
     struct broker_shard *shards[BROKER_SHARDS_MAX];
     struct transport *transports[BROKER_SHARDS_MAX]; /* each sees all */
     unsigned n_up, n_closed, n_stopped; /* shards: while it stops */
@@ -51,6 +52,7 @@ struct broker {
     _Atomic bool hurry;
     bool failed, ready, stopping;
     bool metadata_handed_over;
+    bool metadata_diverged;     /* the reason for the stop */
     bool awaits_credentials;    /* registered; the listeners are not open yet */
     bool was_in_sync;           /* all replicas here, since the start */
     struct partition_id behind; /* one that was not when last looked */

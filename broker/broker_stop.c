@@ -10,6 +10,7 @@
 #include "broker/clock/clock_monitor.h"
 #include "broker/tier/store_monitor.h"
 #include "broker/share/share_route.h"
+#include "broker/disk/diverged.h"
 #include "broker/disk/orphans.h"
 #include "broker/shard/copy_rate.h"
 #include "broker/disk/relocations.h"
@@ -50,7 +51,11 @@ static void shard_stopped(struct env_post *post)
     broker_check(b);
     if (b->n_stopped == b->options.n_shards) {
         startup_files_restore(b);
-        b->options.stopped(b->options.arg);
+        if (b->metadata_diverged) {
+            diverged_set_metadata_aside(b);
+        } else {
+            b->options.stopped(b->options.arg);
+        }
     }
 }
 

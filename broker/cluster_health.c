@@ -4,8 +4,9 @@
 #include <string.h>
 
 const char *const problem_kind_names[PROBLEM_KINDS] = {
-    "unfit",     "no-controller", "broker-down",      "corrupt",
-    "disk-full", "leaderless",    "under-replicated", "under-min-isr"};
+    "unfit",      "no-controller",    "broker-down",
+    "corrupt",    "diverged",         "disk-full",
+    "leaderless", "under-replicated", "under-min-isr"};
 
 void partition_examples_add(struct partition_examples *e, const char *topic,
                             int32_t partition)
@@ -52,6 +53,12 @@ void cluster_health_add_broker(struct cluster_health *h,
             "has corrupt data that no other replica has repaired (see "
             "`flotilla partition force-recover --dry-run`)",
             b->corrupt);
+    }
+    if (b->up && b->diverged) {
+        add(h, PROBLEM_DIVERGED, b->node,
+            "has kept committed data that the other replicas have lost (see "
+            "its log, and the folder `diverged` in its data directory)",
+            "");
     }
     if (b->up && b->disk_full != NULL) {
         add(h, PROBLEM_DISK_FULL, b->node,

@@ -18,6 +18,7 @@ enum problem_kind { /* problems are reported in this order */
                     PROBLEM_NO_CONTROLLER,
                     PROBLEM_BROKER_DOWN,
                     PROBLEM_CORRUPT,
+                    PROBLEM_DIVERGED,
                     PROBLEM_DISK_FULL,
                     PROBLEM_LEADERLESS,
                     PROBLEM_UNDER_REPLICATED,
@@ -55,6 +56,7 @@ struct broker_facts {
     /* Details of each problem, possibly "". NULL if the broker does not have
      * the problem. */
     const char *corrupt, *disk_full;
+    bool diverged; /* it has files that were set aside (disk/diverged.h) */
 };
 void cluster_health_add_broker(struct cluster_health *h,
                                const struct broker_facts *b);

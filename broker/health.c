@@ -139,6 +139,7 @@ void broker_health(struct broker *b, struct health *out)
     ASSERT(env_is_current(b->env));
     memset(out, 0, sizeof *out);
     out->corrupt_replicas = atomic_load(&b->corrupt_replicas);
+    out->has_diverged_files = atomic_load(&b->has_diverged_files);
     health_update_in_sync(b);
     for (int i = 0; i < HEALTH_CHECKS; i++) {
         c[i].name = names[i];

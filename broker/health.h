@@ -20,6 +20,7 @@ enum health_check_id {
 struct health {
     /* Local replicas that no other replica could repair. */
     int corrupt_replicas;
+    bool has_diverged_files; /* disk/diverged.h */
     struct health_check {
         const char *name;
         bool ok;

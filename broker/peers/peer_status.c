@@ -143,6 +143,7 @@ static void own_renew(struct peer_status_exchange *desk)
     desk->own.uses_store = atomic_load(&b->store_usable);
     desk->own.lacks_store = health_lacks_store(b);
     desk->own.corrupt = atomic_load(&b->corrupt_replicas) > 0;
+    desk->own.diverged = atomic_load(&b->has_diverged_files);
     desk->own.slow = copy_rate_is_slow(b);
     desk->own.busy = copy_rate_is_busy(b);
     DL_FOREACH(desk->neighbours, other)
@@ -330,6 +331,7 @@ static void exchange_tick(struct peer_status_exchange *desk)
         desk->own.tight != any_disk_is_tight(desk->broker->dirs) ||
         desk->own.corrupt !=
             (atomic_load(&desk->broker->corrupt_replicas) > 0) ||
+        desk->own.diverged != atomic_load(&desk->broker->has_diverged_files) ||
         desk->own.slow != copy_rate_is_slow(desk->broker) ||
         desk->own.busy != copy_rate_is_busy(desk->broker);
     desk->ticks++;

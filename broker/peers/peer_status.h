@@ -16,7 +16,7 @@
  * (i32); the lagging partitions (16-byte topic id, i32 partition, u8 n, n i32
  * brokers). Then come u8 flags: disk full, producers delayed
  * (copy_rate.h), has producers, has corrupt replicas, disk space is tight, uses
- * the object store, lacks the object store.
+ * the object store, lacks the object store, has diverged files.
  * Older releases omit all flags but the first. Later releases may append to
  * both messages. */
 #ifndef BROKER_PEERS_PEER_STATUS_H
@@ -55,8 +55,9 @@ struct peer_report {
     bool full; /* the broker's disk is full, so it rejects clients' records */
     bool slow; /* produce latency has risen since replicas began to move */
     bool busy; /* the broker has active producers */
-    bool corrupt; /* the broker has corrupt replicas that cannot be repaired */
-    bool tight;   /* disk_space_is_tight for one of its disks */
+    bool corrupt;  /* the broker has corrupt replicas that cannot be repaired */
+    bool tight;    /* disk_space_is_tight for one of its disks */
+    bool diverged; /* it has files that were set aside (disk/diverged.h) */
     bool uses_store;  /* its latest check of the object store has passed */
     bool lacks_store; /* health_lacks_store */
 };
@@ -113,6 +114,8 @@ bool peer_status_is_stale(const struct peer_status_view *view, node_id node);
 /* Whether the broker reported a full disk. */
 bool peer_status_is_full(const struct peer_status_view *view, node_id node);
 bool peer_status_is_corrupt(const struct peer_status_view *view, node_id node);
+bool peer_status_has_diverged(const struct peer_status_view *view,
+                              node_id node);
 bool peer_status_is_tight(const struct peer_status_view *view, node_id node);
 bool peer_status_lacks_store(const struct peer_status_view *view, node_id node);
 bool peer_status_any_lacks_store(const struct peer_status_view *view);

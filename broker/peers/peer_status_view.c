@@ -100,6 +100,7 @@ void peer_report_encode(const struct peer_report *word, struct buffer *out)
     codec_put_bool(out, word->tight);
     codec_put_bool(out, word->uses_store);
     codec_put_bool(out, word->lacks_store);
+    codec_put_bool(out, word->diverged);
 }
 
 static void get_nodes(struct reader *r, struct peer_status_nodes *out)
@@ -149,6 +150,7 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
     out->tight = r.left > 0 && codec_get_bool(&r);
     out->uses_store = r.left > 0 && codec_get_bool(&r);
     out->lacks_store = r.left > 0 && codec_get_bool(&r);
+    out->diverged = r.left > 0 && codec_get_bool(&r);
     if (!codec_ok(&r)) {
         peer_report_free(out);
         return ERR_INVALID;
@@ -159,7 +161,7 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
 /* ---- the view ------------------------------------------------------------ */
 struct view_broker {
     node_id node;
-    bool gone, reached, silent, heard, full, corrupt, tight;
+    bool gone, reached, silent, heard, full, corrupt, tight, diverged;
     bool uses_store, lacks_store;
     struct fitness fitness;
     struct peer_status_nodes vague;
@@ -221,6 +223,7 @@ static void fill_broker(struct view_broker *out,
     out->full = b->word != NULL && b->word->full;
     out->corrupt = b->word != NULL && b->word->corrupt;
     out->tight = b->word != NULL && b->word->tight;
+    out->diverged = b->word != NULL && b->word->diverged;
     out->uses_store = b->reached && b->word != NULL && b->word->uses_store;
     out->lacks_store = b->word != NULL && b->word->lacks_store;
     out->gone = majority && !anybody_reaches(brokers, n, b->node);
@@ -327,6 +330,12 @@ bool peer_status_is_corrupt(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
     return b != NULL && b->corrupt;
+}
+
+bool peer_status_has_diverged(const struct peer_status_view *view, node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL && b->diverged;
 }
 
 bool peer_status_is_tight(const struct peer_status_view *view, node_id node)

@@ -5,6 +5,8 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/disk/diverged.h"
+#include "broker/disk/relocations.h"
 #include "broker/disk/startup_files.h"
 #include "broker/shard/shard_salvage.h"
 #include "broker/shard/traffic.h"
@@ -58,6 +60,7 @@ struct watch {
 
 struct shard_disks {
     struct watch *watch;
+    struct diverged *diverged;
     struct shard_moved *moved;
     struct shard_disk *all; /* one per directory; the first holds the WAL */
     struct shard_offline *offline;
@@ -201,6 +204,12 @@ int shard_place(struct broker_shard *s, const struct partition_id *id,
     return dir;
 }
 
+bool shard_holds_closed(const struct broker_shard *s,
+                        const struct partition_id *id)
+{
+    return relocation_holds(s, id) || diverged_holds(s->disks->diverged, id);
+}
+
 int shard_replica_dir(const struct broker_shard *s,
                       const struct partition_id *id)
 {
@@ -339,6 +348,8 @@ static void watch_run(struct env_work *work)
                 : data_dir_check_mounted(work->env, dir, broker_node(b));
     }
     data_dirs_forget_missing(work->env, b->dirs);
+    atomic_store(&b->has_diverged_files,
+                 diverged_files_exist(work->env, b->dirs));
 }
 
 static void watch_done(struct env_work *work)
@@ -382,6 +393,8 @@ static void watch_begin(struct broker_shard *s)
         return;
     }
     struct watch *w = mem_zalloc(sizeof *w);
+    atomic_store(&s->broker->has_diverged_files,
+                 diverged_files_exist(s->env, s->broker->dirs));
     w->shard = s;
     w->disks = s->disks;
     env_timer_init(s->env, &w->timer, watch_submit, w);
@@ -425,6 +438,7 @@ void shard_disks_start(struct broker_shard *s)
                                         .arg = disk};
     }
     env_timer_init(s->env, &disks->timer, close_failed_replicas, s);
+    disks->diverged = diverged_start(s);
     s->disks = disks;
     watch_begin(s);
 }
@@ -433,6 +447,7 @@ void shard_disks_stop(struct broker_shard *s)
 {
     watch_end(s);
     env_timer_stop(&s->disks->timer);
+    diverged_stop(s->disks->diverged);
 }
 
 void shard_disks_free(struct broker_shard *s)
@@ -458,6 +473,7 @@ void shard_disks_free(struct broker_shard *s)
         HASH_DEL(disks->moved, moved);
         mem_free(moved);
     }
+    diverged_free(disks->diverged);
     mem_free(disks->all);
     mem_free(disks);
     s->disks = NULL;

@@ -28,6 +28,9 @@ int shard_place(struct broker_shard *s, const struct partition_id *id,
 /* Records that the replica is now stored in directory `dir`. */
 void shard_place_changed(struct broker_shard *s, const struct partition_id *id,
                          replica_id replica, int dir);
+/* Whether the replica must stay closed, because its files are being moved. */
+bool shard_holds_closed(const struct broker_shard *s,
+                        const struct partition_id *id);
 /* The index of the replica's directory, or -1 if the replica is not open. */
 int shard_replica_dir(const struct broker_shard *s,
                       const struct partition_id *id);

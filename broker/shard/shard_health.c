@@ -152,6 +152,7 @@ static void add_broker(struct broker_shard *s, struct health_walk *w,
         .drained = image_drain(s->image, node) >= DRAIN_REPLICAS &&
                    !is_missed(w, node),
         .corrupt = peer_status_is_corrupt(s->peer_status, node) ? "" : NULL,
+        .diverged = peer_status_has_diverged(s->peer_status, node),
         .disk_full = peer_status_is_full(s->peer_status, node) ? "" : NULL};
     if (fitness_is_faulty(fitness)) {
         fitness_describe(fitness, detail, sizeof detail);

@@ -168,7 +168,7 @@ static enum err open_partition(struct broker_shard *s,
         shard_find_partition(s, &creation.id) != NULL) {
         return ERR_OK;
     }
-    if (relocation_holds(s, &creation.id)) {
+    if (shard_holds_closed(s, &creation.id)) {
         return ERR_BUSY;
     }
     replica_id had = 0;

@@ -10,6 +10,7 @@
 #include "metadata/metadata_impl.h"
 #include "metadata/image/record.h"
 #include "raft/membership/force_recover.h"
+#include "raft/recovery/divergence.h"
 
 /* A forced recovery adds this to the Raft term, to exceed any term that the
  * lost voters could have reached. */
@@ -161,14 +162,15 @@ static void fail_without_metadata(struct metadata *m)
 void quorum_recovery_step(struct metadata *m)
 {
     bool reached = m->role.term.v >= m->quorum_recovery.term;
-    if (m->group != NULL && group_is_contradicted(m->group)) {
+    if (m->group != NULL && group_divergence(m->group) == DIVERGENCE_FORCED) {
         metadata_refuse(
             m,
             "the cluster was force-recovered from a copy of the metadata that "
             "is older than this broker's. Either stop the other brokers and "
             "run `flotilla cluster force-recover` on this one, or discard the "
-            "changes that only this broker has: start it with an empty data "
-            "directory and run `flotilla node replace-disk %d`",
+            "changes that only this broker has: move its data directory away "
+            "(it may have the only copy of records), start it with an empty "
+            "one, and run `flotilla node replace-disk %d`",
             m->options.node);
         return;
     }

@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "partition/repair/catchup_internal.h"
+#include "raft/recovery/divergence.h"
 
 void transfer_free(struct partition_transfer *t)
 {
@@ -72,6 +73,20 @@ static bool parse_manifest(struct partition_transfer *t, raft_term_t term,
                           &t->log_start, &t->epochs, &t->tier) == ERR_OK &&
            parse_segments(t, manifest + MANIFEST_HEAD + blob,
                           size - MANIFEST_HEAD - blob);
+}
+
+/* Whether the leader began an epoch within the entries that are committed here,
+ * and so has replaced some of them. */
+static bool has_diverged(struct partition *p, const struct epochs *theirs)
+{
+    for (uint32_t i = 0; i < theirs->count; i++) {
+        const struct epoch_start *e = &theirs->starts[i];
+        if (divergence_check_term(p->group, e->index,
+                                  (raft_term_t){(uint64_t)e->epoch})) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Whether the local log can end at `offset` and continue with the leader's.
@@ -309,6 +324,7 @@ enum err transfer_begin(void *sm, log_index index, raft_term_t term,
                         ? p->catchup.transfer->generation
                         : segments_new_generation(&p->segments);
     if (!parse_manifest(t, term, manifest, size) ||
+        has_diverged(p, &t->epochs) ||
         t->state.next.v < flush_state(&p->flush)->next.v || !find_joint(p, t)) {
         transfer_free(t);
         return ERR_CORRUPT;

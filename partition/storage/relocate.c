@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/env/restore/file_restore.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/partition_impl.h"
@@ -381,8 +382,7 @@ void relocation_free(struct relocation *r)
 /* ---- copies without a verified replacement ------------------------------- */
 struct saving {
     struct env *env;
-    const char *from;
-    char to[LIMIT_PATH];
+    const char *from, *prefix, *to;
     unsigned moved;
     enum err status;
 };
@@ -391,7 +391,8 @@ static void save_file(void *arg, const char *name)
 {
     struct saving *s = arg;
     char from[LIMIT_PATH], to[2 * LIMIT_PATH];
-    if (name[0] == '~' || s->status != ERR_OK) {
+    if (name[0] == '~' || s->status != ERR_OK ||
+        strncmp(name, s->prefix, strlen(s->prefix)) != 0) {
         return;
     }
     snprintf(from, sizeof from, "%s/%s", s->from, name);
@@ -402,18 +403,29 @@ static void save_file(void *arg, const char *name)
     }
 }
 
+enum err relocation_move_files(struct env *env, const char *from,
+                               const char *prefix, const char *to)
+{
+    struct saving s = {.env = env, .from = from, .prefix = prefix, .to = to};
+    enum err e = env_dir_list(env, from, save_file, &s);
+    e = e == ERR_OK ? s.status : e;
+    if (e == ERR_OK && !env_path_is_missing(env, to)) {
+        e = env_dir_sync(env, to); /* also for an earlier attempt */
+        e = e == ERR_OK ? env_dir_sync(env, from) : e;
+    }
+    return e;
+}
+
 enum err relocation_set_aside(struct env *env, const char *dir)
 {
-    struct saving s = {.env = env, .from = dir};
-    snprintf(s.to, sizeof s.to, "%s.saved", dir);
-    enum err e = env_dir_list(env, dir, save_file, &s);
-    e = e == ERR_OK ? s.status : e;
-    if (e == ERR_OK && s.moved > 0) {
+    char to[LIMIT_PATH];
+    snprintf(to, sizeof to, "%s.saved", dir);
+    enum err e = relocation_move_files(env, dir, "", to);
+    if (e == ERR_OK && !env_path_is_missing(env, to)) {
         log_warn("disk",
                  "moved an unused copy of a replica to %s; delete it when the "
                  "partition is healthy",
-                 s.to);
-        e = env_dir_sync(env, s.to);
+                 to);
     }
     return e == ERR_OK ? remove_dir(env, dir) : e;
 }

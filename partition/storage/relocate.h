@@ -82,5 +82,9 @@ MUST_USE enum err relocation_complete(struct env *env, const char *dir);
 /* Moves the files of what may be the last good copy to DIR.saved, which only
  * the operator deletes. */
 MUST_USE enum err relocation_set_aside(struct env *env, const char *dir);
+/* Durably moves the files whose names begin with `prefix`. Creates `to` only if
+ * there is such a file. */
+MUST_USE enum err relocation_move_files(struct env *env, const char *from,
+                                        const char *prefix, const char *to);
 
 #endif

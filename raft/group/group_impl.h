@@ -28,6 +28,7 @@
 #include "raft/membership/member_change.h"
 #include "raft/membership/members.h"
 #include "raft/recovery/catchup_impl.h"
+#include "raft/recovery/divergence.h"
 #include "raft/recovery/proof.h"
 #include "raft/recovery/rollback.h"
 
@@ -146,6 +147,7 @@ struct group {
     struct group_quiesce quiesce;
     struct member_change change;
     struct force_recover force_recover;
+    enum divergence divergence;
     struct group_schedule schedule;
     struct group_wal_wait wal_wait;
     struct group_flush flush;

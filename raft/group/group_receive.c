@@ -343,7 +343,7 @@ static void deliver(struct group *g, struct message *m, const uint8_t *body,
     if (m->type == MESSAGE_APPEND &&
         message_decode_entries(body, size, m, entries) != ERR_OK)
         return;
-    if (force_recover_contradicts(g, m, entries))
+    if (divergence_check_append(g, m, entries))
         return;
     if (guard_deliver(g, m, &entries)) {
         if (m->type == MESSAGE_APPEND && !reserve_append(g, m, entries))

@@ -84,6 +84,7 @@ struct raft_host {
     struct group *dead;
     uint64_t uncommitted;          /* uncommitted bytes of all Raft groups */
     uint64_t n_elections, n_terms; /* counters for struct raft_stats */
+    uint64_t n_divergences;        /* raft/recovery/divergence.h */
 
     /* modules */
     struct scheduler scheduler;

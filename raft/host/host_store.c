@@ -564,6 +564,11 @@ void host_store_deleted(struct raft_host *host, const struct partition_id *id)
                         host->store.deleted_size * sizeof *host->store.deleted);
     }
     host->store.deleted[host->store.n_deleted++] = *id;
+    host_store_truncated(host);
+}
+
+void host_store_truncated(struct raft_host *host)
+{
     host->store.deleted_position =
         host->wal == NULL ? 0 : wal_position(host->wal);
 }

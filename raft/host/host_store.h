@@ -70,5 +70,8 @@ void host_store_forget_deleted(struct raft_host *host, uint32_t n);
 /* A settling round ended. */
 void host_store_round_over(struct raft_host *host);
 void host_store_free(struct raft_host *host);
+/* A whole log was just deleted or truncated. No checkpoint may show that before
+ * the WAL does. */
+void host_store_truncated(struct raft_host *host);
 
 #endif

@@ -740,6 +740,12 @@ static void *checkpoint_bytes(struct raft_host *host, size_t *size)
     return bytes;
 }
 
+void flush_request_checkpoint(struct raft_host *host)
+{
+    host->flush.checkpoint_wanted =
+        host->flush.checkpoint_seq + 1 + (host->flush.checkpoint != NULL);
+}
+
 void flush_found_checkpoint(struct raft_host *host, uint64_t seq)
 {
     if (seq > host->flush.checkpoint_seq)
@@ -945,12 +951,17 @@ static void item_init(struct settle_round *round, struct settle_item *item,
     g->flush.item = (uint32_t)(item - round->items);
 }
 
+static bool checkpoint_is_due(const struct raft_host *host)
+{
+    return host->level != host->level_saved ||
+           flush_awaits_checkpoint(&host->flush) ||
+           wal_watch_lacks_checkpoint(host->wal);
+}
+
 /* Though nothing is to be settled. */
 static bool needs_checkpoint(const struct raft_host *host)
 {
-    return host_store_n_deleted(&host->store) > 0 ||
-           host->level != host->level_saved ||
-           wal_watch_lacks_checkpoint(host->wal);
+    return host_store_n_deleted(&host->store) > 0 || checkpoint_is_due(host);
 }
 
 /* On a full disk nothing is begun that will not fit, so that what makes room
@@ -1177,8 +1188,7 @@ void settle_poll(struct raft_host *host)
     }
     /* One that stops waits until no disk has a round: no new ones then. */
     if (host->wal == NULL || host->life != HOST_RUNNING ||
-        (host->lists[LIST_DUE].n == 0 && host->level == host->level_saved &&
-         !wal_watch_lacks_checkpoint(host->wal)) ||
+        (host->lists[LIST_DUE].n == 0 && !checkpoint_is_due(host)) ||
         !any_lane_is_free(host))
         return;
     lanes_poll(host, false);

@@ -43,8 +43,9 @@ struct host_flush {
     struct settle_lane lane;
     struct settle_checkpoint *checkpoint; /* being written, or NULL */
     uint64_t checkpoint_seq;              /* the newest checkpoint's number */
-    uint64_t looked_ms;                   /* the last check for hung disks */
-    uint64_t owed; /* bytes that flushing everything would write */
+    uint64_t checkpoint_wanted; /* write one until it has this number */
+    uint64_t looked_ms;         /* the last check for hung disks */
+    uint64_t owed;              /* bytes that flushing everything would write */
     /* A missing file ends the process after this time; 0: none is missing. */
     uint64_t missing_until_ms;
     uint32_t ticks;
@@ -63,6 +64,13 @@ static inline uint64_t flush_backlog_bytes(const struct host_flush *flush)
     return flush->owed;
 }
 
+static inline bool flush_awaits_checkpoint(const struct host_flush *flush)
+{
+    return flush->checkpoint_seq < flush->checkpoint_wanted;
+}
+
+/* Requests a checkpoint that begins after this call. */
+void flush_request_checkpoint(struct raft_host *host);
 /* Requests a flush at the next tick, because the Raft group has too many
  * entries in memory. */
 void flush_for_window(struct group *group);

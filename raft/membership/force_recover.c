@@ -27,37 +27,12 @@ void force_recover_note(struct group *g, node_id from, const struct message *m)
     }
 }
 
-static bool is_other(const struct group *g, uint64_t index, uint64_t term)
-{
-    uint64_t ours = index <= g->raft.commit_index ? group_term_at(g, index) : 0;
-
-    return ours != 0 && term != 0 && ours != term;
-}
-
-bool force_recover_contradicts(struct group *g, const struct message *m,
-                               const struct message_entry *entries)
-{
-    if (m->type != MESSAGE_APPEND || m->term < g->raft.current_term)
-        return false;
-    g->force_recover.contradicted |= is_other(g, m->prev_index, m->prev_term);
-    for (uint32_t i = 0;
-         i < m->n_entries && m->prev_index + 1 + i <= g->raft.commit_index; i++)
-        g->force_recover.contradicted |=
-            is_other(g, m->prev_index + 1 + i, entries[i].term);
-    return g->force_recover.contradicted;
-}
-
 node_id group_better_survivor(const struct group *g)
 {
     return g->force_recover.longer_ms != 0 &&
                    group_now(g) - g->force_recover.longer_ms < MORE_MS
                ? g->force_recover.longer_node
                : -1;
-}
-
-bool group_is_contradicted(const struct group *g)
-{
-    return g->force_recover.contradicted;
 }
 
 int group_electors(const struct group *g,

@@ -707,6 +707,10 @@ static void transfer_step(struct transfer *t)
         transfer_end(t, "");
         return;
     }
+    if (group_divergence(g) != DIVERGENCE_NONE) {
+        transfer_end(t, "the leader lacks committed entries");
+        return;
+    }
     if (t->state == T_READY) {
         if (!flush_in_progress(&g->flush))
             transfer_settle(t);
@@ -833,7 +837,8 @@ void catchup_offered(struct group *g, const struct message *offer)
     struct transfer *t = g->catchup.transfer;
 
     if (g->life != GROUP_OPEN || offer->term != g->raft.current_term ||
-        g->raft.state != RAFT_FOLLOWER || from < 0 || g->proof.unusable)
+        g->raft.state != RAFT_FOLLOWER || from < 0 || g->proof.unusable ||
+        divergence_check_offer(g, offer))
         return;
     if (contains(g, offer->last_index, offer->last_term)) {
         if (g->durable >= offer->last_index)

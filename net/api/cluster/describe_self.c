@@ -47,7 +47,7 @@ static void respond(struct api_metadata_step *step)
         api_alloc(rq, 1, sizeof *self);
     *self = (struct describe_quorum_response_replica_state){
         .replica_id = broker_node(rq->shard->broker),
-        .log_end_offset = -1,
+        .log_end_offset = call->health.has_diverged_files ? 1 : -1,
         .last_fetch_timestamp = env_machine_ms(rq->shard->env),
         .last_caught_up_timestamp = -1};
     *partition = (struct describe_quorum_response_partition){

@@ -15,7 +15,7 @@
 
 struct self {
     int32_t node;
-    bool has_corruption;
+    struct broker_damage damage;
     /* Bounds on the offset of the broker's clock from cli_now_ms. The broker
      * read its clock at an unknown time during the request. */
     int64_t least_offset_ms, most_offset_ms;
@@ -49,7 +49,8 @@ static enum outcome send_request(const struct cli *cli, const char *address,
             p->current_voters;
         *self = (struct self){
             .node = state->replica_id,
-            .has_corruption = p->high_watermark > 0,
+            .damage = {.corrupt = p->high_watermark > 0,
+                       .diverged = state->log_end_offset > 0},
             .least_offset_ms = state->last_fetch_timestamp - cli_now_ms(),
             .most_offset_ms = state->last_fetch_timestamp - begun};
         struct wire_str text = p->error_message;
@@ -159,10 +160,11 @@ void broker_self_check_clocks(const struct health_check *check)
     }
 }
 
-bool broker_self_has_corruption(const struct cli *cli, const char *address,
-                                int timeout_ms)
+struct broker_damage broker_self_damage(const struct cli *cli,
+                                        const char *address, int timeout_ms)
 {
     struct self self;
-    return send_request(cli, address, timeout_ms, &self) == SELF_DESCRIBED &&
-           self.has_corruption;
+    return send_request(cli, address, timeout_ms, &self) == SELF_DESCRIBED
+               ? self.damage
+               : (struct broker_damage){0};
 }

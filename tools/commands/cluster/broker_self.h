@@ -10,10 +10,13 @@
 bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
                                 const json_t *broker, int timeout_ms, char *why,
                                 size_t why_size);
-/* Whether the broker at `address` has corrupt data that no other replica could
- * repair. */
-bool broker_self_has_corruption(const struct cli *cli, const char *address,
-                                int timeout_ms);
+struct broker_damage {
+    bool corrupt;  /* it has data that no other replica could repair */
+    bool diverged; /* it has set aside data that the other replicas lost */
+};
+/* All false if the broker at `address` does not say. */
+struct broker_damage broker_self_damage(const struct cli *cli,
+                                        const char *address, int timeout_ms);
 /* Warns of each broker that is not ready, as `cluster health --local --ready`
  * defines it. Older releases count as ready. */
 void broker_self_check_ready(const struct health_check *check);

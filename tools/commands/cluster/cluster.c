@@ -380,7 +380,9 @@ static void add_ailing(struct findings *f, const json_t *brokers,
                    ": check advertised.listeners");
         return;
     }
-    if (broker_self_has_corruption(cli, address, timeout_ms)) {
+    struct broker_damage damage = broker_self_damage(cli, address, timeout_ms);
+    facts->diverged = damage.diverged;
+    if (damage.corrupt) {
         facts->corrupt =
             corrupt_partitions(cli, f->check.metadata, node, f->health.arena);
     }
