@@ -303,6 +303,7 @@ static bool work_decide(struct work *w)
     d.usable = creates(w) ? sessions_broker_serves : sessions_broker_usable;
     d.levels = sessions_levels;
     d.silent = sessions_broker_silent;
+    d.shards = sessions_broker_shards;
     d.usable_arg = m;
     d.sender_level = w->change.kind == CHANGE_REGISTER
                          ? transport_peer_level(m->options.transport,

@@ -92,6 +92,8 @@ void decide_load_brokers(struct decide *d)
         b->cordoned = b->leaves || image_is_cordoned(d->image, b->node);
         b->usable = d->usable == NULL ? brokers[i]->live
                                       : d->usable(d->usable_arg, brokers[i]);
+        b->n_shards =
+            d->shards == NULL ? 0 : d->shards(d->usable_arg, brokers[i]);
         n_usable += b->usable;
     }
     /* Who decides was cut off, or has only just begun to: it does not know, and

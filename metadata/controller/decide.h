@@ -32,7 +32,9 @@ struct decide {
     /* It is down, but not for long yet: what is on its way there waits. NULL:
      * nothing does. */
     bool (*awaited)(void *arg, const struct image_broker *broker);
-    void *usable_arg; /* of all five */
+    /* Its number of shards, or 0 if not known; NULL: none is known. */
+    unsigned (*shards)(void *arg, const struct image_broker *broker);
+    void *usable_arg; /* of all six */
     bool paused;      /* nothing begins to move by itself */
     bool evens;       /* balance.h, without being asked */
     /* broker.disk.replace=auto in the controller's own configuration. */

@@ -76,6 +76,12 @@ bool sessions_broker_serves(void *arg, const struct image_broker *broker)
            !metadata_is_out_of_service(arg, broker->node);
 }
 
+unsigned sessions_broker_shards(void *arg, const struct image_broker *broker)
+{
+    const struct metadata *m = arg;
+    return transport_peer_shards(m->options.transport, broker->node);
+}
+
 /* Only heartbeats count. An open connection may belong to another process with
  * the same node id. */
 bool sessions_broker_silent(void *arg, const struct image_broker *broker)

@@ -36,6 +36,8 @@ bool sessions_broker_usable(void *arg, const struct image_broker *broker);
 bool sessions_broker_serves(void *arg, const struct image_broker *broker);
 /* Whether the broker has sent no heartbeat for a third of a session. */
 bool sessions_broker_silent(void *arg, const struct image_broker *broker);
+/* The broker's number of shards, or 0 if it has not connected. */
+unsigned sessions_broker_shards(void *arg, const struct image_broker *broker);
 bool sessions_all_usable(struct metadata *m);
 /* The highest index that every serving broker has applied. */
 log_index sessions_applied_by_all(struct metadata *m);

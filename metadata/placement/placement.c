@@ -1,6 +1,7 @@
 #include "metadata/placement/placement.h"
 
 #include "base/assert.h"
+#include "base/mem.h"
 
 static int broker_at(const struct placement_broker *brokers, int n_brokers,
                      node_id node)
@@ -162,6 +163,70 @@ void placement_topic(struct placement_broker *brokers, int n_brokers,
     }
 }
 
+/* ---- leaders per shard --------------------------------------------------- */
+/* Consecutive partitions are on consecutive shards (partition_id_shard). If the
+ * brokers simply led in turn, and their number had a factor in common with the
+ * number of shards, each broker's leaders would use only some shards. */
+
+/* Brokers with more shards are treated as having one. */
+#define SHARDS_MAX 256
+/* How far ahead to look for a leader, which bounds the work per partition. */
+#define LOOK_AHEAD 128
+
+/* A topic's leaders on one broker, by partition number modulo its shards. */
+struct shard_leaders {
+    int32_t n_shards, total;
+    int32_t of[SHARDS_MAX];
+};
+
+static bool shard_has_fewest(const struct shard_leaders *s, int32_t partition)
+{
+    return s->of[partition % s->n_shards] <= s->total / s->n_shards;
+}
+
+/* Reorders the `n` new partitions, so that each leader gets a shard on which it
+ * leads the fewest, where possible. The brokers' totals stay the same. */
+static void spread_over_shards(const struct placement_broker *brokers,
+                               int n_brokers,
+                               const struct image_partition *held,
+                               int32_t n_held, int32_t n,
+                               struct image_partition *out)
+{
+    struct shard_leaders *all = mem_zalloc((size_t)n_brokers * sizeof *all);
+    int *leader = mem_alloc((size_t)(n_held + n + 1) * sizeof *leader);
+    for (int i = 0; i < n_brokers; i++) {
+        unsigned shards = brokers[i].n_shards;
+        all[i].n_shards =
+            shards > 0 && shards <= SHARDS_MAX ? (int32_t)shards : 1;
+    }
+    for (int32_t i = 0; i < n_held + n; i++) {
+        const struct image_partition *p =
+            i < n_held ? &held[i] : &out[i - n_held];
+        leader[i] = broker_at(brokers, n_brokers, p->replicas[0].node);
+    }
+    for (int32_t i = 0; i < n_held + n; i++) {
+        for (int32_t k = i; i >= n_held && k < n_held + n && k < i + LOOK_AHEAD;
+             k++) {
+            if (shard_has_fewest(&all[leader[k]], i)) {
+                struct image_partition p = out[k - n_held];
+                int at = leader[k];
+                out[k - n_held] = out[i - n_held];
+                leader[k] = leader[i];
+                out[i - n_held] = p;
+                leader[i] = at;
+                break;
+            }
+        }
+        if (leader[i] >= 0) {
+            struct shard_leaders *s = &all[leader[i]];
+            s->of[i % s->n_shards]++;
+            s->total++;
+        }
+    }
+    mem_free(leader);
+    mem_free(all);
+}
+
 enum err placement_make(struct placement_broker *brokers, int n_brokers,
                         const struct image_partition *held, int32_t n_held,
                         int n_replicas, int32_t n, struct image_partition *out)
@@ -185,6 +250,7 @@ enum err placement_make(struct placement_broker *brokers, int n_brokers,
             give(&brokers[follower], p);
         }
     }
+    spread_over_shards(brokers, n_brokers, held, n_held, n, out);
     return ERR_OK;
 }
 

@@ -6,7 +6,9 @@
  * evenly within a topic, then over brokers. Every registered broker is a
  * candidate for a new partition, as in Kafka, but one that is not usable now
  * (fenced, or cannot be reached) is never chosen to lead, and only chosen at
- * all where its rack has no usable one left. A cordoned one is never chosen. */
+ * all where its rack has no usable one left. A cordoned one is never chosen.
+ * New partitions are numbered so that each broker's leaders of a topic are
+ * spread over its shards. */
 #ifndef METADATA_PLACEMENT_PLACEMENT_H
 #define METADATA_PLACEMENT_PLACEMENT_H
 
@@ -19,6 +21,7 @@ struct placement_broker {
     bool cordoned; /* gets no more replicas */
     bool leaves;   /* and is to lose those it has; cordoned, too */
     int32_t rank; /* for the topic at hand: the lowest leads (leader_racks.h) */
+    unsigned n_shards; /* 0: not known */
     /* What it holds already; kept up by placement_make and placement_count. */
     int64_t leaders, replicas;
     /* private */

@@ -171,6 +171,14 @@ bool transport_peer_is_up(const struct transport *transport, node_id node)
     return peer != NULL && peer->up;
 }
 
+unsigned transport_peer_shards(const struct transport *transport, node_id node)
+{
+    if (node == transport->options.node)
+        return transport->options.n_shards;
+    const struct peer *peer = peer_find(transport, node);
+    return peer != NULL ? peer->n_shards : 0;
+}
+
 bool transport_peer_is_connected(const struct transport *transport,
                                  node_id node)
 {

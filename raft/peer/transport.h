@@ -138,6 +138,8 @@ void transport_check_seen(const struct transport *transport, node_id by,
                           uint64_t incarnation, uint64_t progress);
 /* True for ourselves. */
 bool transport_peer_is_up(const struct transport *transport, node_id node);
+/* The number of shards of a peer or of this broker; 0 if it is not known. */
+unsigned transport_peer_shards(const struct transport *transport, node_id node);
 /* The round trip to a distant peer; 0 for a local or unknown one. */
 uint32_t transport_long_link_ms(const struct transport *transport,
                                 node_id node);

@@ -92,6 +92,61 @@ START_TEST(test_placement__three_of_three)
 }
 END_TEST
 
+#define SHARDS_MOST 16
+#define BROKERS_MOST 8
+
+/* The largest difference between two shards of a broker, in the number of the
+ * topic's leaders. */
+static int shard_imbalance(const struct placement_broker *broker,
+                           const struct image_partition *p, int32_t n)
+{
+    int leaders[SHARDS_MOST] = {0}, most = 0, least = n;
+    for (int32_t i = 0; i < n; i++) {
+        struct partition_id id = {{{7}}, i};
+        leaders[partition_id_shard(&id, broker->n_shards)] +=
+            p[i].replicas[0].node == broker->node;
+    }
+    for (unsigned s = 0; s < broker->n_shards; s++) {
+        most = leaders[s] > most ? leaders[s] : most;
+        least = leaders[s] < least ? leaders[s] : least;
+    }
+    return most - least;
+}
+
+/* Creates a topic of `held` partitions, and extends it to `n`. */
+static void check_shards(int brokers, int shards, int32_t held, int32_t n)
+{
+    static struct image_partition p[2 * BROKERS_MOST * SHARDS_MOST];
+    struct placement_broker b[BROKERS_MOST];
+    brokers_init(b, brokers);
+    for (int i = 0; i < brokers; i++) {
+        b[i].n_shards = (unsigned)shards;
+    }
+    ck_assert(placement_make(b, brokers, NULL, 0, 2, held, p) == ERR_OK &&
+              placement_make(b, brokers, p, held, 2, n - held, p + held) ==
+                  ERR_OK);
+    bool exact = held == 0 && n % (brokers * shards) == 0;
+    for (int i = 0; i < brokers; i++) {
+        int imbalance = shard_imbalance(&b[i], p, n);
+        if (imbalance > (exact ? 0 : held == 0 ? 2 : 3)) {
+            ck_abort_msg("%d brokers, %d shards, %d partitions: imbalance %d",
+                         brokers, shards, n, imbalance);
+        }
+    }
+}
+
+START_TEST(test_placement__spreads_leaders_over_shards)
+{
+    for (int brokers = 2; brokers <= BROKERS_MOST; brokers++) {
+        for (int shards = 1; shards <= SHARDS_MOST; shards++) {
+            for (int32_t n = 2; n <= 2 * brokers * shards; n += 2) {
+                check_shards(brokers, shards, _i == 0 ? 0 : n / 2, n);
+            }
+        }
+    }
+}
+END_TEST
+
 /* Topics of one partition spread over the cluster by what is there. */
 START_TEST(test_placement__counts_what_is_held)
 {
@@ -391,6 +446,7 @@ int main(void)
     TCase *c = tcase_create("placement");
     tcase_add_test(c, test_placement__spreads_evenly);
     tcase_add_test(c, test_placement__three_of_three);
+    tcase_add_loop_test(c, test_placement__spreads_leaders_over_shards, 0, 2);
     tcase_add_test(c, test_placement__counts_what_is_held);
     tcase_add_test(c, test_resize__keeps_racks_and_drops_the_dead_first);
     tcase_add_test(c, test_placement__racks);
