@@ -136,6 +136,12 @@ const struct alert alerts[] = {
      "{{ $labels.topic }}",
      "Its consumers are too slow or stuck. `flotilla group explain` shows "
      "which partitions, and why."},
+    {"FlotillaLagMetricsIncomplete",
+     "flotilla_group_offsets_left_out > 0 or "
+     "flotilla_share_partitions_left_out > 0", "30m", "warning",
+     "{{ $labels.instance }} omits groups from its lag metrics",
+     "The omitted groups cannot raise a lag alert. Groups with members or "
+     "recent commits are omitted last. Delete unused groups."},
     {"FlotillaShareGroupLags",
      "max by (group, topic) (flotilla_share_backlog_seconds) > 600 and "
      "max by (group, topic) (flotilla_share_records{state=\"available\"}) > 0 "

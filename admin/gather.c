@@ -277,7 +277,12 @@ static void continue_shard(struct env_post *post)
     if (add_more(g, s)) {
         post_to(g, s->env, continue_shard);
     } else if (++g->shard < a->options.n_shards) {
-        post_to(g, a->options.shards[g->shard], add_shard);
+        /* The second pass stays in the last stage, STAGE_LAGS. */
+        post_to(g, a->options.shards[g->shard],
+                g->n->lags.second_pass ? continue_shard : add_shard);
+    } else if (lags_next_pass(&g->n->lags)) {
+        g->shard = 0;
+        post_to(g, a->options.shards[0], continue_shard);
     } else {
         post_to(g, a->options.shards[0], request_ends);
     }

@@ -12,6 +12,38 @@ struct adding {
     struct broker_shard *shard;
 };
 
+struct lag_added {
+    UT_hash_handle hh;
+    char id[];
+};
+
+/* A group may become active or idle between the passes, and must still be added
+ * only once. So the second pass goes by the ids of the first. */
+static bool wants_group(void *arg, struct wire_str id, bool active)
+{
+    struct lags *l = ((struct adding *)arg)->lags;
+    struct lag_added *added = NULL;
+    if (l->second_pass) {
+        HASH_FIND(hh, l->added, id.p, (size_t)id.n, added);
+        return added == NULL && !(active && l->too_many_active);
+    }
+    if (active && HASH_COUNT(l->added) == LIMIT_LAG_ROWS) {
+        l->too_many_active = true;
+    } else if (active) {
+        added = mem_zalloc(sizeof *added + (size_t)id.n);
+        memcpy(added->id, id.p, (size_t)id.n);
+        HASH_ADD_KEYPTR(hh, l->added, added->id, (size_t)id.n, added);
+    }
+    return active;
+}
+
+bool lags_next_pass(struct lags *l)
+{
+    bool was_first = !l->second_pass;
+    l->second_pass = true;
+    return was_first;
+}
+
 /* Whether an array of `n` elements must grow. Capacities are powers of two. */
 static bool is_full(size_t n)
 {
@@ -106,6 +138,7 @@ static void add_share_topic(void *arg, struct wire_str group,
 bool lags_add(struct lags *l, struct broker_shard *s)
 {
     const struct group_stats_visitor watcher = {
+        .wants = wants_group,
         .group = add_group,
         .offset = add_offset,
         .uncommitted = l->n < LIMIT_LAG_OFFSETS && l->left_out == 0,
@@ -158,6 +191,11 @@ void lags_free(struct lags *l)
         HASH_DEL(l->rows, row);
         mem_free(row->key);
         mem_free(row);
+    }
+    while (l->added != NULL) {
+        struct lag_added *added = l->added;
+        HASH_DEL(l->added, added);
+        mem_free(added);
     }
     for (size_t i = 0; i < l->n_groups; i++) {
         mem_free(l->groups[i].name);

@@ -39,6 +39,10 @@ struct lags {
     uint64_t left_out;
     int64_t now_ms; /* wall clock when the leaders had responded */
     struct queues queues;
+    /* The first pass adds the active groups, and the second pass the rest. */
+    bool second_pass;
+    struct lag_added *added; /* uthash: the groups of the first pass */
+    bool too_many_active;    /* `added` lacks some of them */
     /* Where lags_add resumes. */
     int32_t index; /* the __consumer_offsets partition to read next */
     struct group_stats_cursor place;
@@ -48,6 +52,9 @@ void lags_free(struct lags *lags);
 /* Adds the next slice of the shard's groups and offsets. Returns true when the
  * shard is done. Runs on the shard's thread. */
 bool lags_add(struct lags *lags, struct broker_shard *s);
+/* Call when every shard is done. Returns true if the shards must be added once
+ * more, for the idle groups, which only get the space that is left. */
+bool lags_next_pass(struct lags *lags);
 /* Sums the leaders' responses in `ends` into the rows. */
 void lags_count(struct lags *lags, int64_t now_ms);
 

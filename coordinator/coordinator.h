@@ -338,6 +338,9 @@ struct coordinator_position {
  * followed by its offsets, those that are being committed among them. Nothing
  * when this shard does not lead it, or has not read it yet. */
 struct group_stats_visitor {
+    /* Whether to visit a group. It is active if it has members, or committed an
+     * offset recently. NULL: visit all. */
+    bool (*wants)(void *arg, struct wire_str id, bool active);
     void (*group)(void *arg, struct wire_str id, uint32_t n_members);
     void (*member)(void *arg, struct wire_str id, int64_t silent_ms);
     void (*offset)(void *arg, const struct coordinator_position *position);

@@ -228,6 +228,17 @@ static uint32_t count_members(const struct classic_group *g)
                                : HASH_COUNT(g->members);
 }
 
+/* Consumers that assign their own partitions commit without being members, so a
+ * group also counts as active for this long after a commit. */
+#define ACTIVE_AFTER_COMMIT_MS 600000
+
+static bool is_active(const struct classic_group *g)
+{
+    return count_members(g) > 0 ||
+           g->committed_ms >
+               env_wall_ms(g->owner->c->options.env) - ACTIVE_AFTER_COMMIT_MS;
+}
+
 /* Whether any member of a share group has partitions of the topic. */
 static bool is_assigned(const struct roster *r, const struct uuid *topic_id)
 {
@@ -276,6 +287,12 @@ bool coordinator_group_stats(struct coordinator *c, int32_t index,
     }
     while (g != NULL && *left > 0) {
         struct committed_offset *o = NULL;
+        if (!at->in_group && visitor->wants != NULL &&
+            !visitor->wants(arg, bytes_text(&g->id), is_active(g))) {
+            --*left;
+            g = g->hh.next;
+            continue;
+        }
         if (!at->in_group) {
             visitor->group(arg, bytes_text(&g->id), count_members(g));
             w.n_assigned = 0;

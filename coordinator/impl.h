@@ -110,6 +110,7 @@ struct classic_group {
     bool told;               /* members know their part of the newest plan */
     bool stays; /* with these members it cannot take the newer protocol */
     int64_t state_since_ms; /* wall clock */
+    int64_t committed_ms;   /* the timestamp of the last offset commit */
     enum group_log log;
     struct bytes record; /* while loading: the value of the newest record */
     struct committed_offset *offsets; /* uthash */

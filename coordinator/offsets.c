@@ -90,8 +90,10 @@ void offset_replay(struct group_partition *gp, const struct offset_record *r,
     }
     bool moves = o == NULL || o->value.offset.v != r->offset.v;
     if (o == NULL) {
-        o = offset_add(classic_group_make(gp, r->group_id), r);
+        g = classic_group_make(gp, r->group_id);
+        o = offset_add(g, r);
     }
+    g->committed_ms = r->commit_timestamp_ms;
     o->moved_ms = moves ? r->commit_timestamp_ms : o->moved_ms;
     o->value.offset = r->offset;
     o->value.leader_epoch = r->leader_epoch;

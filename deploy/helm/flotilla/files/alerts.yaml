@@ -202,6 +202,14 @@ groups:
     annotations:
       summary: 'Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}'
       description: 'Its consumers are too slow or stuck. `flotilla group explain` shows which partitions, and why.'
+  - alert: FlotillaLagMetricsIncomplete
+    expr: 'flotilla_group_offsets_left_out > 0 or flotilla_share_partitions_left_out > 0'
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} omits groups from its lag metrics'
+      description: 'The omitted groups cannot raise a lag alert. Groups with members or recent commits are omitted last. Delete unused groups.'
   - alert: FlotillaShareGroupLags
     expr: 'max by (group, topic) (flotilla_share_backlog_seconds) > 600 and max by (group, topic) (flotilla_share_records{state="available"}) > 0 and on (group) max by (group) (flotilla_group_members) > 0'
     for: 10m
