@@ -199,7 +199,8 @@ void validate_begin(struct partition *p, struct partition_produce *req)
     if (!req->checked) {
         req->on_worker = true;
         partition_ref(p);
-        partition_work(p->env, &req->work, validate_run, validate_done, req);
+        partition_read_work(p->env, &req->work, validate_run, validate_done,
+                            req);
     }
 }
 

@@ -201,8 +201,8 @@ static void search_done(struct env_work *work);
 
 static void search_submit(struct partition_list_offset *req)
 {
-    partition_work(req->partition->env, &req->work, search_run, search_done,
-                   req);
+    partition_read_work(req->partition->env, &req->work, search_run,
+                        search_done, req);
 }
 
 /* Looks into the first segment that may have it; false if none does. */
@@ -426,7 +426,7 @@ static bool search_gaps(struct partition_list_offset *req, bool found)
     }
     s->from.v = end - 1;
     partition_view_take(p, partition_segment_find(p, s->from), &s->view);
-    partition_work(p->env, &req->work, probe_run, probe_done, req);
+    partition_read_work(p->env, &req->work, probe_run, probe_done, req);
     return true;
 }
 

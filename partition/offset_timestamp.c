@@ -97,7 +97,7 @@ static bool lookup(struct partition_timestamp *req)
     size_t segment = partition_segment_find(p, req->from);
     req->view = mem_zalloc(sizeof *req->view);
     partition_view_take(p, segment, req->view);
-    partition_work(p->env, &req->work, lookup_run, lookup_done, req);
+    partition_read_work(p->env, &req->work, lookup_run, lookup_done, req);
     return false;
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/env/env_thread.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -93,6 +94,14 @@ void partition_work(struct env *env, struct env_work *work,
 {
     *work = (struct env_work){.run = run, .done = done, .arg = arg};
     env_work_submit(env, ENV_POOL_IO, work);
+}
+
+void partition_read_work(struct env *env, struct env_work *work,
+                         void (*run)(struct env_work *work),
+                         void (*done)(struct env_work *work), void *arg)
+{
+    *work = (struct env_work){.run = run, .done = done, .arg = arg};
+    env_read_submit(env, work);
 }
 
 /* ---- open and close ------------------------------------------------------ */

@@ -51,6 +51,10 @@
 void partition_work(struct env *env, struct env_work *work,
                     void (*run)(struct env_work *work),
                     void (*done)(struct env_work *work), void *arg);
+/* The same for a client's request that writes no files (env_read_submit). */
+void partition_read_work(struct env *env, struct env_work *work,
+                         void (*run)(struct env_work *work),
+                         void (*done)(struct env_work *work), void *arg);
 
 /* ---- shard --------------------------------------------------------------- */
 struct partition_shard {

@@ -291,6 +291,13 @@ void env_work_submit(struct env *env, enum env_pool pool, struct env_work *work)
     env->ops->work_submit(env, pool, work);
 }
 
+void env_read_submit(struct env *env, struct env_work *work)
+{
+    work->env = env;
+    work->next = NULL;
+    env->ops->read_submit(env, work);
+}
+
 /* ---- files --------------------------------------------------------------- */
 enum err env_file_open(struct env *env, const char *path, int flags,
                        struct env_file **out)

@@ -26,6 +26,7 @@ struct env_ops {
     void (*post)(struct env *to, struct env_post *msg);
     void (*work_submit)(struct env *env, enum env_pool pool,
                         struct env_work *work);
+    void (*read_submit)(struct env *env, struct env_work *work);
 
     enum err (*file_open)(struct env *env, const char *path, int flags,
                           struct env_file **out);

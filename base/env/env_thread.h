@@ -5,11 +5,16 @@
 #include <stdbool.h>
 
 struct env;
+struct env_work;
 
 /* Whether the caller may touch what belongs to `env`: it runs in that event
  * loop, or the loop is not running (before the start, after the stop, and
  * between the simulator's events). Callable from any thread. */
 bool env_is_current(const struct env *env);
+
+/* Like env_work_submit with ENV_POOL_IO, for a job that a client waits for and
+ * that only reads or computes. Such jobs have their own threads. */
+void env_read_submit(struct env *env, struct env_work *work);
 
 /* Call from an ENV_POOL_IO job that is about to wait for the network. A new
  * thread replaces the calling thread in the pool, so that disk jobs are not

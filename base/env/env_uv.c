@@ -430,6 +430,7 @@ const struct env_ops env_uv_ops = {
     .is_current = uv_env_is_current,
     .post = uv_env_post,
     .work_submit = uv_env_work_submit,
+    .read_submit = uv_pool_submit_read,
     .file_open = uv_file_open,
     .file_close = uv_file_close,
     .file_pread = uv_file_pread,

@@ -1,8 +1,11 @@
-/* The worker threads that all envs of a process share (ENV_POOL_IO).
+/* The worker threads that all envs of a process share. One pool runs the jobs
+ * of ENV_POOL_IO. The other runs those of env_read_submit, which therefore
+ * never queue behind a write or an fsync.
  *
- * A few threads run jobs in FIFO order. A hung disk blocks every thread that
- * touches it. So when jobs are waiting and none has started for a while, a
- * thread is added, up to THREADS_MAX, and jobs for other disks continue. */
+ * In each, a few threads run jobs in FIFO order. A hung disk blocks every
+ * thread that touches it. So when jobs are waiting and none has started for a
+ * while, a thread is added, up to THREADS_MAX, and jobs for other disks
+ * continue. */
 #include <pthread.h>
 
 #include "base/assert.h"
@@ -13,127 +16,149 @@
 #define STUCK_MS 300
 #define NS_OF_MS UINT64_C(1000000)
 
-static struct {
-    pthread_mutex_t mutex;
-    pthread_cond_t wake;  /* signalled when a job is queued */
-    pthread_cond_t ended; /* signalled when an env's last job finishes */
+struct pool {
+    pthread_cond_t wake; /* signalled when a job is queued */
     struct env_work *first, *last;
     unsigned n_threads, n_idle;
     atomic_uint n_waiting;
     atomic_ullong taken_ns; /* when a job or a thread last started */
-} pool = {.mutex = PTHREAD_MUTEX_INITIALIZER,
-          .wake = PTHREAD_COND_INITIALIZER,
-          .ended = PTHREAD_COND_INITIALIZER};
+};
 
-static _Thread_local bool in_pool; /* this thread is counted in n_threads */
+static struct pool io_pool = {.wake = PTHREAD_COND_INITIALIZER};
+static struct pool read_pool = {.wake = PTHREAD_COND_INITIALIZER};
+/* Protects both pools, and each env's count of jobs. */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+/* Signalled when an env's last job finishes. */
+static pthread_cond_t ended = PTHREAD_COND_INITIALIZER;
+
+/* The pool whose n_threads counts this thread, or NULL. */
+static _Thread_local struct pool *own_pool;
 
 /* Called with the mutex held. Returns NULL if this thread should exit. */
-static struct env_work *next_work(void)
+static struct env_work *next_work(struct pool *pool)
 {
-    while (pool.first == NULL) {
-        if (pool.n_idle >= ENV_UV_THREADS) {
+    while (pool->first == NULL) {
+        if (pool->n_idle >= ENV_UV_THREADS) {
             return NULL;
         }
-        pool.n_idle++;
-        pthread_cond_wait(&pool.wake, &pool.mutex);
-        pool.n_idle--;
+        pool->n_idle++;
+        pthread_cond_wait(&pool->wake, &mutex);
+        pool->n_idle--;
     }
-    struct env_work *work = pool.first;
-    pool.first = work->next;
-    atomic_fetch_sub(&pool.n_waiting, 1);
-    atomic_store(&pool.taken_ns, uv_hrtime());
+    struct env_work *work = pool->first;
+    pool->first = work->next;
+    atomic_fetch_sub(&pool->n_waiting, 1);
+    atomic_store(&pool->taken_ns, uv_hrtime());
     return work;
 }
 
 static void *thread_main(void *arg)
 {
+    struct pool *pool = arg;
     struct env_work *work;
-    pthread_mutex_lock(&pool.mutex);
-    in_pool = true;
-    while (in_pool && (work = next_work()) != NULL) {
+    pthread_mutex_lock(&mutex);
+    own_pool = pool;
+    while (own_pool != NULL && (work = next_work(pool)) != NULL) {
         struct uv_env *env = uv_env_of(work->env);
-        pthread_mutex_unlock(&pool.mutex);
+        pthread_mutex_unlock(&mutex);
         work->run(work);
         uv_work_ran(env, work);
-        pthread_mutex_lock(&pool.mutex);
+        pthread_mutex_lock(&mutex);
         if (--env->n_pooled == 0) { /* `env` may be freed from now on */
-            pthread_cond_broadcast(&pool.ended);
+            pthread_cond_broadcast(&ended);
         }
     }
-    pool.n_threads -= in_pool;
-    pthread_mutex_unlock(&pool.mutex);
-    return arg;
+    pool->n_threads -= own_pool != NULL;
+    pthread_mutex_unlock(&mutex);
+    return NULL;
 }
 
 /* Called with the mutex held. */
-static void thread_add(void)
+static void thread_add(struct pool *pool)
 {
     pthread_t thread;
-    atomic_store(&pool.taken_ns, uv_hrtime());
-    if (pthread_create(&thread, NULL, thread_main, NULL) == 0) {
+    atomic_store(&pool->taken_ns, uv_hrtime());
+    if (pthread_create(&thread, NULL, thread_main, pool) == 0) {
         pthread_detach(thread);
-        pool.n_threads++;
+        pool->n_threads++;
     }
-    ASSERT(pool.n_threads > 0); /* without a thread, no job would ever run */
+    ASSERT(pool->n_threads > 0); /* without a thread, no job would ever run */
 }
 
 void env_worker_leave_pool(void)
 {
-    pthread_mutex_lock(&pool.mutex);
-    unsigned before = pool.n_threads;
-    if (in_pool) {
-        thread_add();
+    pthread_mutex_lock(&mutex);
+    struct pool *pool = own_pool;
+    if (pool != NULL) {
+        unsigned before = pool->n_threads;
+        thread_add(pool);
         /* This thread stays in the pool if no replacement could be created. */
-        in_pool = pool.n_threads == before;
-        pool.n_threads = before;
+        own_pool = pool->n_threads == before ? pool : NULL;
+        pool->n_threads = before;
     }
-    pthread_mutex_unlock(&pool.mutex);
+    pthread_mutex_unlock(&mutex);
+}
+
+static void submit(struct pool *pool, struct uv_env *env, struct env_work *work)
+{
+    work->next = NULL;
+    pthread_mutex_lock(&mutex);
+    env->n_pooled++;
+    if (pool->first == NULL) {
+        pool->first = work;
+    } else {
+        pool->last->next = work;
+    }
+    pool->last = work;
+    unsigned waiting = atomic_fetch_add(&pool->n_waiting, 1) + 1;
+    if (waiting > pool->n_idle && pool->n_threads < ENV_UV_THREADS) {
+        thread_add(pool);
+    }
+    pthread_cond_signal(&pool->wake);
+    pthread_mutex_unlock(&mutex);
 }
 
 void uv_pool_submit(struct uv_env *env, struct env_work *work)
 {
-    work->next = NULL;
-    pthread_mutex_lock(&pool.mutex);
-    env->n_pooled++;
-    if (pool.first == NULL) {
-        pool.first = work;
-    } else {
-        pool.last->next = work;
+    submit(&io_pool, env, work);
+}
+
+void uv_pool_submit_read(struct env *env, struct env_work *work)
+{
+    submit(&read_pool, uv_env_of(env), work);
+}
+
+static uint64_t look(struct pool *pool)
+{
+    if (atomic_load(&pool->n_waiting) == 0) {
+        return UINT64_MAX;
     }
-    pool.last = work;
-    unsigned waiting = atomic_fetch_add(&pool.n_waiting, 1) + 1;
-    if (waiting > pool.n_idle && pool.n_threads < ENV_UV_THREADS) {
-        thread_add();
+    uint64_t taken_ns = atomic_load(&pool->taken_ns), now_ns = uv_hrtime();
+    if (now_ns < taken_ns + STUCK_MS * NS_OF_MS) {
+        return STUCK_MS;
     }
-    pthread_cond_signal(&pool.wake);
-    pthread_mutex_unlock(&pool.mutex);
+    pthread_mutex_lock(&mutex);
+    /* Check again, because another loop may have just added a thread. */
+    if (pool->first != NULL && pool->n_idle == 0 &&
+        pool->n_threads < THREADS_MAX &&
+        atomic_load(&pool->taken_ns) == taken_ns) {
+        thread_add(pool);
+    }
+    pthread_mutex_unlock(&mutex);
+    return STUCK_MS;
 }
 
 uint64_t uv_pool_look(void)
 {
-    if (atomic_load(&pool.n_waiting) == 0) {
-        return UINT64_MAX;
-    }
-    uint64_t taken_ns = atomic_load(&pool.taken_ns), now_ns = uv_hrtime();
-    if (now_ns < taken_ns + STUCK_MS * NS_OF_MS) {
-        return STUCK_MS;
-    }
-    pthread_mutex_lock(&pool.mutex);
-    /* Check again, because another loop may have just added a thread. */
-    if (pool.first != NULL && pool.n_idle == 0 &&
-        pool.n_threads < THREADS_MAX &&
-        atomic_load(&pool.taken_ns) == taken_ns) {
-        thread_add();
-    }
-    pthread_mutex_unlock(&pool.mutex);
-    return STUCK_MS;
+    uint64_t io_ms = look(&io_pool), read_ms = look(&read_pool);
+    return io_ms < read_ms ? io_ms : read_ms;
 }
 
 void uv_pool_leave(struct uv_env *env)
 {
-    pthread_mutex_lock(&pool.mutex);
+    pthread_mutex_lock(&mutex);
     while (env->n_pooled > 0) {
-        pthread_cond_wait(&pool.ended, &pool.mutex);
+        pthread_cond_wait(&ended, &mutex);
     }
-    pthread_mutex_unlock(&pool.mutex);
+    pthread_mutex_unlock(&mutex);
 }

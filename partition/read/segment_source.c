@@ -111,11 +111,11 @@ static void read_segment(struct source_read *r)
         .bad = r->offset};
     if (partition_segment_count(p) == 0) {
         ASSERT(r->offset.v < p->log_start.v);
-        partition_work(p->env, &job->work, job_run_empty, job_done, job);
+        partition_read_work(p->env, &job->work, job_run_empty, job_done, job);
         return;
     }
     partition_view_take(p, partition_segment_find(p, r->offset), &job->view);
-    partition_work(p->env, &job->work, job_run, job_done, job);
+    partition_read_work(p->env, &job->work, job_run, job_done, job);
 }
 
 const struct read_source segment_source = {.read = read_segment};

@@ -83,8 +83,8 @@ static void start_extraction(struct share_queue *q, struct share_op *op)
     op->records->partition = q->partition;
     DL_DELETE(q->acquiring, op);
     partition_ref(q->partition);
-    partition_work(q->partition->env, &op->records->work, extract, extracted,
-                   op);
+    partition_read_work(q->partition->env, &op->records->work, extract,
+                        extracted, op);
 }
 
 /* ---- acquiring ----------------------------------------------------------- */

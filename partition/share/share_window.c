@@ -201,7 +201,7 @@ static bool examine(struct share_window *w)
     if (w->time_header[0] == '\0' || w->extent.n_batches == 0) {
         return true;
     }
-    partition_work(w->env, &w->work, read_times, times_done, w);
+    partition_read_work(w->env, &w->work, read_times, times_done, w);
     return false;
 }
 

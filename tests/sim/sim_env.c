@@ -490,6 +490,12 @@ static void op_work_submit(struct env *base, enum env_pool pool,
     job_schedule(job);
 }
 
+/* The simulator has a worker for every job, so reads need no pool. */
+static void op_read_submit(struct env *base, struct env_work *work)
+{
+    op_work_submit(base, ENV_POOL_IO, work);
+}
+
 static const struct env_ops sim_ops = {
     .now_ms = op_now_ms,
     .now_ns = op_now_ns,
@@ -500,6 +506,7 @@ static const struct env_ops sim_ops = {
     .deferred = op_deferred,
     .post = op_post,
     .work_submit = op_work_submit,
+    .read_submit = op_read_submit,
     .file_open = sim_file_open,
     .file_close = sim_file_close,
     .file_pread = sim_file_pread,

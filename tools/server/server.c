@@ -346,7 +346,7 @@ static void know_own_names(const struct broker_config *config)
 /* Where they are missing later, nobody could say why the process ended. */
 static bool threads_are_there(const struct server *s)
 {
-    unsigned n = 2 * s->n_shards + ENV_UV_THREADS;
+    unsigned n = 2 * s->n_shards + 2 * ENV_UV_THREADS;
     if (!env_uv_threads_possible(n)) {
         cli_fail(s->cli, EXIT_FAILED,
                  "Cannot start the %u threads that the broker needs. Raise the "

@@ -121,8 +121,8 @@ static void received(struct object_request *get)
     } else if (get->got < get->length) {
         attempt_failed(load, ERR_CORRUPT, "truncated");
     } else {
-        partition_work(load->block->partition->env, &load->work, verify,
-                       verified, load);
+        partition_read_work(load->block->partition->env, &load->work, verify,
+                            verified, load);
     }
 }
 

@@ -107,7 +107,7 @@ static void read_chunk(struct source_read *r)
         job->buffer = read_buffers_take(p->shard);
         tier_block_pin(job->chunk);
     }
-    partition_work(p->env, &job->work, job_run, job_done, job);
+    partition_read_work(p->env, &job->work, job_run, job_done, job);
 }
 
 const struct read_source tier_source = {.read = read_chunk};

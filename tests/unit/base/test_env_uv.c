@@ -318,6 +318,36 @@ START_TEST(test_work__network_waits_leave_every_worker_free)
 }
 END_TEST
 
+static atomic_bool has_read;
+
+static void on_run_read(struct env_work *work)
+{
+    (void)work;
+    atomic_store(&has_read, true);
+}
+
+/* As above, the loop adds no threads yet. */
+START_TEST(test_work__reads_do_not_wait_for_busy_workers)
+{
+    static struct env_work works[HELD], read;
+    held = 0;
+    let_go = false;
+    dones = 200 - HELD - 1;
+    for (int i = 0; i < HELD; i++) {
+        works[i] = (struct env_work){.run = on_run_held, .done = on_done};
+        env_work_submit(env, ENV_POOL_IO, &works[i]);
+    }
+    read = (struct env_work){.run = on_run_read, .done = on_done};
+    env_read_submit(env, &read);
+    for (int ms = 0; !has_read && ms < 10000; ms++) {
+        usleep(1000);
+    }
+    ck_assert(has_read);
+    let_go = true;
+    env_uv_run(env);
+}
+END_TEST
+
 START_TEST(test_work__both_pools)
 {
     static struct env_work works[200];
@@ -1292,6 +1322,7 @@ int main(void)
     tcase_add_test(tc, test_work__both_pools);
     tcase_add_test(tc, test_work__some_hang);
     tcase_add_test(tc, test_work__network_waits_leave_every_worker_free);
+    tcase_add_test(tc, test_work__reads_do_not_wait_for_busy_workers);
     tcase_add_test(tc, test_file__open_read_write);
     tcase_add_test(tc, test_file__many_pieces);
     tcase_add_loop_test(tc, test_file__batch, 0, 3);
