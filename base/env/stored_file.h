@@ -8,7 +8,8 @@
 
 #include "base/env/env.h"
 
-/* Like env_file_pread, but a block that fails twice with ERR_IO is filler. */
+/* Like env_file_pread, but a block that keeps failing with ERR_IO is filler. If
+ * the file's other blocks fail too, the result is ERR_IO. */
 MUST_USE enum err stored_file_read(struct env_file *file, void *buf,
                                    size_t size, uint64_t offset, size_t *got);
 /* The same for env_file_read_whole. */

@@ -3,7 +3,6 @@
  * checkpoint then switches the replica to the received files. */
 #include "base/assert.h"
 #include "base/env/disk_space.h"
-#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -95,8 +94,8 @@ static enum err save_tail(const struct partition_transfer *t,
 {
     uint8_t block[ENV_BLOCK_SIZE];
     size_t size = t->state.position % ENV_BLOCK_SIZE, got = 0;
-    enum err status = stored_file_read(v->log.file, block, size,
-                                       t->state.position - size, &got);
+    enum err status = env_file_pread(v->log.file, block, size,
+                                     t->state.position - size, &got);
     if (status == ERR_OK && got < size) {
         status = ERR_CORRUPT;
     }

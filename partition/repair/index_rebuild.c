@@ -593,8 +593,8 @@ static void save_tail(struct rebuild *b)
 {
     uint8_t block[ENV_BLOCK_SIZE];
     size_t size = b->end.position % ENV_BLOCK_SIZE, got = 0;
-    if (succeeds(b, stored_file_read(b->log.file, block, size,
-                                     b->end.position - size, &got)) &&
+    if (succeeds(b, env_file_pread(b->log.file, block, size,
+                                   b->end.position - size, &got)) &&
         require(b, got == size)) {
         succeeds(b, tail_save(b->out, &b->job->state, block));
     }

@@ -165,9 +165,13 @@ static enum err scan_head(struct repair *r)
     struct scan *s = &r->scan;
     uint8_t bytes[SIDE_SLOT];
     struct side_head head;
-    /* Nothing else reads or repairs the copies of the tails. */
-    enum err e = stored_file_clear_unreadable(
-        r->view.side.file, SIDE_TAILS_AT, SIDE_SLOTS_AT - SIDE_TAILS_AT, NULL);
+    enum err e = ERR_OK;
+    /* A closed segment no longer needs the copies of its tails. Those of the
+     * active one are left to the flushes, which overwrite them. */
+    if (r->closed) {
+        e = stored_file_clear_unreadable(r->view.side.file, SIDE_TAILS_AT,
+                                         SIDE_SLOTS_AT - SIDE_TAILS_AT, NULL);
+    }
     e = e == ERR_OK ? read_slot(r, 0, bytes) : e;
     if (e != ERR_OK) {
         return e;

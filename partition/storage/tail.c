@@ -123,7 +123,11 @@ static enum err put_back(struct env_file *file, const uint8_t *bytes,
     uint8_t now[ENV_BLOCK_SIZE];
     struct iovec iov = {(void *)(uintptr_t)bytes, size};
     ASSERT(size == rest_of(end)); /* copy_fits */
-    enum err status = read_exactly(file, now, size, end - size);
+    /* An unreadable block is then like a torn one. */
+    enum err status =
+        stored_file_clear_unreadable(file, end - size, size, NULL);
+    status =
+        status == ERR_OK ? read_exactly(file, now, size, end - size) : status;
     if (status != ERR_OK || memcmp(now, bytes, size) == 0) {
         return status;
     }
@@ -146,22 +150,12 @@ static enum err replace_copy(struct env_file *log, struct env_file *side,
     return status == ERR_OK ? env_file_sync(side) : status;
 }
 
-/* An unreadable last block is then like a torn one. */
-static enum err clear_unreadable(struct env_file *file, uint64_t end)
-{
-    return stored_file_clear_unreadable(file, end - rest_of(end), rest_of(end),
-                                        NULL);
-}
-
 enum err tail_repair(struct env_file *log, struct env_file *side,
                      const struct log_state *state, const char *name)
 {
     uint8_t *copy = mem_alloc(TAIL_MAX);
     size_t got = 0;
-    enum err status = clear_unreadable(log, state->position);
-    if (status == ERR_OK) {
-        status = clear_unreadable(side, side_offset(state->slots));
-    }
+    enum err status = ERR_OK;
     /* One wrong read must not cost an intact copy. */
     for (int reads = 0;
          reads < 2 && status == ERR_OK && !copy_fits(copy, got, state);
@@ -205,11 +199,8 @@ enum err tail_prepare_index(struct env_file *side,
     enum err status =
         stored_file_read(side, copy, TAIL_MAX, place_of(state), &got);
     if (status == ERR_OK && copy_fits(copy, got, state)) {
-        status = clear_unreadable(side, end);
-        if (status == ERR_OK) {
-            status = put_back(side, copy + TAIL_HEAD + rest_of(state->position),
-                              rest_of(end), end, name);
-        }
+        status = put_back(side, copy + TAIL_HEAD + rest_of(state->position),
+                          rest_of(end), end, name);
     }
     mem_free(copy);
     return status;

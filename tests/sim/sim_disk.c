@@ -92,11 +92,12 @@ struct sim_disk {
     uint64_t reserved;  /* held by a file for nothing */
     uint64_t counts[4]; /* operations by kind */
     int fail_kinds;
-    const char *no_space_at_sync; /* part of a path; NULL: none */
-    uint64_t fail_in;             /* 0: not */
-    uint64_t short_one_in;        /* 0: there are descriptors enough */
-    uint64_t n_short;             /* openings that got none */
-    uint64_t rot_inode, rot_in;   /* the n-th read of this file; 0: none */
+    const char *no_space_at_sync;    /* part of a path; NULL: none */
+    uint64_t fail_in;                /* 0: not */
+    uint64_t outage_from, outage_to; /* the reads that fail, by their count */
+    uint64_t short_one_in;           /* 0: there are descriptors enough */
+    uint64_t n_short;                /* openings that got none */
+    uint64_t rot_inode, rot_in;      /* the n-th read of this file; 0: none */
     uint64_t n_rotten;
     bool any_lost;           /* a sync failed */
     char *mount;             /* another file system, or NULL */
@@ -1006,6 +1007,12 @@ uint64_t sim_disk_n_short(const struct sim_node *node)
     return node->disk->n_short;
 }
 
+void sim_disk_read_outage(struct sim_node *node, uint64_t skip, uint64_t count)
+{
+    node->disk->outage_from = sim_disk_ops(node, SIM_DISK_READ) + skip;
+    node->disk->outage_to = node->disk->outage_from + count;
+}
+
 void sim_disk_fail_nth(struct sim_node *node, int kinds, uint64_t n)
 {
     node->disk->fail_kinds = kinds;
@@ -1216,7 +1223,10 @@ static enum err op_begin(struct sim_disk *disk, bool mounted,
             sim_random_ns(&sim->disk_prng, mean_ns) + size; /* 1 GB/s */
         sim->job->mounted = sim->job->mounted || mounted;
     }
-    if (mounted && disk->broken) {
+    uint64_t reads = disk->counts[__builtin_ctz(SIM_DISK_READ)];
+    if ((mounted && disk->broken) ||
+        (kind == SIM_DISK_READ && reads > disk->outage_from &&
+         reads <= disk->outage_to)) {
         return ERR_IO;
     }
     if (disk->fail_in > 0 && (disk->fail_kinds & (int)kind) != 0 &&

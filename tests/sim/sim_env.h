@@ -170,6 +170,8 @@ enum sim_disk_kind {
     SIM_DISK_NAME = 8, /* create, rename, unlink, directories */
 };
 void sim_disk_fail_nth(struct sim_node *node, int kinds, uint64_t n);
+/* After `skip` more reads, `count` reads in a row fail. */
+void sim_disk_read_outage(struct sim_node *node, uint64_t skip, uint64_t count);
 /* The next sync of a file with this in its path finds no space, as on a thin
  * volume. `part` stays the caller's. */
 void sim_disk_no_space_at_sync(struct sim_node *node, const char *part);

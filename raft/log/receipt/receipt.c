@@ -139,7 +139,11 @@ enum err wal_receipts_load(struct wal *wal)
         e = stored_file_read(r->file, r->slots + at, WAL_RECEIPT_SLOT_BYTES, at,
                              &got);
         note_slot(wal, slot);
-        r->n_unused += got > 0 && le_get64(r->slots + at) == 0;
+        r->n_unused += e == ERR_OK && got > 0 && le_get64(r->slots + at) == 0;
+        if (e == ERR_IO) { /* treated like a corrupt receipt */
+            log_warn("wal", "ignoring an unreadable part of %s", path);
+            e = ERR_OK;
+        }
     }
     if (e != ERR_OK && e != ERR_NOT_FOUND) {
         log_error("wal", "cannot read %s: %s", path, err_text(e));

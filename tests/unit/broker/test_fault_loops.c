@@ -782,6 +782,42 @@ START_TEST(test_loop__unreadable_files)
 }
 END_TEST
 
+struct outage {
+    uint64_t skip, count;
+};
+
+static int start_during_outage(void *arg)
+{
+    const struct outage *o = arg;
+    sim_disk_read_outage(node, o->skip, o->count);
+    sim_node_restart(node);
+    sim_run_for(sim, 3 * SIM_S);
+    sim_disk_read_outage(node, 0, 0);
+    if (sim_node_up(node)) {
+        sim_node_crash(node, SIM_KILL);
+    }
+    unit.ready = down = false;
+    sim_node_restart(node);
+    ck_assert(sim_run_while_not(sim, is_ready, NULL, 60 * SIM_S) && !down);
+    check_acknowledged();
+    return 0;
+}
+
+/* Reads fail for a while during a start, although writes work. The only
+ * replica must not take that for bad blocks, and replace its good data. */
+START_TEST(test_loop__an_outage_of_reads_destroys_nothing)
+{
+    static const uint64_t counts[] = {3, 8, 40};
+    begin();
+    live_and_crash();
+    for (struct outage o = {0, counts[_i]}; o.skip < 90; o.skip++) {
+        ck_assert_msg(in_child(start_during_outage, &o) == 0,
+                      "after %llu reads", (unsigned long long)o.skip);
+    }
+    sim_free(sim);
+}
+END_TEST
+
 struct shard_copy {
     struct sim_node *source;
     const char *from, *to;
@@ -860,6 +896,8 @@ int main(void)
     TCase *bad_files = tcase_create("bad_files");
     tcase_set_timeout(bad_files, 300);
     tcase_add_test(bad_files, test_loop__unreadable_files);
+    tcase_add_loop_test(bad_files,
+                        test_loop__an_outage_of_reads_destroys_nothing, 0, 3);
     tcase_add_loop_test(bad_files,
                         test_loop__the_wal_of_another_shard_or_broker, 0, 2);
     suite_add_tcase(suite, bad_files);

@@ -1120,6 +1120,12 @@ static int repair_bad_block(void *arg)
         check_replicas();
         sim_run_for(sim, 3 * SIM_S);
     }
+    if (strstr(b->path, ".side") != NULL && b->at >= SIDE_TAILS_AT &&
+        b->at <
+            SIDE_SLOTS_AT) { /* unused parts wait until the segment closes */
+        ck_assert(produce_until(producer.n + 100, 60));
+        sim_run_for(sim, 6 * SIM_S);
+    }
     sim_disk_list(n->sim_node, count_bad_blocks, &bad_files);
     ck_assert_int_eq(bad_files, 0);
     ck_assert(proven(n) && is_whole(n));
