@@ -146,6 +146,9 @@ static void check_run(struct env_work *work)
 static bool try_restore(struct partition *p)
 {
     struct segment_watch *w = &p->shard->watch;
+    if (p->shard->scrub.current == p) {
+        repair_stop(p); /* a scrub can take minutes */
+    }
     bool busy = is_being_written(p);
     bool restored = !busy && restore(p);
     if (restored) {

@@ -1,6 +1,7 @@
 /* Files are deleted, replaced or truncated under all three simulated brokers at
  * once, so no broker can get them back from a peer. */
 #include "broker/shard/shard.h"
+#include "partition/partition_impl.h"
 #include "partition/storage/relocate.h"
 #include "tests/unit/support/share/share_world.h"
 
@@ -119,6 +120,23 @@ START_TEST(test_deleted_files__survive_a_power_failure_seconds_later)
 }
 END_TEST
 
+/* At its default rate, a scrub of a large segment takes minutes. */
+START_TEST(test_deleted_files__a_scrub_does_not_delay_the_restore)
+{
+    world.value_bytes = 20000;
+    world_produce(0, 200, 5);
+    world_run_ms(3000);
+    struct partition *p = world_replica(0, "t", 0);
+    WORLD_AWAIT(!repair_is_running(&p->repair));
+    WORLD_AWAIT(repair_is_running(&p->repair));
+    harm_all(&damages[3]);
+    world_run_ms(1200);
+    char path[LIMIT_PATH];
+    segment_path(path, p->dir, 0, "log");
+    ck_assert_int_gt(sim_disk_durable(world.brokers[0].node, path, NULL), 0);
+}
+END_TEST
+
 /* These records bypass the WAL, and reach their segment before the flush. */
 START_TEST(test_deleted_files__survive_among_large_batches)
 {
@@ -225,6 +243,7 @@ int main(void)
                         0, 4);
     tcase_add_test(
         c, test_deleted_files__nothing_is_committed_until_the_wal_is_back);
+    tcase_add_test(c, test_deleted_files__a_scrub_does_not_delay_the_restore);
     tcase_add_test(c, test_deleted_files__a_moved_directory_ends_the_process);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
