@@ -21,11 +21,13 @@ static bool is_zero(const uint8_t *bytes, size_t size)
 }
 
 /* Whether the device serves the file's blocks other than the one at `at`. Zeros
- * prove nothing, because a hole is read without the device. */
+ * prove nothing, because a hole is read without the device. A failed neighbor
+ * proves nothing either, because bad blocks come in runs. */
 static bool device_reads(struct env_file *file, uint8_t *block, uint64_t at,
                          uint64_t file_size)
 {
-    const uint64_t others[] = {0, at - BLOCK, at + BLOCK, file_size / 2,
+    enum { NEIGHBORS = 2 };
+    const uint64_t others[] = {at - BLOCK, at + BLOCK, 0, file_size / 2,
                                file_size - 1};
     bool any_failed = false;
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
@@ -36,7 +38,7 @@ static bool device_reads(struct env_file *file, uint8_t *block, uint64_t at,
         }
         env_file_evict(file, other, BLOCK);
         if (env_file_pread(file, block, BLOCK, other, &got) != ERR_OK) {
-            any_failed = true;
+            any_failed = any_failed || i >= NEIGHBORS;
         } else if (!is_zero(block, got)) {
             return true;
         }
