@@ -15,6 +15,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "raft/recovery/catchup.h"
+#include "raft/recovery/divergence.h"
 #include "raft/recovery/unusable.h"
 #include "raft/wait_cause.h"
 #include "raft/host/disk.h"
@@ -619,6 +620,12 @@ bool group_log_is_intact(const struct group *g)
 {
     (void)g;
     return true;
+}
+
+bool divergence_check_term(struct group *g, log_index index, raft_term_t term)
+{
+    (void)g, (void)index, (void)term;
+    return false;
 }
 
 bool group_is_alone(const struct group *g)
