@@ -794,6 +794,8 @@ static enum err restore_before_last(struct recover *r, bool *restored)
 static enum err find_end(struct recover *r, struct wal_file **v, uint32_t *n)
 {
     bool restored = false;
+    uint32_t doubted_number = r->doubted_number;
+    uint64_t doubted_at = r->doubted_at;
     enum err e = scan_end(r, v, n);
     if (e == ERR_OK) {
         e = restore_before_last(r, &restored);
@@ -803,7 +805,13 @@ static enum err find_end(struct recover *r, struct wal_file **v, uint32_t *n)
         e = wal_receipts_restore(r->wal, &r->last.header);
         restored = true;
     }
-    return e == ERR_OK && restored ? scan_end(r, v, n) : e;
+    if (e != ERR_OK || !restored) {
+        return e;
+    }
+    /* A restored flush is readable again. The scan finds any other doubt. */
+    r->doubted_number = doubted_number;
+    r->doubted_at = doubted_at;
+    return scan_end(r, v, n);
 }
 
 /* The files recovery needs: v[*from] .. v[n - 1]. */
