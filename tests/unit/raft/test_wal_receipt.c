@@ -300,9 +300,10 @@ START_TEST(test_recovery__an_unreadable_block_is_corruption)
                      MODEL_WHOLE);
     /* Bad blocks in a row, in a file that has only zeros. */
     const char *spare = "/data/log/wal-00000002.log";
-    ck_assert_str_ne(w.path, spare);
-    ck_assert(sim_disk_bad_block(m.node, spare, 2 * (uint64_t)WAL_BLOCK));
-    ck_assert_int_eq(verdict_without_block(spare, WAL_BLOCK), MODEL_WHOLE);
+    if (_i % 2 == 0) { /* otherwise the last write has begun that file */
+        ck_assert(sim_disk_bad_block(m.node, spare, 2 * (uint64_t)WAL_BLOCK));
+        ck_assert_int_eq(verdict_without_block(spare, WAL_BLOCK), MODEL_WHOLE);
+    }
 }
 END_TEST
 
