@@ -398,11 +398,17 @@ class KillTest:
 
     def acked_is_there(self):
         missing = []
+        values = {partition: set(log.values()) for partition, log in self.log.items()}
         for p in self.producers:
             for _, partition, offset, sequence in p.acks:
+                value = b"%d:%d" % (p.number, sequence)
+                # librdkafka reports no offset for a batch with an unknown outcome
+                # that the success of a later batch has confirmed.
+                if offset is None and value in values[partition]:
+                    continue
                 found = self.log[partition].get(offset)
-                if found != b"%d:%d" % (p.number, sequence):
-                    missing.append("%d:%d was acknowledged at %d/%d, there is "
+                if found != value:
+                    missing.append("%d:%d was acknowledged at %d/%s, there is "
                                    "%r" % (p.number, sequence, partition,
                                            offset, found))
         expect(not missing, "%d of %d: %s" % (
