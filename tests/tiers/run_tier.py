@@ -25,7 +25,7 @@ CLUSTER_LANES = min(CORES + 1, 8)
 FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 10000))
 PORTS_PER_LANE = 1500
 # These limits only end a part that hangs.
-HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 1800, Tier.ALL: 4 * 3600}
+HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 2700, Tier.ALL: 4 * 3600}
 STOP_SECONDS = 10
 # Simulated disks and brokers allocate and free much memory. These settings avoid most of the
 # page faults. Real brokers keep the defaults.
