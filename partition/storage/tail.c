@@ -150,6 +150,16 @@ static enum err replace_copy(struct env_file *log, struct env_file *side,
     return status == ERR_OK ? env_file_sync(side) : status;
 }
 
+static bool ends_in_bad_block(struct env_file *file, uint64_t end)
+{
+    uint8_t block[ENV_BLOCK_SIZE] = {0};
+    size_t got;
+    return rest_of(end) > 0 &&
+           stored_file_read(file, block, rest_of(end), end - rest_of(end),
+                            &got) == ERR_OK &&
+           stored_file_has_filler(block, sizeof block);
+}
+
 enum err tail_repair(struct env_file *log, struct env_file *side,
                      const struct log_state *state, const char *name)
 {
@@ -171,6 +181,11 @@ enum err tail_repair(struct env_file *log, struct env_file *side,
                  "last block; the copy is %s",
                  name, keep ? "ignored" : "written again");
         status = keep ? ERR_OK : replace_copy(log, side, state);
+        if (status == ERR_IO &&
+            (ends_in_bad_block(log, state->position) ||
+             ends_in_bad_block(side, side_offset(state->slots)))) {
+            status = ERR_CORRUPT; /* only another replica has these bytes */
+        }
     } else if (status == ERR_OK) {
         uint32_t log_bytes = get_u32(copy + 24);
         status =

@@ -26,8 +26,8 @@ MUST_USE enum err tail_save(struct env_file *side,
 MUST_USE enum err tail_load(struct env_file *log, struct env_file *side,
                             const struct log_state *state, uint8_t *block);
 /* Puts the tails back if they are not as the copy has them; durable then.
- * ERR_CORRUPT: the files are too short. A corrupt copy is written again from
- * the files. */
+ * ERR_CORRUPT: the files are too short, or a tail and its copy are both lost. A
+ * corrupt copy is written again from the files. */
 MUST_USE enum err tail_repair(struct env_file *log, struct env_file *side,
                               const struct log_state *state, const char *name);
 /* Before slots are appended: restores the last block of the index from the copy
