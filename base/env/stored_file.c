@@ -26,9 +26,11 @@ static bool is_zero(const uint8_t *bytes, size_t size)
 static bool device_reads(struct env_file *file, uint8_t *block, uint64_t at,
                          uint64_t file_size)
 {
-    enum { NEIGHBORS = 2 };
-    const uint64_t others[] = {at - BLOCK, at + BLOCK, 0, file_size / 2,
-                               file_size - 1};
+    /* Only the last three count if they fail. The fixed blocks before them have
+     * data in a small segment index, which is mostly holes. */
+    enum { FIRST_COUNTED = 4 };
+    const uint64_t others[] = {at - BLOCK,    at + BLOCK,   BLOCK, 4 * BLOCK, 0,
+                               file_size / 2, file_size - 1};
     bool any_failed = false;
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
         uint64_t other = others[i] - others[i] % BLOCK;
@@ -38,7 +40,7 @@ static bool device_reads(struct env_file *file, uint8_t *block, uint64_t at,
         }
         env_file_evict(file, other, BLOCK);
         if (env_file_pread(file, block, BLOCK, other, &got) != ERR_OK) {
-            any_failed = any_failed || i >= NEIGHBORS;
+            any_failed = any_failed || i >= FIRST_COUNTED;
         } else if (!is_zero(block, got)) {
             return true;
         }
