@@ -5,6 +5,13 @@ MEMORY_TIME ?= 60
 memory-test: deps
 	@$(MAKE) --no-print-directory all
 	@python3 tests/fault/memory.py --build $(B) --time $(MEMORY_TIME)
+# `make soak [SOAK_TIME=seconds] [BINARY=another flotilla]`: brokers with a memory
+# limit under churn (needs root, for cgroups).
+SOAK_TIME ?= 1800
+.PHONY: soak
+soak: deps
+	@$(if $(BINARY),,$(MAKE) --no-print-directory all)
+	@python3 tests/fault/soak.py --build $(B) --binary $(or $(BINARY),$(B)/flotilla) --time $(SOAK_TIME)
 # `make turn-test [PARTITIONS=20000]`: requests that name a great deal, and how
 # long they keep the loop of a shard.
 .PHONY: turn-test

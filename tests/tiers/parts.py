@@ -216,5 +216,7 @@ PARTS = [
            root=True),
     target("turn-test", BENCHMARK, "no request holds the event loop for long"),
     target("memory-test", BENCHMARK, "resident memory stays within the stated bound"),
+    target("soak", BENCHMARK, "30 minutes of churn in 512 MiB: flat memory, no stall, no loss",
+           root=True),
 ]
 # fmt: on
