@@ -1444,9 +1444,12 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "No effect: there are no unstable API or feature versions to "
         "enable."),
+    STATIC("wal.apart.adaptive", BOOLEAN, "true", INT64_MIN, INT64_MAX, NULL,
+        "Bypass the write-ahead log only if the disk has a low latency or is "
+        "short of bandwidth. If false, wal.apart.bytes alone decides."),
     STATIC("wal.apart.bytes", INT, "49152", 8192, INT32_MAX, NULL,
         "When a partition has at least this many bytes to write at once, they "
-        "bypass the write-ahead log and are written only to its segment."),
+        "can bypass the write-ahead log and are written only to its segment."),
     STATIC("wal.bytes.max", LONG, "1073741824", 4194304, INT64_MAX, NULL,
         "Maximum total size of the write-ahead log, per shard."),
     STATIC("wal.file.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,

@@ -18,6 +18,7 @@
 #include "broker/share/share_calls.h"
 #include "config/assignors.h"
 #include "auth/settings/security.h"
+#include "raft/host/host_store.h"
 
 #define HEARTBEAT_LEAST_MS 1000
 
@@ -206,6 +207,9 @@ enum err shard_open(struct broker_shard *s)
     e = raft_host_new(&ho, &s->host);
     if (e != ERR_OK) {
         return e;
+    }
+    if (broker_config_bool(c, "wal.apart.adaptive")) {
+        raft_host_adapt_bypass(s->host);
     }
     if (b->identity.state != IDENTITY_EMPTY) {
         raft_host_hold(s->host); /* start_check.h */

@@ -291,6 +291,7 @@ static const char *const keeping_broker_keys[] = {
     "transaction.state.log.replication.factor",
     "transaction.state.log.segment.bytes",
     "transactional.id.expiration.ms",
+    "wal.apart.adaptive",
     "wal.apart.bytes",
     "wal.bytes.max",
     "wal.file.bytes",

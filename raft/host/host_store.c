@@ -221,6 +221,11 @@ static bool on_bypass(void *arg, const struct partition_id *id,
     return false;
 }
 
+void raft_host_adapt_bypass(struct raft_host *host)
+{
+    wal_adapt_bypass(host->wal);
+}
+
 static void on_bypass_failed(void *arg, const struct partition_id *id,
                              const struct bypass_run *run)
 {

@@ -50,6 +50,8 @@ static inline uint64_t host_store_deleted_position(
 /* What a state machine writes beside an entry's own bytes when it settles. */
 #define SETTLE_ENTRY_BYTES 128
 
+/* See wal_adapt_bypass. */
+void raft_host_adapt_bypass(struct raft_host *host);
 /* At the end of each turn of the host. */
 void host_store_turn(struct raft_host *host);
 /* Bytes of all groups that may be under way before its leaders take no more. */

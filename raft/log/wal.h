@@ -235,6 +235,9 @@ uint64_t wal_progress(const struct wal *wal);
 bool wal_waits_for_space(const struct wal *wal);
 /* A full flush is queued behind the one that is being written. */
 bool wal_has_backlog(const struct wal *wal);
+/* From now on, entries bypass the WAL only where that pays off on this device
+ * (bypass/rule.h). Otherwise options.bypass_bytes alone decides. */
+void wal_adapt_bypass(struct wal *wal);
 /* Runs are being written to segments. Between two such writes, ops->durable is
  * called while this is false. */
 bool wal_is_bypassing(const struct wal *wal);

@@ -27,6 +27,7 @@
 #define RAFT_LOG_WAL_BYPASS_H
 
 #include "raft/bypass_run.h"
+#include "raft/log/bypass/rule.h"
 #include "raft/log/wal_format.h"
 
 struct replay;
@@ -87,7 +88,9 @@ struct wal_bypass {
     uint32_t image_capacity;
     uint8_t *stage; /* aligned buffer for runs; MEM_HUGE_PAGE bytes */
     bool stage_is_huge;
-    bool used; /* a round has ended since wal_bypass_trim */
+    bool used;        /* a round has ended since wal_bypass_trim */
+    bool is_adaptive; /* `rule` can veto a round */
+    struct bypass_rule rule;
 };
 
 /* How many queued flushes the planned round covers; 0: there is no round. */
@@ -120,6 +123,9 @@ void wal_bypass_note(struct wal *wal, const struct wal_frame *frame);
 void wal_bypass_forget(struct wal *wal, const struct partition_id *group);
 /* Plans a round that starts with the first queued flush, if one pays off. */
 void wal_bypass_plan(struct wal *wal, const struct wal_flush *first);
+/* Records a completed write, by which later rounds are planned. */
+void wal_bypass_observe(struct wal_bypass *bypass,
+                        const struct bypass_sample *sample);
 /* The runs could not be written: drops the round, and notifies the owner. */
 void wal_bypass_cancel(struct wal *wal);
 /* The WAL is durable up to `position`, which ends the round if there is one. */

@@ -46,6 +46,7 @@ struct wal_receipts {
     struct env_file *file;
     uint8_t *slots;
     unsigned next_slot;
+    uint64_t write_ns; /* how long the last receipt took */
     /* The receipts that recovery found, oldest first. Valid until the first
      * write. */
     struct wal_receipt found[WAL_RECEIPT_SLOTS];
@@ -59,6 +60,12 @@ void wal_receipts_path(const struct wal *wal, char out[LIMIT_PATH]);
 static inline struct env_file **wal_receipts_file(struct wal_receipts *receipts)
 {
     return &receipts->file;
+}
+
+/* Not to be called while a write is in flight. */
+static inline uint64_t wal_receipts_write_ns(const struct wal_receipts *r)
+{
+    return r->write_ns;
 }
 
 /* ---- writing ------------------------------------------------------------- */

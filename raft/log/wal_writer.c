@@ -202,6 +202,7 @@ static void flush_run(struct env_work *work)
     struct wal *wal = work->arg;
     const struct wal_flush *flush = wal->writer.queue;
     wal->writer.work_bypass_status = ERR_OK;
+    wal->writer.work_logged_ns = 0;
     if (wal_watch_blocks_writes(&wal->watch)) {
         wal->writer.work_status = ERR_NOSPACE; /* which is waited out */
         return;
@@ -214,7 +215,11 @@ static void flush_run(struct env_work *work)
             ? wal_flush_seal(flush->data, &wal->writer.work_header)
             : wal_flush_seal_known(flush->data, &wal->writer.work_header,
                                    flush->crc);
+    uint64_t start_ns = env_now_ns(wal->env);
     wal->writer.work_status = flush_write(wal, flush);
+    if (!flush->with_copy) {
+        wal->writer.work_logged_ns = env_now_ns(wal->env) - start_ns;
+    }
 }
 
 static void flush_done(struct env_work *work);
@@ -344,6 +349,25 @@ static void flush_waits(struct wal *wal)
     }
 }
 
+/* Retires the write that has just succeeded, and records its duration. */
+static void write_complete(struct wal *wal)
+{
+    struct wal_writer *w = &wal->writer;
+    uint64_t now_ns = env_now_ns(wal->env), ns = now_ns - w->submitted_ns;
+    uint64_t bytes_before = w->bytes_written + w->bytes_bypassed;
+    histogram_add(&w->flush_times, ns);
+    w->recent_write_ns = (3 * w->recent_write_ns + ns) / 4;
+    w->prev_crc = w->work_crc;
+    w->prev_position = w->queue->position;
+    write_retire(wal);
+    struct bypass_sample sample = {
+        .now_ns = now_ns,
+        .bytes = w->bytes_written + w->bytes_bypassed - bytes_before,
+        .receipt_ns = wal_receipts_write_ns(&wal->receipts),
+        .logged_ns = w->work_logged_ns};
+    wal_bypass_observe(&wal->bypass, &sample);
+}
+
 static void flush_done(struct env_work *work)
 {
     struct wal *wal = work->arg;
@@ -372,12 +396,7 @@ static void flush_done(struct env_work *work)
                   err_text(wal->writer.work_status));
     }
     wal->writer.in_flight = false;
-    uint64_t ns = env_now_ns(wal->env) - wal->writer.submitted_ns;
-    histogram_add(&wal->writer.flush_times, ns);
-    wal->writer.recent_write_ns = (3 * wal->writer.recent_write_ns + ns) / 4;
-    wal->writer.prev_crc = wal->writer.work_crc;
-    wal->writer.prev_position = wal->writer.queue->position;
-    write_retire(wal);
+    write_complete(wal);
     if (!was_bypassing) { /* see wal_is_bypassing */
         wal_flush(wal);   /* the disk shall not wait for the callback below */
     }

@@ -49,6 +49,7 @@ struct wal_writer {
     struct wal_flush_header work_header;
     uint32_t work_crc;
     enum err work_status, work_bypass_status;
+    uint64_t work_logged_ns; /* as in struct bypass_sample */
     uint64_t submitted_ns;
     bool no_space; /* the write failed because the device is full */
     struct env_timer space_timer;

@@ -50,6 +50,7 @@ class Metrics(Monitoring):
     def __init__(self, report, build, port):
         super().__init__(report, build, port)
         self.cluster.defines += ["shards=%d" % SHARDS, *("%s=%d" % b for b in BOUNDS.items())]
+        self.cluster.defines.append("wal.apart.adaptive=false")  # on a disk of any speed
         self.http_port = free_ports(self.cluster.port + 20, len(NODES))
         self.cluster.defines.append("http.listener=127.0.0.1:%d" % self.http_port)
         self.compared = BY_MONITORING | BY_UNFIT_BROKER | BY_SCHEDULED_JOBS | BY_TIER

@@ -263,14 +263,17 @@ bool sim_run_in(struct sim_env *env, void (*fn)(void *ctx), void *ctx,
 }
 
 /* ---- the table of operations --------------------------------------------- */
+/* A job runs at one instant, but the WAL's thread times its disk operations. */
 static uint64_t op_now_ns(const struct env *env)
 {
-    return sim_env_of(env)->node->sim->now_ns;
+    const struct sim *sim = sim_env_of(env)->node->sim;
+    bool is_wal = sim->job != NULL && sim->job->pool == ENV_POOL_LOG;
+    return sim->now_ns + (is_wal ? sim->job->cost_ns : 0);
 }
 
 static uint64_t op_now_ms(const struct env *env)
 {
-    return op_now_ns(env) / SIM_MS;
+    return sim_env_of(env)->node->sim->now_ns / SIM_MS;
 }
 
 static int64_t op_wall_ms(const struct env *env)

@@ -304,7 +304,10 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first)
      * recovery would reject the flush. */
     bool fits = !round->leaves_gap ||
                 first->file_offset + round->length <= first->file->made;
-    if (fits && round_collect(wal, first->position + round->n_frames - 1)) {
+    bool pays_off = !wal->bypass.is_adaptive ||
+                    bypass_rule_allows(&wal->bypass.rule, round->n_flushes);
+    if (fits && pays_off &&
+        round_collect(wal, first->position + round->n_frames - 1)) {
         if (takes_open) {
             /* Seal the open flush before the WAL's owner can append to it. */
             wal_open_end(wal);
@@ -318,6 +321,17 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first)
     if (round->runs == NULL) {
         round_free(round);
     }
+}
+
+void wal_adapt_bypass(struct wal *wal)
+{
+    wal->bypass.is_adaptive = true;
+}
+
+void wal_bypass_observe(struct wal_bypass *bypass,
+                        const struct bypass_sample *sample)
+{
+    bypass_rule_observe(&bypass->rule, sample);
 }
 
 void wal_bypass_cancel(struct wal *wal)

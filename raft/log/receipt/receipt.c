@@ -178,9 +178,11 @@ void wal_receipts_close(struct wal_receipts *r)
 /* ---- writing ------------------------------------------------------------- */
 /* Moves to the next slot only after a successful write, so that a retry uses
  * the same slot. */
-static enum err advance(struct wal_receipts *r, enum err status)
+static enum err advance(struct wal *wal, uint64_t start_ns, enum err status)
 {
+    struct wal_receipts *r = &wal->receipts;
     if (status == ERR_OK) {
+        r->write_ns = env_now_ns(wal->env) - start_ns;
         r->next_slot = (r->next_slot + 1) % WAL_RECEIPT_SLOTS;
     }
     return status;
@@ -196,7 +198,8 @@ enum err wal_receipt_write_with(struct wal *wal, const struct wal_file *file,
          .offset = offset,
          .durable = true},
         encode(&wal->receipts, file, offset, flush, true)};
-    return advance(&wal->receipts, env_file_batch(wal->env, writes, 2));
+    uint64_t start_ns = env_now_ns(wal->env);
+    return advance(wal, start_ns, env_file_batch(wal->env, writes, 2));
 }
 
 enum err wal_receipt_write_after(struct wal *wal, const struct wal_file *file,
@@ -205,7 +208,8 @@ enum err wal_receipt_write_after(struct wal *wal, const struct wal_file *file,
     struct env_file_op op = encode(&wal->receipts, file, offset, flush,
                                    length_of(flush) <= OPTIONAL_COPY_MAX);
     struct iovec iov = {op.data, op.size};
-    return advance(&wal->receipts,
+    uint64_t start_ns = env_now_ns(wal->env);
+    return advance(wal, start_ns,
                    env_file_pwritev(op.file, &iov, 1, op.offset, op.durable));
 }
 

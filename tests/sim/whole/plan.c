@@ -173,6 +173,15 @@ static void draw_files(struct plan *p, uint64_t seed)
     }
 }
 
+/* The same: in every second seed, slow disks bypass the WAL too. The others
+ * switch between the two ways of writing. */
+static void draw_bypass(struct plan *p, uint64_t seed)
+{
+    size_t n = strlen(p->properties);
+    snprintf(p->properties + n, sizeof p->properties - n,
+             "wal.apart.adaptive=%s\n", seed % 2 == 0 ? "true" : "false");
+}
+
 /* The same: one seed in three has two data directories a broker. */
 static void draw_directories(struct plan *p, uint64_t seed)
 {
@@ -413,6 +422,7 @@ void plan_make(struct plan *p, const struct whole_options *o)
     draw_protocols(p, o->seed);
     draw_coordinators(p, o->seed);
     draw_files(p, o->seed);
+    draw_bypass(p, o->seed);
     draw_clocks(p, o->seed);
     draw_directories(p, o->seed);
     p->n_founders = p->n_first = p->n_brokers;

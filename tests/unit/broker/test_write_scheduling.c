@@ -130,6 +130,31 @@ START_TEST(test_scheduling__many_partitions_need_larger_runs)
 }
 END_TEST
 
+/* Sets the disk's latency, and writes until the broker has measured it. */
+static void change_latency(uint64_t ns)
+{
+    sim_disk_latency(broker.node, ns, ns, ns);
+    for (int i = 0; i < 60; i++) {
+        produce(1, 100);
+        sim_run_for(sim, 50 * SIM_MS);
+    }
+    sim_run_for(sim, 10 * SIM_S);
+}
+
+START_TEST(test_scheduling__the_bypass_follows_the_disk)
+{
+    bool is_adaptive = _i == 0;
+    begin(8, is_adaptive ? "" : "wal.apart.adaptive=false");
+    for (int i = 0; i < 2; i++) {
+        change_latency(20 * SIM_MS);
+        ck_assert_int_eq(produce(1, 65536) == 0, is_adaptive);
+        ck_assert_uint_gt(produce(8, 900000), 0); /* a backlog */
+        change_latency(50 * SIM_US);
+        ck_assert_uint_gt(produce(1, 65536), 0);
+    }
+}
+END_TEST
+
 static bool is_flushing(void *arg)
 {
     (void)arg;
@@ -323,6 +348,7 @@ int main(void)
     tcase_set_timeout(c, 300);
     tcase_add_checked_fixture(c, NULL, end);
     tcase_add_test(c, test_scheduling__many_partitions_need_larger_runs);
+    tcase_add_loop_test(c, test_scheduling__the_bypass_follows_the_disk, 0, 2);
     tcase_add_test(
         c, test_scheduling__a_flush_pauses_only_if_it_is_large_and_has_time);
     tcase_add_test(c, test_scheduling__a_stop_ends_the_pauses);

@@ -1,0 +1,171 @@
+/* The rule of the WAL bypass, in a loop with a model of a device. Slower writes
+ * collect more bytes for the next one, as in a broker. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "raft/log/bypass/rule.h"
+
+#define MS 1e6
+#define MIB 1048576.0
+
+static struct model {
+    struct bypass_rule rule;
+    double latency_ms, device_mb_per_s, load_mb_per_s;
+    double shards;   /* they share the device, and each has this load */
+    double stall_ms; /* delays the next write */
+    double now_ms, queued;
+} m;
+
+static void begin(double latency_ms, double device_mb_per_s,
+                  double load_mb_per_s)
+{
+    m = (struct model){.latency_ms = latency_ms,
+                       .device_mb_per_s = device_mb_per_s,
+                       .load_mb_per_s = load_mb_per_s,
+                       .shards = 1,
+                       .now_ms = 1000,
+                       .queued = 65536};
+}
+
+/* Returns the bytes written, and adds them to *bypassed if they were. */
+static double write_once(double *bypassed)
+{
+    uint32_t n_flushes = (uint32_t)(m.queued / MIB) + 1;
+    bool bypasses = bypass_rule_allows(&m.rule, n_flushes);
+    double limit = bypasses ? 8 * MIB : MIB;
+    double bytes = m.queued < limit ? m.queued : limit;
+    double device_bytes = bytes * m.shards * (bypasses ? 1 : 2);
+    double ms = (bypasses ? 6 : 2) * m.latency_ms + m.stall_ms +
+                device_bytes / (m.device_mb_per_s * 1000);
+    m.stall_ms = 0;
+    m.now_ms += ms;
+    m.queued += m.load_mb_per_s * 1000 * ms - bytes;
+    struct bypass_sample sample = {
+        .now_ns = (uint64_t)(m.now_ms * MS),
+        .bytes = (uint64_t)bytes,
+        .receipt_ns = (uint64_t)(m.latency_ms * MS),
+        .logged_ns = bypasses ? 0 : (uint64_t)(ms * MS)};
+    bypass_rule_observe(&m.rule, &sample);
+    *bypassed += bypasses ? bytes : 0;
+    return bytes;
+}
+
+/* Returns the percentage of bytes that bypassed the WAL. */
+static int run_s(double seconds)
+{
+    double end_ms = m.now_ms + seconds * 1000, bytes = 0, bypassed = 0;
+    while (m.now_ms < end_ms) {
+        bytes += write_once(&bypassed);
+    }
+    return (int)(100 * (bypassed / bytes) + 0.5);
+}
+
+START_TEST(test_rule__a_fast_device_always_bypasses)
+{
+    begin(0.1, 2000, _i == 0 ? 1 : 1500);
+    ck_assert_int_eq(run_s(60), 100);
+}
+END_TEST
+
+START_TEST(test_rule__a_slow_device_with_spare_bandwidth_never_bypasses)
+{
+    begin(_i == 0 ? 1 : 20, 125, _i == 0 ? 30 : 10);
+    ck_assert_int_eq(run_s(60), 0);
+}
+END_TEST
+
+START_TEST(test_rule__scarce_bandwidth_bypasses)
+{
+    begin(1, 125, _i == 0 ? 80 : 10);
+    m.shards = _i == 0 ? 1 : 8;
+    run_s(40);
+    ck_assert_int_ge(run_s(300), 97);
+    ck_assert(m.queued < 4 * MIB);
+}
+END_TEST
+
+/* One flush at a time cannot carry this load, whatever the bandwidth. */
+START_TEST(test_rule__a_backlog_bypasses)
+{
+    begin(20, 10000, 50);
+    ck_assert_int_ge(run_s(60), 90);
+    ck_assert(m.queued < 8 * MIB);
+    m.load_mb_per_s = 20;
+    run_s(2);
+    ck_assert_int_eq(run_s(60), 0);
+}
+END_TEST
+
+START_TEST(test_rule__follows_the_load)
+{
+    begin(1, 125, 30);
+    for (int i = 0; i < 3; i++) {
+        m.load_mb_per_s = 80;
+        run_s(1.5);
+        ck_assert_int_ge(run_s(100), 95);
+        m.load_mb_per_s = 30;
+        run_s(1.5);
+        ck_assert_int_eq(run_s(100), 0);
+    }
+}
+END_TEST
+
+START_TEST(test_rule__follows_the_bandwidth)
+{
+    begin(1, 1000, 80);
+    for (int i = 0; i < 3; i++) {
+        m.device_mb_per_s = 125;
+        run_s(1.5);
+        ck_assert_int_ge(run_s(100), 95);
+        m.device_mb_per_s = 1000;
+        run_s(33);
+        ck_assert_int_eq(run_s(100), 0);
+    }
+}
+END_TEST
+
+START_TEST(test_rule__follows_the_latency)
+{
+    begin(0.1, 1000, 5);
+    for (int i = 0; i < 3; i++) {
+        m.latency_ms = 0.1;
+        run_s(0.01);
+        ck_assert_int_eq(run_s(20), 100);
+        m.latency_ms = 2;
+        run_s(4);
+        ck_assert_int_eq(run_s(20), 0);
+    }
+}
+END_TEST
+
+START_TEST(test_rule__one_stall_changes_nothing)
+{
+    begin(1, 125, 1);
+    for (int i = 0; i < 20; i++) {
+        m.stall_ms = 2000;
+        ck_assert_int_eq(run_s(3 + i * 0.03), 0);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("bypass_rule");
+    TCase *tc = tcase_create("bypass_rule");
+    tcase_set_timeout(tc, 60);
+    tcase_add_loop_test(tc, test_rule__a_fast_device_always_bypasses, 0, 2);
+    tcase_add_loop_test(
+        tc, test_rule__a_slow_device_with_spare_bandwidth_never_bypasses, 0, 2);
+    tcase_add_loop_test(tc, test_rule__scarce_bandwidth_bypasses, 0, 2);
+    tcase_add_test(tc, test_rule__a_backlog_bypasses);
+    tcase_add_test(tc, test_rule__follows_the_load);
+    tcase_add_test(tc, test_rule__follows_the_bandwidth);
+    tcase_add_test(tc, test_rule__follows_the_latency);
+    tcase_add_test(tc, test_rule__one_stall_changes_nothing);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
