@@ -229,8 +229,16 @@ static void judge_items(struct sweep *w)
 /* ---- second, mark what the list names ------------------------------------ */
 static void report_missing(struct sweep *w)
 {
+    struct missing_objects *m = &w->report.missing;
+    if (partition_tier_is_rewound(w->sp->partition, m->rewinds, w->entry.end)) {
+        return;
+    }
     partition_tier_object_lost(w->sp->partition, w->entry.base, w->entry.end);
-    if (w->report.missing++ == 0 && w->sp->sweep_report.missing == 0) {
+    m->last_end = w->entry.end; /* entries are visited in order */
+    if (m->count == 0) {
+        m->first_end = w->entry.end;
+    }
+    if (m->count++ == 0 && w->sp->sweep_report.missing.count == 0) {
         log_error("tier",
                   "an object is missing from the store or corrupt; run "
                   "`flotilla tier verify` topic=%s partition=%d key=%s",
@@ -309,6 +317,7 @@ static void read_partition(struct sweep *w)
     const struct tier_list *list = partition_tier_list(p);
     w->facts.log_start = partition_log_start(p).v;
     w->facts.committed_end = partition_high_watermark(p).v;
+    w->report.missing.rewinds = partition_tier_rewinds(p);
     for (uint32_t i = 0; i < w->inventory.n_items; i++) {
         struct inventory_item *item = &w->inventory.items[i];
         item->facts.listed = partition_tier_is_pending(p, item->nonce);

@@ -4,9 +4,16 @@
 
 #include "base/types.h"
 
+/* The listed objects that are absent from the store, and the corrupt pages. */
+struct missing_objects {
+    uint32_t count;
+    uint32_t rewinds; /* partition_tier_rewinds when the list was read */
+    kafka_offset first_end, last_end;
+};
+
 /* Numbers of objects. */
 struct sweep_report {
-    uint32_t missing; /* listed, but absent from the store; or a corrupt page */
+    struct missing_objects missing;
     uint32_t unlisted; /* kept because they may hold lost records */
     uint32_t
         borrowed; /* listed, in generations that the cluster does not own */

@@ -35,7 +35,7 @@ static uint64_t period_ms(struct tier_timing timing,
                           const struct sweep_report *report)
 {
     uint64_t period = timing.delay_ms / SWEEPS_PER_DELAY;
-    uint64_t limit = report->missing > 0
+    uint64_t limit = report->missing.count > 0
                          ? RECHECK_INTERVALS * timing.interval_ms
                          : PERIOD_MAX_MS;
     return period < limit ? period : limit;

@@ -60,6 +60,15 @@ static void update_borrowed(struct sweep_report *r, const struct image *image,
     }
 }
 
+/* Since the sweep, the objects may have expired or been uploaded again. */
+static void update_missing(struct missing_objects *m, const struct partition *p)
+{
+    if (m->last_end.v <= partition_log_start(p).v ||
+        partition_tier_is_rewound(p, m->rewinds, m->first_end)) {
+        m->count = 0;
+    }
+}
+
 void tier_report_replica(const struct broker_shard *s,
                          const struct partition_id *id, struct tier_report *out)
 {
@@ -71,6 +80,7 @@ void tier_report_replica(const struct broker_shard *s,
                              .is_leader = partition_role(sp->partition).ready};
     if (out->is_leader) {
         out->sweep = sp->sweep_report;
+        update_missing(&out->sweep.missing, sp->partition);
         update_borrowed(&out->sweep, s->image,
                         partition_tier_list(sp->partition));
         judge_uploads(
@@ -78,7 +88,7 @@ void tier_report_replica(const struct broker_shard *s,
                                              "tier.upload.interval.ms"));
     }
     const char *fault = tier_read_fault(sp->partition);
-    if (fault != NULL || out->sweep.missing > 0) {
+    if (fault != NULL || out->sweep.missing.count > 0) {
         set_state(out, TIER_STATE_FAULTED,
                   fault != NULL ? fault : "the store lacks a listed object");
     }

@@ -112,6 +112,10 @@ static bool apply_tier(struct partition *p, const uint8_t *at, size_t size)
     }
     apply_log_start(p, tier_list_apply(&p->tier.list, &change, p->log_start,
                                        p->high_watermark));
+    if (change.kind == TIER_REWIND) {
+        p->tier.rewinds++;
+        p->tier.rewound_end = partition_tiered_end(p);
+    }
     return true;
 }
 

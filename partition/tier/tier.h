@@ -21,6 +21,12 @@ bool partition_tier_is_pending(const struct partition *p, uint64_t nonce);
  */
 void partition_tier_object_lost(struct partition *p, kafka_offset base,
                                 kafka_offset end);
+/* Counts how often the list was taken back to upload records again. */
+uint32_t partition_tier_rewinds(const struct partition *p);
+/* True if the object that ended at `end` when the count was `rewinds` has left
+ * the list, with all later ones. It can miss a rewind that was not the last. */
+bool partition_tier_is_rewound(const struct partition *p, uint32_t rewinds,
+                               kafka_offset end);
 
 /* Why a leader does not upload. */
 enum tier_wait {

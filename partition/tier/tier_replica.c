@@ -17,6 +17,17 @@ kafka_offset partition_tiered_end(const struct partition *p)
     return tier_list_end(&p->tier.list, p->log_start);
 }
 
+uint32_t partition_tier_rewinds(const struct partition *p)
+{
+    return p->tier.rewinds;
+}
+
+bool partition_tier_is_rewound(const struct partition *p, uint32_t rewinds,
+                               kafka_offset end)
+{
+    return p->tier.rewinds != rewinds && p->tier.rewound_end.v < end.v;
+}
+
 void tier_note_local_gap(struct partition *p, kafka_offset from,
                          kafka_offset end)
 {

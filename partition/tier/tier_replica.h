@@ -8,6 +8,8 @@ struct partition_tier {
     struct tier_list list;      /* as of the last applied entry */
     kafka_offset gap_end;       /* see tier_note_local_gap */
     struct tier_leader *leader; /* NULL unless it leads a tiered partition */
+    uint32_t rewinds;           /* applied since the replica was opened */
+    kafka_offset rewound_end;   /* the tiered end after the last one */
 };
 
 struct shard_tier {

@@ -1,6 +1,7 @@
 /* Deletion from the bucket, and its ownership, on three simulated brokers. */
 #include "broker/disk/data_dirs.h"
 #include "broker/shard/shard.h"
+#include "broker/tier/tier_report.h"
 #include "metadata/tier/owner_keys.h"
 #include "partition/tier/tier.h"
 #include "tests/unit/support/share/share_world.h"
@@ -31,6 +32,15 @@ static struct sweep_report report(void)
     struct shard_partition *sp;
     HASH_FIND(hh, s->partitions, &id, sizeof id, sp);
     return sp->sweep_report;
+}
+
+static enum tier_verdict state(void)
+{
+    const struct partition_id id = {topic_id, 0};
+    struct broker *broker = world.brokers[world_leader("t", 0)].broker;
+    struct tier_report r;
+    tier_report_replica(shard_owner(broker_shard(broker, 0), &id), &id, &r);
+    return r.state;
 }
 
 static enum tier_tenure tenure_of_first(void)
@@ -255,7 +265,33 @@ START_TEST(test_sweep__a_missing_object_is_uploaded_again)
     WORLD_AWAIT(key_at(20, false) != NULL);
     upload(0);
     expect_objects(0, RECORDS);
-    ck_assert_uint_eq(report().missing, 0);
+    ck_assert_uint_eq(report().missing.count, 0);
+}
+END_TEST
+
+/* A backup fails while the state is "faulted". */
+START_TEST(test_sweep__a_fault_ends_with_the_new_upload)
+{
+    sim_bucket_remove(world.bucket, key_at(RECORDS - 1, false));
+    WORLD_AWAIT(report().missing.count == 1);
+    WORLD_AWAIT(key_at(RECORDS - 1, false) != NULL);
+    upload(0);
+    ck_assert_uint_eq(report().missing.count, 1); /* no sweep since then */
+    ck_assert_int_ne(state(), TIER_STATE_FAULTED);
+}
+END_TEST
+
+START_TEST(test_sweep__a_new_upload_hides_no_earlier_fault)
+{
+    drop_local_copies();
+    world_set_topic("t", "local.retention.ms", "-2");
+    sim_bucket_remove(world.bucket, key_at(3, false));
+    upload(1);
+    sim_bucket_remove(world.bucket, key_at(RECORDS, false));
+    WORLD_AWAIT(report().missing.count > 0);
+    WORLD_AWAIT(key_at(RECORDS, false) != NULL);
+    upload(0);
+    ck_assert_int_eq(state(), TIER_STATE_FAULTED);
 }
 END_TEST
 
@@ -264,9 +300,9 @@ START_TEST(test_sweep__the_objects_of_a_lost_page_are_kept)
     drop_local_copies();
     sim_bucket_remove(world.bucket, key_at(16, true));
     expect_objects(0, RECORDS);
-    ck_assert_uint_eq(report().missing, 1);
+    ck_assert_uint_eq(report().missing.count, 1);
     sim_bucket_remove(world.bucket, key_at(3, false));
-    WORLD_AWAIT(report().missing == 2);
+    WORLD_AWAIT(report().missing.count == 2);
 }
 END_TEST
 
@@ -421,6 +457,8 @@ int main(void)
         c, test_sweep__an_upload_that_waits_for_its_commit_is_no_orphan);
     tcase_add_test(c, test_sweep__switching_off_empties_the_folder);
     tcase_add_test(c, test_sweep__a_missing_object_is_uploaded_again);
+    tcase_add_test(c, test_sweep__a_fault_ends_with_the_new_upload);
+    tcase_add_test(c, test_sweep__a_new_upload_hides_no_earlier_fault);
     tcase_add_test(c, test_sweep__the_objects_of_a_lost_page_are_kept);
     tcase_add_test(c, test_purge__follows_the_grace_period_and_the_delay);
     tcase_add_loop_test(c, test_purge__a_low_disk_does_not_cost_the_history, 0,
