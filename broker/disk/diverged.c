@@ -181,10 +181,34 @@ static bool close_when_flushed(struct broker_shard *s, struct replica *r)
     return true;
 }
 
+/* One rename moves all files. If a crash left some of them behind, the recovery
+ * of the replica would delete those. */
+static enum err move_directory(struct env *env, const char *from,
+                               const char *to)
+{
+    char to_parent[LIMIT_PATH];
+    bool has_files = false;
+    snprintf(to_parent, sizeof to_parent, "%.*s", (int)(strrchr(to, '/') - to),
+             to);
+    enum err e = env_dir_list(env, from, note_name, &has_files);
+    if (e == ERR_OK && has_files) {
+        e = env_dir_sync(env, from);
+        e = e == ERR_OK ? env_dir_make(env, to_parent) : e;
+        e = e == ERR_OK ? env_file_rename(env, from, to) : e;
+    }
+    e = e == ERR_NOT_FOUND && env_path_is_missing(env, from) ? ERR_OK : e;
+    if (e == ERR_OK && !env_path_is_missing(env, to)) {
+        e = env_dir_sync(env, to_parent); /* also for an earlier attempt */
+        /* This also fsyncs the old parent. */
+        e = e == ERR_OK ? env_dir_make(env, from) : e;
+    }
+    return e;
+}
+
 static void move_files(struct broker_shard *s, struct replica *r)
 {
-    enum err e = relocation_move_files(s->env, r->from, "", r->to);
-    if (e != ERR_OK && !env_path_is_missing(s->env, r->from)) {
+    enum err e = move_directory(s->env, r->from, r->to);
+    if (e != ERR_OK) {
         if (!r->failure_logged) {
             log_error("disk",
                       "the leader lacks records that are committed in %s, and "

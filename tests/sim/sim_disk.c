@@ -15,6 +15,7 @@
  *
  * Failure modes on demand: the n-th operation fails, no space, slow, stalled,
  * bits flipped, unreadable blocks. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -238,6 +239,23 @@ static void names_set(struct sim_disk *disk, struct names *names,
     names->size++;
 }
 
+/* Moves a directory, with everything in it. */
+static void names_move_tree(struct sim_disk *disk, struct names *names,
+                            const char *from, const char *to)
+{
+    char path[2 * LIMIT_PATH];
+    size_t at = names_at(names, from);
+    while (at < names->size) {
+        const struct name name = names->all[at++];
+        if (strcmp(name.path, from) == 0 || is_below(name.path, from)) {
+            snprintf(path, sizeof path, "%s%s", to, name.path + strlen(from));
+            names_set(disk, names, path, name.inode);
+            names_remove(disk, names, name.path);
+            at = names_at(names, from);
+        }
+    }
+}
+
 static void names_clear(struct sim_disk *disk, struct names *names)
 {
     while (names->size > 0) {
@@ -394,6 +412,10 @@ static void op_apply(struct sim_disk *disk, const struct op *op, bool durable)
             names_set(disk, names, op->path, op->inode);
             break;
         case OP_RENAME:
+            if (op->inode == NULL) {
+                names_move_tree(disk, names, op->path, op->to);
+                break;
+            }
             names_remove(disk, names, op->path);
             names_set(disk, names, op->to, op->inode);
             break;
@@ -1683,8 +1705,13 @@ enum err sim_file_rename(struct env *env, const char *from, const char *to)
     if (name == NULL || !parent_exists(disk, clean_to)) {
         return ERR_NOT_FOUND;
     }
-    if (name->inode == NULL || dir_exists(disk, clean_to)) {
-        return ERR_UNSUPPORTED; /* directories are not renamed here */
+    if (dir_exists(disk, clean_to)) {
+        return ERR_UNSUPPORTED;
+    }
+    /* Unsynced names would keep the directory's old path. */
+    for (struct op *o = disk->first; o != NULL && name->inode == NULL;
+         o = o->next) {
+        ASSERT(!op_is_name(o) || o->lost || !is_below(o->path, clean_from));
     }
     enum err e = name_op_begin(disk, clean_to);
     if (e != ERR_OK || strcmp(clean_from, clean_to) == 0) {

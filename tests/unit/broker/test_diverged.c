@@ -207,6 +207,37 @@ START_TEST(test_diverged__a_crash_loses_nothing)
 }
 END_TEST
 
+static void fail_the_next_rename(void *armed, enum sim_disk_kind kind)
+{
+    if (kind == SIM_DISK_NAME && !*(bool *)armed &&
+        dir_with("/data/diverged/t-0.") != NULL) {
+        *(bool *)armed = true;
+        sim_disk_fail_nth(node(KEEPER), SIM_DISK_NAME, 1);
+    }
+}
+
+START_TEST(test_diverged__an_interrupted_move_loses_nothing)
+{
+    bool armed = false;
+    lose_the_cache();
+    world_produce(0, 10, 5);
+    world_run_ms(5000);
+    sim_disk_on_op(node(KEEPER), fail_the_next_rename, &armed);
+    sim_net_heal_all(world.sim);
+    for (int ms = 0; !armed; ms++) {
+        ck_assert_int_lt(ms, 60000);
+        world_run_ms(1);
+    }
+    sim_node_crash(node(KEEPER),
+                   (enum sim_crash[]){SIM_KILL, SIM_DROP_ALL}[_i]);
+    sim_disk_fail_nth(node(KEEPER), SIM_DISK_NAME, 0);
+    sim_disk_on_op(node(KEEPER), NULL, NULL);
+    world.brokers[KEEPER].ready = false;
+    world_restart(KEEPER);
+    expect_rejoined(60);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("diverged");
@@ -217,6 +248,8 @@ int main(void)
     tcase_add_test(c,
                    test_diverged__lost_metadata_costs_a_restart_and_no_records);
     tcase_add_loop_test(c, test_diverged__a_crash_loses_nothing, 0, 4);
+    tcase_add_loop_test(c, test_diverged__an_interrupted_move_loses_nothing, 0,
+                        2);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
