@@ -397,6 +397,7 @@ void partition_unref(struct partition *p)
         partition_gone(p);
         return;
     }
+    segment_watch_release(p);
     ASSERT(p->life == PARTITION_REMOVING);
     file_cache_forget(p->shard->files, p->number, -1);
     partition_work(p->env, &p->removal.work, removal_run, removal_done, p);

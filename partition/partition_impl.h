@@ -141,6 +141,7 @@ struct partition {
 
     /* files */
     struct segment_flush flush;
+    struct unrestored unrestored;
     struct segment_list segments;
     struct bypass bypass;
     struct recycling recycling;

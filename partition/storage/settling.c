@@ -514,6 +514,7 @@ struct settle_context {
     kafka_offset log_start; /* at the job's end */
     struct epochs epochs;   /* a copy, for the worker */
     struct tier_list tier;  /* a copy, for the worker */
+    enum err unrestored;    /* see struct unrestored */
 };
 
 /* How old a segment may become, by its records' timestamps. The jitter is the
@@ -732,7 +733,7 @@ static enum err settle_run(struct settle_job *job)
     struct settle_context *c = job->arg;
     struct settle *s = &c->settle;
     s->scratch = job->scratch;
-    enum err status = settle_write(s);
+    enum err status = c->unrestored != ERR_OK ? c->unrestored : settle_write(s);
     if (status != ERR_OK) {
         return status;
     }
@@ -791,6 +792,7 @@ bool settle_begin(void *sm, struct settle_job *job)
     s->compacted = segments_compacted(&p->segments);
     s->frames_good = segments_frames_good(&p->segments);
     plan_anew(p, s);
+    c->unrestored = s->anew ? ERR_OK : p->unrestored.error;
     plan_rolls(p, s);
     recycle_flush_begins(p, s);
     plan_snapshot(p, s);

@@ -157,7 +157,7 @@ bool bypass_begin(void *sm, struct bypass_run *run)
     const struct log_state *flushed = flush_state(&p->flush);
     p->bypass.wanted = true;
     if (p->bypass.paused || segments_switching(&p->segments) ||
-        transfer_is_receiving(&p->catchup)) {
+        transfer_is_receiving(&p->catchup) || p->unrestored.error != ERR_OK) {
         return false;
     }
     run->durable_size =

@@ -17,6 +17,7 @@
 #define HURRY_FOR_MS 1000
 
 enum { LOG, INDEX, FILES };
+_Static_assert(FILES == UNRESTORED_FILES, "one entry for each file");
 
 struct active_files {
     struct partition *partition;
@@ -85,25 +86,54 @@ static bool is_misplaced(const struct active_files *a, int file,
            !env_path_is_missing(p->env, replicas);
 }
 
+static void log_restore(const struct partition *p, const char *path, enum err e)
+{
+    if (e == ERR_OK) {
+        log_error("partition",
+                  "%s: %s was deleted or replaced while the broker was "
+                  "running, and has been restored. Never delete files in a "
+                  "data directory",
+                  p->name, path);
+    } else {
+        log_error("partition",
+                  "%s: %s was deleted or replaced while the broker was "
+                  "running, and cannot be restored: %s. Do not stop the "
+                  "broker, which still has the file open and keeps trying. If "
+                  "the disk is full, enlarge it",
+                  p->name, path, err_text(e));
+    }
+}
+
+void segment_watch_release(struct partition *p)
+{
+    for (int i = 0; i < FILES; i++) {
+        file_cache_give(p->shard->files, &p->unrestored.uses[i]);
+    }
+    p->unrestored.error = ERR_OK;
+}
+
 /* Returns true if it restored a file. */
 static bool restore(struct partition *p)
 {
     struct active_files a;
     char path[LIMIT_PATH];
     bool any = false;
+    enum err earlier = p->unrestored.error;
     (void)files_take(p, &a);
+    segment_watch_release(p);
     for (int i = 0; i < FILES; i++) {
         if (!is_misplaced(&a, i, path)) {
             continue;
         }
         enum err e = env_file_restore(a.uses[i].file, path, 0, NULL);
-        log_error("partition",
-                  "%s: %s was deleted or replaced while the broker was "
-                  "running, and %s%s. Never delete files in a data directory",
-                  p->name, path,
-                  e == ERR_OK ? "has been restored" : "cannot be restored: ",
-                  e == ERR_OK ? "" : err_text(e));
-        if (e == ERR_OK) {
+        if (e == ERR_OK || e != earlier) {
+            log_restore(p, path, e);
+        }
+        if (e != ERR_OK) {
+            p->unrestored.error = e;
+            p->unrestored.uses[i] = a.uses[i];
+            a.uses[i] = (struct file_use){0};
+        } else {
             any = true;
             file_cache_forget_kinds(
                 p->shard->files, p->number, a.base.v,
@@ -121,6 +151,7 @@ void segment_watch_closed(struct partition *p)
     if (p->disk == NULL) { /* another disk may be closed because it hangs */
         (void)restore(p);
     }
+    segment_watch_release(p);
 }
 
 static bool is_being_written(const struct partition *p)
@@ -172,7 +203,8 @@ static void check_done(struct env_work *work)
     for (int i = 0; i < c->n; i++) {
         struct partition *p = c->all[i].partition;
         files_give(&c->all[i]);
-        if (c->all[i].misplaced && !restored && p->life == PARTITION_OPEN) {
+        if ((c->all[i].misplaced || p->unrestored.error != ERR_OK) &&
+            !restored && p->life == PARTITION_OPEN) {
             restored = try_restore(p);
         }
         partition_unref(p);
@@ -187,7 +219,11 @@ static void check_add(struct partition *p)
     struct active_files a;
     LL_SEARCH_SCALAR(w->checks, c, disk, p->disk);
     if ((c != NULL && c->submitted) || p->life != PARTITION_OPEN ||
-        raft_disk_is_dead(p->disk) || !files_take(p, &a)) {
+        raft_disk_is_dead(p->disk)) {
+        return;
+    }
+    if (!files_take(p, &a)) {
+        segment_watch_release(p); /* a transfer or a repair has replaced them */
         return;
     }
     if (c == NULL) {

@@ -9,6 +9,7 @@
 #define PARTITION_STORAGE_WATCH_SEGMENT_WATCH_H
 
 #include "partition/partition.h"
+#include "partition/storage/file_cache.h"
 
 struct segment_check;
 
@@ -19,9 +20,19 @@ struct segment_watch {
     uint64_t hurry_until_ms;      /* no pauses until then: a file was missing */
 };
 
+/* The active files of a replica that could not be restored. They stay open,
+ * and flushes fail with `error`, so that the WAL keeps the new records. */
+#define UNRESTORED_FILES 2
+struct unrestored {
+    enum err error; /* ERR_OK: there are none */
+    struct file_use uses[UNRESTORED_FILES];
+};
+
 void segment_watch_start(struct partition_shard *shard);
 void segment_watch_stop(struct partition_shard *shard);
 /* Checks a closed replica for the last time, before its files are closed. */
 void segment_watch_closed(struct partition *p);
+/* Lets the file cache close the files that could not be restored. */
+void segment_watch_release(struct partition *p);
 
 #endif

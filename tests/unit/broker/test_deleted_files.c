@@ -205,6 +205,44 @@ START_TEST(test_deleted_files__nothing_is_committed_until_the_wal_is_back)
 }
 END_TEST
 
+static void find_space(struct env *env, void *used)
+{
+    uint64_t total = 0, available = 0;
+    ck_assert_int_eq(env_fs_space(env, "/data", &total, &available), ERR_OK);
+    *(uint64_t *)used = total - available;
+}
+
+/* The disks have room for new records, but not for a copy of the segment. */
+START_TEST(test_deleted_files__a_segment_waits_for_space)
+{
+    const uint64_t room = (uint64_t)24 << 20;
+    world.value_bytes = 200000;
+    world_produce(0, 100, 5);
+    world_run_ms(5000);
+    harm_all(&damages[3]);
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        uint64_t used = 0;
+        sim_node_call(world.brokers[i].node, 0, find_space, &used);
+        sim_disk_capacity(world.brokers[i].node, used + room);
+    }
+    struct partition *p = world_replica(0, "t", 0);
+    world_run_ms(3000);
+    log_index flushed = flush_state(&p->flush)->index;
+    world.value_bytes = 20000;
+    world_produce(0, 2, 5);
+    world_run_ms(60000);
+    ck_assert_uint_eq(flush_state(&p->flush)->index.v, flushed.v);
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        p = world_replica(i, "t", 0);
+        file_cache_close_unused(p->shard->files);
+        sim_disk_capacity(world.brokers[i].node, 0);
+    }
+    WORLD_AWAIT(flush_state(&p->flush)->index.v > flushed.v);
+    world_run_ms(3000);
+    restart_and_expect(530);
+}
+END_TEST
+
 static void move_away(struct env *env, void *arg)
 {
     (void)arg;
@@ -245,6 +283,7 @@ int main(void)
         c, test_deleted_files__nothing_is_committed_until_the_wal_is_back);
     tcase_add_test(c, test_deleted_files__a_scrub_does_not_delay_the_restore);
     tcase_add_test(c, test_deleted_files__a_moved_directory_ends_the_process);
+    tcase_add_test(c, test_deleted_files__a_segment_waits_for_space);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
