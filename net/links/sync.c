@@ -153,6 +153,9 @@ static void on_synced(struct round *round)
         task->synced_ms = survey_now(s);
         task->has_synced = true;
     }
+    if (s->incomplete || link->paused) {
+        clamped_offsets_inherit(s);
+    }
     task->n_rounds++;
     log_new_notices(s, link->name);
     survey_free(task->report);
@@ -200,6 +203,7 @@ static void begin_sync(struct link_sync *sync, struct link_task *task,
                      link_setting(link, "configs.exclude"));
     s->promotes = s->promotes_link = link->phase == LINK_PHASE_DRAINING;
     task->syncing.running = s;
+    task->round++;
 }
 
 static void disconnect(struct link_task *task)

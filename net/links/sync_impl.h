@@ -88,6 +88,7 @@ struct survey {
     int n_groups, n_synced_groups;
     size_t group_bytes;
     struct describe_links_response_clamped_offset *clamped;
+    uint64_t *clamped_keys; /* of their synced_offset */
     int n_clamped;
     struct acl_sync *acls;
     struct {
@@ -126,6 +127,7 @@ struct link_task {
     char error[LIMIT_LINK_REASON]; /* the last round's error, or "" */
     uint64_t synced_ms;
     uint64_t n_rounds;   /* successful rounds with the current settings */
+    uint64_t round;      /* the number of the running or last sync round */
     unsigned n_failures; /* consecutive failed or incomplete rounds */
     bool has_synced;
     struct synced_offset *offsets; /* uthash */
@@ -272,6 +274,9 @@ bool stage_read_offsets(struct round *round);
 bool stage_create_offsets_topic(struct round *round);
 bool stage_write_offsets(struct round *round);
 void synced_offsets_clear(struct link_task *task);
+/* Copies from the previous report the clamped offsets that this round has not
+ * compared. */
+void clamped_offsets_inherit(struct survey *s);
 
 /* ---- sync_acls.c ---- */
 bool stage_read_acls(struct round *round);

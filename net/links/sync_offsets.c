@@ -424,27 +424,55 @@ static void commit(struct survey *s, struct sync_group *g, int n)
     round_send_local(call, -1, API_OFFSET_COMMIT, 10, &r);
 }
 
-static void report_clamped(struct survey *s, const struct sync_group *g,
-                           const struct sync_offset *o)
+static void add_clamped(struct survey *s, uint64_t key,
+                        struct describe_links_response_clamped_offset clamped)
 {
+    struct arena *arena = &s->round.arena;
     if (s->clamped == NULL) {
-        s->clamped = arena_alloc(&s->round.arena,
-                                 LIMIT_LINK_CLAMPED * sizeof *s->clamped);
+        s->clamped = arena_alloc(arena, LIMIT_LINK_CLAMPED * sizeof clamped);
+        s->clamped_keys = arena_alloc(arena, LIMIT_LINK_CLAMPED * sizeof key);
     }
     if (s->n_clamped == LIMIT_LINK_CLAMPED) {
         return;
     }
-    s->clamped[s->n_clamped++] =
-        (struct describe_links_response_clamped_offset){
-            .group_id = g->id,
-            .topic = wire_str_of(o->partition->topic->name),
-            .partition_index = o->partition->index,
-            .source_offset = o->source.offset,
-            .offset = o->wanted.offset};
+    s->clamped_keys[s->n_clamped] = key;
+    s->clamped[s->n_clamped++] = clamped;
     if (s->n_clamped == LIMIT_LINK_CLAMPED) {
         survey_notice(s, false, "groups", WIRE_NULL_STR,
                       "Only the first %d clamped offsets are listed.",
                       LIMIT_LINK_CLAMPED);
+    }
+}
+
+static void report_clamped(struct survey *s, const struct sync_group *g,
+                           const struct sync_offset *o)
+{
+    add_clamped(s, offset_key(g, o),
+                (struct describe_links_response_clamped_offset){
+                    .group_id = g->id,
+                    .topic = wire_str_of(o->partition->topic->name),
+                    .partition_index = o->partition->index,
+                    .source_offset = o->source.offset,
+                    .offset = o->wanted.offset});
+}
+
+void clamped_offsets_inherit(struct survey *s)
+{
+    const struct survey *old = s->task->report;
+    struct wire_str group = WIRE_NULL_STR, group_copy = WIRE_NULL_STR;
+    for (int i = 0; old != NULL && i < old->n_clamped; i++) {
+        struct describe_links_response_clamped_offset clamped = old->clamped[i];
+        uint64_t key = old->clamped_keys[i];
+        if (synced_offset(s->task, key)->round == s->task->round) {
+            continue;
+        }
+        if (clamped.group_id.p != group.p) { /* one copy for all its offsets */
+            group = clamped.group_id;
+            group_copy = survey_copy(s, group);
+        }
+        clamped.group_id = group_copy;
+        clamped.topic = survey_copy(s, clamped.topic);
+        add_clamped(s, key, clamped);
     }
 }
 
@@ -469,6 +497,7 @@ static enum offset_plan decide_offset(struct survey *s, struct sync_group *g,
 {
     struct synced_offset *synced = synced_offset(s->task, offset_key(g, o));
     bool promoted = topic_is_promoted(s, o->partition->topic);
+    synced->round = s->task->round;
     o->wanted = plan_clamp(o->source, o->partition->local);
     if (o->local == synced->sent || o->local == o->wanted.offset) {
         synced->offset = o->local;

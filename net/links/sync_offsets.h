@@ -29,6 +29,7 @@ struct synced_offset {
     int64_t offset;      /* -1: none yet */
     int64_t sent;        /* of the last commit, whose outcome may be unknown */
     uint64_t refresh_ms; /* 0: no commit has succeeded */
+    uint64_t round;      /* the last one that compared it */
     UT_hash_handle hh;
 };
 

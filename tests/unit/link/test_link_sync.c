@@ -216,6 +216,30 @@ START_TEST(test_offsets__are_clamped_and_keep_their_epoch_across_coordinators)
 }
 END_TEST
 
+/* The source dies, or the link is paused, at different steps of a round. The
+ * dry run of a failover shows this list. */
+START_TEST(test_offsets__stay_listed_as_clamped_after_an_interrupted_round)
+{
+    begin();
+    site_commit(&a, "beyond", "t", 50, -1);
+    EVENTUALLY(site_status(&b)->n_clamped_offsets == 1);
+    for (int i = 0; i < b.n; i++) {
+        sim_net_delay(link_sim, a.units[0].node, b.units[i].node, 300 * SIM_MS,
+                      0);
+    }
+    sim_run_for(link_sim, (uint64_t)(_i / 2) * 600 * SIM_MS);
+    if (_i % 2 == 0) {
+        site_kill(&a);
+    } else {
+        site_link(&b, LINK_PAUSE, "");
+    }
+    sim_run_for(link_sim, 40 * SIM_S);
+    ck_assert_int_eq(site_status(&b)->n_clamped_offsets, 1);
+    ck_assert(
+        wire_str_is(site_status(&b)->clamped_offsets->group_id, "beyond"));
+}
+END_TEST
+
 START_TEST(test_offsets__follow_a_reset_but_spare_local_consumers)
 {
     begin();
@@ -814,6 +838,9 @@ int main(void)
     tcase_add_test(tc, test_wrong_cluster__is_not_synced);
     tcase_add_test(
         tc, test_offsets__are_clamped_and_keep_their_epoch_across_coordinators);
+    tcase_add_loop_test(
+        tc, test_offsets__stay_listed_as_clamped_after_an_interrupted_round, 0,
+        10);
     tcase_add_test(tc, test_offsets__follow_a_reset_but_spare_local_consumers);
     tcase_add_test(tc, test_offsets_of_mirrors__do_not_expire_during_an_outage);
     tcase_add_test(tc,
