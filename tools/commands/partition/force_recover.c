@@ -172,11 +172,11 @@ int partition_recover_run(struct cli *cli)
         {"TOPIC", "topic", false, false},
         {"PARTITION", "partition", true, false},
         {"REPLICAS", "from", false, false},
-        {"GOES ON", "goes_on", true, false},
-        {"LOST FROM", "lost_from", true, false},
-        {"LOST SINCE", "lost_since", false, false},
+        {"NEW-LEADER", "goes_on", true, false},
+        {"LOST-FROM", "lost_from", true, false},
+        {"LOST-SINCE", "lost_since", false, false},
         {"STATE", "state", false, false},
-        {"WHY NOT", "why", false, false},
+        {"REASON", "why", false, false},
         {"DROPPED", "dropped", false, false},
         {0}};
     int status = EXIT_DONE;

@@ -207,11 +207,11 @@ void survivors_print(const struct cli *cli, const json_t *rows)
     static const struct output_column columns[] = {
         {"TOPIC", "topic", false, false},
         {"PARTITION", "partition", true, false},
-        {"LEFT ON", "node", true, false},
+        {"BROKER", "node", true, false},
         {"TERM", "term", true, false},
         {"END", "end", true, false},
         {"COMMITTED", "committed", true, false},
-        {"LAST RECORD", "last_record", false, false},
+        {"LAST-RECORD", "last_record", false, false},
         {"PROBLEM", "problem", false, false},
         {0}};
     json_t *lines = json_array(), *one;
