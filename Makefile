@@ -1,9 +1,9 @@
 # Flotilla's build. `make` builds; `make deps` installs what the build needs;
-# `make run` and `make test` do everything by themselves.
+# `make run` and `make test` do everything by themselves. See `make help`.
 MAKEFLAGS += -rR
 # These count on make's command line alone: what the environment has by such
 # names is of other programs.
-OPTIONS := ARGS B CASE CHAOS CUT DIR FROM FUZZ_SEED GROWTH_MB HALF HASH_SEEDS \
+OPTIONS := ARGS B CASE CHAOS CUT DIR FROM FUZZ_SEED GROWTH_MB HASH_SEEDS \
   IMAGE_FROM IMAGE_MAKE IMAGE_ROOT KAFKA_VERSION KINDS LOAD MATRIX MEMORY_TIME \
   MODE MOVES_MB MOVES_SECONDS MUTANT_ARGS N NEMESIS NODES ONLY OPT PACE \
   PART PARTITIONS PARTS PATIENCE PEER RATE RECORDS REPLAY ROUNDS \
@@ -28,7 +28,7 @@ WARN := -std=c11 -D_GNU_SOURCE -Wall -Wextra -Wpedantic -Wconversion \
 # Warnings are errors for developers and in CI, but not for the goals of a user,
 # whose compiler may be newer than ours. WERROR=1 or WERROR=0 overrides this.
 USER_GOALS := all run install deps deb portable image image-archive clean \
-  console-deps dist source version
+  console-deps dist source version help
 WERROR ?= $(if $(filter-out $(USER_GOALS),$(MAKECMDGOALS)),1,0)
 ifeq ($(WERROR),1)
 WARN += -Werror

@@ -21,7 +21,7 @@ $(CONSOLE_DIR)/disabled: FORCE
 	@echo '$(filter 0,$(CONSOLE))' | cmp -s - $@ || echo '$(filter 0,$(CONSOLE))' >$@
 # A plain `make` does not wait again for libraries that were unavailable.
 CONSOLE_RETRY := $(and $(wildcard $(CONSOLE_DIR)/missing), \
-  $(filter 1 console-deps test-programs,$(CONSOLE) $(MAKECMDGOALS)),FORCE)
+  $(filter 1 console-deps test-programs all-programs,$(CONSOLE) $(MAKECMDGOALS)),FORCE)
 $(CONSOLE_DIR)/assets.c: $(CONSOLE_SRC) $(SCHEMA) http/console/admin_apis.c \
     $(CONSOLE_DIR)/disabled $(CONSOLE_RETRY) | $(B)/.required $(filter console-deps,$(MAKECMDGOALS))
 	@echo "  WEB  console"

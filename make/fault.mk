@@ -21,7 +21,7 @@ turn-test: deps
 	@python3 tests/fault/turns.py --build $(B) --partitions $(PARTITIONS)
 # `make mutants [ONLY=part of a name,...] [MATRIX=1 [KINDS=unit,crash,sim,chaos,real]
 # [MUTANT_ARGS=...]]`: builds with one defect each, and what kills them first, or
-# with MATRIX which kinds of checks do, within a budget each; fails below 90 %.
+# with MATRIX which kinds of checks do, within a budget each; fails if one survives.
 # WRITE=1 records the results in tests/fault/mutants.md. Uses ccache where it is installed.
 ONLY ?=
 .PHONY: mutants

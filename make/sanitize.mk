@@ -24,7 +24,7 @@ tsan: all
 	+@$(SANITIZED) SAN="-fsanitize=thread" ONLY="$(THREADED_TESTS)" all unit
 	+@$(SANITIZED) SAN="-fsanitize=thread" STOPS=3 stop-test
 
-# The sanitized parts of `make test` share one build with ASan and UBSan. It is
+# The sanitized parts of CI share one build with ASan and UBSan. It is
 # unoptimized, because compiling takes longer than these tests, and made by
 # clang, which has libFuzzer. Its pointer-overflow check is off because, unlike
 # that of `make asan`, it rejects NULL + 0 for an empty array.

@@ -1,12 +1,13 @@
-# The three tiers of tests (docs/testing.md). Each installs and builds what it needs.
+# The tiers of tests (docs/testing.md). Each installs and builds what it needs.
 #   make check       before each commit
-#   make test        what CI runs
+#   make test        before a pull request
+#   make test-ci     the rest of what CI runs
 #   make test-all    everything, at full size
 #   make test-list   the parts; PART=name,name runs only those
 #   make unit [ONLY=wal] [CASE=name]      one unit test program, or one of its cases
 #   make integration [ONLY=expression]    pytest's -k
-.PHONY: check test test-all test-list check-programs test-programs test-packages \
-  unit unit-quick integration
+.PHONY: check test test-ci test-all test-list check-programs test-programs all-programs \
+  test-packages all-packages unit unit-quick unit-slow integration
 SUBMAKE := $(MAKE) --no-print-directory -s -j$$(nproc)
 TEST_PYTHON := $(B)/venv/bin/python
 RUN_TIER = exec $(TEST_PYTHON) tests/tiers/run_tier.py $@ --build $(B) --parts "$(PART)"
@@ -15,9 +16,13 @@ check: deps
 	@./make/deps.sh $(PACKAGES_FAST_LINKER)
 	+@$(SUBMAKE) check-programs
 	@$(RUN_TIER)
-test test-all: deps
+test: deps
 	@./make/deps.sh $(PACKAGES_FAST_LINKER)
-	+@$(SUBMAKE) test-packages test-programs
+	+@$(SUBMAKE) $(if $(PART),all-packages all-programs,test-packages test-programs)
+	@$(RUN_TIER)
+test-ci test-all: deps
+	@./make/deps.sh $(PACKAGES_FAST_LINKER)
+	+@$(SUBMAKE) all-packages all-programs
 	@$(RUN_TIER)
 test-list:
 	@python3 tests/tiers/run_tier.py list
@@ -31,8 +36,11 @@ UNIT_QUICK := $(filter-out $(UNIT_SLOW),$(UNIT_BIN))
 
 # Parts run side by side, so everything that they share is built before.
 check-programs: $(B)/venv/.requirements all $(B)/sim_main $(UNIT_QUICK)
-test-programs: check-programs $(UNIT_SLOW) $(JEPSEN_PROGRAMS) console-tools $(B)/store-shell
-test-packages: deps-foreign
+test-programs: check-programs $(JEPSEN_PROGRAMS)
+all-programs: test-programs $(UNIT_SLOW) console-tools $(B)/store-shell
+test-packages:
+	@./make/deps.sh kcat $(if $(filter 0,$(shell id -u)),$(PACKAGES_JEPSEN))
+all-packages: deps-foreign
 	@./make/deps.sh $(PACKAGES_JEPSEN) $(FUZZ_PACKAGES)
 $(B)/venv/.requirements: tests/requirements.txt
 	@echo "  PIP  $<"
@@ -46,13 +54,15 @@ $(error unknown unit test: tests/unit/*/test_$(UNIT_CHOSEN).c does not exist)
 endif
 unit: $(or $(UNIT_CHOSEN:%=$(B)/unit/test_%),$(UNIT_SLOW) $(UNIT_QUICK))
 unit-quick: $(UNIT_QUICK)
-unit unit-quick:
+unit-slow: $(UNIT_SLOW)
+unit unit-quick unit-slow:
 	@$(if $(CASE),CK_RUN_CASE=$(CASE)) ./tests/unit/run.sh $^
 
 integration: deps
 	+@$(SUBMAKE) $(B)/venv/.requirements all $(B)/jepsen-check $(B)/store-shell \
 	  $(B)/unit/test_object_store
-	@$(TEST_PYTHON) -m pytest --build=$(B) $(if $(ONLY),-k "$(ONLY)",tests/integration) $(ARGS)
+	@$(TEST_PYTHON) -m pytest --build=$(B) -m "not benchmark" \
+	  $(if $(ONLY),-k "$(ONLY)",tests/integration) $(ARGS)
 
 # N random sequences of operations from SEED on (tests/integration/lifecycle).
 .PHONY: lifecycle

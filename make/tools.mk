@@ -7,19 +7,14 @@ run: deps-broker
 	@$(MAKE) --no-print-directory -j$$(nproc) console-deps all
 	@exec ./$(B)/flotilla dev $(ARGS)
 
-# Foreign clients and their own suites against three brokers; SET=short takes
-# 20 minutes, SET=librdkafka,kafkajs only these; CHAOS=1 kills a broker every
-# 60 s under librdkafka's; TESTS=0012,0045 are numbers of librdkafka's tests;
-# RECORDS=20000 is the copier's input (SET=copier).
-# SHORT=1 runs the named suites at the sizes of the short set.
-# HALF=1 and HALF=2 are the short set in two runs that may go side by side,
-# without SET=first-record, which is timed.
+# Suites by name, with options that `make test PART=...` lacks: SET=librdkafka,kafkajs.
+# CHAOS=1 kills a broker every 60 s under librdkafka's tests, and TESTS=0012,0045
+# selects some of them. RECORDS=20000 is the copier's input. SHORT=1 uses less data.
 .PHONY: conformance kill-test
-SET ?= full
 conformance: deps-foreign
 	@$(MAKE) --no-print-directory all
-	@python3 tests/harness/run.py --set $(SET) --build $(B) \
-	  $(if $(HALF),--half $(HALF)) $(if $(SHORT),--short) $(if $(CHAOS),--chaos) \
+	@python3 tests/harness/run.py --set "$(SET)" --build $(B) \
+	  $(if $(SHORT),--short) $(if $(CHAOS),--chaos) \
 	  $(if $(TESTS),--tests $(TESTS)) $(if $(RECORDS),--records $(RECORDS))
 
 # Each panel of the dashboard, drawn: build/dashboard/*.png.

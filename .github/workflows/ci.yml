@@ -23,7 +23,7 @@ jobs:
   test:
     if: github.event_name == 'push' || github.event_name == 'pull_request'
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 90
     container:
       image: debian:12
       options: --privileged --init
@@ -37,7 +37,8 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - run: .ci/run
+      # Some tests need direct I/O, which the container's own file system lacks.
+      - run: TMPDIR="$RUNNER_TEMP" .ci/run
 
   test-all:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -63,4 +64,4 @@ jobs:
           go-version-file: tests/compat/programs/sarama/go.mod
           cache: false
       - uses: dtolnay/rust-toolchain@stable
-      - run: make test-all
+      - run: TMPDIR="$RUNNER_TEMP" make test-all

@@ -2,7 +2,8 @@
 """Builds the program with one defect at a time (mutants.txt) and sees which
 check kills it: a unit test's program, crash points, seeds of the simulator,
 chaos. Prints `killed NAME by CHECK in S s: how` or `survived NAME`, then
-`K of M killed`; fails below 90 %, and when a defect cannot be planted any more.
+`K of M killed`; fails when one survives that is not marked as equivalent,
+and when a defect cannot be planted any more.
 
 As a rule the cheapest check goes first and the first kill ends it; with
 --matrix each kind of check has its say within a fixed budget (BUDGET), and
@@ -40,7 +41,6 @@ FOLDERS = ("base", "config", "auth", "raft", "partition", "metadata", "coordinat
 LIST = os.path.join(ROOT, "tests", "fault", "mutants.txt")
 PAGE = os.path.join(ROOT, "tests", "fault", "mutants.md")
 PAGE_TABLE = "| defect | detected by | first failure |\n| --- | --- | --- |\n"
-PERCENT = 90
 FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 21000))
 KINDS = ("unit", "crash", "sim", "chaos", "real")
 # What a kind of check does where the defect names none of it.
@@ -506,8 +506,7 @@ def judge(chosen, lines, args):
     if args.update_page:
         update_page([m for m, line in lines if not line.startswith("error")])
     print("%d of %d killed" % (killed, len(chosen)), flush=True)
-    failed = errors or len(lines) < len(chosen) or \
-        killed * 100 < PERCENT * len(chosen)
+    failed = errors or len(lines) < len(chosen) or lost
     print("%d passed, %d failed" % (len(chosen) - lost - errors,
                                     lost + errors))
     return 1 if failed or not chosen else 0

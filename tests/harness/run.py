@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Foreign clients and their own suites against three brokers.
-    tests/harness/run.py [--set short|full|SUITE,...] [--chaos]
-A set of named suites runs them whole. The last line is "N passed, M failed";
+    tests/harness/run.py --set SUITE,... [--short] [--chaos]
+tests/tiers/parts.py says which tier runs each suite. The last line is "N passed, M failed";
 the status is 0 when nothing failed but what a kept list expects."""
 import argparse
 import os
@@ -71,28 +71,13 @@ FOREIGN = ("waits", "outages", "moves", "disks", "drain", "plans", "laden", "rec
            "groups", "librdkafka", "node-rdkafka", "kafka-python") + tuple(CLIENTS) + (
                "connect", "streams", "mirror", "copier", "flink", "database",
                "librdkafka-consumer")
-# the foreign ones that the short set has, some of them in part
-FOREIGN_SHORT = ("waits", "outages", "moves", "disks", "drain", "plans", "recover",
-                 "reasons",
-                 "bad-requests", "elections",
-                 "state", "service", "security", "logins", "monitoring", "quotas", "codecs",
-                 "transactions", "copier", "groups", "librdkafka",
-                 "kafka-python", "sarama")
-# of these, the half that mostly waits: it may run beside the other
-SHORT_WAITING = ("monitoring", "transactions", "copier", "groups", "security",
-                 "librdkafka", "outages")
-# timed: in neither half
-ALONE = ("first-record",)
-HALF_PORTS = 1500
 
 
 def arguments():
     p = argparse.ArgumentParser(description=__doc__)
-    p.add_argument("--set", default="full")
+    p.add_argument("--set", required=True, help="suites, separated by commas")
     p.add_argument("--short", action="store_true",
-                   help="the named suites at the sizes of the short set")
-    p.add_argument("--half", type=int, choices=(1, 2),
-                   help="of the short set, for two runs side by side")
+                   help="use less data")
     p.add_argument("--chaos", action="store_true",
                    help="kill a broker every 60 s under librdkafka's tests")
     p.add_argument("--tests", help="only these numbers of librdkafka's tests")
@@ -104,22 +89,12 @@ def arguments():
                    help="a cluster that runs already, for comparison")
     p.add_argument("--brokers", type=int, default=3)
     args = p.parse_args()
-    args.full = args.set != "short"
-    args.only = ON_ONE + (FOREIGN if args.full else FOREIGN_SHORT)
-    if args.set not in ("short", "full"):
-        args.only = args.set.split(",")
-        for name in args.only:
-            if name not in ON_ONE + FOREIGN:
-                p.error("no suite %s; there are %s" % (
-                    name, " ".join(ON_ONE + FOREIGN)))
-    if args.half and args.full:
-        p.error("--half is of --set short")
-    args.full = args.full and not args.short
-    if args.half == 2:
-        args.port += HALF_PORTS
-    if args.half:
-        args.only = tuple(name for name in args.only if name not in ALONE
-                          and (name in SHORT_WAITING) == (args.half == 2))
+    args.full = not args.short
+    args.only = args.set.split(",")
+    for name in args.only:
+        if name not in ON_ONE + FOREIGN:
+            p.error("no suite '%s'; there are %s" % (
+                name, " ".join(ON_ONE + FOREIGN)))
     return args
 
 

@@ -6,7 +6,7 @@ import signal
 import pytest
 import run as conformance
 import run_tier
-from parts import PARTS, Kind, Part, Tier
+from parts import PARTS, SKIPPED, Kind, Part, Tier, parts_of
 from release import RELEASES
 
 
@@ -28,10 +28,26 @@ def test_totals_of_a_part(output, status, expected):
     assert run_tier.count(output, status) == expected
 
 
-def test_skipped_checks_are_counted():
-    assert run_tier.count_skipped("5 passed, 2 skipped, 3 deselected in 4.20s\n") == 2
-    assert run_tier.count_skipped("NOT POSSIBLE HERE: power: no loop\n1 passed, 0 failed\n") == 1
-    assert run_tier.count_skipped("5 passed in 4.20s\n") == 0
+@pytest.mark.parametrize(
+    "ci, output, status, expected",
+    [
+        ("", "5 passed, 2 skipped, 3 deselected in 4.20s\n", 0, (5, 0, 2)),
+        ("true", "5 passed, 2 skipped, 3 deselected in 4.20s\n", 0, (5, 2, 0)),
+        ("true", "NOT POSSIBLE HERE: power: no loop\n1 passed, 0 failed\n", 0, (1, 0, 1)),
+        ("true", "5 passed in 4.20s\n", 0, (5, 0, 0)),
+        ("true", "", SKIPPED, (0, 0, 1)),
+    ],
+)
+def test_skipped_checks_are_counted(monkeypatch, ci, output, status, expected):
+    monkeypatch.setenv("CI", ci)
+    result = run_tier.judge(PARTS[0], output, status)
+    assert (result.passed, result.failed, result.skipped) == expected
+
+
+def test_test_all_runs_everything_that_ci_runs():
+    in_ci = parts_of(Tier.TEST) + parts_of(Tier.CI)
+    assert set(in_ci) < set(parts_of(Tier.ALL))
+    assert len(set(in_ci)) == len(in_ci)
 
 
 def run_parts(folder, *parts):

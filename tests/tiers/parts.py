@@ -1,8 +1,8 @@
 """Every part of the test suite, and the first tier that runs it.
 
-`make check` runs the parts of CHECK. `make test` runs those of TEST. `make test-all` runs
-those of TEST and ALL, each at its full size. Within one kind, parts start in the order of
-this table, so the long ones come first.
+`make test` runs the parts of TEST, and `make test-ci` those of CI. `make test-all` runs both and
+those of ALL, each at its full size. `make check` runs QUICK. Within one kind, parts start in the
+order of this table, so the long ones come first.
 
 In a command, {make} and {python} are the programs to call, {build} is the build folder and
 {port} is the first of 1,500 ports that no other running part uses.
@@ -16,6 +16,7 @@ from enum import Enum
 class Tier(Enum):
     CHECK = "check"
     TEST = "test"
+    CI = "test-ci"
     ALL = "test-all"
 
 
@@ -37,7 +38,7 @@ class Part:
     root: bool = False  # needs namespaces, mounts or Docker
 
 
-CHECK, TEST, ALL = Tier
+CHECK, TEST, CI, ALL = Tier
 COMPUTE, CLUSTER, ALONE, BENCHMARK = Kind
 
 SEEDS = "{python} tests/sim/seeds.py {build}/sim_main 1 "
@@ -47,6 +48,8 @@ FEATURES = PYTEST + " --ignore tests/integration/console --ignore-glob 'tests/in
 SUITE = "{python} tests/harness/run.py --build {build} --port {port} --set "
 UPGRADE = "{python} tests/operations/upgrade_test.py --build {build} --port {port} --patience 3"
 CHAOS_SECONDS = os.environ.get("JEPSEN_TIME")
+SKIPPED = 77  # the exit status of a part that cannot run here
+QUICK = ("unit-quick", "sim-quick", "lint-quick", "quick-start")
 FUZZ_SECONDS = os.environ.get("FUZZ_TIME")
 
 
@@ -59,7 +62,7 @@ def suite(name: str, tier: Tier, what: str, kind: Kind = CLUSTER, sets: str = ""
 def upgrade(number: int, version: str) -> Part:
     command = f"{UPGRADE} --from {version}"
     what = f"rolling upgrade from release {version} under load, rollback, finalization"
-    return Part(f"upgrade-{number}", TEST, CLUSTER, what, command + " --short", command)
+    return Part(f"upgrade-{number}", CI, CLUSTER, what, command + " --short", command)
 
 
 def target(name: str, kind: Kind, what: str, more: str = "", root: bool = False) -> Part:
@@ -69,43 +72,46 @@ def target(name: str, kind: Kind, what: str, more: str = "", root: bool = False)
 
 # fmt: off
 PARTS = [
-    Part("unit-quick", CHECK, COMPUTE, "the unit tests that take under three seconds each",
+    Part("unit-quick", TEST, COMPUTE, "the unit tests that take under three seconds each",
          "{make} unit-quick"),
-    Part("sim-quick", CHECK, COMPUTE, "six one-minute seeds of whole brokers",
+    Part("sim-quick", TEST, COMPUTE, "six one-minute seeds of whole brokers",
          SEEDS + "6 brief no-regressions"),
     Part("lint-quick", CHECK, CLUSTER, "linters on the changed files", "{make} lint-quick"),
     Part("quick-start", CHECK, CLUSTER, "three real brokers, of which one is killed",
          PYTEST + "/test_quick_start.py"),
 
-    Part("unit", TEST, COMPUTE, "all unit tests", "{make} unit"),
-    Part("sanitized-unit", TEST, COMPUTE, "selected unit tests under ASan and UBSan",
+    Part("unit-slow", CI, COMPUTE, "the other unit tests", "{make} unit-slow"),
+    Part("libraft-asserts", TEST, COMPUTE, "the tests link libraft with its own asserts",
+         "grep 'with asserts$' {build}/libraft/asserts/origin"
+         f" || (echo 'The source of libraft was unavailable.'; exit {SKIPPED})"),
+    Part("sanitized-unit", CI, COMPUTE, "selected unit tests under ASan and UBSan",
          "{make} sanitized-unit"),
-    Part("sanitized-corpus", TEST, COMPUTE, "the saved fuzz corpus under ASan and UBSan",
+    Part("sanitized-corpus", CI, COMPUTE, "the saved fuzz corpus under ASan and UBSan",
          "{make} sanitized-corpus"),
-    Part("sanitized-sim", TEST, COMPUTE, "simulator seeds under ASan and UBSan",
+    Part("sanitized-sim", CI, COMPUTE, "simulator seeds under ASan and UBSan",
          "{make} sanitized-sim"),
-    Part("lint", TEST, COMPUTE, "layers, headers, symbols, clang-format, clang-tidy, ruff, mypy",
+    Part("lint", CI, COMPUTE, "layers, headers, symbols, clang-format, clang-tidy, ruff, mypy",
          "{make} lint-fast"),
-    Part("console-unit", TEST, COMPUTE, "the unit tests of the web console", "{make} console-unit"),
-    Part("sim-brief", TEST, COMPUTE, "one-minute seeds of whole brokers under constant faults",
+    Part("console-unit", CI, COMPUTE, "the unit tests of the web console", "{make} console-unit"),
+    Part("sim-brief", CI, COMPUTE, "one-minute seeds of whole brokers under constant faults",
          "{make} sim-brief N=70", "{make} sim-brief N=320"),
-    Part("sim-corrupt", TEST, COMPUTE, "one-minute seeds that corrupt files at crashes",
+    Part("sim-corrupt", CI, COMPUTE, "one-minute seeds that corrupt files at crashes",
          "{make} sim-corrupt N=40", "{make} sim-corrupt N=400"),
-    Part("sim-gateway", TEST, COMPUTE, "one-minute seeds whose clients use gateway listeners",
+    Part("sim-gateway", CI, COMPUTE, "one-minute seeds whose clients use gateway listeners",
          "{make} sim-gateway N=16", "{make} sim-gateway N=200"),
     Part("sim-queues", TEST, COMPUTE, "one-minute seeds with a share group",
          "{make} sim-queues N=12", "{make} sim-queues N=150"),
-    Part("sim-tier", TEST, COMPUTE, "one-minute seeds with a faulty bucket and a copied cluster",
+    Part("sim-tier", CI, COMPUTE, "one-minute seeds with a faulty bucket and a copied cluster",
          "{make} sim-tier N=24", "{make} sim-tier N=400"),
-    Part("sim-links", TEST, COMPUTE, "two linked clusters through promotion, failover and failback",
+    Part("sim-links", CI, COMPUTE, "two linked clusters through promotion, failover and failback",
          "{make} sim-links N=20", "{make} sim-links N=1000"),
     Part("sim-liveness", TEST, COMPUTE, "clients are served while a minority stays faulty",
          "{make} sim-liveness N=45", "{make} sim-liveness N=1000"),
-    Part("sim-long", TEST, COMPUTE, "long seeds of whole brokers",
+    Part("sim-long", CI, COMPUTE, "long seeds of whole brokers",
          SEEDS + "6 no-regressions", "{make} sim-ci"),
     Part("sim-raft", TEST, COMPUTE, "100 seeds of Raft groups without brokers",
          "{make} sim-seeds"),
-    Part("crash-points", TEST, COMPUTE, "the store recovered after a crash at a file operation",
+    Part("crash-points", CI, COMPUTE, "the store recovered after a crash at a file operation",
          "{make} crash-points N=6600", "{make} crash-points"),
     Part("defect-lists", TEST, COMPUTE, "every planted defect still applies to the code",
          "{python} tests/fault/defects.py"),
@@ -115,28 +121,28 @@ PARTS = [
     Part("chaos", TEST, CLUSTER, "faults on real processes, judged by the history checker",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 90}",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180}", root=True),
-    Part("features", TEST, CLUSTER, "the pytest tests in the subfolders of tests/integration",
-         FEATURES + " -m 'not slow'", FEATURES),
-    Part("integration", TEST, CLUSTER, "the other pytest tests of tests/integration",
+    Part("features", CI, CLUSTER, "the pytest tests in the subfolders of tests/integration",
+         FEATURES + " -m 'not slow'", FEATURES + " -m 'not benchmark'"),
+    Part("integration", CI, CLUSTER, "the other pytest tests of tests/integration",
          INTEGRATION + " -m 'not slow'", INTEGRATION),
     upgrade(1, "0.1"),
     upgrade(2, "0.2"),
     upgrade(3, "0.3"),
     upgrade(4, "0.4.0"),
-    Part("console", TEST, CLUSTER, "the web console in headless Chromium",
+    Part("console", CI, CLUSTER, "the web console in headless Chromium",
          PYTEST + "/console -m 'not slow'", PYTEST + "/console"),
-    suite("java", TEST, "Kafka's Java clients and tools"),
+    suite("java", CI, "Kafka's Java clients and tools"),
     suite("clients", TEST, "kcat, confluent-kafka, malformed frames, topic life cycles",
           sets="kcat,confluent,wire,rounds"),
     suite("bad-requests", TEST, "invalid requests of every API get Kafka's error codes"),
-    Part("acl-table", TEST, CLUSTER, "every API allows and denies the same users as Kafka",
+    Part("acl-table", CI, CLUSTER, "every API allows and denies the same users as Kafka",
          "{python} tests/protocol/access_table.py --build {build} --port {port}"),
-    Part("chaos-txn", TEST, CLUSTER, "faults under a transactional workload",
+    Part("chaos-txn", CI, CLUSTER, "faults under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=40 SEED=3 PACE=fast RATE=30"
          " NEMESIS=kill,pause,reset,rolling ARGS='--clients 2'", root=True),
-    Part("chaos-control", TEST, CLUSTER, "the checker detects the loss when fsync does nothing",
+    Part("chaos-control", CI, CLUSTER, "the checker detects the loss when fsync does nothing",
          "{make} jepsen-control", root=True),
-    Part("sanitized-cluster", TEST, CLUSTER, "real brokers and commands under ASan and UBSan",
+    Part("sanitized-cluster", CI, CLUSTER, "real brokers and commands under ASan and UBSan",
          "{make} sanitized-build && ASAN_OPTIONS=detect_leaks=0 {python} -m pytest -q"
          " --build={build}/sanitized tests/integration/test_quick_start.py"
          " tests/integration/links/test_link_settings.py -m 'not slow'"),
@@ -220,3 +226,10 @@ PARTS = [
            root=True),
 ]
 # fmt: on
+
+
+def parts_of(tier: Tier) -> list[Part]:
+    if tier is CHECK:
+        return [part for part in PARTS if part.name in QUICK]
+    tiers = (TEST, CI, ALL) if tier is ALL else (tier,)
+    return [part for part in PARTS if part.tier in tiers]

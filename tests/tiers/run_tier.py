@@ -3,7 +3,7 @@
 
 Parts that compute run beside parts that wait for real brokers. The output of each part goes
 to BUILD/test-logs/NAME.log, and is printed if the part fails. The last line is
-"N passed, N failed".
+"N passed, N failed". If the variable CI is set, a test that pytest skips counts as failed.
 """
 
 import argparse
@@ -17,7 +17,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from parts import PARTS, Kind, Part, Tier
+from parts import PARTS, SKIPPED, Kind, Part, Tier, parts_of
 
 ROOT = Path(__file__).resolve().parents[2]
 CORES = len(os.sched_getaffinity(0))
@@ -25,7 +25,7 @@ CLUSTER_LANES = min(CORES + 1, 8)
 FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 10000))
 PORTS_PER_LANE = 1500
 # These limits only end a part that hangs.
-HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 2700, Tier.ALL: 4 * 3600}
+HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 2700, Tier.CI: 2700, Tier.ALL: 4 * 3600}
 STOP_SECONDS = 10
 # Simulated disks and brokers allocate and free much memory. These settings avoid most of the
 # page faults. Real brokers keep the defaults.
@@ -35,7 +35,7 @@ FAST_MALLOC = ":".join(
 )
 LOG_LINES = 150
 SUMMARY_LINES = 10
-FAILURE = re.compile(r"FAIL|PROBLEM|seed \d+: |missed: |E  ")
+FAILURE = re.compile(r"FAIL|PROBLEM|SKIPPED|seed \d+: |missed: |E  ")
 
 
 @dataclass
@@ -64,10 +64,17 @@ def count(output: str, status: int) -> tuple[int, int]:
     return passed, max(failed, int(status != 0 or passed == 0))
 
 
-def count_skipped(output: str) -> int:
-    """Tests that pytest skipped, and faults that the chaos tests cannot inject here."""
-    by_pytest = re.findall(r"^\d+ \w+,.* (\d+) skipped\b.* in [\d.]+s", output, re.M)
-    return sum(map(int, by_pytest[-1:])) + len(re.findall("^NOT POSSIBLE HERE", output, re.M))
+def judge(part: Part, output: str, status: int) -> Result:
+    """Skipped are pytest's skips, and the faults that the chaos tests cannot inject here."""
+    if status == SKIPPED:
+        return Result(part, skipped=1)
+    passed, failed = count(output, status)
+    totals = re.findall(r"^(?:\d+ \w+, )*(\d+) skipped\b.* in [\d.]+s", output, re.M)
+    by_pytest = int(totals[-1]) if totals else 0
+    faults = len(re.findall("^NOT POSSIBLE HERE", output, re.M))
+    if os.environ.get("CI"):
+        return Result(part, passed, failed + by_pytest, faults)
+    return Result(part, passed, failed, faults + by_pytest)
 
 
 def prepare_child(kind: Kind) -> None:
@@ -116,10 +123,9 @@ class Job:
             return Result(self.part, failed=1, seconds=seconds)
         else:
             return None
-        output = self.log.read_text(errors="replace")
-        passed, failed = count(output, self.process.returncode)
-        cpu_seconds = usage.ru_utime + usage.ru_stime
-        return Result(self.part, passed, failed, count_skipped(output), seconds, cpu_seconds)
+        result = judge(self.part, self.log.read_text(errors="replace"), self.process.returncode)
+        result.seconds, result.cpu_seconds = seconds, usage.ru_utime + usage.ru_stime
+        return result
 
     def stop(self) -> None:
         """Interrupts the part so that it can clean up, then kills what is left of it."""
@@ -174,7 +180,7 @@ class Run:
         self.results.append(result)
         word = "FAIL" if result.failed else "ok  " if result.passed else "skip"
         note = f"{result.seconds:.0f} s" if result.seconds else "needs root"
-        if result.passed and result.skipped:
+        if result.seconds and result.skipped:
             note += f"; {result.skipped} skipped, see {self.log(result.part)}"
         print(f"{word} {result.part.name}: {result.part.what} ({note})", flush=True)
 
@@ -232,8 +238,11 @@ class Run:
                 self.name_failures(result.part)
         passed = sum(r.passed for r in self.results)
         failed = sum(r.failed for r in self.results)
-        skipped = sum(r.skipped for r in self.results)
-        print(f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else ""))
+        if skipped := [f"{r.part.name} ({r.skipped})" for r in self.results if r.skipped]:
+            print("Skipped: " + ", ".join(skipped))
+        total = f"{passed} passed, {failed} failed"
+        (self.logs / f"{self.tier.value}.total").write_text(total + "\n")
+        print(total)
         return int(failed > 0 or passed == 0)
 
 
@@ -253,8 +262,7 @@ def main() -> int:
     for name in names:
         if name not in by_name:
             parser.error(f"there is no part '{name}'; `make test-list` shows them")
-    tiers = (Tier.TEST, Tier.ALL) if tier is Tier.ALL else (tier,)
-    parts = [by_name[name] for name in names] or [p for p in PARTS if p.tier in tiers]
+    parts = [by_name[name] for name in names] or parts_of(tier)
 
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:

@@ -19,7 +19,6 @@ from small_disk import mount_small_disk
 from tier_cluster import TierCluster
 
 pytestmark = pytest.mark.slow
-BENCHMARK = pytest.mark.skipif("TIER_TEST_MIB" not in os.environ, reason="run `make tier-test`")
 
 MIB = 1 << 20
 HISTORY_MIB = int(os.environ.get("TIER_TEST_MIB", "1024"))
@@ -247,7 +246,7 @@ def store_options(store):
     return " ".join(f"--store {setting}" for setting in store.settings)
 
 
-@BENCHMARK
+@pytest.mark.benchmark
 def test_replacing_a_broker_and_restoring_take_no_longer_with_more_history(build, port, tmp_path):
     with (
         MinIO(port + 20) as store,
@@ -304,7 +303,7 @@ def measure_start(cluster):
     return seconds, int(status.split("VmHWM:")[1].split()[0]) / 1000
 
 
-@BENCHMARK
+@pytest.mark.benchmark
 def test_start_time_and_memory_do_not_grow_with_the_objects(build, port, tmp_path):
     with (
         mount_small_disk(tmp_path / "bucket", 2048) as bucket,
