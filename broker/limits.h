@@ -18,10 +18,10 @@
 #define LIMIT_PEER_STATUS_LAGS 4096
 /* The most partitions in one end offsets request, which then takes 280 KB. */
 #define LIMIT_ENDS 10000
-/* The most partitions in all fetch sessions of one shard, at about 200 bytes
- * each: enough for 100 consumers of 10,000 partitions. Beyond the limit,
+/* The most partitions in all fetch sessions of one shard, at about 400 bytes
+ * each: enough for 50 consumers of 10,000 partitions. Beyond the limit,
  * consumers get no session and send full fetch requests. */
-#define LIMIT_FETCH_SESSION_PARTITIONS ((size_t)1000000)
+#define LIMIT_FETCH_SESSION_PARTITIONS ((size_t)500000)
 /* Retry delay after a partition failed to open for lack of descriptors or
  * memory. */
 #define LIMIT_OPEN_AGAIN_MS 500

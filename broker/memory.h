@@ -29,8 +29,8 @@
 
 #include "config/keys.h"
 
-/* of one partition in a fetch session */
-#define MEMORY_SESSION ((uint64_t)200)
+/* of one partition in a fetch session, with its watch */
+#define MEMORY_SESSION ((uint64_t)400)
 #define MEMORY_PROCESS ((uint64_t)48 << 20)
 #define MEMORY_CONNECTION ((uint64_t)8 << 10)
 /* More, where it may speak TLS: what the library has of it, a record being

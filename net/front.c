@@ -317,6 +317,7 @@ struct closing {
     unsigned n_left;
     void (*closed)(void *arg);
     void *arg;
+    struct fetch_sessions *fetch_sessions;
 };
 
 static void one_closed(void *arg)
@@ -330,11 +331,17 @@ static void one_closed(void *arg)
     }
 }
 
+static void connections_closed(void *arg)
+{
+    struct closing *closing = arg;
+    fetch_sessions_close(closing->fetch_sessions, one_closed, closing);
+}
+
 static void front_shard_close(struct broker_shard *s, uint32_t ms,
                               void (*closed)(void *arg), void *arg)
 {
     struct closing *closing = mem_alloc(sizeof *closing);
-    *closing = (struct closing){1, closed, arg};
+    *closing = (struct closing){1, closed, arg, s->clients->fetch_sessions};
     closing->n_left++;
     if (s->index == 0) {
         link_sync_close(s->clients->link_sync);
@@ -351,7 +358,7 @@ static void front_shard_close(struct broker_shard *s, uint32_t ms,
         jwks_close(((struct shared *)broker_front_shared(s->broker))->jwks,
                    one_closed, closing);
     }
-    connections_close(s->clients->connections, ms, one_closed, closing);
+    connections_close(s->clients->connections, ms, connections_closed, closing);
 }
 
 const struct broker_front net_front = {

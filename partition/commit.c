@@ -175,6 +175,7 @@ static void on_applied(void *sm, const struct group_entry *entry)
             break;
         case ENTRY_CONTROL:
             control_apply(p, entry->payload, entry->size);
+            waiters_signal(&p->waiters);
             break;
         case ENTRY_NOOP:
         case ENTRY_CONFIG:

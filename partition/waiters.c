@@ -52,6 +52,11 @@ void waiters_turn(struct partition *p)
     }
 }
 
+bool waiters_are_signalled(const struct partition *p)
+{
+    return p->waiters.wake;
+}
+
 void waiters_check(const struct partition *p)
 {
     ASSERT(IMPLIES(p->waiters.wake, p->turn_queued));

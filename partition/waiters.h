@@ -22,6 +22,7 @@ static inline void waiters_signal(struct waiters *w)
 void waiters_init(struct partition *p);
 /* Wakes the waiters if they were signalled. */
 void waiters_turn(struct partition *p);
+bool waiters_are_signalled(const struct partition *p);
 void waiters_check(const struct partition *p);
 
 #endif

@@ -465,6 +465,7 @@ static enum err restore(struct partition *p, log_index settled,
 {
     enum err status = ERR_OK;
     reset(p);
+    partition_wake_waiters(p);
     p->flush.state.index = settled;
     if (size > 0) {
         status = settled_decode(blob, size, term, &p->flush.state,

@@ -4,8 +4,8 @@
  * once more. Very many partitions are read and answered over several turns of
  * the loop.
  *
- * The partitions come from the request or from its session (fetch_session.h),
- * in that order; so do the answers, of a session only what is new. A consumer
+ * The partitions are those of the request, or the ready ones of its session
+ * (fetch_session.h). Others join the call when they become ready. A consumer
  * that says which rack it is in, where replica.selector.class is set, is sent
  * to a replica in that rack by the leader and served by that (KIP-392). */
 #include "base/assert.h"
@@ -22,17 +22,26 @@
 #include "schema/fetch.h"
 #include "broker/peers/peer_status.h"
 
+/* How often a session reads its idle partitions anyway. The choice of a replica
+ * by rack depends on peer status, which no watch reports. */
+#define REFRESH_MS 10000
+#define REFRESH_BY_RACK_MS 500
+
 struct fetch_call;
 
 struct fetch_part {
     struct fetch_call *call;
+    struct fetch_part *next, *next_in_lane;
     struct partition_id id;
     struct wire_str topic; /* as the request or the session named it */
     struct uuid topic_id;
     struct fetch_response_partition out;
     struct partition_fetch fetch;
-    struct fetch_session_part *known; /* true while the session's epoch is the
-                                       * request's */
+    struct fetch_session_part *known; /* valid while the call is the reader */
+    struct fetch_watch *watch;        /* or NULL */
+    bool starts_watch;                /* the watch was lent for this round */
+    bool caught_up;    /* the read has left nothing; only with a watch */
+    int64_t available; /* its share of the call's */
     node_id elsewhere; /* where the leader sends the consumer; -1 nowhere */
     struct partition_waiter waiter;
     enum kafka_error preset; /* decided without asking a partition */
@@ -46,9 +55,8 @@ struct fetch_lane {
     struct fetch_call *call;
     struct shard_task task;
     struct broker_shard *shard;
-    struct fetch_part **parts;
-    int n_parts;
-    int next; /* part to be read next */
+    struct fetch_part *parts, *last;
+    struct fetch_part *next; /* to be read, or to begin waiting */
     int n_reading;
     int32_t budget; /* without what parts were lent that are being read */
     bool has_some;  /* a part has records */
@@ -65,8 +73,16 @@ struct fetch_call {
     struct usage_traffic sent;
     struct fetch_context context;
     bool by_rack; /* the consumer may read from a replica in its rack */
-    struct fetch_part *parts;
+    struct fetch_part *parts, *last;
     int n_parts;
+    /* The topic of the last part, during take_ready. */
+    bool topic_is_known;
+    const struct image_topic *topic;
+    enum kafka_error topic_error;
+    bool has_preset; /* some part has failed without being read */
+    bool waits;      /* the client has asked for a long poll */
+    /* Bytes that the next round would find. All lanes add to it. */
+    _Atomic int64_t available;
     struct fetch_lane *lanes;
     int n_lanes;
     int lanes_busy;
@@ -75,7 +91,8 @@ struct fetch_call {
     uint64_t deadline_ms;
     log_index rights_seen; /* version of the metadata that allowed it */
     struct api_walk walk;  /* makes the answer */
-    int n_answered;        /* its steps so far */
+    struct fetch_part *unanswered;
+    int n_last_steps; /* of the walk, after those for the parts */
     bool timer_on, waiting, wake_pending, gone, answer_later;
     bool awaits_store; /* although the client has asked not to wait */
 };
@@ -118,9 +135,24 @@ static void part_release(struct fetch_part *part)
 static void call_release(struct request *rq)
 {
     struct fetch_call *call = rq->handler_data;
-    for (int i = 0; i < call->n_parts; i++) {
-        part_release(&call->parts[i]);
+    for (struct fetch_part *part = call->parts; part != NULL;
+         part = part->next) {
+        part_release(part);
     }
+}
+
+/* Returns the partitions to the session. `reported`: the response has them. */
+static void session_leave(struct fetch_call *call, bool reported)
+{
+    if (fetch_context_is_reader(&call->context)) {
+        for (struct fetch_part *part = call->parts; part != NULL;
+             part = part->next) {
+            fetch_context_return(
+                &call->context, part->known,
+                reported && part->caught_up && part->preset == KAFKA_NONE);
+        }
+    }
+    fetch_context_end(&call->context);
 }
 
 /* The request is answered and written, or abandoned. */
@@ -131,7 +163,7 @@ static void call_over(struct request *rq)
     ASSERT(call->lanes_busy == 0 && !call->waiting && !call->wake.queued);
     ASSERT(!call->timer_on || !env_timer_running(&call->timer));
     call_release(rq);
-    fetch_context_end(&call->context);
+    session_leave(call, false);
 }
 
 /* ---- the answer ---------------------------------------------------------- */
@@ -177,25 +209,30 @@ static void name_aborted(struct fetch_call *call, struct fetch_part *part)
     part->out.n_aborted_transactions = f->n_aborted;
 }
 
+static struct fetch_response_partition answer_empty(
+    const struct fetch_call *call, int32_t partition)
+{
+    return (struct fetch_response_partition){
+        .partition_index = partition,
+        .high_watermark = -1,
+        .last_stable_offset = -1,
+        .log_start_offset = -1,
+        .preferred_read_replica = -1,
+        .n_aborted_transactions = call->in.isolation_level == 1 ? 0 : -1,
+        .diverging_epoch = {.epoch = -1, .end_offset = -1},
+        .current_leader = {.leader_id = -1, .leader_epoch = -1},
+        .snapshot_id = {.end_offset = -1, .epoch = -1},
+    };
+}
+
 static void part_answer(struct fetch_call *call, struct fetch_part *part)
 {
     struct fetch_response_partition *out = &part->out;
     const struct partition_fetch *f = &part->fetch;
     enum kafka_error error =
         part->preset != KAFKA_NONE ? part->preset : f->error;
+    *out = answer_empty(call, out->partition_index);
     out->error_code = api_compatible_error(call->rq, error);
-    out->high_watermark = -1;
-    out->last_stable_offset = -1;
-    out->log_start_offset = -1;
-    out->preferred_read_replica = -1;
-    out->n_aborted_transactions = call->in.isolation_level == 1 ? 0 : -1;
-    out->diverging_epoch.epoch = -1;
-    out->diverging_epoch.end_offset = -1;
-    out->current_leader.leader_id = -1;
-    out->current_leader.leader_epoch = -1;
-    out->snapshot_id.end_offset = -1;
-    out->snapshot_id.epoch = -1;
-    out->records = (struct wire_records){.n = 0};
     if (error != KAFKA_NONE) {
         if (error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
             error == KAFKA_FENCED_LEADER_EPOCH) {
@@ -237,33 +274,78 @@ static bool part_listed(struct fetch_call *call, struct fetch_part *part)
     return news || call->context.kind == FETCH_FULL;
 }
 
-/* The answer's topics: neighbours of one topic under one name. */
+static bool same_topic(struct wire_str name, const struct uuid *id,
+                       struct wire_str other, const struct uuid *other_id)
+{
+    return name.n == other.n &&
+           (name.n <= 0 || memcmp(name.p, other.p, (size_t)name.n) == 0) &&
+           memcmp(id, other_id, sizeof *id) == 0;
+}
+
+/* Appends `n` partitions, which follow the previous ones in memory, to the
+ * response. Neighbours of one topic share an entry. */
+static void list_add(struct fetch_response *out, struct wire_str name,
+                     const struct uuid *id,
+                     struct fetch_response_partition *partitions, int32_t n)
+{
+    struct fetch_response_topic *topic =
+        out->n_responses == 0 ? NULL : &out->responses[out->n_responses - 1];
+    if (topic == NULL ||
+        !same_topic(topic->topic, &topic->topic_id, name, id)) {
+        topic = &out->responses[out->n_responses++];
+        topic->topic = name;
+        topic->topic_id = *id;
+        topic->partitions = partitions;
+    }
+    topic->n_partitions += n;
+}
+
 static void call_list(struct fetch_call *call)
 {
     struct request *rq = call->rq;
     struct fetch_response *out = &call->out;
     size_t n = (size_t)call->n_parts;
     struct fetch_response_partition *flat = api_alloc(rq, n, sizeof *flat);
-    struct fetch_response_topic *topic = NULL;
     out->responses = api_alloc(rq, n, sizeof *out->responses);
     out->n_responses = 0;
-    for (int i = 0; i < call->n_parts; i++) {
-        struct fetch_part *part = &call->parts[i];
-        if (!part_listed(call, part)) {
+    for (struct fetch_part *part = call->parts; part != NULL;
+         part = part->next) {
+        if (part_listed(call, part)) {
+            *flat = part->out;
+            list_add(out, part->topic, &part->topic_id, flat++, 1);
+        }
+    }
+}
+
+/* Lists all partitions of the request, the idle ones as last reported. */
+static void call_list_implicit(struct fetch_call *call)
+{
+    struct fetch_session *s = call->context.session;
+    struct fetch_response *out = &call->out;
+    struct fetch_response_partition *flat =
+        api_alloc(call->rq, HASH_COUNT(s->parts), sizeof *flat);
+    for (struct fetch_session_part *p = s->parts; p != NULL; p = p->hh.next) {
+        struct fetch_response_partition *to = &flat[p->order];
+        if (p->taken != NULL) {
+            *to = p->taken->out;
+            (void)fetch_session_told(s, p, to);
             continue;
         }
-        if (topic == NULL || topic->topic.n != part->topic.n ||
-            (part->topic.n > 0 && memcmp(topic->topic.p, part->topic.p,
-                                         (size_t)part->topic.n) != 0) ||
-            memcmp(&topic->topic_id, &part->topic_id, sizeof part->topic_id) !=
-                0) {
-            topic = &out->responses[out->n_responses++];
-            topic->topic = part->topic;
-            topic->topic_id = part->topic_id;
-            topic->partitions = flat;
+        ASSERT(p->high_watermark >= 0);
+        *to = answer_empty(call, p->in.partition);
+        to->high_watermark = p->high_watermark;
+        to->last_stable_offset = p->last_stable;
+        to->log_start_offset = p->log_start;
+    }
+    out->responses =
+        api_alloc(call->rq, (size_t)call->in.n_topics, sizeof *out->responses);
+    out->n_responses = 0;
+    for (int t = 0; t < call->in.n_topics; t++) {
+        const struct fetch_request_topic *ti = &call->in.topics[t];
+        if (ti->n_partitions > 0) {
+            list_add(out, ti->topic, &ti->topic_id, flat, ti->n_partitions);
+            flat += ti->n_partitions;
         }
-        topic->partitions[topic->n_partitions++] = part->out;
-        flat++;
     }
 }
 
@@ -297,8 +379,8 @@ static bool session_holds(struct fetch_call *call)
 static int64_t give_back(struct fetch_call *call)
 {
     int64_t sum = 0;
-    for (int i = 0; i < call->n_parts; i++) {
-        struct fetch_part *part = &call->parts[i];
+    for (struct fetch_part *part = call->parts; part != NULL;
+         part = part->next) {
         if (part->pinned && sum > 0 &&
             part->fetch.bytes > call->in.max_bytes - sum) {
             part_release(part);
@@ -325,6 +407,7 @@ static void answer_nothing(struct fetch_call *call)
             out->error_code = KAFKA_INVALID_FETCH_SESSION_EPOCH;
         }
     }
+    session_leave(call, false);
     request_respond(call->rq, &fetch_response_message, out);
 }
 
@@ -334,18 +417,24 @@ static void answer_nothing(struct fetch_call *call)
 static int answer_step(struct api_walk *walk)
 {
     struct fetch_call *call = walk->rq->handler_data;
-    int at = call->n_answered++;
-    if (at < call->n_parts) {
-        part_answer(call, &call->parts[at]);
+    if (call->unanswered != NULL) {
+        part_answer(call, call->unanswered);
+        call->unanswered = call->unanswered->next;
         return 1;
     }
-    if (at > call->n_parts + 1) {
+    int at = call->n_last_steps++;
+    if (at > 1) {
         return 0;
     }
-    if (at == call->n_parts) {
+    if (at == 0) {
         session_open(call);
-    } else if (session_holds(call)) {
-        call_list(call);
+    } else {
+        if (call->context.kind == FETCH_IMPLICIT) {
+            call_list_implicit(call);
+        } else if (session_holds(call)) {
+            call_list(call);
+        }
+        session_leave(call, true);
     }
     return call->n_parts < LIMIT_TURN_STEPS ? 1 : LIMIT_TURN_STEPS;
 }
@@ -384,6 +473,7 @@ static void call_answer(struct fetch_call *call)
         answer_nothing(call);
         return;
     }
+    call->unanswered = call->parts;
     api_walk_begin(&call->walk, rq, answer_step, answer_made);
 }
 
@@ -399,8 +489,8 @@ static void check_rights(struct fetch_call *call)
     log_index now = image_version(call->rq->shard->image);
     bool same = now.v == call->rights_seen.v;
     call->rights_seen = now;
-    for (int i = 0; i < call->n_parts && !same; i++) {
-        struct fetch_part *part = &call->parts[i];
+    for (struct fetch_part *part = call->parts; part != NULL && !same;
+         part = part->next) {
         enum kafka_error error = part->preset;
         if (error == KAFKA_NONE) {
             (void)topic_find(call, WIRE_NULL_STR, &part->id.topic, &error);
@@ -411,15 +501,19 @@ static void check_rights(struct fetch_call *call)
     }
 }
 
-static void wait_is_over(struct fetch_call *call)
+static void take_ready(struct fetch_call *call);
+static void call_wait(struct fetch_call *call);
+
+static bool has_ready(const struct fetch_call *call)
 {
-    if (!call->waiting) {
-        call->wake_pending = true;
-        return;
-    }
-    call->waiting = false;
-    check_rights(call);
-    round_begin(call);
+    return fetch_context_is_reader(&call->context) &&
+           call->context.session->ready != NULL;
+}
+
+static bool wait_is_over(const struct fetch_call *call)
+{
+    return call->wake_pending || call->gone || call->has_preset ||
+           env_now_ms(call->rq->shard->env) >= call->deadline_ms;
 }
 
 static void call_woken(struct env_deferred *d)
@@ -429,7 +523,32 @@ static void call_woken(struct env_deferred *d)
         call_answer(call);
         return;
     }
-    wait_is_over(call);
+    if (!call->waiting || (!wait_is_over(call) && !has_ready(call))) {
+        return;
+    }
+    call->waiting = false;
+    if (!wait_is_over(call) && call->in.min_bytes > 1) {
+        take_ready(call); /* they are read when there is enough */
+        call_wait(call);
+        return;
+    }
+    check_rights(call);
+    round_begin(call);
+}
+
+static void call_wake(struct fetch_call *call)
+{
+    call->wake_pending = true;
+    env_defer(call->rq->shard->env, &call->wake);
+}
+
+/* Otherwise wait_begun or the next request finds the partition. */
+static void partition_ready(void *arg)
+{
+    struct fetch_call *call = arg;
+    if (call->waiting) {
+        env_defer(call->rq->shard->env, &call->wake);
+    }
 }
 
 /* A lane's wake always arrives before the end of its next task, as posts of
@@ -438,7 +557,7 @@ static void wake_arrived(struct env_post *post)
 {
     struct fetch_lane *lane = post->arg;
     ASSERT(request_is_active(lane->call->rq));
-    env_defer(lane->call->rq->shard->env, &lane->call->wake);
+    call_wake(lane->call);
 }
 
 /* NULL too if its topic is deleted, but kept. */
@@ -462,35 +581,24 @@ static bool may_read(const struct fetch_part *part, struct partition *p)
                                    broker_node(s->broker)));
 }
 
-/* Enough for min_bytes, as far as this shard can tell? */
-static bool lane_has_enough(const struct fetch_lane *lane)
+/* Whether there is an error to report now, or enough for min_bytes. */
+static bool part_ends_wait(struct fetch_part *part, struct partition *p)
 {
-    const struct fetch_call *call = lane->call;
-    int64_t sum = 0;
-    for (int i = 0; i < lane->n_parts; i++) {
-        const struct fetch_part *part = lane->parts[i];
-        struct partition *p = partition_of(part);
-        if (p == NULL || !may_read(part, p)) {
-            return true; /* an error to be told */
-        }
-        if (part->fetch.cold) {
-            if (!partition_is_still_cold(p, &part->fetch)) {
-                return true;
-            }
-            continue;
-        }
-        sum +=
-            partition_available(p, part->fetch.offset, call->in.isolation_level,
-                                part->fetch.max_bytes);
+    struct fetch_call *call = part->call;
+    if (p == NULL || !may_read(part, p)) {
+        return true;
     }
-    return call->n_lanes > 1 ? sum > 0 : sum >= call->in.min_bytes;
-}
-
-static bool part_is_still_cold(const struct fetch_part *part)
-{
-    struct partition *p = part->fetch.cold ? partition_of(part) : NULL;
-    return p != NULL && may_read(part, p) &&
-           partition_is_still_cold(p, &part->fetch);
+    if (part->fetch.cold) {
+        return !partition_is_still_cold(p, &part->fetch);
+    }
+    /* The first batch is returned even if it exceeds the limit. */
+    int32_t most = part->fetch.max_bytes > 0 ? part->fetch.max_bytes : 1;
+    int64_t more = partition_available(p, part->fetch.offset,
+                                       call->in.isolation_level, most) -
+                   part->available;
+    part->available += more;
+    return atomic_fetch_add(&call->available, more) + more >=
+           call->in.min_bytes;
 }
 
 static void part_woken(struct partition_waiter *waiter)
@@ -502,15 +610,14 @@ static void part_woken(struct partition_waiter *waiter)
     if (lane->woken) {
         return;
     }
-    /* The first test avoids a pass over the lane for each cold partition. */
-    if (part_is_still_cold(part) || !lane_has_enough(lane)) {
-        struct partition *p = shard_find_partition(lane->shard, &part->id);
+    struct partition *p = partition_of(part);
+    if (!part_ends_wait(part, p)) {
         partition_wait(p, waiter);
         return;
     }
     lane->woken = true;
     if (lane->shard == call->rq->shard) {
-        env_defer(lane->shard->env, &call->wake);
+        call_wake(call);
         return;
     }
     lane->wake_post = (struct env_post){.cb = wake_arrived, .arg = lane};
@@ -529,10 +636,10 @@ static bool part_moved(const struct fetch_part *part, struct partition *p)
 static void wait_start(struct shard_task *task)
 {
     struct fetch_lane *lane = task->arg;
-    lane->woken = false;
-    for (int i = 0; i < lane->n_parts; i++) {
-        struct fetch_part *part = lane->parts[i];
+    for (; lane->next != NULL; lane->next = lane->next->next_in_lane) {
+        struct fetch_part *part = lane->next;
         struct partition *p = partition_of(part);
+        part->available = part->fetch.bytes;
         part->waiter.wake = part_woken;
         part->waiter.arg = part;
         if (part_moved(part, p)) {
@@ -544,38 +651,44 @@ static void wait_start(struct shard_task *task)
     shard_task_end(task);
 }
 
-static void wait_begun(struct shard_task *task)
+static void lane_waits(struct fetch_call *call)
 {
-    struct fetch_lane *lane = task->arg;
-    struct fetch_call *call = lane->call;
     ASSERT(call->lanes_busy > 0 && !call->waiting);
     if (--call->lanes_busy > 0) {
         return;
     }
     call->waiting = true;
-    if (call->wake_pending || call->gone ||
-        env_now_ms(call->rq->shard->env) >= call->deadline_ms) {
-        wait_is_over(call);
+    if (wait_is_over(call) || has_ready(call)) {
+        env_defer(call->rq->shard->env, &call->wake);
     }
 }
 
+static void wait_begun(struct shard_task *task)
+{
+    struct fetch_lane *lane = task->arg;
+    lane_waits(lane->call);
+}
+
+/* Makes the parts of each lane wait, from its `next` on. */
 static void call_wait(struct fetch_call *call)
 {
-    call->wake_pending = false; /* of before: the round has seen what came */
-    ASSERT(call->lanes_busy == 0 && call->n_lanes > 0);
-    call->lanes_busy = call->n_lanes;
+    ASSERT(call->lanes_busy == 0);
+    call->lanes_busy = 1;
     for (int i = 0; i < call->n_lanes; i++) {
         struct fetch_lane *lane = &call->lanes[i];
-        lane->task = (struct shard_task){
-            .start = wait_start, .finish = wait_begun, .arg = lane};
-        request_task_begin(call->rq, &lane->task, lane->shard);
+        if (lane->next != NULL) {
+            call->lanes_busy++;
+            lane->task = (struct shard_task){
+                .start = wait_start, .finish = wait_begun, .arg = lane};
+            request_task_begin(call->rq, &lane->task, lane->shard);
+        }
     }
+    lane_waits(call);
 }
 
 static void call_deadline(struct env_timer *timer)
 {
-    struct fetch_call *call = timer->arg;
-    env_defer(call->rq->shard->env, &call->wake);
+    call_wake(timer->arg);
 }
 
 /* Also called by inner_hurry, whose caller uses the response. */
@@ -594,8 +707,9 @@ static void await_store(struct fetch_call *call)
 {
     struct env *env = call->rq->shard->env;
     bool loading = false;
-    for (int i = 0; i < call->n_parts; i++) {
-        struct partition_fetch *f = &call->parts[i].fetch;
+    for (struct fetch_part *part = call->parts; part != NULL;
+         part = part->next) {
+        struct partition_fetch *f = &part->fetch;
         if (f->cold && call->awaits_store &&
             env_now_ms(env) >= call->deadline_ms) {
             f->error = KAFKA_KAFKA_STORAGE_ERROR;
@@ -618,9 +732,13 @@ static void await_store(struct fetch_call *call)
 static void round_ended(struct fetch_call *call)
 {
     int64_t bytes = 0;
-    bool now = call->n_parts == 0 || call->gone;
-    for (int i = 0; i < call->n_parts; i++) {
-        const struct fetch_part *part = &call->parts[i];
+    bool now =
+        (call->n_parts == 0 && call->context.session == NULL) || call->gone;
+    for (struct fetch_part *part = call->parts; part != NULL;
+         part = part->next) {
+        if (part->starts_watch && !part->caught_up) {
+            part->watch->lent = false;
+        }
         bytes += part->fetch.bytes;
         now = now || part->preset != KAFKA_NONE ||
               (part->fetch.error != KAFKA_NONE && !part->fetch.cold) ||
@@ -631,12 +749,16 @@ static void round_ended(struct fetch_call *call)
         await_store(call);
     }
     uint64_t time = env_now_ms(call->rq->shard->env);
-    if (now || bytes >= call->in.min_bytes || time >= call->deadline_ms ||
-        call->n_lanes == 0) {
+    if (now || bytes >= call->in.min_bytes || time >= call->deadline_ms) {
         call_answer(call);
         return;
     }
     call_release(call->rq);
+    call->wake_pending = false; /* of before: the round has seen what came */
+    atomic_store(&call->available, bytes);
+    for (int i = 0; i < call->n_lanes; i++) {
+        call->lanes[i].next = call->lanes[i].parts;
+    }
     call_wait(call);
 }
 
@@ -740,6 +862,20 @@ static bool may_begin(const struct fetch_lane *lane,
            (lane->has_some && lane->budget >= part->fetch.max_bytes);
 }
 
+/* After a read that completed at once: if the same read would find nothing
+ * until the partition changes, starts the watch. */
+static void part_watch(struct fetch_part *part, struct partition *p)
+{
+    const struct partition_fetch *f = &part->fetch;
+    kafka_offset limit = f->isolation == 0 ? f->high_watermark : f->last_stable;
+    part->caught_up = f->error == KAFKA_NONE && f->diverging_epoch < 0 &&
+                      f->offset.v >= limit.v &&
+                      f->offset.v <= f->high_watermark.v;
+    if (part->caught_up && part->starts_watch) {
+        fetch_watch_start(part->watch, p);
+    }
+}
+
 /* True: the part is done with; false: it is being read from a file. */
 static bool part_read(struct fetch_lane *lane, struct fetch_part *part)
 {
@@ -753,6 +889,10 @@ static bool part_read(struct fetch_lane *lane, struct fetch_part *part)
     f->pins = NULL;
     f->cold = false;
     f->diverging_epoch = -1;
+    part->caught_up = false;
+    if (part->watch != NULL) {
+        fetch_watch_check(part->watch);
+    }
     if (part->preset != KAFKA_NONE) {
         return true;
     }
@@ -779,6 +919,9 @@ static bool part_read(struct fetch_lane *lane, struct fetch_part *part)
     if (done) {
         part_take_back(lane, part);
     }
+    if (done && part->watch != NULL) {
+        part_watch(part, p);
+    }
     return done;
 }
 
@@ -788,13 +931,13 @@ static void lane_read_on(struct fetch_lane *lane)
     if (env_timer_running(&lane->pause)) {
         return;
     }
-    while (lane->next < lane->n_parts &&
-           may_begin(lane, lane->parts[lane->next])) {
+    while (lane->next != NULL && may_begin(lane, lane->next)) {
         if (steps++ == LIMIT_TURN_STEPS) {
             env_timer_start(&lane->pause, 0);
             return;
         }
-        struct fetch_part *part = lane->parts[lane->next++];
+        struct fetch_part *part = lane->next;
+        lane->next = part->next_in_lane;
         if (part_read(lane, part)) {
             part_account(lane, part);
         }
@@ -812,10 +955,13 @@ static void lane_go_on(struct env_timer *timer)
 static void lane_start(struct shard_task *task)
 {
     struct fetch_lane *lane = task->arg;
-    for (int i = 0; i < lane->n_parts; i++) {
-        partition_unwait(&lane->parts[i]->waiter);
+    for (struct fetch_part *part = lane->parts; part != NULL;
+         part = part->next_in_lane) {
+        partition_unwait(&part->waiter);
     }
-    lane->next = lane->n_reading = 0;
+    lane->woken = false;
+    lane->next = lane->parts;
+    lane->n_reading = 0;
     lane->budget = lane->call->in.max_bytes;
     lane->has_some = false;
     lane_read_on(lane);
@@ -825,15 +971,41 @@ static void lane_ended(struct shard_task *task)
 {
     struct fetch_lane *lane = task->arg;
     ASSERT(lane->call->lanes_busy > 0);
-    ASSERT(lane->next == lane->n_parts && lane->n_reading == 0);
+    ASSERT(lane->next == NULL && lane->n_reading == 0);
     if (--lane->call->lanes_busy == 0) {
         round_ended(lane->call);
     }
 }
 
+/* A request that does not wait reads every partition, because its client may
+ * take an empty response for the end of the log. */
+static void session_refresh(struct fetch_call *call)
+{
+    const struct fetch_conditions now = {
+        .metadata = image_version(call->rq->shard->image),
+        .connection = call->rq->client->connection,
+        .isolation = call->in.isolation_level,
+        .by_rack = call->by_rack};
+    uint64_t max_age_ms = call->by_rack ? REFRESH_BY_RACK_MS : REFRESH_MS;
+    fetch_context_refresh(&call->context, &now, call->waits ? max_age_ms : 0);
+}
+
 static void round_begin(struct fetch_call *call)
 {
     ASSERT(call->lanes_busy == 0 && !call->waiting);
+    if (fetch_context_is_reader(&call->context)) {
+        session_refresh(call);
+        take_ready(call);
+    }
+    for (struct fetch_part *part = call->parts; part != NULL;
+         part = part->next) {
+        part->starts_watch = part->watch != NULL && !part->watch->lent;
+        if (part->starts_watch) {
+            part->watch->lent = true;
+        }
+    }
+    (void)fetch_sessions_add_reads(call->rq->shard->clients->fetch_sessions,
+                                   (uint64_t)call->n_parts);
     call->lanes_busy = call->n_lanes + 1;
     for (int i = 0; i < call->n_lanes; i++) {
         struct fetch_lane *lane = &call->lanes[i];
@@ -847,13 +1019,17 @@ static void round_begin(struct fetch_call *call)
 }
 
 /* ---- taking the request apart -------------------------------------------- */
-static void part_prepare(struct fetch_call *call,
-                         const struct image_topic *topic,
-                         enum kafka_error error, struct wire_str name,
-                         const struct uuid *topic_id,
-                         const struct fetch_request_partition *in)
+static struct fetch_part *part_prepare(struct fetch_call *call,
+                                       const struct image_topic *topic,
+                                       enum kafka_error error,
+                                       struct wire_str name,
+                                       const struct uuid *topic_id,
+                                       const struct fetch_request_partition *in)
 {
-    struct fetch_part *part = &call->parts[call->n_parts++];
+    struct fetch_part *part = api_alloc(call->rq, 1, sizeof *part);
+    *(call->last == NULL ? &call->parts : &call->last->next) = part;
+    call->last = part;
+    call->n_parts++;
     part->call = call;
     part->topic = name;
     part->topic_id = *topic_id;
@@ -866,7 +1042,8 @@ static void part_prepare(struct fetch_call *call,
     part->preset = error;
     part->fetch.diverging_epoch = -1;
     if (error != KAFKA_NONE) {
-        return;
+        call->has_preset = true;
+        return part;
     }
     part->id =
         (struct partition_id){.topic = topic->id, .partition = in->partition};
@@ -879,6 +1056,7 @@ static void part_prepare(struct fetch_call *call,
         .skips_cold = true,
         .cb = part_was_read,
         .arg = part,
+        .high_watermark = {-1},
         .diverging_epoch = -1,
     };
     struct broker_shard *owner = shard_owner(call->rq->shard, &part->id);
@@ -895,23 +1073,10 @@ static void part_prepare(struct fetch_call *call,
         env_timer_init(owner->env, &lane->pause, lane_go_on, lane);
     }
     part->lane = lane;
-    lane->n_parts++;
-}
-
-static void lanes_fill(struct fetch_call *call)
-{
-    for (int i = 0; i < call->n_lanes; i++) {
-        struct fetch_lane *lane = &call->lanes[i];
-        lane->parts = api_alloc(call->rq, (size_t)lane->n_parts,
-                                sizeof(struct fetch_part *));
-        lane->n_parts = 0;
-        for (int k = 0; k < call->n_parts; k++) {
-            struct fetch_part *part = &call->parts[k];
-            if (part->lane == lane) {
-                lane->parts[lane->n_parts++] = part;
-            }
-        }
-    }
+    *(lane->last == NULL ? &lane->parts : &lane->last->next_in_lane) = part;
+    lane->last = part;
+    lane->next = lane->next == NULL ? part : lane->next;
+    return part;
 }
 
 static const struct image_topic *topic_find(const struct fetch_call *call,
@@ -940,52 +1105,52 @@ static const struct image_topic *topic_find(const struct fetch_call *call,
 static void parts_of_request(struct fetch_call *call)
 {
     const struct fetch_request *in = &call->in;
-    size_t n = 0;
-    for (int t = 0; t < in->n_topics; t++) {
-        n += (size_t)in->topics[t].n_partitions;
-    }
-    call->parts = api_alloc(call->rq, n, sizeof *call->parts);
     for (int t = 0; t < in->n_topics; t++) {
         const struct fetch_request_topic *ti = &in->topics[t];
         enum kafka_error error = KAFKA_NONE;
         const struct image_topic *topic =
             topic_find(call, ti->topic, &ti->topic_id, &error);
         for (int p = 0; p < ti->n_partitions; p++) {
-            part_prepare(call, topic, error, ti->topic, &ti->topic_id,
-                         &ti->partitions[p]);
+            (void)part_prepare(call, topic, error, ti->topic, &ti->topic_id,
+                               &ti->partitions[p]);
         }
     }
 }
 
 /* Copies: the session may change before the answer. */
-static void parts_of_session(struct fetch_call *call)
+static struct fetch_part *part_of_session(void *arg,
+                                          struct fetch_session_part *p)
 {
-    struct fetch_session_part *first = call->context.session->parts;
-    const struct image_topic *topic = NULL;
-    enum kafka_error error = KAFKA_NONE;
-    const struct fetch_part *last = NULL;
-    call->parts = api_alloc(call->rq, HASH_COUNT(first), sizeof *call->parts);
-    for (struct fetch_session_part *p = first; p != NULL; p = p->hh.next) {
-        struct wire_str name = p->topic;
-        bool same =
-            last != NULL && last->topic.n == name.n &&
-            (name.n <= 0 ||
-             memcmp(last->topic.p, name.p, (size_t)name.n) == 0) &&
-            memcmp(&last->topic_id, &p->topic_id, sizeof p->topic_id) == 0;
-        if (same) {
-            name = last->topic;
-        } else {
-            topic = topic_find(call, name, &p->topic_id, &error);
-            if (name.n > 0) {
-                char *copy = api_alloc(call->rq, (size_t)name.n, 1);
-                memcpy(copy, name.p, (size_t)name.n);
-                name.p = copy;
-            }
+    struct fetch_call *call = arg;
+    struct wire_str name = p->topic;
+    if (call->topic_is_known &&
+        same_topic(call->last->topic, &call->last->topic_id, name,
+                   &p->topic_id)) {
+        name = call->last->topic;
+    } else {
+        call->topic = topic_find(call, name, &p->topic_id, &call->topic_error);
+        call->topic_is_known = true;
+        if (name.n > 0) {
+            char *copy = api_alloc(call->rq, (size_t)name.n, 1);
+            memcpy(copy, name.p, (size_t)name.n);
+            name.p = copy;
         }
-        last = &call->parts[call->n_parts];
-        part_prepare(call, topic, error, name, &p->topic_id, &p->in);
-        call->parts[call->n_parts - 1].known = p;
     }
+    struct fetch_part *part = part_prepare(call, call->topic, call->topic_error,
+                                           name, &p->topic_id, &p->in);
+    part->known = p;
+    if (part->lane != NULL) {
+        part->watch = fetch_context_watch(&call->context, p, &part->id,
+                                          part->lane->shard->env);
+    }
+    return part;
+}
+
+static void take_ready(struct fetch_call *call)
+{
+    ASSERT(call->lanes_busy == 0);
+    call->topic_is_known = false;
+    fetch_context_take(&call->context, part_of_session);
 }
 
 static void call_prepare(struct fetch_call *call)
@@ -993,12 +1158,16 @@ static void call_prepare(struct fetch_call *call)
     struct request *rq = call->rq;
     call->lanes =
         api_alloc(rq, broker_n_shards(rq->shard->broker), sizeof *call->lanes);
-    if (call->context.kind == FETCH_INCREMENTAL) {
-        parts_of_session(call);
-    } else {
+    if (call->context.kind == FETCH_PLAIN && call->waits) {
+        fetch_context_imply(rq->shard->clients->fetch_sessions, &call->in,
+                            rq->api_version, rq->client->connection,
+                            &call->context);
+    }
+    call->context.on_ready = partition_ready;
+    call->context.arg = call;
+    if (call->context.session == NULL) {
         parts_of_request(call);
     }
-    lanes_fill(call);
 }
 
 /* Consumers that tell their rack may read from followers, as Kafka has it where
@@ -1047,6 +1216,7 @@ void api_fetch(struct request *rq)
     }
     call->by_rack = reads_by_rack(rq, in);
     call->rights_seen = image_version(rq->shard->image);
+    call->waits = in->max_wait_ms > 0 && in->min_bytes > 0;
     call_prepare(call);
     call->wake = (struct env_deferred){.cb = call_woken, .arg = call};
     rq->handler_data = call;
@@ -1054,7 +1224,7 @@ void api_fetch(struct request *rq)
     rq->abandoned = call_abandoned;
     uint64_t wait = in->max_wait_ms < 0 ? 0 : (uint64_t)in->max_wait_ms;
     call->deadline_ms = env_now_ms(rq->shard->env) + wait;
-    if (wait > 0 && in->min_bytes > 0 && call->n_lanes > 0) {
+    if (call->waits) {
         /* one more, as now was a part of a millisecond ago: the whole time,
          * as Kafka waits; clients set time-outs of their own by it */
         call->deadline_ms++;

@@ -1,6 +1,7 @@
 #include "net/api/records/fetch_session.h"
 
 #include <string.h>
+#include <utlist.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -9,13 +10,24 @@
 #define EVICTION_MS 120000
 /* Topic ids came with this version of Fetch. */
 #define VERSION_IDS 13
+/* Smaller requests gain nothing from an implicit session. */
+#define IMPLICIT_PARTS_MIN 4
+/* An implicit session is closed when it has been unused for this long. */
+#define IMPLICIT_EXPIRY_MS 30000
 
 struct fetch_sessions {
     struct env *env;
     uint32_t slots_max;
     size_t n_parts, parts_max; /* of all sessions */
     struct fetch_session *by_id;
+    struct fetch_session *by_connection; /* implicit; longest unused first */
+    struct env_timer expiry;
+    struct fetch_watches watches;
+    uint64_t n_reads;
 };
+
+static void part_changed(void *arg);
+static void expire_implicit(struct env_timer *timer);
 
 struct fetch_sessions *fetch_sessions_new(struct env *env, uint32_t slots_max,
                                           size_t parts_max)
@@ -24,6 +36,8 @@ struct fetch_sessions *fetch_sessions_new(struct env *env, uint32_t slots_max,
     cache->env = env;
     cache->slots_max = slots_max;
     cache->parts_max = parts_max;
+    cache->watches = (struct fetch_watches){.env = env, .fired = part_changed};
+    env_timer_init(env, &cache->expiry, expire_implicit, cache);
     return cache;
 }
 
@@ -32,9 +46,40 @@ uint32_t fetch_sessions_count(const struct fetch_sessions *cache)
     return HASH_COUNT(cache->by_id);
 }
 
+uint64_t fetch_sessions_add_reads(struct fetch_sessions *cache, uint64_t n)
+{
+    return cache->n_reads += n;
+}
+
 /* ---- partitions of a session --------------------------------------------- */
+static void part_make_ready(struct fetch_session_part *p)
+{
+    if (p->prev == NULL && p->taken == NULL) {
+        DL_APPEND(p->session->ready, p);
+    }
+}
+
+static void part_changed(void *arg)
+{
+    struct fetch_session_part *p = arg;
+    const struct fetch_context *reader = p->session->reader;
+    part_make_ready(p);
+    if (p->taken == NULL && reader != NULL && reader->on_ready != NULL) {
+        reader->on_ready(reader->arg);
+    }
+}
+
 static void part_remove(struct fetch_session *s, struct fetch_session_part *p)
 {
+    if (p->prev != NULL) {
+        DL_DELETE(s->ready, p);
+    }
+    if (p->watch != NULL && s->watcher != NULL) {
+        p->watch->arg = NULL;
+        LL_PREPEND(s->retired, p->watch);
+    } else if (p->watch != NULL) {
+        fetch_watch_drop(p->watch);
+    }
     HASH_DEL(s->parts, p);
     s->cache->n_parts--;
     mem_free(p);
@@ -81,24 +126,20 @@ struct fetch_session_part *fetch_session_find(struct fetch_session *s,
     return p;
 }
 
-/* False: there is no room for more. */
-static bool part_set(struct fetch_session *s,
-                     const struct fetch_request_topic *topic,
-                     const struct fetch_request_partition *in)
+/* Returns NULL if the cache is full. */
+static struct fetch_session_part *part_add(
+    struct fetch_session *s, const struct fetch_request_topic *topic,
+    const struct fetch_request_partition *in)
 {
-    struct fetch_session_part *p =
-        fetch_session_find(s, &topic->topic, &topic->topic_id, in->partition);
-    if (p != NULL) {
-        p->in = *in;
-        return true;
-    }
     if (!key_fits(s, &topic->topic) ||
         s->cache->n_parts >= s->cache->parts_max) {
-        return false;
+        return NULL;
     }
     uint8_t key[KEY_MAX];
     size_t n = key_make(s, &topic->topic, &topic->topic_id, in->partition, key);
-    p = mem_zalloc(sizeof *p + n);
+    struct fetch_session_part *p = mem_zalloc(sizeof *p + n);
+    p->session = s;
+    p->order = s->next_order++;
     p->in = *in;
     p->topic_id = topic->topic_id;
     p->high_watermark = p->last_stable = p->log_start = -1;
@@ -110,6 +151,22 @@ static bool part_set(struct fetch_session *s,
     }
     HASH_ADD(hh, s->parts, key, p->key_size, p);
     s->cache->n_parts++;
+    part_make_ready(p);
+    return p;
+}
+
+/* False: there is no room for more. */
+static bool part_set(struct fetch_session *s,
+                     const struct fetch_request_topic *topic,
+                     const struct fetch_request_partition *in)
+{
+    struct fetch_session_part *p =
+        fetch_session_find(s, &topic->topic, &topic->topic_id, in->partition);
+    if (p == NULL) {
+        return part_add(s, topic, in) != NULL;
+    }
+    p->in = *in;
+    part_make_ready(p);
     return true;
 }
 
@@ -162,7 +219,11 @@ static void session_close(struct fetch_session *s)
 {
     if (s->cached) {
         s->cached = false;
-        HASH_DEL(s->cache->by_id, s);
+        if (s->implicit) {
+            HASH_DEL(s->cache->by_connection, s);
+        } else {
+            HASH_DEL(s->cache->by_id, s);
+        }
         session_unref(s);
     }
 }
@@ -175,18 +236,44 @@ static struct fetch_session *session_find(const struct fetch_sessions *cache,
     return s;
 }
 
-void fetch_sessions_free(struct fetch_sessions *cache)
+static void close_all(struct fetch_sessions *cache)
 {
     struct fetch_session *s = NULL;
     struct fetch_session *next = NULL;
-    if (cache == NULL) {
-        return;
-    }
     HASH_ITER(hh, cache->by_id, s, next)
     {
         session_close(s);
     }
+    HASH_ITER(hh, cache->by_connection, s, next)
+    {
+        session_close(s);
+    }
+    if (env_timer_running(&cache->expiry)) {
+        env_timer_stop(&cache->expiry);
+    }
     ASSERT(cache->n_parts == 0);
+}
+
+void fetch_sessions_close(struct fetch_sessions *cache, void (*cb)(void *arg),
+                          void *arg)
+{
+    close_all(cache);
+    cache->parts_max = 0;
+    if (cache->watches.count == 0) {
+        cb(arg);
+        return;
+    }
+    cache->watches.emptied = cb;
+    cache->watches.emptied_arg = arg;
+}
+
+void fetch_sessions_free(struct fetch_sessions *cache)
+{
+    if (cache == NULL) {
+        return;
+    }
+    close_all(cache);
+    ASSERT(cache->watches.count == 0);
     mem_free(cache);
 }
 
@@ -246,6 +333,30 @@ static void refuse(struct fetch_context *out, enum kafka_error error)
     out->error = error;
 }
 
+static void reader_begin(struct fetch_session *s, enum fetch_kind kind,
+                         struct fetch_context *ctx)
+{
+    ASSERT(s->reader == NULL);
+    s->used_ms = env_now_ms(s->cache->env);
+    s->refs++;
+    s->reader = ctx;
+    s->watcher = s->watcher == NULL ? ctx : s->watcher;
+    ctx->kind = kind;
+    ctx->session = s;
+    ctx->epoch = s->epoch;
+}
+
+/* Takes the partitions back from a request that is still in progress. The next
+ * request gets no watches, so it has to read all partitions. */
+static void supersede(struct fetch_session *s)
+{
+    s->reader = NULL;
+    for (struct fetch_session_part *p = s->parts; p != NULL; p = p->hh.next) {
+        p->taken = NULL;
+        part_make_ready(p);
+    }
+}
+
 static void incremental(struct fetch_sessions *cache,
                         const struct fetch_request *in, int16_t version,
                         struct fetch_context *out)
@@ -266,6 +377,9 @@ static void incremental(struct fetch_sessions *cache,
     /* first of all: by it a request that still waits knows that its parts may
      * be gone */
     s->epoch = epoch_next(s->epoch);
+    if (s->reader != NULL) {
+        supersede(s);
+    }
     if (!parts_set(s, in)) {
         session_close(s); /* too much: it begins anew */
         refuse(out, KAFKA_FETCH_SESSION_ID_NOT_FOUND);
@@ -277,13 +391,9 @@ static void incremental(struct fetch_sessions *cache,
         out->kind = FETCH_PLAIN;
         return;
     }
-    s->used_ms = env_now_ms(cache->env);
     HASH_DEL(cache->by_id, s); /* to the end: used last */
     HASH_ADD(hh, cache->by_id, id, sizeof s->id, s);
-    s->refs++;
-    out->kind = FETCH_INCREMENTAL;
-    out->session = s;
-    out->epoch = s->epoch;
+    reader_begin(s, FETCH_INCREMENTAL, out);
 }
 
 void fetch_context_begin(struct fetch_sessions *cache,
@@ -337,9 +447,223 @@ int32_t fetch_context_open(struct fetch_sessions *cache,
 
 void fetch_context_end(struct fetch_context *ctx)
 {
-    if (ctx->session != NULL) {
-        session_unref(ctx->session);
-        ctx->session = NULL;
+    struct fetch_session *s = ctx->session;
+    if (s == NULL) {
+        return;
+    }
+    if (s->reader == ctx) {
+        s->reader = NULL;
+    }
+    if (s->watcher == ctx) {
+        s->watcher = NULL;
+        while (s->retired != NULL) {
+            struct fetch_watch *w = s->retired;
+            s->retired = w->next;
+            fetch_watch_drop(w);
+        }
+    }
+    ctx->session = NULL;
+    session_unref(s);
+}
+
+/* ---- implicit sessions --------------------------------------------------- */
+static void expire_implicit(struct env_timer *timer)
+{
+    struct fetch_sessions *cache = timer->arg;
+    uint64_t now = env_now_ms(cache->env);
+    struct fetch_session *s = cache->by_connection;
+    if (s != NULL && now - s->used_ms >= IMPLICIT_EXPIRY_MS) {
+        session_close(s);
+        env_timer_start(timer, 0);
+    } else if (s != NULL) {
+        env_timer_start(timer, s->used_ms + IMPLICIT_EXPIRY_MS - now);
+    }
+}
+
+static bool part_is(const struct fetch_session_part *p,
+                    const struct fetch_request_topic *topic, int32_t partition)
+{
+    if (p == NULL || p->in.partition != partition) {
+        return false;
+    }
+    return p->session->with_ids
+               ? memcmp(&p->topic_id, &topic->topic_id, sizeof p->topic_id) == 0
+               : p->topic.n == topic->topic.n && p->topic.n > 0 &&
+                     memcmp(p->topic.p, topic->topic.p, (size_t)p->topic.n) ==
+                         0;
+}
+
+/* Brings one partition up to date. `guess` saves the lookup while the client
+ * keeps its order. Returns NULL if the cache is full, or for a duplicate. */
+static struct fetch_session_part *part_name(
+    struct fetch_session *s, struct fetch_session_part *guess,
+    const struct fetch_request_topic *topic,
+    const struct fetch_request_partition *in)
+{
+    struct fetch_session_part *p =
+        part_is(guess, topic, in->partition)
+            ? guess
+            : fetch_session_find(s, &topic->topic, &topic->topic_id,
+                                 in->partition);
+    p = p != NULL ? p : part_add(s, topic, in);
+    if (p == NULL || p->named_epoch == s->epoch) {
+        return NULL;
+    }
+    p->named_epoch = s->epoch;
+    if (p->in.fetch_offset != in->fetch_offset ||
+        p->in.current_leader_epoch != in->current_leader_epoch ||
+        p->in.last_fetched_epoch != in->last_fetched_epoch) {
+        part_make_ready(p);
+    }
+    p->in = *in;
+    return p;
+}
+
+/* Makes the session's partitions those of the request. */
+static bool parts_replace(struct fetch_session *s,
+                          const struct fetch_request *in)
+{
+    struct fetch_session_part *p = NULL;
+    struct fetch_session_part *next = s->parts;
+    uint64_t n = 0;
+    s->epoch = epoch_next(s->epoch);
+    for (int t = 0; t < in->n_topics; t++) {
+        const struct fetch_request_topic *topic = &in->topics[t];
+        for (int i = 0; i < topic->n_partitions; i++) {
+            p = part_name(s, next, topic, &topic->partitions[i]);
+            if (p == NULL) {
+                return false;
+            }
+            p->order = n++;
+            next = p->hh.next;
+        }
+    }
+    for (p = s->parts; HASH_COUNT(s->parts) > n; p = next) {
+        next = p->hh.next;
+        if (p->named_epoch != s->epoch) {
+            part_remove(s, p);
+        }
+    }
+    return true;
+}
+
+void fetch_context_imply(struct fetch_sessions *cache,
+                         const struct fetch_request *in, int16_t version,
+                         uint64_t connection, struct fetch_context *ctx)
+{
+    struct fetch_session *s = NULL;
+    size_t size = request_size(in);
+    ASSERT(ctx->kind == FETCH_PLAIN);
+    if (size < IMPLICIT_PARTS_MIN) {
+        return;
+    }
+    HASH_FIND(hh, cache->by_connection, &connection, sizeof connection, s);
+    if (s != NULL &&
+        (s->reader != NULL || s->with_ids != (version >= VERSION_IDS))) {
+        return;
+    }
+    /* Half of the cache is left to the sessions that clients ask for. */
+    size_t held = s == NULL ? 0 : HASH_COUNT(s->parts);
+    if (size > held && cache->n_parts + size - held > cache->parts_max / 2) {
+        return;
+    }
+    if (s == NULL) {
+        s = mem_alloc(sizeof *s);
+        *s = (struct fetch_session){.cache = cache,
+                                    .refs = 1,
+                                    .cached = true,
+                                    .implicit = true,
+                                    .connection = connection,
+                                    .with_ids = version >= VERSION_IDS};
+    } else {
+        HASH_DEL(cache->by_connection, s);
+    }
+    HASH_ADD(hh, cache->by_connection, connection, sizeof connection, s);
+    if (!parts_replace(s, in)) {
+        session_close(s);
+        return;
+    }
+    reader_begin(s, FETCH_IMPLICIT, ctx);
+    if (!env_timer_running(&cache->expiry)) {
+        env_timer_start(&cache->expiry, IMPLICIT_EXPIRY_MS);
+    }
+}
+
+/* ---- reading ------------------------------------------------------------- */
+bool fetch_context_is_reader(const struct fetch_context *ctx)
+{
+    return ctx->session != NULL && ctx->session->reader == ctx;
+}
+
+void fetch_context_refresh(struct fetch_context *ctx,
+                           const struct fetch_conditions *now,
+                           uint64_t max_age_ms)
+{
+    struct fetch_session *s = ctx->session;
+    const struct fetch_conditions *then = &s->conditions;
+    uint64_t now_ms = env_now_ms(s->cache->env);
+    ASSERT(fetch_context_is_reader(ctx));
+    if (now_ms - s->refreshed_ms < max_age_ms &&
+        now->metadata.v == then->metadata.v &&
+        now->connection == then->connection &&
+        now->isolation == then->isolation && now->by_rack == then->by_rack) {
+        return;
+    }
+    s->conditions = *now;
+    s->refreshed_ms = now_ms;
+    for (struct fetch_session_part *p = s->parts; p != NULL; p = p->hh.next) {
+        part_make_ready(p);
+    }
+}
+
+static int by_order(const struct fetch_session_part *a,
+                    const struct fetch_session_part *b)
+{
+    return (a->order > b->order) - (a->order < b->order);
+}
+
+void fetch_context_take(
+    struct fetch_context *ctx,
+    struct fetch_part *(*take)(void *arg, struct fetch_session_part *part))
+{
+    struct fetch_session *s = ctx->session;
+    ASSERT(fetch_context_is_reader(ctx));
+    DL_SORT(s->ready, by_order);
+    while (s->ready != NULL) {
+        struct fetch_session_part *p = s->ready;
+        DL_DELETE(s->ready, p);
+        p->prev = NULL;
+        p->taken = take(ctx->arg, p);
+    }
+}
+
+struct fetch_watch *fetch_context_watch(struct fetch_context *ctx,
+                                        struct fetch_session_part *part,
+                                        const struct partition_id *id,
+                                        struct env *owner)
+{
+    struct fetch_session *s = ctx->session;
+    if (s->watcher != ctx) {
+        return NULL;
+    }
+    if (part->watch != NULL && memcmp(&part->watch->id, id, sizeof *id) != 0) {
+        fetch_watch_drop(part->watch); /* the name has a new topic */
+        part->watch = NULL;
+    }
+    if (part->watch == NULL) {
+        part->watch = fetch_watch_new(&s->cache->watches, id, owner, part);
+    }
+    return part->watch;
+}
+
+void fetch_context_return(struct fetch_context *ctx,
+                          struct fetch_session_part *part, bool caught_up)
+{
+    ASSERT(fetch_context_is_reader(ctx) && part->taken != NULL);
+    ASSERT(IMPLIES(caught_up, ctx->session->watcher == ctx));
+    part->taken = NULL;
+    if (!caught_up || !part->watch->lent) {
+        part_make_ready(part);
     }
 }
 
@@ -357,7 +681,8 @@ bool fetch_session_told(struct fetch_session *s,
         out->error_code != KAFKA_NONE ? -1 : out->high_watermark;
     part->last_stable = out->last_stable_offset;
     part->log_start = out->log_start_offset;
-    if (out->records.n > 0) {
+    if (out->records.n > 0 && !s->implicit) {
+        part->order = s->next_order++;
         HASH_DEL(s->parts, part);
         HASH_ADD(hh, s->parts, key, part->key_size, part);
     }

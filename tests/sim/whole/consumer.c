@@ -1,7 +1,7 @@
 /* A consumer by assign: every partition from the beginning, with long polls,
  * to the very end. Each record is checked against the oracle, each answer
  * against its high watermark. Members of groups read by it too: what they are
- * given, from where they say. */
+ * given, from where they say. Every other consumer uses fetch sessions. */
 #include <stdio.h>
 #include <string.h>
 
@@ -28,12 +28,21 @@ struct in_part {
     uint64_t asked_ns[BROKERS_MAX];
 };
 
+/* What one broker knows of the consumer. */
+struct in_session {
+    int32_t id, epoch; /* of the next request; epoch 0 opens a session */
+    bool has[PARTS_MAX];
+    int64_t position[PARTS_MAX];
+    int32_t leader_epoch[PARTS_MAX];
+};
+
 struct consumer {
     struct client client;
     const struct consumer_ops *reader; /* NULL: reads everything by itself */
     void *actor;
     int process; /* of the history */
     struct in_part parts[PARTS_MAX];
+    struct in_session sessions[BROKERS_MAX];
     int fetching[BROKERS_MAX];
     uint64_t not_before_ns[BROKERS_MAX]; /* after it did not answer */
     struct env_timer timer;
@@ -207,6 +216,65 @@ static bool is_claimed(const struct in_request *rq, int part)
     return false;
 }
 
+static bool uses_sessions(const struct consumer *c)
+{
+    return c->process % 2 == 0 && c->client.version[API_FETCH] >= 7;
+}
+
+/* Returns false if the broker has lost the session. */
+static bool session_continue(struct in_session *s, const struct answer *a)
+{
+    const struct fetch_response *in = a->response;
+    if (a->fate != FATE_ANSWERED) {
+        s->epoch = 0;
+        return true;
+    }
+    bool lost =
+        s->epoch > 0 && (in->error_code == KAFKA_FETCH_SESSION_ID_NOT_FOUND ||
+                         in->error_code == KAFKA_INVALID_FETCH_SESSION_EPOCH);
+    s->id = lost ? 0 : in->session_id;
+    s->epoch = s->id == 0 ? 0 : s->epoch + 1;
+    return !lost;
+}
+
+/* Turns a full request into the session's next one. */
+static void session_request(struct consumer *c, const struct in_request *rq,
+                            struct fetch_request *q)
+{
+    static struct fetch_request_forgotten_topic forgotten[PARTS_MAX];
+    static int32_t indexes[PARTS_MAX];
+    static char names[PARTS_MAX][16];
+    struct in_session *s = &c->sessions[rq->broker];
+    bool named[PARTS_MAX] = {false};
+    q->session_id = s->id;
+    q->session_epoch = s->epoch;
+    q->n_topics = 0;
+    for (int i = 0; i < rq->n; i++) {
+        int part = rq->parts[i];
+        const struct fetch_request_partition *p = q->topics[i].partitions;
+        if (s->epoch == 0 || !s->has[part] ||
+            s->position[part] != p->fetch_offset ||
+            s->leader_epoch[part] != p->current_leader_epoch) {
+            q->topics[q->n_topics++] = q->topics[i];
+        }
+        named[part] = true;
+        s->position[part] = p->fetch_offset;
+        s->leader_epoch[part] = p->current_leader_epoch;
+    }
+    q->forgotten_topics_data = forgotten;
+    for (int part = 0; part < PARTS_MAX; part++) {
+        if (s->epoch > 0 && s->has[part] && !named[part]) {
+            indexes[part] = part_index(part);
+            topic_name(part_topic(part), names[part]);
+            forgotten[q->n_forgotten_topics_data++] =
+                (struct fetch_request_forgotten_topic){
+                    wire_str_of(names[part]),
+                    c->client.topic_ids[part_topic(part)], &indexes[part], 1};
+        }
+        s->has[part] = named[part];
+    }
+}
+
 static void fetch_done(void *arg, const struct answer *a)
 {
     struct in_request *rq = arg;
@@ -217,7 +285,9 @@ static void fetch_done(void *arg, const struct answer *a)
             c->parts[rq->parts[i]].in_flight = false;
         }
     }
-    if (a->fate == FATE_ANSWERED) {
+    if (!session_continue(&c->sessions[rq->broker], a)) {
+        /* The next request is a full one. */
+    } else if (a->fate == FATE_ANSWERED) {
         const struct fetch_response *in = a->response;
         if (in->error_code != KAFKA_NONE) {
             sim_fail(c->client.world->sim, "%s: fetch: %s", c->client.name,
@@ -256,7 +326,8 @@ static void fetch_from(struct consumer *c, int broker)
     struct fetch_request_topic topics[PARTS_MAX];
     char names[PARTS_MAX][16];
     struct fetch_request q;
-    bool last = prng_chance(&c->client.prng, 1, 2);
+    /* Some consumers keep their leader epochs, so that partitions stay idle. */
+    bool last = prng_chance(&c->client.prng, 1, 2) || c->process % 4 < 2;
     rq->consumer = c;
     rq->broker = broker;
     for (int t = 0; t < w->plan.n_topics; t++) {
@@ -299,6 +370,9 @@ static void fetch_from(struct consumer *c, int broker)
     q.max_bytes = (int32_t)prng_between(&c->client.prng, 1, 4 << 20);
     q.topics = topics;
     q.n_topics = rq->n;
+    if (uses_sessions(c)) {
+        session_request(c, rq, &q);
+    }
     c->fetching[broker]++;
     client_ask(&c->client, broker, API_FETCH, &q, fetch_done, rq);
 }
