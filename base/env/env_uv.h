@@ -45,10 +45,14 @@ struct env_uv_machine {
 struct env_uv_machine env_uv_machine(const char *root);
 
 /* Whether it may have `n` more threads just now. What runs later needs those of
- * each env (one, and env_uv_thread_start's) and ENV_UV_THREADS for each of
- * the two shared pools. */
+ * each env (one, and env_uv_thread_start's) and at least ENV_UV_THREADS for
+ * each of the two shared pools. */
 #define ENV_UV_THREADS 4
 bool env_uv_threads_possible(unsigned n);
+/* The threads that each shared pool should have for so many shards. */
+unsigned env_uv_pool_threads(unsigned n_shards);
+/* Lets each shared pool grow to `n` threads. They start on demand. */
+void env_uv_pools_resize(unsigned n);
 
 /* While so many streams are open, listeners that yield (env_listener_yield)
  * refuse connections; `why` is static, for the log. */

@@ -2,10 +2,10 @@
  * of ENV_POOL_IO. The other runs those of env_read_submit, which therefore
  * never queue behind a write or an fsync.
  *
- * In each, a few threads run jobs in FIFO order. A hung disk blocks every
- * thread that touches it. So when jobs are waiting and none has started for a
- * while, a thread is added, up to THREADS_MAX, and jobs for other disks
- * continue. */
+ * In each, a few threads per shard run jobs in FIFO order. A hung disk blocks
+ * every thread that touches it. So when jobs are waiting and none has started
+ * for a while, a thread is added, up to EXTRA_THREADS_MAX, and jobs for other
+ * disks continue. */
 #include <pthread.h>
 
 #include "base/assert.h"
@@ -13,6 +13,7 @@
 #include "base/env/env_uv_impl.h"
 
 #define THREADS_MAX 64
+#define EXTRA_THREADS_MAX 60
 #define STUCK_MS 300
 #define NS_OF_MS UINT64_C(1000000)
 
@@ -31,6 +32,9 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 /* Signalled when an env's last job finishes. */
 static pthread_cond_t ended = PTHREAD_COND_INITIALIZER;
 
+/* The most threads of a pool, unless some are stuck. */
+static unsigned pool_size = ENV_UV_THREADS;
+
 /* The pool whose n_threads counts this thread, or NULL. */
 static _Thread_local struct pool *own_pool;
 
@@ -38,7 +42,7 @@ static _Thread_local struct pool *own_pool;
 static struct env_work *next_work(struct pool *pool)
 {
     while (pool->first == NULL) {
-        if (pool->n_idle >= ENV_UV_THREADS) {
+        if (pool->n_idle >= pool_size) {
             return NULL;
         }
         pool->n_idle++;
@@ -85,6 +89,20 @@ static void thread_add(struct pool *pool)
     ASSERT(pool->n_threads > 0); /* without a thread, no job would ever run */
 }
 
+unsigned env_uv_pool_threads(unsigned n_shards)
+{
+    unsigned n = ENV_UV_THREADS * n_shards;
+    return n < THREADS_MAX ? n : THREADS_MAX;
+}
+
+void env_uv_pools_resize(unsigned n)
+{
+    ASSERT(n >= ENV_UV_THREADS && n <= THREADS_MAX);
+    pthread_mutex_lock(&mutex);
+    pool_size = n;
+    pthread_mutex_unlock(&mutex);
+}
+
 void env_worker_leave_pool(void)
 {
     pthread_mutex_lock(&mutex);
@@ -111,7 +129,7 @@ static void submit(struct pool *pool, struct uv_env *env, struct env_work *work)
     }
     pool->last = work;
     unsigned waiting = atomic_fetch_add(&pool->n_waiting, 1) + 1;
-    if (waiting > pool->n_idle && pool->n_threads < ENV_UV_THREADS) {
+    if (waiting > pool->n_idle && pool->n_threads < pool_size) {
         thread_add(pool);
     }
     pthread_cond_signal(&pool->wake);
@@ -140,7 +158,7 @@ static uint64_t look(struct pool *pool)
     pthread_mutex_lock(&mutex);
     /* Check again, because another loop may have just added a thread. */
     if (pool->first != NULL && pool->n_idle == 0 &&
-        pool->n_threads < THREADS_MAX &&
+        pool->n_threads < pool_size + EXTRA_THREADS_MAX &&
         atomic_load(&pool->taken_ns) == taken_ns) {
         thread_add(pool);
     }

@@ -25,6 +25,7 @@ struct file_system {
     int fd;
     atomic_bool trusted;
     pthread_mutex_t syncing;
+    atomic_ullong n_started; /* syncs; changed with `syncing` held */
 };
 
 enum { FILE_SYSTEMS_MAX = 2 * LIMIT_DATA_DIRS };
@@ -120,7 +121,8 @@ bool uv_syncfs_covers(const char *path, struct env_file *file)
 /* syncfs reports an error to only one caller, even if another shard's files
  * failed. So calls are serialized, and after an error every shard falls back to
  * fsyncing its own files. The extra fsync here flushes the device's cache,
- * which syncfs does not do on ext2. */
+ * which syncfs does not do on ext2. Callers that have waited share one sync:
+ * any that started after a caller arrived covers that caller's writes. */
 enum err uv_syncfs(struct env *env, const char *path)
 {
     struct file_system *fs = file_system_of(path);
@@ -129,8 +131,12 @@ enum err uv_syncfs(struct env *env, const char *path)
     if (fs == NULL) {
         return e;
     }
+    uint64_t n_before = atomic_load(&fs->n_started);
     pthread_mutex_lock(&fs->syncing);
-    if (fs->trusted) {
+    if (fs->trusted && atomic_load(&fs->n_started) > n_before) {
+        e = ERR_OK;
+    } else if (fs->trusted) {
+        atomic_fetch_add(&fs->n_started, 1);
         bool synced = syncfs(fs->fd) == 0 && fsync(fs->fd) == 0;
         e = synced                                 ? ERR_OK
             : err_from_errno(errno) == ERR_NOSPACE ? ERR_NOSPACE

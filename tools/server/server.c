@@ -358,6 +358,22 @@ static bool threads_are_there(const struct server *s)
     return true;
 }
 
+/* Under a tight process limit the pools stay small, because they could take the
+ * threads that the shards need. */
+static void size_pools(const struct server *s)
+{
+    unsigned each = env_uv_pool_threads(s->n_shards);
+    unsigned all = 2 * s->n_shards + 2 * each;
+    if (each == ENV_UV_THREADS || env_uv_threads_possible(all)) {
+        env_uv_pools_resize(each);
+        return;
+    }
+    log_warn("broker",
+             "the process limit does not allow %u threads, so all shards share "
+             "%d for reads and %d for other file I/O. Raise the limit",
+             all, ENV_UV_THREADS, ENV_UV_THREADS);
+}
+
 static void serve(struct server *s)
 {
     bool io_uring = broker_config_bool(s->config, "io.uring.enable");
@@ -371,6 +387,7 @@ static void serve(struct server *s)
         env_uv_free(s->envs[0]);
         return;
     }
+    size_pools(s);
     uint32_t strangers = resources_strangers(env_uv_machine("").descriptors);
     s->front = http_front();
     struct broker_options options = {.front = &s->front,

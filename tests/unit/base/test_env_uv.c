@@ -318,6 +318,33 @@ START_TEST(test_work__network_waits_leave_every_worker_free)
 }
 END_TEST
 
+/* As above, the loop adds no threads yet. */
+START_TEST(test_work__pools_follow_the_number_of_shards)
+{
+    enum { EACH = 3 * ENV_UV_THREADS, ALL = 2 * EACH };
+    static struct env_work works[ALL];
+    held = 0;
+    let_go = false;
+    dones = 200 - ALL;
+    ck_assert_uint_eq(env_uv_pool_threads(1000), env_uv_pool_threads(2000));
+    env_uv_pools_resize(env_uv_pool_threads(3));
+    for (int i = 0; i < ALL; i++) {
+        works[i] = (struct env_work){.run = on_run_held, .done = on_done};
+        if (i < EACH) {
+            env_work_submit(env, ENV_POOL_IO, &works[i]);
+        } else {
+            env_read_submit(env, &works[i]);
+        }
+    }
+    for (int ms = 0; held < ALL && ms < 10000; ms++) {
+        usleep(1000);
+    }
+    ck_assert_int_eq(held, ALL);
+    let_go = true;
+    env_uv_run(env);
+}
+END_TEST
+
 static atomic_bool has_read;
 
 static void on_run_read(struct env_work *work)
@@ -1322,6 +1349,7 @@ int main(void)
     tcase_add_test(tc, test_work__both_pools);
     tcase_add_test(tc, test_work__some_hang);
     tcase_add_test(tc, test_work__network_waits_leave_every_worker_free);
+    tcase_add_test(tc, test_work__pools_follow_the_number_of_shards);
     tcase_add_test(tc, test_work__reads_do_not_wait_for_busy_workers);
     tcase_add_test(tc, test_file__open_read_write);
     tcase_add_test(tc, test_file__many_pieces);

@@ -3,8 +3,11 @@
 #include <check.h>
 #include <errno.h>
 #include <linux/magic.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -35,10 +38,18 @@ static int synced = -1, next_error;
 static char dir[] = "/tmp/flotilla-test-XXXXXX";
 static struct env *env;
 
+static atomic_int n_syncs;
+static atomic_bool holds; /* a sync does not return */
+static int failing_sync;  /* its number, from 1 */
+
 int syncfs(int fd)
 {
     synced = fd;
-    errno = next_error;
+    n_syncs++;
+    while (holds) {
+        usleep(1000);
+    }
+    errno = n_syncs == failing_sync ? EIO : next_error;
     next_error = 0;
     return errno == 0 ? 0 : -1;
 }
@@ -117,6 +128,55 @@ START_TEST(test_syncfs__does_not_succeed_after_another_caller_got_the_error)
 }
 END_TEST
 
+struct caller {
+    pthread_t thread;
+    atomic_int tid;
+    enum err status;
+};
+
+static void *call_sync(void *arg)
+{
+    struct caller *c = arg;
+    c->tid = gettid();
+    c->status = env_fs_sync(env, dir);
+    return NULL;
+}
+
+static bool is_asleep(const struct caller *c)
+{
+    char path[64], line[256] = "";
+    snprintf(path, sizeof path, "/proc/self/task/%d/stat", c->tid);
+    FILE *f = fopen(path, "r");
+    ck_assert(f != NULL && fgets(line, sizeof line, f) != NULL);
+    fclose(f);
+    return strstr(line, ") S ") != NULL;
+}
+
+/* The sync in progress may have missed their writes, so they need a second one.
+ * If that fails (_i = 1), none of them succeeds. */
+START_TEST(test_syncfs__is_shared_by_callers_that_wait)
+{
+    enum { CALLERS = 8 };
+    static struct caller callers[CALLERS];
+    ck_assert_int_eq(env_dir_lock(env, dir), ERR_OK);
+    holds = true;
+    failing_sync = 2 * _i;
+    for (int i = 0; i < CALLERS; i++) {
+        struct caller *c = &callers[i];
+        ck_assert_int_eq(pthread_create(&c->thread, NULL, call_sync, c), 0);
+        for (int seen = 0; seen < 3; usleep(1000)) {
+            seen = c->tid != 0 && n_syncs > 0 && is_asleep(c) ? seen + 1 : 0;
+        }
+    }
+    holds = false;
+    for (int i = 0; i < CALLERS; i++) {
+        pthread_join(callers[i].thread, NULL);
+        ck_assert_int_eq(callers[i].status == ERR_OK, i == 0 || _i == 0);
+    }
+    ck_assert_int_eq(n_syncs, 2);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("syncfs");
@@ -129,6 +189,7 @@ int main(void)
     tcase_add_loop_test(
         tc, test_syncfs__does_not_succeed_after_another_caller_got_the_error, 0,
         2);
+    tcase_add_loop_test(tc, test_syncfs__is_shared_by_callers_that_wait, 0, 2);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
