@@ -918,7 +918,8 @@ static bool rebuild_begin(struct repair *r)
     /* A compaction waits for the views of the segments that it has replaced. */
     partition_view_give(p, &r->view);
     if (flush_is_running(&p->flush) || segments_switching(&p->segments) ||
-        compaction_is_running(&p->compaction)) {
+        compaction_is_running(&p->compaction) ||
+        p->unrestored.error != ERR_OK) {
         r->rebuild_waits = true;
         set_wanted(p, true);
         return true;

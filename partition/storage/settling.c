@@ -515,7 +515,7 @@ struct settle_context {
     kafka_offset log_start; /* at the job's end */
     struct epochs epochs;   /* a copy, for the worker */
     struct tier_list tier;  /* a copy, for the worker */
-    enum err unrestored;    /* see struct unrestored */
+    bool awaits_restore;    /* see struct unrestored */
 };
 
 /* How old a segment may become, by its records' timestamps. The jitter is the
@@ -734,7 +734,8 @@ static enum err settle_run(struct settle_job *job)
     struct settle_context *c = job->arg;
     struct settle *s = &c->settle;
     s->scratch = job->scratch;
-    enum err status = c->unrestored != ERR_OK ? c->unrestored : settle_write(s);
+    /* Only a shortage is retried. Any other error would end the process. */
+    enum err status = c->awaits_restore ? ERR_NOSPACE : settle_write(s);
     if (status != ERR_OK) {
         return status;
     }
@@ -793,7 +794,7 @@ bool settle_begin(void *sm, struct settle_job *job)
     s->compacted = segments_compacted(&p->segments);
     s->frames_good = segments_frames_good(&p->segments);
     plan_anew(p, s);
-    c->unrestored = s->anew ? ERR_OK : p->unrestored.error;
+    c->awaits_restore = !s->anew && p->unrestored.error != ERR_OK;
     plan_rolls(p, s);
     recycle_flush_begins(p, s);
     plan_snapshot(p, s);

@@ -223,7 +223,7 @@ static void check_add(struct partition *p)
         return;
     }
     if (!files_take(p, &a)) {
-        segment_watch_release(p); /* a transfer or a repair has replaced them */
+        segment_watch_release(p); /* a transfer has replaced them */
         return;
     }
     if (c == NULL) {

@@ -21,7 +21,7 @@ struct segment_watch {
 };
 
 /* The active files of a replica that could not be restored. They stay open,
- * and flushes fail with `error`, so that the WAL keeps the new records. */
+ * and flushes fail as on a full disk, so that the WAL keeps the new records. */
 #define UNRESTORED_FILES 2
 struct unrestored {
     enum err error; /* ERR_OK: there are none */

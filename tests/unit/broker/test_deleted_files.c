@@ -243,6 +243,36 @@ START_TEST(test_deleted_files__a_segment_waits_for_space)
 }
 END_TEST
 
+static void make_dir(struct env *env, void *path)
+{
+    ck_assert_int_eq(env_dir_make(env, path), ERR_OK);
+}
+
+static void remove_dir(struct env *env, void *path)
+{
+    ck_assert_int_eq(env_dir_remove(env, path), ERR_OK);
+}
+
+/* A directory has the name that the copy needs. */
+START_TEST(test_deleted_files__a_failing_restore_ends_no_broker)
+{
+    char obstacles[WORLD_BROKERS][LIMIT_PATH];
+    harm_all(&damages[3]);
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        segment_path(obstacles[i], world_replica(i, "t", 0)->dir, 0, "log.tmp");
+        sim_node_call(world.brokers[i].node, 0, make_dir, obstacles[i]);
+    }
+    WORLD_AWAIT(world_replica(0, "t", 0)->unrestored.error != ERR_OK);
+    world_produce(0, 2, 5);
+    world_run_ms(60000);
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        sim_node_call(world.brokers[i].node, 0, remove_dir, obstacles[i]);
+    }
+    world_run_ms(10000);
+    restart_and_expect(30);
+}
+END_TEST
+
 static void move_away(struct env *env, void *arg)
 {
     (void)arg;
@@ -284,6 +314,7 @@ int main(void)
     tcase_add_test(c, test_deleted_files__a_scrub_does_not_delay_the_restore);
     tcase_add_test(c, test_deleted_files__a_moved_directory_ends_the_process);
     tcase_add_test(c, test_deleted_files__a_segment_waits_for_space);
+    tcase_add_test(c, test_deleted_files__a_failing_restore_ends_no_broker);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
