@@ -22,10 +22,11 @@
 /* Bandwidth is not scarce if logged flushes take less of a window's time. */
 #define WINDOW_LOGGED_PART 4
 
-/* Scarce bandwidth is measured again after 2 s, and after up to 32 s if it
- * stays scarce. */
-#define SCARCE_NS (2000 * NS_PER_MS)
+/* Measuring scarce bandwidth overloads the device for one window. It is
+ * repeated after four times that long, and less often if it stays scarce. */
+#define SCARCE_WINDOWS 4
 #define BACKOFF_MAX 4
+#define SCARCE_NS_MAX (60000 * NS_PER_MS)
 
 /* Returns UINT64_MAX before the first sample. */
 static uint64_t latency_ns(const struct bypass_rule *rule)
@@ -54,13 +55,14 @@ static void decide(struct bypass_rule *rule, uint64_t now_ns)
     uint64_t window_ns = now_ns - rule->window.start_ns;
     uint64_t bytes_per_s = rule->window.bytes * 1000 / (window_ns / NS_PER_MS);
     if (rule->bandwidth_is_scarce) {
-        rule->bandwidth_is_scarce =
-            now_ns < rule->scarce_until_ns &&
-            bytes_per_s >= rule->scarce_bytes_per_s / 4 * 3;
+        rule->bandwidth_is_scarce = now_ns < rule->scarce_until_ns &&
+                                    bytes_per_s >= rule->scarce_bytes_per_s / 2;
     } else if (logging_is_slow(rule, window_ns)) {
+        uint64_t ns = (SCARCE_WINDOWS * window_ns) << rule->backoff;
         rule->bandwidth_is_scarce = true;
         rule->scarce_bytes_per_s = bytes_per_s;
-        rule->scarce_until_ns = now_ns + (SCARCE_NS << rule->backoff);
+        rule->scarce_until_ns =
+            now_ns + (ns < SCARCE_NS_MAX ? ns : SCARCE_NS_MAX);
         rule->backoff += rule->backoff < BACKOFF_MAX;
     } else {
         rule->backoff -= rule->backoff > 0;

@@ -11,7 +11,7 @@
  *
  * Bandwidth is measured on logged flushes only. Rounds take longer and so grow
  * larger, which would always justify the next round. Bandwidth stops counting
- * as scarce when the write rate falls, and after a while in any case, so that
+ * as scarce when the write rate halves, and after a while in any case, so that
  * it is measured again.
  *
  * Pure: the caller supplies the times. A zeroed struct is ready for use. */

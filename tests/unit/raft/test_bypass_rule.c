@@ -84,6 +84,27 @@ START_TEST(test_rule__scarce_bandwidth_bypasses)
 }
 END_TEST
 
+/* A window lasts seconds here, because it needs several writes. */
+START_TEST(test_rule__a_very_slow_device_is_measured_less_often)
+{
+    begin(50, 2.5, 1.6);
+    run_s(100);
+    ck_assert_int_ge(run_s(1000), 92);
+}
+END_TEST
+
+/* The load is uneven, and falls well below the rate that filled the device. */
+START_TEST(test_rule__an_uneven_load_keeps_bypassing)
+{
+    begin(1, 125, 80);
+    run_s(40);
+    for (int i = 0; i < 10; i++) {
+        m.load_mb_per_s = i % 2 == 0 ? 40 : 80;
+        ck_assert_int_eq(run_s(1), 100);
+    }
+}
+END_TEST
+
 /* One flush at a time cannot carry this load, whatever the bandwidth. */
 START_TEST(test_rule__a_backlog_bypasses)
 {
@@ -103,7 +124,7 @@ START_TEST(test_rule__follows_the_load)
         m.load_mb_per_s = 80;
         run_s(1.5);
         ck_assert_int_ge(run_s(100), 95);
-        m.load_mb_per_s = 30;
+        m.load_mb_per_s = 20;
         run_s(1.5);
         ck_assert_int_eq(run_s(100), 0);
     }
@@ -157,6 +178,8 @@ int main(void)
     tcase_add_loop_test(
         tc, test_rule__a_slow_device_with_spare_bandwidth_never_bypasses, 0, 2);
     tcase_add_loop_test(tc, test_rule__scarce_bandwidth_bypasses, 0, 2);
+    tcase_add_test(tc, test_rule__a_very_slow_device_is_measured_less_often);
+    tcase_add_test(tc, test_rule__an_uneven_load_keeps_bypassing);
     tcase_add_test(tc, test_rule__a_backlog_bypasses);
     tcase_add_test(tc, test_rule__follows_the_load);
     tcase_add_test(tc, test_rule__follows_the_bandwidth);
