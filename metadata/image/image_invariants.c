@@ -154,8 +154,12 @@ static void check_audit(const struct audit *audit)
     }
     ASSERT((size_t)audit->n == n);
     ASSERT(audit->bytes == bytes);
+    for (int i = 0; i < AUDIT_CLASS_COUNT; i++) {
+        n -= (size_t)audit->classes[i].n;
+    }
+    ASSERT(n == 0);
     /* The newest event is kept even if it exceeds the limit. */
-    ASSERT(bytes <= LIMIT_AUDIT_BYTES || n == 1);
+    ASSERT(bytes <= LIMIT_AUDIT_BYTES || audit->n == 1);
 }
 
 void image_check(const struct image *image)
@@ -173,7 +177,8 @@ void image_check(const struct image *image)
     ASSERT(image->n_joined <= LIMIT_JOINED);
     ASSERT(image->n_resources <= LIMIT_CONFIG_RESOURCES);
     ASSERT(image->audit.n <= LIMIT_AUDIT_EVENTS);
-    ASSERT(image->audit.n_reported <= LIMIT_AUDIT_REPORTED);
+    ASSERT(image->audit.classes[AUDIT_CLASS_REPORTED].n <=
+           LIMIT_AUDIT_REPORTED);
     ASSERT(image->tokens.n <= LIMIT_TOKENS);
     ASSERT((image->audit.n == 0) == (image->audit.list == NULL));
     ASSERT(image->acls.n <= LIMIT_ACLS);

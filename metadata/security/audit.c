@@ -9,6 +9,7 @@
 #include "base/log/log_quote.h"
 #include "base/mem.h"
 #include "metadata/limits.h"
+#include "metadata/security/audit_acl.h"
 
 const char *const audit_action_names[AUDIT_ACTION_COUNT] = {
     [AUDIT_TRIM] = "trim",
@@ -22,6 +23,15 @@ const char *const audit_action_names[AUDIT_ACTION_COUNT] = {
     [AUDIT_RESTORE] = "restore",
     [AUDIT_HOLD_COMMITS] = "hold-commits",
     [AUDIT_BACKUP_DONE] = "backup-done"};
+
+/* The reserved shares of both limits, in percent. The classes divide one log,
+ * so that every release can load a snapshot without evicting events. */
+static const int reserved_percent[AUDIT_CLASS_COUNT] = {
+    [AUDIT_CLASS_ACCESS] = 40,
+    [AUDIT_CLASS_TOKENS] = 10,
+    [AUDIT_CLASS_QUOTAS] = 5,
+    [AUDIT_CLASS_CLUSTER] = 10,
+    [AUDIT_CLASS_TOPICS] = 20};
 
 static size_t text_bytes(const char *text)
 {
@@ -44,11 +54,11 @@ static const char *text_keep(char **to, const char *text)
 static void drop(struct audit *audit, struct audit_event *e)
 {
     ASSERT(audit->n > 0 && audit->bytes >= e->bytes);
-    if (e->prev_reported != NULL) {
-        DL_DELETE2(audit->reported, e, prev_reported, next_reported);
-        audit->n_reported--;
-        audit->reported_bytes -= e->bytes;
-    }
+    struct audit_class_events *own = &audit->classes[e->class_id];
+    ASSERT(own->n > 0 && own->bytes >= e->bytes);
+    DL_DELETE2(own->list, e, prev_in_class, next_in_class);
+    own->n--;
+    own->bytes -= e->bytes;
     if (e == audit->last_backup) {
         audit->last_backup = NULL;
     }
@@ -73,6 +83,33 @@ static bool is_reported(const char *action)
     return false;
 }
 
+static bool starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static enum audit_class class_of(const struct audit_texts *t)
+{
+    if (is_reported(t->action)) {
+        return AUDIT_CLASS_REPORTED;
+    }
+    if (strcmp(t->action, AUDIT_ACL_ADDED) == 0 ||
+        strcmp(t->action, AUDIT_ACL_REMOVED) == 0 ||
+        starts_with(t->resource, "user:")) {
+        return AUDIT_CLASS_ACCESS;
+    }
+    if (starts_with(t->resource, "token:")) {
+        return AUDIT_CLASS_TOKENS;
+    }
+    if (starts_with(t->resource, "quota:")) {
+        return AUDIT_CLASS_QUOTAS;
+    }
+    bool routine = (starts_with(t->resource, "topic:") &&
+                    strcmp(t->action, "force-recover") != 0) ||
+                   starts_with(t->resource, "group:");
+    return routine ? AUDIT_CLASS_TOPICS : AUDIT_CLASS_CLUSTER;
+}
+
 static bool repeats(const struct audit_texts *a, const struct audit_texts *b)
 {
     return strcmp(a->resource, b->resource) == 0 &&
@@ -82,26 +119,48 @@ static bool repeats(const struct audit_texts *a, const struct audit_texts *b)
 
 /* Evicts the most repeated events first. Kafka Streams trims its topics twice a
  * minute, which must not push out other changes or one-time actions. */
-static void add_reported(struct audit *audit, struct audit_event *event)
+static void limit_reported(struct audit *audit, const struct audit_event *added)
 {
+    struct audit_class_events *reported = &audit->classes[AUDIT_CLASS_REPORTED];
     struct audit_event *e;
-    DL_FOREACH2(audit->reported, e, next_reported)
+    DL_FOREACH2(reported->list, e, next_in_class)
     {
-        e->n_repeated += repeats(&e->texts, &event->texts);
+        e->n_repeated += e != added && repeats(&e->texts, &added->texts);
     }
-    DL_APPEND2(audit->reported, event, prev_reported, next_reported);
-    audit->n_reported++;
-    audit->reported_bytes += event->bytes;
-    while (audit->n_reported > LIMIT_AUDIT_REPORTED ||
-           audit->reported_bytes > LIMIT_AUDIT_REPORTED_BYTES) {
-        struct audit_event *most = audit->reported;
-        most = most == audit->last_backup ? most->next_reported : most;
-        DL_FOREACH2(audit->reported, e, next_reported)
+    while (reported->n > LIMIT_AUDIT_REPORTED ||
+           reported->bytes > LIMIT_AUDIT_REPORTED_BYTES) {
+        struct audit_event *most = reported->list;
+        most = most == audit->last_backup ? most->next_in_class : most;
+        DL_FOREACH2(reported->list, e, next_in_class)
         {
             most = e->n_repeated > most->n_repeated ? e : most;
         }
         drop(audit, most);
     }
+}
+
+static bool exceeds_share(const struct audit_class_events *events, int percent)
+{
+    return events->n * 100 > LIMIT_AUDIT_EVENTS * percent ||
+           events->bytes * 100 > LIMIT_AUDIT_BYTES * (size_t)percent;
+}
+
+static struct audit_event *next_to_evict(const struct audit *audit)
+{
+    struct audit_event *oldest = NULL;
+    for (int i = 0; i < AUDIT_CLASS_COUNT; i++) {
+        struct audit_event *e = audit->classes[i].list;
+        e = e != NULL && e == audit->last_backup ? e->next_in_class : e;
+        if (e != NULL &&
+            exceeds_share(&audit->classes[i], reserved_percent[i]) &&
+            (oldest == NULL || e->index < oldest->index)) {
+            oldest = e;
+        }
+    }
+    /* No class exceeds its share only if the last backup's event is huge. */
+    return oldest != NULL                      ? oldest
+           : audit->list == audit->last_backup ? audit->list->next
+                                               : audit->list;
 }
 
 void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
@@ -116,6 +175,7 @@ void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
     e->index = index;
     e->at_ms = at_ms;
     e->bytes = bytes;
+    e->class_id = class_of(t);
     e->texts = (struct audit_texts){.user = text_keep(&to, t->user),
                                     .address = text_keep(&to, t->address),
                                     .action = text_keep(&to, t->action),
@@ -125,17 +185,38 @@ void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
     DL_APPEND(audit->list, e);
     audit->n++;
     audit->bytes += bytes;
+    struct audit_class_events *own = &audit->classes[e->class_id];
+    DL_APPEND2(own->list, e, prev_in_class, next_in_class);
+    own->n++;
+    own->bytes += bytes;
     if (strcmp(t->action, audit_action_names[AUDIT_BACKUP_DONE]) == 0) {
         audit->last_backup = e;
     }
-    if (is_reported(t->action)) {
-        add_reported(audit, e);
+    if (e->class_id == AUDIT_CLASS_REPORTED) {
+        limit_reported(audit, e);
     }
     while (audit->n > LIMIT_AUDIT_EVENTS ||
            (audit->bytes > LIMIT_AUDIT_BYTES && audit->n > 1)) {
-        struct audit_event *first = audit->list;
-        drop(audit, first == audit->last_backup ? first->next : first);
+        drop(audit, next_to_evict(audit));
     }
+}
+
+int64_t audit_acls_complete_since(const struct audit *audit)
+{
+    const struct audit_class_events *own = &audit->classes[AUDIT_CLASS_ACCESS];
+    /* A class that has lost events remains close to its share. */
+    if (exceeds_share(own, reserved_percent[AUDIT_CLASS_ACCESS] / 2)) {
+        return own->list->at_ms;
+    }
+    /* Only an earlier release can have evicted ACL events. It evicted the
+     * oldest events first, except for those of backups. */
+    const struct audit_event *first = audit->list;
+    while (first != NULL && first->next != NULL &&
+           strcmp(first->texts.action, audit_action_names[AUDIT_BACKUP_DONE]) ==
+               0) {
+        first = first->next;
+    }
+    return first != NULL ? first->at_ms : 0;
 }
 
 void audit_clear(struct audit *audit)

@@ -28,6 +28,20 @@ enum audit_action {
 };
 extern const char *const audit_action_names[AUDIT_ACTION_COUNT];
 
+/* Each class has a reserved share of the log, within which the events of other
+ * classes cannot evict its own. The class follows from an event's texts, so it
+ * is not stored. */
+enum audit_class {
+    AUDIT_CLASS_ACCESS, /* users and ACLs */
+    AUDIT_CLASS_TOKENS,
+    AUDIT_CLASS_QUOTAS,
+    /* brokers, their settings, features, links and forced recoveries */
+    AUDIT_CLASS_CLUSTER,
+    AUDIT_CLASS_TOPICS, /* topics and the settings of groups */
+    AUDIT_CLASS_REPORTED,
+    AUDIT_CLASS_COUNT
+};
+
 /* The strings of an event, which share one lifetime. */
 struct audit_texts {
     const char *user;     /* without "User:"; NULL for a broker's own action */
@@ -42,8 +56,8 @@ struct audit_event {
     int64_t at_ms;  /* the controller's wall clock */
     struct audit_texts texts;
     size_t bytes;
-    /* Links in audit.reported; NULL unless the event is a reported event. */
-    struct audit_event *prev_reported, *next_reported;
+    struct audit_event *prev_in_class, *next_in_class;
+    enum audit_class class_id;
     int n_repeated; /* later events with the same user, action and resource */
 };
 
@@ -53,18 +67,23 @@ struct audit {
     struct audit_event *list;
     int n;
     size_t bytes;
-    struct audit_event *reported; /* the reported events within `list` */
-    int n_reported;
-    size_t reported_bytes;
+    struct audit_class_events {
+        struct audit_event *list; /* oldest first */
+        int n;
+        size_t bytes;
+    } classes[AUDIT_CLASS_COUNT];
     /* The last AUDIT_BACKUP_DONE event, or NULL. It is never evicted, because
      * the alert for an old backup depends on it. */
     const struct audit_event *last_backup;
 };
-/* Adds an event with a copy of the texts. Evicts the oldest events beyond
- * LIMIT_AUDIT_EVENTS or LIMIT_AUDIT_BYTES. When reported events exceed their
- * share, evicts the oldest of the most repeated. */
+/* Adds an event with a copy of the texts. Beyond LIMIT_AUDIT_EVENTS or
+ * LIMIT_AUDIT_BYTES, evicts the oldest events of the classes that exceed their
+ * reserved share. Beyond the limits of reported events, evicts the oldest of
+ * the most repeated. */
 void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
                const struct audit_texts *texts);
+/* A time since which the log has every ACL event; 0 if the log is empty. */
+int64_t audit_acls_complete_since(const struct audit *audit);
 void audit_drop_oldest(struct audit *audit);
 void audit_clear(struct audit *audit);
 /* Drops the last UTF-8 character if truncation at LIMIT_AUDIT_TEXT may have cut

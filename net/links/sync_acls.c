@@ -326,19 +326,11 @@ static int64_t revoked_at(const struct describe_audit_response *audit,
 }
 
 /* The latest time at which the ACL can have been granted here. A grant without
- * an event is older than the local audit log. */
+ * an event is older than the ACL events of the local audit log. */
 static int64_t granted_at(const struct audit *audit,
                           const struct grant_texts *grant)
 {
-    /* Backup events can outlive later events, so the log is complete only from
-     * the first event of another kind. */
-    const struct audit_event *first = audit->list;
-    while (first != NULL && first->next != NULL &&
-           strcmp(first->texts.action, audit_action_names[AUDIT_BACKUP_DONE]) ==
-               0) {
-        first = first->next;
-    }
-    int64_t at_ms = first != NULL ? first->at_ms : 0;
+    int64_t at_ms = audit_acls_complete_since(audit);
     for (const struct audit_event *e = audit->list; e != NULL; e = e->next) {
         if (strcmp(e->texts.action, AUDIT_ACL_ADDED) == 0 &&
             strcmp(e->texts.resource, grant->resource) == 0 &&

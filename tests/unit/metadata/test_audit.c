@@ -478,6 +478,104 @@ START_TEST(test_reported__a_flood_evicts_only_itself)
 }
 END_TEST
 
+/* One event of each class, and the part of its resource that floods vary. */
+static const struct audit_texts of_each_class[] = {
+    {"alice", "10.0.0.7", "set", "user:", "SCRAM-SHA-256"},
+    {"alice", "10.0.0.7", "create", "token:", "owner=User:bob"},
+    {"alice", "10.0.0.7", "set", "quota:user=", "producer_byte_rate=1"},
+    {"alice", "10.0.0.7", "set", "broker:", "max.connections.per.ip=1"},
+    {"alice", "10.0.0.7", "create", "topic:", "partitions=1 replicas=3"},
+    {"alice", "10.0.0.7", "trim", "topic:", "0<7"}};
+#define N_CLASSES ((int)(sizeof of_each_class / sizeof *of_each_class))
+
+static void add_event(struct audit_texts texts, const char *name)
+{
+    char resource[LIMIT_AUDIT_TEXT];
+    struct buffer b = {0};
+    snprintf(resource, sizeof resource, "%s%s", texts.resource, name);
+    texts.resource = resource;
+    record_batch_begin(&b);
+    record_put_audit(&b, 0, WHEN + (int64_t)version, &texts);
+    apply(&b);
+    buffer_free(&b);
+}
+
+static void flood(struct audit_texts texts, int width)
+{
+    for (int i = 0; i < LIMIT_AUDIT_EVENTS + 100; i++) {
+        char name[LIMIT_AUDIT_TEXT / 2];
+        snprintf(name, sizeof name, "%0*d", width, i);
+        add_event(texts, name);
+    }
+}
+
+/* Short names reach the limit on events, and long names the limit on bytes. */
+START_TEST(test_classes__a_flood_spares_the_others)
+{
+    int flooding = _i % N_CLASSES;
+    const struct audit_texts acl = {"alice", "10.0.0.7", "remove-acl",
+                                    "topic:", "allow User:bob read from *"};
+    const struct audit_texts recovery = {"alice", "10.0.0.7", "force-recover",
+                                         "topic:", "brokers=1"};
+    add_event(acl, "revoked");
+    add_event(recovery, "lost/0");
+    for (int i = 0; i < N_CLASSES - 1; i++) {
+        add_event(of_each_class[i], "rare");
+    }
+    flood(of_each_class[flooding], _i < N_CLASSES ? 1 : 200);
+    ck_assert_int_eq(n_reports_of("topic:revoked"), flooding != 0);
+    ck_assert_int_eq(n_reports_of("topic:lost/0"), flooding != 3);
+    for (int i = 0; i < N_CLASSES - 1; i++) {
+        char resource[32];
+        snprintf(resource, sizeof resource, "%srare",
+                 of_each_class[i].resource);
+        ck_assert_int_eq(n_reports_of(resource), i != flooding);
+    }
+}
+END_TEST
+
+/* With every class full, the log is still in order and within the limits that
+ * earlier releases apply to a snapshot. */
+START_TEST(test_classes__all_full)
+{
+    const struct audit *audit = image_audit(image);
+    for (int i = 0; i < N_CLASSES; i++) {
+        flood(of_each_class[i], 1);
+    }
+    int n_users = 0;
+    for (const struct audit_event *e = audit->list; e->next; e = e->next) {
+        ck_assert_uint_lt(e->index, e->next->index);
+        n_users += strncmp(e->texts.resource, "user:", 5) == 0;
+    }
+    ck_assert_int_eq(n_users, 2000);
+    ck_assert_int_le(audit->n, LIMIT_AUDIT_EVENTS);
+    ck_assert_uint_le(audit->bytes, LIMIT_AUDIT_BYTES);
+    struct image *copy = image_new();
+    image_dump(image, collect, copy);
+    check_same(audit, image_audit(copy));
+    image_free(image);
+    image = copy;
+    flood(of_each_class[4], 1);
+    ck_assert_int_eq(n_reports_of("user:3100"), 1);
+}
+END_TEST
+
+/* A failback must not take a grant whose event was evicted for an old one. */
+START_TEST(test_classes__since_when_acl_events_are_complete)
+{
+    const struct audit *audit = image_audit(image);
+    const struct audit_texts acl = {"alice", "10.0.0.7", "add-acl",
+                                    "topic:", "allow User:bob read from *"};
+    add_event(of_each_class[3], "1");
+    add_event(acl, "first");
+    ck_assert_int_eq(audit_acls_complete_since(audit), audit->list->at_ms);
+    flood(acl, 1);
+    ck_assert_str_eq(audit->list->texts.resource, "broker:1");
+    ck_assert_int_eq(audit_acls_complete_since(audit),
+                     audit->list->next->at_ms);
+}
+END_TEST
+
 START_TEST(test_quote)
 {
     char out[AUDIT_QUOTED];
@@ -510,6 +608,10 @@ int main(void)
     tcase_add_test(t, test_reported__not_at_an_older_level);
     tcase_add_test(t, test_reported__the_last_backup_is_never_evicted);
     tcase_add_loop_test(t, test_reported__a_flood_evicts_only_itself, 0, 2);
+    tcase_add_loop_test(t, test_classes__a_flood_spares_the_others, 0,
+                        2 * N_CLASSES);
+    tcase_add_test(t, test_classes__all_full);
+    tcase_add_test(t, test_classes__since_when_acl_events_are_complete);
     tcase_add_test(t, test_quote);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
