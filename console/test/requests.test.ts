@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromText } from "../src/decode/bytes";
 import { PARTITIONERS } from "../src/decode/partitioners";
-import { describeReaders } from "../src/model/groups";
 import { placeKey } from "../src/model/keys";
+import { describeReaders, loadLags } from "../src/model/lags";
 import { Scan } from "../src/model/scan";
 import { checkNotRecreated, type Topic } from "../src/model/topics";
-import { abortTransaction, type Transaction } from "../src/model/transactions";
+import { abortTransaction, loadTransactions, type Transaction } from "../src/model/transactions";
 
 /** Responds by the last segment of the path, and returns the list of those requested. */
 function serve(routes: Record<string, (query: URLSearchParams) => unknown>): string[] {
@@ -50,11 +50,42 @@ test("a recreated topic is not the previewed one", async () => {
   await assert.rejects(checkNotRecreated({ name: "t", id: "old" } as Topic), /created again/);
 });
 
+const describe_cluster = () => ({ brokers: [{ broker_id: 1 }, { broker_id: 2 }] });
+const NO_LAGS = { complete: true, checked_groups: 0, matching_groups: 0, groups: [], topics: [] };
+
 test("a group that cannot be described may read the topic", async () => {
-  serve({ list_groups: () => ({ groups: [] }) });
+  serve({ describe_cluster, list_groups: () => ({ groups: [], lags: NO_LAGS }) });
   assert.equal(await describeReaders("t"), "none");
-  serve({ list_groups: () => ({ groups: [{ group_id: "g", group_type: "classic" }] }) });
+  const groups = [{ group_id: "g", group_type: "classic" }];
+  serve({ describe_cluster, list_groups: () => ({ groups, lags: NO_LAGS }) });
   assert.match(await describeReaders("t"), /^unknown/);
+});
+
+test("the lag is incomplete if a broker fails, is late or runs an earlier release", async () => {
+  const lags = { ...NO_LAGS, topics: [{ name: "t", lag: "7", partial: false }] };
+  for (const second of [undefined, { lags: { ...NO_LAGS, complete: false } }, { lags: null }]) {
+    const list_groups = (query: URLSearchParams) =>
+      query.get("broker") === "1" ? { lags } : second;
+    serve({ describe_cluster, list_groups });
+    const { complete, topics } = await loadLags({ include_topics: true });
+    assert.equal(complete, false);
+    assert.deepEqual(topics.get("t"), { lag: 7, partial: true });
+  }
+});
+
+test("50,000 transactional ids take four requests, and the open one is described", async () => {
+  const transaction_states = Array.from({ length: 50_000 }, (_, i) => ({
+    transactional_id: `id-${i}`,
+    transaction_state: i === 40_000 ? "Ongoing" : "CompleteCommit",
+  }));
+  const requested = serve({
+    list_transactions: () => ({ transaction_states }),
+    describe_transactions: () => ({ transaction_states: [] }),
+  });
+  const { transactions } = await loadTransactions();
+  assert.equal(requested.length, 4);
+  assert.equal(transactions.length, 47_000);
+  assert.ok(transactions.every((t) => t.state !== "Ongoing"));
 });
 
 test("a page that decodes to too much is split without a gap", async () => {

@@ -56,8 +56,8 @@ export function timestamp(ms: number | string): string {
 }
 
 /** `a, b, c and 4 more` */
-export function examples(names: readonly (string | number)[], shown = 3): string {
-  const rest = names.length - shown;
+export function examples(names: readonly (string | number)[], shown = 3, total = names.length) {
+  const rest = total - Math.min(shown, names.length);
   return names.slice(0, shown).join(", ") + (rest > 0 ? ` and ${count(rest)} more` : "");
 }
 

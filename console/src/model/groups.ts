@@ -2,8 +2,8 @@
 
 import { admin, adminUnchecked, amount, check, offset } from "../api/admin";
 import { optional } from "../api/http";
-import { knownSum, mapConcurrently, max } from "../lib/collections";
-import { count, examples, sentence } from "../lib/format";
+import { knownSum, max } from "../lib/collections";
+import { count, sentence } from "../lib/format";
 import { useQuery } from "../lib/query";
 import { type Listing, loadMembership, type Member, type Membership } from "./members";
 import { type PartitionId, partitionName } from "./topics";
@@ -143,31 +143,4 @@ export async function loadGroup(name: string): Promise<Group> {
   );
 }
 
-/** Takes a few requests for each group, and leaves out those that cannot be described now. */
-async function loadGroups(): Promise<{ groups: Group[]; complete: boolean }> {
-  const listed = await loadListing();
-  const described = await mapConcurrently(listed.groups, (listing) => optional(describe(listing)));
-  const groups = described.filter((group) => group !== undefined);
-  return { groups, complete: !listed.incomplete && groups.length === listed.groups.length };
-}
-
-/** The names of a topic's readers. It says "none" only if every group could be checked. */
-export async function describeReaders(topic: string): Promise<string> {
-  const { groups, complete } = await loadGroups();
-  const names = examples(
-    readersOf(topic, groups).map((group) => group.name),
-    10,
-  );
-  if (complete) return names || "none";
-  return `${names || "unknown"} (some groups could not be checked)`;
-}
-
 export const useListing = () => useQuery(["group listing"], loadListing);
-export const useGroups = () => useQuery(["groups"], async () => (await loadGroups()).groups);
-
-/** The groups that read a topic, each with its progress in that topic only. */
-export function readersOf(topic: string, groups: Group[]): Group[] {
-  return groups
-    .map((group) => ({ ...group, progress: group.progress.filter((p) => p.topic === topic) }))
-    .filter((group) => group.progress.length > 0);
-}

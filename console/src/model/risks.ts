@@ -6,6 +6,7 @@ import { mapConcurrently } from "../lib/collections";
 import { useQuery } from "../lib/query";
 import type { Acl } from "./acls";
 import { BROKER, type Config, ownSource, type Resource, TOPIC } from "./configs";
+import { loadReaders } from "./lags";
 import { type PartitionId, partitionName } from "./topics";
 
 export interface Risk {
@@ -37,10 +38,19 @@ async function jobsOf(group: string, topic?: string) {
   );
 }
 
+/** Leaves out the groups that are known to have no pending jobs in the topic. */
+async function mayHaveJobs(names: string[], topic: string) {
+  const readers = await optional(loadReaders(topic));
+  if (!readers?.complete || readers.matching > readers.groups.length) return names;
+  const found = readers.groups.filter((g) => g.waiting > 0 || g.unknown).map((g) => g.name);
+  return found.filter((name) => names.includes(name));
+}
+
 async function loadJobs({ topic, group }: Scope) {
   if (topic === undefined && group === undefined) return [];
   const { groups } = await adminUnchecked("list_groups", { types_filter: ["share"] });
-  const names = groups.map((g) => g.group_id).filter((id) => group === undefined || id === group);
+  let names = groups.map((g) => g.group_id).filter((id) => group === undefined || id === group);
+  if (topic !== undefined && names.length > 1) names = await mayHaveJobs(names, topic);
   const found = await mapConcurrently(names, (name) => optional(jobsOf(name, topic)));
   return found.flatMap((jobs) => jobs ?? []);
 }

@@ -9,29 +9,41 @@ export interface Transaction {
   id: string;
   state: string;
   producerId: string;
-  epoch: number;
-  timeoutMs: number;
+  /** These are missing for a transaction that was listed, but not described. */
+  epoch?: number;
+  timeoutMs?: number;
   startedMs?: number;
   openMs?: number;
   partitions: PartitionId[];
 }
 
+/** The most transactions that the page describes. The open ones come first. */
+const DESCRIBED_MAX = 3 * ITEMS_PER_REQUEST;
+
+const isOpen = (state: string) => /^(Ongoing|Prepare)/.test(state);
+
 export async function loadTransactions() {
   const listed = await adminUnchecked("list_transactions", {});
   if (listed.transaction_states.length === 0) check(listed);
-  const transactions: Transaction[] = [];
+  const all = listed.transaction_states.sort(
+    (a, b) => Number(isOpen(b.transaction_state)) - Number(isOpen(a.transaction_state)),
+  );
+  const transactions: Transaction[] = all.slice(DESCRIBED_MAX).map((t) => ({
+    id: t.transactional_id,
+    state: t.transaction_state,
+    producerId: t.producer_id,
+    partitions: [],
+  }));
   let incomplete = listed.error;
   for (const ids of chunks(
-    listed.transaction_states.map((t) => t.transactional_id),
+    all.slice(0, DESCRIBED_MAX).map((t) => t.transactional_id),
     ITEMS_PER_REQUEST,
   )) {
     for (const t of (await adminUnchecked("describe_transactions", { transactional_ids: ids }))
       .transaction_states) {
       incomplete ??= t.error;
       if (t.error) continue;
-      const started = /^(Ongoing|Prepare)/.test(t.transaction_state)
-        ? amount(t.transaction_start_time_ms)
-        : undefined;
+      const started = isOpen(t.transaction_state) ? amount(t.transaction_start_time_ms) : undefined;
       transactions.push({
         id: t.transactional_id,
         state: t.transaction_state,

@@ -57,7 +57,8 @@ const COLUMNS: Column<Transaction>[] = [
   numeric("Epoch", (t) => t.epoch),
   actions(
     (t) =>
-      t.state === "Ongoing" && (
+      t.state === "Ongoing" &&
+      t.startedMs !== undefined && (
         <ChangeButton
           kind="danger"
           needs={[on("transactional id", t.id, "Write")]}

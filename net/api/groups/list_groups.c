@@ -1,6 +1,7 @@
 /* ListGroups: the groups coordinated by this broker, over all its shards. */
 #include <strings.h>
 
+#include "net/api/groups/list_lags.h"
 #include "net/route/group_api.h"
 #include "schema/list_groups.h"
 
@@ -117,6 +118,10 @@ void api_list_groups(struct request *rq)
     struct list_call *call = api_alloc(rq, 1, sizeof *call);
     call->rq = rq;
     if (!request_decode(rq, &list_groups_request_message, &call->in)) {
+        return;
+    }
+    if (call->in.lag_query != NULL) {
+        list_lags_begin(rq, call->in.lag_query);
         return;
     }
     call->n_lanes = broker_n_shards(rq->shard->broker);

@@ -3,15 +3,16 @@ import { sum } from "../../lib/collections";
 import { byteRate, bytes, compact, count, plural, sentence } from "../../lib/format";
 import { link } from "../../lib/router";
 import { type Broker, useBrokers, useCluster } from "../../model/cluster";
-import { useGroups, useListing } from "../../model/groups";
+import { useListing } from "../../model/groups";
 import { type Health, useHealth, warnings } from "../../model/health";
+import { useLags } from "../../model/lags";
 import { type Topic, useTopics } from "../../model/topics";
 import { type Usage, useHistory, useTopicUsage } from "../../model/traffic";
 import { ChangeButton } from "../../ui/ChangeButton";
 import { Card, Name, Page, Stat, Stats } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { type Column, numeric, Table } from "../../ui/Table";
-import { groupRow, LAG_COLUMNS, NAME_COLUMN, NoGroups } from "../groups/Groups";
+import { IncompleteLags, LAG_COLUMNS, NAME_COLUMN, NoGroups } from "../groups/Groups";
 import { CreateTopic } from "../topics/dialogs";
 import { BrokerTable } from "./Brokers";
 import { LoadCharts } from "./LoadCharts";
@@ -134,17 +135,17 @@ function LaggingGroups() {
       title="Groups with the most lag"
       actions={<a href={link(["groups"], { sort: "-Lag" })}>All groups</a>}
     >
-      <Loaded query={useGroups()}>
-        {(groups) => (
-          <Table
-            rows={groups
-              .map(groupRow)
-              .sort((a, b) => (b.lag ?? 0) - (a.lag ?? 0))
-              .slice(0, TOP)}
-            rowKey={(row) => row.name}
-            columns={[NAME_COLUMN, ...LAG_COLUMNS]}
-            empty={<NoGroups />}
-          />
+      <Loaded query={useLags({ max_groups: TOP })}>
+        {(lags) => (
+          <>
+            <IncompleteLags lags={lags} />
+            <Table
+              rows={lags.groups.slice(0, TOP)}
+              rowKey={(row) => row.name}
+              columns={[NAME_COLUMN, ...LAG_COLUMNS]}
+              empty={lags.complete && <NoGroups />}
+            />
+          </>
         )}
       </Loaded>
     </Card>

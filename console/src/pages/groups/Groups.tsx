@@ -1,17 +1,9 @@
-import { unique } from "../../lib/collections";
-import { duration, examples, UNKNOWN, words } from "../../lib/format";
-import {
-  type Group,
-  type Lag,
-  lagText,
-  summarize,
-  useGroups,
-  useListing,
-  VERDICTS,
-} from "../../model/groups";
+import { count, duration, UNKNOWN, words } from "../../lib/format";
+import { type Lag, lagText, useListing, VERDICTS } from "../../model/groups";
+import { GROUPS_PER_BROKER, type GroupLag, type Lags, useLags } from "../../model/lags";
 import type { Listing } from "../../model/members";
 import { Card, Name, Page } from "../../ui/layout";
-import { Badge, Empty, Incomplete, Loaded, type Tone } from "../../ui/status";
+import { Badge, Empty, Incomplete, Loaded, Notice, type Tone } from "../../ui/status";
 import { type Column, FilteredTable, numeric } from "../../ui/Table";
 
 export const VERDICT_TONES: Partial<Record<string, Tone>> = {
@@ -40,11 +32,7 @@ export const lagColumn = <T extends Lag>(title: string): Column<T> => ({
   cell: lagText,
 });
 
-export const groupRow = (group: Listing & Partial<Group>) => ({
-  ...group,
-  ...summarize(group.progress),
-});
-type Row = ReturnType<typeof groupRow>;
+type Row = { name: string } & Partial<Listing & GroupLag>;
 
 export const NAME_COLUMN: Column<Row> = {
   title: "Group",
@@ -55,19 +43,15 @@ export const NAME_COLUMN: Column<Row> = {
 export const LAG_COLUMNS: Column<Row>[] = [
   lagColumn("Lag"),
   numeric("Behind by", (g) => g.lagMs, duration),
-  verdictColumn((g) => g.worst?.verdict),
+  verdictColumn((g) => g.verdict),
 ];
 
 export const GROUP_COLUMNS: Column<Row>[] = [
   NAME_COLUMN,
-  { title: "Type", value: (g) => words(g.type) },
-  { title: "State", value: (g) => words(g.state) },
-  {
-    title: "Topics",
-    value: (g) => examples(unique(g.progress?.map((p) => p.topic) ?? []), 2) || undefined,
-    kind: "wrap",
-  },
-  numeric("Members", (g) => g.members?.length),
+  { title: "Type", value: (g) => g.type && words(g.type) },
+  { title: "State", value: (g) => g.state && words(g.state) },
+  { title: "Topics", value: (g) => g.topics || undefined, kind: "wrap" },
+  numeric("Members", (g) => g.members),
   ...LAG_COLUMNS,
 ];
 
@@ -79,21 +63,40 @@ export function NoGroups() {
   );
 }
 
+export function IncompleteLags({ lags }: { lags?: Lags }) {
+  return lags && !lags.complete ? (
+    <Notice tone="warn" title="The lag of some groups is missing.">
+      A broker did not report all of its groups in time, or runs an earlier release.
+    </Notice>
+  ) : null;
+}
+
+export function OmittedLags({ lags }: { lags?: Lags }) {
+  return lags && lags.groups.length >= GROUPS_PER_BROKER && lags.matching > lags.groups.length ? (
+    <Notice tone="info" title={`Lag is shown for ${count(lags.groups.length)} groups.`}>
+      They have the most lag on their brokers. Open any other group to see its lag.
+    </Notice>
+  ) : null;
+}
+
 export function Groups() {
   const listing = useListing();
-  const details = new Map(useGroups().data?.map((group) => [group.name, group]));
+  const lags = useLags({ max_groups: GROUPS_PER_BROKER }).data;
+  const details = new Map(lags?.groups.map((group) => [group.name, group]));
   return (
     <Page
       title="Groups"
       about="Consumer, share and streams groups, with their lag in records and in time."
     >
       <Incomplete error={listing.data?.incomplete} />
+      {!listing.data?.incomplete && <IncompleteLags lags={lags} />}
+      <OmittedLags lags={lags} />
       <Card>
         <Loaded query={listing}>
           {({ groups }) => (
             <FilteredTable
               noun="groups"
-              rows={groups.map((group) => groupRow({ ...details.get(group.name), ...group }))}
+              rows={groups.map((group) => ({ ...details.get(group.name), ...group }))}
               rowKey={(g) => g.name}
               columns={GROUP_COLUMNS}
               sort="Group"

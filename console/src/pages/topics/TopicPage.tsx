@@ -4,7 +4,8 @@ import { sum } from "../../lib/collections";
 import { byteRate, bytes, compact, count, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { TOPIC } from "../../model/configs";
-import { readersOf, useGroups } from "../../model/groups";
+import { useListing } from "../../model/groups";
+import { GROUPS_PER_BROKER, useLags } from "../../model/lags";
 import { loadMirroringLink } from "../../model/links";
 import { totalRates } from "../../model/rates";
 import { loadTopics, recordCount, type Topic, useRanges } from "../../model/topics";
@@ -13,7 +14,7 @@ import { ChangeButton } from "../../ui/ChangeButton";
 import { Card, Name, Page, Stat, Stats, Tabs } from "../../ui/layout";
 import { Empty, Loaded, Notice } from "../../ui/status";
 import { FilteredTable } from "../../ui/Table";
-import { GROUP_COLUMNS, groupRow, NoGroups } from "../groups/Groups";
+import { GROUP_COLUMNS, IncompleteLags, NoGroups, OmittedLags } from "../groups/Groups";
 import { Produce } from "../records/Produce";
 import { Records } from "../records/Records";
 import { Settings } from "../Settings";
@@ -76,17 +77,21 @@ function MirrorNotice({ topic }: { topic: string }) {
 }
 
 function Readers({ topic }: { topic: string }) {
+  const lags = useLags({ topic, max_groups: GROUPS_PER_BROKER });
+  const listed = new Map(useListing().data?.groups.map((group) => [group.name, group]));
   return (
     <Card>
-      <Loaded query={useGroups()}>
-        {(groups) => (
+      <IncompleteLags lags={lags.data} />
+      <OmittedLags lags={lags.data} />
+      <Loaded query={lags}>
+        {({ groups, complete }) => (
           <FilteredTable
             noun="groups"
-            rows={readersOf(topic, groups).map(groupRow)}
+            rows={groups.map((group) => ({ ...listed.get(group.name), ...group }))}
             rowKey={(g) => g.name}
             columns={GROUP_COLUMNS}
             sort="Group"
-            empty={<NoGroups />}
+            empty={complete && <NoGroups />}
           />
         )}
       </Loaded>

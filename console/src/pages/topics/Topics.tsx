@@ -1,9 +1,9 @@
 import { useMemo } from "preact/hooks";
 import { CREATE_TOPIC } from "../../api/permissions";
-import { groupBy } from "../../lib/collections";
 import { byteRate, bytes, compact, count } from "../../lib/format";
 import { useParam } from "../../lib/router";
-import { type Group, type Lag, summarize, useGroups } from "../../model/groups";
+import type { Lag } from "../../model/groups";
+import { useLags } from "../../model/lags";
 import { type Topic, useTopics } from "../../model/topics";
 import { type Usage, useTopicUsage } from "../../model/traffic";
 import { ChangeButton } from "../../ui/ChangeButton";
@@ -43,33 +43,19 @@ const COLUMNS: Column<Row>[] = [
 ];
 const LOCAL_COLUMNS = COLUMNS.filter((column) => column !== REMOTE);
 
-function highestLags(groups: Group[] = []): Map<string, Lag> {
-  const lags = new Map<string, Lag>();
-  for (const [topic, progress] of groups.flatMap((group) => [
-    ...groupBy(group.progress, (p) => p.topic),
-  ])) {
-    const [{ lag, partial }, other] = [summarize(progress), lags.get(topic)];
-    lags.set(topic, {
-      lag: Math.max(lag ?? 0, other?.lag ?? 0),
-      partial: partial || lag === undefined || other?.partial,
-    });
-  }
-  return lags;
-}
-
 export function Topics() {
-  const [topics, usage, groups] = [useTopics(), useTopicUsage().data, useGroups().data];
+  const [topics, usage] = [useTopics(), useTopicUsage().data];
+  const lags = useLags({ max_groups: 0, include_topics: true }).data?.topics;
   const [show, setShow] = useParam("show");
   const rows = useMemo(() => {
-    const lags = highestLags(groups);
     return (topics.data ?? [])
       .filter((t) =>
         show === "unhealthy"
           ? t.offline + t.underReplicated > 0
           : t.internal === (show === "internal"),
       )
-      .map((t) => ({ ...t, usage: usage?.get(t.id), ...lags.get(t.name) }));
-  }, [topics.data, usage, groups, show]);
+      .map((t) => ({ ...t, usage: usage?.get(t.id), ...lags?.get(t.name) }));
+  }, [topics.data, usage, lags, show]);
   const tools = (
     <Segments
       label="Show"

@@ -5,7 +5,7 @@ import { admin, CHANGE_TIMEOUT_MS as timeout_ms } from "../../api/admin";
 import { count, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { link, navigate } from "../../lib/router";
-import { describeReaders } from "../../model/groups";
+import { describeReaders } from "../../model/lags";
 import { useJobRisks } from "../../model/risks";
 import {
   byTopic,
