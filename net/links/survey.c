@@ -138,7 +138,10 @@ void survey_fail(struct survey *s, const char *format, ...)
 void survey_notice(struct survey *s, bool blocks, const char *kind,
                    struct wire_str name, const char *format, ...)
 {
-    bool fits = s->n_notices < LIMIT_LINK_NOTICES;
+    /* Notices about single topics or groups can be many. They leave space for
+     * those about the whole link, such as its ACLs. */
+    int most = name.n > 0 ? LIMIT_LINK_NOTICES * 3 / 4 : LIMIT_LINK_NOTICES;
+    bool fits = s->n_notices < most;
     bool is_obstacle = blocks && s->obstacle == NULL;
     s->n_dropped_notices += !fits;
     if (!fits && !is_obstacle) {

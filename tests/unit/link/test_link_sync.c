@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/log/log.h"
+#include "net/limits.h"
 #include "schema/alter_share_group_offsets.h"
 #include "schema/describe_share_group_offsets.h"
 #include "schema/share_group_heartbeat.h"
@@ -451,6 +452,22 @@ START_TEST(test_acls__follow_on_request_except_those_of_the_cluster)
 }
 END_TEST
 
+START_TEST(test_acls__have_a_notice_after_many_about_topics)
+{
+    begin_with(AUTHORIZER ";User:ANONYMOUS", AUTHORIZER);
+    allow(&b, ACL_TOPIC, "t", "User:local");
+    for (int i = 0; i < LIMIT_LINK_NOTICES; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "both-%d", i);
+        site_create(&a, name, 1);
+        site_create(&b, name, 1);
+    }
+    link_up(FROM_A "sync.acls=true");
+    several_rounds();
+    ck_assert(site_has_notice(&b, "acls", "1 ACL(s)"));
+}
+END_TEST
+
 START_TEST(test_groups_that_the_source_may_hide__give_a_notice)
 {
     begin_with(AUTHORIZER, "");
@@ -845,6 +862,7 @@ int main(void)
     tcase_add_test(tc, test_offsets_of_mirrors__do_not_expire_during_an_outage);
     tcase_add_test(tc,
                    test_acls__follow_on_request_except_those_of_the_cluster);
+    tcase_add_test(tc, test_acls__have_a_notice_after_many_about_topics);
     tcase_add_test(tc, test_groups_that_the_source_may_hide__give_a_notice);
     tcase_add_test(tc, test_source_without_authorizer__gives_one_notice);
     tcase_add_test(tc, test_password__is_neither_described_nor_logged);
