@@ -14,7 +14,6 @@
 #include "schema/apis.h"
 #include "schema/create_acls.h"
 #include "schema/create_topics.h"
-#include "schema/delete_records.h"
 #include "schema/delete_topics.h"
 #include "schema/end_txn.h"
 #include "schema/find_coordinator.h"
@@ -339,16 +338,39 @@ START_TEST(test_fetch__returns_later_what_exceeded_max_bytes)
 }
 END_TEST
 
+static struct partition_id target;
+
+/* Runs `cb` on the shard of a partition of the first broker. */
+static void call_on(int32_t partition, void (*cb)(struct env *env, void *shard))
+{
+    struct broker_shard *s = broker_shard(brokers[0].broker, 0);
+    target =
+        (struct partition_id){image_topic(s->image, "t", 1)->id, partition};
+    s = shard_owner(s, &target);
+    sim_node_call(brokers[0].node, s->index, cb, s);
+}
+
+static void on_deleted(struct partition_delete_records *req)
+{
+    ck_assert_int_eq(req->error, KAFKA_NONE);
+}
+
+/* A DeleteRecords request would also change the metadata, by its audit event.
+ */
+static void delete_records(struct env *env, void *shard)
+{
+    static struct partition_delete_records req;
+    (void)env;
+    req = (struct partition_delete_records){.before = {1}, .cb = on_deleted};
+    partition_delete_records(shard_find_partition(shard, &target), &req);
+}
+
 START_TEST(test_fetch__reports_the_log_start)
 {
-    struct delete_records_request_partition p = {7, 1};
-    struct delete_records_request_topic t = {WIRE_STR("t"), &p, 1};
-    struct delete_records_request request = {&t, 1, 10000};
-    struct delete_records_response response;
     begin(_i, 1);
     produce(7);
     wait_idle(500);
-    unit_client_call(&admin, API_DELETE_RECORDS, 2, &request, &response);
+    call_on(7, delete_records);
     (void)fetch_receive(&consumer);
     expect_error(7, KAFKA_NONE);
     ck_assert_int_eq(c.got[7]->log_start_offset, 1);
@@ -543,12 +565,10 @@ START_TEST(test_fetch__answers_exactly_the_named_partitions)
 }
 END_TEST
 
-static struct partition_id moving;
-
 static void hand_over(struct env *env, void *arg)
 {
     (void)env;
-    struct partition *p = shard_find_partition(arg, &moving);
+    struct partition *p = shard_find_partition(arg, &target);
     ck_assert_int_eq(group_transfer(partition_group(p), -1), ERR_OK);
 }
 
@@ -556,10 +576,7 @@ START_TEST(test_fetch__reports_a_new_leader)
 {
     begin(_i, 3);
     wait_idle(LONG_MS);
-    struct broker_shard *s = broker_shard(brokers[0].broker, 0);
-    moving = (struct partition_id){image_topic(s->image, "t", 1)->id, 6};
-    s = shard_owner(s, &moving);
-    sim_node_call(brokers[0].node, s->index, hand_over, s);
+    call_on(6, hand_over);
     ck_assert_uint_lt(fetch_receive(&consumer), PROMPT_MS);
     expect_error(6, KAFKA_NOT_LEADER_OR_FOLLOWER);
     end();
@@ -589,9 +606,10 @@ START_TEST(test_fetch__reports_a_preferred_replica)
 {
     begin(_i, 3);
     c.request.rack_id = WIRE_STR("b3");
-    sim_node_pause(brokers[2].node, sim_now_ns(sim) + 3 * SIM_S);
-    sim_run_for(sim, 2 * SIM_S);
+    sim_node_pause(brokers[2].node, sim_now_ns(sim) + 1200 * SIM_MS);
+    sim_run_for(sim, 900 * SIM_MS);
     become_idle();
+    ck_assert(c.got[0] == NULL || c.got[0]->preferred_read_replica < 0);
     for (int tries = 0;
          c.got[0] == NULL || c.got[0]->preferred_read_replica != 3; tries++) {
         ck_assert_int_lt(tries, 6);
