@@ -117,7 +117,8 @@ class Steady:
     def __init__(self, cluster):
         common = {"bootstrap.servers": cluster.bootstrap}
         self.producer = ck.Producer(common | {"enable.idempotence": True})
-        self.consumer = ck.Consumer(common | {"group.id": "steady", "auto.offset.reset": "earliest"})
+        self.consumer = ck.Consumer(
+            common | {"group.id": "steady", "auto.offset.reset": "earliest"})
         self.consumer.subscribe(["steady"])
         self.sent = self.acknowledged = 0
         self.read = [0] * PARTITIONS
