@@ -145,6 +145,9 @@ void classic_group_free(struct classic_group *g)
     ASSERT(g->record.p == NULL || !g->owner->live);
     classic_group_drop(g, KAFKA_NOT_COORDINATOR);
     offsets_free(g);
+    if (g->owner->expire_next == g) {
+        g->owner->expire_next = g->hh.next;
+    }
     HASH_DEL(g->owner->groups, g);
     bytes_free(&g->id);
     bytes_free(&g->protocol_type);
@@ -283,6 +286,7 @@ static void end(void *state)
     struct group_partition *gp = state;
     share_jobs_abandon(gp);
     offset_moves_free(gp);
+    offsets_expiry_cancel(gp);
     while (gp->groups != NULL) {
         classic_group_free(gp->groups);
     }
@@ -328,6 +332,7 @@ struct coordinator *coordinator_new(const struct coordinator_options *options)
         replicated_topic_new(options->env, OFFSETS_TOPIC, &coordinator_ops, c);
     c->patterns = pattern_cache_new(options->env, options->image);
     env_timer_init(options->env, &c->sweep, sweep, c);
+    env_timer_init(options->env, &c->expiry_step, offsets_expiry_step, c);
     env_timer_init(options->env, &c->forget_deleted, offsets_forget_deleted, c);
     env_timer_start(&c->sweep, c->options.offsets_check_ms);
     return c;

@@ -133,6 +133,11 @@ struct group_partition {
     struct share_job *share_jobs; /* oldest first */
     int n_share_jobs;
     struct offset_moves moves;
+    /* The scan for expired offsets. Between its steps, the partition is either
+     * in the coordinator's `expiring` list or has a write in flight. */
+    bool is_expiring;
+    struct classic_group *expire_next;
+    struct group_partition *prev_expiring, *next_expiring;
 };
 
 /* group_invariants.c: what is always true of its groups, when it is live; the
@@ -147,6 +152,8 @@ struct coordinator {
     struct coordinator_options options;
     struct replicated_topic *log;
     struct env_timer sweep;
+    struct group_partition *expiring; /* they wait for their next step */
+    struct env_timer expiry_step;
     struct deleted_topics *deleted; /* of this turn; NULL: none */
     struct env_timer forget_deleted;
     /* Members of consumer groups in all partitions led here, and those of them
@@ -298,7 +305,10 @@ void offset_value_free(void *value);
 void offsets_free(struct classic_group *g);
 
 /* offset_expiry.c */
+/* Starts a scan for expired offsets and groups, unless one is in progress. */
 void offsets_expire(struct group_partition *gp);
+void offsets_expiry_step(struct env_timer *timer);
+void offsets_expiry_cancel(struct group_partition *gp);
 /* What coordinator_topic_deleted gathered in a turn; the timer's callback, and
  * its end. */
 void offsets_forget_deleted(struct env_timer *timer);

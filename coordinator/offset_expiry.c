@@ -1,15 +1,30 @@
 /* Deletes expired offsets and groups, and the offsets of deleted topics. */
+#include <utlist.h>
+
 #include "base/assert.h"
 #include "base/env/env_clock.h"
 #include "coordinator/offsets.h"
 #include "coordinator/roster/roster.h"
 #include "metadata/image/topic_history.h"
 
-/* One deletion pass over a partition's groups. If it does not commit, the next
- * sweep retries it. */
+/* The groups and offsets that a shard checks for expiry in one event loop
+ * iteration: a few milliseconds if all have expired. A group is never split. */
+#define STEP_RECORDS 2000
+
+/* One step of a scan. It names its groups, because the write may wait for space
+ * in the log. If it does not commit, the next scan retries it. */
+struct expiry_step {
+    struct replicated_write write;
+    struct arena names;
+    int n;
+    struct wire_str groups[STEP_RECORDS];
+};
+
+/* One pass over a partition's groups. It is not split into steps, so that a new
+ * topic never inherits the offsets of a deleted one. */
 struct forgetting {
     struct replicated_write write;
-    struct deleted_topics *topics; /* NULL: delete expired offsets */
+    struct deleted_topics *topics;
 };
 
 /* Names of deleted topics, collected so that one pass over the groups handles
@@ -52,21 +67,6 @@ static void deletion_done(struct replicated_write *w, void *state)
     }
     deleted_topics_unref(f->topics);
     mem_free(f);
-}
-
-static void deletion_begin(
-    struct group_partition *gp, struct deleted_topics *topics,
-    enum kafka_error (*decide)(struct replicated_write *w, const void *state))
-{
-    ASSERT(gp->live);
-    struct forgetting *f = mem_zalloc(sizeof *f);
-    f->topics = topics;
-    if (topics != NULL) {
-        topics->refs++;
-    }
-    f->write = (struct replicated_write){
-        .decide = decide, .done = deletion_done, .arg = f};
-    replicated_write(gp->c->log, gp->index, &f->write);
 }
 
 /* An offset without its own expiry time expires if it was committed at or
@@ -161,10 +161,12 @@ static enum kafka_error expire_decide(struct replicated_write *w,
                                       const void *state)
 {
     const struct group_partition *gp = state;
+    const struct expiry_step *step = w->arg;
     int64_t now = env_expiry_ms(gp->c->options.env);
     int64_t before = now - gp->c->options.offsets_retention_ms;
-    for (struct classic_group *g = gp->groups; g != NULL; g = g->hh.next) {
-        if (roster_is_share_group(g)) {
+    for (int i = 0; i < step->n; i++) {
+        const struct classic_group *g = classic_group_find(gp, step->groups[i]);
+        if (g == NULL || roster_is_share_group(g)) {
             continue; /* share groups never expire */
         }
         if (group_is_empty(g) && g->pending == NULL) {
@@ -178,9 +180,77 @@ static enum kafka_error expire_decide(struct replicated_write *w,
     return KAFKA_NONE;
 }
 
+static void schedule_step(struct group_partition *gp)
+{
+    ASSERT(gp->live && gp->prev_expiring == NULL);
+    gp->is_expiring = gp->expire_next != NULL;
+    if (gp->is_expiring) {
+        DL_APPEND2(gp->c->expiring, gp, prev_expiring, next_expiring);
+        env_timer_start(&gp->c->expiry_step, 0);
+    }
+}
+
+void offsets_expiry_cancel(struct group_partition *gp)
+{
+    if (gp->prev_expiring != NULL) {
+        DL_DELETE2(gp->c->expiring, gp, prev_expiring, next_expiring);
+        gp->prev_expiring = NULL;
+    }
+    if (gp->c->expiring == NULL) {
+        env_timer_stop(&gp->c->expiry_step);
+    }
+}
+
+static void expire_done(struct replicated_write *w, void *state)
+{
+    struct expiry_step *step = w->arg;
+    struct group_partition *gp = state;
+    for (int i = 0; gp != NULL && i < step->n; i++) {
+        struct classic_group *g = classic_group_find(gp, step->groups[i]);
+        if (g != NULL) {
+            classic_group_forget_deleted(g);
+        }
+    }
+    if (gp != NULL) {
+        schedule_step(gp);
+    }
+    arena_free(&step->names);
+    mem_free(step);
+}
+
+/* Continues the scan of one partition. Its next step follows when this step's
+ * write has committed, so a scan deletes any number of groups. */
+void offsets_expiry_step(struct env_timer *timer)
+{
+    struct coordinator *c = timer->arg;
+    struct group_partition *gp = c->expiring;
+    ASSERT(gp != NULL && gp->is_expiring);
+    offsets_expiry_cancel(gp);
+    if (c->expiring != NULL) {
+        env_timer_start(timer, 0);
+    }
+    struct expiry_step *step = mem_zalloc(sizeof *step);
+    arena_init(&step->names, 0);
+    for (size_t records = 0; gp->expire_next != NULL &&
+                             records < STEP_RECORDS &&
+                             step->names.used < LIMIT_REPLICATED_BATCH;) {
+        const struct classic_group *g = gp->expire_next;
+        gp->expire_next = g->hh.next;
+        records += 1 + HASH_COUNT(g->offsets);
+        step->groups[step->n++] = (struct wire_str){
+            arena_copy(&step->names, g->id.p, (size_t)g->id.n), g->id.n};
+    }
+    step->write = (struct replicated_write){
+        .decide = expire_decide, .done = expire_done, .arg = step};
+    replicated_write(c->log, gp->index, &step->write);
+}
+
 void offsets_expire(struct group_partition *gp)
 {
-    deletion_begin(gp, NULL, expire_decide);
+    if (!gp->is_expiring) {
+        gp->expire_next = gp->groups;
+        schedule_step(gp);
+    }
 }
 
 static bool is_of_deleted(const struct coordinator *c,
@@ -223,10 +293,16 @@ static enum kafka_error topic_deleted_decide(struct replicated_write *w,
 
 static void forget_topics(void *arg, void *state)
 {
-    deletion_begin(state, arg, topic_deleted_decide);
+    struct group_partition *gp = state;
+    struct forgetting *f = mem_zalloc(sizeof *f);
+    f->topics = arg;
+    f->topics->refs++;
+    f->write = (struct replicated_write){
+        .decide = topic_deleted_decide, .done = deletion_done, .arg = f};
+    replicated_write(gp->c->log, gp->index, &f->write);
     /* Deleting these offsets may free keys that the offsets of a renamed or
      * undeleted topic are waiting for (offset_moves.h). */
-    offset_moves_schedule(state);
+    offset_moves_schedule(gp);
 }
 
 void offsets_forget_deleted(struct env_timer *timer)

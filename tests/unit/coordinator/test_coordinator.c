@@ -1288,6 +1288,54 @@ START_TEST(test_coordinator__expiry_looked_for)
 }
 END_TEST
 
+static void count_group(void *count, const struct coordinator_group_view *view)
+{
+    (void)view;
+    ++*(int *)count;
+}
+
+static int count_groups(void)
+{
+    int count = 0;
+    ck_assert_int_eq(coordinator_list(w.c, count_group, &count), KAFKA_NONE);
+    return count;
+}
+
+#define UNUSED_GROUPS 2500
+
+/* With _i == 1, leadership is lost in the middle of the first scan. */
+START_TEST(test_coordinator__groups_expire_in_bounded_steps)
+{
+    char name[16];
+    world_begin(52, 100);
+    assert_set_thorough(false);
+    w.options.offsets_retention_ms = 400000;
+    restart(SIM_KILL);
+    for (int i = 0; i < UNUSED_GROUPS; i++) {
+        snprintf(name, sizeof name, "%d", i);
+        ck_assert_int_eq(outcome(commit(name, "", -1, "t", 0, 5)), OK);
+    }
+    uint64_t deadline_ns = sim_now_ns(w.sim) + 600 * SIM_S;
+    if (_i == 1) {
+        hold_commit(true);
+        sim_run_until(w.sim, deadline_ns);
+        lose_leadership();
+        hold_commit(false);
+        gain_leadership();
+        run_ms(1000);
+        deadline_ns += 600 * SIM_S;
+    }
+    for (int left = count_groups(); left > 0;) {
+        ck_assert_uint_lt(sim_now_ns(w.sim), deadline_ns);
+        int64_t end = w.p->end.v;
+        ck_assert(sim_step(w.sim));
+        ck_assert_int_le(w.p->end.v - end, 2000);
+        left = count_groups();
+    }
+    world_end();
+}
+END_TEST
+
 /* Single offsets: of an empty group any, of consumers those of topics that
  * nobody subscribes to, of others none. */
 /* What a watcher was told: "g( g/0 g/1 h( h/0 ". */
@@ -1973,6 +2021,8 @@ int main(void)
     tcase_add_test(tc, test_coordinator__expiry_of_unsubscribed);
     tcase_add_test(tc, test_coordinator__expiry_of_their_own);
     tcase_add_test(tc, test_coordinator__expiry_looked_for);
+    tcase_add_loop_test(tc, test_coordinator__groups_expire_in_bounded_steps, 0,
+                        2);
     tcase_add_test(tc, test_coordinator__offset_delete);
     tcase_add_test(tc, test_coordinator__group_stats_in_steps);
     tcase_add_test(tc, test_coordinator__delete);
