@@ -1414,7 +1414,7 @@ const struct config_key config_broker_table[] = {
         "the transaction that writes to it."),
     NO_OP("transaction.remove.expired.transaction.cleanup.interval.ms", INT,
         "3600000", true, INT64_MIN, INT32_MAX, NULL,
-        "No effect: expired transactional ids are removed every 10 minutes."),
+        "No effect: expired transactional ids are removed within 10 minutes."),
     NO_OP("transaction.state.log.load.buffer.size", INT, "5242880", true,
         INT64_MIN, INT32_MAX, NULL,
         "No effect: a new coordinator reads its log in steps of 1 MiB."),

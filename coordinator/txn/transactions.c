@@ -1030,8 +1030,18 @@ static void begin_id_scan(void *arg, void *state)
 {
     struct id_partition *ip = state;
     (void)arg;
-    ip->forget_next = ip->ids;
-    env_timer_start(&ip->forget_step, 0);
+    if (ip->forget_next == NULL) { /* else the previous scan continues */
+        ip->forget_next = ip->ids;
+        env_timer_start(&ip->forget_step, 0);
+    }
+}
+
+/* An id outlives a short expiration time by at most that time again. */
+static void schedule_id_scan(struct transactions *ts)
+{
+    int64_t ms = ts->options.id_expiration_ms;
+    ts->forget_ms = env_now_ms(ts->options.env) +
+                    (uint64_t)(ms < FORGET_MS ? ms : FORGET_MS);
 }
 
 static void tick(struct env_timer *timer)
@@ -1039,7 +1049,7 @@ static void tick(struct env_timer *timer)
     struct transactions *ts = timer->arg;
     (void)replicated_each(ts->log, check_timeouts, ts);
     if (env_now_ms(ts->options.env) >= ts->forget_ms) {
-        ts->forget_ms = env_now_ms(ts->options.env) + FORGET_MS;
+        schedule_id_scan(ts);
         (void)replicated_each(ts->log, begin_id_scan, ts);
     }
     env_timer_start(&ts->tick, TICK_MS);
@@ -1100,7 +1110,7 @@ struct transactions *transactions_new(
     struct transactions *ts = mem_zalloc(sizeof *ts);
     ts->options = *options;
     ts->log = replicated_topic_new(options->env, TRANSACTIONS_TOPIC, &ops, ts);
-    ts->forget_ms = env_now_ms(options->env) + FORGET_MS;
+    schedule_id_scan(ts);
     env_timer_init(options->env, &ts->tick, tick, ts);
     env_timer_start(&ts->tick, TICK_MS);
     return ts;

@@ -80,6 +80,8 @@ static void told_applied(void *arg, struct partition *p, kafka_offset base)
     replicated_applied(transactions_log(w.ts), INDEX, base);
 }
 
+static int64_t id_expiration_ms;
+
 static void boot(struct env *env, void *arg)
 {
     struct raft_host_options raft = {.env = env, .dir = "/data/raft"};
@@ -106,7 +108,7 @@ static void boot(struct env *env, void *arg)
     struct transactions_options to = {.env = env,
                                       .mark = on_mark,
                                       .timeout_max_ms = 900000,
-                                      .id_expiration_ms = 3600000};
+                                      .id_expiration_ms = id_expiration_ms};
     (void)arg;
     w.turn = (struct env_deferred){.cb = marked_later};
     w.n_markers = 0;
@@ -130,6 +132,7 @@ static void world_begin(uint64_t seed)
 {
     memset(&w, 0, sizeof w);
     fake_level = LEVEL_NEWEST;
+    id_expiration_ms = 3600000;
     w.sim = sim_new(seed);
     w.node = sim_node_add(w.sim, "a", 1);
     sim_node_start(w.node, boot, NULL);
@@ -1058,11 +1061,27 @@ START_TEST(test_transactions__any_number_of_unused_ids_expires_in_one_check)
 }
 END_TEST
 
+START_TEST(test_transactions__a_short_expiration_time_is_checked_as_often)
+{
+    world_begin(1);
+    id_expiration_ms = 30000;
+    restart();
+    (void)begun();
+    run_ms(29000);
+    ck_assert_int_eq(count_ids(), 1);
+    run_ms(35000);
+    ck_assert_int_eq(count_ids(), 0);
+    world_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("transactions");
     TCase *tc = tcase_create("all");
     tcase_set_timeout(tc, 60);
+    tcase_add_test(
+        tc, test_transactions__a_short_expiration_time_is_checked_as_often);
     tcase_add_test(tc, test_transactions__one_after_the_other);
     tcase_add_test(tc, test_transactions__decided_before_marked);
     tcase_add_test(tc, test_transactions__markers_survive_their_coordinator);
