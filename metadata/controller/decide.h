@@ -104,8 +104,9 @@ bool decide_rename_topic(struct decide *d, const struct image_topic *topic,
 /* CHANGE_UNDELETE and CHANGE_PURGE. */
 void decide_undelete_or_purge(struct decide *d, const struct change *change);
 /* Purges the deleted topics whose grace period is over, that exceed
- * LIMIT_DELETED_PARTITIONS, or that would block the removal of a broker. */
-void decide_due_purges(struct decide *d);
+ * LIMIT_DELETED_PARTITIONS, or that would block the removal of a broker.
+ * Returns their number, which is at most LIMIT_METADATA_PART. */
+int decide_due_purges(struct decide *d);
 /* reassign.c */
 void decide_moves(struct decide *d, const struct change *change);
 /* One of them, of a partition that is there. */

@@ -94,7 +94,11 @@ static void relocate(struct metadata *m)
     d.usable_arg = m;
     d.wall_ms = env_expiry_ms(m->env);
     apply_replica_policy(m, &d);
-    decide_due_purges(&d);
+    /* Another round follows a purge at once: for the remaining topics, or else
+     * for the other work, which constant purges would starve. */
+    int purged = t->has_purged ? 0 : decide_due_purges(&d);
+    t->due = purged > 0;
+    t->has_purged = purged > 0 && purged < LIMIT_METADATA_PART;
     if (d.records.size == 0) {
         decide_drains(&d);
     }

@@ -13,6 +13,7 @@ struct metadata;
 
 struct maintenance {
     bool due;
+    bool has_purged;        /* the last round purged all topics that were due */
     uint64_t round_ms;      /* when a round last became due */
     log_index proposed;     /* the log entry of the last round */
     uint64_t dead_after_ms; /* silence after which a broker counts as dead */

@@ -165,7 +165,7 @@ static node_id leaving_broker(const struct image *image)
     return -1;
 }
 
-void decide_due_purges(struct decide *d)
+int decide_due_purges(struct decide *d)
 {
     const struct image_topic *const *topics;
     int n = image_deleted_topics(d->image, &topics), purged = 0;
@@ -183,4 +183,5 @@ void decide_due_purges(struct decide *d)
             purged++;
         }
     }
+    return purged;
 }

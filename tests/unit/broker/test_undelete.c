@@ -1,8 +1,13 @@
 /* Deleted topics on three simulated brokers, through the wire protocol. */
+#include "base/assert.h"
 #include "broker/disk/data_dirs.h"
 #include "broker/shard/shard.h"
 #include "metadata/image/topic_history.h"
+#include "metadata/limits.h"
+#include "metadata/placement/drain.h"
+#include "net/api/api.h"
 #include "schema/create_acls.h"
+#include "schema/create_topics.h"
 #include "schema/delete_topics.h"
 #include "schema/end_txn.h"
 #include "schema/fetch.h"
@@ -167,6 +172,78 @@ START_TEST(test_undelete__the_grace_period_ends)
     WORLD_AWAIT(bytes_on_disk("/t-0.") == 0);
     ck_assert_int_eq(world_undelete_topic(old, "u"), KAFKA_UNKNOWN_TOPIC_ID);
     ck_assert_str_eq(offsets(), "t=0 ");
+}
+END_TEST
+
+static int count_deleted(void)
+{
+    const struct image_topic *const *topics;
+    return image_deleted_topics(image(), &topics);
+}
+
+/* Creates topics of one replica, and returns their names. */
+static struct wire_str *create_many(int n)
+{
+    struct create_topics_request_topic *topics =
+        arena_array(&world.arena, (size_t)n, sizeof *topics);
+    struct wire_str *names =
+        arena_array(&world.arena, (size_t)n, sizeof *names);
+    for (int i = 0; i < n; i++) {
+        names[i] = wire_str_of(arena_printf(&world.arena, "%d", i));
+        topics[i] = (struct create_topics_request_topic){
+            .name = names[i], .num_partitions = 1, .replication_factor = 1};
+    }
+    struct create_topics_request q = {
+        .topics = topics, .n_topics = n, .timeout_ms = 10000};
+    struct create_topics_response a;
+    world_request(0, API_CREATE_TOPICS, 4, &q, &a);
+    return names;
+}
+
+static void delete_many(struct wire_str *names, int n)
+{
+    struct delete_topics_request q = {
+        .topic_names = names, .n_topic_names = n, .timeout_ms = 10000};
+    struct delete_topics_response a;
+    world_request(0, API_DELETE_TOPICS, 3, &q, &a);
+    ck_assert_int_ge(count_deleted(), n);
+}
+
+START_TEST(test_undelete__any_number_of_topics_is_purged_in_one_round)
+{
+    const int n = 3 * LIMIT_METADATA_PART + 1;
+    assert_set_thorough(false);
+    world_set_cluster("topic.delete.grace.ms", "2000");
+    delete_many(create_many(n), n);
+    while (count_deleted() == n) {
+        world_run_ms(10);
+    }
+    world_run_ms(400); /* less than two rounds */
+    ck_assert_int_eq(count_deleted(), 0);
+}
+END_TEST
+
+/* The end of a timed drain stands for the controller's other automatic work. */
+START_TEST(test_undelete__constant_purges_delay_no_other_maintenance)
+{
+    struct wire_str *names = create_many(100);
+    int64_t until_ms = env_wall_ms(sim_env(world.brokers[0].node, 0)) + 3000;
+    struct incremental_alter_configs_request_config configs[] = {
+        {wire_str_of(DRAIN_KEY), 0, WIRE_STR("leaders")},
+        {wire_str_of(DRAIN_UNTIL_KEY), 0,
+         wire_str_of(arena_printf(&world.arena, "%lld", (long long)until_ms))}};
+    struct incremental_alter_configs_request_resource broker = {
+        API_RESOURCE_BROKER, WIRE_STR("3"), configs, 2};
+    struct incremental_alter_configs_request q = {&broker, 1, false};
+    struct incremental_alter_configs_response a;
+    world_request(0, API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
+    ck_assert_int_eq(image_drain(image(), 3), DRAIN_LEADERS);
+    world_set_cluster("topic.delete.grace.ms", "500");
+    while (env_wall_ms(sim_env(world.brokers[0].node, 0)) < until_ms + 1000) {
+        delete_many(names++, 1);
+        world_run_ms(50);
+    }
+    ck_assert_int_eq(image_drain(image(), 3), DRAIN_NONE);
 }
 END_TEST
 
@@ -363,6 +440,10 @@ int main(void)
         c, test_undelete__beside_a_new_topic_and_across_restarts, 0, 2);
     tcase_add_test(c, test_undelete__offsets_follow_a_swap_during_a_failover);
     tcase_add_test(c, test_undelete__the_grace_period_ends);
+    tcase_add_test(c,
+                   test_undelete__constant_purges_delay_no_other_maintenance);
+    tcase_add_test(c,
+                   test_undelete__any_number_of_topics_is_purged_in_one_round);
     tcase_add_loop_test(
         c, test_undelete__another_name_needs_delete_on_the_old_name, 0, 2);
     tcase_add_test(c, test_undelete__a_low_disk_purges_only_what_it_needs);
