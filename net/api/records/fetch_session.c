@@ -12,7 +12,8 @@
 #define VERSION_IDS 13
 /* Smaller requests gain nothing from an implicit session. */
 #define IMPLICIT_PARTS_MIN 4
-/* An implicit session is closed when it has been unused for this long. */
+/* A session, or an implicit one, is closed after being unused for this long. */
+#define EXPIRY_MS 300000
 #define IMPLICIT_EXPIRY_MS 30000
 
 struct fetch_sessions {
@@ -21,13 +22,13 @@ struct fetch_sessions {
     size_t n_parts, parts_max; /* of all sessions */
     struct fetch_session *by_id;
     struct fetch_session *by_connection; /* implicit; longest unused first */
-    struct env_timer expiry;
+    struct env_timer expiry, implicit_expiry;
     struct fetch_watches watches;
     uint64_t n_reads;
 };
 
 static void part_changed(void *arg);
-static void expire_implicit(struct env_timer *timer);
+static void expire(struct env_timer *timer);
 
 struct fetch_sessions *fetch_sessions_new(struct env *env, uint32_t slots_max,
                                           size_t parts_max)
@@ -37,7 +38,8 @@ struct fetch_sessions *fetch_sessions_new(struct env *env, uint32_t slots_max,
     cache->slots_max = slots_max;
     cache->parts_max = parts_max;
     cache->watches = (struct fetch_watches){.env = env, .fired = part_changed};
-    env_timer_init(env, &cache->expiry, expire_implicit, cache);
+    env_timer_init(env, &cache->expiry, expire, cache);
+    env_timer_init(env, &cache->implicit_expiry, expire, cache);
     return cache;
 }
 
@@ -251,6 +253,9 @@ static void close_all(struct fetch_sessions *cache)
     if (env_timer_running(&cache->expiry)) {
         env_timer_stop(&cache->expiry);
     }
+    if (env_timer_running(&cache->implicit_expiry)) {
+        env_timer_stop(&cache->implicit_expiry);
+    }
     ASSERT(cache->n_parts == 0);
 }
 
@@ -275,6 +280,22 @@ void fetch_sessions_free(struct fetch_sessions *cache)
     close_all(cache);
     ASSERT(cache->watches.count == 0);
     mem_free(cache);
+}
+
+/* Closes one unused session in each event loop iteration. */
+static void expire(struct env_timer *timer)
+{
+    struct fetch_sessions *cache = timer->arg;
+    bool implicit = timer == &cache->implicit_expiry;
+    struct fetch_session *s = implicit ? cache->by_connection : cache->by_id;
+    uint64_t limit_ms = implicit ? IMPLICIT_EXPIRY_MS : EXPIRY_MS;
+    uint64_t now = env_now_ms(cache->env);
+    if (s != NULL && now - s->used_ms >= limit_ms) {
+        session_close(s);
+        env_timer_start(timer, 0);
+    } else if (s != NULL) {
+        env_timer_start(timer, s->used_ms + limit_ms - now);
+    }
 }
 
 /* Makes room for a session of `size` partitions. */
@@ -442,6 +463,9 @@ int32_t fetch_context_open(struct fetch_sessions *cache,
     HASH_ADD(hh, cache->by_id, id, sizeof s->id, s);
     s->refs++;
     ctx->session = s;
+    if (!env_timer_running(&cache->expiry)) {
+        env_timer_start(&cache->expiry, EXPIRY_MS);
+    }
     return s->id;
 }
 
@@ -467,19 +491,6 @@ void fetch_context_end(struct fetch_context *ctx)
 }
 
 /* ---- implicit sessions --------------------------------------------------- */
-static void expire_implicit(struct env_timer *timer)
-{
-    struct fetch_sessions *cache = timer->arg;
-    uint64_t now = env_now_ms(cache->env);
-    struct fetch_session *s = cache->by_connection;
-    if (s != NULL && now - s->used_ms >= IMPLICIT_EXPIRY_MS) {
-        session_close(s);
-        env_timer_start(timer, 0);
-    } else if (s != NULL) {
-        env_timer_start(timer, s->used_ms + IMPLICIT_EXPIRY_MS - now);
-    }
-}
-
 static bool part_is(const struct fetch_session_part *p,
                     const struct fetch_request_topic *topic, int32_t partition)
 {
@@ -584,8 +595,8 @@ void fetch_context_imply(struct fetch_sessions *cache,
         return;
     }
     reader_begin(s, FETCH_IMPLICIT, ctx);
-    if (!env_timer_running(&cache->expiry)) {
-        env_timer_start(&cache->expiry, IMPLICIT_EXPIRY_MS);
+    if (!env_timer_running(&cache->implicit_expiry)) {
+        env_timer_start(&cache->implicit_expiry, IMPLICIT_EXPIRY_MS);
     }
 }
 

@@ -7,7 +7,8 @@
  * .slots) and by partitions. Where there is no room, a new session takes the
  * place of one that was not used for two minutes, or, of those that are that
  * old, of the smallest if that is smaller; else the client gets none and goes
- * on without, which the protocol allows. Source: KIP-227, KIP-516.
+ * on without, which the protocol allows. A session that is unused for five
+ * minutes is closed. Source: KIP-227, KIP-516.
  *
  * A request reads only the session's ready partitions. The others are idle: the
  * client has their latest state, and a watch (fetch_watch.h) makes them ready

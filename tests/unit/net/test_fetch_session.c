@@ -260,6 +260,27 @@ START_TEST(test_session__bounds)
 }
 END_TEST
 
+START_TEST(test_session__abandoned_ones_expire)
+{
+    struct fetch_context ctx;
+    world_begin(100);
+    int32_t used = open_session(13, 1, 3);
+    for (int i = 0; i < 50; i++) {
+        ck_assert_int_ne(open_session(13, 1, 3), 0);
+    }
+    sim_run_for(sim, 299 * SIM_S);
+    ck_assert_uint_eq(fetch_sessions_count(cache), 51);
+    ck_assert_int_eq(go_on(used, 1, 13, &ctx), KAFKA_NONE);
+    fetch_context_end(&ctx);
+    sim_run_for(sim, 2 * SIM_S);
+    ck_assert_uint_eq(fetch_sessions_count(cache), 1);
+    sim_run_for(sim, 300 * SIM_S);
+    ck_assert_int_eq(go_on(used, 2, 13, &ctx),
+                     KAFKA_FETCH_SESSION_ID_NOT_FOUND);
+    world_end();
+}
+END_TEST
+
 START_TEST(test_session__epoch_wraps)
 {
     struct fetch_context ctx;
@@ -284,6 +305,7 @@ int main(void)
     tcase_add_test(tc, test_session__ends_by_a_full_request);
     tcase_add_test(tc, test_session__what_is_new);
     tcase_add_test(tc, test_session__bounds);
+    tcase_add_test(tc, test_session__abandoned_ones_expire);
     tcase_add_test(tc, test_session__epoch_wraps);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
