@@ -290,6 +290,7 @@ static void front_shard_open(struct broker_shard *s)
     link_shard_open(s);
     if (s->index == 0) {
         s->clients->link_sync = link_sync_new(s);
+        instance_copies_start_expiry(s->clients->instances, s->env);
     }
 }
 
@@ -345,6 +346,7 @@ static void front_shard_close(struct broker_shard *s, uint32_t ms,
     closing->n_left++;
     if (s->index == 0) {
         link_sync_close(s->clients->link_sync);
+        instance_copies_stop_expiry(s->clients->instances);
     }
     link_shard_close(s, one_closed, closing);
     if (s->clients->tls != NULL) {

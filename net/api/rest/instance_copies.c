@@ -2,10 +2,12 @@
 
 #include <utlist.h>
 
+#include "base/env/env.h"
 #include "base/hash.h"
 #include "base/kafka_error.h"
 
 #define EXPIRED_AT_ONCE 1000
+#define CHECK_MS 60000
 
 /* An instance's hash key: the group id's length, the group id, and the instance
  * name. */
@@ -39,6 +41,8 @@ struct instance_copies {
     struct owner *owners;
     struct copy *by_age; /* the least recently used first */
     size_t bytes;
+    struct env *env; /* NULL: the timer is not running */
+    struct env_timer timer;
 };
 
 struct instance_copies *instance_copies_new(void)
@@ -69,6 +73,7 @@ static void drop(struct instance_copies *all, struct copy *c)
 
 void instance_copies_free(struct instance_copies *copies)
 {
+    instance_copies_stop_expiry(copies);
     while (copies->by_age != NULL) {
         drop(copies, copies->by_age);
     }
@@ -78,6 +83,38 @@ void instance_copies_free(struct instance_copies *copies)
 static bool is_expired(const struct copy *c, uint64_t now_ms)
 {
     return c != NULL && now_ms - c->used_ms >= LIMIT_INSTANCE_IDLE_MS;
+}
+
+static void drop_expired(struct instance_copies *all, uint64_t now_ms)
+{
+    for (int i = 0; i < EXPIRED_AT_ONCE && is_expired(all->by_age, now_ms);
+         i++) {
+        drop(all, all->by_age);
+    }
+}
+
+static void on_timer(struct env_timer *timer)
+{
+    struct instance_copies *all = timer->arg;
+    uint64_t now_ms = env_now_ms(all->env);
+    drop_expired(all, now_ms);
+    env_timer_start(timer, is_expired(all->by_age, now_ms) ? 0 : CHECK_MS);
+}
+
+void instance_copies_start_expiry(struct instance_copies *copies,
+                                  struct env *env)
+{
+    copies->env = env;
+    env_timer_init(env, &copies->timer, on_timer, copies);
+    env_timer_start(&copies->timer, CHECK_MS);
+}
+
+void instance_copies_stop_expiry(struct instance_copies *copies)
+{
+    if (copies->env != NULL) {
+        env_timer_stop(&copies->timer);
+        copies->env = NULL;
+    }
 }
 
 static struct owner *find_owner(struct instance_copies *all,
@@ -191,10 +228,7 @@ struct rest_instance_response instance_copies_apply(
         out.error_code = KAFKA_INVALID_REQUEST;
         return out;
     }
-    for (int i = 0; i < EXPIRED_AT_ONCE && is_expired(copies->by_age, now_ms);
-         i++) {
-        drop(copies, copies->by_age);
-    }
+    drop_expired(copies, now_ms);
     make_key(request, &key);
     struct copy *c = use(copies, user, &key, now_ms);
     if (request->action != INSTANCE_READ) {

@@ -1,12 +1,14 @@
 /* The pure parts of the REST Proxy: instance states, their copies, and times.
  */
 #include <check.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "http/confluent/instance.h"
 #include "http/confluent/rfc3339.h"
 #include "net/api/rest/instance_copies.h"
+#include "tests/sim/sim_env.h"
 
 static struct arena arena;
 
@@ -102,6 +104,38 @@ START_TEST(test_copies_reject_stale_writes_and_expire)
 }
 END_TEST
 
+static void write_copies(struct env *env, void *copies)
+{
+    instance_copies_start_expiry(copies, env);
+    for (int i = 0; i < 5000; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "%d", i);
+        struct rest_instance_request r = {.group_id = WIRE_STR("g"),
+                                          .name = wire_str_of(name),
+                                          .action = INSTANCE_WRITE,
+                                          .version = 1};
+        ck_assert_int_eq(
+            instance_copies_apply(copies, WIRE_STR("u"), &r, env_now_ms(env))
+                .error_code,
+            KAFKA_NONE);
+    }
+}
+
+START_TEST(test_copies_are_freed_without_another_request)
+{
+    struct instance_copies *copies = instance_copies_new();
+    struct sim *sim = sim_new(1);
+    struct sim_node *node = sim_node_add(sim, "a", 1);
+    sim_node_start(node, write_copies, copies);
+    sim_run_for(sim, (LIMIT_INSTANCE_IDLE_MS - 1000) * SIM_MS);
+    size_t full = sim_node_bytes(node);
+    sim_run_for(sim, 59 * SIM_S);
+    ck_assert_uint_lt(sim_node_bytes(node), full / 20);
+    instance_copies_free(copies);
+    sim_free(sim);
+}
+END_TEST
+
 START_TEST(test_times_agree_with_the_c_library)
 {
     static const char *const invalid[] = {"",
@@ -135,6 +169,7 @@ int main(void)
     tcase_add_test(t, test_a_recreated_topic_loses_its_positions);
     tcase_add_test(t, test_commits_skip_only_what_a_doubtful_poll_had);
     tcase_add_test(t, test_copies_reject_stale_writes_and_expire);
+    tcase_add_test(t, test_copies_are_freed_without_another_request);
     tcase_add_test(t, test_times_agree_with_the_c_library);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
