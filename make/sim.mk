@@ -53,6 +53,11 @@ sim-links: $(B)/sim_main
 .PHONY: sim-liveness
 sim-liveness: $(B)/sim_main
 	@$(B)/sim_main liveness $(SEED) $(N)
+# sim-year: a year of churn, with SCALE times the usual number of clients.
+.PHONY: sim-year
+sim-year: SCALE = 1
+sim-year: $(B)/sim_main
+	@$(B)/sim_main year $(SEED) $(SCALE)
 sim-ci: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main 1 $(SIM_SEEDS) seeds=$(SIM_SEEDS) \
 	  days=$$(($(SIM_SEEDS) * 94))e-4 \

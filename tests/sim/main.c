@@ -6,6 +6,8 @@
  *       transactions=0 without=FAULT,... brief gateway queues corrupt tier
  *   sim_main links SEED [COUNT]
  *       of two linked clusters (tests/sim/links)
+ *   sim_main year SEED [SCALE]
+ *       a year of churn, which must leave nothing behind (tests/sim/year)
  *   sim_main liveness SEED [COUNT]
  *       of availability during permanent faults (tests/sim/whole/liveness)
  *   sim_main raft SEED [COUNT [WITHOUT]]
@@ -31,6 +33,7 @@
 #include "tests/sim/raft_random_impl.h"
 #include "tests/sim/whole/liveness/liveness.h"
 #include "tests/sim/whole/whole.h"
+#include "tests/sim/year/year.h"
 
 /* ---- Raft groups --------------------------------------------------------- */
 /* What a seed decides about the shape of the cluster. */
@@ -297,6 +300,9 @@ int main(int argc, char **argv)
     if (argc > 2 && strcmp(argv[1], "links") == 0)
         return links_run(strtoull(argv[2], NULL, 10),
                          argc > 3 ? strtoull(argv[3], NULL, 10) : 1);
+    if (argc > 2 && strcmp(argv[1], "year") == 0)
+        return year_run(strtoull(argv[2], NULL, 10),
+                        argc > 3 ? (int)strtol(argv[3], NULL, 10) : 1);
     if (argc > 2 && strcmp(argv[1], "liveness") == 0)
         return liveness_run(strtoull(argv[2], NULL, 10),
                             argc > 3 ? strtoull(argv[3], NULL, 10) : 1);

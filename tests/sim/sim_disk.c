@@ -92,6 +92,7 @@ struct sim_disk {
     uint64_t capacity;
     uint64_t reserved;  /* held by a file for nothing */
     uint64_t counts[4]; /* operations by kind */
+    uint64_t bytes_read;
     int fail_kinds;
     const char *no_space_at_sync;    /* part of a path; NULL: none */
     uint64_t fail_in;                /* 0: not */
@@ -118,6 +119,7 @@ struct sim_file {
     struct env_file base;
     struct inode *inode;
     int flags;
+    bool is_wal;
 };
 
 static struct sim_disk *disk_of(const struct env *env)
@@ -1055,6 +1057,20 @@ uint64_t sim_disk_ops(const struct sim_node *node, int kinds)
     return n;
 }
 
+uint64_t sim_disk_bytes_read(const struct sim_node *node)
+{
+    return node->disk->bytes_read;
+}
+
+uint64_t sim_disk_open_files(const struct sim_node *node)
+{
+    uint64_t n = 0;
+    for (const struct inode *i = node->disk->inodes; i != NULL; i = i->next) {
+        n += i->opens;
+    }
+    return n;
+}
+
 uint64_t sim_disk_unsynced(const struct sim_node *node)
 {
     uint64_t n = 0;
@@ -1336,6 +1352,7 @@ enum err sim_file_open(struct env *env, const char *path, int flags,
     file->base.env = env;
     file->inode = inode;
     file->flags = flags;
+    file->is_wal = strstr(path, "/wal") != NULL;
     inode->opens++;
     *out = &file->base;
     return ERR_OK;
@@ -1495,6 +1512,7 @@ enum err sim_file_pread(struct env_file *base, void *buf, size_t size,
     if (e == ERR_OK) {
         *got = file_read(file, buf, size, offset);
         read_rot(disk, file->inode, buf, *got);
+        disk->bytes_read += file->is_wal ? 0 : *got;
     }
     return e;
 }

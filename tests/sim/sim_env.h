@@ -151,6 +151,8 @@ void sim_net_drop(struct sim *sim, struct sim_node *from, struct sim_node *to,
 void sim_net_reset(struct sim *sim, struct sim_node *a, struct sim_node *b);
 unsigned sim_net_connections(const struct sim *sim, const struct sim_node *a,
                              const struct sim_node *b);
+/* The node's ends of connections that it has not closed. */
+uint64_t sim_net_open_streams(const struct sim_node *node);
 
 /* ---- disk ---------------------------------------------------------------- */
 /* Mean costs; 0 keeps what is set. */
@@ -190,6 +192,9 @@ void sim_disk_short_files(struct sim_node *node, uint64_t one_in);
 uint64_t sim_disk_n_short(const struct sim_node *node);
 /* Operations of these kinds so far. */
 uint64_t sim_disk_ops(const struct sim_node *node, int kinds);
+/* Bytes read so far from files other than WALs, and files that are open now. */
+uint64_t sim_disk_bytes_read(const struct sim_node *node);
+uint64_t sim_disk_open_files(const struct sim_node *node);
 /* Un-synced operations now. */
 uint64_t sim_disk_unsynced(const struct sim_node *node);
 /* Flips bit 0..7 of a byte, on the disk and in the page cache. false: no such

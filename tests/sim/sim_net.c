@@ -1134,6 +1134,18 @@ void sim_net_reset(struct sim *sim, struct sim_node *a, struct sim_node *b)
     }
 }
 
+uint64_t sim_net_open_streams(const struct sim_node *node)
+{
+    uint64_t n = 0;
+    for (const struct sim_conn *c = node->sim->conns; c != NULL; c = c->next) {
+        for (int side = 0; side < 2; side++) {
+            n += c->accepted && c->ends[side].node == node &&
+                 !c->ends[side].gone;
+        }
+    }
+    return n;
+}
+
 unsigned sim_net_connections(const struct sim *sim, const struct sim_node *a,
                              const struct sim_node *b)
 {

@@ -9,7 +9,7 @@
 #include "metadata/links/link_change.h"
 #include "partition/record/control_batch.h"
 #include "schema/apis.h"
-#include "tests/sim/sim_env.h"
+#include "tests/sim/client/connection.h"
 
 #define REGION_BROKERS 3
 #define TOPICS 2
@@ -65,11 +65,7 @@ struct site {
     struct sim_node *node;
     struct broker *broker;
     bool ready;
-    /* The scenario's connection to this broker. */
-    struct env_stream *stream;
-    bool connected;
-    struct buffer in;
-    uint8_t piece[16384];
+    struct sim_connection connection; /* the scenario's */
 };
 
 struct region {
@@ -161,19 +157,6 @@ void region_await_stored_fault(struct region *r, const struct model_log *log);
 void region_crash(struct region *r);
 
 /* calls.c */
-struct call {
-    int16_t api;
-    int version;
-    const void *request;
-    int16_t (*error_of)(const void *response);
-    int16_t allowed; /* an error that does not fail the test */
-};
-/* Defines API_error, a function for `error_of`. */
-#define ERROR_AT(api, field)                                     \
-    static int16_t api##_error(const void *response)             \
-    {                                                            \
-        return ((const struct api##_response *)response)->field; \
-    }
 /* Tries one broker after another, until the error is not a retriable one. The
  * response is valid until the next call. */
 const void *region_call(struct region *r, struct call call);

@@ -260,6 +260,15 @@ void regions_start(struct linked *w)
     }
     w->client = sim_node_add(w->sim, "client", 1);
     sim_node_start(w->client, NULL, NULL);
+    for (int i = 0; i < 2 * REGION_BROKERS; i++) {
+        struct site *s = &w->regions[i % 2].sites[i / 2];
+        s->connection = (struct sim_connection){.sim = w->sim,
+                                                .client = w->client,
+                                                .server = s->node,
+                                                .port = 9092,
+                                                .client_id = "simulator",
+                                                .arena = &w->arena};
+    }
     w->fault_gap_ms = prng_between(w->rng, 3000, 8000);
     sim_run_for(w->sim, 3 * SIM_S);
     next_fault(w);

@@ -1,0 +1,88 @@
+/* Measures what the brokers hold. */
+#include "base/mem.h"
+#include "metadata/image/snapshot.h"
+#include "tests/sim/year/impl.h"
+
+/* The audit log is a ring that this churn does not fill in a year, so its share
+ * is measured on a copy of the metadata, and subtracted. */
+struct audit_share {
+    int64_t memory, snapshot;
+};
+
+static void copy_record(void *copy, const uint8_t *record, size_t size)
+{
+    ASSERT(image_apply(copy, (log_index){1}, record, size, NULL, NULL) ==
+           ERR_OK);
+}
+
+static int64_t snapshot_size(const struct image *image)
+{
+    struct buffer bytes = {0};
+    struct snapshot_ref ref;
+    snapshot_make(image, &bytes, &ref);
+    buffer_free(&bytes);
+    return (int64_t)ref.size;
+}
+
+static struct audit_share audit_share_of(const struct image *image)
+{
+    struct mem_arena *arena = mem_arena_new();
+    struct mem_arena *outer = mem_arena_enter(arena);
+    struct image *copy = image_new();
+    image_dump(image, copy_record, copy);
+    int64_t with = snapshot_size(copy);
+    int64_t memory = (int64_t)mem_arena_bytes(arena);
+    audit_clear((struct audit *)(uintptr_t)image_audit(copy));
+    memory -= (int64_t)mem_arena_bytes(arena);
+    int64_t without = snapshot_size(copy);
+    mem_arena_enter(outer);
+    mem_arena_drop(arena);
+    return (struct audit_share){memory, with - without};
+}
+
+static void count_file(void *arg, const char *path, uint64_t file_size)
+{
+    int64_t *of = arg, size = (int64_t)file_size;
+    of[RESOURCE_FILES]++;
+    if (strstr(path, "/metadata-") != NULL) {
+        if (size > of[RESOURCE_METADATA_SNAPSHOT]) {
+            of[RESOURCE_METADATA_SNAPSHOT] = size;
+        }
+    } else if (strstr(path, "/checkpoint-") != NULL) {
+        of[RESOURCE_CHECKPOINTS] += size;
+    } else if (strstr(path, ".producers") != NULL) {
+        of[RESOURCE_PARTITION_SNAPSHOTS] += size;
+    } else if (strstr(path, "/wal-") != NULL) {
+        of[RESOURCE_WAL] += size;
+    } else {
+        of[RESOURCE_DISK] += size;
+    }
+}
+
+struct usage usage_measure(const struct year *y)
+{
+    struct audit_share audit = audit_share_of(cluster_image(y));
+    struct usage sum = {0};
+    for (int i = 0; i < LONG_RUNNING; i++) {
+        struct sim_node *node = y->sites[i].node;
+        struct usage u = {0};
+        sim_disk_list(node, count_file, u.of);
+        u.of[RESOURCE_METADATA_SNAPSHOT] -= audit.snapshot;
+        /* Each shard has an image, and so has the metadata group. */
+        u.of[RESOURCE_MEMORY] =
+            (int64_t)sim_node_bytes(node) - (SHARDS + 1) * audit.memory;
+        u.of[RESOURCE_DESCRIPTORS] =
+            (int64_t)(sim_disk_open_files(node) + sim_net_open_streams(node));
+        for (int r = 0; r < RESOURCE_COUNT; r++) {
+            sum.of[r] += u.of[r];
+        }
+    }
+    return sum;
+}
+
+int64_t usage_of_restart(struct year *y)
+{
+    int64_t bytes = cluster_restart_broker(y);
+    /* It reads the snapshot and its copy. */
+    return bytes - 2 * audit_share_of(cluster_image(y)).snapshot;
+}
