@@ -6,7 +6,7 @@ BENCH := tests/bench/bench.py
 BENCH_OPTIONS = --build $(B) $(if $(SYSTEMS),--systems $(SYSTEMS)) \
   $(if $(ROUNDS_BENCH),--rounds $(ROUNDS_BENCH)) $(ARGS)
 bench bench-report: deps-foreign
-	@$(MAKE) --no-print-directory all $(B)/bench/baseline
+	@$(MAKE) --no-print-directory all $(B)/bench/baseline $(B)/bench/slow_volume
 	@python3 $(BENCH) $(BENCH_OPTIONS) $(if $(ROWS),--rows "$(ROWS)") \
 	  $(if $(filter bench-report,$@),--publish)
 bench-tables:
@@ -25,6 +25,11 @@ $(B)/bench/baseline: $(patsubst %.c,$(B)/%.o,$(call sources,tests/bench/baseline
 	@mkdir -p $(@D)
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(SYSTEM_LIBS)
+
+$(B)/bench/slow_volume: $(B)/tests/bench/slow_volume.o
+	@mkdir -p $(@D)
+	@echo "  LINK $@"
+	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ -pthread
 
 # Designs of the write path by their disk I/O alone. ARGS='PARTITIONS RUN_KIB'.
 .PHONY: bench-designs

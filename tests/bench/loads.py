@@ -8,6 +8,20 @@ import time
 
 import harness
 
+KAFKA_VERSION = "4.4.0"
+
+
+def kafka_folder(build):
+    """Separate from the jars of the tests, which may have another version."""
+    return os.path.join(harness.ROOT, build, "kafka-" + KAFKA_VERSION)
+
+
+def fetch_kafka(folder, *artifacts):
+    harness.run([os.path.join(harness.ROOT, "tests", "harness",
+                              "kafka_jars.sh"), folder, *artifacts],
+                timeout=900,
+                env=dict(os.environ, KAFKA_JARS_VERSION=KAFKA_VERSION))
+
 
 def logs_in(cluster):
     """How its clients do, for Kafka's tools and ours alike."""
@@ -19,7 +33,7 @@ class Driver:
     def __init__(self, options):
         self.options = options
         build = os.path.join(harness.ROOT, options.build)
-        self.jars = os.path.join(build, "kafka", "jars")
+        self.jars = os.path.join(kafka_folder(options.build), "jars")
         self.flotilla = os.path.join(build, "flotilla")
         self.nats = os.path.join(build, "nats", "load")
         self.topics = 0

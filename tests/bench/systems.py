@@ -7,6 +7,7 @@ import tempfile
 import harness
 import kafka_peer
 import launcher
+import loads
 import release
 
 NATS_VERSION = "2.15.2"
@@ -20,6 +21,14 @@ class Flotilla(launcher.Cluster):
     def __init__(self, options):
         super().__init__(options.build, port=options.port)
         self.dir = self.data
+
+    def data_folders(self):
+        return [self.path(node, "data") for node in self.ports]
+
+    def use_tls(self):
+        """For clients and brokers, as `flotilla dev --secure` has it."""
+        self.more = ("--secure",)
+        self.client = os.path.join(self.data, "client.properties")
 
     def stop(self):
         super().stop()
@@ -43,17 +52,19 @@ class Other(Flotilla):
     def __init__(self, options):
         super().__init__(options)
         self.binary = os.path.abspath(options.other)
+        version = harness.run([self.binary, "--version"]).decode().split()[1]
+        if tuple(map(int, version.split(".")[:2])) >= (0, 4):
+            # The launcher leaves these out for every release.
+            self.defines += ["topic.delete.grace.ms=0", "tier.url="]
         self.defines += options.other_define
 
 
 class FlotillaTls(Flotilla):
-    """Clients and brokers in TLS, as `flotilla dev --secure` has them."""
     name = "flotilla-tls"
-    more = ("--secure",)
 
-    @property
-    def client(self):
-        return os.path.join(self.data, "client.properties")
+    def __init__(self, options):
+        super().__init__(options)
+        self.use_tls()
 
 
 class Processes:
@@ -104,6 +115,7 @@ class Kafka(kafka_peer.KafkaPeer):
     name, wire = "kafka", "kafka"
     machine = ("-Xmx1g", "-Xms1g", "-XX:+UseG1GC")
     more = ()
+    certificate = None
     # By default, Kafka would delete files a minute later, during another run.
     prompt_deletion = ("log.segment.delete.delay.ms=100",
                        "log.initial.task.delay.ms=100",
@@ -113,6 +125,19 @@ class Kafka(kafka_peer.KafkaPeer):
         super().__init__(options.build, 3, 27092,
                          (*self.prompt_deletion, *self.more),
                          "flotilla-bench-%s-" % self.name)
+        self.folder = loads.kafka_folder(options.build)
+
+    def data_folders(self):
+        return [os.path.join(self.dir, "data-%d" % (i + 1))
+                for i in range(self.n)]
+
+    def use_tls(self):
+        """For clients and brokers."""
+        self.certificate = Certificate()
+        self.client = self.certificate.client()
+        self.defines += ["listener.security.protocol.map="
+                         "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT",
+                         *self.certificate.keys()]
 
     def start(self):
         self.begin()
@@ -122,6 +147,8 @@ class Kafka(kafka_peer.KafkaPeer):
         for p in self.processes:
             p.kill()
         super().stop()
+        if self.certificate:
+            self.certificate.remove()
 
 
 class KafkaSync(Kafka):
@@ -163,20 +190,11 @@ class Certificate:
 
 
 class KafkaTls(Kafka):
-    """Clients and brokers in TLS."""
     name = "kafka-tls"
 
     def __init__(self, options):
         super().__init__(options)
-        self.certificate = Certificate()
-        self.client = self.certificate.client()
-        self.defines = (["listener.security.protocol.map="
-                         "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT"] +
-                        self.certificate.keys())
-
-    def stop(self):
-        super().stop()
-        self.certificate.remove()
+        self.use_tls()
 
 
 class Nats(Processes):
@@ -219,9 +237,7 @@ def install(names, build):
     """Fetches and builds what the named systems need, below the build's
     folder."""
     root = os.path.join(harness.ROOT, build)
-    harness.run([os.path.join(harness.ROOT, "tests", "harness",
-                              "kafka_jars.sh"), os.path.join(root, "kafka")],
-                timeout=900)
+    loads.fetch_kafka(loads.kafka_folder(build))
     if not any(ALL[n].wire == "nats" for n in names):
         return
     if shutil.which("go") is None:

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Throughput, latency, CPU, memory and bytes written of three brokers on this
-machine, beside Apache Kafka 4.3.1 and NATS JetStream in the same run. The
+machine, beside Apache Kafka and NATS JetStream in the same run. The
 systems take turns: in every round, one after the other, each is started, does
 all rows and is stopped; with --together all are started and warmed once, and
 stay up, so that turns follow each other closely. Figures are medians over the

@@ -1,11 +1,13 @@
 """The producers of the timed rows. Each runs for a given time and returns its figures."""
 
+import contextlib
 import json
 import os
 import subprocess
 
 import harness
-from timed.plan import PARTITIONS, RECORD_BYTES
+import loads
+from timed.plan import MANY_PARTITIONS, PARTITIONS, RECORD_BYTES, TAILING_CONSUMERS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 GRACE_S = 60
@@ -19,33 +21,63 @@ def latencies(result):
 
 def figures(result):
     return {"mb": result["records_per_second"] * RECORD_BYTES / 1e6,
-            "gb": result["records"] * RECORD_BYTES / 1e9, **latencies(result)}
+            "gb": result["records"] * RECORD_BYTES / 1e9, "records": result["records"],
+            **latencies(result), **({"max": result["max_ms"]} if "max_ms" in result else {})}
 
 
 def run_json(command, seconds):
     return json.loads(harness.run([str(word) for word in command], timeout=seconds + GRACE_S))
 
 
+class JavaProgram:
+    """Starts at its first request and then stays warm. Responds to each line with JSON."""
+
+    def __init__(self, jars, source):
+        self.command = ["java", "-Xmx512m", "-cp", jars + "/*", os.path.join(HERE, source)]
+        self.source, self.process, self.output = source, None, None
+
+    def close(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+            self.process = None
+
+    def request(self, text, timeout):
+        if not self.process:
+            self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, bufsize=0,
+                                            stdout=subprocess.PIPE,
+                                            preexec_fn=harness.die_with_parent)
+            self.output = harness.Lines(self.process.stdout)
+        self.process.stdin.write(f"{text}\n".encode())
+        while (line := self.output.next(timeout)) is not None:
+            if line.startswith("{"):
+                return json.loads(line)
+            print(line)
+        self.close()
+        raise harness.Failed(f"{self.source} ended or timed out without a response to: {text}")
+
+
 class Clients:
     def __init__(self, driver):
         self.driver = driver
-        self.jvm = self.jvm_output = None
+        self.producer = JavaProgram(driver.jars, "TimedProducer.java")
+        self.consumers = JavaProgram(driver.jars, "TailingConsumers.java")
 
     def close(self):
-        if self.jvm:
-            self.jvm.kill()
-            self.jvm.wait()
-            self.jvm = None
+        self.producer.close()
+        self.consumers.close()
 
     def command(self, verb, cluster, topic, *options):
         return [self.driver.flotilla, "bench", verb, topic, "-b", cluster.bootstrap, "-o", "json",
-                *options]
+                *loads.logs_in(cluster), *options]
 
     def load_command(self, verb, cluster, topic, row, *options):
         command = self.command(verb, cluster, topic, "-s", RECORD_BYTES, "-r", row.rate, *options)
         if row.batch:
             command += ["--pre-encoded", "--batch-size", row.batch, "--connections", CONNECTIONS,
                         "--in-flight", IN_FLIGHT]
+        if row.request_bytes:
+            command += ["--max-request-size", row.request_bytes]
         return [*command, *(f"-X{setting}" for setting in row.rdkafka)]
 
     def fill(self, cluster, topic, batch, size):
@@ -65,22 +97,20 @@ class Clients:
         return latencies(run_json(command, seconds)["consumed"])
 
     def java(self, cluster, topic, seconds):
-        if not self.jvm:
-            self.jvm = subprocess.Popen(
-                ["java", "-Xmx512m", "-cp", self.driver.jars + "/*",
-                 os.path.join(HERE, "TimedProducer.java")],
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0,
-                preexec_fn=harness.die_with_parent)
-            self.jvm_output = harness.Lines(self.jvm.stdout)
         records = min(JAVA_RECORDS_MAX, seconds * 1_000_000)
-        request = f"{cluster.bootstrap} {topic} {RECORD_BYTES} {seconds} {records}\n"
-        self.jvm.stdin.write(request.encode())
-        while (line := self.jvm_output.next(seconds + GRACE_S)) is not None:
-            if line.startswith("{"):
-                return figures(json.loads(line))
-            print(line)
-        self.close()
-        raise harness.Failed("the Java producer ended or timed out without a result")
+        request = f"{cluster.bootstrap} {topic} {RECORD_BYTES} {seconds} {records}"
+        return figures(self.producer.request(request, seconds + GRACE_S))
+
+    @contextlib.contextmanager
+    def tailing(self, cluster, topic):
+        """Yields a function that waits until the consumers have read a number of records."""
+        self.consumers.request(
+            f"start {cluster.bootstrap} {topic} {MANY_PARTITIONS} {TAILING_CONSUMERS}", 2 * GRACE_S)
+        try:
+            yield lambda records: self.consumers.request(f"await {records}", GRACE_S)
+        finally:
+            if self.consumers.process:
+                self.consumers.request("stop", GRACE_S)
 
     def baseline(self, system, row, seconds):
         """A message stands for a batch. As many are in flight as with the pre-encoded client."""

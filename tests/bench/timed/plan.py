@@ -9,9 +9,18 @@ SEGMENT_BYTES = 32 << 20
 RETENTION_BYTES = 16 << 20
 BACKLOG_AGE_S = 5
 S3_DELAY_MS = 30
+VOLUME_DELAY_US = 1200  # the loop device adds a little
+MANY_PARTITIONS, TAILING_CONSUMERS = 5000, 5
 
 FLOTILLAS = ("flotilla", "other", "release")
 BROKERS = (*FLOTILLAS, "kafka", "kafka-sync")
+
+
+def retention(partition_bytes):
+    return f"retention.bytes={partition_bytes}", f"segment.bytes={SEGMENT_BYTES}"
+
+
+RETAINED = retention(RETENTION_BYTES)
 
 
 @dataclass(frozen=True)
@@ -25,6 +34,15 @@ class Row:
     rate: int = 0  # records per second; 0 is unlimited
     new_cluster: bool = False  # each run has a cluster of its own
     rounds: int = 0  # overrides --rounds
+    request_bytes: int = 0  # the most bytes of pre-encoded batches per request; 0 is the default
+    production: bool = False  # the row has its own clusters, and is published separately
+    topic_config: tuple = ()
+
+    def systems_among(self, chosen):
+        """On a slow volume, Kafka always runs both with and without fsync."""
+        if self.kind == "volume" and "kafka" in chosen:
+            chosen = dict.fromkeys((*chosen, "kafka-sync"))
+        return [name for name in chosen if name in self.systems]
 
 
 ROWS = {row.name: row for row in (
@@ -40,6 +58,11 @@ ROWS = {row.name: row for row in (
     Row("failover", "failover", rate=3000, new_cluster=True),
     Row("tier", "tier", ("flotilla", "other", "kafka"), batch=16 << 10, new_cluster=True),
     Row("tier-s3", "tier_s3", ("flotilla", "other"), batch=16 << 10, new_cluster=True),
+    Row("volume", "volume", batch=16 << 10, production=True),
+    Row("tls", "tls", (*FLOTILLAS, "kafka"), batch=16 << 10, production=True),
+    # Requests are at most as large as those of Kafka's Java producer.
+    Row("partitions", "partitions", (*FLOTILLAS, "kafka"), batch=4 << 10, request_bytes=1 << 20,
+        production=True),
 )}
 
 
@@ -138,4 +161,21 @@ TABLES = {
     ),
     "latency": (Line("End-to-end p50 latency at 5,000 records/s", "latency", "p50", " ms"),
                 P99, START, KILL),
+    "production": (
+        Line("Slow volume: one 4 KiB write to the device", "volume", "device_ms", " ms"),
+        Line("… p50 latency of single 64 KiB batches", "volume", "commit_p50", " ms"),
+        Line("… produce 16 KiB batches", "volume", "mb", " MB/s",
+             (Target("The rate of Kafka with fsync", 1, "kafka-sync"),)),
+        Line("… p99 latency at that rate", "volume", "p99", " ms"),
+        Line(f"{MANY_PARTITIONS:,} partitions: produce 4 KiB batches", "partitions", "mb", " MB/s"),
+        Line("… delivered to the consumers", "partitions", "delivered_mb", " MB/s"),
+        Line("… broker CPU time per GB", "partitions", "cpu", " s"),
+        Line("… p99 latency at half that produce rate", "partitions", "half_p99", " ms"),
+        Line("… longest request at half that rate, in each round", "partitions", "half_max", " s",
+             (Target("At most 1 s", 1, at_most=True),), each_round=True),
+        Line("TLS and a quota: produce 16 KiB batches", "tls", "mb", " MB/s"),
+        Line("… share of the rate without the quota", "tls", "quota_share", "%",
+             (Target("At least 90%", 90),)),
+        Line("… broker CPU time per GB", "tls", "cpu", " s"),
+    ),
 }

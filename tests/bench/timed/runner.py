@@ -5,14 +5,16 @@ A failed run is reported, and the others continue.
 
 import collections
 import contextlib
+import dataclasses
 import itertools
 import re
 import time
 import urllib.request
 
 import harness
+import loads
 import systems
-from timed import machine, plan
+from timed import machine, plan, production
 from timed.runs import Runs
 
 WARM_UP_RUN_S = 4
@@ -32,6 +34,13 @@ def slow_requests(cluster):
     return counts
 
 
+def placement(name, row):
+    """The cluster and the row of a system. In a production row, both Kafkas share one cluster."""
+    if row.production and name == "kafka-sync":
+        return "kafka", dataclasses.replace(row, topic_config=("flush.messages=1",))
+    return name, row
+
+
 class Runner:
     def __init__(self, options, results):
         self.options, self.results = options, results
@@ -43,7 +52,7 @@ class Runner:
             "machine": machine.description(), "commit": version.split()[-1],
             "seconds": options.seconds, "latency_seconds": plan.latency_seconds(options.seconds),
             "lags": plan.group_lags(options.seconds), "warm_up": options.warm_up,
-            "backlog": options.backlog, "cap": options.cap}
+            "backlog": options.backlog, "cap": options.cap, "kafka": loads.KAFKA_VERSION}
 
     def log(self, text, figures=None):
         minutes, seconds = divmod(int(time.monotonic() - self.begun), 60)
@@ -58,9 +67,12 @@ class Runner:
             self.failures.append(f"{what}: {type(error).__name__}: {error}")
             self.log("FAILED " + self.failures[-1])
 
-    def cluster(self, stack, name):
+    def cluster(self, stack, name, row):
         cluster = systems.ALL[name](self.options)
+        conditions = stack.enter_context(contextlib.ExitStack())
         stack.callback(cluster.stop)
+        if row.production:
+            production.prepare(conditions, cluster, row, self.options.build)
         return cluster
 
     def warm_up(self, cluster, rows):
@@ -74,17 +86,18 @@ class Runner:
         self.runs.finish_warm_up(cluster)
 
     def run_row(self, row, clusters):
-        names = [name for name in self.options.systems if name in row.systems]
+        names = row.systems_among(self.options.systems)
         rounds = row.rounds or self.options.rounds
         for i in range(rounds):
             for name in reversed(names) if i % 2 else names:
                 what, figures = f"{row.name} on {name}, round {i + 1}", {}
                 with self.attempt(what), contextlib.ExitStack() as stack:
-                    harness.expect(row.new_cluster or name in clusters, "the cluster did not start")
-                    cluster = self.cluster(stack, name) if row.new_cluster else clusters[name]
+                    host, own_row = placement(name, row)
+                    harness.expect(row.new_cluster or host in clusters, "the cluster did not start")
+                    cluster = self.cluster(stack, name, row) if row.new_cluster else clusters[host]
                     machine.wait_until_idle()
                     before = slow_requests(cluster)
-                    figures = getattr(self.runs, row.kind)(cluster, row)
+                    figures = getattr(self.runs, row.kind)(cluster, own_row)
                     self.log(what + ":", figures)
                     if slow := slow_requests(cluster) - before:
                         self.log("  flotilla_slow_requests_total rose:", slow)
@@ -95,24 +108,29 @@ class Runner:
         with contextlib.ExitStack() as stack:
             stack.callback(self.runs.clients.close)
             clusters = {}
-            for name in self.options.systems:
-                if own_rows := [row for row in rows if name in row.systems]:
-                    with self.attempt(f"start and warm-up of {name}"):
-                        cluster = self.cluster(stack, name)
-                        cluster.start()
-                        if isinstance(cluster, systems.Kafka):
-                            cluster.wait(KAFKA_START_S)
-                        clusters[name] = cluster
-                        self.warm_up(cluster, own_rows)
+            hosted = collections.defaultdict(list)
+            for name, row in ((n, r) for r in rows for n in r.systems_among(self.options.systems)):
+                host, own_row = placement(name, row)
+                hosted[host].append(own_row)
+            for name, own_rows in hosted.items():
+                with self.attempt(f"start and warm-up of {name}"):
+                    cluster = self.cluster(stack, name, own_rows[0])
+                    cluster.start()
+                    if isinstance(cluster, systems.Kafka):
+                        cluster.wait(KAFKA_START_S)
+                    clusters[name] = cluster
+                    self.warm_up(cluster, own_rows)
             for row in rows:
                 self.run_row(row, clusters)
 
     def run(self):
         """Returns a description of each failure."""
         rows = [row for row in plan.ROWS.values() if row.name in self.options.rows]
-        self.run_on_warm_clusters([row for row in rows if not row.new_cluster])
+        self.run_on_warm_clusters([row for row in rows if not (row.new_cluster or row.production)])
         for row in rows:
             if row.new_cluster:
                 self.run_row(row, {})
+            elif row.production:
+                self.run_on_warm_clusters([row])
         self.log("finished")
         return self.failures

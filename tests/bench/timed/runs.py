@@ -11,7 +11,7 @@ import harness
 import loads
 import rows as counted
 import systems
-from timed import clients, machine, plan, reader, tiered
+from timed import clients, machine, plan, production, reader, tiered
 
 RETENTION_CHECK_S = 5  # in both Flotilla and the benchmark's Kafka
 REPEATED_PASSES = 3  # of the reads whose starting state can be repeated
@@ -20,13 +20,9 @@ REPEATED_PASSES = 3  # of the reads whose starting state can be repeated
 FAILOVER_LOAD_S = 15
 
 
-def retention(partition_bytes):
-    return f"retention.bytes={partition_bytes}", f"segment.bytes={plan.SEGMENT_BYTES}"
-
-
 def has_replicas(cluster, topic):
     return any(name.startswith(topic + "-")
-               for _, folders, _ in os.walk(cluster.dir) for name in folders)
+               for _, folders, _ in os.walk(cluster.dir, followlinks=True) for name in folders)
 
 
 def finish_writes(cluster, topic):
@@ -73,17 +69,17 @@ class Runs:
         self.options = options
         self.driver = loads.Driver(options)
         self.clients = clients.Clients(self.driver)
-        self.full_topics = {}  # by cluster
+        self.full_topics, self.wide_topics = {}, {}  # by cluster
 
-    def new_topic(self, cluster, config=()):
+    def new_topic(self, cluster, config=(), partitions=plan.PARTITIONS):
         """Writes one record to each partition, so that all are ready for the run."""
-        topic = self.driver.make_topic(cluster, plan.PARTITIONS, config)
-        self.clients.fill(cluster, topic, 1, plan.PARTITIONS * plan.RECORD_BYTES)
+        topic = self.driver.make_topic(cluster, partitions, config)
+        self.clients.fill(cluster, topic, 1, partitions * plan.RECORD_BYTES)
         return topic
 
     @contextlib.contextmanager
-    def temporary_topic(self, cluster):
-        topic = self.new_topic(cluster)
+    def temporary_topic(self, cluster, config=()):
+        topic = self.new_topic(cluster, config)
         try:
             yield topic
         finally:
@@ -94,7 +90,7 @@ class Runs:
     def full_topic(self, cluster):
         """The topic of all produce runs. Retention has deleted a segment of every partition."""
         if cluster not in self.full_topics:
-            topic = self.new_topic(cluster, retention(plan.RETENTION_BYTES))
+            topic = self.new_topic(cluster, plan.RETAINED)
             size = plan.PARTITIONS * (plan.SEGMENT_BYTES + 2 * plan.RETENTION_BYTES)
             self.clients.fill(cluster, topic, 256 << 10, size)
             harness.until(lambda: all(reader.offsets(cluster, topic, reader.EARLIEST).values()),
@@ -102,7 +98,14 @@ class Runs:
             self.full_topics[cluster] = topic
         return self.full_topics[cluster]
 
+    def wide_topic(self, cluster):
+        if cluster not in self.wide_topics:
+            self.wide_topics[cluster] = self.new_topic(cluster, partitions=plan.MANY_PARTITIONS)
+        return self.wide_topics[cluster]
+
     def warm_up(self, cluster, row, seconds):
+        if row.production:
+            return getattr(self, row.kind)(cluster, row, seconds // 2)
         if cluster.wire == "baseline":
             return self.clients.baseline(cluster, row, 1)
         if row.kind == "produce":
@@ -151,7 +154,7 @@ class Runs:
         row = dataclasses.replace(row, rate=cap // 2 // plan.RECORD_BYTES)
         retained_s = 2 * seconds  # a third more than the longest lag
         cluster.start()
-        topic = self.new_topic(cluster, retention(retained_s * cap // 2 // plan.PARTITIONS))
+        topic = self.new_topic(cluster, plan.retention(retained_s * cap // 2 // plan.PARTITIONS))
         with (machine.capped_disks(cluster.pids(), cap),
               following(cluster, topic, plan.group_lags(seconds)) as progress):
             # The measurement starts when all groups are reading and the topic is full.
@@ -170,6 +173,18 @@ class Runs:
 
     def tier_s3(self, cluster, row):
         return tiered.from_s3(self, cluster, row)
+
+    def production_seconds(self, seconds):
+        return seconds or plan.latency_seconds(self.options.seconds)
+
+    def volume(self, cluster, row, seconds=0):
+        return production.on_volume(self, cluster, row, self.production_seconds(seconds))
+
+    def partitions(self, cluster, row, seconds=0):
+        return production.with_many_partitions(self, cluster, row, self.production_seconds(seconds))
+
+    def tls(self, cluster, row, seconds=0):
+        return production.with_tls(self, cluster, row, self.production_seconds(seconds))
 
     def failover(self, cluster, row):
         """Times the start of a new cluster, and then kills one of its brokers under load."""

@@ -10,8 +10,9 @@ import harness
 from timed import plan
 
 TITLES = {"flotilla": "Flotilla", "other": "Other build", "release": "Earlier release",
-          "kafka": "Apache Kafka 4.3.1", "kafka-sync": "Kafka with fsync", "baseline": "Baseline"}
+          "kafka": "Apache Kafka", "kafka-sync": "Kafka with fsync", "baseline": "Baseline"}
 PUBLISHED = ("flotilla", "kafka", "baseline")
+PUBLISHED_IN_PRODUCTION = ("flotilla", "kafka", "kafka-sync")
 
 
 def number(value, unit):
@@ -52,6 +53,13 @@ def verdicts(results, line, systems):
             yield f"{target.text}: {'met' if met else '**missed**'}"
 
 
+def title(results, lines, system):
+    """Kafka's has the version that was measured. Results without one are from 4.3.1."""
+    setups = results.setups([line.row for line in lines], [system]) if system == "kafka" else []
+    versions = dict.fromkeys(setup.get("kafka", "4.3.1") for setup in setups)
+    return f"{TITLES[system]} {' or '.join(versions)}".strip()
+
+
 def table(results, lines, systems, targets=True):
     """Leaves out the lines and columns that have no results."""
     body = [[line.title.format(**setups[0]), *(cell(results, line, system) for system in systems),
@@ -59,23 +67,24 @@ def table(results, lines, systems, targets=True):
             for line in lines if (setups := results.setups([line.row], systems))]
     if not body:
         return ""
-    head = ["Workload", *(TITLES[system] for system in systems), "Target"]
+    head = ["Workload", *(title(results, lines, system) for system in systems), "Target"]
     columns = [i for i in range(len(head)) if any(cells[i] for cells in body)]
     return "\n".join("| " + " | ".join(cells[i] for i in columns) + " |"
                      for cells in (head, ["---"] * len(head), *body))
 
 
-def method(results):
+def method(results, production=False):
     """Names every value of a setting, so that merged results cannot pass for a single run."""
 
     def sentence(text, *kinds, systems=PUBLISHED):
-        rows = [row.name for row in plan.ROWS.values() if not kinds or row.kind in kinds]
+        rows = [row.name for row in plan.ROWS.values()
+                if row.production == production and (not kinds or row.kind in kinds)]
         if not (setups := results.setups(rows, systems)):
             return ""
         return text.format(**{key: " or ".join(dict.fromkeys(str(setup[key]) for setup in setups))
-                              for key in setups[0]})
+                              for key in re.findall(r"{(\w+)}", text)})
 
-    warm = ("produce", "latency", "read")
+    warm = ("produce", "latency", "read", "volume", "partitions", "tls")
     return textwrap.fill(" ".join(filter(None, (
         sentence("Measured on {machine}."),
         sentence("Flotilla was at commit {commit}.", systems=["flotilla"]),
@@ -84,12 +93,14 @@ def method(results):
         sentence("A produce run lasts {seconds} s.", "produce", "mixed"),
         sentence("A latency run lasts {latency_seconds} s.", "latency"),
         sentence("The backlog is {backlog} MB.", "read"),
+        sentence("A run at the highest rate lasts {latency_seconds} s.",
+                 "volume", "partitions", "tls"),
     ))), 110)
 
 
 def summary(results):
     parts = [table(results, lines, TITLES) for lines in plan.TABLES.values()]
-    return "\n\n".join(filter(None, (*parts, method(results))))
+    return "\n\n".join(filter(None, (*parts, method(results), method(results, True))))
 
 
 def with_blocks(path, blocks):
@@ -102,19 +113,31 @@ def with_blocks(path, blocks):
     return text
 
 
+def missing_rows(results, production):
+    return [f"{row.name} on {system}" for row in plan.ROWS.values() if row.production == production
+            for system in row.systems_among(PUBLISHED) if not results.setups([row.name], [system])]
+
+
 def publish(results):
-    missing = [f"{row.name} on {system}" for row in plan.ROWS.values() for system in PUBLISHED
-               if system in row.systems and not results.setups([row.name], [system])]
-    harness.expect(not missing, "measure these rows before publishing: " + ", ".join(missing))
-    pages = {
-        Path(harness.ROOT, "README.md"):
-            {"headlines": table(results, plan.HEADLINES, PUBLISHED, targets=False)},
-        Path(harness.ROOT, "docs", "performance.md"):
-            {name: table(results, lines, PUBLISHED, targets=False)
-             for name, lines in plan.TABLES.items()},
-    }
-    texts = {path: with_blocks(path, blocks | {"method": method(results)})
-             for path, blocks in pages.items()}
+    """Writes the production table, the other tables, or both: each only if it is complete."""
+    missing, missing_production = missing_rows(results, False), missing_rows(results, True)
+    absent = ", ".join(missing + missing_production)
+    harness.expect(not missing or not missing_production,
+                   f"measure these rows before publishing: {absent}")
+    readme, page = {}, {}
+    if not missing:
+        page = {name: table(results, lines, PUBLISHED, targets=False)
+                for name, lines in plan.TABLES.items() if name != "production"}
+        readme["headlines"] = table(results, plan.HEADLINES, PUBLISHED, targets=False)
+        readme["method"] = page["method"] = method(results)
+    if not missing_production:
+        figures = table(results, plan.TABLES["production"], PUBLISHED_IN_PRODUCTION, targets=False)
+        page["production"] = f"{figures}\n\n{method(results, True)}"
+    pages = {Path(harness.ROOT, "README.md"): readme,
+             Path(harness.ROOT, "docs", "performance.md"): page}
+    texts = {path: with_blocks(path, blocks) for path, blocks in pages.items() if blocks}
     for path, text in texts.items():
         path.write_text(text)
         print(f"Updated {path}.")
+    if absent:
+        print(f"Kept the other published figures, because these results are missing: {absent}.")

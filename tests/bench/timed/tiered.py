@@ -6,6 +6,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import harness
+import loads
 import s3_servers
 import systems
 from timed import machine, plan, reader
@@ -29,8 +30,7 @@ def start_with_directory(cluster):
     os.mkdir(folder)
     if isinstance(cluster, systems.Kafka):
         cluster.folder += "-tier"
-        harness.run([os.path.join(harness.ROOT, "tests", "harness", "kafka_jars.sh"),
-                     cluster.folder, "kafka_2.13", "kafka-storage:test"], timeout=900)
+        loads.fetch_kafka(cluster.folder, "kafka_2.13", "kafka-storage:test")
         cluster.defines += [*KAFKA, f"rsm.config.dir={folder}"]
     else:
         cluster.defines += [*FLOTILLA, f"tier.url=file://{folder}"]

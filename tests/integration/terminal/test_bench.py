@@ -86,7 +86,7 @@ def test_latency_includes_the_backlog(cluster, topic, one_at_a_time):
     result = cluster.ask(f"bench produce {topic} -n 60 -r 100000000 {one_at_a_time}")
     run_ms = result["seconds"] * 1000
     assert run_ms / 2 < result["p99_9_ms"] < run_ms + 1
-    assert result["p50_ms"] < result["p99_9_ms"]
+    assert result["p50_ms"] < result["p99_9_ms"] <= result["max_ms"] < run_ms + 1
 
 
 def test_end_to_end_latency_includes_a_stall_of_the_client(cluster, topic):

@@ -31,6 +31,7 @@ void produce_stats_add(struct produce_stats *s, int32_t partition,
                        int64_t records, int64_t due_ns, int64_t now_ns)
 {
     s->acked += records;
+    s->longest_ns = MAX(s->longest_ns, now_ns - due_ns);
     s->buckets[bucket_of((now_ns - due_ns) / 1000)] += records;
     gap(&s->last_ack_ns, &s->longest_gap_ns, now_ns);
     if (partition >= 0 && partition < STATS_PARTITIONS_MAX) {
@@ -68,10 +69,10 @@ void produce_stats_print(const struct produce_stats *s, const struct cli *cli,
             "{\"records\":%lld,\"failed\":%lld,\"seconds\":%.3f,"
             "\"records_per_second\":%.0f,\"mb_per_second\":%.2f,"
             "\"p50_ms\":%.3f,\"p95_ms\":%.3f,\"p99_ms\":%.3f,"
-            "\"p99_9_ms\":%.3f,\"longest_gap_ms\":%.3f,"
+            "\"p99_9_ms\":%.3f,\"max_ms\":%.3f,\"longest_gap_ms\":%.3f,"
             "\"longest_partition_gap_ms\":%.3f}\n",
             (long long)n, (long long)s->failed, seconds, rate, mb, p50, p95,
-            p99, p999, gap_ms, partition_gap_ms);
+            p99, p999, (double)s->longest_ns / 1e6, gap_ms, partition_gap_ms);
         return;
     }
     printf(

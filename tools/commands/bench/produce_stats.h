@@ -15,7 +15,7 @@
 
 /* Starts as all zero. */
 struct produce_stats {
-    int64_t acked, failed;
+    int64_t acked, failed, longest_ns;
     int64_t last_ack_ns, longest_gap_ns, partition_gap_ns;
     int64_t partition_ack_ns[STATS_PARTITIONS_MAX];
     int64_t buckets[STATS_BUCKETS];

@@ -1,0 +1,80 @@
+"""The rows for production conditions: a slow volume, many partitions, and TLS with a quota."""
+
+import contextlib
+import dataclasses
+import os
+import time
+
+import harness
+import loads
+from timed import machine, plan, volumes
+
+COMMIT_BYTES, COMMITS_PER_S = 64 << 10, 40
+QUOTA = "producer_byte_rate"
+QUOTA_BYTES_PER_S = 10**10
+
+
+def prepare(stack, cluster, row, build):
+    """Changes a cluster that has not started. It must stop before the ExitStack ends."""
+    if row.kind == "tls":
+        cluster.use_tls()
+    if row.kind == "volume":
+        for folder in cluster.data_folders():
+            os.makedirs(os.path.dirname(folder), exist_ok=True)
+            os.symlink(stack.enter_context(volumes.volume(build)), folder)
+
+
+@contextlib.contextmanager
+def quota(runs, cluster):
+    def change(*arguments):
+        harness.run([runs.driver.flotilla, "quota", "set", *arguments, "--client-id", "<default>",
+                     "-b", cluster.bootstrap, *loads.logs_in(cluster)])
+
+    change(f"{QUOTA}={QUOTA_BYTES_PER_S}")
+    yield
+    change("--unset", QUOTA)
+
+
+def produce(runs, cluster, topic, row, seconds):
+    before = machine.usage(cluster.pids())
+    figures = runs.clients.produce(cluster, topic, row, seconds)
+    return figures | {"cpu": (machine.usage(cluster.pids()).cpu - before.cpu) / figures["gb"]}
+
+
+def on_volume(runs, cluster, row, seconds):
+    device_ms = volumes.write_latency_ms(os.path.realpath(cluster.data_folders()[0]))
+    rate = COMMITS_PER_S * COMMIT_BYTES // plan.RECORD_BYTES
+    single = dataclasses.replace(row, batch=COMMIT_BYTES, rate=rate)
+    with runs.temporary_topic(cluster, (*plan.RETAINED, *row.topic_config)) as topic:
+        commits = runs.clients.produce(cluster, topic, single, max(1, seconds // 2))
+        return runs.clients.produce(cluster, topic, row, seconds) | {
+            "device_ms": device_ms, "commit_p50": commits["p50"]}
+
+
+def with_tls(runs, cluster, row, seconds):
+    def measure():
+        with runs.temporary_topic(cluster, plan.RETAINED) as topic:
+            machine.wait_until_idle()
+            return produce(runs, cluster, topic, row, seconds)
+
+    unlimited = measure()
+    with quota(runs, cluster):
+        limited = measure()
+    return limited | {"quota_share": 100 * limited["mb"] / unlimited["mb"]}
+
+
+def with_many_partitions(runs, cluster, row, seconds):
+    topic = runs.wide_topic(cluster)
+    with runs.clients.tailing(cluster, topic) as wait_for:
+        start, before = time.monotonic(), machine.usage(cluster.pids())
+        highest = runs.clients.produce(cluster, topic, row, seconds)
+        wait_for(highest["records"])
+        delivered_mb = highest["gb"] * 1000 / (time.monotonic() - start)
+        cpu = (machine.usage(cluster.pids()).cpu - before.cpu) / highest["gb"]
+        rate = max(1, int(highest["mb"] * 1e6 / plan.RECORD_BYTES / 2))
+        half = runs.clients.produce(cluster, topic, dataclasses.replace(row, rate=rate),
+                                    2 * seconds)
+        wait_for(highest["records"] + half["records"])
+    return {"mb": highest["mb"], "delivered_mb": delivered_mb, "cpu": cpu, "half_mb": half["mb"],
+            "half_p99": half["p99"], "half_max": half["max"] / 1000,
+            "rss": machine.usage(cluster.pids()).resident / 1e6}
