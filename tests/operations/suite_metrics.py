@@ -182,6 +182,8 @@ class Metrics(Monitoring):
             return {
                 "flotilla_ready": 1,
                 "flotilla_registered": 1,
+                "flotilla_clock_offset_seconds": 0,  # the brokers share one clock
+                "flotilla_expiry_delay_seconds": 0,
                 "flotilla_controller": controls,
                 ("flotilla_brokers", "up"): len(up),
                 ("flotilla_brokers", "down"): len(NODES) - len(up),
