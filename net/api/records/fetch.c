@@ -727,6 +727,17 @@ static void await_store(struct fetch_call *call)
     }
 }
 
+/* Whether the partition returned only a part of its records. Waiting for
+ * min_bytes would then delay a consumer that has a backlog. */
+static bool part_has_more(const struct fetch_part *part)
+{
+    const struct partition_fetch *f = &part->fetch;
+    kafka_offset limit = part->call->in.isolation_level != 0
+                             ? f->last_stable
+                             : f->high_watermark;
+    return f->bytes > 0 && f->offset.v + f->n_offsets < limit.v;
+}
+
 /* An error of the object store does not end the wait, so that consumers do not
  * spin during an outage. */
 static void round_ended(struct fetch_call *call)
@@ -743,7 +754,8 @@ static void round_ended(struct fetch_call *call)
         now = now || part->preset != KAFKA_NONE ||
               (part->fetch.error != KAFKA_NONE && !part->fetch.cold) ||
               (part->fetch.tiered && part->fetch.bytes > 0) ||
-              part->elsewhere >= 0 || part->fetch.diverging_epoch >= 0;
+              part_has_more(part) || part->elsewhere >= 0 ||
+              part->fetch.diverging_epoch >= 0;
     }
     if (!now && bytes == 0) {
         await_store(call);

@@ -320,6 +320,21 @@ START_TEST(test_fetch__does_not_reread_until_min_bytes)
 }
 END_TEST
 
+/* One read can return less than is there, as at the end of a segment. */
+START_TEST(test_fetch__a_backlog_does_not_wait_for_min_bytes)
+{
+    begin(_i, 1);
+    c.request.min_bytes = 3 * VALUE_BYTES;
+    c.at[2].partition_max_bytes = VALUE_BYTES;
+    for (int i = 0; i < 4; i++) {
+        produce(2);
+    }
+    ck_assert_uint_lt(fetch(LONG_MS), PROMPT_MS);
+    ck_assert_int_gt(c.got[2]->records.n, 0);
+    end();
+}
+END_TEST
+
 START_TEST(test_fetch__returns_later_what_exceeded_max_bytes)
 {
     begin(_i, 1);
@@ -623,6 +638,7 @@ int main(void)
 {
     const TTest *tests[] = {test_fetch__reads_only_partitions_with_news,
                             test_fetch__does_not_reread_until_min_bytes,
+                            test_fetch__a_backlog_does_not_wait_for_min_bytes,
                             test_fetch__returns_later_what_exceeded_max_bytes,
                             test_fetch__reports_the_log_start,
                             test_fetch__reports_the_last_stable_offset,
