@@ -212,6 +212,9 @@ static void expire_done(struct replicated_write *w, void *state)
         }
     }
     if (gp != NULL) {
+        if (w->error == KAFKA_COORDINATOR_NOT_AVAILABLE) {
+            gp->expire_next = NULL; /* overloaded: wait for the next scan */
+        }
         schedule_step(gp);
     }
     arena_free(&step->names);

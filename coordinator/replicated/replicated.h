@@ -125,10 +125,11 @@ struct replicated_write {
      * which case nothing is written. May change only its own request. Called at
      * once, or when the log has space. */
     enum kafka_error (*decide)(struct replicated_write *w, const void *state);
-    /* `state` is the state that `decide` saw, with any later changes, or NULL
-     * if it was dropped. Errors besides those of `decide`: NOT_COORDINATOR (the
-     * write may still have succeeded), COORDINATOR_LOAD_IN_PROGRESS,
-     * COORDINATOR_NOT_AVAILABLE, MESSAGE_TOO_LARGE. */
+    /* `state` is the state that `decide` saw or would have seen, with any later
+     * changes, or NULL if it was dropped. Errors besides those of `decide`:
+     * NOT_COORDINATOR (the write may still have succeeded),
+     * COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE,
+     * MESSAGE_TOO_LARGE. */
     void (*done)(struct replicated_write *w, void *state);
     void *arg;
     /* If set, a decision that writes nothing, including an error, completes

@@ -252,6 +252,7 @@ void replicated_write(struct replicated_topic *t, int32_t index,
     }
     if (e == KAFKA_NONE && r->n_queue == LIMIT_REPLICATED_WAITING) {
         e = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        w->era = r->era; /* `done` needs the state to arrange a retry */
     }
     if (e != KAFKA_NONE) {
         write_complete(t->env, w, e);

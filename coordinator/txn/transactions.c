@@ -385,9 +385,7 @@ static void complete_done(struct replicated_write *w, void *state)
     struct transaction_ending *e = w->arg;
     struct transaction *t = e->transaction;
     ASSERT(e->writing && e->left == 0);
-    /* `state` is NULL if the write queue was full, so use `t`, which lives as
-     * long as the partition's state. */
-    (void)state;
+    (void)state; /* `t` lives as long as the state */
     e->writing = false;
     if (t == NULL) {
         ending_free(e);
@@ -988,7 +986,7 @@ static void deletion_free(struct id_deletion *deletion)
 static void forget_done(struct replicated_write *w, void *state)
 {
     struct id_partition *ip = state;
-    if (ip != NULL) {
+    if (ip != NULL && w->error == KAFKA_NONE) {
         env_timer_start(&ip->forget_step, 0);
     }
     deletion_free(w->arg);

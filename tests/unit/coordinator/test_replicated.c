@@ -25,6 +25,7 @@ struct count {
     int done;
     bool in_call;
     enum kafka_error error;
+    bool had_state;
 };
 static struct count *counts[COUNTS_MAX];
 static int n_counts;
@@ -62,7 +63,7 @@ static enum kafka_error count_decide(struct replicated_write *write,
 static void count_done(struct replicated_write *write, void *state)
 {
     struct count *c = write->arg;
-    (void)state;
+    c->had_state = state != NULL;
     ck_assert(!c->in_call);
     ck_assert_int_eq(c->done, 0);
     c->done++;
@@ -332,6 +333,8 @@ START_TEST(test_replicated__no_room)
         ck_assert_int_eq(counts[i]->done, refused);
         ck_assert(!refused ||
                   counts[i]->error == KAFKA_COORDINATOR_NOT_AVAILABLE);
+        /* The owner needs it to retry, as for the removal of a dead member. */
+        ck_assert(!refused || counts[i]->had_state);
     }
     sim_node_call(w.node, 0, call_space, &n);
     run_ms(1000);
