@@ -355,14 +355,15 @@ struct group_stats_visitor {
 /* Where it goes on, by keys; zeroed, at the beginning. */
 struct group_stats_cursor {
     bool begun, in_group;
+    bool skipped; /* some partition was loading, or was cut short */
     struct buffer group, offset;
     struct group_topic *topics; /* of the current group */
 };
 void group_stats_cursor_free(struct group_stats_cursor *at); /* and zeroes it */
 /* Tells at most `*left` groups and offsets, and counts that down. True at the
- * end: `at` is zeroed then. Should the very offset that is next be deleted
- * before the next call, the rest of its group is left out; should its group,
- * the rest of the partition. */
+ * end: `at` is zeroed then, except for `skipped`. Should the very offset that
+ * is next be deleted before the next call, the rest of its group is left out;
+ * should its group, the rest of the partition. */
 bool coordinator_group_stats(struct coordinator *c, int32_t index,
                              struct group_stats_cursor *at, int *left,
                              const struct group_stats_visitor *visitor,

@@ -281,10 +281,13 @@ bool coordinator_group_stats(struct coordinator *c, int32_t index,
     struct walk w = {at, c->options.image, visitor, arg, 0, 0};
     struct group_partition *gp = NULL;
     const struct classic_group *g = NULL;
-    if (partition_live(c, index, &gp) == KAFKA_NONE) {
+    enum kafka_error error = partition_live(c, index, &gp);
+    if (error == KAFKA_NONE) {
         struct wire_str id = {(char *)at->group.data, (int32_t)at->group.size};
         g = at->begun ? classic_group_find(gp, id) : gp->groups;
     }
+    bool skipped = at->skipped || (at->begun && g == NULL) ||
+                   error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     while (g != NULL && *left > 0) {
         struct committed_offset *o = NULL;
         if (!at->in_group && visitor->wants != NULL &&
@@ -308,6 +311,7 @@ bool coordinator_group_stats(struct coordinator *c, int32_t index,
     }
     if (g == NULL) {
         group_stats_cursor_free(at);
+        at->skipped = skipped;
         return true;
     }
     at->begun = true;

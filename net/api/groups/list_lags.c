@@ -13,6 +13,7 @@
 #include "net/api/api.h"
 #include "net/api/groups/lag_ranking.h"
 #include "net/api/walk.h"
+#include "net/route/group_api.h"
 #include "raft/limits.h"
 
 /* A leader that has not responded after LEADER_MS is left out from then on. No
@@ -61,10 +62,11 @@ struct lags_call {
 
     /* Where the next slice begins. */
     unsigned shard;
-    int32_t index;
+    int32_t index, n_indexes; /* partitions of the offsets topic */
     struct group_stats_cursor cursor;
 
     struct shard_task task;
+    struct group_step copying;
     struct slice slice;
     struct item *at;      /* the next item of the current stage */
     int32_t partition_at; /* the next partition of a share group's topic */
@@ -210,8 +212,9 @@ static void query_share_partition(struct lags_call *call, struct item *item,
 {
     struct request *rq = call->walk.rq;
     uint64_t now = env_now_ms(rq->env);
-    const struct image_topic *topic =
-        image_topic_by_id(rq->shard->image, &item->topic_id);
+    const struct image_topic *topic = NULL;
+    (void)access_topic(rq, ACCESS_GRANTED, WIRE_NULL_STR, &item->topic_id,
+                       &topic);
     node_id leader = topic != NULL && now < call->deadline_ms
                          ? leader_of(call, topic, partition)
                          : -1;
@@ -382,22 +385,19 @@ static void copy_share_topic(void *arg, struct wire_str group,
                              .assigned = assigned});
 }
 
-static void copy_slice(struct shard_task *task)
+static void copy_slice(struct group_step *copying, struct coordinator *c)
 {
     static const struct group_stats_visitor copier = {
         .group = copy_group,
         .offset = copy_offset,
         .uncommitted = true,
         .share_topic = copy_share_topic};
-    struct lags_call *call = task->arg;
+    struct lags_call *call = copying->rq->handler_data;
     struct slice *s = &call->slice;
-    const struct image_topic *t =
-        image_topic(task->to->image, OFFSETS_TOPIC, strlen(OFFSETS_TOPIC));
-    int32_t n = t != NULL ? t->n_partitions : 0;
+    int32_t n = call->n_indexes;
     while (call->index < n &&
-           coordinator_group_stats(task->to->coordinator, call->index,
-                                   &call->cursor, &s->steps_left, &copier,
-                                   call)) {
+           coordinator_group_stats(c, call->index, &call->cursor,
+                                   &s->steps_left, &copier, call)) {
         call->index++;
     }
     if (call->index >= n) {
@@ -406,7 +406,13 @@ static void copy_slice(struct shard_task *task)
     }
     s->ends.ends = arena_array(&s->arena, s->n_offsets, sizeof *s->ends.ends);
     call->at = s->first;
-    shard_task_end(task);
+    shard_task_end(&copying->task);
+}
+
+static void slice_copied(struct group_step *copying)
+{
+    struct lags_call *call = copying->rq->handler_data;
+    (void)api_walk_pause(&call->walk, 0);
 }
 
 /* ---- the request --------------------------------------------------------- */
@@ -423,7 +429,7 @@ static int build_response(struct lags_call *call)
     }
     if (!request_is_outgrown(rq)) {
         call->out.lags = api_alloc(rq, 1, sizeof *call->out.lags);
-        call->out.lags->complete = has_seen_all(call);
+        call->out.lags->complete = has_seen_all(call) && !call->cursor.skipped;
         lag_ranking_result(call->ranking, call->query->include_topics,
                            &rq->arena, call->out.lags);
     }
@@ -454,7 +460,13 @@ static int begin_slice(struct lags_call *call)
         return 0;
     }
     call->stage = admit_next;
-    return run_on_shard(call, call->shard, copy_slice);
+    const struct image_topic *offsets = access_offsets_topic(rq);
+    call->n_indexes = offsets != NULL ? offsets->n_partitions : 0;
+    call->copying =
+        (struct group_step){.start = copy_slice, .back = slice_copied};
+    group_api_begin(rq, &call->copying,
+                    broker_shard(rq->shard->broker, call->shard));
+    return API_WALK_PAUSED;
 }
 
 static int step(struct api_walk *walk)
