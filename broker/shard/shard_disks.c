@@ -167,6 +167,21 @@ void shard_place_changed(struct broker_shard *s, const struct partition_id *id,
     one->dir = dir;
 }
 
+void shard_place_forget(struct broker_shard *s, const struct partition_id *id)
+{
+    struct shard_moved *one = NULL;
+    HASH_FIND(hh, s->disks->moved, id, sizeof *id, one);
+    if (one != NULL) {
+        HASH_DEL(s->disks->moved, one);
+        mem_free(one);
+    }
+}
+
+unsigned shard_places_changed(const struct broker_shard *s)
+{
+    return HASH_COUNT(s->disks->moved);
+}
+
 /* Like data_dirs_of_replica, but includes changes since startup. */
 static int known_dir(const struct broker_shard *s,
                      const struct partition_id *id, replica_id replica)

@@ -28,6 +28,10 @@ int shard_place(struct broker_shard *s, const struct partition_id *id,
 /* Records that the replica is now stored in directory `dir`. */
 void shard_place_changed(struct broker_shard *s, const struct partition_id *id,
                          replica_id replica, int dir);
+/* Drops that record, once the partition is purged. */
+void shard_place_forget(struct broker_shard *s, const struct partition_id *id);
+/* The number of such records. */
+unsigned shard_places_changed(const struct broker_shard *s);
 /* Whether the replica must stay closed, because its files are being moved. */
 bool shard_holds_closed(const struct broker_shard *s,
                         const struct partition_id *id);

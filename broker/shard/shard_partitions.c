@@ -322,6 +322,9 @@ static uint64_t opening_step(struct broker_shard *s, struct shard_opening *o)
         if (o->deleted != NULL) {
             shard_partition_delete(s, &id);
         }
+        if (o->deleted != NULL && o->abandoned == 0) {
+            shard_place_forget(s, &id);
+        }
     }
     if (o->at == o->end) {
         opening_end(s, o);

@@ -648,6 +648,34 @@ START_TEST(test_data_dirs__replicas_move)
 }
 END_TEST
 
+static void on_deleted(struct metadata_call *call)
+{
+    ck_assert_int_eq(call->error, KAFKA_NONE);
+}
+
+static void call_delete(struct env *env, void *call)
+{
+    static const struct metadata_topic_ref topic = {.name = "t"};
+    (void)env;
+    metadata_delete_topics(broker_metadata(units[0].broker), &topic, 1, 5000,
+                           call);
+}
+
+START_TEST(test_data_dirs__moves_are_forgotten_with_their_topic)
+{
+    struct metadata_call call = {.cb = on_deleted};
+    begin(5);
+    remember();
+    move_all();
+    ck_assert(sim_run_while_not(sim, all_moved, NULL, 120 * SIM_S));
+    ck_assert_uint_eq(shard_places_changed(shard(0)), PARTITIONS);
+    sim_node_call(units[0].node, 0, call_delete, &call);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_uint_eq(shard_places_changed(shard(0)), 0);
+    sim_free(sim);
+}
+END_TEST
+
 /* A small replica is copied while it is closed, a large one while online. */
 START_TEST(test_data_dirs__a_wrong_copy_does_not_replace_the_original)
 {
@@ -910,6 +938,7 @@ int main(void)
     tcase_add_test(c, test_data_dirs__an_empty_one_is_taken_out);
     tcase_add_test(c, test_data_dirs__cordoned_ones_get_nothing);
     tcase_add_test(c, test_data_dirs__replicas_move);
+    tcase_add_test(c, test_data_dirs__moves_are_forgotten_with_their_topic);
     tcase_add_loop_test(
         c, test_data_dirs__a_wrong_copy_does_not_replace_the_original, 0, 2);
     tcase_add_test(c, test_data_dirs__a_repair_during_a_move_reaches_the_copy);
