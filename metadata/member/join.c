@@ -49,7 +49,7 @@ static bool is_full(const struct image *image)
     for (int i = 0; i < n; i++) {
         members += !image_is_removed(image, all[i].node);
     }
-    return has_too_many_joined(image) || members >= LIMIT_BROKERS;
+    return members >= LIMIT_BROKERS;
 }
 
 /* Whether the broker has a new directory while the cluster still relies on the
@@ -85,6 +85,12 @@ void decide_join(struct decide *d, const struct change *change)
                "`flotilla cluster finalize`");
     } else if (joined != NULL) {
         d->answer.first_id = (int64_t)joined->replica;
+    } else if (has_too_many_joined(d->image)) {
+        reject(
+            d,
+            "the cluster has used the maximum number of node ids: give it the "
+            "id of a removed broker, after `flotilla node undrain` with that "
+            "id");
     } else if (is_full(d->image)) {
         reject(d,
                "the cluster has reached the maximum number of brokers: remove "

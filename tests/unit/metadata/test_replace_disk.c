@@ -6,6 +6,7 @@
 
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
 #include "metadata/placement/replace_disk.h"
 
 static struct image *image;
@@ -172,6 +173,28 @@ START_TEST(test_replace__is_asked_for)
     /* A repeated request gets the same replica id. */
     ck_assert_int_eq(join(2, 9), replica);
     ck_assert_int_eq(join(2, 2), 0); /* the old disk is rejected */
+}
+END_TEST
+
+START_TEST(test_replace__reuses_an_id_when_no_new_one_may_join)
+{
+    struct buffer b = {0};
+    char address[] = "h:1";
+    record_batch_begin(&b);
+    for (int i = 0; i < LIMIT_JOINED; i++) {
+        record_put_joined(
+            &b, &(struct image_joined){.node = 100 + i,
+                                       .directory = {{1}},
+                                       .replica = (replica_id)(100 + i),
+                                       .address = address});
+    }
+    apply(&b);
+    buffer_free(&b);
+    ck_assert_int_eq(join(4, 9), 0);
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "id of a removed broker"));
+    all_silent = true;
+    ck_assert_int_gt(join(100, 9), 0);
+    all_silent = false;
 }
 END_TEST
 
@@ -580,6 +603,7 @@ int main(void)
     tcase_add_test(t, test_replace__of_who_was_unregistered);
     tcase_add_test(t, test_replace__of_who_was_unregistered_and_is_needed);
     tcase_add_test(t, test_replace__of_who_joined_and_has_nothing);
+    tcase_add_test(t, test_replace__reuses_an_id_when_no_new_one_may_join);
     tcase_add_test(t, test_restore__gives_new_ids);
     tcase_add_test(t, test_recover__is_refused_while_others_may_come_back);
     tcase_add_test(t, test_recover__of_none);
