@@ -42,6 +42,7 @@ class Cluster:
         self.dev = None
         self.started_by_hand = {}  # the latest process of each broker, unless dev started it
         self.log_starts = {}
+        self.killed = {}  # the pid that each broker had when it was sent SIGKILL
 
     def __enter__(self):
         try:
@@ -127,6 +128,8 @@ class Cluster:
 
     def restart(self, node, *defines):
         """Starts a stopped broker without waiting for it. `defines` override its file."""
+        if node in self.killed:  # it holds the directory's lock until it has exited
+            self.wait_dead(node, self.killed[node])
         return self.spawn(node, self.server_command(node) + define_options(defines))
 
     def spawn(self, node, args, **options):
@@ -230,9 +233,13 @@ class Cluster:
         pid = self.pid(node)
         expect(pid > 0, f"broker {node} has no process")
         os.kill(pid, signo)
+        if signo == signal.SIGKILL:
+            self.killed[node] = pid
         return pid
 
     def wait_dead(self, node, pid, timeout=40):
+        self.killed.pop(node, None)
+
         def is_dead():
             process = self.started_by_hand.get(node)
             if process is not None and process.pid == pid:

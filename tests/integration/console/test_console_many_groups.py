@@ -6,6 +6,7 @@ from contextlib import closing
 import pytest
 from console_cluster import ConsoleCluster
 from console_page import Console
+from harness import comes_to
 from playwright.sync_api import expect
 from wire_client import RETRIABLE, WireClient
 
@@ -57,6 +58,7 @@ def test_pages_rank_many_groups_with_few_requests(browser, build, first_port, n)
         console.shows(f"{n:,} total")
         expect(console.cell("late-5", "Lag")).to_have_text("55")
         console.open("topics")
+        expect(console.main.locator("h1")).to_have_text("Topics")
         expect(console.cell("events", "Highest lag")).to_have_text("55")
         console.open("topics/events/groups?sort=-Lag")
         expect(console.cell("late-4", "Lag")).to_have_text("54")
@@ -88,12 +90,15 @@ def test_the_ranking_has_only_what_the_user_may_describe(cluster):
         parts = [cluster.http(path, body, user).body["lags"] for path in paths]
         return (
             {g["group_id"]: (g["topics"], g["lag"]) for part in parts for g in part["groups"]},
-            max((t["lag"], t["name"]) for part in parts for t in part["topics"]),
+            max(((t["lag"], t["name"]) for part in parts for t in part["topics"]), default=None),
         )
 
-    assert ranked("ranker") == ({"ranked-ours": (["ranked-open"], 3)}, (3, "ranked-open"))
-    assert ranked("admin", topic="ranked-secret") == (
-        {"ranked-ours": (["ranked-secret"], 93), "ranked-theirs": (["ranked-secret"], 100)},
-        (100, "ranked-secret"),
+    ours = ({"ranked-ours": (["ranked-open"], 3)}, (3, "ranked-open"))
+    comes_to(lambda: ranked("ranker"), lambda got: got == ours)
+    secret = {"ranked-ours": (["ranked-secret"], 93), "ranked-theirs": (["ranked-secret"], 100)}
+    comes_to(
+        lambda: ranked("admin", topic="ranked-secret"),
+        lambda got: got == (secret, (100, "ranked-secret")),
     )
-    assert ranked("admin")[0]["ranked-ours"] == (["ranked-open", "ranked-secret"], 96)
+    both = (["ranked-open", "ranked-secret"], 96)
+    comes_to(lambda: ranked("admin")[0].get("ranked-ours"), lambda got: got == both)

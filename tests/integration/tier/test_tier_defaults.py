@@ -63,6 +63,7 @@ def test_a_restored_topic_keeps_what_it_inherited_on_every_broker(tier_cluster, 
     inherited = {"retention.ms": "2592000000", "retention.bytes": "-1", "cleanup.policy": "delete"}
 
     target = tier_cluster(2, "log.retention.hours=1", "log.cleanup.policy=compact")
+    target.wait_all()
     target.call("config set --node 2 log.retention.bytes=1")
     backup(target, "restore", tmp_path, "-b", target.address(1))
     for topic in "plain", "tiered":
