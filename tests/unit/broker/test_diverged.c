@@ -207,22 +207,25 @@ START_TEST(test_diverged__a_crash_loses_nothing)
 }
 END_TEST
 
-static void fail_the_next_rename(void *armed, enum sim_disk_kind kind)
+static bool armed;
+
+static void fail_the_next_rename(void *arg, enum sim_disk_kind kind)
 {
-    if (kind == SIM_DISK_NAME && !*(bool *)armed &&
+    (void)arg;
+    if (kind == SIM_DISK_NAME && !armed &&
         dir_with("/data/diverged/t-0.") != NULL) {
-        *(bool *)armed = true;
+        armed = true;
         sim_disk_fail_nth(node(KEEPER), SIM_DISK_NAME, 1);
     }
 }
 
 START_TEST(test_diverged__an_interrupted_move_loses_nothing)
 {
-    bool armed = false;
+    armed = false;
     lose_the_cache();
     world_produce(0, 10, 5);
     world_run_ms(5000);
-    sim_disk_on_op(node(KEEPER), fail_the_next_rename, &armed);
+    sim_disk_on_op(node(KEEPER), fail_the_next_rename, NULL);
     sim_net_heal_all(world.sim);
     for (int ms = 0; !armed; ms++) {
         ck_assert_int_lt(ms, 60000);
