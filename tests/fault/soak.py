@@ -34,6 +34,9 @@ RECORDS_PER_SECOND = 500  # of the steady load, 1 KiB each
 # The slowest expiry is that of REST consumers, which is fixed at five minutes. Their groups and
 # the tombstones follow.
 PLATEAU_S = 480
+# The audit log grows until it has 5,000 events, which would take the whole run at one topic a
+# second. So more topics come and go before the plateau.
+EARLY_TOPICS, EARLY_TOPICS_PER_SECOND = 2500, 7
 SETTINGS = [
     "producer.id.expiration.ms=30000", "transactional.id.expiration.ms=30000",
     "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=10000",
@@ -188,6 +191,9 @@ def soak(report, cluster, seconds):
              for kind in RATES]
     loads.append(Load("steady", RECORDS_PER_SECOND / Steady.BURST, [steady.step], stop))
     clients["steady"] = [steady]
+    early = [Churn(cluster.ports, cluster.http_ports) for _ in range(THREADS_PER_KIND)]
+    steps = [lambda n, c=c: n <= EARLY_TOPICS and c.topic(-n) for c in early]
+    loads.append(Load("early topic", EARLY_TOPICS_PER_SECOND, steps, stop))
     begun, samples = time.monotonic(), []
     try:
         while not samples or (samples[-1][0] < seconds and not stop.wait(1)):
@@ -203,6 +209,7 @@ def soak(report, cluster, seconds):
                 thread.join()
     errors = [load.error for load in loads if load.error]
     expect(not errors, "\n".join(errors))
+    loads.pop()  # the early topics
 
     print(f"\n{'':24}{'count':>8}{'per s':>8}{'longest request, s':>20}")
     slow, behind = [], []
