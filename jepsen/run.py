@@ -132,6 +132,8 @@ class Client:
         if status == -signal.SIGABRT and bug:
             self.run.cluster.remark("a librdkafka assertion aborted a worker: " +
                                     bug.group(0)[:200])
+        elif status == -signal.SIGALRM:
+            self.run.cluster.remark("a worker hung while librdkafka closed a client")
         else:
             self.run.cluster.problem("worker %d exited with status %d" %
                                      (self.base, status))

@@ -20,6 +20,9 @@
 #define POLL_RECORDS 400
 #define STEADY_SENDS 16
 #define LAST_WAIT_NS 20000000000
+/* rd_kafka_destroy can hang forever if a broker was unreachable. SIGALRM then
+ * ends the worker, and run.py starts another. */
+#define DESTROY_LIMIT_S 45
 
 struct sent { /* one record on its way */
     int64_t key;
@@ -202,6 +205,7 @@ static void clients_open(struct rd *x, bool produces, bool consumes)
 /* Like a crash when `hard`: a member does not leave its group. */
 static void clients_close(struct rd *x, bool hard)
 {
+    alarm(DESTROY_LIMIT_S);
     if (x->producer != NULL) {
         rd_kafka_purge(x->producer, RD_KAFKA_PURGE_F_QUEUE |
                                         RD_KAFKA_PURGE_F_INFLIGHT |
@@ -213,6 +217,7 @@ static void clients_close(struct rd *x, bool hard)
     if (x->consumer != NULL)
         rd_kafka_destroy_flags(x->consumer,
                                hard ? RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE : 0);
+    alarm(0);
     x->producer = x->consumer = NULL;
 }
 
