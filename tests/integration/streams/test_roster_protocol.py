@@ -16,6 +16,8 @@ MISSING_INTERNAL_TOPICS = 3
 def test_responses_equal_kafkas(start_cluster):
     ours = roster_dialogue.transcript(start_cluster(1, *roster_dialogue.SETTINGS).port)
     for step, kafkas in json.loads(roster_dialogue.EXPECTED.read_text()).items():
+        if step.endswith(": list"):  # our own tagged field, which only a lag query returns
+            assert ours[step].pop("lags") is None
         assert ours[step] == kafkas, step
 
 
