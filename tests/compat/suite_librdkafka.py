@@ -253,7 +253,7 @@ class Librdkafka:
             outcome = "fail"  # its threads did not end, for example
         if outcome == "fail":
             return outcome, "%s, %s; %s\n%s" % (state, note, out,
-                                                failure(out))
+                                                failure(out, test))
         if outcome == "pass" and p.only and not subtest_ran(out, p.only):
             return "fail", "the sub-test was not run; " + out
         return outcome, ""
@@ -264,15 +264,16 @@ def subtest_ran(path, name):
         return re.search(rb"\[ [^\n]*" + re.escape(name.encode()), f.read())
 
 
-def failure(path):
-    """What the runner wrote where a test failed."""
+def failure(path, test):
+    """The runner's report of this test's failure, or else of the first failure."""
     with open(path, "rb") as f:
         text = f.read().decode("utf-8", "replace")
     text = re.sub(r"\x1b\[\d+m", "", text)
     lines = text.split("\n")
-    for i, line in enumerate(lines):
-        if "### Test" in line:
-            return "\n".join(lines[i:i + 3])
+    for heading in (f'### Test "{test} (', f'### Test "{test}"', "### Test"):
+        for i, line in enumerate(lines):
+            if heading in line:
+                return "\n".join(lines[i:i + 3])
     return "\n".join(lines[-5:])
 
 

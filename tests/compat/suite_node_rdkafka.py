@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import signal
 import subprocess
 import tempfile
 import time
@@ -113,6 +114,9 @@ class NodeRdkafka:
             self.report.outcome(suite, self.kept, name, word, note,
                                 (what.get("duration") or 0) / 1000)
             excused |= judge(self.kept, name, word, note)[0] == "expected"
+        if child.returncode == -signal.SIGSEGV:
+            self.report.outcome(suite, self.kept, spec, "fail", "the client crashed", 0)
+            return
         expect(ended, "%s did not end well: %s" % (spec, tail(text)))
         expect(not hung or (title and excused), "%s: %s" % (spec, hung))
 

@@ -35,9 +35,8 @@ from defects import defects_read, locate
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 COPIES = os.path.join(ROOT, "build-mutants")
-FOLDERS = ("base", "config", "auth", "raft", "partition", "metadata", "coordinator",
-           "broker", "link", "net", "http", "admin", "tools", "tests", "make", "jepsen",
-           "console")
+FOLDERS = tuple(entry.name for entry in os.scandir(ROOT)
+                if entry.is_dir() and not entry.name.startswith((".", "build")))
 LIST = os.path.join(ROOT, "tests", "fault", "mutants.txt")
 PAGE = os.path.join(ROOT, "tests", "fault", "mutants.md")
 PAGE_TABLE = "| defect | detected by | first failure |\n| --- | --- | --- |\n"
@@ -279,14 +278,15 @@ def run(tree, check, cpu_max):
 
 
 class Baseline:
-    """What a check takes without a defect, where it must pass; one that does
-    not is left out."""
+    """The CPU time of each check without a defect. A check that fails then
+    cannot detect anything: it is left out, and counts as a failure of the run."""
 
     NAME = "without a defect"
 
     def __init__(self, results):
         self.seconds, self.results = {}, results
         self.wrong = None
+        self.failing = []
 
     def measure(self, tree, checks):
         for check in checks:
@@ -300,11 +300,11 @@ class Baseline:
                 self.seconds[check] = 60
                 continue
             verdict = known or run(tree, check, 600)
-            if known is None:
-                self.results.put(self.NAME, "", check, [check], verdict)
             if verdict.result == "passes":
+                self.results.put(self.NAME, "", check, [check], verdict)
                 self.seconds[check] = verdict.seconds
             else:
+                self.failing.append(check)
                 print("error: %s %s without a defect: %s; it is left out" % (
                     check, verdict.result, verdict.how), flush=True)
 
@@ -487,10 +487,10 @@ def main():
         t.start()
     for t in workers:
         t.join()
-    return judge(chosen, lines, args)
+    return judge(chosen, lines, baseline, args)
 
 
-def judge(chosen, lines, args):
+def judge(chosen, lines, baseline, args):
     killed = sum(line.startswith("killed") for _, line in lines)
     errors = sum(line.startswith("error") for _, line in lines)
     lost = sum(line.startswith("survived") and m.equivalent is None
@@ -506,9 +506,9 @@ def judge(chosen, lines, args):
     if args.update_page:
         update_page([m for m, line in lines if not line.startswith("error")])
     print("%d of %d killed" % (killed, len(chosen)), flush=True)
-    failed = errors or len(lines) < len(chosen) or lost
-    print("%d passed, %d failed" % (len(chosen) - lost - errors,
-                                    lost + errors))
+    passed = len(lines) - lost - errors
+    failed = len(chosen) - passed + len(baseline.failing)
+    print(f"{passed} passed, {failed} failed")
     return 1 if failed or not chosen else 0
 
 

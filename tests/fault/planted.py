@@ -5,33 +5,23 @@ it, after how long, and the violation; fails when one survives or cannot be
 planted any more. The copy is build-mutants/planted, kept for the next run."""
 import os
 import re
+import resource
+import signal
 import subprocess
 import sys
 import time
 
 from defects import defects_read, locate
-from mutants import copy_file, copy_folder
+from mutants import copy_tree
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 COPY = os.path.join(ROOT, "build-mutants", "planted")
-FOLDERS = ("base", "config", "auth", "raft", "partition", "metadata",
-           "coordinator", "broker", "link", "net", "http", "admin", "console",
-           "tests", "make", "jepsen", "tools", "Makefile", "VERSION")
-SEED_SECONDS = 120
-
-
-def copy_tree():
-    for name in FOLDERS:
-        source, target = os.path.join(ROOT, name), os.path.join(COPY, name)
-        if os.path.isdir(source):
-            copy_folder(source, target)
-        else:
-            copy_file(source, target)
+SEED_SECONDS = 120  # of CPU time, so that a busy machine does not hide a detection
 
 
 def build():
-    subprocess.run(["make", "-s", "-C", COPY, "build/sim_main", "-j2"],
+    subprocess.run(["make", "-s", "-C", COPY, "build/sim_main"],
                    check=True, stdout=subprocess.DEVNULL)
 
 
@@ -47,11 +37,11 @@ def seed_run(mode, seed, count=1):
     command += [str(seed)] + ([str(count)] if count > 1 else [])
     command += {"brief": ["brief"], "queues": ["brief", "queues"],
                 "corrupt": ["brief", "corrupt"], "tier": ["brief", "tier"]}.get(mode, [])
-    try:
-        run = subprocess.run(command, capture_output=True,
-                             timeout=SEED_SECONDS * (5 if count > 1 else 1),
-                             errors="replace")
-    except subprocess.TimeoutExpired:
+    seconds = SEED_SECONDS * (5 if count > 1 else 1)
+    run = subprocess.run(
+        command, capture_output=True, errors="replace",
+        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_CPU, (seconds, seconds + 5)))
+    if run.returncode == -signal.SIGXCPU:
         return None
     return None if run.returncode == 0 else violation(run.stderr or run.stdout)
 
@@ -103,14 +93,13 @@ def defect_try(defect):
 
 
 def main():
-    os.makedirs(COPY, exist_ok=True)
-    copy_tree()
+    copy_tree(COPY)
     only = sys.argv[1] if len(sys.argv) > 1 else ""
     defects = [d for d in defects_read(os.path.join(
         ROOT, "tests", "fault", "planted.txt")) if only in d.name]
     killed = sum(map(defect_try, defects))
-    print(f"{killed} of {len(defects)} killed")
-    return killed != len(defects)
+    print(f"{killed} passed, {len(defects) - killed} failed")
+    return killed != len(defects) or not defects
 
 
 if __name__ == "__main__":

@@ -394,9 +394,18 @@ START_TEST(test_decision__finds_its_user_among_others)
 }
 END_TEST
 
+/* The clock of the whole process advances only by scheduler ticks while a CPU
+ * time limit is set. */
+static int64_t thread_cpu_ns(void)
+{
+    struct timespec used;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return (int64_t)used.tv_sec * 1000000000 + used.tv_nsec;
+}
+
 /* CPU time of 2,000 decisions with ACLs for `n_users` users on one topic. The
  * cheapest of several runs counts, because a virtual machine can be paused. */
-static clock_t decision_cost(int n_users)
+static int64_t decision_cost(int n_users)
 {
     char line[128], name[64], user[64], host[64];
     acls_clear(&acls);
@@ -407,24 +416,24 @@ static clock_t decision_cost(int n_users)
     }
     const struct acl_question q =
         question("write topic t u00007 1.1.1.1", name, user, host);
-    clock_t least = 0;
+    int64_t least = INT64_MAX;
     for (int run = 0; run < 9; run++) {
         int allowed = 0;
-        clock_t begun = clock();
+        int64_t begun = thread_cpu_ns();
         for (int i = 0; i < 2000; i++) {
             allowed += acls_decide(&acls, &q).allowed;
         }
-        clock_t cost = clock() - begun;
+        int64_t cost = thread_cpu_ns() - begun;
         ck_assert_int_eq(allowed, 2000);
-        least = least == 0 || cost < least ? cost : least;
+        least = cost < least ? cost : least;
     }
     return least;
 }
 
 START_TEST(test_decision__cost_does_not_grow_with_other_users)
 {
-    clock_t few = decision_cost(20);
-    ck_assert_int_lt(decision_cost(20000), 30 * (few + 1));
+    int64_t few = decision_cost(20);
+    ck_assert_int_lt(decision_cost(20000), 30 * few);
 }
 END_TEST
 
