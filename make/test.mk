@@ -3,7 +3,7 @@
 #   make test        before a pull request
 #   make test-ci     the rest of what CI runs
 #   make test-all    everything, at full size
-#   make test-list   the parts; PART=name,name runs only those
+#   make test-list   the parts; PART=name,name runs only those, PART=kind one kind
 #   make unit [ONLY=wal] [CASE=name]      one unit test program, or one of its cases
 #   make integration [ONLY=expression]    pytest's -k
 .PHONY: check test test-ci test-all test-list check-programs test-programs all-programs \

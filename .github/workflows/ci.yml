@@ -47,7 +47,12 @@ jobs:
   test-all:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
+    # One job for all parts would come close to GitHub's limit of six hours.
     timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        kind: [compute, cluster, alone, benchmark]
     container:
       image: debian:12
       # The image tests start Docker, whose storage cannot be on an overlay.
@@ -72,4 +77,4 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: TMPDIR="$RUNNER_TEMP" make test-all
+      - run: TMPDIR="$RUNNER_TEMP" make test-all PART=${{ matrix.kind }}

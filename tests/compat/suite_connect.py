@@ -19,7 +19,8 @@ from kept import Kept
 from launcher import Cluster
 
 LINES = 5000
-STREAMS_S = 400
+STREAMS_S = 900  # only ends a driver that hangs
+STALL_S = 180
 KILL_EVERY = 3000  # of the 20,000 records that the smoke test echoes
 DOWN_S = 5
 SMOKE_DRIVER = os.path.join(os.path.dirname(__file__), "programs", "SmokeDriver.java")
@@ -255,14 +256,17 @@ class Frameworks:
         return int(tasks[0]["worker_id"].rpartition(":")[2])
 
     def committed(self, count, topic="connect-once", field="%v", pause=0.2):
-        """The lines of committed transactions, when there are `count`."""
-        end = time.monotonic() + 180
+        """The lines of committed transactions, when there are `count`.
+        Fails if their number does not grow for STALL_S."""
+        seen, end = 0, time.monotonic() + STALL_S
         while True:
             got = run([self.cluster.binary, "consume", topic, "-e",
                        "-f", field + "\\n", "-X", "isolation.level=read_committed",
                        "-b", self.cluster.bootstrap]).decode().splitlines()
             if len(got) >= count:
                 return got
+            if len(got) > seen:
+                seen, end = len(got), time.monotonic() + STALL_S
             expect(time.monotonic() < end, "%d of %d lines" % (
                 len(got), count))
             time.sleep(pause)

@@ -6,7 +6,7 @@ import signal
 import pytest
 import run as conformance
 import run_tier
-from parts import PARTS, SKIPPED, Kind, Part, Tier, parts_of
+from parts import PARTS, SKIPPED, Kind, Part, Tier, parts_of, select
 from release import RELEASES
 
 
@@ -48,6 +48,21 @@ def test_test_all_runs_everything_that_ci_runs():
     in_ci = parts_of(Tier.TEST) + parts_of(Tier.CI)
     assert set(in_ci) < set(parts_of(Tier.ALL))
     assert len(set(in_ci)) == len(in_ci)
+
+
+def test_the_nightly_jobs_run_every_part_once():
+    workflow = (run_tier.ROOT / ".github/workflows/ci.yml").read_text()
+    jobs = re.search(r"kind: \[(.*)\]", workflow)[1].split(", ")
+    names = [part.name for job in jobs for part in select(Tier.ALL, [job])]
+    assert sorted(names) == sorted(part.name for part in parts_of(Tier.ALL))
+
+
+def test_parts_are_selected_by_name_or_kind():
+    assert select(Tier.CI, []) == parts_of(Tier.CI)
+    chosen = select(Tier.CHECK, ["soak", "sim-quick", "compute"])
+    assert [part.name for part in chosen] == ["soak", "sim-quick", "unit-quick"]
+    with pytest.raises(KeyError, match="sook"):
+        select(Tier.ALL, ["sook"])
 
 
 def run_parts(folder, *parts):

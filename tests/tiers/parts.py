@@ -252,3 +252,12 @@ def parts_of(tier: Tier) -> list[Part]:
         return [part for part in PARTS if part.name in QUICK]
     tiers = (TEST, CI, ALL) if tier is ALL else (tier,)
     return [part for part in PARTS if part.tier in tiers]
+
+
+def select(tier: Tier, names: list[str]) -> list[Part]:
+    """The named parts, or all of the tier. A kind stands for the tier's parts of that kind.
+    An unknown name raises KeyError."""
+    named = {part.name: [part] for part in PARTS}
+    named |= {kind.value: [part for part in parts_of(tier) if part.kind is kind] for kind in Kind}
+    chosen = [part for name in names for part in named[name]] if names else parts_of(tier)
+    return list(dict.fromkeys(chosen))

@@ -17,7 +17,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from parts import PARTS, SKIPPED, Kind, Part, Tier, parts_of
+from parts import PARTS, SKIPPED, Kind, Part, Tier, select
 
 ROOT = Path(__file__).resolve().parents[2]
 CORES = len(os.sched_getaffinity(0))
@@ -256,7 +256,7 @@ class Run:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("tier", choices=[tier.value for tier in Tier] + ["list"])
-    parser.add_argument("--parts", default="", help="names of parts, separated by commas")
+    parser.add_argument("--parts", default="", help="names or kinds of parts, with commas")
     parser.add_argument("--build", default="build")
     args = parser.parse_args()
     if args.tier == "list":
@@ -264,12 +264,10 @@ def main() -> int:
             print(f"{part.name:<20} {part.tier.value:<9} {part.kind.value:<10} {part.what}")
         return 0
     tier = Tier(args.tier)
-    by_name = {part.name: part for part in PARTS}
-    names = dict.fromkeys(args.parts.replace(",", " ").split())
-    for name in names:
-        if name not in by_name:
-            parser.error(f"there is no part '{name}'; `make test-list` shows them")
-    parts = [by_name[name] for name in names] or parts_of(tier)
+    try:
+        parts = select(tier, args.parts.replace(",", " ").split())
+    except KeyError as unknown:
+        parser.error(f"there is no part {unknown}; `make test-list` shows them")
 
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:
