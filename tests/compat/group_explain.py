@@ -9,10 +9,12 @@ from harness import expect, run, until
 READER = """
 import sys, confluent_kafka as ck
 bootstrap, group, protocol, topic, count = sys.argv[1:]
+# A new coordinator starts the session again, and twice the default is longer than the test waits.
+session = {"session.timeout.ms": 12000} if protocol == "classic" else {}
 c = ck.Consumer({"bootstrap.servers": bootstrap, "group.id": group,
                  "group.protocol": protocol, "auto.offset.reset": "earliest",
                  "isolation.level": "read_committed",
-                 "enable.auto.commit": False})
+                 "enable.auto.commit": False, **session})
 c.subscribe([topic])
 left = int(count)
 while True:

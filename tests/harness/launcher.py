@@ -42,6 +42,7 @@ class Cluster:
         self.dev = None
         self.started_by_hand = {}  # the latest process of each broker, unless dev started it
         self.log_starts = {}
+        self.binaries = {}  # of the brokers that run another program, such as an earlier release
         self.killed = {}  # the pid that each broker had when it was sent SIGKILL
 
     def __enter__(self):
@@ -124,7 +125,8 @@ class Cluster:
         return line.removeprefix("ready: ")
 
     def server_command(self, node):
-        return [self.binary, "server", "--config", self.path(node, "server.properties")]
+        binary = self.binaries.get(node, self.binary)
+        return [binary, "server", "--config", self.path(node, "server.properties")]
 
     def restart(self, node, *defines):
         """Starts a stopped broker without waiting for it. `defines` override its file."""

@@ -1,5 +1,6 @@
 """Foreign clients behind a balancer, while brokers are killed."""
 
+import contextlib
 import json
 import os
 import subprocess
@@ -12,6 +13,7 @@ from gateway_cluster import GatewayCluster
 from gateway_wire import FOREVER_MS, Client, create, fetch_request, produced
 from harness import comes_to, die_with_parent
 from jvm import java
+from messages import Closed
 from suite_programs import CLIENTS, PROGRAMS
 
 # For librdkafka (see docs/gateway.md); the Java worker ignores it.
@@ -129,5 +131,8 @@ def test_a_huge_long_poll_does_not_keep_other_clients_out(build, port):
         request["topics"][0]["partitions"] = [{"partition": remote}] * 50000
         hog = Client(cluster)
         hog.send("fetch", 12, request)
-        hog.receive("fetch", 12)  # the leader has evicted it
+        # The leader evicts the poll. If the gateway has no memory for the response, it closes.
+        with contextlib.suppress(Closed):
+            hog.receive("fetch", 12)
+        assert "large pending requests hold memory" in cluster.log(2)
         assert produced(Client(cluster, 3).produce("idle", b"x" * 9000, [remote])) == {remote: 0}

@@ -16,15 +16,11 @@ UPDATE = "streams_group_topology_description_update"
 class Upgrading(GatewayCluster):
     def __init__(self, build, port):
         super().__init__(build, port, balanced=False)
-        self.old = os.path.join(ROOT, release(os.path.relpath(build, ROOT), "0.4.0"), "flotilla")
-        self.upgraded = set()
-
-    def server_command(self, node):
-        binary, *arguments = super().server_command(node)
-        return [binary if node in self.upgraded else self.old, *arguments]
+        old = os.path.join(ROOT, release(os.path.relpath(build, ROOT), "0.4.0"), "flotilla")
+        self.binaries = dict.fromkeys(self.ports, old)
 
     def upgrade(self, node):
-        self.upgraded.add(node)
+        del self.binaries[node]
         self.end(node)
         self.restart(node)
         self.wait_all()

@@ -63,8 +63,11 @@ def test_a_promotion_copies_commits_and_reports_the_rest(kafka, site):
         "flotilla quota set producer_byte_rate=9000000 --user ann",
     }
     link.run("promote --yes --wait 100")
+    assert [t.repeat(site, t.version) for t in committed] == [0, 0]
+    assert [t.repeat(site, 5) for t in committed] == [0, 0]
+    # The commit with version 5 bumped the epoch, which fences a client without KIP-890.
+    assert committed[1].repeat(site, 4) == committed[1].repeat(kafka, 4) != 0
     for version in 4, 5:
-        assert [t.repeat(site, version) for t in committed] == [0, 0]
         assert 0 not in [t.repeat(site, version) for t in aborted]
 
 

@@ -77,8 +77,11 @@ class OldKafka(KafkaPeer):
     def topic(self, name, **settings):
         configs = [{"name": k.replace("_", "."), "value": str(v)} for k, v in settings.items()]
         topic = {"name": name, "num_partitions": 1, "replication_factor": 1, "configs": configs}
-        response = self.request("create_topics", 3, topics=[topic], timeout_ms=60000)
-        assert response["topics"][0]["error_code"] == 0
+        # The name of a deleted topic is taken until the controller has removed it.
+        comes_to(
+            lambda: self.request("create_topics", 3, topics=[topic], timeout_ms=60000),
+            lambda response: response["topics"][0]["error_code"] == 0,
+        )
 
     def tool(self, name, line):
         run(self.java(f"kafka.admin.{name}", *line.split()), timeout=300)

@@ -11,7 +11,7 @@ from folder_bucket import FolderBucket
 from harness import ROOT, comes_to, until
 from release import release
 from s3_servers import s3_error
-from tier_cluster import EARLIEST, LAST_TIERED, value_of
+from tier_cluster import EARLIEST, LAST_TIERED, TierCluster, value_of
 
 
 class QuotaBucket(FolderBucket):
@@ -175,10 +175,10 @@ def test_the_prompt_skips_an_offline_partition_and_limits_the_deletion(tier_clus
 
 
 @pytest.mark.slow
-def test_a_broker_of_an_earlier_release_is_named(tier_cluster, build):
-    cluster = tier_cluster(3)
-    cluster.end(3)
+def test_a_broker_of_an_earlier_release_is_named(build, port):
+    cluster = TierCluster(build, 3, port)
     old = os.path.join(ROOT, release(os.path.relpath(build, ROOT), "0.4.0"), "flotilla")
-    cluster.spawn(3, [old, *cluster.server_command(3)[1:]])
-    cluster.wait_all()
-    cluster.refused("tier free --yes", 1, "Broker 3 runs a release before 0.5.0")
+    cluster.binaries[3] = old
+    with cluster:
+        cluster.wait_all()
+        cluster.refused("tier free --yes", 1, "Broker 3 runs a release before 0.5.0")
