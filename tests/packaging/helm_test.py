@@ -107,8 +107,7 @@ class HelmTest:
 
     def prepare(self):
         kubectl("label", "namespace", NAMESPACE, "pod-security.kubernetes.io/enforce=restricted")
-        for n in range(9):
-            self.node.add_volume(f"volume-{n}")
+        self.node.add_volumes(6)  # five brokers and the backups
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
         apply("v1", "PersistentVolumeClaim", "flotilla-backups", spec=claim)
         apply("v1", "Secret", "flotilla-admin", stringData={"password": ADMIN_PASSWORD + "\n"})
@@ -254,16 +253,20 @@ class HelmTest:
         expect(read == list(range(self.writer.written)), text)
         return text
 
-    def defaults(self):
+    def remove_cluster(self):
+        """A released volume is not used again, so the next cluster needs three new ones."""
         helm("uninstall", "flotilla", "--cascade=foreground")
         kubectl("delete", "pvc", "-l", "app.kubernetes.io/component=broker")
+        self.node.add_volumes(3)
+
+    def defaults(self):
+        self.remove_cluster()
         helm("install", "flotilla", CHART, POD_VALUES)
         admin("topic", "create", "earlier")
 
     def without_helm(self):
         """The last change is to the jobs' pods, as a new image would be."""
-        helm("uninstall", "flotilla", "--cascade=foreground")
-        kubectl("delete", "pvc", "-l", "app.kubernetes.io/component=broker")
+        self.remove_cluster()
         for topic, policy in (
             ("first", "IfNotPresent"),
             ("second", "IfNotPresent"),

@@ -196,15 +196,18 @@ class Node:
             self.write("names", "".join(slices.values()))
             server.send_signal(signal.SIGHUP)
 
-    def add_volume(self, name):
-        """Adds a local volume that belongs to root, like a newly formatted disk."""
-        (self.files / name / "lost+found").mkdir(0o700, parents=True)
+    def add_volumes(self, count):
+        """Adds local volumes that belong to root, like newly formatted disks."""
         here = {"key": "kubernetes.io/hostname", "operator": "In", "values": [NODE]}
-        apply("v1", "PersistentVolume", name, spec={
-            "capacity": {"storage": "20Gi"}, "accessModes": ["ReadWriteOnce"],
-            "local": {"path": str(self.files / name)},
-            "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [here]}]}},
-        })  # fmt: skip
+        first = len(list(self.files.glob("volume-*")))
+        for n in range(first, first + count):
+            path = self.files / f"volume-{n}"
+            (path / "lost+found").mkdir(0o700, parents=True)
+            apply("v1", "PersistentVolume", path.name, spec={
+                "capacity": {"storage": "20Gi"}, "accessModes": ["ReadWriteOnce"],
+                "local": {"path": str(path)},
+                "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [here]}]}},
+            })  # fmt: skip
 
 
 def pause_image():
