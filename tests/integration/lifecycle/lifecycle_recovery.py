@@ -81,12 +81,14 @@ def corrupt_producer_state(w):
         w.note("state file corrupted", path)
         flip_bit(path)
     w.primary.start_all()
-    if name == QUEUE and w.is_tiered(name) and w.primary.n == 1:
+    is_complete = not w.is_tiered(name) and w.topics[name].logs[0].start == 0
+    if name == QUEUE and w.primary.n == 1 and not is_complete:
         recover_queue(w)
 
 
 def recover_queue(w):
-    """The store has no acknowledgements, so a sole replica may lose its share group's state."""
+    """Acknowledgements leave the disk with their segments, so a sole replica may lose its share
+    group's state."""
 
     def is_offline():
         if "could not be rebuilt" in w.primary.log(1):
@@ -348,8 +350,8 @@ def fail_back(w):
         w.link.run(f"rebuild --topic {name} --yes")
     fence_transactions(w.standby, old)  # as their timeout does
     names = {row["topic"] for row in w.standby.json("topic list")}
-    w.schemas.source_replaced = False
     if f"{SCHEMAS_TOPIC}.diverged-1" in names:
+        w.schemas.source_replaced = False
         w.standby.run(f"topic delete {SCHEMAS_TOPIC}.diverged-1 --now --yes")
     for name, topic in old.items():
         if f"{name}.diverged-1" in names:
