@@ -55,7 +55,10 @@ def work(fixed: bool, end: float, audit: Audit) -> int:
     with closing(Consumer({**CONSUMER, "group.id": "invoicing"})) as consumer:
         consumer.assign([TopicPartition("orders", 0)])
         while True:
-            orders = [order for order in consumer.consume(BATCH, timeout=0.1) if not order.error()]
+            orders = consumer.consume(BATCH, timeout=0.1)
+            for order in orders:
+                if order.error():  # librdkafka does not retry every failed offset fetch.
+                    raise KafkaException(order.error())
             if orders and not fixed:
                 consumer.commit(message=orders[-1], asynchronous=False)
             for order in orders:

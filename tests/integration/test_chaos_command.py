@@ -76,7 +76,10 @@ class Chaos:
         return found
 
     def finish(self, *statuses, stdin=None):
-        output, _ = self.process.communicate(stdin, TIMEOUT)
+        try:
+            output, _ = self.process.communicate(stdin, TIMEOUT)
+        except subprocess.TimeoutExpired:
+            pytest.fail(f"No end after {TIMEOUT} s:\n{self.timeline()}")
         assert self.process.returncode in statuses, self.timeline()
         assert self.leftovers() == []
         return output
