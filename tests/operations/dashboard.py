@@ -20,8 +20,7 @@ import urllib.parse
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 
 from harness import ROOT, die_with_parent, until, venv_python
-from launcher import Cluster
-from suite_monitoring import Prometheus
+from suite_monitoring import Monitoring, Prometheus
 
 try:
     import matplotlib as mpl
@@ -66,9 +65,8 @@ UNITS = {
 # ---- what the brokers live through -------------------------------------------
 class Life:
     def __init__(self, build, port):
-        self.cluster = Cluster(build, 3, port, ["group.initial.rebalance.delay.ms=0"])
-        self.admin = self.cluster.port + 6
-        self.cluster.defines.append("admin.listener=127.0.0.1:%d" % self.admin)
+        self.monitoring = Monitoring(None, build, port)
+        self.cluster, self.admin = self.monitoring.cluster, self.monitoring.port
         self.children = []
 
     def tool(self, *args, status=0):
@@ -88,7 +86,7 @@ class Life:
         )  # fmt: skip
 
     def begin(self):
-        self.cluster.start()
+        self.monitoring.start()
         for topic in ("orders", "payments"):
             self.tool("topic", "create", topic, "-p", "6", "-r", "3")
         for topic, rate in (("orders", 2000), ("payments", 500)):
@@ -196,6 +194,7 @@ def main():
     with contextlib.ExitStack() as after:
         after.callback(life.end)
         life.begin()
+        after.enter_context(life.monitoring.all_features())
         targets = ["127.0.0.1:%d" % (life.admin + i) for i in range(3)]
         prometheus = Prometheus(life.cluster.binary, life.admin + 10, targets)
         after.callback(prometheus.remove)

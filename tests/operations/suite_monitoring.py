@@ -121,6 +121,7 @@ class Monitoring:
                                ["group.initial.rebalance.delay.ms=0"])
         self.port = self.cluster.port + 6  # behind listeners and peers
         self.cluster.defines.append("admin.listener=127.0.0.1:%d" % self.port)
+        self.cluster.dev_store = True
         self.apis = messages.load()
 
     def all(self):
@@ -133,7 +134,7 @@ class Monitoring:
                 check("a group's lag in records and seconds", self.lag)
                 check("ready when all replicas are in sync", self.ready)
                 if self.full:
-                    with self.link():  # for the dashboard's panels
+                    with self.all_features():
                         check("alerts of a killed broker, and no others",
                               self.alerts)
                     check("10,000 partitions", self.many)
@@ -182,6 +183,13 @@ class Monitoring:
             self.tool("link", "failover", "east", "--yes")
         finally:
             source.close(failed=False)
+
+    def all_features(self):
+        """A share group, a tiered topic and a link, so that each dashboard panel has data."""
+        self.tool("group", "reset-offsets", "queue", "--share", "-t", "lines", "--to", "end", "-y")
+        self.tool("topic", "create", "history", "-p", "1", "-c", "remote.storage.enable=true")
+        self.tool("produce", "history", stdin=b"old\n")
+        return self.link()
 
     def everywhere(self, *series, page="/metrics"):
         """The sum over all brokers."""
@@ -315,8 +323,6 @@ class Monitoring:
 
     # ---- a real Prometheus -------------------------------------------------
     def alerts(self):
-        # A share group, for the dashboard's panels.
-        self.tool("group", "reset-offsets", "queue", "--share", "-t", "lines", "--to", "end", "-y")
         prometheus = Prometheus(self.cluster.binary, self.port + 10, [
             "127.0.0.1:%d" % (self.port + i) for i in range(3)])
         load = subprocess.Popen(
