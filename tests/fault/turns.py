@@ -113,7 +113,10 @@ class Turns:
                   "describe_topic_partitions", 0, {
                       "topics": [{"name": f"unknown-{i}"}
                                  for i in range(n)],
-                      "response_partition_limit": 2000})
+                      "response_partition_limit": 2000},
+                  lambda a: expect([t["name"] for t in a["topics"]] ==
+                                   sorted(f"unknown-{i}" for i in range(n)),
+                                   "topics are missing or out of order"))
         self.case("describe_configs: topics", "describe_configs", 4, {
             "resources": [{"resource_type": 2, "resource_name":
                            self.topics[i % len(self.topics)]}

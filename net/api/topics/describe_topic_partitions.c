@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "net/api/api.h"
+#include "net/api/walk.h"
 #include "schema/describe_topic_partitions.h"
 
 /* Kafka's max.request.partition.size.limit. */
@@ -14,6 +15,9 @@ struct pages {
     struct describe_topic_partitions_response out;
     int left; /* partitions the answer may still hold */
     bool full;
+    struct wire_str *names; /* of the request, sorted */
+    int next;               /* index in `names` */
+    struct api_walk walk;
 };
 
 static int name_compare(struct wire_str a, struct wire_str b)
@@ -129,25 +133,45 @@ static void visit_all(struct pages *pages)
     }
 }
 
+static int visit_next_name(struct api_walk *walk)
+{
+    struct pages *pages = walk->rq->handler_data;
+    const struct image_topic *topic = NULL;
+    if (pages->full || pages->next == pages->in->n_topics) {
+        return 0;
+    }
+    const struct wire_str *name = &pages->names[pages->next++];
+    int left = pages->left;
+    if (name == pages->names || by_name(name, name - 1) != 0) {
+        enum kafka_error e =
+            access_topic(walk->rq, ACCESS_DESCRIBE, *name, NULL, &topic);
+        visit(pages, *name, topic, e);
+    }
+    return 1 + left - pages->left;
+}
+
+static void respond(struct pages *pages)
+{
+    request_respond(pages->rq, &describe_topic_partitions_response_message,
+                    &pages->out);
+}
+
+static void names_visited(struct api_walk *walk)
+{
+    respond(walk->rq->handler_data);
+}
+
 static void visit_named(struct pages *pages)
 {
     struct request *rq = pages->rq;
     size_t n = (size_t)pages->in->n_topics;
-    struct wire_str *names = api_alloc(rq, n, sizeof *names);
+    pages->names = api_alloc(rq, n, sizeof *pages->names);
     for (size_t i = 0; i < n; i++) {
-        names[i] = pages->in->topics[i].name;
+        pages->names[i] = pages->in->topics[i].name;
     }
-    qsort(names, n, sizeof *names, by_name);
+    qsort(pages->names, n, sizeof *pages->names, by_name);
     pages->out.topics = api_alloc(rq, n, sizeof *pages->out.topics);
-    for (size_t i = 0; i < n && !pages->full; i++) {
-        const struct image_topic *topic = NULL;
-        if (i > 0 && by_name(&names[i], &names[i - 1]) == 0) {
-            continue;
-        }
-        enum kafka_error e =
-            access_topic(rq, ACCESS_DESCRIBE, names[i], NULL, &topic);
-        visit(pages, names[i], topic, e);
-    }
+    api_walk_begin(&pages->walk, rq, visit_next_name, names_visited);
 }
 
 /* A cursor must point at one of the topics asked for. */
@@ -178,22 +202,23 @@ static void refuse_all(struct pages *pages)
 
 void api_describe_topic_partitions(struct request *rq)
 {
-    struct describe_topic_partitions_request in;
-    struct pages pages = {.rq = rq, .in = &in};
-    if (!request_decode(rq, &describe_topic_partitions_request_message, &in)) {
+    struct describe_topic_partitions_request *in = api_alloc(rq, 1, sizeof *in);
+    struct pages *pages = api_alloc(rq, 1, sizeof *pages);
+    if (!request_decode(rq, &describe_topic_partitions_request_message, in)) {
         return;
     }
-    describe_topic_partitions_response_init(&pages.out);
-    pages.left = in.response_partition_limit;
-    pages.left = pages.left > PARTITIONS_MAX ? PARTITIONS_MAX : pages.left;
-    pages.left = pages.left < 1 ? 1 : pages.left;
-    if (!cursor_is_good(&in)) {
-        refuse_all(&pages);
-    } else if (in.n_topics == 0) {
-        visit_all(&pages);
+    int left = in->response_partition_limit;
+    left = left > PARTITIONS_MAX ? PARTITIONS_MAX : left;
+    *pages = (struct pages){.rq = rq, .in = in, .left = left < 1 ? 1 : left};
+    rq->handler_data = pages;
+    describe_topic_partitions_response_init(&pages->out);
+    if (!cursor_is_good(in)) {
+        refuse_all(pages);
+        respond(pages);
+    } else if (in->n_topics == 0) {
+        visit_all(pages);
+        respond(pages);
     } else {
-        visit_named(&pages);
+        visit_named(pages);
     }
-    request_respond(rq, &describe_topic_partitions_response_message,
-                    &pages.out);
 }
