@@ -203,7 +203,8 @@ class Quotas:
         """On a broker of its own. At two a second, the fourth waits a second."""
         key = "listener.name.plaintext.max.connection"
         one = Cluster(self.build, 1, self.port + 20, [
-            key + "s=4", key + ".creation.rate=2"])
+            key + "s=4", key + ".creation.rate=2"],
+            dev=False)  # `flotilla dev` would hold one of the connections
         held = []
 
         def answered():
