@@ -391,7 +391,8 @@ START_TEST(test_purge__lists_only_what_a_round_can_delete)
 }
 END_TEST
 
-/* In the second run, the tier is frozen, and the last record is only local. */
+/* In the second run, the tier is frozen, and the last record is only local. It
+ * stays so for a while, because the bucket is full when the disk runs low. */
 START_TEST(test_purge__a_low_disk_does_not_cost_the_history)
 {
     struct data_dirs *dirs = broker_data_dirs(world.brokers[0].broker);
@@ -399,6 +400,7 @@ START_TEST(test_purge__a_low_disk_does_not_cost_the_history)
     if (_i == 1) {
         world_set_topic("t", "remote.log.copy.disable", "true");
         world_produce(0, 1, 1);
+        world.bucket->faults.full = true;
     }
     world_set_cluster("topic.delete.grace.ms", "3600000");
     world_delete_topic("t");
@@ -409,6 +411,8 @@ START_TEST(test_purge__a_low_disk_does_not_cost_the_history)
         sim_disk_capacity(world.brokers[0].node, mib << 20);
         world_run_ms(1000);
     }
+    world_run_ms(2000);
+    world.bucket->faults.full = false;
     expect_objects(0, RECORDS + _i);
     ck_assert_int_eq(world_undelete_topic(topic_id, "u"), KAFKA_NONE);
     ck_assert_int_eq(partition_local_start(replica).v, RECORDS + _i);
