@@ -74,7 +74,8 @@ struct writer {
     int64_t wall_ms;
     struct batch_builder builder;
     struct wire_records batch;
-    bool committed;
+    /* What the log is known to hold at `offset`. */
+    enum { OUTCOME_UNKNOWN, OUTCOME_COMMITTED, OUTCOME_CONFLICT } outcome;
     uint64_t began_ms;
     unsigned streak; /* batches since the last pause */
     bool creating;   /* `create` is in flight */

@@ -4,7 +4,8 @@
  * That condition makes a batch safe to send any number of times. The writer
  * therefore repeats it until the follower has passed its offset. The log then
  * holds either this batch there, or another one, and the write is decided
- * again. */
+ * again. Compaction or a reload of the topic can hide which of the two it was.
+ */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -54,7 +55,7 @@ static void on_produced(struct registry *r, struct route_response *response)
         return;
     }
     if (error == KAFKA_NONE) {
-        w->committed = true;
+        w->outcome = OUTCOME_COMMITTED;
         follower_expect(r, w->offset + 1);
     } else if (error == KAFKA_OFFSET_OUT_OF_RANGE) {
         r->log_end.wanted = true; /* in case the follower's poll is stuck */
@@ -119,21 +120,46 @@ void writer_observe(struct registry *r, const uint8_t *batch, size_t size)
 {
     struct writer *w = &r->writer;
     struct batch_header header;
-    if (w->phase == WRITER_APPENDING && !w->committed && !is_outdated(r) &&
-        batch_header_read(batch, size, &header) == ERR_OK &&
-        batch_size(&header) <= size && header.base_offset.v == w->offset &&
-        header.record_count == r->writes->decision.n_records) {
-        w->committed =
-            holds_decision(batch, batch_size(&header), &r->writes->decision);
+    if (w->phase != WRITER_APPENDING || w->outcome != OUTCOME_UNKNOWN ||
+        is_outdated(r) || batch_header_read(batch, size, &header) != ERR_OK ||
+        batch_size(&header) > size || header.base_offset.v != w->offset) {
+        return;
+    }
+    const struct registry_decision *decision = &r->writes->decision;
+    /* Compaction removes records from a batch, but keeps its last offset. */
+    if (batch_last_offset(&header).v != w->offset + decision->n_records - 1) {
+        w->outcome = OUTCOME_CONFLICT;
+    } else if (header.record_count == decision->n_records) {
+        w->outcome = holds_decision(batch, batch_size(&header), decision)
+                         ? OUTCOME_COMMITTED
+                         : OUTCOME_CONFLICT;
     }
 }
 
-/* The follower has passed the batch's offset. */
+/* Only a registration is safe to decide twice. A repeated delete would report
+ * a missing version, or delete the next "latest" one. */
+static void conclude_unknown(struct registry *r)
+{
+    become_idle(&r->writer);
+    if (r->writes->sent && r->writes->write->operation != REGISTRY_REGISTER) {
+        pending_fail(r->writes, REGISTRY_TIMEOUT,
+                     "The broker cannot confirm the change, because the topic "
+                     "'%s' was compacted or reloaded meanwhile. Check whether "
+                     "the change has taken effect before you repeat it.",
+                     r->topic_name);
+    }
+}
+
+/* The follower has passed the batch's offset, or has dropped its state. */
 static void conclude(struct registry *r)
 {
     struct writer *w = &r->writer;
+    if (is_outdated(r) || w->outcome == OUTCOME_UNKNOWN) {
+        conclude_unknown(r);
+        return;
+    }
     become_idle(w);
-    if (!w->committed) {
+    if (w->outcome == OUTCOME_CONFLICT) {
         r->counters.write_conflicts++;
         r->writes->sent = false;
         w->streak = 0;
@@ -252,7 +278,7 @@ static void act_on_decision(struct registry *r)
         reject_unowned(r, topic);
     } else if (r->follower.next == r->writer.offset) {
         r->writer.phase = WRITER_APPENDING;
-        r->writer.committed = false;
+        r->writer.outcome = OUTCOME_UNKNOWN;
     }
 }
 
@@ -289,15 +315,14 @@ static void begin_decision(struct registry *r)
 void writer_step(struct registry *r)
 {
     struct writer *w = &r->writer;
-    if (w->phase == WRITER_APPENDING && is_outdated(r)) {
-        become_idle(w);
-    } else if (w->phase == WRITER_APPENDING && r->follower.next > w->offset) {
+    if (w->phase == WRITER_APPENDING &&
+        (is_outdated(r) || r->follower.next > w->offset)) {
         conclude(r);
     }
     if (w->creating || !exchange_is_idle(&w->produce)) {
         return;
     }
-    if (w->phase == WRITER_APPENDING && !w->committed) {
+    if (w->phase == WRITER_APPENDING && w->outcome == OUTCOME_UNKNOWN) {
         send_batch(r);
     } else if (w->phase == WRITER_IDLE && r->writes != NULL &&
                pending_is_caught_up(r->writes)) {

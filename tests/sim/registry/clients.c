@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "net/front.h"
+#include "registry/service/service_impl.h"
 #include "tests/sim/registry/impl.h"
 
 #define SUBJECTS 64
@@ -70,7 +72,7 @@ static void on_written(struct client *c)
     struct schema *s = &t->schemas[c->schema];
     s->since_ns = sim_now_ns(t->sim);
     if (c->write.operation != REGISTRY_REGISTER) {
-        s->fate = c->write.permanent ? GONE : SOFT_DELETED;
+        s->fate = c->write.permanent || s->fate == GONE ? GONE : SOFT_DELETED;
         t->deleted++;
         return;
     }
@@ -120,6 +122,16 @@ static void plan_registration(struct client *c)
            "the body is invalid");
 }
 
+static void plan_delete_of(struct client *c, int schema, bool permanent)
+{
+    struct schema *s = &c->trial->schemas[schema];
+    c->schema = schema;
+    c->write = (struct registry_write){.operation = REGISTRY_DELETE_VERSION,
+                                       .version = s->version,
+                                       .permanent = permanent};
+    s->fate = DELETING;
+}
+
 /* Prefers the newest schemas: compaction must not free the highest id. */
 static bool plan_delete(struct client *c)
 {
@@ -130,11 +142,7 @@ static bool plan_delete(struct client *c)
         !nothing_was_lost(t, s->era)) {
         return false;
     }
-    c->schema = i;
-    c->write = (struct registry_write){.operation = REGISTRY_DELETE_VERSION,
-                                       .version = s->version,
-                                       .permanent = s->fate == SOFT_DELETED};
-    s->fate = DELETING;
+    plan_delete_of(c, i, s->fate == SOFT_DELETED);
     return true;
 }
 
@@ -228,13 +236,52 @@ static bool all_are_idle(void *arg)
     return true;
 }
 
+static void await_calls(struct trial *t)
+{
+    EXPECT(t, sim_run_while_not(t->sim, all_are_idle, t, PATIENCE_NS),
+           "a call does not end");
+}
+
+static bool has_sent_batch(void *arg)
+{
+    const struct site *site = arg;
+    const struct registry *r = broker_shard(site->broker, 0)->clients->registry;
+    return r->writes != NULL && r->writes->sent;
+}
+
+void clients_lose_delete_response(struct trial *t)
+{
+    struct client *first = &t->clients[0], *second = &t->clients[1];
+    await_calls(t);
+    struct site *site = cluster_site_without_replica(t);
+    plan_registration(first);
+    send_to(first, site);
+    await_calls(t);
+    const int schema = first->schema;
+    EXPECT(t, t->schemas[schema].fate == LIVE, "the registration failed");
+
+    plan_delete_of(first, schema, false);
+    send_to(first, site);
+    EXPECT(t, sim_run_while_not(t->sim, has_sent_batch, site, PATIENCE_NS),
+           "the delete was not sent");
+    for (int i = 1; i < BROKERS; i++) {
+        sim_net_cut(t->sim, t->sites[(site->id - 1 + i) % BROKERS].node,
+                    site->node);
+    }
+    sim_run_for(t->sim, 200 * SIM_MS);
+    plan_delete_of(second, schema, true);
+    send_to(second, &t->sites[site->id % BROKERS]);
+    clients_run(t, 4000);
+    cluster_heal(t);
+    await_calls(t);
+}
+
 void clients_check_brokers_agree(struct trial *t)
 {
     int64_t versions = -1;
     for (int i = 0; i < BROKERS; i++) {
         struct client *c = &t->clients[0];
-        EXPECT(t, sim_run_while_not(t->sim, all_are_idle, t, PATIENCE_NS),
-               "a call does not end");
+        await_calls(t);
         unsigned reads = t->reads;
         c->schema = -1;
         send_to(c, &t->sites[i]);

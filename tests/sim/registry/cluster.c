@@ -214,6 +214,17 @@ static const struct image_partition *partition_at(const struct site *s)
     return topic != NULL ? topic->partitions : NULL;
 }
 
+struct site *cluster_site_without_replica(struct trial *t)
+{
+    const struct image_partition *p = partition_at(&t->sites[0]);
+    unsigned replicas = 0;
+    for (int i = 0; i < p->n_replicas; i++) {
+        replicas |= 1U << (p->replicas[i].node - 1);
+    }
+    EXPECT(t, p->n_replicas < BROKERS, "every broker has a replica");
+    return &t->sites[__builtin_ctz(~replicas)];
+}
+
 /* Mostly the partition's leader. */
 static struct site *draw_victim(struct trial *t)
 {

@@ -70,6 +70,7 @@ void cluster_boot(struct trial *t);
 void cluster_fault(struct trial *t);
 void cluster_heal(struct trial *t);
 void cluster_lose_majority(struct trial *t);
+struct site *cluster_site_without_replica(struct trial *t);
 void cluster_stop(struct trial *t);
 
 /* clients.c */
@@ -78,6 +79,9 @@ void clients_run(struct trial *t, uint64_t ms);
 /* Like clients_run, until the condition holds. */
 void clients_run_until(struct trial *t, bool (*holds)(struct trial *t),
                        const char *what);
+/* A broker sends a delete, and receives nothing until the version is deleted
+ * permanently and compaction has removed the first delete's record. */
+void clients_lose_delete_response(struct trial *t);
 void clients_check_brokers_agree(struct trial *t);
 
 #endif

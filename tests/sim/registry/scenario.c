@@ -51,6 +51,8 @@ static void run_seed(uint64_t seed)
     }
     run_faults(t);
     await_writes(t);
+    clients_lose_delete_response(t);
+    await_writes(t);
     clients_check_brokers_agree(t);
     clients_run(t, 10);
     cluster_stop(t);
