@@ -363,8 +363,9 @@ static bool sm_settle_begin(void *sm, struct settle_job *job)
         job->dirs[0] = s->dir;
         job->n_dirs = 1;
     }
-    snapshot_blob_write(&s->ref, job->blob);
-    job->blob_size = SNAPSHOT_BLOB;
+    uint8_t blob[SNAPSHOT_BLOB];
+    snapshot_blob_write(&s->ref, blob);
+    settle_job_set_blob(job, blob, sizeof blob);
     job->bytes = s->bytes.size;
     job->frees = true; /* topics can be deleted while it can be written */
     job->run = settle_run;

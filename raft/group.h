@@ -12,10 +12,12 @@
 #ifndef RAFT_GROUP_H
 #define RAFT_GROUP_H
 
+#include "base/assert.h"
 #include "base/env/env.h"
 #include "base/err.h"
 #include "base/feature_level.h"
 #include "base/limits.h"
+#include "base/mem.h"
 #include "base/types.h"
 
 /* A partition of a topic is a group; the metadata group has the fixed id
@@ -113,12 +115,22 @@ struct settle_job {
     int n_files;
     const char *dirs[SETTLE_FILES_MAX]; /* directories to be synced */
     int n_dirs;
-    uint8_t blob[SETTLE_BLOB_MAX]; /* state at `upto`, kept in the checkpoint */
+    /* The state at `upto`, for the checkpoint. The host frees it. */
+    uint8_t *blob;
     uint32_t blob_size;
     /* For `run`, until it returns: SETTLE_SCRATCH bytes aligned to blocks, for
      * direct writes. The host's, used again and again. */
     uint8_t *scratch;
 };
+
+/* Copies the state into the job, once, on the shard or in `run`. */
+static inline void settle_job_set_blob(struct settle_job *job, const void *blob,
+                                       uint32_t size)
+{
+    ASSERT(job->blob == NULL && size <= SETTLE_BLOB_MAX);
+    job->blob = memcpy(mem_alloc(size), blob, size);
+    job->blob_size = size;
+}
 
 struct bypass_run; /* raft/bypass_run.h */
 

@@ -273,8 +273,9 @@ static void receive_finish(void *sm, struct settle_job *job)
     f->ref = m->transfer.receiving;
     f->levels = m->levels;
     m->transfer.finishing = f;
-    snapshot_blob_write(&f->ref, job->blob);
-    job->blob_size = SNAPSHOT_BLOB;
+    uint8_t blob[SNAPSHOT_BLOB];
+    snapshot_blob_write(&f->ref, blob);
+    settle_job_set_blob(job, blob, sizeof blob);
     job->run = finish_run;
     job->arg = f;
 }

@@ -243,8 +243,10 @@ static enum err finish_run(struct settle_job *job)
         status = ERR_CORRUPT;
     }
     t->dropped = w.dropped;
-    job->blob_size = settled_encode(&t->state, t->log_start, &t->epochs,
-                                    &t->tier, job->blob);
+    uint8_t blob[SETTLE_BLOB_MAX];
+    uint32_t size =
+        settled_encode(&t->state, t->log_start, &t->epochs, &t->tier, blob);
+    settle_job_set_blob(job, blob, size);
     job->n_files = job->n_dirs = 0;
     if (t->n_segments > 0 || t->state.snapshot_index.v != 0) {
         /* Fsync the directory too, which may be new. */

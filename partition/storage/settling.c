@@ -743,8 +743,10 @@ static enum err settle_run(struct settle_job *job)
     if (s->created || s->make_dir) {
         job->dirs[job->n_dirs++] = s->dir;
     }
-    job->blob_size =
-        settled_encode(&s->to, c->log_start, &c->epochs, &c->tier, job->blob);
+    uint8_t blob[SETTLE_BLOB_MAX];
+    uint32_t size =
+        settled_encode(&s->to, c->log_start, &c->epochs, &c->tier, blob);
+    settle_job_set_blob(job, blob, size);
     return ERR_OK;
 }
 

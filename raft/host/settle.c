@@ -596,7 +596,6 @@ static void item_check_status(const struct settle_item *item)
 {
     const struct settle_round *round = item->round;
 
-    ASSERT(item->job.blob_size <= SETTLE_BLOB_MAX);
     if (item->status != ERR_OK &&
         !(item->transferred && item->status == item->job.status) &&
         !may_retry(round->host, round->disk, item->status))
@@ -667,7 +666,8 @@ static void item_over(struct settle_item *item, bool durable)
         mem_free(g->blob);
         g->blob_size = item->job.blob_size;
         g->blob = mem_alloc(g->blob_size);
-        memcpy(g->blob, item->job.blob, g->blob_size);
+        if (g->blob_size > 0)
+            memcpy(g->blob, item->job.blob, g->blob_size);
         g->flush.wanted = false;
         g->flush.dirty_ms = 0;
         if (g->applied > g->settled)
@@ -706,6 +706,7 @@ static void round_over(struct settle_round *round, enum err status)
         if (item->status == ERR_NOSPACE)
             disk_space_ran_out(group_space(item->group));
         item_over(item, status == ERR_OK && item->status == ERR_OK);
+        mem_free(item->job.blob);
     }
     if (lacks != ERR_OK && lane->lacks != lacks)
         log_warn("raft",
@@ -824,14 +825,15 @@ static void *checkpoint_bytes(struct raft_host *host, size_t *size)
         .level = host->level,
         .n_groups = host->n_groups,
     };
-    void *bytes;
+    struct buffer bytes = checkpoint_encode_begin(&c);
 
-    c.groups = mem_zalloc(c.n_groups * sizeof *c.groups);
-    for (uint32_t i = 0; i < host->n_groups; i++)
-        checkpoint_fill(host->groups[i], &c.groups[i]);
-    bytes = checkpoint_encode(&c, size);
-    mem_free(c.groups);
-    return bytes;
+    for (uint32_t i = 0; i < host->n_groups; i++) {
+        struct checkpoint_group group;
+
+        checkpoint_fill(host->groups[i], &group);
+        checkpoint_encode_group(&bytes, &group);
+    }
+    return checkpoint_encode_end(&bytes, size);
 }
 
 void flush_request_checkpoint(struct raft_host *host)
@@ -1151,6 +1153,7 @@ static void round_take(struct settle_round *round, uint32_t max)
         if (taken == REFUSED)
             item_refused(host, g, &item->job);
         if (taken != TAKEN) {
+            mem_free(item->job.blob);
             memset(item, 0, sizeof *item);
             continue;
         }

@@ -19,6 +19,8 @@
 #define HEADER 40
 #define GROUP_HEADER 72
 #define UNPROVEN 0x80000000u /* in the bytes of the creation */
+/* Enough for three replicas and a few leader epochs. */
+#define GROUP_BYTES_USUAL ((size_t)400)
 
 /* ---- bytes --------------------------------------------------------------- */
 static size_t group_bytes_max(const struct checkpoint_group *g)
@@ -62,13 +64,11 @@ bool checkpoint_has_unproven(const struct checkpoint *checkpoint)
     return false;
 }
 
-void *checkpoint_encode(const struct checkpoint *checkpoint, size_t *size)
+struct buffer checkpoint_encode_begin(const struct checkpoint *checkpoint)
 {
-    size_t most = HEADER + 4;
-    for (uint32_t k = 0; k < checkpoint->n_groups; k++) {
-        most += group_bytes_max(&checkpoint->groups[k]);
-    }
-    uint8_t *out = mem_alloc(most), *p = out + HEADER;
+    struct buffer bytes = {0};
+    uint8_t *out = buffer_reserve(
+        &bytes, HEADER + checkpoint->n_groups * GROUP_BYTES_USUAL);
     le_put32(out, MAGIC);
     le_put16(out + 4,
              checkpoint->level == LEVEL_NONE ? VERSION : VERSION_LEVEL);
@@ -78,13 +78,32 @@ void *checkpoint_encode(const struct checkpoint *checkpoint, size_t *size)
     le_put64(out + 24, checkpoint->position);
     le_put32(out + 32, checkpoint->n_groups);
     le_put32(out + 36, 0);
+    buffer_added(&bytes, HEADER);
+    return bytes;
+}
+
+void checkpoint_encode_group(struct buffer *bytes,
+                             const struct checkpoint_group *group)
+{
+    uint8_t *out = buffer_reserve(bytes, group_bytes_max(group));
+    buffer_added(bytes, (size_t)(group_encode(group, out) - out));
+}
+
+void *checkpoint_encode_end(struct buffer *bytes, size_t *size)
+{
+    uint8_t crc[4];
+    le_put32(crc, crc32c(0, bytes->data, bytes->size));
+    buffer_append(bytes, crc, sizeof crc);
+    return buffer_take(bytes, size);
+}
+
+void *checkpoint_encode(const struct checkpoint *checkpoint, size_t *size)
+{
+    struct buffer bytes = checkpoint_encode_begin(checkpoint);
     for (uint32_t k = 0; k < checkpoint->n_groups; k++) {
-        p = group_encode(&checkpoint->groups[k], p);
+        checkpoint_encode_group(&bytes, &checkpoint->groups[k]);
     }
-    le_put32(p, crc32c(0, out, (size_t)(p - out)));
-    *size = (size_t)(p - out) + 4;
-    ASSERT(*size <= most);
-    return out;
+    return checkpoint_encode_end(&bytes, size);
 }
 
 /* Gives the bytes used, 0 when they are no group. */

@@ -22,6 +22,7 @@
 #ifndef RAFT_LOG_CHECKPOINT_H
 #define RAFT_LOG_CHECKPOINT_H
 
+#include "base/buffer.h"
 #include "base/feature_level.h"
 #include "raft/group.h"
 
@@ -60,6 +61,11 @@ struct checkpoint {
 bool checkpoint_has_unproven(const struct checkpoint *checkpoint);
 /* The bytes of a checkpoint; mem_free(result) is the caller's. Pure. */
 void *checkpoint_encode(const struct checkpoint *checkpoint, size_t *size);
+/* The same without the array `groups`: the caller adds `n_groups` groups. */
+struct buffer checkpoint_encode_begin(const struct checkpoint *checkpoint);
+void checkpoint_encode_group(struct buffer *bytes,
+                             const struct checkpoint_group *group);
+void *checkpoint_encode_end(struct buffer *bytes, size_t *size);
 /* Takes `bytes` over when it succeeds. ERR_CORRUPT; ERR_UNSUPPORTED: a newer
  * release wrote it, out->level is set. Pure. */
 MUST_USE enum err checkpoint_decode(void *bytes, size_t size,

@@ -444,8 +444,7 @@ static bool m_settle_begin(void *sm, struct settle_job *job)
     memcpy(j->records, m->records, j->n * sizeof *j->records);
     for (uint32_t i = 0; i < j->n; i++)
         blob_add(&state, &j->records[i]);
-    memcpy(job->blob, &state, sizeof state);
-    job->blob_size = sizeof state;
+    settle_job_set_blob(job, &state, sizeof state);
     job->run = job_run;
     job->arg = j;
     return true;
@@ -623,8 +622,7 @@ static void c_receive_finish(void *sm, struct settle_job *job)
     job->arg = f;
     job->run = finish_run;
     job->upto.v = m->rx.size / sizeof(struct record) + 1;
-    memcpy(job->blob, &m->rx.blob, sizeof m->rx.blob);
-    job->blob_size = sizeof m->rx.blob;
+    settle_job_set_blob(job, &m->rx.blob, sizeof m->rx.blob);
     m->finish = f;
 }
 

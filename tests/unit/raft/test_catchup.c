@@ -89,10 +89,11 @@ static void tape_blob(const struct tape *t, struct settle_job *job,
                       uint32_t generation, uint64_t size, uint32_t crc)
 {
     (void)t;
-    le_put32(job->blob, generation);
-    le_put32(job->blob + 4, crc);
-    le_put64(job->blob + 8, size);
-    job->blob_size = MANIFEST;
+    uint8_t blob[MANIFEST];
+    le_put32(blob, generation);
+    le_put32(blob + 4, crc);
+    le_put64(blob + 8, size);
+    settle_job_set_blob(job, blob, sizeof blob);
 }
 
 static enum err tape_restore(void *sm, log_index settled, raft_term_t term,
@@ -208,10 +209,11 @@ static void tape_closed(void *sm)
 static enum err tape_manifest(void *sm, log_index settled, struct buffer *out)
 {
     struct tape *t = sm;
-    struct settle_job job;
+    struct settle_job job = {0};
     (void)settled;
     tape_blob(t, &job, t->generation, t->size, t->crc);
     buffer_append(out, job.blob, MANIFEST);
+    mem_free(job.blob);
     return ERR_OK;
 }
 

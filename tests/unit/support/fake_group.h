@@ -306,7 +306,9 @@ static void fake_settle_done(struct env_work *work)
     }
     h->settled_jobs++;
     h->settle_status = ERR_OK;
+    uint8_t *blob = g->job.blob;
     g->ops->settled(g->sm, &g->job);
+    mem_free(blob);
 }
 
 static raft_term_t fake_term_at(const struct group *g, log_index index)
