@@ -29,6 +29,7 @@ struct pending {
     uint64_t round; /* the first round of log_end.c that began after it came */
     int64_t end;    /* what that round has found; -1 until then */
     bool sent;      /* a batch of it may be in the log */
+    struct registry_reservation reserved; /* void after a reload */
     /* The results, and their memory. */
     struct arena arena;
     struct registry_decision decision;

@@ -166,6 +166,10 @@ static void conclude(struct registry *r)
         return;
     }
     r->counters.writes++;
+    if (r->writes->decision.reservation.id != 0) {
+        r->writes->reserved = r->writes->decision.reservation;
+        return;
+    }
     pending_finish(r->writes);
     w->streak = r->writes == NULL ? 0 : w->streak + 1;
     if (w->streak == STREAK_MAX) {
@@ -233,8 +237,14 @@ static void decide(struct env_work *work)
     struct pending *p = work->arg;
     struct writer *w = &p->registry->writer;
     arena_free(&p->arena);
-    registry_decide(w->snapshot, w->cache, &w->lineage, p->write, &p->arena,
+    struct registry_write write = *p->write;
+    write.reserved = p->reserved;
+    registry_decide(w->snapshot, w->cache, &w->lineage, &write, &p->arena,
                     &p->decision);
+    if (p->decision.n_records > 0 && p->decision.reservation.id != 0) {
+        p->decision.records = p->decision.reserving_records;
+        p->decision.n_records = p->decision.n_reserving_records;
+    }
     registry_state_release(w->snapshot);
     w->snapshot = NULL;
     for (int32_t i = 0; i < p->decision.n_records; i++) {
@@ -299,6 +309,9 @@ static void on_decided(struct env_work *work)
 static void begin_decision(struct registry *r)
 {
     struct writer *w = &r->writer;
+    if (is_outdated(r)) {
+        r->writes->reserved.id = 0;
+    }
     w->phase = WRITER_DECIDING;
     w->snapshot = registry_state_retain(r->follower.snapshot);
     w->lineage = r->follower.lineage;

@@ -22,6 +22,12 @@ enum registry_operation {
     REGISTRY_SKIP_UNREADABLE,
 };
 
+/* An id that a committed record has set aside for one schema. */
+struct registry_reservation {
+    int32_t id; /* 0: none */
+    struct uuid guid;
+};
+
 struct registry_write {
     enum registry_operation operation;
     /* Qualified. Empty for the global configuration or mode. */
@@ -34,6 +40,7 @@ struct registry_write {
      * subject must be new, or this user must have created it. */
     const char *creator;
     bool deny_import; /* the user may not choose ids in IMPORT mode */
+    struct registry_reservation reserved; /* by an earlier decision of it */
 };
 
 struct registry_record {
@@ -50,6 +57,13 @@ struct registry_decision {
     /* The body of the API's response, valid once the batch is committed. */
     struct wire_str response;
     int32_t id, version; /* of a registered schema */
+    /* If `records` use a new id that is not reserved: append this batch
+     * instead, and repeat the write with the reservation. A forced recovery can
+     * keep a batch that was never committed, so no other schema may get its id.
+     */
+    const struct registry_record *reserving_records;
+    int32_t n_reserving_records;
+    struct registry_reservation reservation;
     /* A permanent delete did not fit in one batch. Repeat the write. */
     bool partial;
     const char *warning; /* to log, or NULL */

@@ -131,3 +131,29 @@ int32_t batch_skip_ids(struct decider *d)
     batch_put(d, KEY_ID_FLOOR, WIRE_STR(""), &value);
     return (int32_t)floor;
 }
+
+void batch_reserve_id(struct decider *d, int32_t id,
+                      const struct registry_schema *schema)
+{
+    struct decider first = {
+        .state = d->state, .lineage = d->lineage, .arena = d->arena};
+    if (!uuid_equal(d->lineage, &d->state->lineage)) {
+        (void)batch_skip_ids(&first);
+    }
+    /* A broker recognizes its batch by the bytes, so they name the schema. */
+    struct json_out value = {0};
+    json_out_object(&value, NULL);
+    json_out_int(&value, "id", id);
+    json_out_str(&value, "schemaType", schema->type);
+    registry_guid_write(&value, &schema->guid);
+    batch_put(&first, KEY_HIGHEST_ID, subject_context(d->write->subject),
+              &value);
+
+    struct registry_decision *out = d->out;
+    out->reservation = (struct registry_reservation){id, schema->guid};
+    out->reserving_records =
+        arena_copy(d->arena, first.records.data, first.records.size);
+    out->n_reserving_records =
+        (int32_t)(first.records.size / sizeof *out->records);
+    buffer_free(&first.records);
+}

@@ -50,6 +50,9 @@ void batch_delete_conflicts(struct decider *d,
                             const struct registry_version *version);
 /* Skips a range of ids in all contexts. Returns the last skipped id. */
 int32_t batch_skip_ids(struct decider *d);
+/* Sets the decision's reservation, and the separate batch that makes it. */
+void batch_reserve_id(struct decider *d, int32_t id,
+                      const struct registry_schema *schema);
 
 /* register.c */
 bool decide_registration(struct decider *d);

@@ -221,8 +221,24 @@ static bool check_compatibility(struct decider *d, struct registry_proposal *p)
                        reasons);
 }
 
-static bool new_id(struct decider *d, int32_t *out)
+/* Since the reservation, the schema may have inherited other metadata, or an
+ * import may have taken the id. */
+static bool has_reserved_id(const struct decider *d,
+                            const struct registry_schema *schema)
 {
+    const struct registry_reservation *reserved = &d->write->reserved;
+    return reserved->id != 0 && uuid_equal(&reserved->guid, &schema->guid) &&
+           registry_next_of_id(d->state, subject_context(d->write->subject),
+                               reserved->id, NULL) == NULL;
+}
+
+static bool new_id(struct decider *d, const struct registry_schema *schema,
+                   int32_t *out)
+{
+    if (has_reserved_id(d, schema)) {
+        *out = d->write->reserved.id;
+        return true;
+    }
     int32_t floor = uuid_equal(d->lineage, &d->state->lineage)
                         ? d->state->id_floor
                         : batch_skip_ids(d);
@@ -235,6 +251,7 @@ static bool new_id(struct decider *d, int32_t *out)
                            "another context, or import with unused ids.");
     }
     *out = highest + 1;
+    batch_reserve_id(d, *out, schema);
     return true;
 }
 
@@ -262,7 +279,7 @@ static bool add_version(struct decider *d, struct registry_proposal *p,
     }
     v.schema = same != NULL ? same->schema : &schema;
     v.id = same != NULL ? same->id : 0;
-    if ((same == NULL && !new_id(d, &v.id)) || !store(d, &v)) {
+    if ((same == NULL && !new_id(d, &schema, &v.id)) || !store(d, &v)) {
         return false;
     }
     if (deleted != NULL &&

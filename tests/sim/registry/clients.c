@@ -224,7 +224,7 @@ void clients_run_until(struct trial *t, bool (*holds)(struct trial *t),
     }
 }
 
-/* ---- at the end ---------------------------------------------------------- */
+/* ---- single calls -------------------------------------------------------- */
 static bool all_are_idle(void *arg)
 {
     const struct trial *t = arg;
@@ -242,11 +242,32 @@ static void await_calls(struct trial *t)
            "a call does not end");
 }
 
+static const struct registry *registry_at(const struct site *site)
+{
+    return broker_shard(site->broker, 0)->clients->registry;
+}
+
 static bool has_sent_batch(void *arg)
 {
-    const struct site *site = arg;
-    const struct registry *r = broker_shard(site->broker, 0)->clients->registry;
+    const struct registry *r = registry_at(arg);
     return r->writes != NULL && r->writes->sent;
+}
+
+static bool is_deciding(void *arg)
+{
+    return registry_at(arg)->writer.phase == WRITER_DECIDING;
+}
+
+void clients_begin_registration(struct trial *t, struct site *site)
+{
+    await_calls(t);
+    plan_registration(&t->clients[0]);
+    send_to(&t->clients[0], site);
+    EXPECT(t, sim_run_while_not(t->sim, is_deciding, site, PATIENCE_NS),
+           "the registration was not decided");
+    if (draw(t, 2)) {
+        sim_run_for(t->sim, (uint64_t)draw(t, 2000) * SIM_US);
+    }
 }
 
 void clients_lose_delete_response(struct trial *t)

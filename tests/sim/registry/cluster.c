@@ -325,15 +325,21 @@ static bool has_all_replicas(struct trial *t)
            image_moves(broker_shard(t->sites[0].broker, 0)->image, &moves) == 0;
 }
 
-/* Lets one replica fall behind, and destroys the other two. */
+/* Lets one replica fall behind, and destroys the other two. The survivor is
+ * mostly the leader, and then often has a batch that was never committed. */
 void cluster_lose_majority(struct trial *t)
 {
     clients_run_until(t, has_all_replicas, "the topic");
     const struct image_partition p = *partition_at(&t->sites[0]);
     EXPECT(t, p.n_replicas == 3, "the topic has %d replicas", p.n_replicas);
-    struct site *survivor = &t->sites[p.replicas[0].node - 1];
-    struct site *lost[] = {&t->sites[p.replicas[1].node - 1],
-                           &t->sites[p.replicas[2].node - 1]};
+    int at = draw(t, 3);
+    for (int i = 0; i < 3; i++) {
+        at = p.replicas[i].node == p.leader && draw(t, 3) > 0 ? i : at;
+    }
+    struct site *survivor = &t->sites[p.replicas[at].node - 1];
+    struct site *lost[] = {&t->sites[p.replicas[(at + 1) % 3].node - 1],
+                           &t->sites[p.replicas[(at + 2) % 3].node - 1]};
+    clients_begin_registration(t, survivor);
     t->era++;
     for (int i = 0; i < 2; i++) {
         sim_net_cut_both(t->sim, survivor->node, lost[i]->node);

@@ -79,6 +79,8 @@ void clients_run(struct trial *t, uint64_t ms);
 /* Like clients_run, until the condition holds. */
 void clients_run_until(struct trial *t, bool (*holds)(struct trial *t),
                        const char *what);
+/* Returns while the registration is in flight. */
+void clients_begin_registration(struct trial *t, struct site *site);
 /* A broker sends a delete, and receives nothing until the version is deleted
  * permanently and compaction has removed the first delete's record. */
 void clients_lose_delete_response(struct trial *t);
