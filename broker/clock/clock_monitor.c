@@ -14,7 +14,8 @@
 
 #define TICK_MS 100
 #define POLL_MS 1000
-/* A reading is off by up to half of its round trip, so slower ones are
+/* A reading counts from its arrival, so that it is never ahead and nothing
+ * becomes due early. It is behind by up to its round trip, so slower ones are
  * dropped. */
 #define ROUND_TRIP_MAX_MS 2000
 #define READING_VALID_MS 5000
@@ -181,7 +182,7 @@ static void on_response(struct rpc_call *call, enum err status,
     if (status == ERR_OK && size >= RESPONSE_BYTES &&
         now - peer->sent_ms <= ROUND_TRIP_MAX_MS &&
         get_i64(body) > -TIME_MAX_MS && get_i64(body) < TIME_MAX_MS) {
-        peer->origin = get_i64(body) - (peer->sent_ms + now) / 2;
+        peer->origin = get_i64(body) - now;
         peer->is_wrong = body[8] != 0;
         peer->valid_until_ms = now + READING_VALID_MS;
     } else {

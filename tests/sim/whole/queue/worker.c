@@ -260,10 +260,13 @@ static void check_due(const struct client *c, const struct batch_record *record)
 {
     const uint8_t *at = record->headers;
     struct record_header h;
-    if (batch_record_header(record, &at, &h) &&
-        get_i64(h.value) >
-            env_wall_ms(c->env) + c->world->queue->clock_lead_ms) {
-        sim_fail(c->world->sim, "%s got a record before it was due", c->name);
+    if (!batch_record_header(record, &at, &h)) {
+        return;
+    }
+    int64_t early_ms = get_i64(h.value) - env_wall_ms(c->env);
+    if (early_ms > c->world->queue->clock_lead_ms) {
+        sim_fail(c->world->sim, "%s got a record %lld ms before it was due",
+                 c->name, (long long)early_ms);
     }
 }
 
