@@ -627,6 +627,7 @@ void broker_free(struct broker *b)
     broker_reconfigure_free(b);
     b->options.front->free_shared(b->front_shared);
     buffer_free(&b->bootstrap_users);
+    buffer_free(&b->image_batches);
     data_dirs_free(b->dirs);
     mem_free(b);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/codec/fields.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/tier/store_monitor.h"
@@ -110,50 +111,69 @@ static void image_changed(void *arg, const struct image_change *change)
     }
 }
 
+/* One log entry, or all batches of a snapshot. A shard applies them in one
+ * event, so that no request or timer sees a part of the settings and ACLs. */
 struct image_news {
     struct env_post post;
     struct broker_shard *shard;
     log_index index;
     size_t size;
-    uint8_t record[];
+    uint8_t batches[]; /* each with its length */
 };
+
+static void apply_batch(struct broker_shard *s, log_index index,
+                        const uint8_t *batch, size_t size)
+{
+    ASSERT(env_is_current(s->env));
+    if (image_apply(s->own_image, index, batch, size, image_changed, s) !=
+        ERR_OK) {
+        env_fatal(s->env,
+                  "a committed metadata record cannot be applied on shard %u",
+                  s->index);
+    }
+    if (!image_is_loading(s->image)) {
+        s->broker->options.front->shard_changed(s);
+    }
+}
 
 static void image_news_arrived(struct env_post *post)
 {
     struct image_news *news = post->arg;
-    struct broker_shard *s = news->shard;
-    ASSERT(s->index > 0 && env_is_current(s->env));
-    if (image_apply(s->own_image, news->index, news->record, news->size,
-                    image_changed, s) != ERR_OK) {
-        env_fatal(s->env,
-                  "a metadata record that shard 0 applied cannot be "
-                  "applied on shard %u",
-                  s->index);
+    struct reader r = codec_reader(news->batches, news->size);
+    while (r.left > 0) {
+        uint32_t size;
+        const uint8_t *batch = codec_get_blob(&r, &size);
+        apply_batch(news->shard, news->index, batch, size);
     }
-    s->broker->options.front->shard_changed(s);
+    ASSERT(!image_is_loading(news->shard->image));
     mem_free(news);
 }
 
-void broker_image_apply(void *arg, log_index index, const uint8_t *record,
-                        size_t size)
+static void post_batches(struct broker *b, log_index index)
 {
-    struct broker *b = arg;
-    struct broker_shard *first = b->shards[0];
-    ASSERT(env_is_current(first->env));
-    if (image_apply(first->own_image, index, record, size, image_changed,
-                    first) != ERR_OK) {
-        env_fatal(b->env,
-                  "a committed metadata record cannot be applied on shard 0");
-    }
-    b->options.front->shard_changed(first);
+    const size_t size = b->image_batches.size;
     for (unsigned i = 1; i < b->options.n_shards; i++) {
         struct image_news *news = mem_alloc(sizeof *news + size);
         news->post = (struct env_post){.cb = image_news_arrived, .arg = news};
         news->shard = b->shards[i];
         news->index = index;
         news->size = size;
-        memcpy(news->record, record, size);
+        memcpy(news->batches, b->image_batches.data, size);
         env_post(b->shards[i]->env, &news->post);
+    }
+    buffer_free(&b->image_batches);
+}
+
+void broker_image_apply(void *arg, log_index index, const uint8_t *record,
+                        size_t size)
+{
+    struct broker *b = arg;
+    apply_batch(b->shards[0], index, record, size);
+    if (b->options.n_shards > 1) {
+        codec_put_blob(&b->image_batches, record, (uint32_t)size);
+    }
+    if (!image_is_loading(b->shards[0]->image)) {
+        post_batches(b, index);
     }
     if (b->metadata != NULL) {
         atomic_store_explicit(&b->controller, metadata_leader(b->metadata),

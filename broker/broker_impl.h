@@ -33,6 +33,7 @@ struct broker {
     unsigned n_up, n_closed, n_stopped; /* shards: while it stops */
     struct shard_stop *first_stop;      /* shard 0's */
     struct metadata *metadata;
+    struct buffer image_batches; /* applied on shard 0, and not yet posted */
     struct start_check start_check;
     struct peer_history *history;
     _Atomic uint64_t progress; /* transport_options */

@@ -148,6 +148,11 @@ log_index image_version(const struct image *image)
     return image->version;
 }
 
+bool image_is_loading(const struct image *image)
+{
+    return image->loading;
+}
+
 struct registry_ownership image_registry(const struct image *image)
 {
     return image->registry;

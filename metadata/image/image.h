@@ -154,6 +154,8 @@ void image_dump(const struct image *image,
                 void *arg);
 
 log_index image_version(const struct image *image);
+/* Whether a dump is partly applied. The image then lacks settings and ACLs. */
+bool image_is_loading(const struct image *image);
 /* The cluster's level. What came with a level (base/feature_level.h) is written
  * to a replicated log when this is as high, and never before. */
 unsigned image_level(const struct image *image);

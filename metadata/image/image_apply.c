@@ -20,8 +20,9 @@ static void changed(const struct applying *a, enum image_change_kind kind,
                     const struct image_broker *broker,
                     const struct image_topic *topic, int32_t partition)
 {
-    /* of members only the whole dump tells */
-    bool early = kind == IMAGE_MEMBERS && a->image->loading;
+    /* A dump reports these at its end, when they are complete. */
+    bool early = (kind == IMAGE_MEMBERS || kind == IMAGE_BROKER_CONFIG) &&
+                 a->image->loading;
     if (a->changed != NULL && !early) {
         const struct image_change change = {
             .kind = kind,

@@ -628,6 +628,10 @@ void probe_event(void *world, struct sim_node *node)
         if (shard == NULL || shard->host == NULL || shard->host->wal == NULL) {
             continue; /* not begun yet, or all its groups are closed */
         }
+        if (image_is_loading(shard->image)) {
+            sim_fail(w->sim, "shard %u of b%d runs with a part of the metadata",
+                     k, b->at);
+        }
         uint64_t position = wal_position(shard->host->wal);
         bool written = position != w->probe->written[b->at][k];
         w->probe->written[b->at][k] = position;
