@@ -90,8 +90,11 @@ static bool has_reached(struct linked *w, const char *state)
     for (int i = 0; i < link->n_topics; i++) {
         n += topic_has_reached(w, &link->topics[i], state, &skipped);
     }
-    w->tallies[TALLY_SKIPPED] += n == TOPICS ? skipped : 0;
-    return n == TOPICS;
+    /* As for `flotilla link promote`, a cutover ends when the link stops. */
+    bool reached = n == TOPICS && (strcmp(state, "mirroring") == 0 ||
+                                   wire_str_is(link->state, "stopped"));
+    w->tallies[TALLY_SKIPPED] += reached ? skipped : 0;
+    return reached;
 }
 
 void link_await(struct linked *w, const char *state)
