@@ -1,5 +1,6 @@
 /* Decides the queued writes one at a time, and appends each as one batch that
- * the leader accepts only at the offset at which it was decided.
+ * the leader accepts only at the offset at which it was decided. A new schema
+ * id is reserved by a batch of its own first.
  *
  * That condition makes a batch safe to send any number of times. The writer
  * therefore repeats it until the follower has passed its offset. The log then
@@ -24,6 +25,11 @@
 static bool is_outdated(const struct registry *r)
 {
     return r->writer.reloads != r->follower.reloads;
+}
+
+static bool is_reserving(const struct registry *r)
+{
+    return r->writes->decision.reservation.id != 0;
 }
 
 static void become_idle(struct writer *w)
@@ -89,7 +95,7 @@ static void send_batch(struct registry *r)
                                             .timeout_ms = REGISTRY_REQUEST_MS,
                                             .topic_data = &topic,
                                             .n_topic_data = 1};
-    r->writes->sent = true;
+    r->writes->sent = r->writes->sent || !is_reserving(r);
     exchange_send(&w->produce, API_PRODUCE, PRODUCE_VERSION, &request,
                   REGISTRY_REQUEST_MS);
 }
@@ -161,18 +167,19 @@ static void conclude(struct registry *r)
     become_idle(w);
     if (w->outcome == OUTCOME_CONFLICT) {
         r->counters.write_conflicts++;
-        r->writes->sent = false;
+        r->writes->sent = r->writes->sent && is_reserving(r);
         w->streak = 0;
         return;
     }
     r->counters.writes++;
-    if (r->writes->decision.reservation.id != 0) {
+    if (is_reserving(r)) {
+        w->streak++;
         r->writes->reserved = r->writes->decision.reservation;
         return;
     }
     pending_finish(r->writes);
     w->streak = r->writes == NULL ? 0 : w->streak + 1;
-    if (w->streak == STREAK_MAX) {
+    if (w->streak >= STREAK_MAX) {
         uint64_t took_ms = env_now_ms(r->shard->env) - w->began_ms;
         w->streak = 0;
         exchange_pause(&w->produce, took_ms < REGISTRY_RETRY_MS
@@ -318,7 +325,9 @@ static void begin_decision(struct registry *r)
     w->reloads = r->follower.reloads;
     w->offset = r->follower.next;
     w->wall_ms = env_wall_ms(r->shard->env);
-    w->began_ms = env_now_ms(r->shard->env);
+    if (r->writes->reserved.id == 0) {
+        w->began_ms = env_now_ms(r->shard->env);
+    }
     w->work =
         (struct env_work){.run = decide, .done = on_decided, .arg = r->writes};
     r->n_works++;

@@ -149,7 +149,7 @@ def test_migration_in_and_out(new_site):
     assert {name: site.add(name) for name in ids} == ids
     metrics = site.metrics()
     assert (metrics["writable"], metrics["versions"], metrics["failures_total"]) == (1, 5, 0)
-    assert metrics['writes_total{result="committed"}'] == 2
+    assert metrics['writes_total{result="committed"}'] == 4  # two ids, and their schemas
 
     site.run("schema release --yes")
     site.write_foreign(version("Outside", new + 2))

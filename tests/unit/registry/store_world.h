@@ -83,6 +83,16 @@ static inline enum registry_code submit(struct registry_write write)
 {
     registry_decide(world.state, world.cache, &world.lineage, &write,
                     &world.arena, &world.last);
+    if (world.last.n_records > 0 && world.last.reservation.id != 0) {
+        for (int32_t i = 0; i < world.last.n_reserving_records; i++) {
+            append_record(world.last.reserving_records[i]);
+        }
+        write.reserved = world.last.reservation;
+        registry_decide(world.state, world.cache, &world.lineage, &write,
+                        &world.arena, &world.last);
+        ck_assert_int_eq(world.last.id, write.reserved.id);
+        ck_assert_int_eq(world.last.reservation.id, 0);
+    }
     for (int32_t i = 0; i < world.last.n_records; i++) {
         append_record(world.last.records[i]);
     }

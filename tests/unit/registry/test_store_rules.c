@@ -523,10 +523,11 @@ END_TEST
 START_TEST(test_ids__an_unreadable_record_blocks_writes)
 {
     EXPECT(post("a", body(1)), 1);
+    const int64_t next = stats()->last_offset + 1;
     append(key("a", 2), "{'id':2,'sch");
     append("garbage", NULL);
     ck_assert(stats()->unreadable == 2 &&
-              stats()->first_unreadable_offset == 1);
+              stats()->first_unreadable_offset == next);
     EXPECT(post("a", body(1)), 1);
     EXPECT(post("a", body(2)), -50001);
     EXPECT(send_body(REGISTRY_SKIP_UNREADABLE, "", NULL), REGISTRY_OK);
