@@ -42,7 +42,7 @@ static void forget_removed(struct broker_shard *s)
  * host any more, while the others' news still come. */
 static void tell_groups(struct broker_shard *s)
 {
-    if (s->host != NULL) {
+    if (s->host != NULL && !image_is_loading(s->image)) {
         shard_limit_newcomers(s);
         shard_relieve(s);
     }
