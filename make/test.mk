@@ -11,6 +11,8 @@
 SUBMAKE := $(MAKE) --no-print-directory -s -j$$(nproc)
 TEST_PYTHON := $(B)/venv/bin/python
 RUN_TIER = exec $(TEST_PYTHON) tests/tiers/run_tier.py $@ --build $(B) --parts "$(PART)"
+# These runs take hours, so a missing micromamba is reported before they start.
+WHOLE_KINDS = $(filter all cluster alone benchmark,$(or $(PART),all))
 
 check: deps
 	@./make/deps.sh $(PACKAGES_FAST_LINKER)
@@ -21,7 +23,7 @@ test: deps
 	+@$(SUBMAKE) $(if $(PART),all-packages all-programs,test-packages test-programs)
 	@$(RUN_TIER)
 test-ci test-all: deps
-	@$(if $(and $(filter test-all,$@),$(if $(PART),,all)),$(REQUIRE_MICROMAMBA))
+	@$(if $(and $(filter test-all,$@),$(WHOLE_KINDS)),$(REQUIRE_MICROMAMBA))
 	@./make/deps.sh $(PACKAGES_FAST_LINKER)
 	+@$(SUBMAKE) all-packages all-programs
 	@$(RUN_TIER)
