@@ -691,7 +691,10 @@ void sim_node_set_wall_offset_ms(struct sim_node *node, int64_t offset_ms)
 
 void sim_node_pause(struct sim_node *node, uint64_t until_ns)
 {
-    node->paused_until_ns = until_ns;
+    /* Ending a pause early would let new events pass the postponed ones. */
+    if (until_ns > node->paused_until_ns) {
+        node->paused_until_ns = until_ns;
+    }
 }
 
 void sim_on_fatal(struct sim *sim,

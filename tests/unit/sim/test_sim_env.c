@@ -339,6 +339,25 @@ START_TEST(test_pause__puts_off)
 }
 END_TEST
 
+static void pause_briefly_and_post(void *post)
+{
+    sim_node_pause(node, sim_now_ns(sim) + SIM_S);
+    env_post(sim_env(node, 1), post);
+}
+
+START_TEST(test_pause__a_shorter_one_keeps_posts_in_order)
+{
+    struct env_post first = {.cb = on_post, .arg = &(int){0}};
+    struct env_post second = {.cb = on_post, .arg = &(int){1}};
+    posts_seen = 0;
+    sim_node_pause(node, sim_now_ns(sim) + 3 * SIM_S);
+    env_post(sim_env(node, 1), &first);
+    sim_at(sim, sim_now_ns(sim) + SIM_MS, pause_briefly_and_post, &second);
+    sim_run_for(sim, 4 * SIM_S);
+    ck_assert_int_eq(posts_seen, 2);
+}
+END_TEST
+
 /* ---- determinism --------------------------------------------------------- */
 static void noisy_tick(struct env_timer *timer)
 {
@@ -403,6 +422,7 @@ int main(void)
     tcase_add_test(tc, test_fatal__in_a_work);
     tcase_add_exit_test(tc, test_fatal__without_a_handler_fails_the_run, 1);
     tcase_add_test(tc, test_pause__puts_off);
+    tcase_add_test(tc, test_pause__a_shorter_one_keeps_posts_in_order);
     tcase_add_test(tc, test_determinism__same_seed_same_hash);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
