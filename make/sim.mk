@@ -54,6 +54,7 @@ sim-links: $(B)/sim_main
 # sim-registry: N seeds of the schema registry under faults.
 .PHONY: sim-registry
 sim-registry: $(B)/sim_main
+	@$(B)/sim_main registry 112 1 >/dev/null # a deposed leader reports an old end
 	@$(B)/sim_main registry $(SEED) $(N)
 # sim-liveness: N seeds that require service while a minority stays faulty.
 .PHONY: sim-liveness

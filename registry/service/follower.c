@@ -4,12 +4,10 @@
  * Invariant: the state is that of a prefix of today's log. Whenever that is in
  * doubt, the follower drops the state and reads the topic again. */
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
-#include "metadata/image/config_effective.h"
 #include "metadata/registry/registry_topic.h"
 #include "partition/limits.h"
 #include "registry/service/service_impl.h"
@@ -85,22 +83,6 @@ void follower_check_topic(struct registry *r)
     if (topic == NULL && !atomic_load(&r->loaded)) {
         registry_publish(r);
     }
-}
-
-/* Whether compaction may have removed a tombstone that was written after the
- * follower was last at the end. */
-static bool may_have_missed_tombstones(const struct registry *r)
-{
-    const struct broker_shard *s = r->shard;
-    const struct image_topic *topic =
-        image_topic_by_id(s->image, &r->follower.topic);
-    const char *kept_ms = config_topic_effective(
-        s->image, topic, broker_current_config(s->broker),
-        broker_node(s->broker),
-        config_key_find(CONFIG_TOPIC, "delete.retention.ms"), &(int){0});
-    return atomic_load(&r->loaded) &&
-           env_now_ms(s->env) - r->follower.at_end_ms >=
-               strtoull(kept_ms, NULL, 10);
 }
 
 /* ---- on the worker ------------------------------------------------------- */
@@ -198,9 +180,6 @@ static void update_snapshot(struct registry *r)
 static void note_end(struct registry *r, int64_t high_watermark)
 {
     struct follower *f = &r->follower;
-    if (f->next >= high_watermark) {
-        f->at_end_ms = f->sent_ms;
-    }
     if (f->next >= high_watermark || atomic_load(&r->loaded)) {
         update_snapshot(r);
         registry_publish(r);
@@ -228,8 +207,10 @@ static void on_applied(struct env_work *work)
     r->n_works--;
     if (r->closing || job->reloads != r->follower.reloads) {
         /* The records are not needed any more. */
-    } else if (job->gap && may_have_missed_tombstones(r)) {
-        reload(r, "it was behind for longer than delete.retention.ms");
+    } else if (job->gap && atomic_load(&r->loaded)) {
+        /* The gap may have held a tombstone. Its age is unknown, because the
+         * last fetch may have gone to a deposed leader. */
+        reload(r, "compaction removed records before this broker read them");
     } else {
         take_state(r, job);
     }
@@ -303,7 +284,6 @@ static void fetch(struct registry *r)
     struct fetch_request request;
     fetch_request_init(&request);
     f->polling = atomic_load(&r->loaded) && f->next >= f->known_end;
-    f->sent_ms = env_now_ms(r->shard->env);
     request.max_wait_ms = f->polling ? POLL_MS : 0;
     request.min_bytes = 1;
     request.max_bytes = FETCH_BYTES;

@@ -46,9 +46,7 @@ struct follower {
     const struct registry_state *snapshot;
     int64_t next;
     int32_t last_epoch;    /* of the batch before `next`, or -1 */
-    uint64_t at_end_ms;    /* when `next` was last known to be the end */
-    uint64_t sent_ms;      /* of the last fetch */
-    bool polling;          /* that fetch waits for new records */
+    bool polling;          /* the fetch waits for new records */
     int64_t known_end;     /* from other requests than fetches */
     uint64_t known_end_ms; /* since when it exceeds `next` */
     struct exchange fetch;

@@ -132,14 +132,10 @@ void writer_observe(struct registry *r, const uint8_t *batch, size_t size)
         return;
     }
     const struct registry_decision *decision = &r->writes->decision;
-    /* Compaction removes records from a batch, but keeps its last offset. */
-    if (batch_last_offset(&header).v != w->offset + decision->n_records - 1) {
-        w->outcome = OUTCOME_CONFLICT;
-    } else if (header.record_count == decision->n_records) {
-        w->outcome = holds_decision(batch, batch_size(&header), decision)
-                         ? OUTCOME_COMMITTED
-                         : OUTCOME_CONFLICT;
-    }
+    /* The follower reloads instead of passing on a compacted batch. */
+    bool is_own = header.record_count == decision->n_records &&
+                  holds_decision(batch, batch_size(&header), decision);
+    w->outcome = is_own ? OUTCOME_COMMITTED : OUTCOME_CONFLICT;
 }
 
 /* Only a registration is safe to decide twice. A repeated delete would report
