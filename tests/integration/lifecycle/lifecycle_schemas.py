@@ -47,8 +47,15 @@ class Schemas:
     def check(self, site, ids=None):
         patiently(self.compare, site, self.kept if ids is None else ids)
 
-    def check_mirror(self, link):
+    def check_mirror(self, link, reports):
+        """`reports()` returns the link's faults by topic."""
+
+        def is_reported_or_equal():
+            if SCHEMAS_TOPIC not in reports():
+                self.compare(link.destination, self.kept)
+
         if self.source_replaced:
+            patiently(is_reported_or_equal)
             rebuild(link)
         self.source_replaced, self.mirrored = False, set(self.kept)
         self.check(link.destination)

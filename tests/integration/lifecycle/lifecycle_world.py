@@ -217,7 +217,7 @@ class World:
     def check(self):
         self.schemas.check(self.primary)
         if self.state is Standby.FOLLOWING:
-            self.schemas.check_mirror(self.link)
+            self.schemas.check_mirror(self.link, self.reports)
         for name, topic in self.live_topics().items():
             check_topic(self.primary, name, topic)
         for name, topic in self.topics.items():
