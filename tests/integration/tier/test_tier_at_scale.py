@@ -107,7 +107,7 @@ def read_back(cluster, acknowledged):
 
 
 @contextlib.contextmanager
-def small_cluster(build, port, store, folder):
+def small_cluster(build, port, store, folder, *more_settings):
     """Three brokers and the writer of a tiered topic. 1 GiB disks get the default object size."""
 
     class OnSmallDisks(Members):
@@ -120,6 +120,7 @@ def small_cluster(build, port, store, folder):
         "offsets.topic.num.partitions=1",
         "tier.check.interval.ms=2000",
         f"tier.object.bytes={min(DISK_MIB // 16, 64) * MIB}",
+        *more_settings,
     ]
     with contextlib.ExitStack() as stack:
         for node in "123":
@@ -248,9 +249,10 @@ def store_options(store):
 
 @pytest.mark.benchmark
 def test_replacing_a_broker_and_restoring_take_no_longer_with_more_history(build, port, tmp_path):
+    upload_last_object = "tier.upload.interval.ms=20000"
     with (
         MinIO(port + 20) as store,
-        small_cluster(build, port, store, tmp_path) as (cluster, writer),
+        small_cluster(build, port, store, tmp_path, upload_last_object) as (cluster, writer),
     ):
         medians = []
         for records in RECORDS // 10, RECORDS:

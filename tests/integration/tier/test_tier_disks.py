@@ -135,7 +135,7 @@ def test_a_follower_that_an_outage_has_filled_catches_up_under_writes(build, por
         writer.start()
         try:
             store.fault = lambda _: None
-            until(is_in_sync, cluster.logs, 300, 1)
+            until(is_in_sync, cluster.logs, 90, 1)
         finally:
             stop.set()
             writer.join()
