@@ -19,7 +19,7 @@ check: deps
 	+@$(SUBMAKE) check-programs
 	@$(RUN_TIER)
 test: deps
-	@./make/deps.sh $(PACKAGES_FAST_LINKER)
+	@./make/deps.sh $(PACKAGES_FAST_LINKER) kcat
 	+@$(SUBMAKE) $(if $(PART),all-packages all-programs,test-packages test-programs)
 	@$(RUN_TIER)
 test-ci test-all: deps
@@ -50,7 +50,7 @@ check-programs: $(B)/venv/.requirements all $(B)/sim_main $(UNIT_QUICK)
 test-programs: check-programs $(JEPSEN_PROGRAMS)
 all-programs: test-programs $(UNIT_SLOW) console-tools $(B)/store-shell $(B)/schema-shell
 test-packages:
-	@./make/deps.sh kcat $(if $(filter 0,$(shell id -u)),$(PACKAGES_JEPSEN))
+	@[ "$$(id -u)" != 0 ] || ./make/deps.sh $(PACKAGES_JEPSEN)
 all-packages: deps-foreign
 	@./make/deps.sh $(PACKAGES_JEPSEN) $(FUZZ_PACKAGES)
 $(B)/venv/.requirements: tests/requirements.txt
