@@ -11,8 +11,9 @@
 SUBMAKE := $(MAKE) --no-print-directory -s -j$$(nproc)
 TEST_PYTHON := $(B)/venv/bin/python
 RUN_TIER = exec $(TEST_PYTHON) tests/tiers/run_tier.py $@ --build $(B) --parts "$(PART)"
+COMMA := ,
 # These runs take hours, so a missing micromamba is reported before they start.
-WHOLE_KINDS = $(filter all cluster alone benchmark,$(or $(PART),all))
+WHOLE_KINDS = $(filter all cluster alone benchmark,$(subst $(COMMA), ,$(or $(PART),all)))
 
 check: deps
 	@./make/deps.sh $(PACKAGES_FAST_LINKER)
