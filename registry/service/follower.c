@@ -210,7 +210,7 @@ static void on_applied(struct env_work *work)
     } else if (job->gap && atomic_load(&r->loaded)) {
         /* The gap may have held a tombstone. Its age is unknown, because the
          * last fetch may have gone to a deposed leader. */
-        reload(r, "compaction removed records before this broker read them");
+        reload(r, "new records are already compacted, or unreadable");
     } else {
         take_state(r, job);
     }
