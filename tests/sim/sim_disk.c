@@ -546,6 +546,10 @@ static void sync_settle(struct sim_disk *disk, struct op *sync)
     for (struct op *op = file ? sync->inode->first : disk->first; op != sync;) {
         struct op *next = file ? op->inode_next : op->next;
         if (sync_covers(disk, sync, op)) {
+            /* A resize whose fsync failed cannot undo later durable writes. */
+            if (disk->any_lost && !op_is_name(op)) {
+                truncations_settle(disk, op);
+            }
             op_apply(disk, op, true);
             if (op_is_name(op) && op->job != NULL &&
                 op->index > op->job->reached) {

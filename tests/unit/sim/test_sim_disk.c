@@ -361,6 +361,20 @@ START_TEST(test_disk__failed_sync_loses_what_it_covered)
 }
 END_TEST
 
+START_TEST(test_disk__failed_resize_keeps_later_synced_writes)
+{
+    struct env_file *f = open_file("/d/a");
+    ck_assert_int_eq(env_dir_sync(env, "/d"), ERR_OK);
+    env_file_allocate(f, 0, 2);
+    sim_disk_fail_nth(node, SIM_DISK_SYNC, 1);
+    ck_assert_int_eq(env_file_sync(f), ERR_IO);
+    put(f, "synced", 0, false);
+    ck_assert_int_eq(env_file_sync(f), ERR_OK);
+    crash(SIM_KEEP_ALL);
+    ck_assert(holds("/d/a", "synced"));
+}
+END_TEST
+
 START_TEST(test_disk__nth_operation_fails)
 {
     struct env_file *f = open_file("/d/a");
@@ -495,6 +509,7 @@ int main(void)
     tcase_add_test(tc, test_disk__write_whole_is_atomic);
     tcase_add_test(tc, test_disk__crash_cuts_a_running_work);
     tcase_add_test(tc, test_disk__failed_sync_loses_what_it_covered);
+    tcase_add_test(tc, test_disk__failed_resize_keeps_later_synced_writes);
     tcase_add_test(tc, test_disk__nth_operation_fails);
     tcase_add_test(tc, test_disk__no_space);
     tcase_add_test(tc, test_disk__flip_and_wipe);
