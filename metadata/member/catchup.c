@@ -24,6 +24,7 @@ struct transfer {
     /* The snapshot to verify before the read; index 0: none. */
     struct snapshot_ref verify;
     char dir[LIMIT_PATH];
+    bool is_last; /* the write ends the snapshot */
 };
 
 struct finishing {
@@ -151,6 +152,15 @@ static void receive_progress(const void *sm, uint64_t *left, uint64_t *all)
     *left = *all - m->transfer.received;
 }
 
+/* Drops what an earlier transfer has left from `offset` on. An unreadable block
+ * there would fail the last, partial write, or the read of the whole file. */
+static enum err drop_leftover(struct env_file *file, uint64_t offset)
+{
+    uint64_t size;
+    enum err e = env_file_size(file, &size);
+    return e == ERR_OK && size > offset ? env_file_truncate(file, offset) : e;
+}
+
 static enum err write_run(struct catchup_job *job)
 {
     struct transfer *t = job->arg;
@@ -161,7 +171,12 @@ static enum err write_run(struct catchup_job *job)
     if (e != ERR_OK) {
         return e;
     }
-    e = env_file_pwritev(file, &iov, 1, job->range.offset, false);
+    if (t->is_last) {
+        e = drop_leftover(file, job->range.offset);
+    }
+    if (e == ERR_OK) {
+        e = env_file_pwritev(file, &iov, 1, job->range.offset, false);
+    }
     env_file_close(file);
     return e;
 }
@@ -176,6 +191,8 @@ static enum err write_begin(void *sm, struct catchup_job *job)
     struct metadata *m = sm;
     struct transfer *t = transfer_new(m);
     received_path(m->options.dir, t->path);
+    t->is_last = job->range.offset + job->range.size ==
+                 file_size(&m->transfer.receiving);
     job->arg = t;
     job->run = write_run;
     return ERR_OK;

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "partition/files/replica_dir.h"
 #include "partition/repair/catchup_internal.h"
+#include "partition/storage/removal/removal.h"
 
 /* The maximum number of bytes verified after one write. */
 #define CHECK_MAX ((uint64_t)8 * CATCHUP_RANGE_MAX)
@@ -91,6 +92,7 @@ struct transfer_write {
     struct partition *partition;
     char path[LIMIT_PATH];
     bool syncs;
+    bool ends_snapshot;
     /* The verified range to evict from the page cache, so that it does not
      * displace what consumers read. */
     uint64_t cold_from, cold_bytes;
@@ -153,13 +155,37 @@ enum err transfer_sync(struct env_file *file)
     return env_file_sync(file) == ERR_OK ? ERR_OK : ERR_IO;
 }
 
+/* A write to a part of an unreadable block fails. The range may begin within
+ * the last block of the local log, and end within a block that a cancelled
+ * transfer has written. */
+static enum err write_range(struct env_file *file,
+                            const struct catchup_job *job)
+{
+    struct iovec iov = {job->data, job->range.size};
+    uint64_t at = job->range.offset, before = at % ENV_BLOCK_SIZE;
+    uint64_t end = at + job->range.size, rest = end % ENV_BLOCK_SIZE;
+    bool cleared = false;
+    enum err status =
+        stored_file_clear_unreadable(file, at - before, before, NULL);
+    if (status != ERR_OK) {
+        return status;
+    }
+    status = env_file_pwritev(file, &iov, 1, at, false);
+    if (status == ERR_IO &&
+        stored_file_clear_unreadable(file, end - rest, rest, &cleared) ==
+            ERR_OK &&
+        cleared) {
+        status = env_file_pwritev(file, &iov, 1, at, false);
+    }
+    return status;
+}
+
 static enum err transfer_write_run(struct catchup_job *job)
 {
     struct transfer_write *w = job->arg;
     struct env *env = w->partition->env;
     int flags = ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE;
     struct env_file *file;
-    struct iovec iov = {job->data, job->range.size};
     enum err status = env_file_open(env, w->path, flags, &file);
     if (status == ERR_NOT_FOUND) {
         status = replica_dir_make(w->partition);
@@ -168,13 +194,14 @@ static enum err transfer_write_run(struct catchup_job *job)
         }
     }
     if (status == ERR_OK) {
-        /* The range may begin within the last block of the local log. */
-        uint64_t at = job->range.offset, before = at % ENV_BLOCK_SIZE;
-        status = stored_file_clear_unreadable(file, at - before, before, NULL);
+        status = write_range(file, job);
+        /* A snapshot is verified as a whole file, and clearing its last block
+         * extends it. */
+        if (status == ERR_OK && w->ends_snapshot) {
+            status = removal_cut(file, job->range.offset + job->range.size);
+        }
         /* Fsync as the transfer proceeds. One fsync of whole segments at the
          * end would stall the WAL's writes. */
-        status = status == ERR_OK ? env_file_pwritev(file, &iov, 1, at, false)
-                                  : status;
         if (status == ERR_OK && w->syncs) {
             status = transfer_sync(file);
             env_file_evict(file, w->cold_from, w->cold_bytes);
@@ -199,6 +226,7 @@ enum err transfer_write_begin(void *sm, struct catchup_job *job)
     w->partition = p;
     w->cold_from = part->from;
     w->cold_bytes = part->checked - part->from;
+    w->ends_snapshot = s == NULL && end == part->size;
     w->syncs =
         end == part->size || end / job->sync_bytes != at / job->sync_bytes;
     if (s != NULL) {

@@ -1840,10 +1840,23 @@ static void make_snapshot_unreadable(void *node, const char *path,
     }
 }
 
+static void call_leave_unreadable_file(struct env *env, void *arg)
+{
+    static const uint8_t zeros[16 * ENV_BLOCK_SIZE];
+    struct broker *b = arg;
+    const char *path = "data/metadata.received";
+    ck_assert_int_eq(env_file_write_whole(env, path, zeros, sizeof zeros),
+                     ERR_OK);
+    for (size_t at = 0; at < sizeof zeros; at += ENV_BLOCK_SIZE) {
+        ck_assert(sim_disk_bad_block(b->node, path, at));
+    }
+}
+
 /* A broker that was away longer than the leader's log reaches back gets the
  * snapshot, and goes on from there. */
 /* In the second run, the broker first lacks the descriptors to load it. In the
- * third, the leader can read only the copy of each snapshot. */
+ * third, the leader can read only the copy of each snapshot. In the fourth, a
+ * cancelled transfer has left an unreadable file. */
 START_TEST(test_away_for_long__gets_the_snapshot)
 {
     struct asked a = {0};
@@ -1851,6 +1864,10 @@ START_TEST(test_away_for_long__gets_the_snapshot)
     create(&a, &brokers[0], "before", 2, 3);
     create(&a, &brokers[0], "gone", 1, 3);
     sim_run_for(sim, 2 * SIM_S);
+    if (_i == 3) {
+        sim_node_call(brokers[2].node, 0, call_leave_unreadable_file,
+                      &brokers[2]);
+    }
     sim_node_crash(brokers[2].node, SIM_KILL);
     sim_run_for(sim, 5 * SIM_S);
     a.ref = (struct metadata_topic_ref){.name = a.name};
@@ -1965,7 +1982,7 @@ int main(void)
                         0, 3);
     tcase_add_test(c, test_producer_ids__unique);
     tcase_add_test(c, test_sync__sees_what_was_committed);
-    tcase_add_loop_test(c, test_away_for_long__gets_the_snapshot, 0, 3);
+    tcase_add_loop_test(c, test_away_for_long__gets_the_snapshot, 0, 4);
     tcase_add_test(c, test_runs_are_deterministic);
     suite_add_tcase(s, c);
     SRunner *r = srunner_create(s);

@@ -1225,6 +1225,56 @@ START_TEST(test_repair__unreadable_blocks_in_a_transfer)
 }
 END_TEST
 
+struct leftover {
+    char path[LIMIT_PATH];
+    uint64_t size;
+};
+
+static void call_write_leftover(struct env *env, void *arg)
+{
+    const struct leftover *l = arg;
+    void *zeros = mem_zalloc(l->size);
+    ck_assert_int_eq(env_file_write_whole(env, l->path, zeros, l->size),
+                     ERR_OK);
+    mem_free(zeros);
+}
+
+/* A cancelled transfer has left a file whose last block is unreadable. */
+START_TEST(test_repair__unreadable_leftover_of_a_transfer)
+{
+    struct leftover l;
+    world_begin(331);
+    small_buffer = true;
+    producer_begin(4000);
+    world_start();
+    ck_assert(produce_until(10, 20));
+    sim_run_for(sim, 3 * SIM_S);
+    const struct partition *sender = leader()->p;
+    struct node *late = leader() == &nodes[0] ? &nodes[1] : &nodes[0];
+    sim_net_cut_both(sim, late->sim_node, NULL);
+    ck_assert(produce_until(800, 120));
+    sim_run_for(sim, 60 * SIM_S);
+    if (_i < 2) {
+        const struct segment *s = &sender->segments.closed[1];
+        segment_file(l.path, late->p->dir, s, _i == 0 ? "log" : "side");
+        l.size = _i == 0 ? s->bytes : side_offset(s->slots);
+    } else {
+        const struct log_state *s = &sender->flush.state;
+        segment_path(l.path, late->p->dir, (int64_t)s->snapshot_index.v,
+                     "producers");
+        l.size = s->snapshot_bytes;
+    }
+    ck_assert_uint_ne(l.size % ENV_BLOCK_SIZE, 0);
+    sim_node_call(late->sim_node, 0, call_write_leftover, &l);
+    ck_assert(sim_disk_bad_block(late->sim_node, l.path, l.size - 1));
+    sim_net_heal_all(sim);
+    ck_assert(sim_run_while_not(sim, has_all, late, 120 * SIM_S));
+    check_replicas();
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
 /* Only the checkpoint still has the WAL's id. */
 START_TEST(test_repair__list_of_log_files_and_first_write)
 {
@@ -1414,6 +1464,8 @@ int main(void)
                    test_repair__a_block_that_no_replica_can_read_is_reported);
     tcase_add_loop_test(bad_files, test_repair__unreadable_blocks_in_a_transfer,
                         0, 2);
+    tcase_add_loop_test(bad_files,
+                        test_repair__unreadable_leftover_of_a_transfer, 0, 3);
     tcase_add_loop_test(bad_files, test_repair__files_of_another_partition, 0,
                         FOREIGN_KINDS);
     tcase_add_test(bad_files, test_repair__list_of_log_files_and_first_write);
