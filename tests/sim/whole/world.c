@@ -246,6 +246,11 @@ static bool admins_done(void *arg)
     return true;
 }
 
+static bool queue_is_drained(void *arg)
+{
+    return queue_done(arg);
+}
+
 static void explain(struct world *w)
 {
     char why[256] = "";
@@ -412,6 +417,11 @@ static void finish(struct world *w)
     if (!run_until(w, admins_done, FINALE_NS)) {
         explain(w);
         sim_fail(w->sim, "topics are not as they were made");
+    }
+    /* A move that began in the meantime may have created an empty replica. */
+    if (!run_until(w, queue_is_drained, FINALE_NS)) {
+        explain(w);
+        sim_fail(w->sim, "a replica lacks the share group's final state");
     }
     tier_world_finish(w);
     oracle_finish(w);
