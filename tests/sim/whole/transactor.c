@@ -764,9 +764,12 @@ static void reread(struct txn_reader *r)
     memset(r->end_ns, 0, sizeof r->end_ns);
 }
 
+/* Random rereads stop with the faults, because they could keep the reader from
+ * ever reaching the end of a long log. */
 static void maybe_reread(struct txn_reader *r)
 {
-    uint32_t one_in = r->client.world->plan.txn_compacted ? 30 : 300;
+    const struct world *w = r->client.world;
+    uint32_t one_in = w->plan.txn_compacted ? 30 : 300;
     bool idle = true;
     for (int p = 0; p < TXN_PARTITIONS; p++) {
         idle = idle && !r->in_flight[p];
@@ -774,7 +777,8 @@ static void maybe_reread(struct txn_reader *r)
     if (!r->last && has_read_all(r)) {
         r->last = true;
         reread(r);
-    } else if (!r->last && idle && prng_chance(&r->client.prng, 1, one_in)) {
+    } else if (w->phase != PHASE_LIVENESS && !r->last && idle &&
+               prng_chance(&r->client.prng, 1, one_in)) {
         reread(r);
     }
 }
@@ -867,6 +871,10 @@ void txn_reader_print(const struct txn_reader *r)
     for (int p = 0; p < TXN_PARTITIONS; p++) {
         fprintf(stderr, "y0 t%d-%d: at %lld\n", TXN_TOPIC, p,
                 (long long)r->reading.position[p]);
+    }
+    if (!transactions_done(r->client.world)) {
+        fprintf(stderr, "y0 has not %s its final reading\n",
+                r->last ? "finished" : "started");
     }
 }
 

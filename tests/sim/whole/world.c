@@ -296,6 +296,9 @@ static void explain(struct world *w)
     if (w->mover != NULL && !mover_done(w->mover, why, sizeof why)) {
         fprintf(stderr, "moves: %s\n", why);
     }
+    if (w->plan.upkeep && !probe_moves_over(w, why, sizeof why)) {
+        fprintf(stderr, "upkeep: %s\n", why);
+    }
     if (!probe_converged(w, why, sizeof why)) {
         fprintf(stderr, "replicas: %s\n", why);
         probe_explain(w);
