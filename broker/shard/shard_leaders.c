@@ -86,6 +86,26 @@ static bool is_behind_broken_link(const struct broker_shard *s, node_id node)
                .partly_connected;
 }
 
+/* Whether a local replica would hear from the recorded leader if it still led.
+ * A follower that was removed or went offline never reports a leader again, so
+ * its last report of no leader must not override the metadata. */
+static bool would_hear_leader(const struct broker_shard *s,
+                              const struct image_partition *recorded,
+                              const struct partition_id *id)
+{
+    node_id self = broker_node(s->broker);
+    if (recorded->leader == self) {
+        return true;
+    }
+    for (int i = 0; i < recorded->n_replicas; i++) {
+        if (recorded->replicas[i].node == self) {
+            return !peer_status_is_offline(s->peer_status, id, self) &&
+                   !is_behind_broken_link(s, recorded->leader);
+        }
+    }
+    return false;
+}
+
 /* A demoted broker may be fenced because it has lost track of the controller,
  * and still lead the partitions that no other broker can. */
 static bool may_lead(const struct broker_shard *s, node_id node)
@@ -108,7 +128,7 @@ void shard_leader_of(const struct broker_shard *s,
     const struct shard_leader *known = shard_leader_find(s, &id);
     if (known != NULL && known->epoch >= recorded->leader_epoch &&
         !(known->leader < 0 && known->epoch == recorded->leader_epoch &&
-          is_behind_broken_link(s, recorded->leader))) {
+          !would_hear_leader(s, recorded, &id))) {
         /* a group at rest takes many seconds to miss its followers */
         bool lost = s->caught_up && lacks_majority(s, recorded, &id);
         *leader = lost ? -1 : known->leader;

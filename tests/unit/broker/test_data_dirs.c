@@ -476,6 +476,30 @@ START_TEST(test_data_dirs__what_is_mostly_offline_has_no_leader)
 }
 END_TEST
 
+/* Followers lose their leaders and then go offline, all within one term. */
+START_TEST(test_data_dirs__an_offline_follower_names_the_leader)
+{
+    begin(14);
+    for (int i = 1; i < BROKERS; i++) {
+        sim_net_cut_both(sim, units[0].node, units[i].node);
+    }
+    sim_run_for(sim, 10 * SIM_S);
+    sim_disk_break(units[0].node, true);
+    sim_run_for(sim, 30 * SIM_S);
+    ck_assert_int_eq(n_open(0), PARTITIONS / 2);
+    sim_net_heal_all(sim);
+    sim_run_for(sim, 30 * SIM_S);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        node_id leader;
+        int32_t epoch;
+        shard_leader_of(shard(0), image_topic(shard(0)->image, "t", 1), p,
+                        &leader, &epoch);
+        ck_assert_int_eq(leader, leader_of(p) + 1);
+    }
+    sim_free(sim);
+}
+END_TEST
+
 static void call_leave_first_file(struct env *env, void *arg)
 {
     char path[LIMIT_PATH];
@@ -1105,6 +1129,7 @@ int main(void)
     tcase_add_test(c, test_data_dirs__one_is_not_named_any_more);
     tcase_add_test(c, test_data_dirs__a_stale_copy_does_not_count);
     tcase_add_test(c, test_data_dirs__what_is_mostly_offline_has_no_leader);
+    tcase_add_test(c, test_data_dirs__an_offline_follower_names_the_leader);
     tcase_add_test(c, test_data_dirs__the_first_is_another_one);
     tcase_add_test(c, test_data_dirs__lost_replicas_are_made_anew);
     tcase_add_test(c, test_data_dirs__an_empty_one_is_taken_out);

@@ -115,7 +115,7 @@ static bool is_over(void *arg)
     return image_moves(broker_shard(units[0].broker, 0)->image, &moves) == 0;
 }
 
-static void begin(void)
+static void begin_with(unsigned n_shards)
 {
     sim = sim_new(1);
     for (int i = 0; i < BROKERS; i++) {
@@ -128,7 +128,8 @@ static void begin(void)
                  /* Tests cut the controller's links, and it must not move. */
                  "leader.demotion.enable=false\n",
                  i + 1, i, i);
-        units[i] = (struct unit_broker){.properties = properties[i]};
+        units[i] = (struct unit_broker){.n_shards = n_shards,
+                                        .properties = properties[i]};
         unit_broker_start(sim, name, &units[i]);
     }
     ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
@@ -136,6 +137,11 @@ static void begin(void)
     leads = metadata_leader(broker_metadata(units[0].broker));
     from = leads % BROKERS + 1;
     to = from % BROKERS + 1;
+}
+
+static void begin(void)
+{
+    begin_with(1);
 }
 
 /* Moves the only replica while the controller is cut off from both brokers. */
@@ -216,6 +222,36 @@ START_TEST(test_shard_members__a_leaving_replica_is_still_created)
     ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
     ck_assert(sim_run_while_not(sim, is_at, &to, 60 * SIM_S));
     hear_and_end_at(to);
+}
+END_TEST
+
+static node_id leader_seen_by(node_id node, unsigned shard)
+{
+    const struct broker_shard *s = broker_shard(units[node - 1].broker, shard);
+    node_id seen;
+    int32_t epoch;
+    shard_leader_of(s, image_topic(s->image, "t", 1), 0, &seen, &epoch);
+    return seen;
+}
+
+/* A follower loses its leader and is then removed, all within one term. */
+START_TEST(test_shard_members__a_former_follower_names_the_leader)
+{
+    begin_with(2);
+    node_id removed = to % BROKERS + 1;
+    request_of_three(0, from, to, removed);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(leader_seen_by(removed, 0), from);
+    sim_net_cut_both(sim, units[from - 1].node, units[removed - 1].node);
+    sim_run_for(sim, 10 * SIM_S);
+    send_request(2, from, to);
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert(is_over(NULL));
+    sim_net_heal_all(sim);
+    sim_run_for(sim, 30 * SIM_S);
+    ck_assert_int_eq(leader_seen_by(removed, 0), from);
+    ck_assert_int_eq(leader_seen_by(removed, 1), from);
+    sim_free(sim);
 }
 END_TEST
 
@@ -438,6 +474,7 @@ int main(void)
     tcase_add_test(c, test_shard_members__a_move_is_wanted_again);
     tcase_add_test(c, test_shard_members__a_newcomer_is_cut_off);
     tcase_add_test(c, test_shard_members__a_leaving_replica_is_still_created);
+    tcase_add_test(c, test_shard_members__a_former_follower_names_the_leader);
     tcase_add_test(c, test_shard_members__a_move_is_taken_back_as_it_ends);
     tcase_add_test(c, test_shard_members__of_a_move_that_nobody_knows);
     tcase_add_test(c, test_shard_members__of_a_lost_majority_that_nobody_knows);
