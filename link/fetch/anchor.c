@@ -119,12 +119,18 @@ struct comparison {
 static void compare(struct cursor *c, int64_t offset, const struct sample *ours,
                     const struct sample *theirs)
 {
-    bool comparable =
-        ours->header.record_count > 0 && ours->header.base_offset.v <= offset;
+    const int64_t our_base = ours->header.base_offset.v;
+    const int64_t their_base = theirs->header.base_offset.v;
+    bool comparable = ours->header.record_count > 0 && our_base <= offset;
     if (comparable && contradicts(ours, theirs)) {
         cursor_fault(c, MIRROR_FAULT_DIVERGED, offset, NULL);
     } else if (!comparable && is_first_probe(c)) {
-        c->at.anchor.high = theirs->header.base_offset.v;
+        c->at.anchor.high = their_base;
+        bisect(&c->at.anchor);
+    } else if (our_base != their_base && is_first_probe(c)) {
+        /* The shorter batch may have been cut when it was copied. If so, its
+         * log has no other batch in the rest of the longer one. */
+        c->at.anchor.high = our_base > their_base ? our_base : their_base;
         bisect(&c->at.anchor);
     } else {
         anchor_skip_to(&c->at.anchor, offset + 1);
@@ -249,7 +255,7 @@ static void take_batch(struct cursor *c, const uint8_t *data, size_t size)
                      anchor->probe);
     } else if (h.record_count > 0 && h.base_offset.v < anchor->high) {
         int64_t last = batch_last_offset(&h).v;
-        read_ours(c, last < c->at.offset ? last : c->at.offset - 1,
+        read_ours(c, last < anchor->high ? last : anchor->high - 1,
                   sample_of(&h, data, size));
     } else if (batch_last_offset(&h).v + 1 < anchor->high) {
         anchor->probe = batch_last_offset(&h).v + 1;

@@ -582,6 +582,51 @@ START_TEST(test_restored_source_is_found_by_content)
 }
 END_TEST
 
+/* Appends two offsets, as one batch or two, with the same timestamp. */
+static void append_pair(int n_batches)
+{
+    for (int i = 0; i < n_batches; i++) {
+        script_append(log0, 2 / n_batches)->timestamp = 8;
+    }
+}
+
+/* The last batches end at the same offset. The mirror's (_i = 0) or the
+ * source's (1) begins earlier. */
+START_TEST(test_restored_source_is_found_by_batch_boundaries)
+{
+    append(log0, 8);
+    append_pair(1 + _i);
+    linked_mirror(&w, "", "");
+    expect_mirrored(log0);
+    pause_link();
+    script_truncate(log0, 8);
+    append_pair(2 - _i);
+    append(log0, 1);
+    linked_change(&w, LINK_RESUME, "");
+    expect_status(FETCHER_FAULTED, "other records at offset 8");
+}
+END_TEST
+
+/* The source (_i = 0) or the mirror (1) has a filler in place of the first
+ * offset of the other's batch. */
+START_TEST(test_batch_that_was_cut_is_no_fault)
+{
+    append(log0, 8);
+    append_pair(1 + _i);
+    log0->batches[8].empty = _i == 1;
+    linked_mirror(&w, "", "");
+    expect_mirrored(log0);
+    pause_link();
+    script_truncate(log0, 8);
+    append_pair(2 - _i);
+    log0->batches[8].empty = _i == 0;
+    append(log0, 1);
+    linked_change(&w, LINK_RESUME, "");
+    ck_assert(sim_run_while_not(w.sim, is_caught_up, log0, 60 * SIM_S));
+    ck_assert_int_eq(linked_status(&w, 0).uncompared, _i == 0);
+}
+END_TEST
+
 /* If _i is 0, the source has only compacted its log. Otherwise the source was
  * restored, and keeps _i of the records that differ. */
 START_TEST(test_compacted_source_is_compared_at_its_newest_batch)
@@ -893,7 +938,10 @@ int main(void)
     tcase_add_test(tc, test_possibly_missed_marker_cannot_be_accepted);
     tcase_add_test(tc, test_first_copy_without_delete_retention_gives_a_notice);
     tcase_add_loop_test(tc, test_earlier_start_of_the_source_is_reported, 0, 2);
+    tcase_add_loop_test(tc, test_batch_that_was_cut_is_no_fault, 0, 2);
     tcase_add_loop_test(tc, test_restored_source_is_found_by_content, 0, 2);
+    tcase_add_loop_test(tc, test_restored_source_is_found_by_batch_boundaries,
+                        0, 2);
     tcase_add_loop_test(
         tc, test_compacted_source_is_compared_at_its_newest_batch, 0, 5);
     tcase_add_loop_test(
