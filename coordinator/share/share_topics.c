@@ -1,6 +1,7 @@
 #include "coordinator/share/share_topics.h"
 
 #include "coordinator/limits.h"
+#include "metadata/image/topic_history.h"
 
 typedef struct share_group_state_partition_metadata_value topics_record;
 typedef struct share_group_state_partition_metadata_value_topic_partitions_info
@@ -142,10 +143,56 @@ static bool fill_list(struct arena *arena, const struct share_topic *t,
     return out->n_partitions > 0;
 }
 
+/* Whether the topic is deleted but can be undeleted, and the group has room for
+ * its partitions. If so, they are subtracted from *room. */
+static bool keeps_deleted(const struct image *image, const struct uuid *id,
+                          int64_t *room)
+{
+    const struct image_topic *topic = image_stored_topic(image, id);
+    if (topic == NULL || !topic_is_deleted(topic) ||
+        topic->n_partitions > *room) {
+        return false;
+    }
+    *room -= topic->n_partitions;
+    return true;
+}
+
+/* The table has no deleted topics, but an undeleted one must be listed again.
+ */
+static void copy_deleted(const struct share_topics *ts,
+                         const topics_record *old, topics_record *v)
+{
+    int64_t room = LIMIT_SHARE_GROUP_PARTITIONS - ts->n_partitions;
+    for (int i = 0; i < old->n_initialized_topics; i++) {
+        const partition_list *list = &old->initialized_topics[i];
+        if (keeps_deleted(ts->image, &list->topic_id, &room)) {
+            v->initialized_topics[v->n_initialized_topics++] = *list;
+        }
+    }
+    for (int i = 0; i < old->n_initializing_topics; i++) {
+        const partition_list *list = &old->initializing_topics[i];
+        if (keeps_deleted(ts->image, &list->topic_id, &room)) {
+            v->initializing_topics[v->n_initializing_topics++] = *list;
+        }
+    }
+    for (int i = 0; i < old->n_deleting_topics; i++) {
+        if (keeps_deleted(ts->image, &old->deleting_topics[i].topic_id,
+                          &room)) {
+            v->deleting_topics[v->n_deleting_topics++] =
+                old->deleting_topics[i];
+        }
+    }
+}
+
 void share_topics_put(const struct share_topics *ts, struct roster_draft *d)
 {
+    static const topics_record none;
+    const topics_record *old =
+        d->roster != NULL ? d->roster->records[ROSTER_TOPICS].value : &none;
     struct arena *a = ts->arena;
-    size_t n = HASH_COUNT(ts->table);
+    size_t n = HASH_COUNT(ts->table) + (size_t)old->n_initialized_topics +
+               (size_t)old->n_initializing_topics +
+               (size_t)old->n_deleting_topics;
     topics_record v = {
         .initializing_topics = arena_array(a, n, sizeof(partition_list)),
         .initialized_topics = arena_array(a, n, sizeof(partition_list)),
@@ -164,5 +211,6 @@ void share_topics_put(const struct share_topics *ts, struct roster_draft *d)
             v.deleting_topics[i].topic_name = wire_str_of(t->topic->name);
         }
     }
+    copy_deleted(ts, old, &v);
     roster_put(d, ROSTER_TOPICS, WIRE_NULL_STR, &v);
 }

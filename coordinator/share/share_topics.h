@@ -56,7 +56,8 @@ void share_topics_sort(struct share_topics *ts);
  * group would have too many partitions. */
 bool share_topics_adopt(struct share_topics *ts, struct share_topic *t);
 bool share_topic_is_ready(const struct share_topic *t, int32_t partition);
-/* Writes the group's topic list record, even if it is unchanged. */
+/* Writes the group's topic list record, even if it is unchanged. Topics that
+ * can still be undeleted stay in it. */
 void share_topics_put(const struct share_topics *ts, struct roster_draft *d);
 
 #endif

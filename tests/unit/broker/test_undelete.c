@@ -6,9 +6,11 @@
 #include "metadata/limits.h"
 #include "metadata/placement/drain.h"
 #include "net/api/api.h"
+#include "schema/alter_share_group_offsets.h"
 #include "schema/create_acls.h"
 #include "schema/create_topics.h"
 #include "schema/delete_topics.h"
+#include "schema/describe_share_group_offsets.h"
 #include "schema/end_txn.h"
 #include "schema/fetch.h"
 #include "schema/find_coordinator.h"
@@ -383,6 +385,42 @@ START_TEST(test_undelete__waiting_fetches_end_and_share_groups_resume)
 }
 END_TEST
 
+static void reset_queue(const char *topic, int64_t offset)
+{
+    struct alter_share_group_offsets_request_partition p = {.start_offset =
+                                                                offset};
+    struct alter_share_group_offsets_request_topic t = {
+        .topic_name = wire_str_of(topic), .partitions = &p, .n_partitions = 1};
+    struct alter_share_group_offsets_request q = {
+        .group_id = WIRE_STR("queue"), .topics = &t, .n_topics = 1};
+    struct alter_share_group_offsets_response a;
+    world_request(world_leader(OFFSETS_TOPIC, 0), API_ALTER_SHARE_GROUP_OFFSETS,
+                  0, &q, &a);
+    ck_assert_int_eq(a.error_code, KAFKA_NONE);
+    ck_assert_int_eq(a.responses[0].partitions[0].error_code, KAFKA_NONE);
+}
+
+/* Links and backups copy only the topics that a share group lists. */
+START_TEST(test_undelete__a_share_group_that_changed_still_lists_the_topic)
+{
+    commit(1, false); /* waits for the coordinator */
+    reset_queue("t", 4);
+    struct uuid old = world_delete_topic("t");
+    world_create("u", 1);
+    reset_queue("u", 0);
+    ck_assert_int_eq(world_undelete_topic(old, "t"), KAFKA_NONE);
+    struct describe_share_group_offsets_request_group g = {
+        .group_id = WIRE_STR("queue"), .n_topics = -1};
+    struct describe_share_group_offsets_request q = {.groups = &g,
+                                                     .n_groups = 1};
+    struct describe_share_group_offsets_response a;
+    world_request(world_leader(OFFSETS_TOPIC, 0),
+                  API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, &q, &a);
+    ck_assert_int_eq(a.groups[0].n_topics, 2);
+    ck_assert_int_eq(a.groups[0].topics[0].partitions[0].start_offset, 4);
+}
+END_TEST
+
 /* Adds an allow ACL, which implicitly denies everything else on the
  * resource. */
 static void allow(int8_t resource, const char *name, int8_t operation)
@@ -451,6 +489,8 @@ int main(void)
                         4);
     tcase_add_test(c,
                    test_undelete__waiting_fetches_end_and_share_groups_resume);
+    tcase_add_test(
+        c, test_undelete__a_share_group_that_changed_still_lists_the_topic);
     tcase_add_test(
         c, test_undelete__needs_read_on_the_old_name_and_create_on_the_new);
     suite_add_tcase(suite, c);
