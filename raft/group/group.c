@@ -258,9 +258,11 @@ void group_start(struct group *g)
     group_run_later(g);
 }
 
+/* libraft has freed the configuration, but keeps the pointer. The state machine
+ * may still ask for the replicas until it hears that the group is closed. */
 static void core_closed(struct raft *r)
 {
-    (void)r;
+    raft_configuration_init(&r->configuration);
 }
 
 void group_stop(struct group *g)
