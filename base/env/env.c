@@ -549,9 +549,10 @@ void env_dirs_prepare(struct env *env, const char *const *paths, unsigned n)
 {
     ASSERT(n <= ENV_DIRS_MAX);
     char parent[LIMIT_PATH], other[LIMIT_PATH];
-    for (unsigned i = 0; i < n; i++) {
-        env_path_parent(paths[i], i == 0 ? parent : other);
-        if (i > 0 && strcmp(parent, other) != 0) {
+    for (unsigned i = 1; i < n; i++) {
+        env_path_parent(paths[0], parent);
+        env_path_parent(paths[i], other);
+        if (strcmp(parent, other) != 0) {
             return;
         }
     }

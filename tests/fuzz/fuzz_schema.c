@@ -34,6 +34,7 @@ static const struct parsed_schema *parse(struct input *in, struct wire_str text,
     const struct parsed_schema *schema =
         in->format->parse(&source, &in->arena, &error);
     FUZZ_CHECK(schema != NULL || error != NULL);
+    /* cppcheck-suppress returnDanglingLifetime ; it is in the arena */
     return schema;
 }
 

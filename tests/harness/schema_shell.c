@@ -54,6 +54,7 @@ static const struct parsed_schema *parse(struct call *c,
     }
     struct schema_source source = {text_of(schema, "text"), imports, n,
                                    is_true(schema, "strict")};
+    /* cppcheck-suppress returnDanglingLifetime ; it is in the arena */
     return format->parse(&source, &c->arena, &c->error);
 }
 

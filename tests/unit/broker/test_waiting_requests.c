@@ -95,10 +95,10 @@ static int16_t delete_result(struct unit_client *c)
 
 static void marker_send(struct unit_client *c)
 {
-    static int64_t producer_id;
+    static int64_t last_id;
     struct write_txn_markers_request_topic t = {WIRE_STR("t"), &partition, 1};
     struct write_txn_markers_request_marker m = {
-        .producer_id = ++producer_id, .topics = &t, .n_topics = 1};
+        .producer_id = ++last_id, .topics = &t, .n_topics = 1};
     struct write_txn_markers_request q = {&m, 1};
     unit_client_send(c, API_WRITE_TXN_MARKERS, 1, &q);
 }

@@ -44,6 +44,7 @@ static const struct parsed_schema *try_parse(const char *text, bool strict,
 {
     const struct schema_source source = {wire_str_of(quoted(text)), import,
                                          import != NULL, strict};
+    /* cppcheck-suppress returnDanglingLifetime ; it is in the arena */
     return json->parse(&source, &arena, &error);
 }
 

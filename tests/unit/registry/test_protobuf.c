@@ -42,6 +42,7 @@ static schema try_parse(const char *text, schema import, bool strict)
     struct schema_source source = {wire_str_of(text), twice,
                                    import != NULL ? 2 : 0, strict};
     error = "no error";
+    /* cppcheck-suppress returnDanglingLifetime ; it is in the arena */
     return protobuf_format.parse(&source, &arena, &error);
 }
 

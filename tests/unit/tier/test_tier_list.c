@@ -56,7 +56,9 @@ static struct tier_change write_page(void)
 {
     struct tier_change change = {.kind = TIER_FOLD, .entry.nonce = n_pages};
     if (n_pages % 1024 == 0) {
-        pages = realloc(pages, (n_pages + 1024) * sizeof *pages);
+        void *grown = realloc(pages, (n_pages + 1024) * sizeof *pages);
+        ck_assert_ptr_nonnull(grown);
+        pages = grown;
     }
     pages[n_pages] = (struct buffer){0};
     tier_page_build(tier_list_foldable(&list), TIER_PAGE_ENTRIES, &change.entry,
