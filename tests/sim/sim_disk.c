@@ -1524,7 +1524,7 @@ static size_t file_read(struct sim_file *file, void *buf, size_t size,
     size_t got = sim_image_read(bypasses ? &device : &file->inode->seen, offset,
                                 buf, size);
     sim_image_free(&device);
-    if ((file->flags & ENV_FILE_CACHED) != 0) {
+    if (got > 0 && (file->flags & ENV_FILE_CACHED) != 0) {
         mark_pages(file->inode, offset, got, 1);
     }
     return got;
