@@ -74,7 +74,7 @@ static bool is_field(const char *text)
     while (text[n] >= ' ' && text[n] <= '~') {
         n++;
     }
-    return text[n] == '\0' && n <= FIELD_BYTES_MAX;
+    return n <= FIELD_BYTES_MAX && text[n] == '\0';
 }
 
 /* Returns "" on failure. */
