@@ -147,6 +147,7 @@ PARTS = [
     upgrade(2, "0.2"),
     upgrade(3, "0.3"),
     upgrade(4, "0.4.0"),
+    upgrade(5, "0.5.0"),
     Part("console", CI, CLUSTER, "the web console in headless Chromium",
          PYTEST + "/console -m 'not slow'", PYTEST + "/console"),
     suite("transactions", CI, "exactly-once workers in Python and Java"),
