@@ -205,8 +205,8 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
     n->backup_ms = backup == NULL ? 0 : backup->at_ms;
     n->clock_offset_ms =
         clock_difference_ms(env_machine_ms(s->env), env_wall_ms(s->env));
-    n->expiry_delay_ms =
-        clock_difference_ms(env_wall_ms(s->env), env_expiry_ms(s->env));
+    n->expiry_delay_ms = clock_difference_ms(
+        0, expiry_age_ms(env_expiry_time(s->env), env_wall_ms(s->env)));
     link_stats_begin(&n->links, s);
     n->tier = tier_stats_of(s);
     if (n->topics.detailed) {

@@ -69,14 +69,14 @@ static void deletion_done(struct replicated_write *w, void *state)
     mem_free(f);
 }
 
-/* An offset without its own expiry time expires if it was committed at or
- * before `before`. */
-static bool offset_expired(const struct committed_offset *o, int64_t before,
-                           int64_t now)
+/* `retention_ms` applies to an offset without its own expiry time. */
+static bool offset_expired(const struct committed_offset *o,
+                           int64_t retention_ms, struct expiry_time now)
 {
     const struct offset_value *v = &o->value;
-    return v->expire_timestamp_ms > 0 ? v->expire_timestamp_ms <= now
-                                      : v->commit_timestamp_ms <= before;
+    return v->expire_timestamp_ms > 0
+               ? expiry_reached(now, v->expire_timestamp_ms)
+               : expiry_age_ms(now, v->commit_timestamp_ms) >= retention_ms;
 }
 
 /* Whether the offset belongs to a mirror topic. Such offsets do not expire, so
@@ -95,11 +95,11 @@ static bool is_of_mirror(const struct classic_group *g,
 /* As in Kafka, an offset does not expire while an open transaction may replace
  * it: the tombstone would be the newer record, and override that commit. */
 static bool may_expire(const struct classic_group *g,
-                       const struct committed_offset *o, int64_t before,
-                       int64_t now)
+                       const struct committed_offset *o, int64_t retention_ms,
+                       struct expiry_time now)
 {
-    return offset_expired(o, before, now) && !offset_is_kept(g->owner->c, o) &&
-           !is_of_mirror(g, o) &&
+    return offset_expired(o, retention_ms, now) &&
+           !offset_is_kept(g->owner->c, o) && !is_of_mirror(g, o) &&
            !offset_is_unstable(g->owner, bytes_text(&g->id),
                                bytes_text(&o->topic), o->partition);
 }
@@ -108,36 +108,38 @@ static bool may_expire(const struct classic_group *g,
  * members, retention starts no earlier than when it became empty, except for
  * offsets with their own expiry time. */
 static void group_expire(struct replicated_write *w,
-                         const struct classic_group *g, int64_t before,
-                         int64_t now)
+                         const struct classic_group *g, int64_t retention_ms,
+                         struct expiry_time now)
 {
     bool all = true;
-    bool rested = g->state_since_ms <= before;
+    int64_t timestamp = env_wall_ms(classic_group_env(g));
+    bool rested = expiry_age_ms(now, g->state_since_ms) >= retention_ms;
     if ((g->protocol_type.n > 0 || g->consumer != NULL || g->roster != NULL) &&
         !rested) {
-        before = -1;
+        retention_ms = INT64_MAX;
     }
     for (struct committed_offset *o = g->offsets; o != NULL; o = o->hh.next) {
-        if (may_expire(g, o, before, now)) {
-            offset_put_tombstone(w, g, o, now);
+        if (may_expire(g, o, retention_ms, now)) {
+            offset_put_tombstone(w, g, o, timestamp);
         } else {
             all = false;
         }
     }
     if (all && (rested || g->offsets != NULL)) {
-        offsets_put_group_tombstone(w, g, now);
+        offsets_put_group_tombstone(w, g, timestamp);
     }
 }
 
 /* In an active group, only the offsets of unsubscribed topics expire. */
 static void group_expire_unsubscribed(struct replicated_write *w,
                                       const struct classic_group *g,
-                                      int64_t before, int64_t now)
+                                      int64_t retention_ms,
+                                      struct expiry_time now)
 {
     size_t most = HASH_COUNT(g->offsets), n = 0;
     const struct committed_offset **old = mem_alloc((most + 1) * sizeof *old);
     for (struct committed_offset *o = g->offsets; o != NULL; o = o->hh.next) {
-        if (may_expire(g, o, before, now)) {
+        if (may_expire(g, o, retention_ms, now)) {
             old[n++] = o;
         }
     }
@@ -149,7 +151,8 @@ static void group_expire_unsubscribed(struct replicated_write *w,
     offsets_find_subscribed(g, topics, (int)n, subscribed);
     for (size_t i = 0; i < n; i++) {
         if (!subscribed[i]) {
-            offset_put_tombstone(w, g, old[i], now);
+            offset_put_tombstone(w, g, old[i],
+                                 env_wall_ms(classic_group_env(g)));
         }
     }
     mem_free(old);
@@ -162,19 +165,19 @@ static enum kafka_error expire_decide(struct replicated_write *w,
 {
     const struct group_partition *gp = state;
     const struct expiry_step *step = w->arg;
-    int64_t now = env_expiry_ms(gp->c->options.env);
-    int64_t before = now - gp->c->options.offsets_retention_ms;
+    struct expiry_time now = env_expiry_time(gp->c->options.env);
+    int64_t retention_ms = gp->c->options.offsets_retention_ms;
     for (int i = 0; i < step->n; i++) {
         const struct classic_group *g = classic_group_find(gp, step->groups[i]);
         if (g == NULL || roster_is_share_group(g)) {
             continue; /* share groups never expire */
         }
         if (group_is_empty(g) && g->pending == NULL) {
-            group_expire(w, g, before, now);
+            group_expire(w, g, retention_ms, now);
         } else if (g->consumer != NULL || roster_of(g) != NULL ||
                    (g->state == GROUP_STABLE &&
                     bytes_is(&g->protocol_type, TEXT("consumer")))) {
-            group_expire_unsubscribed(w, g, before, now);
+            group_expire_unsubscribed(w, g, retention_ms, now);
         }
     }
     return KAFKA_NONE;

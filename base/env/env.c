@@ -70,9 +70,9 @@ int64_t env_wall_ms(const struct env *env)
     return time_since(env, env->wall_origin);
 }
 
-int64_t env_expiry_ms(const struct env *env)
+struct expiry_time env_expiry_time(const struct env *env)
 {
-    return time_since(env, env->expiry_origin);
+    return (struct expiry_time){time_since(env, env->expiry_origin)};
 }
 
 void env_set_clock_origins(struct env *env, int64_t wall, int64_t expiry)

@@ -13,12 +13,13 @@ static bool is_abandoned(const struct broker_shard *s,
                          const struct transaction_marker *marker,
                          const struct image_topic *topic)
 {
-    int64_t before = env_expiry_ms(s->env) - MARGIN_MS;
+    struct expiry_time now = env_expiry_time(s->env);
     node_id leader;
     int32_t epoch;
     shard_leader_of(s, topic, marker->partition, &leader, &epoch);
     return topic_is_deleted(topic) && leader < 0 &&
-           topic->history->changed_ms < before && marker->ended_ms < before;
+           expiry_age_ms(now, topic->history->changed_ms) > MARGIN_MS &&
+           expiry_age_ms(now, marker->ended_ms) > MARGIN_MS;
 }
 
 static bool is_pending(const struct transaction_marker *marker,

@@ -260,10 +260,11 @@ enum kafka_error transaction_end(const struct transaction_state *s,
 }
 
 /* ---- transitions made by the coordinator --------------------------------- */
-bool transaction_is_expired(const struct transaction_state *s, int64_t now_ms)
+bool transaction_is_expired(const struct transaction_state *s,
+                            struct expiry_time now)
 {
     return s->phase == TRANSACTION_ONGOING &&
-           now_ms - s->started_ms >= s->timeout_ms;
+           expiry_age_ms(now, s->started_ms) >= s->timeout_ms;
 }
 
 struct transaction_state transaction_fence(const struct transaction_state *s,

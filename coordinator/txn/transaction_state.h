@@ -33,6 +33,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/env/env_clock.h"
 #include "base/kafka_error.h"
 
 #define TRANSACTION_EPOCH_LAST (INT16_MAX - 1)
@@ -107,7 +108,8 @@ enum kafka_error transaction_end(const struct transaction_state *s,
                                  int64_t now_ms, struct transaction_state *out);
 /* The identity that the EndTxn response gives the client. */
 struct producer_identity transaction_next(const struct transaction_state *s);
-bool transaction_is_expired(const struct transaction_state *s, int64_t now_ms);
+bool transaction_is_expired(const struct transaction_state *s,
+                            struct expiry_time now);
 /* Fences the producer and aborts its transaction. */
 struct transaction_state transaction_fence(const struct transaction_state *s,
                                            int64_t now_ms);

@@ -921,10 +921,10 @@ static void own_write(struct id_partition *ip, const struct transaction *t,
 /* Checks the timeout by both the wall clock and the monotonic clock. The stored
  * start time may come from a wall clock that was ahead, which would delay the
  * abort and block consumers. */
-static bool is_expired(const struct transaction *t, int64_t wall_ms)
+static bool is_expired(const struct transaction *t, struct expiry_time now)
 {
     uint64_t known_ms = env_now_ms(t->owner->ts->options.env) - t->ongoing_ms;
-    return transaction_is_expired(&t->state, wall_ms) ||
+    return transaction_is_expired(&t->state, now) ||
            (t->state.phase == TRANSACTION_ONGOING &&
             (int64_t)known_ms >= t->state.timeout_ms);
 }
@@ -936,7 +936,7 @@ static enum kafka_error timeout_decide(struct replicated_write *w,
     const struct own_write *own = w->arg;
     const struct transaction *t = id_find(ip, own->id);
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
-    if (t != NULL && is_expired(t, env_expiry_ms(ip->ts->options.env))) {
+    if (t != NULL && is_expired(t, env_expiry_time(ip->ts->options.env))) {
         struct transaction_state next = transaction_fence(&t->state, now_ms);
         put_record(w, t, own->id, &next, t->partitions, t->n_partitions,
                    now_ms);
@@ -976,7 +976,7 @@ static void check_timeouts(void *arg, void *state)
     struct id_partition *ip = state;
     struct transactions *ts = arg;
     uint64_t now_ms = env_now_ms(ts->options.env);
-    int64_t wall_ms = env_expiry_ms(ts->options.env);
+    struct expiry_time expiry = env_expiry_time(ts->options.env);
     struct transaction *t, *next;
     if (ip->hold_until_ms != 0 && now_ms >= ip->hold_until_ms) {
         hold_end(ip);
@@ -989,18 +989,19 @@ static void check_timeouts(void *arg, void *state)
         expire_waiting(t, now_ms);
         if (t->ending != NULL) {
             end_retry(t->ending, now_ms);
-        } else if (is_expired(t, wall_ms)) {
+        } else if (is_expired(t, expiry)) {
             own_write(ip, t, timeout_decide, timeout_done);
         }
     }
 }
 
 static bool is_unused(const struct id_partition *ip,
-                      const struct transaction *t, int64_t now_ms)
+                      const struct transaction *t, struct expiry_time now)
 {
     return transaction_is_over(&t->state) && t->ending == NULL &&
            t->waiting == NULL &&
-           now_ms - t->state.updated_ms > ip->ts->options.id_expiration_ms;
+           expiry_age_ms(now, t->state.updated_ms) >
+               ip->ts->options.id_expiration_ms;
 }
 
 /* One write that deletes unused ids. They are checked again when the write is
@@ -1020,7 +1021,8 @@ static enum kafka_error forget_decide(struct replicated_write *w,
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
     for (int i = 0; i < deletion->n; i++) {
         const struct transaction *t = id_find(ip, deletion->ids[i]);
-        if (t != NULL && is_unused(ip, t, env_expiry_ms(ip->ts->options.env))) {
+        if (t != NULL &&
+            is_unused(ip, t, env_expiry_time(ip->ts->options.env))) {
             struct transaction_record r = {.id = id_text(t), .tombstone = true};
             transaction_record_add(replicated_more_records(w), now_ms, &r);
         }
@@ -1049,7 +1051,7 @@ static void forget_done(struct replicated_write *w, void *state)
 static void expire_unused_ids(struct env_timer *timer)
 {
     struct id_partition *ip = timer->arg;
-    int64_t now_ms = env_expiry_ms(ip->ts->options.env);
+    struct expiry_time now = env_expiry_time(ip->ts->options.env);
     struct id_deletion *deletion = mem_zalloc(sizeof *deletion);
     arena_init(&deletion->names, 0);
     for (int i = 0; i < FORGET_STEP_IDS && ip->forget_next != NULL &&
@@ -1057,7 +1059,7 @@ static void expire_unused_ids(struct env_timer *timer)
          i++) {
         const struct transaction *t = ip->forget_next;
         ip->forget_next = t->hh.next;
-        if (is_unused(ip, t, now_ms)) {
+        if (is_unused(ip, t, now)) {
             deletion->ids[deletion->n++] = (struct wire_str){
                 arena_copy(&deletion->names, t->id, (size_t)t->id_size),
                 t->id_size};

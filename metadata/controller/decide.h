@@ -5,6 +5,7 @@
 #ifndef METADATA_CONTROLLER_DECIDE_H
 #define METADATA_CONTROLLER_DECIDE_H
 
+#include "base/env/env_clock.h"
 #include "base/prng.h"
 #include "metadata/change.h"
 #include "metadata/controller/feature_update.h"
@@ -44,7 +45,8 @@ struct decide {
     bool skips_producer_ids;
     /* The newest level that who sent the change supports. */
     unsigned sender_level;
-    int64_t wall_ms;  /* for who reads of the change */
+    struct expiry_time expiry; /* set only for the automatic work */
+    int64_t wall_ms;           /* for timestamps */
     int64_t rises_ms; /* until the cluster rises by itself; -1: it does not */
     const struct feature *features;
     int n_features;

@@ -92,7 +92,8 @@ static void relocate(struct metadata *m)
     d.usable = sessions_broker_usable;
     d.awaited = broker_awaited;
     d.usable_arg = m;
-    d.wall_ms = env_expiry_ms(m->env);
+    d.wall_ms = env_wall_ms(m->env);
+    d.expiry = env_expiry_time(m->env);
     apply_replica_policy(m, &d);
     /* Another round follows a purge at once: for the remaining topics, or else
      * for the other work, which constant purges would starve. */
@@ -118,7 +119,6 @@ static void relocate(struct metadata *m)
         }
     }
     if (d.records.size > 0) {
-        d.wall_ms = env_wall_ms(m->env); /* the time of the audit events */
         decide_audit(&d, NULL);
         /* on failure, the next round retries */
         (void)controller_propose(m, &d.records, &t->proposed);

@@ -178,7 +178,7 @@ int decide_due_purges(struct decide *d)
     }
     for (int i = 0; i < n && purged < LIMIT_METADATA_PART; i++) {
         if (kept > LIMIT_DELETED_PARTITIONS ||
-            topics[i]->history->purge_ms <= d->wall_ms ||
+            expiry_reached(d->expiry, topics[i]->history->purge_ms) ||
             (leaving >= 0 && is_stuck_on(d, topics[i], leaving))) {
             record_put_topic_deleted(decide_records(d), &topics[i]->id);
             kept -= topics[i]->n_partitions;

@@ -262,7 +262,7 @@ static bool end_expired_drains(struct decide *d)
         const char *set = image_broker_config(d->image, node, DRAIN_UNTIL_KEY);
         int64_t until = set == NULL ? 0 : strtoll(set, NULL, 10);
         enum drain drain = image_drain(d->image, node);
-        if (until > 0 && until <= d->wall_ms &&
+        if (until > 0 && expiry_reached(d->expiry, until) &&
             (drain == DRAIN_LEADERS || drain == DRAIN_REPLICAS)) {
             record_put_broker_config(decide_records(d), node, DRAIN_KEY, NULL);
             record_put_broker_config(decide_records(d), node, DRAIN_UNTIL_KEY,

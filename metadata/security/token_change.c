@@ -104,7 +104,8 @@ void decide_old_tokens(struct decide *d)
 {
     const struct tokens *tokens = image_tokens(d->image);
     for (int i = 0; i < tokens->n; i++) {
-        if (tokens->list[i].expires_ms < d->wall_ms - LIMIT_TOKEN_KEPT_MS) {
+        if (expiry_age_ms(d->expiry, tokens->list[i].expires_ms) >
+            LIMIT_TOKEN_KEPT_MS) {
             record_put_token_gone(decide_records(d), tokens->list[i].id);
         }
     }

@@ -353,7 +353,7 @@ static bool record_stays(const struct compact *c, const struct batch_header *h,
         return false;
     }
     return record->value != NULL || offset.v >= c->to.v || !has_horizon(h) ||
-           c->expiry_ms < h->base_timestamp;
+           !expiry_reached(c->expiry, h->base_timestamp);
 }
 
 static struct outcome batch_look(const struct compact *c, const uint8_t *batch,
@@ -519,7 +519,7 @@ static enum err copy_marker(struct compact *c, struct side_entry *e,
     ASSERT(batch_header_read(batch, e->size, &h) == ERR_OK);
     if (!has_horizon(&h)) {
         set_marker_horizon(c, e, &batch);
-    } else if (c->expiry_ms >= h.base_timestamp) {
+    } else if (expiry_reached(c->expiry, h.base_timestamp)) {
         return copy_nothing(c, e, batch);
     }
     note_horizon(c->out, batch, e->size);

@@ -33,6 +33,7 @@
 #ifndef PARTITION_COMPACTION_COMPACT_H
 #define PARTITION_COMPACTION_COMPACT_H
 
+#include "base/env/env_clock.h"
 #include "partition/txn/aborted.h"
 #include "partition/compaction/offset_map.h"
 #include "partition/storage/segment.h"
@@ -51,7 +52,7 @@ struct compact {
     struct partition_id group;
     uint64_t id;                         /* of this run, for side_head; not 0 */
     int64_t now_ms, delete_retention_ms; /* for new delete horizons */
-    int64_t expiry_ms; /* a horizon up to this time has passed */
+    struct expiry_time expiry; /* decides whether a horizon has passed */
     bool keeps_markers;
     kafka_offset from; /* compacted up to here before */
     kafka_offset to;   /* the map's end: moved back when it is full */

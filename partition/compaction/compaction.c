@@ -83,15 +83,16 @@ static void resume(struct partition *p)
 /* ---- which --------------------------------------------------------------- */
 /* How many closed segments may be compacted: those old enough, in which every
  * transaction has ended. */
-static size_t compactable(const struct partition *p, int64_t now_ms)
+static size_t compactable(const struct partition *p, struct expiry_time now)
 {
     size_t n = 0;
     kafka_offset stable = partition_last_stable(p);
-    while (n < segments_closed_count(&p->segments) &&
-           segments_closed(&p->segments)[n].end.v <= stable.v &&
-           (p->config.min_compaction_lag_ms <= 0 ||
-            segment_time(&segments_closed(&p->segments)[n]) <=
-                now_ms - p->config.min_compaction_lag_ms)) {
+    while (
+        n < segments_closed_count(&p->segments) &&
+        segments_closed(&p->segments)[n].end.v <= stable.v &&
+        (p->config.min_compaction_lag_ms <= 0 ||
+         expiry_age_ms(now, segment_time(&segments_closed(&p->segments)[n])) >=
+             p->config.min_compaction_lag_ms)) {
         n++;
     }
     return n;
@@ -99,22 +100,22 @@ static size_t compactable(const struct partition *p, int64_t now_ms)
 
 /* The share of bytes not compacted yet; 0: there is nothing to do, above 1: it
  * must be done whatever the share is. */
-static double need(const struct partition *p, int64_t now_ms)
+static double need(const struct partition *p, struct expiry_time now)
 {
     uint64_t clean = 0, dirty = 0;
     bool due = false;
-    size_t n = compactable(p, now_ms);
+    size_t n = compactable(p, now);
     for (size_t i = 0; i < n; i++) {
         const struct segment *s = &segments_closed(&p->segments)[i];
         if (s->end.v > segments_compacted(&p->segments).v) {
             dirty += s->bytes;
-            due =
-                due || (p->config.max_compaction_lag_ms > 0 &&
-                        now_ms - s->first_ms > p->config.max_compaction_lag_ms);
+            due = due || (p->config.max_compaction_lag_ms > 0 &&
+                          expiry_age_ms(now, s->first_ms) >
+                              p->config.max_compaction_lag_ms);
         } else {
             clean += s->bytes;
         }
-        due = due || (s->horizon != 0 && s->horizon <= now_ms);
+        due = due || (s->horizon != 0 && expiry_reached(now, s->horizon));
     }
     double share = dirty == 0 ? 0 : (double)dirty / (double)(clean + dirty);
     return due                                           ? 2 + share
@@ -138,12 +139,12 @@ static bool wants_compaction(const struct partition *p)
 
 uint64_t partition_compaction_backlog(const struct partition *p)
 {
-    int64_t now_ms = env_expiry_ms(p->env);
+    struct expiry_time now = env_expiry_time(p->env);
     uint64_t bytes = 0;
-    if (!p->config.cleanup_compact || need(p, now_ms) == 0) {
+    if (!p->config.cleanup_compact || need(p, now) == 0) {
         return 0;
     }
-    for (size_t i = compactable(p, now_ms); i-- > 0;) {
+    for (size_t i = compactable(p, now); i-- > 0;) {
         const struct segment *s = &segments_closed(&p->segments)[i];
         bytes += s->end.v > segments_compacted(&p->segments).v ? s->bytes : 0;
     }
@@ -218,7 +219,7 @@ static struct compaction *compaction_new(struct partition *p, size_t n)
     c->group = p->id;
     c->id = env_random(p->env) | 1;
     c->now_ms = env_wall_ms(p->env);
-    c->expiry_ms = env_expiry_ms(p->env);
+    c->expiry = env_expiry_time(p->env);
     c->to = c->end = k->inputs[n - 1].end;
     p->compaction.run = k;
     files_acquire(p, JOB_COMPACTION);
@@ -227,9 +228,9 @@ static struct compaction *compaction_new(struct partition *p, size_t n)
     return k;
 }
 
-static void compaction_begin(struct partition *p, int64_t now_ms)
+static void compaction_begin(struct partition *p, struct expiry_time now)
 {
-    struct compaction *k = compaction_new(p, compactable(p, now_ms));
+    struct compaction *k = compaction_new(p, compactable(p, now));
     struct compact *c = &k->c;
     uint64_t secret[2] = {env_random(p->env), env_random(p->env)};
     size_t memory = p->shard->options.compaction_bytes;
@@ -782,7 +783,7 @@ void compaction_look(struct partition *p)
     if (wants_frames(p)) {
         n = INFINITY; /* before anything else */
     } else if (wants_compaction(p)) {
-        n = need(p, env_expiry_ms(p->env));
+        n = need(p, env_expiry_time(p->env));
     }
     if (n > shard->compaction.dirtiest_need) {
         shard->compaction.dirtiest = p;
@@ -796,11 +797,11 @@ void compaction_consider(struct partition_shard *shard)
     shard->compaction.dirtiest = NULL;
     shard->compaction.dirtiest_need = 0;
     if (shard->compaction.current == NULL && most != NULL && may_begin(most)) {
-        int64_t now_ms = env_expiry_ms(most->env);
+        struct expiry_time now = env_expiry_time(most->env);
         if (wants_frames(most)) {
             frames_begin(most);
-        } else if (wants_compaction(most) && need(most, now_ms) > 0) {
-            compaction_begin(most, now_ms);
+        } else if (wants_compaction(most) && need(most, now) > 0) {
+            compaction_begin(most, now);
         }
     }
 }

@@ -186,7 +186,7 @@ void share_queue_refresh(struct share_queue *q, const struct share_usage *usage)
     struct delivery *d = &q->delivery;
     refresh_policy(q);
     d->now_ms = (int64_t)env_now_ms(p->env);
-    d->wall_ms = env_expiry_ms(p->env);
+    d->wall_ms = expiry_schedule_ms(env_expiry_time(p->env));
     d->large = group_level(p->group) >= LEVEL_RECOVERY;
     share_budget_refresh(q, usage);
     d->stored = &q->state->map;

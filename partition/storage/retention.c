@@ -381,7 +381,7 @@ static bool segment_expired(const struct partition *p, const struct segment *s,
 {
     int64_t time = limits.local ? local_time(p, s) : segment_time(s);
     return limits.ms >= 0 && time >= 0 &&
-           env_expiry_ms(p->env) - time > limits.ms;
+           expiry_age_ms(env_expiry_time(p->env), time) > limits.ms;
 }
 
 bool retention_covers(const struct partition *p, const struct segment *s)

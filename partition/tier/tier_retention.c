@@ -56,7 +56,8 @@ static bool has_expired(const struct partition *p, const struct tier_entry *e,
     return e->end.v <= p->log_start.v ||
            (c->retention_bytes >= 0 && newer >= (uint64_t)c->retention_bytes) ||
            (c->retention_ms >= 0 &&
-            e->retention_time_ms < env_expiry_ms(p->env) - c->retention_ms);
+            expiry_age_ms(env_expiry_time(p->env), e->retention_time_ms) >
+                c->retention_ms);
 }
 
 kafka_offset tier_total_retention(const struct partition *p,

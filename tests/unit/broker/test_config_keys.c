@@ -539,11 +539,12 @@ static bool ends_the_pause(const struct config_key *key)
     const struct env *env = sim_env(unit.node, 0);
     sim_node_set_wall_offset_ms(unit.node, 60000);
     sim_run_for(sim, SIM_S);
-    bool paused = env_expiry_ms(env) < env_machine_ms(env);
+    bool paused = !expiry_reached(env_expiry_time(env), env_machine_ms(env));
     set(key, "0");
     sim_run_for(sim, SIM_S);
     set(key, NULL);
-    return paused && env_expiry_ms(env) == env_machine_ms(env);
+    return paused &&
+           expiry_age_ms(env_expiry_time(env), env_machine_ms(env)) == 0;
 }
 
 /* The key ends the current drain, but does not affect a later one. */

@@ -266,12 +266,12 @@ END_TEST
 START_TEST(test_transaction_state__time_out)
 {
     struct transaction_state s = in_phase(TRANSACTION_ONGOING, false);
-    ck_assert(!transaction_is_expired(&s, 10 + 59999));
-    ck_assert(transaction_is_expired(&s, 10 + 60000));
+    ck_assert(!transaction_is_expired(&s, (struct expiry_time){10 + 59999}));
+    ck_assert(transaction_is_expired(&s, (struct expiry_time){10 + 60000}));
     struct transaction_state fenced = transaction_fence(&s, 70000);
     ck_assert_int_eq(fenced.phase, TRANSACTION_PREPARE_ABORT);
     ck_assert_int_eq(fenced.producer.epoch, s.producer.epoch + 1);
-    ck_assert(!transaction_is_expired(&fenced, 1000000));
+    ck_assert(!transaction_is_expired(&fenced, (struct expiry_time){1000000}));
 }
 END_TEST
 

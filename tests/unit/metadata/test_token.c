@@ -148,7 +148,8 @@ START_TEST(test_tokens__are_kept)
     for (int i = 0; i < 2; i++) {
         decide_free(&d);
         decide_init(&d, image, &prng);
-        d.wall_ms = now_ms + LIMIT_TOKEN_KEPT_MS + (i == 0 ? 500 : 501);
+        d.expiry = (struct expiry_time){now_ms + LIMIT_TOKEN_KEPT_MS +
+                                        (i == 0 ? 500 : 501)};
         decide_old_tokens(&d);
         ck_assert((d.records.size > 0) == (i == 1));
     }

@@ -24,6 +24,7 @@ static void apply(void)
     decide_free(&d);
     decide_init(&d, image, &prng);
     d.wall_ms = (int64_t)version;
+    d.expiry = (struct expiry_time){d.wall_ms};
 }
 
 static void set_level(uint16_t level)
