@@ -164,7 +164,8 @@ def paths() -> Iterator[tuple[str, Json]]:
     number, schema = integer(1, 2**31 - 1), object_of({"schema": STRING})
     summary = "Get a schema from the configured registry"
     yield "/v1/schemas/ids/{id}", {"get": operation("schema", summary, schema, id=number)}
-    get = operation("subject_version", summary, schema, subject=STRING, version=number)
+    which = {"anyOf": [number, {"enum": ["latest"]}]}
+    get = operation("subject_version", summary, schema, subject=STRING, version=which)
     yield "/v1/schemas/subjects/{subject}/versions/{version}", {"get": get}
 
     query: Json = {"broker": integer(0, 2**31 - 1), "int64": {"enum": ["number", "string"]}}

@@ -1,6 +1,7 @@
 /* Reads schemas from an external registry, so that the browser connects only to
  * the broker. The broker does not interpret them. The address comes from the
- * configuration; a request contributes only numbers and one escaped segment. */
+ * configuration; a request contributes only a version and one escaped segment.
+ */
 #include "auth/oauth/https_get.h"
 #include "http/console/console_impl.h"
 #include "http/decode/external.h"
@@ -83,6 +84,11 @@ void console_get_subject_version(struct rest_call *call)
         strstr(subject.p, "..") != NULL) {
         rest_fail(call, HTTP_BAD_REQUEST,
                   "A subject has 1 to %d bytes, and no \"..\".", SUBJECT_MAX);
+        return;
+    }
+    if (wire_str_is(rest_path(call, "version"), "latest")) {
+        look_up(call, arena_printf(&call->arena, "/subjects/%s/versions/latest",
+                                   https_url_escape(&call->arena, subject)));
         return;
     }
     int version = path_number(call, "version");

@@ -50,12 +50,14 @@ static void decoding_free(void *arg)
     }
 }
 
-void rest_decoding_begin(struct rest_call *call, struct rest_read *read,
-                         enum record_encoding encoding)
+struct decoding *decoding_begin(struct rest_call *call, struct wire_str topic)
 {
     struct rest_shard *home = call_of(call)->home;
     struct decoding *d = REST_NEW(call, struct decoding, 1);
-    *d = (struct decoding){.home = home, .read = read, .encoding = encoding};
+    d->home = home;
+    for (enum record_side side = 0; side < RECORD_SIDES; side++) {
+        d->subjects[side] = side_subject(topic, side, &call->arena);
+    }
     call_of(call)->decoding = d;
     rest_on_free(call, decoding_free, d);
     if (home->decoding_caches == NULL) {
@@ -63,19 +65,30 @@ void rest_decoding_begin(struct rest_call *call, struct rest_read *read,
         *home->decoding_caches = (struct decoding_caches){
             record_decoder_new(), fetched_schemas_new()};
     }
+    return d;
+}
+
+void rest_decoding_begin(struct rest_call *call, struct rest_read *read,
+                         enum record_encoding encoding)
+{
+    struct decoding *d = decoding_begin(call, read->topic);
+    d->read = read;
+    d->encoding = encoding;
 }
 
 /* ---- copying, perhaps on a worker thread --------------------------------- */
-static const struct wanted_schema *want(struct decoding_page *page,
-                                        const struct schema_id *id,
-                                        enum record_side side)
+const struct wanted_schema *decoding_want(struct decoding_page *page,
+                                          const struct schema_id *id,
+                                          enum record_side side)
 {
-    struct wire_str key = {(const char *)id, sizeof *id};
+    struct wanted_schema wanted = {.id = *id, .side = side};
+    struct wire_str key = {(const char *)&wanted, sizeof *id + sizeof side};
+    _Static_assert(offsetof(struct wanted_schema, side) == sizeof *id,
+                   "the key has no padding");
     struct wanted_schema *s = name_table_get(&page->schemas_by_id, key);
     if (s == NULL) {
-        s = arena_alloc(&page->arena, sizeof *s);
-        *s = (struct wanted_schema){.id = *id, .side = side};
-        key.p = (const char *)&s->id;
+        s = arena_copy(&page->arena, &wanted, sizeof wanted);
+        key.p = (const char *)s;
         (void)name_table_add(&page->schemas_by_id, key, s, &page->arena);
         *(page->schemas == NULL ? &page->schemas : &page->last_schema->next) =
             s;
@@ -105,7 +118,7 @@ void rest_decoding_add(struct rest_call *call,
     for (enum record_side side = 0; side < RECORD_SIDES; side++) {
         struct schema_id id;
         if (framing_of_record(raw, side, &id, &r->payloads[side])) {
-            r->schemas[side] = want(page, &id, side);
+            r->schemas[side] = decoding_want(page, &id, side);
         }
     }
     *(page->unwritten == NULL ? &page->unwritten : &page->last->next) = r;
@@ -118,12 +131,14 @@ static void write_side(struct rest_call *call, const struct page_record *r,
 {
     struct decoding *d = decoding_of(call);
     const struct wanted_schema *s = r->schemas[side];
+    struct record_decoder *decoder = d->home->decoding_caches->decoder;
     buffer_clear(json);
-    const char *error =
-        record_decode(d->home->decoding_caches->decoder, &s->found,
-                      r->payloads[side], LIMIT_REST_DECODED, json);
-    schema_id_write(&call->out, side, &s->id, found_schema_type(&s->found),
-                    error);
+    const char *error = record_decode(decoder, &s->found, r->payloads[side],
+                                      LIMIT_REST_DECODED, json);
+    schema_id_write(
+        &call->out, side, &s->id, found_schema_type(&s->found), error,
+        error == NULL ? record_notes_of(decoder, &s->found, r->payloads[side])
+                      : (struct record_notes){0});
     if (error != NULL) {
         d->page.discarded_bytes += json->size;
         return;
@@ -173,7 +188,7 @@ static void end_page(struct rest_call *call)
     d->done(call);
 }
 
-void decoding_write_records(struct rest_call *call)
+static void decoding_write_records(struct rest_call *call)
 {
     struct decoding *d = decoding_of(call);
     if (d->page.unwritten == NULL || d->page.full) {
@@ -199,17 +214,23 @@ void decoding_not_found(struct decoding *d, const char *why)
         d, (struct found_schema){.error = arena_strdup(&d->page.arena, why)});
 }
 
-void rest_decoding_write(struct rest_call *call, rest_step done)
+void decoding_find(struct rest_call *call, rest_step next)
 {
     struct decoding *d = decoding_of(call);
-    d->done = done;
+    d->after_search = next;
     d->page.searching = d->page.schemas;
     count_page(d, d->page.arena.held);
     if (d->page.searching == NULL) {
-        decoding_write_records(call);
+        next(call);
     } else if (external_registry_is_configured(call)) {
         decoding_find_external(call);
     } else {
         decoding_find_built_in(call);
     }
+}
+
+void rest_decoding_write(struct rest_call *call, rest_step done)
+{
+    decoding_of(call)->done = done;
+    decoding_find(call, decoding_write_records);
 }

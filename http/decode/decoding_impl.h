@@ -18,7 +18,7 @@ struct decoding_caches {
 /* A schema that the page needs. */
 struct wanted_schema {
     struct schema_id id;
-    enum record_side side;     /* of its first use */
+    enum record_side side;     /* with `id`, the key of schemas_by_id */
     struct found_schema found; /* its state is retained */
     struct wanted_schema *next;
 };
@@ -37,9 +37,13 @@ struct decoding_page {
 
 struct decoding {
     struct rest_shard *home;
+    struct wire_str subjects[RECORD_SIDES]; /* they select an id's context */
+    rest_step after_search;
+    /* Only for a read: */
     struct rest_read *read;
     enum record_encoding encoding;
     rest_step done;
+
     struct decoding_page page;
     /* By side, so that binary keys do not stop the lookups of values. */
     struct lookup_failures failures[RECORD_SIDES];
@@ -52,13 +56,17 @@ static inline struct decoding *decoding_of(struct rest_call *call)
 }
 
 /* decoding.c */
+struct decoding *decoding_begin(struct rest_call *call, struct wire_str topic);
+const struct wanted_schema *decoding_want(struct decoding_page *page,
+                                          const struct schema_id *id,
+                                          enum record_side side);
+/* Finds the page's schemas, and runs `next`. */
+void decoding_find(struct rest_call *call, rest_step next);
 /* Set the result of page.searching, and move on to the next schema. */
 void decoding_found(struct decoding *d, struct found_schema found);
 void decoding_not_found(struct decoding *d, const char *why);
-/* The step that follows the search. */
-void decoding_write_records(struct rest_call *call);
 
-/* find_external.c, find_built_in.c */
+/* find_external.c, find_built_in.c. They end with `after_search`. */
 void decoding_find_external(struct rest_call *call);
 void decoding_find_built_in(struct rest_call *call);
 

@@ -5,6 +5,7 @@
 #include "http/decode/decoding_impl.h"
 #include "http/decode/external.h"
 #include "http/registry/request.h"
+#include "registry/store/settings.h"
 
 /* The lookups and permission checks of one event loop iteration. */
 #define STEPS_PER_ITERATION 256
@@ -25,7 +26,32 @@ static void use_state(struct decoding *d, const struct registry_state *state)
     s->denied = NULL;
 }
 
-static const struct registry_version *next_candidate(const struct decoding *d)
+/* Where the search for an id starts: at the version of the topic's subject that
+ * has it, in any context, or else in the subject's own context. */
+struct origin {
+    const struct registry_version *own;
+    struct wire_str context;
+    bool is_guess; /* another context may just have got the id */
+};
+
+static struct origin origin_of(struct decoding *d, struct arena *scratch)
+{
+    const struct registry_state *state = d->page.state;
+    const struct wanted_schema *wanted = d->page.searching;
+    if (state == NULL || wanted->id.number == 0) {
+        return (struct origin){0};
+    }
+    struct wire_str subject =
+        registry_resolve_alias(state, d->subjects[wanted->side], scratch);
+    const struct registry_version *own =
+        registry_find_id(state, subject, wanted->id.number);
+    return (struct origin){
+        own, subject_context(own != NULL ? own->subject : subject),
+        own == NULL && registry_uses_contexts(state)};
+}
+
+static const struct registry_version *next_candidate(const struct decoding *d,
+                                                     struct wire_str context)
 {
     const struct search *s = d->search;
     const struct schema_id *id = &d->page.searching->id;
@@ -33,7 +59,7 @@ static const struct registry_version *next_candidate(const struct decoding *d)
         return NULL;
     }
     return id->number > 0
-               ? registry_next_of_id(d->page.state, WIRE_STR(""), id->number,
+               ? registry_next_of_id(d->page.state, context, id->number,
                                      s->denied)
                : registry_next_of_guid(d->page.state, &id->guid, s->denied);
 }
@@ -52,7 +78,8 @@ static void on_synced(struct registry_call *sync)
         use_state(d, sync->state);
     } else {
         s->sync_error = sync->error.message;
-        lookup_failures_add(&d->failures[SIDE_VALUE], NULL, s->sync_error,
+        lookup_failures_add(&d->failures[SIDE_VALUE], NULL,
+                            d->subjects[SIDE_VALUE], s->sync_error,
                             env_now_ms(call->shard->env));
     }
     search(call);
@@ -68,9 +95,9 @@ static bool catch_up(struct rest_call *call)
         return false;
     }
     s->synced = true;
-    s->sync_error =
-        lookup_failures_find(&d->failures[SIDE_VALUE], &d->page.searching->id,
-                             env_now_ms(call->shard->env));
+    s->sync_error = lookup_failures_find(
+        &d->failures[SIDE_VALUE], &d->page.searching->id,
+        d->subjects[SIDE_VALUE], env_now_ms(call->shard->env));
     if (s->sync_error != NULL) {
         return false;
     }
@@ -102,7 +129,17 @@ static void search(struct rest_call *call)
             rest_after(call, 0, search);
             return;
         }
-        const struct registry_version *v = next_candidate(d);
+        struct arena scratch = {0};
+        struct origin origin = origin_of(d, &scratch);
+        const struct registry_version *v =
+            origin.own != NULL &&
+                    registry_consumer_may_read(call, origin.own->subject)
+                ? origin.own
+                : next_candidate(d, origin.context);
+        arena_free(&scratch);
+        if (origin.is_guess && catch_up(call)) {
+            return;
+        }
         if (v != NULL && !registry_consumer_may_read(call, v->subject)) {
             s->denied = v;
             continue;
@@ -116,7 +153,7 @@ static void search(struct rest_call *call)
         }
         s->denied = NULL;
     }
-    decoding_write_records(call);
+    d->after_search(call);
 }
 
 void decoding_find_built_in(struct rest_call *call)

@@ -31,7 +31,7 @@ static void fail_lookup(struct decoding *d, const char *why, bool outage)
     const struct search *s = d->search;
     const struct wanted_schema *wanted = d->page.searching;
     lookup_failures_add(&d->failures[wanted->side], outage ? NULL : &wanted->id,
-                        why, s->now_ms);
+                        d->subjects[wanted->side], why, s->now_ms);
     end_lookup(d, why);
 }
 
@@ -61,18 +61,20 @@ static bool look_in_copy(struct decoding *d)
     struct search *s = d->search;
     const struct wanted_schema *wanted = d->page.searching;
     if (s->lookup.path == NULL) {
-        s->lookup =
-            (struct schema_lookup){.id = wanted->id, .arena = &d->page.arena};
+        s->lookup = (struct schema_lookup){.id = wanted->id,
+                                           .reader = d->subjects[wanted->side],
+                                           .arena = &d->page.arena};
         if (fetched_schemas_find(d->home->decoding_caches->fetched, &s->lookup,
                                  s->now_ms)) {
             end_lookup(d, NULL);
             return true;
         }
     }
-    const char *why = s->now_ms >= s->deadline_ms
-                          ? "The schema registry did not respond in time."
-                          : lookup_failures_find(&d->failures[wanted->side],
-                                                 &wanted->id, s->now_ms);
+    const char *why =
+        s->now_ms >= s->deadline_ms
+            ? "The schema registry did not respond in time."
+            : lookup_failures_find(&d->failures[wanted->side], &wanted->id,
+                                   d->subjects[wanted->side], s->now_ms);
     if (why != NULL) {
         end_lookup(d, why);
     }
@@ -112,7 +114,7 @@ static void send_request(struct rest_call *call)
 {
     struct search *s = decoding_of(call)->search;
     if (decoding_of(call)->page.searching == NULL) {
-        decoding_write_records(call);
+        decoding_of(call)->after_search(call);
     } else if (external_registry_is_busy(call)) {
         /* Look again, because another call may be fetching the same schema. */
         s->lookup.path = NULL;

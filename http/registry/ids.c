@@ -2,13 +2,15 @@
  * to read one subject that has the schema. */
 #include "http/registry/request.h"
 #include "registry/store/schema.h"
+#include "registry/store/settings.h"
 
 /* The search for a version of the schema that the user may read. */
 struct search {
     struct registry_scan scan;
     bool by_guid, exists;
     struct uuid guid;
-    struct wire_str context;
+    struct wire_str subject; /* of the parameter; may be only a context */
+    struct wire_str context; /* in which the id is searched */
     int64_t id;
     void (*found)(struct rest_call *call, const struct registry_version *v);
 };
@@ -55,6 +57,24 @@ static void end_search(struct rest_call *call)
 static void start_search(struct rest_call *call)
 {
     struct search *s = search_of(call);
+    const struct registry_state *state = request_of(call)->state;
+    s->context = subject_context(s->subject);
+    if (!s->by_guid && subject_name(s->subject).n > 0) {
+        struct wire_str subject =
+            registry_resolve_alias(state, s->subject, &call->arena);
+        const struct registry_version *own =
+            registry_find_id(state, subject, (int32_t)s->id);
+        /* Another context may just have got the id. */
+        if (own == NULL && registry_uses_contexts(state) &&
+            registry_request_reread(call)) {
+            return;
+        }
+        if (own != NULL && registry_may_read(call, own->subject)) {
+            s->found(call, own);
+            return;
+        }
+        s->context = subject_context(own != NULL ? own->subject : subject);
+    }
     s->exists = false;
     s->scan = (struct registry_scan){
         .next = next_candidate, .visit = is_hidden, .end = end_search};
@@ -73,9 +93,9 @@ static void search(struct rest_call *call, enum registry_freshness freshness,
     struct wire_str subject = rest_query(call, "subject");
     s->by_guid = id.n < 0;
     s->found = found;
-    s->context = subject_context(
+    s->subject =
         subject_qualify(request_of(call)->context,
-                        subject.n > 0 ? subject : WIRE_STR(""), &call->arena));
+                        subject.n > 0 ? subject : WIRE_STR(""), &call->arena);
     if (s->by_guid ? !registry_guid_read(rest_path(call, "guid"), &s->guid)
                    : !decimal_read(id.p, (size_t)id.n, 0, INT32_MAX, &s->id)) {
         (void)REGISTRY_FAIL(call, REGISTRY_NO_SCHEMA,

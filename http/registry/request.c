@@ -115,6 +115,27 @@ static struct wire_str read_context(struct rest_call *call)
         wire_str_of(arena_printf(&call->arena, ":.%s:", name)));
 }
 
+static bool header_starts_with(const struct rest_call *call, const char *name,
+                               const char *prefix)
+{
+    struct http_text value = http_request_field(&call->request, name);
+    return value.n >= strlen(prefix) &&
+           memcmp(value.p, prefix, strlen(prefix)) == 0;
+}
+
+/* registry/protobuf/paths.h says how each client counts. Go's parsers, like
+ * protoc, reject an entry that is written as a message. */
+static void read_client(const struct rest_call *call,
+                        struct registry_request *r)
+{
+    const char *version = "Confluent-Client-Version";
+    r->skips_entries =
+        header_starts_with(call, version, "javascript/") ||
+        (r->normalize && !header_starts_with(call, version, "python/"));
+    r->rejects_entries =
+        header_starts_with(call, "User-Agent", "Go-http-client/");
+}
+
 static void release_state(void *arg)
 {
     const struct registry_request *r = arg;
@@ -137,10 +158,12 @@ bool registry_request_begin(struct rest_call *call)
     r->subject = subject_qualify(
         r->context, subject.n < 0 ? WIRE_STR("") : subject, &call->arena);
     r->format = SCHEMA_STYLE_STORED;
-    return read_version(call, r) &&
-           (call->request.query.n == 0 ||
-            (reject_unsupported(call) && read_flags(call, r) &&
-             read_format(call, r)));
+    bool valid = read_version(call, r) &&
+                 (call->request.query.n == 0 ||
+                  (reject_unsupported(call) && read_flags(call, r) &&
+                   read_format(call, r)));
+    read_client(call, r);
+    return valid;
 }
 
 /* ---- the state ----------------------------------------------------------- */

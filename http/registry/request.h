@@ -21,6 +21,8 @@ struct registry_request {
     bool deleted, deleted_only, latest_only, normalize, permanent, force,
         verbose, inherit, fetch_max_id;
     enum schema_style format;
+    /* What the client does with the entry messages of Protobuf maps. */
+    bool skips_entries, rejects_entries;
 
     /* Set by registry_request_read: */
     const struct registry_state *state;

@@ -3,6 +3,7 @@
  * the one user of the shard's cache. */
 #include "http/call/call_impl.h"
 #include "http/registry/request.h"
+#include "registry/format/json_tree.h"
 #include "registry/store/annotations.h"
 #include "registry/store/proposal.h"
 #include "registry/store/schema.h"
@@ -29,11 +30,24 @@ bool registry_open_subject(struct rest_call *call)
 }
 
 /* ---- responses ----------------------------------------------------------- */
+static bool has_rejected_entries(const struct registry_request *r,
+                                 const struct registry_schema *schema)
+{
+    static const char option[] = "map_entry";
+    return r->rejects_entries && r->format != SCHEMA_STYLE_SERIALIZED &&
+           wire_str_is(schema->type, "PROTOBUF") &&
+           memmem(schema->text.p, (size_t)schema->text.n, option,
+                  sizeof option - 1) != NULL;
+}
+
 /* Whether the request's format changes the stored text. Clients ask for
  * `serialized` whatever the type is, and stored text need not be parsable. */
 static bool needs_printing(const struct registry_request *r,
                            const struct registry_schema *schema)
 {
+    if (has_rejected_entries(r, schema)) {
+        return true;
+    }
     return r->format == SCHEMA_STYLE_SERIALIZED
                ? wire_str_is(schema->type, "PROTOBUF")
                : r->format == SCHEMA_STYLE_RESOLVED &&
@@ -49,10 +63,11 @@ static bool print(struct rest_call *call, const struct registry_version *v,
     const struct parsed_schema *parsed =
         registry_cache_parse(cache_of(call), r->state, v, &call->arena, &why);
     if (parsed != NULL) {
-        out->text = registry_print(parsed, r->format, &call->arena);
+        out->text = registry_print_with(parsed, r->format,
+                                        SCHEMA_ENTRIES_AS_FIELDS, &call->arena);
     }
     registry_cache_unpin(cache_of(call));
-    return parsed != NULL ||
+    return parsed != NULL || has_rejected_entries(r, v->schema) ||
            REGISTRY_FAIL(call, REGISTRY_INVALID_SCHEMA,
                          "Cannot convert the schema to that format. %s", why);
 }
@@ -74,6 +89,12 @@ static void write_response(struct rest_call *call)
     if (response->shape == REGISTRY_AS_VERSION) {
         registry_version_write(&call->out, v, &schema);
         return;
+    }
+    /* Clients take the context of the schema's references from this. */
+    if (subject_context(v->subject).n > 0 &&
+        rest_query(call, "subject").n > 0) {
+        json_out_str(&call->out, "subject", v->subject);
+        json_out_int(&call->out, "version", v->version);
     }
     registry_guid_write(&call->out, &schema.guid);
     registry_schema_write(&call->out, &schema);
@@ -98,7 +119,62 @@ void registry_respond_with(struct rest_call *call,
               write_response, rest_respond_ok);
 }
 
+/* ---- other contexts ------------------------------------------------------ */
+/* What a subject of the default context lacks is searched in the subjects of
+ * its name in the other contexts, in their order. These run on a worker. */
+static bool has_namesakes(const struct registry_request *r)
+{
+    return subject_context(r->subject).n == 0 &&
+           registry_next_namesake(r->state, r->subject, NULL) != NULL;
+}
+
+typedef const struct registry_version *(*subject_search)(
+    struct rest_call *call, struct wire_str subject);
+
+static const struct registry_version *search_namesakes(struct rest_call *call,
+                                                       subject_search search)
+{
+    const struct registry_request *r = request_of(call);
+    const struct registry_version *best = NULL, *v = NULL;
+    if (!has_namesakes(r)) {
+        return NULL;
+    }
+    while ((v = registry_next_namesake(r->state, r->subject, v)) != NULL) {
+        bool is_candidate =
+            v == registry_next_in_subject(r->state, v->subject, 0, true) &&
+            (best == NULL ||
+             json_name_compare(subject_context(v->subject),
+                               subject_context(best->subject)) < 0);
+        const struct registry_version *found =
+            is_candidate ? search(call, v->subject) : NULL;
+        best = found != NULL ? found : best;
+    }
+    return best;
+}
+
 /* ---- GET /subjects/S/versions/V ------------------------------------------ */
+static const struct registry_version *version_in(struct rest_call *call,
+                                                 struct wire_str subject)
+{
+    const struct registry_request *r = request_of(call);
+    return registry_find(r->state, subject, r->version, r->deleted);
+}
+
+static void search_version(struct rest_call *call)
+{
+    struct response *response = request_of(call)->route;
+    response->version = search_namesakes(call, version_in);
+    if (response->version == NULL) {
+        registry_request_fail(call);
+    }
+}
+
+static void respond_with_found(struct rest_call *call)
+{
+    const struct response *response = request_of(call)->route;
+    registry_respond_with(call, response->version, response->shape);
+}
+
 static void find_version(struct rest_call *call, enum registry_shape shape)
 {
     struct registry_request *r = request_of(call);
@@ -110,7 +186,11 @@ static void find_version(struct rest_call *call, enum registry_shape shape)
     if (v != NULL) {
         registry_respond_with(call, v, shape);
     } else if (!registry_request_reread(call)) {
-        registry_request_fail(call);
+        struct response *response = r->route =
+            REST_NEW(call, struct response, 1);
+        response->shape = shape;
+        rest_work(call, has_namesakes(r) ? ON_WORKER : 0, search_version,
+                  respond_with_found);
     }
 }
 
@@ -152,7 +232,7 @@ static void set_found(struct rest_call *call, const struct registry_version *v)
 {
     struct registry_request *r = request_of(call);
     struct response *response = r->route = REST_NEW(call, struct response, 1);
-    response->version = v;
+    *response = (struct response){v, REGISTRY_AS_VERSION};
     if (v == NULL) {
         (void)REGISTRY_FAIL(call, REGISTRY_NO_SCHEMA,
                             "Schema not found in subject '%.*s'.",
@@ -160,19 +240,15 @@ static void set_found(struct rest_call *call, const struct registry_version *v)
     }
 }
 
-static void respond_with_found(struct rest_call *call)
-{
-    const struct response *response = request_of(call)->route;
-    registry_respond_with(call, response->version, REGISTRY_AS_VERSION);
-}
-
-static void search_subject(struct rest_call *call, rest_step search)
+static void search_subject(struct rest_call *call, rest_step search,
+                           bool in_all_contexts)
 {
     struct registry_request *r = request_of(call);
     if (!registry_open_subject(call)) {
         return;
     }
-    if (registry_require(r->state, r->subject, REGISTRY_LATEST, r->deleted,
+    if (!(in_all_contexts && has_namesakes(r)) &&
+        registry_require(r->state, r->subject, REGISTRY_LATEST, r->deleted,
                          &call->arena, &r->error) == NULL) {
         registry_request_fail(call);
     } else {
@@ -229,7 +305,7 @@ static void search_metadata(struct rest_call *call)
 
 static void find_by_metadata(struct rest_call *call)
 {
-    search_subject(call, search_metadata);
+    search_subject(call, search_metadata, false);
 }
 
 void registry_get_by_metadata(struct rest_call *call)
@@ -248,25 +324,58 @@ static struct registry_proposal proposal_of(struct rest_call *call)
                                       .arena = &call->arena,
                                       .error = &r->error,
                                       .subject = r->subject,
-                                      .normalize = r->normalize};
+                                      .normalize = r->normalize,
+                                      .skips_entries = r->skips_entries};
+}
+
+/* A similar version counts, because a serializer that may not register has no
+ * other id to use. Sets the proposal's error if the schema is invalid. */
+static const struct registry_version *find_content(struct rest_call *call,
+                                                   struct registry_proposal p)
+{
+    const struct registry_version *found = NULL;
+    if (proposal_read(&p, call->json) &&
+        proposal_find(&p, request_of(call)->deleted, &found) &&
+        p.similar != NULL) {
+        found = p.similar;
+    }
+    registry_cache_unpin(p.cache);
+    return found;
+}
+
+static const struct registry_version *content_in(struct rest_call *call,
+                                                 struct wire_str subject)
+{
+    struct registry_proposal p = proposal_of(call);
+    struct registry_error ignored = {0};
+    struct arena scratch = {0};
+    p.subject = subject;
+    p.error = &ignored;
+    p.arena = &scratch;
+    const struct registry_version *found = find_content(call, p);
+    arena_free(&scratch);
+    return found;
 }
 
 static void search_content(struct rest_call *call)
 {
-    struct registry_proposal p = proposal_of(call);
-    const struct registry_version *found;
-    if (proposal_read(&p, call->json) &&
-        proposal_find(&p, request_of(call)->deleted, &found)) {
-        set_found(call, found);
-    } else {
-        registry_request_fail(call);
+    struct registry_request *r = request_of(call);
+    const struct registry_version *found = NULL;
+    if (registry_require(r->state, r->subject, REGISTRY_LATEST, r->deleted,
+                         &call->arena, &r->error) != NULL) {
+        found = find_content(call, proposal_of(call));
     }
-    registry_cache_unpin(p.cache);
+    found = found != NULL ? found : search_namesakes(call, content_in);
+    if (found == NULL && r->error.code != REGISTRY_OK) {
+        registry_request_fail(call);
+    } else {
+        set_found(call, found);
+    }
 }
 
 static void find_by_content(struct rest_call *call)
 {
-    search_subject(call, search_content);
+    search_subject(call, search_content, true);
 }
 
 static void read_for_lookup(struct rest_call *call)

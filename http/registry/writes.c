@@ -31,6 +31,15 @@ static void on_written(struct registry_call *service)
                                         REGISTRY_STR(r->subject))),
                  LOG_VALUE(decision->warning));
     }
+    if (r->error.code == REGISTRY_OK && decision->ambiguous) {
+        log_warn("registry",
+                 "a client got a version whose nested Protobuf messages it may "
+                 "number differently; see `flotilla schema audit` subject=%s "
+                 "version=%d",
+                 LOG_VALUE(arena_printf(&call->arena, "%.*s",
+                                        REGISTRY_STR(r->subject))),
+                 (int)decision->version);
+    }
     if (!rest_release(call)) {
         return;
     }
@@ -65,6 +74,7 @@ static struct registry_write *prepare(struct rest_call *call,
                                        .body = call->json,
                                        .version = r->version,
                                        .normalize = r->normalize,
+                                       .skips_entries = r->skips_entries,
                                        .permanent = r->permanent,
                                        .force = r->force};
     return &w->write;

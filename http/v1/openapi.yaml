@@ -107,6 +107,42 @@ paths:
             text/event-stream: {}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/topics/{topic}/encode:
+    parameters:
+      - $ref: "#/components/parameters/topic"
+    post:
+      operationId: encode
+      summary: Encode JSON with a registered schema
+      description: |
+        The inverse of `decode=true`. It writes nothing: the response has the fields of a record to
+        produce. Status 422 means that the schema is unavailable, or that the JSON does not fit it.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                key_schema: {$ref: "#/components/schemas/SchemaChoice"}
+                key_decoded: {description: The key as JSON.}
+                value_schema: {$ref: "#/components/schemas/SchemaChoice"}
+                value_decoded: {description: The value as JSON.}
+            example: {value_schema: {id: 1}, value_decoded: {total: 12}}
+      responses:
+        "200":
+          description: The key and the value that were given, each with its schema id.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  key: {type: string}
+                  key_encoding: {enum: [base64]}
+                  value: {type: string}
+                  value_encoding: {enum: [base64]}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/topics:
     get:
       operationId: listTopics
@@ -511,6 +547,17 @@ components:
         guid: {type: string, format: uuid}
         type: {enum: [AVRO, PROTOBUF, JSON]}
         error: {type: string, description: Why the data was not decoded.}
+        message: {type: string, description: "The Protobuf message, unless it is the schema's first."}
+        warning: {type: string, description: Why the decoded data may be wrong.}
+    SchemaChoice:
+      description: A schema, by `id` or by `guid`.
+      type: object
+      additionalProperties: false
+      properties:
+        id: {type: integer, minimum: 1, maximum: 2147483647}
+        guid: {type: string, format: uuid}
+        type: {description: Ignored.}
+        message: {type: string, description: "The Protobuf message. The default is the schema's first."}
     ProduceResults:
       description: One for each record, in order. Each has an offset or an error.
       type: array

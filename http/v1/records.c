@@ -5,6 +5,7 @@
 #include "http/limits.h"
 #include "http/records/record_json.h"
 #include "http/v1/v1.h"
+#include "registry/service/service.h"
 #include "schema/offset_fetch.h"
 
 #define RESULT_BYTES 64
@@ -47,9 +48,44 @@ static void write_results(struct rest_call *call)
     }
 }
 
+static bool lacks_schema_id(const struct rest_record *r)
+{
+    struct wire_bytes header = {NULL, -1}, payload;
+    struct schema_id id;
+    for (const struct record_header *h = r->headers;
+         h < r->headers + r->n_headers; h++) {
+        if (wire_str_is((struct wire_str){(const char *)h->key, h->key_size},
+                        schema_id_headers[SIDE_VALUE])) {
+            header = (struct wire_bytes){h->value, h->value_size};
+        }
+    }
+    return r->value.n >= 0 && !framing_read(r->value, header, &id, &payload);
+}
+
+/* Only the first record is examined, to keep the event loop free. */
+static void warn_of_missing_schema(struct rest_call *call,
+                                   const struct rest_produce *job)
+{
+    const struct registry_state *state =
+        registry_is_started(call->shard) ? registry_current(call->shard) : NULL;
+    if (state == NULL || job->records[0].error != KAFKA_NONE ||
+        !lacks_schema_id(&job->records[0])) {
+        return;
+    }
+    struct wire_str subject =
+        side_subject(job->topic, SIDE_VALUE, &call->arena);
+    if (registry_find(state, subject, REGISTRY_LATEST, false) != NULL ||
+        registry_next_namesake(state, subject, NULL) != NULL) {
+        rest_header(call, "Warning",
+                    "299 - \"The topic has a schema, but the value has no "
+                    "schema id. See POST /v1/topics/{topic}/encode.\"");
+    }
+}
+
 static void send_results(struct rest_call *call)
 {
     const struct rest_produce *job = call->state;
+    warn_of_missing_schema(call, job);
     rest_respond(call, job->failed == NULL
                            ? HTTP_OK
                            : rest_status_of(job->failed->error));

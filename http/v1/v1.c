@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "http/decode/encoding.h"
 #include "http/limits.h"
 #include "http/records/topic.h"
 #include "schema/describe_cluster.h"
@@ -48,6 +49,8 @@ static void get_health(struct rest_call *call)
 static const struct rest_route routes[] = {
     {"POST", "/v1/topics/{topic}/records", v1_produce, REST_LARGE_BODY},
     {"GET", "/v1/topics/{topic}/records", v1_consume, 0},
+    {"POST", "/v1/topics/{topic}/encode", rest_encode,
+     REST_LARGE_BODY | REST_NO_QUERY},
     {"GET", "/v1/topics", v1_topic_list, 0},
     {"POST", "/v1/topics", v1_topic_create, REST_NO_QUERY},
     {"GET", "/v1/topics/{topic}", v1_topic_describe, 0},

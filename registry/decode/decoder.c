@@ -120,6 +120,17 @@ const char *record_decode(struct record_decoder *d,
     return NULL;
 }
 
+struct record_notes record_notes_of(struct record_decoder *d,
+                                    const struct found_schema *schema,
+                                    struct wire_bytes payload)
+{
+    const char *error;
+    const struct parsed_schema *parsed = begin_record(d, schema, &error);
+    return parsed != NULL && parsed->format->paths != NULL
+               ? parsed->format->paths->notes(parsed, payload, &d->scratch)
+               : (struct record_notes){0};
+}
+
 const char *record_encode(struct record_decoder *d,
                           const struct found_schema *schema,
                           const char *message, struct json_in value,

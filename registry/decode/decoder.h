@@ -7,6 +7,7 @@
 #define REGISTRY_DECODE_DECODER_H
 
 #include "base/buffer.h"
+#include "registry/format/format.h"
 #include "registry/store/query.h"
 
 /* The result of looking for a schema: a version, or else a reason. */
@@ -32,7 +33,13 @@ const char *record_decode(struct record_decoder *decoder,
                           const struct found_schema *schema,
                           struct wire_bytes payload, size_t max_size,
                           struct buffer *out);
-/* The inverse. `message` names a Protobuf message, or is NULL for the first. */
+/* Describes a payload that record_decode has accepted. The texts are valid
+ * until the decoder's next use. */
+struct record_notes record_notes_of(struct record_decoder *decoder,
+                                    const struct found_schema *schema,
+                                    struct wire_bytes payload);
+/* The inverse of record_decode. `message` names a Protobuf message, or is NULL
+ * for the first. */
 const char *record_encode(struct record_decoder *decoder,
                           const struct found_schema *schema,
                           const char *message, struct json_in value,

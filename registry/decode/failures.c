@@ -3,18 +3,21 @@
 
 struct lookup_failure {
     struct schema_id id;
+    struct wire_str subject;
     const char *why;
     struct lookup_failure *next;
 };
 
 const char *lookup_failures_find(struct lookup_failures *f,
-                                 const struct schema_id *id, uint64_t now_ms)
+                                 const struct schema_id *id,
+                                 struct wire_str subject, uint64_t now_ms)
 {
     if (now_ms >= f->since_ms + LIMIT_FAILED_LOOKUPS_MS) {
         lookup_failures_free(f);
     }
     for (const struct lookup_failure *at = f->list; at != NULL; at = at->next) {
-        if (memcmp(&at->id, id, sizeof *id) == 0) {
+        if (memcmp(&at->id, id, sizeof *id) == 0 &&
+            wire_str_equal(at->subject, subject)) {
             return at->why;
         }
     }
@@ -25,7 +28,8 @@ const char *lookup_failures_find(struct lookup_failures *f,
 }
 
 void lookup_failures_add(struct lookup_failures *f, const struct schema_id *id,
-                         const char *why, uint64_t now_ms)
+                         struct wire_str subject, const char *why,
+                         uint64_t now_ms)
 {
     why = arena_strdup(&f->arena, why);
     if (f->n++ == 0 || id == NULL) {
@@ -34,7 +38,8 @@ void lookup_failures_add(struct lookup_failures *f, const struct schema_id *id,
     if (id == NULL) {
         f->outage = why;
     } else {
-        struct lookup_failure failure = {*id, why, f->list};
+        subject.p = arena_copy(&f->arena, subject.p, (size_t)subject.n);
+        struct lookup_failure failure = {*id, subject, why, f->list};
         f->list = arena_copy(&f->arena, &failure, sizeof failure);
     }
 }

@@ -19,14 +19,15 @@ struct lookup_failures {
     uint64_t since_ms;
 };
 
-/* Returns the reason not to look up this id now, or NULL. It is valid until the
- * next call. */
+/* Returns the reason not to look up this id for this subject now, or NULL. It
+ * is valid until the next call. */
 const char *lookup_failures_find(struct lookup_failures *failures,
-                                 const struct schema_id *id, uint64_t now_ms);
+                                 const struct schema_id *id,
+                                 struct wire_str subject, uint64_t now_ms);
 /* A NULL `id` means that the registry is unavailable. */
 void lookup_failures_add(struct lookup_failures *failures,
-                         const struct schema_id *id, const char *why,
-                         uint64_t now_ms);
+                         const struct schema_id *id, struct wire_str subject,
+                         const char *why, uint64_t now_ms);
 void lookup_failures_free(struct lookup_failures *failures);
 
 #endif

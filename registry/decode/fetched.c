@@ -2,6 +2,8 @@
  * state. The store then resolves references, with its limits and its cache. */
 #include "registry/decode/fetched.h"
 
+#include <stdio.h>
+
 #include "auth/oauth/https_get.h"
 #include "base/mem.h"
 #include "registry/format/name_table.h"
@@ -9,7 +11,7 @@
 #include "registry/store/limits.h"
 #include "registry/store/schema.h"
 
-/* A response by id has no subject, so the copy makes one from this and the id.
+/* The copy stores a response by id under this, the id and the reader's subject.
  * No reference reaches it, because it has a control character. */
 #define ID_SUBJECT_PREFIX "id\t"
 /* Enough to fetch all references again after the copy has been dropped. */
@@ -154,15 +156,20 @@ static const struct registry_version *find_root(const struct fetched_schemas *f,
         }
         return root;
     }
-    char name[sizeof ID_SUBJECT_PREFIX + SCHEMA_ID_TEXT_SIZE] =
-        ID_SUBJECT_PREFIX;
-    char *id = name + strlen(name);
+    struct wire_str reader =
+        l->id.number > 0 && l->reader.n > 0 ? l->reader : WIRE_STR("");
+    char id[SCHEMA_ID_TEXT_SIZE], name[LIMIT_REGISTRY_SUBJECT];
     schema_id_format(&l->id, id);
+    snprintf(name, sizeof name, ID_SUBJECT_PREFIX "%s\t%.*s", id,
+             REGISTRY_STR(reader));
     root = registry_find(f->snapshot, wire_str_of(name), 1, true);
     if (root == NULL) {
         request(l,
-                arena_printf(l->arena, "/schemas/%s/%s",
-                             l->id.number > 0 ? "ids" : "guids", id),
+                arena_printf(
+                    l->arena, "/schemas/%s/%s%s%s",
+                    l->id.number > 0 ? "ids" : "guids", id,
+                    reader.n > 0 ? "?subject=" : "",
+                    reader.n > 0 ? https_url_escape(l->arena, reader) : ""),
                 wire_str_of(name), 1);
     }
     return root;
@@ -211,6 +218,28 @@ static void apply(struct fetched_schemas *f, struct registry_version version,
     f->snapshot = registry_state_snapshot(f->state);
 }
 
+/* The copy may store a schema outside the context of the response's subject,
+ * which is that of its references. */
+static void qualify_references(struct registry_schema *schema,
+                               struct json_in subject, struct arena *scratch)
+{
+    struct wire_str name;
+    if (schema->n_references == 0 || !json_in_string(subject, scratch, &name)) {
+        return;
+    }
+    struct registry_reference *references =
+        arena_copy(scratch, schema->references,
+                   (size_t)schema->n_references * sizeof *references);
+    for (int32_t i = 0; i < schema->n_references; i++) {
+        if (subject_context(name).n > 0 &&
+            subject_name(references[i].subject).n == references[i].subject.n) {
+            references[i].subject = subject_qualify(
+                subject_context(name), references[i].subject, scratch);
+        }
+    }
+    schema->references = references;
+}
+
 static bool store(struct fetched_schemas *f, const struct schema_lookup *l,
                   struct json_in response, struct arena *scratch)
 {
@@ -227,6 +256,7 @@ static bool store(struct fetched_schemas *f, const struct schema_lookup *l,
          !json_in_int(all.version, 1, INT32_MAX, &number))) {
         return false;
     }
+    qualify_references(&schema, all.subject, scratch);
     apply(f,
           (struct registry_version){.subject = l->wanted_subject,
                                     .version = (int32_t)number,

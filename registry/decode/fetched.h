@@ -14,10 +14,11 @@
 #define LIMIT_FETCHED_BYTES ((int64_t)32 << 20)
 #define LIMIT_FETCHED_MS (10 * 60 * 1000)
 
-/* The search for one schema and its references. The caller sets `id`, or
- * `subject` and `version`, and zeroes the rest. */
+/* The search for one schema and its references. The caller sets `id` and
+ * perhaps `reader`, or `subject` and `version`, and zeroes the rest. */
 struct schema_lookup {
     struct schema_id id;
+    struct wire_str reader; /* the subject that selects the id's context */
     struct wire_str subject;
     int32_t version;
     struct arena *arena; /* for `path` and errors */

@@ -72,6 +72,23 @@ void framing_write(int32_t id, struct buffer *out)
     buffer_append(out, prefix, sizeof prefix);
 }
 
+void framing_write_id(const struct schema_id *id, struct buffer *out)
+{
+    if (id->number > 0) {
+        framing_write(id->number, out);
+    } else {
+        buffer_append(out, &(uint8_t){MAGIC_GUID}, 1);
+        buffer_append(out, id->guid.b, sizeof id->guid.b);
+    }
+}
+
+struct wire_str side_subject(struct wire_str topic, enum record_side side,
+                             struct arena *arena)
+{
+    return wire_str_of(arena_printf(arena, "%.*s-%s", REGISTRY_STR(topic),
+                                    record_side_names[side]));
+}
+
 void schema_id_format(const struct schema_id *id, char out[SCHEMA_ID_TEXT_SIZE])
 {
     if (id->number > 0) {
@@ -83,7 +100,7 @@ void schema_id_format(const struct schema_id *id, char out[SCHEMA_ID_TEXT_SIZE])
 
 void schema_id_write(struct json_out *out, enum record_side side,
                      const struct schema_id *id, const char *type,
-                     const char *error)
+                     const char *error, struct record_notes notes)
 {
     json_out_object(out, side == SIDE_KEY ? "key_schema" : "value_schema");
     if (id->number > 0) {
@@ -96,6 +113,12 @@ void schema_id_write(struct json_out *out, enum record_side side,
     }
     if (error != NULL) {
         json_out_text(out, "error", error);
+    }
+    if (notes.message != NULL) {
+        json_out_text(out, "message", notes.message);
+    }
+    if (notes.warning != NULL) {
+        json_out_text(out, "warning", notes.warning);
     }
     json_out_end(out);
 }

@@ -6,6 +6,7 @@
 #define REGISTRY_DECODE_FRAMING_H
 
 #include "partition/record/batch.h"
+#include "registry/format/format.h"
 #include "registry/store/schema.h"
 
 enum record_side { SIDE_KEY, SIDE_VALUE, RECORD_SIDES };
@@ -29,15 +30,20 @@ bool framing_of_record(const struct batch_record *record, enum record_side side,
                        struct schema_id *id, struct wire_bytes *payload);
 /* Appends the prefix of a payload. */
 void framing_write(int32_t id, struct buffer *out);
+void framing_write_id(const struct schema_id *id, struct buffer *out);
+
+/* The subject TOPIC-key or TOPIC-value. */
+struct wire_str side_subject(struct wire_str topic, enum record_side side,
+                             struct arena *arena);
 
 /* The id as the registry's API writes it. */
 #define SCHEMA_ID_TEXT_SIZE REGISTRY_GUID_SIZE
 void schema_id_format(const struct schema_id *id,
                       char out[SCHEMA_ID_TEXT_SIZE]);
-/* Writes the member SIDE_schema: {"id" or "guid", "type", "error"}, without
- * those of `type` and `error` that are NULL. */
+/* Writes the member SIDE_schema: {"id" or "guid", "type", "error", "message",
+ * "warning"}, without those that are NULL. */
 void schema_id_write(struct json_out *out, enum record_side side,
                      const struct schema_id *id, const char *type,
-                     const char *error);
+                     const char *error, struct record_notes notes);
 
 #endif

@@ -82,6 +82,45 @@ struct schema_findings {
 void schema_findings_add(struct schema_findings *findings,
                          struct schema_finding finding);
 
+/* How a Protobuf schema's text shows the entry messages of its maps. */
+enum schema_entries {
+    /* As in the source, wherever that affects a message's path. */
+    SCHEMA_ENTRIES_AS_SENT,
+    /* As map fields, in the places of their entries. */
+    SCHEMA_ENTRIES_AS_FIELDS,
+    /* Only for comparisons: without their form or place. */
+    SCHEMA_ENTRIES_IGNORED,
+};
+
+enum schema_match {
+    SCHEMA_DIFFERENT,
+    /* The descriptors are equal, but Confluent's Java client would count the
+     * messages of the two texts differently. */
+    SCHEMA_SIMILAR,
+    SCHEMA_SAME,
+};
+
+/* What a decoded record's JSON does not show. Each may be NULL. */
+struct record_notes {
+    const char *message; /* its Protobuf message, unless that is the first */
+    const char *warning; /* why the JSON may be wrong, as sentences */
+};
+
+/* The functions of a format whose records name their type by its position. */
+struct schema_paths {
+    /* `style` is STORED, NORMALIZED or IDENTITY. */
+    void (*print)(const struct parsed_schema *schema, enum schema_style style,
+                  enum schema_entries entries, struct buffer *out);
+    /* Compares schemas that are equal with SCHEMA_ENTRIES_IGNORED.
+     * `skips_entries`: the sender does not count map entries. */
+    enum schema_match (*compare)(const struct parsed_schema *sent,
+                                 bool skips_entries,
+                                 const struct parsed_schema *stored);
+    struct record_notes (*notes)(const struct parsed_schema *schema,
+                                 struct wire_bytes payload,
+                                 struct arena *arena);
+};
+
 /* A function that fails sets `*error` to a sentence in the arena, which names
  * the line or the field. It may have appended to `out`. */
 struct schema_format {
@@ -112,6 +151,7 @@ struct schema_format {
      * NULL if the schema has no such name. */
     const char *(*record_name)(const struct parsed_schema *schema,
                                struct wire_bytes payload, struct arena *arena);
+    const struct schema_paths *paths; /* NULL: a schema has only one type */
 };
 
 /* The supported formats, ended by NULL. */

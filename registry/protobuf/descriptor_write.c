@@ -1,7 +1,8 @@
 /* Writes a linked file as the FileDescriptorProto that protoc would write.
  *
  * A schema's identity is the same descriptor in the order that Confluent's
- * registry prints: oneofs follow the other fields. Imports are sorted too. */
+ * registry prints: oneofs follow the other fields. Imports are sorted too. It
+ * also marks the messages whose index in the text is not protoc's. */
 #include "registry/format/json_tree.h"
 #include "registry/protobuf/descriptor.h"
 #include "registry/protobuf/schema.h"
@@ -13,7 +14,7 @@
 struct writer {
     struct buffer *out;
     struct arena *scratch;
-    bool identity;
+    bool identity, ignore_entries;
 };
 
 static void put_text(struct writer *w, int32_t number, const char *text)
@@ -189,14 +190,41 @@ static void put_enum(struct writer *w, int32_t number,
 }
 
 static void put_message(struct writer *w, int32_t number,
+                        const struct pb_message *message);
+
+static void put_nested(struct writer *w, const struct pb_scope *scope)
+{
+    struct pb_decls entries = {0};
+    int32_t implied = 0;
+    for (int32_t i = 0; i < scope->messages.n; i++) {
+        struct pb_message *message = scope->messages.at[i];
+        if (message->map_entry && w->ignore_entries) {
+            PB_ADD(w->scratch, entries, &message->decl);
+            continue;
+        }
+        if (w->identity && implied > 0 && !message->implied &&
+            !message->map_entry) {
+            pb_put_int(w->out, PB_FIELD_NUMBER_MAX, implied);
+        }
+        implied += message->implied;
+        put_message(w, PB_D_MESSAGE_MESSAGE, message);
+    }
+    if (entries.n > 1) {
+        entries.at = pb_sorted(w->scratch, entries.at, entries.n, pb_by_name);
+    }
+    for (int32_t i = 0; i < entries.n; i++) {
+        put_message(w, PB_D_MESSAGE_MESSAGE,
+                    (const struct pb_message *)entries.at[i]);
+    }
+}
+
+static void put_message(struct writer *w, int32_t number,
                         const struct pb_message *message)
 {
     const struct pb_scope *scope = &message->scope;
     size_t start = open_named(w, number, &message->decl);
     put_fields(w, message);
-    for (int32_t i = 0; i < scope->messages.n; i++) {
-        put_message(w, PB_D_MESSAGE_MESSAGE, scope->messages.at[i]);
-    }
+    put_nested(w, scope);
     for (int32_t i = 0; i < scope->enums.n; i++) {
         put_enum(w, PB_D_MESSAGE_ENUM, scope->enums.at[i]);
     }
@@ -275,11 +303,17 @@ static void put_file(struct writer *w, const struct pb_file *file)
     }
 }
 
-void pb_write_descriptor(const struct pb_file *file, bool identity,
-                         struct buffer *out)
+void pb_write_descriptor(const struct pb_file *file, struct buffer *out)
 {
-    struct arena scratch;
-    arena_init(&scratch, 0);
-    put_file(&(struct writer){out, &scratch, identity}, file);
+    struct arena scratch = {0};
+    put_file(&(struct writer){.out = out, .scratch = &scratch}, file);
+    arena_free(&scratch);
+}
+
+void pb_write_identity(const struct pb_file *file, bool ignore_entries,
+                       struct buffer *out)
+{
+    struct arena scratch = {0};
+    put_file(&(struct writer){out, &scratch, true, ignore_entries}, file);
     arena_free(&scratch);
 }

@@ -235,6 +235,7 @@ static void link_owner(struct linker *k, struct pb_field *field)
     if (type->owner == NULL &&
         (field->is_map || field->type == PB_TYPE_GROUP)) {
         type->owner = field;
+        type->implied |= !field->is_map;
     }
     for (int32_t i = 0; field->is_map && i < type->fields.n; i++) {
         type->fields.at[i]->label = k->file->proto3 ? PB_NO_LABEL : PB_OPTIONAL;

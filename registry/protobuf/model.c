@@ -201,7 +201,7 @@ struct pb_message *pb_declare_map_entry(struct pb_context *c,
     struct pb_message *entry =
         pb_declare(c, file, PB_MESSAGE, field->decl.parent, line);
     entry->decl.name = pb_map_entry_name(c->arena, field->decl.name);
-    entry->map_entry = true;
+    entry->map_entry = entry->implied = true;
     for (int32_t number = 1; number <= 2; number++) {
         struct pb_field *part =
             pb_declare(c, file, PB_FIELD, &entry->decl, line);

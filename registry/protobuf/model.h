@@ -211,6 +211,8 @@ struct pb_message {
     struct pb_decls extension_ranges;
     struct pb_reserved reserved;
     bool map_entry;
+    /* A map or group field declares it, and no `message` statement. */
+    bool implied;
     /* linked */
     struct pb_decls by_number, by_name, by_json_name;
     struct pb_decls sorted_extension_ranges;

@@ -220,6 +220,7 @@ static void parse_group(struct parser *p, struct pb_field *field)
     parse_field_tail(p, field);
     struct pb_message *message = pb_declare(
         p->c, p->file, PB_MESSAGE, field->decl.parent, field->decl.line);
+    message->implied = true;
     field->type = PB_TYPE_GROUP;
     field->type_name = message->decl.name = field->decl.name;
     if (!isupper((uint8_t)message->decl.name[0])) {

@@ -2,7 +2,8 @@
  *
  * Invariant: parsing the text gives the nested messages in their original
  * order. A map or group declares a message too, so fields, extensions and
- * messages are interleaved as that order requires. */
+ * messages are interleaved as that order requires. With SCHEMA_ENTRIES_AS_SENT,
+ * each message also keeps its index among the `message` statements. */
 #include <stdio.h>
 
 #include "registry/format/json_tree.h"
@@ -15,6 +16,7 @@ struct printer {
     /* Drops comments, qualifies names, and sorts what has no meaningful
      * order. */
     bool normalize;
+    enum schema_entries entries;
     int depth;
     bool first;     /* nothing is printed in this block yet */
     bool needs_gap; /* a blank line precedes the next statement */
@@ -24,8 +26,10 @@ struct printer {
 struct layout {
     const struct pb_scope *scope;
     int32_t next_message, next_extension;
-    /* Set if maps cannot be printed as such without reordering messages. */
-    bool explicit_maps;
+    /* The entries before this index stay statements, if they were written as
+     * such. */
+    int32_t statements_end;
+    bool ignore_entries;
 };
 
 static void print_message_body(struct printer *p,
@@ -114,6 +118,7 @@ static void print_option_statements(struct printer *p,
                                     const struct pb_decl *decl)
 {
     struct pb_option_list options = options_of(p, decl);
+    bool printed = false;
     for (int32_t i = 0; i < options.n; i++) {
         /* print_message_body prints it. */
         if (decl->kind == PB_MESSAGE &&
@@ -126,8 +131,9 @@ static void print_option_statements(struct printer *p,
         put(p, " = ");
         put(p, options.at[i]->value);
         put(p, ";\n");
+        printed = true;
     }
-    p->needs_gap |= options.n > 0;
+    p->needs_gap |= printed;
 }
 
 /* Starts an item of a list in brackets. */
@@ -208,8 +214,8 @@ static bool is_plain_entry(const struct pb_message *entry)
 static bool is_inline(const struct layout *l, const struct pb_message *message)
 {
     return message->owner != NULL &&
-           (!message->owner->is_map ||
-            (!l->explicit_maps && is_plain_entry(message)));
+           (message->implied || (message->decl.number >= l->statements_end &&
+                                 is_plain_entry(message)));
 }
 
 static bool has_inline_type(const struct layout *l,
@@ -217,6 +223,12 @@ static bool has_inline_type(const struct layout *l,
 {
     return field->message != NULL && field->message->owner == field &&
            is_inline(l, field->message);
+}
+
+/* Whether the field's place decides the index of a message. */
+static bool places_message(const struct layout *l, const struct pb_field *field)
+{
+    return has_inline_type(l, field) && !(field->is_map && l->ignore_entries);
 }
 
 static void print_field(struct printer *p, struct layout *l,
@@ -403,7 +415,7 @@ static bool keeps_order(const struct layout *l, struct pb_fields fields)
 {
     int32_t previous = -1;
     for (int32_t i = 0; i < fields.n; i++) {
-        if (has_inline_type(l, fields.at[i])) {
+        if (places_message(l, fields.at[i])) {
             if (fields.at[i]->message->decl.number < previous) {
                 return false;
             }
@@ -418,15 +430,19 @@ static struct pb_fields order_fields(struct printer *p, struct layout *l,
 {
     struct pb_fields fields;
     if (p->normalize) {
+        /* The text must be printable with map fields later. */
+        struct layout as_fields = {.ignore_entries = l->ignore_entries};
         fields = group_oneofs(p, message, message->by_number);
-        if (keeps_order(l, fields)) {
+        if (keeps_order(&as_fields, fields)) {
             return fields;
         }
     }
     fields = group_oneofs(p, message,
                           (struct pb_decls){.at = (void *)message->fields.at,
                                             .n = message->fields.n});
-    l->explicit_maps = !keeps_order(l, fields);
+    if (!keeps_order(l, fields)) {
+        l->statements_end = INT32_MAX;
+    }
     return fields;
 }
 
@@ -435,7 +451,7 @@ static void print_run(struct printer *p, struct layout *l, struct pb_fields run)
 {
     const struct pb_oneof *oneof = run.at[0]->oneof;
     for (int32_t i = 0; i < run.n; i++) {
-        if (has_inline_type(l, run.at[i])) {
+        if (places_message(l, run.at[i])) {
             print_messages(p, l, run.at[i]->message->decl.number);
         }
     }
@@ -451,10 +467,25 @@ static void print_run(struct printer *p, struct layout *l, struct pb_fields run)
     }
 }
 
+/* The index of the last message that a record can name in the text, or 0. */
+static int32_t last_statement(const struct pb_scope *scope)
+{
+    int32_t i = scope->messages.n - 1;
+    while (i > 0 && (scope->messages.at[i]->implied ||
+                     scope->messages.at[i]->map_entry)) {
+        i--;
+    }
+    return i > 0 ? i : 0;
+}
+
 static void print_message_body(struct printer *p,
                                const struct pb_message *message)
 {
-    struct layout l = {.scope = &message->scope};
+    struct layout l = {.scope = &message->scope,
+                       .ignore_entries = p->entries == SCHEMA_ENTRIES_IGNORED};
+    if (p->entries == SCHEMA_ENTRIES_AS_SENT) {
+        l.statements_end = last_statement(l.scope);
+    }
     struct pb_fields fields = order_fields(p, &l, message);
     if (message->map_entry) {
         begin(p, NULL);
@@ -528,11 +559,14 @@ static void print_header(struct printer *p, const struct pb_file *file)
     print_option_statements(p, &file->decl);
 }
 
-void pb_print(const struct pb_file *file, bool normalize, struct buffer *out)
+void pb_print(const struct pb_file *file, bool normalize,
+              enum schema_entries entries, struct buffer *out)
 {
     struct arena scratch;
-    struct printer p = {
-        .out = out, .scratch = &scratch, .normalize = normalize};
+    struct printer p = {.out = out,
+                        .scratch = &scratch,
+                        .normalize = normalize,
+                        .entries = entries};
     arena_init(&scratch, 0);
     print_header(&p, file);
     finish_scope(&p, &(struct layout){.scope = &file->scope});

@@ -1,5 +1,4 @@
-/* The Protobuf format's entry points, and the message path that precedes a
- * record. */
+/* The Protobuf format's entry points. */
 #include "registry/protobuf/protobuf.h"
 
 #include <ctype.h>
@@ -8,6 +7,7 @@
 #include "registry/limits.h"
 #include "registry/protobuf/json.h"
 #include "registry/protobuf/lexer.h"
+#include "registry/protobuf/paths.h"
 #include "registry/protobuf/schema.h"
 #include "registry/protobuf/symbols.h"
 #include "registry/protobuf/wire.h"
@@ -66,7 +66,7 @@ static struct wire_str identity_of(struct pb_context *c,
                                    const struct pb_file *file)
 {
     struct buffer identity = {0};
-    pb_write_descriptor(file, true, &identity);
+    pb_write_identity(file, false, &identity);
     return pb_take_buffer(c->scratch, &identity);
 }
 
@@ -78,7 +78,7 @@ static void check_printable(struct pb_context *c, const struct pb_file *file,
     struct pb_context again = {c->scratch, c->scratch, c->strict,
                                LIMIT_PROTOBUF_OPTION_VALUES, NULL};
     struct buffer text = {0};
-    pb_print(file, false, &text);
+    pb_print(file, false, SCHEMA_ENTRIES_AS_SENT, &text);
     struct pb_file *copy = pb_parse(&again, pb_take_buffer(c->scratch, &text));
     link_and_validate(&again, copy, source);
     if (!pb_ok(&again) ||
@@ -93,7 +93,7 @@ static void check_printed_size(struct pb_context *c, const struct pb_file *file,
                                bool normalize)
 {
     struct buffer text = {0};
-    pb_print(file, normalize, &text);
+    pb_print(file, normalize, SCHEMA_ENTRIES_AS_SENT, &text);
     if (text.size > LIMIT_SCHEMA_BYTES) {
         pb_fail(c, 0, "The stored form of the schema exceeds %d bytes.",
                 LIMIT_SCHEMA_BYTES);
@@ -164,26 +164,76 @@ const char *protobuf_list_imports(struct wire_str text, struct arena *arena,
     return c.error;
 }
 
+static const char *nested_name(const struct pb_decl *decl, struct arena *arena)
+{
+    return decl->parent->kind == PB_FILE
+               ? decl->name
+               : arena_printf(arena, "%s.%s", nested_name(decl->parent, arena),
+                              decl->name);
+}
+
+const char *protobuf_find_ambiguous(struct wire_str text, struct arena *arena,
+                                    struct protobuf_ambiguity *out)
+{
+    struct arena scratch = {0};
+    struct pb_context c = {.arena = &scratch,
+                           .scratch = &scratch,
+                           .values_left = LIMIT_PROTOBUF_OPTION_VALUES};
+    const struct pb_file *file = pb_parse(&c, text);
+    *out = (struct protobuf_ambiguity){
+        .messages = (const char **)arena_array(arena, (size_t)file->decls.n,
+                                               sizeof *out->messages)};
+    for (int32_t i = 0; i < file->decls.n && pb_ok(&c); i++) {
+        const struct pb_decl *decl = file->decls.at[i];
+        const struct pb_message *message = (const struct pb_message *)decl;
+        if (decl->kind == PB_MESSAGE && !message->implied &&
+            pb_uncounted_before(message, false) != NULL) {
+            out->messages[out->n++] =
+                arena_strdup(arena, nested_name(decl, &scratch));
+            out->after_map |= pb_uncounted_before(message, true) != NULL;
+        }
+    }
+    const char *error = pb_ok(&c) ? NULL : arena_strdup(arena, c.error);
+    arena_free(&scratch);
+    return error;
+}
+
 static void print_serialized(const struct pb_file *file, struct buffer *out)
 {
     struct buffer bytes = {0};
-    pb_write_descriptor(file, false, &bytes);
+    pb_write_descriptor(file, &bytes);
     size_t size = BASE64_SIZE(bytes.size);
     base64_write(bytes.data, bytes.size, (char *)buffer_reserve(out, size));
     buffer_added(out, size - 1);
     buffer_free(&bytes);
 }
 
-static void print(const struct parsed_schema *schema, enum schema_style style,
-                  struct buffer *out)
+static void print_with(const struct parsed_schema *schema,
+                       enum schema_style style, enum schema_entries entries,
+                       struct buffer *out)
 {
     if (style == SCHEMA_STYLE_SERIALIZED) {
         print_serialized(file_of(schema), out);
     } else if (style == SCHEMA_STYLE_IDENTITY) {
-        pb_write_descriptor(file_of(schema), true, out);
+        pb_write_identity(file_of(schema), entries == SCHEMA_ENTRIES_IGNORED,
+                          out);
     } else {
-        pb_print(file_of(schema), style == SCHEMA_STYLE_NORMALIZED, out);
+        pb_print(file_of(schema), style == SCHEMA_STYLE_NORMALIZED, entries,
+                 out);
     }
+}
+
+static void print(const struct parsed_schema *schema, enum schema_style style,
+                  struct buffer *out)
+{
+    print_with(schema, style, SCHEMA_ENTRIES_AS_SENT, out);
+}
+
+static enum schema_match compare(const struct parsed_schema *sent,
+                                 bool skips_entries,
+                                 const struct parsed_schema *stored)
+{
+    return pb_compare_paths(file_of(sent), skips_entries, file_of(stored));
 }
 
 static void check(const struct parsed_schema *reader,
@@ -199,76 +249,13 @@ static struct pb_reader reader_of(struct wire_bytes payload)
     return pb_reader_of((struct wire_str){(const char *)payload.p, payload.n});
 }
 
-/* `skip_entries` counts only messages that are not map entries. */
-static const struct pb_message *message_at(const struct pb_scope *scope,
-                                           int64_t index, bool skip_entries)
-{
-    for (int32_t i = 0; skip_entries && i <= index && i < scope->messages.n;
-         i++) {
-        index += scope->messages.at[i]->map_entry;
-    }
-    return index >= 0 && index < scope->messages.n ? scope->messages.at[index]
-                                                   : NULL;
-}
-
-/* A path is a count and as many indexes, as zigzag varints. A count of 0 means
- * the first message. */
-static const struct pb_message *follow_path(const struct pb_file *file,
-                                            struct pb_reader *r,
-                                            bool skip_entries)
-{
-    const struct pb_scope *scope = &file->scope;
-    const struct pb_message *message = NULL;
-    int64_t count = pb_unzigzag(pb_read_number(r, PB_WIRE_VARINT));
-    for (int64_t i = 0; i < count + (count == 0); i++) {
-        int64_t index =
-            count == 0 ? 0 : pb_unzigzag(pb_read_number(r, PB_WIRE_VARINT));
-        message =
-            index < INT32_MAX ? message_at(scope, index, skip_entries) : NULL;
-        if (r->failed || message == NULL || message->map_entry) {
-            return NULL;
-        }
-        scope = &message->scope;
-    }
-    return message;
-}
-
-/* Confluent's JavaScript serializer does not count map entries, and the Python
- * and Go ones do. No record is a map entry, which often tells them apart.
- * Returns NULL if the file has no such message. */
-static const struct pb_message *read_path(const struct pb_file *file,
-                                          struct pb_reader *r)
-{
-    struct pb_reader start = *r;
-    const struct pb_message *message = follow_path(file, r, false);
-    if (message == NULL) {
-        *r = start;
-        message = follow_path(file, r, true);
-    }
-    return message;
-}
-
-static void write_path(const struct pb_message *message, struct buffer *out)
-{
-    int32_t indexes[LIMIT_PROTOBUF_NESTING], count = 0;
-    for (const struct pb_decl *decl = &message->decl; decl->kind == PB_MESSAGE;
-         decl = decl->parent) {
-        indexes[count++] = decl->number;
-    }
-    count -= count == 1 && indexes[0] == 0;
-    pb_put_number(out, PB_WIRE_VARINT, pb_zigzag(count));
-    while (count > 0) {
-        pb_put_number(out, PB_WIRE_VARINT, pb_zigzag(indexes[--count]));
-    }
-}
-
 static bool decode(const struct parsed_schema *schema,
                    struct wire_bytes payload, size_t max_size,
                    struct buffer *out, struct arena *arena, const char **error)
 {
     const struct pb_file *file = file_of(schema);
     struct pb_reader r = reader_of(payload);
-    const struct pb_message *type = read_path(file, &r);
+    const struct pb_message *type = pb_read_path(file, &r).message;
     if (type == NULL) {
         *error = "The record's message path names no message of the schema.";
         return false;
@@ -307,7 +294,17 @@ static const struct pb_message *find_message(struct pb_context *c,
         pb_fail(c, 0, "The schema has no message %s.", name);
         return NULL;
     }
-    return (const struct pb_message *)decl;
+    const struct pb_message *message = (const struct pb_message *)decl;
+    if (pb_uncounted_before(message, true) != NULL) {
+        pb_fail(c, 0,
+                "Message %s follows a map field in the schema's text, so "
+                "clients disagree about its index, and some would read another "
+                "message. Run `flotilla schema audit SUBJECT --fix`, and use "
+                "the new version.",
+                name);
+        return NULL;
+    }
+    return message;
 }
 
 static bool encode(const struct parsed_schema *schema, const char *name,
@@ -325,7 +322,7 @@ static bool encode(const struct parsed_schema *schema, const char *name,
                      &message);
     }
     if (pb_ok(&c)) {
-        write_path(type, out);
+        pb_write_path(type, out);
         pb_value_write(&message, out);
     }
     return finish(&c, error);
@@ -337,10 +334,35 @@ static const char *record_name(const struct parsed_schema *schema,
     static const uint8_t first = 0;
     struct pb_reader r =
         reader_of(payload.n > 0 ? payload : (struct wire_bytes){&first, 1});
-    const struct pb_message *message = read_path(file_of(schema), &r);
+    const struct pb_message *message =
+        pb_read_path(file_of(schema), &r).message;
     return message != NULL ? arena_strdup(arena, message->decl.full_name)
                            : NULL;
 }
+
+static struct record_notes notes(const struct parsed_schema *schema,
+                                 struct wire_bytes payload, struct arena *arena)
+{
+    const struct pb_file *file = file_of(schema);
+    struct pb_reader r = reader_of(payload);
+    struct pb_path_reading read = pb_read_path(file, &r);
+    struct record_notes out = {0};
+    if (read.message != NULL && read.message != file->scope.messages.at[0]) {
+        out.message = arena_strdup(arena, read.message->decl.full_name);
+    }
+    if (read.message != NULL && read.rival != NULL) {
+        out.warning = arena_printf(
+            arena,
+            "It is shown as %s, but Java's deserializer reads it as %s, "
+            "because clients count this schema's messages differently. See "
+            "`flotilla schema audit`.",
+            read.message->decl.full_name, read.rival->decl.full_name);
+    }
+    return out;
+}
+
+static const struct schema_paths paths = {
+    .print = print_with, .compare = compare, .notes = notes};
 
 const struct schema_format protobuf_format = {
     .name = "PROTOBUF",
@@ -350,4 +372,5 @@ const struct schema_format protobuf_format = {
     .decode = decode,
     .encode = encode,
     .record_name = record_name,
+    .paths = &paths,
 };

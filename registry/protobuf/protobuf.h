@@ -17,4 +17,14 @@ struct protobuf_imports {
 const char *protobuf_list_imports(struct wire_str text, struct arena *arena,
                                   struct protobuf_imports *out);
 
+/* The messages of a .proto file whose index differs between clients. */
+struct protobuf_ambiguity {
+    const char **messages; /* their names, without the package */
+    int32_t n;
+    bool after_map; /* one follows a map field, and not only a group */
+};
+/* Returns NULL, or a syntax error. */
+const char *protobuf_find_ambiguous(struct wire_str text, struct arena *arena,
+                                    struct protobuf_ambiguity *out);
+
 #endif

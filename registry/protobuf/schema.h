@@ -44,9 +44,11 @@ bool pb_find_option(const struct pb_decl *decl, int32_t number,
 void pb_validate(struct pb_context *c, const struct pb_file *file);
 
 /* print.c and descriptor_write.c */
-void pb_print(const struct pb_file *file, bool normalize, struct buffer *out);
-void pb_write_descriptor(const struct pb_file *file, bool identity,
-                         struct buffer *out);
+void pb_print(const struct pb_file *file, bool normalize,
+              enum schema_entries entries, struct buffer *out);
+void pb_write_descriptor(const struct pb_file *file, struct buffer *out);
+void pb_write_identity(const struct pb_file *file, bool ignore_entries,
+                       struct buffer *out);
 
 /* check.c */
 void pb_check(const struct pb_file *reader, const struct pb_file *writer,

@@ -1,5 +1,5 @@
 /* Builds a standard file from its rows, and recognizes the well-known types. */
-#include "registry/protobuf/standard.h"
+#include "registry/protobuf/standard/standard.h"
 
 #include <stdlib.h>
 

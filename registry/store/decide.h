@@ -36,6 +36,7 @@ struct registry_write {
     struct json_in body;
     int32_t version; /* to delete; may be REGISTRY_LATEST */
     bool normalize, permanent, force;
+    bool skips_entries; /* see struct registry_proposal */
     /* If not NULL, the user who registers without an ACL for the subject. The
      * subject must be new, or this user must have created it. */
     const char *creator;
@@ -67,6 +68,8 @@ struct registry_decision {
     /* A permanent delete did not fit in one batch. Repeat the write. */
     bool partial;
     const char *warning; /* to log, or NULL */
+    /* The response is a version that is only SCHEMA_SIMILAR. */
+    bool ambiguous;
 };
 
 /* `lineage` names this copy of the topic. Choose a new random one whenever the

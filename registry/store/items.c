@@ -35,6 +35,16 @@ static int by_id(const void *x, const void *y)
     return order != 0 ? order : by_subject(a, b);
 }
 
+static int by_name_and_id(const void *x, const void *y)
+{
+    const struct stored_version *a = x, *b = y;
+    int order = compare_pairs(subject_name(a->pub.subject), a->pub.id,
+                              subject_name(b->pub.subject), b->pub.id);
+    return order != 0 ? order
+                      : compare_pairs(a->context, a->pub.version, b->context,
+                                      b->pub.version);
+}
+
 static int by_guid(const void *x, const void *y)
 {
     const struct stored_version *a = x, *b = y;
@@ -87,6 +97,7 @@ void indexes_init(struct tree indexes[N_INDEXES])
     indexes[INDEX_LIVE].compare = by_subject;
     indexes[INDEX_ID].compare = by_id;
     indexes[INDEX_GUID].compare = by_guid;
+    indexes[INDEX_NAME].compare = by_name_and_id;
     indexes[INDEX_CONFLICTS].compare = by_subject;
     indexes[INDEX_CLEARED].compare = by_subject;
     indexes[INDEX_SETTINGS].compare = by_key;

@@ -41,9 +41,10 @@ static struct wire_str identity_of(const struct parsed_schema *parsed,
                                    const struct registry_schema *schema,
                                    bool normalize, struct arena *arena)
 {
-    return registry_print(
+    return registry_print_with(
         schema->n_references > 0 ? inlined(parsed, arena) : parsed,
-        normalize ? SCHEMA_STYLE_NORMALIZED : SCHEMA_STYLE_IDENTITY, arena);
+        normalize ? SCHEMA_STYLE_NORMALIZED : SCHEMA_STYLE_IDENTITY,
+        SCHEMA_ENTRIES_IGNORED, arena);
 }
 
 static uint64_t fingerprint_of(struct wire_str identity)
@@ -63,8 +64,8 @@ static bool may_match(const struct search *s, const struct registry_version *v)
     return known == 0 || known == s->fingerprint;
 }
 
-static bool same_identity(const struct search *s,
-                          const struct registry_version *v)
+static enum schema_match compare_identity(const struct search *s,
+                                          const struct registry_version *v)
 {
     struct registry_proposal *p = s->p;
     _Atomic uint64_t *slot = &stored_schema_of(v)->fingerprints[p->normalize];
@@ -73,18 +74,23 @@ static bool same_identity(const struct search *s,
     const char *why;
     const struct parsed_schema *parsed =
         registry_cache_parse(p->cache, p->state, v, &scratch, &why);
-    bool same = false;
+    enum schema_match match = SCHEMA_DIFFERENT;
     if (parsed != NULL) {
         struct wire_str identity =
             identity_of(parsed, v->schema, p->normalize, &scratch);
         atomic_store(slot, fingerprint_of(identity));
-        same = wire_str_equal(identity, s->identity);
+        const struct schema_paths *paths = parsed->format->paths;
+        if (wire_str_equal(identity, s->identity)) {
+            match = paths != NULL
+                        ? paths->compare(p->parsed, p->skips_entries, parsed)
+                        : SCHEMA_SAME;
+        }
     } else if (v->schema->n_references == 0) {
         atomic_store(slot, UNPARSABLE);
     }
     registry_cache_unpin_to(p->cache, mark);
     arena_free(&scratch);
-    return same;
+    return match;
 }
 
 /* ---- the other parts ----------------------------------------------------- */
@@ -131,10 +137,13 @@ static bool same_other_parts(const struct registry_proposal *p,
     return same;
 }
 
-static bool matches(const struct search *s, const struct registry_version *v)
+static enum schema_match compare(const struct search *s,
+                                 const struct registry_version *v)
 {
     return wire_str_equal(v->schema->type, s->p->schema.type) &&
-           may_match(s, v) && same_other_parts(s->p, v) && same_identity(s, v);
+                   may_match(s, v) && same_other_parts(s->p, v)
+               ? compare_identity(s, v)
+               : SCHEMA_DIFFERENT;
 }
 
 /* ---- searching ----------------------------------------------------------- */
@@ -179,8 +188,13 @@ static bool visit(void *arg, const void *item)
     if (!wire_str_equal(v->subject, s->p->subject)) {
         return false;
     }
-    if (is_wanted(s, v) && matches(s, v)) {
+    enum schema_match match =
+        is_wanted(s, v) ? compare(s, v) : SCHEMA_DIFFERENT;
+    if (match == SCHEMA_SAME) {
         s->found = v;
+    } else if (match == SCHEMA_SIMILAR && !v->deleted &&
+               s->p->similar == NULL) {
+        s->p->similar = v;
     }
     return !is_done(s);
 }
@@ -189,8 +203,14 @@ bool proposal_find(struct registry_proposal *p, bool deleted,
                    const struct registry_version **found)
 {
     struct search s = {.p = p, .deleted = deleted};
-    find_equal(&s, &p->schema);
-    if (!is_done(&s) && proposal_parse(p, false)) {
+    /* Equal text may have entries that this client does not count. */
+    bool parsed = p->skips_entries && wire_str_is(p->schema.type, "PROTOBUF") &&
+                  proposal_parse(p, false);
+    p->similar = NULL;
+    if (!parsed) {
+        find_equal(&s, &p->schema);
+    }
+    if (!is_done(&s) && (parsed || proposal_parse(p, false))) {
         struct registry_schema printed = proposal_print(p);
         find_equal(&s, &printed);
         if (!is_done(&s)) {
@@ -200,6 +220,7 @@ bool proposal_find(struct registry_proposal *p, bool deleted,
         }
     }
     *found = s.found;
+    p->similar = is_done(&s) ? NULL : p->similar;
     if (s.found != NULL) {
         *p->error = (struct registry_error){0};
     }
@@ -211,5 +232,5 @@ bool proposal_matches(struct registry_proposal *p,
 {
     struct search s = {.p = p};
     prepare(&s);
-    return matches(&s, version);
+    return compare(&s, version) == SCHEMA_SAME;
 }

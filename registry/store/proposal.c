@@ -162,8 +162,20 @@ bool proposal_prepare(struct registry_proposal *p)
 struct wire_str registry_print(const struct parsed_schema *schema,
                                enum schema_style style, struct arena *arena)
 {
+    return registry_print_with(schema, style, SCHEMA_ENTRIES_AS_SENT, arena);
+}
+
+struct wire_str registry_print_with(const struct parsed_schema *schema,
+                                    enum schema_style style,
+                                    enum schema_entries entries,
+                                    struct arena *arena)
+{
     struct buffer out = {0};
-    schema->format->print(schema, style, &out);
+    if (schema->format->paths != NULL) {
+        schema->format->paths->print(schema, style, entries, &out);
+    } else {
+        schema->format->print(schema, style, &out);
+    }
     struct wire_str text = {arena_copy(arena, out.data, out.size),
                             (int32_t)out.size};
     buffer_free(&out);
@@ -198,8 +210,9 @@ static void normalize_references(struct registry_schema *schema,
 struct registry_schema proposal_print(const struct registry_proposal *p)
 {
     struct registry_schema schema = p->schema;
-    schema.text = registry_print(
+    schema.text = registry_print_with(
         p->parsed, p->normalize ? SCHEMA_STYLE_NORMALIZED : SCHEMA_STYLE_STORED,
+        p->skips_entries ? SCHEMA_ENTRIES_AS_FIELDS : SCHEMA_ENTRIES_AS_SENT,
         p->arena);
     if (p->normalize && schema.n_references > 1) {
         normalize_references(&schema, p->arena);

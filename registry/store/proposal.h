@@ -18,6 +18,8 @@ struct registry_proposal {
     struct registry_error *error;
     struct wire_str subject;
     bool normalize; /* proposal_read also sets it if the subject does */
+    /* The client leaves map entries out of Protobuf message paths. */
+    bool skips_entries;
 
     /* Set by proposal_read: */
     struct registry_schema schema; /* as sent, with `latest` resolved */
@@ -26,6 +28,9 @@ struct registry_proposal {
     bool deleted;        /* to be imported as a soft-deleted version */
     /* Set by proposal_parse: */
     const struct parsed_schema *parsed;
+    /* Set by proposal_find, if it finds no live version: the newest live one
+     * that is SCHEMA_SIMILAR, or NULL. */
+    const struct registry_version *similar;
 };
 
 /* Reads a request's body, without parsing the schema. */
@@ -65,5 +70,10 @@ void proposal_check(struct registry_proposal *p,
 /* Prints a parsed schema into the arena. */
 struct wire_str registry_print(const struct parsed_schema *schema,
                                enum schema_style style, struct arena *arena);
+/* Likewise. Only Protobuf has entries. */
+struct wire_str registry_print_with(const struct parsed_schema *schema,
+                                    enum schema_style style,
+                                    enum schema_entries entries,
+                                    struct arena *arena);
 
 #endif

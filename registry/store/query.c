@@ -121,6 +121,45 @@ const struct registry_version *state_first_of_guid(
     return v != NULL && wire_str_equal(v->context, context) ? &v->pub : NULL;
 }
 
+static const struct registry_version *next_of_name(
+    const struct registry_state *state, const struct stored_version *key)
+{
+    const struct registry_version *v =
+        version_in(tree_after(&state->indexes[INDEX_NAME], key));
+    return v != NULL && wire_str_equal(subject_name(v->subject),
+                                       subject_name(key->pub.subject))
+               ? v
+               : NULL;
+}
+
+const struct registry_version *registry_find_id(
+    const struct registry_state *state, struct wire_str subject, int32_t id)
+{
+    struct stored_version key = version_key(subject, 0);
+    key.pub.id = id;
+    const struct registry_version *v = if_in_subject(
+        registry_next_of_id(state, key.context, id, &key.pub), subject);
+    if (v == NULL && key.context.n == 0) {
+        v = next_of_name(state, &key);
+    }
+    return v != NULL && v->id == id ? v : NULL;
+}
+
+const struct registry_version *registry_next_namesake(
+    const struct registry_state *state, struct wire_str name,
+    const struct registry_version *after)
+{
+    struct stored_version first = version_key(name, 0);
+    return next_of_name(state,
+                        after != NULL ? stored_version_of(after) : &first);
+}
+
+bool registry_uses_contexts(const struct registry_state *state)
+{
+    struct stored_version first = version_key(WIRE_STR(""), 0);
+    return tree_after(&state->indexes[INDEX_NAME], &first) != NULL;
+}
+
 bool registry_subject_has_id(const struct registry_state *state,
                              struct wire_str subject, int32_t id)
 {

@@ -63,6 +63,18 @@ const struct registry_version *registry_next_of_id(
 const struct registry_version *registry_next_of_guid(
     const struct registry_state *state, const struct uuid *guid,
     const struct registry_version *after);
+/* The version, perhaps soft-deleted, that gives an id its meaning for a reader
+ * of `subject`, or NULL. If the subject is in the default context and lacks the
+ * id, subjects of its name in the other contexts count too. */
+const struct registry_version *registry_find_id(
+    const struct registry_state *state, struct wire_str subject, int32_t id);
+/* Steps through the versions, including soft-deleted ones, of the subjects that
+ * have this name outside the default context. `after` is NULL at first. */
+const struct registry_version *registry_next_namesake(
+    const struct registry_state *state, struct wire_str name,
+    const struct registry_version *after);
+/* Whether any context but the default one has a version. */
+bool registry_uses_contexts(const struct registry_state *state);
 /* Whether a version of the subject that is not deleted has this id, or GUID. */
 bool registry_subject_has_id(const struct registry_state *state,
                              struct wire_str subject, int32_t id);

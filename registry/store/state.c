@@ -101,6 +101,9 @@ static void add_version(struct registry_state *state,
     }
     tree_put(&state->indexes[INDEX_ID], v);
     tree_put(&state->indexes[INDEX_GUID], v);
+    if (v->context.n > 0) {
+        tree_put(&state->indexes[INDEX_NAME], v);
+    }
     index_references(state, v, true);
     state->stats.versions++;
     state->stats.bytes += stored_version_bytes(v);
@@ -113,6 +116,7 @@ static void remove_version(struct registry_state *state,
     state->stats.versions--;
     state->stats.bytes -= stored_version_bytes(v);
     index_references(state, v, false);
+    tree_remove(&state->indexes[INDEX_NAME], v);
     tree_remove(&state->indexes[INDEX_GUID], v);
     tree_remove(&state->indexes[INDEX_ID], v);
     tree_remove(&state->indexes[INDEX_LIVE], v);

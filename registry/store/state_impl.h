@@ -54,6 +54,8 @@ enum index {
     INDEX_LIVE, /* likewise, without soft-deleted versions */
     INDEX_ID,   /* by context, id, subject and version */
     INDEX_GUID, /* by GUID, context, subject and version */
+    /* Without the default context; by name, id, context and version. */
+    INDEX_NAME,
     /* Records that are in the topic but not in the state, by subject and
      * version. Compaction could bring them back, so a write that removes what
      * hides them also deletes them. */

@@ -10,6 +10,8 @@
 
 /* The records that repeat the long message in a response. */
 #define DESCRIBED_MAX 100
+/* The versions in other contexts that are searched for one GUID. */
+#define NAMESAKES_MAX 256
 
 enum fault { FAULT_NONE, FAULT_NO_ID, FAULT_NO_NAME, FAULT_UNREGISTERED };
 
@@ -46,14 +48,44 @@ static bool same_id(const struct schema_id *a, const struct schema_id *b)
     return memcmp(a, b, sizeof *a) == 0;
 }
 
+static bool has_id(const struct registry_state *state, struct wire_str subject,
+                   const struct schema_id *id)
+{
+    return id->number > 0
+               ? registry_subject_has_id(state, subject, id->number)
+               : registry_subject_has_guid(state, subject, &id->guid);
+}
+
+/* A subject that exists only in other contexts has the ids that a consumer
+ * would find there. */
+static bool namesake_has_id(const struct registry_state *state,
+                            struct wire_str subject, const struct schema_id *id)
+{
+    const struct registry_version *v = NULL;
+    if (subject_context(subject).n > 0 ||
+        registry_find(state, subject, REGISTRY_LATEST, false) != NULL) {
+        return false;
+    }
+    if (id->number > 0) {
+        v = registry_find_id(state, subject, id->number);
+        return v != NULL && has_id(state, v->subject, id);
+    }
+    for (int i = 0; i < NAMESAKES_MAX &&
+                    (v = registry_next_namesake(state, subject, v)) != NULL;
+         i++) {
+        if (!v->deleted && uuid_equal(&v->schema->guid, &id->guid)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum fault look_up(struct scan *s, const struct finding *f)
 {
     struct wire_str subject =
         registry_resolve_alias(s->state, f->subject, &s->arena);
-    bool found =
-        f->id.number > 0
-            ? registry_subject_has_id(s->state, subject, f->id.number)
-            : registry_subject_has_guid(s->state, subject, &f->id.guid);
+    bool found = has_id(s->state, subject, &f->id) ||
+                 namesake_has_id(s->state, subject, &f->id);
     return found ? FAULT_NONE : FAULT_UNREGISTERED;
 }
 

@@ -78,7 +78,13 @@ static void print(struct call *c)
 {
     int style = choice_index(text_of(c->request, "style"),
                              "stored|normalized|resolved|serialized|identity");
-    c->schema->format->print(c->schema, (enum schema_style)style, &c->bytes);
+    const struct schema_format *format = c->schema->format;
+    if (is_true(c->request, "map_fields")) {
+        format->paths->print(c->schema, (enum schema_style)style,
+                             SCHEMA_ENTRIES_AS_FIELDS, &c->bytes);
+    } else {
+        format->print(c->schema, (enum schema_style)style, &c->bytes);
+    }
     return_bytes(c);
 }
 

@@ -45,9 +45,10 @@ class SchemaShell:
     def _bytes(self, op, source, **arguments):
         return base64.b64decode(self._call(op, source, **arguments)["result"])
 
-    def print(self, source, style="stored"):
-        """`style` is stored, normalized, resolved or serialized."""
-        return self._bytes("print", source, style=style).decode()
+    def print(self, source, style="stored", map_fields=False):
+        """`style` is stored, normalized, resolved or serialized. With `map_fields`, a Protobuf
+        text has no entry messages, which protoc rejects."""
+        return self._bytes("print", source, style=style, map_fields=map_fields).decode()
 
     def identity(self, source):
         return self._bytes("print", source, style="identity")

@@ -15,9 +15,10 @@ class Handler(BaseHTTPRequestHandler):
         authorized = (
             self.headers["Authorization"] == "Basic " + base64.b64encode(SECRET.encode()).decode()
         )
-        registry.requests.append((self.path, authorized))
+        path = self.path.partition("?subject=")[0]
+        registry.requests.append((path, authorized))
         registry.may_respond.wait()
-        document = registry.documents.get(self.path)
+        document = registry.documents.get(self.path, registry.documents.get(path))
         redirect = isinstance(document, str)
         self.send_response(401 if not authorized else 302 if redirect else 200 if document else 404)
         if redirect:

@@ -32,6 +32,8 @@ const TIMEOUT_MS = 40_000;
 interface RequestOptions {
   query?: Record<string, string | number | undefined>;
   body?: unknown;
+  /** The body as JSON text, in which numbers stay exact. */
+  json?: string;
   signal?: AbortSignal;
   timeoutMs?: number;
   /** For the message, if the request is denied. */
@@ -56,6 +58,7 @@ export async function request<T>(
   {
     query = {},
     body,
+    json = JSON.stringify(body),
     signal,
     needs,
     parse = JSON.parse,
@@ -76,9 +79,9 @@ export async function request<T>(
     method,
     headers: {
       "X-Requested-With": "flotilla-console",
-      ...(body ? { "Content-Type": "application/json" } : {}),
+      ...(json ? { "Content-Type": "application/json" } : {}),
     },
-    body: JSON.stringify(body),
+    body: json,
     signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
   }).catch(noResponse);
   if (response.status === 401 && path[0] !== "session") dispatchEvent(new Event(LOGGED_OUT));

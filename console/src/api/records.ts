@@ -13,7 +13,8 @@ export interface Pair {
   value_encoding?: "base64" | "utf8";
 }
 
-export type Side = "key" | "value";
+export const SIDES = ["key", "value"] as const;
+export type Side = (typeof SIDES)[number];
 
 export interface KafkaRecord extends Pair {
   partition: number;
@@ -28,6 +29,10 @@ export interface RecordSchema {
   guid?: string;
   type?: string;
   error?: string;
+  /** The Protobuf message, unless it is the schema's first. */
+  message?: string;
+  /** Why the decoded data may be wrong. */
+  warning?: string;
 }
 
 /** The decoded key and value are JSON text, because parsing would round their numbers. */
@@ -78,6 +83,21 @@ export function readPage(
     needs: on("topic", topic, "Read"),
     parse: (text) => JSON.parse(quoteMembers(text, ["key_decoded", "value_decoded"])),
   });
+}
+
+/** `json` must be valid. */
+export async function encode(
+  topic: string,
+  side: Side,
+  { id, guid, message }: RecordSchema,
+  json: string,
+) {
+  const schema = JSON.stringify({ id, guid, message });
+  const pair = await request<Pair>("POST", ["topics", topic, "encode"], {
+    json: `{"${side}_schema":${schema},"${side}_decoded":${json}}`,
+    needs: on("topic", topic, "Describe"),
+  });
+  return bytesOf(pair, side);
 }
 
 export async function produce(topic: string, records: (Pair & Partial<KafkaRecord>)[]) {

@@ -289,6 +289,25 @@ static bool add_version(struct decider *d, struct registry_proposal *p,
     return true;
 }
 
+/* The subject has the schema, in a text whose messages some clients number
+ * differently. A new version corrects that. But the client keeps the old id if
+ * no version can be added, if an older schema would become the latest, or if
+ * the schemas that import this one would get new versions too. */
+static bool correct_version(struct decider *d, struct registry_proposal *p,
+                            const struct registry_version *deleted)
+{
+    const struct registry_version *old = p->similar;
+    if (old == registry_find(d->state, p->subject, REGISTRY_LATEST, false) &&
+        registry_next_referrer(d->state, old, NULL) == NULL &&
+        registry_mode_of(d->state, p->subject) == REGISTRY_READWRITE &&
+        add_version(d, p, deleted)) {
+        return true;
+    }
+    *p->error = (struct registry_error){0};
+    d->out->ambiguous = true;
+    return respond(d, old);
+}
+
 bool decide_registration(struct decider *d)
 {
     struct registry_proposal p = {.state = d->state,
@@ -296,7 +315,8 @@ bool decide_registration(struct decider *d)
                                   .arena = d->arena,
                                   .error = &d->out->error,
                                   .subject = d->write->subject,
-                                  .normalize = d->write->normalize};
+                                  .normalize = d->write->normalize,
+                                  .skips_entries = d->write->skips_entries};
     const struct registry_version *found;
     if (!subject_check(p.subject, false, d->arena, p.error) ||
         !proposal_read(&p, d->write->body) ||
@@ -306,6 +326,9 @@ bool decide_registration(struct decider *d)
     if (found != NULL && found->deleted == p.deleted &&
         (p.id == 0 || p.id == found->id)) {
         return respond(d, found);
+    }
+    if (p.similar != NULL && p.id == 0 && !p.deleted) {
+        return correct_version(d, &p, found);
     }
     if (!decide_check_mode(d)) {
         return false;

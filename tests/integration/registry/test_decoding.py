@@ -1,11 +1,14 @@
 """`flotilla consume --decode`, `flotilla produce --subject` and `decode=true` in the REST API."""
 
 import json
+import os
+import pty
 import struct
+import subprocess
 import uuid
 
 import pytest
-from harness import capture
+from harness import capture, comes_to
 from registry_cluster import RegistryCluster, register
 from rest_cluster import b64, create, follow, ok, produce, read_all
 from schema_registry import SECRET, Registry
@@ -84,9 +87,56 @@ def test_each_format_is_encoded_and_decoded(
     assert flotilla(cluster, f"consume {topic} -e --decode") == (value + "\n", "")
     [plain], [decoded] = read_all(http, path), read_all(http, path, decode="true")
     assert decoded == plain | {
-        "value_schema": schema | {"type": kind},
+        "value_schema": schema | {"type": kind} | ({"message": "B"} if options else {}),
         "value_decoded": json.loads(value),
     }
+    body = {name: decoded[name] for name in ("value_schema", "value_decoded")}
+    encoded = ok(http.post(f"/topics/{topic}/encode", json=body))
+    assert encoded == binary(framed(schema["id"], payload))
+
+
+def test_encode_rejects_what_does_not_fit(http, order):
+    create(http, "encode-rejected")
+    good = {"key_schema": {"guid": order["guid"]}, "key_decoded": json.loads(ORDER_JSON)}
+    key = ok(http.post("/topics/encode-rejected/encode", json=good))["key"]
+    assert key == b64(b"\1" + uuid.UUID(order["guid"]).bytes + ORDER_BYTES)
+    for change, status, reason in [
+        ({"key_decoded": {"id": "x"}}, 422, "Order.id"),
+        ({"key_schema": {"id": 2**30}}, 422, "does not have this schema"),
+        ({"key_schema": {}}, 400, "either an `id`"),
+        ({"value_decoded": 1}, 400, "together"),
+    ]:
+        response = http.post("/topics/encode-rejected/encode", json=good | change)
+        assert reason in ok(response, status)["message"]
+    ok(http.post("/topics/encode-missing/encode", json=good), 404)
+
+
+def test_values_without_the_topics_schema_are_reported(cluster, registry, http):
+    path = create(http, "decode-mixed")
+    good = binary(framed(ok(register(registry, "decode-mixed-value", '"int"'))["id"], b"\2"))
+
+    def warning(record):
+        return http.post(path, json={"records": [record]}).headers.get("warning", "")
+
+    def at_terminal(options):
+        main, terminal = pty.openpty()
+        command = cluster.command(f"produce decode-mixed {options}")
+        subprocess.run(command, input=b"3\n", stderr=terminal, timeout=120, check=True)
+        os.write(terminal, b"end")
+        shown = b""
+        while not shown.endswith(b"end"):
+            shown += os.read(main, 4096)
+        os.close(main)
+        os.close(terminal)
+        return shown.decode()
+
+    assert warning(good) == warning({"value": None}) == ""
+    comes_to(lambda: warning({"value": "2"}), lambda text: "no schema id" in text)
+    comes_to(lambda: at_terminal(""), lambda text: "--subject decode-mixed-value" in text)
+    assert "has a schema" not in at_terminal("--subject decode-mixed-value")
+    _, errors = flotilla(cluster, "consume decode-mixed -e --decode")
+    assert "offset 2 of decode-mixed partition 0 has no schema id" in errors
+    assert "offset 1 " not in errors
 
 
 def test_ids_are_read_from_prefixes_and_headers(cluster, http, order):

@@ -46,16 +46,19 @@ def check_descriptor(shell, folder, texts, descriptors, main=MAIN):
     expected = compared(descriptors[main])
     serialized = {path: as_base64(descriptor) for path, descriptor in descriptors.items()}
     sources = [with_references(form, descriptors, main) for form in (texts, serialized)]
-    assert shell.identity(sources[0]) == shell.identity(sources[1])
     for source in sources:
+        stored = {**source, "text": shell.print(source)}
+        assert shell.identity(stored) == shell.identity(source)
+        assert shell.print(stored) == stored["text"]
         assert compared(from_base64(shell.print(source, "serialized"))) == expected
-        printed = shell.print(source)
+        printed = shell.print(source, map_fields=True)
+        assert shell.identity({**source, "text": printed}) == shell.identity(sources[0])
         recompiled = compile_files(folder, {**texts, main: printed}, main)
         assert recompiled is not None, printed
         assert compared(recompiled[main]) == expected, printed
         assert shell.print({**source, "text": printed, "strict": False}) == printed
     normalized = shell.print(sources[0], "normalized")
-    assert shell.print(sources[1], "normalized") == normalized
+    assert shell.print(sources[1], "normalized", map_fields=True) == normalized
     assert shell.print({**sources[0], "text": normalized}, "normalized") == normalized
     recompiled = compile_files(folder, {**texts, main: normalized}, main)
     assert message_order(recompiled[main].message_type) == message_order(expected.message_type)
@@ -173,8 +176,8 @@ def test_records_equal_pythons(shell, tmp_path, seeds):
         rng = random.Random(seed)
         texts = generate(rng)
         descriptors = compile_files(tmp_path, texts)
-        source, pool = with_references(texts, descriptors), pool_of(descriptors)
-        main = descriptors[MAIN]
+        main, pool = descriptors[MAIN], pool_of(descriptors)
+        source = with_references({**texts, MAIN: as_base64(main)}, descriptors)
         for name, path in list(messages_of(main.message_type, main.package))[:5]:
             kind = message_class(pool, name)
             first, second = kind(), kind()

@@ -10,7 +10,7 @@ from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorP
 from protoc import INCLUDES, as_base64, compile_files
 from schema_shell import SchemaShell, schema
 
-TABLE = Path(__file__).parents[3] / "registry" / "protobuf" / "standard_rows.c"
+TABLE = Path(__file__).parents[3] / "registry" / "protobuf" / "standard" / "standard_rows.c"
 # Only editions and protoc's plugins use these.
 LEFT_OUT = re.compile(r"_features\.proto$|/compiler/")
 

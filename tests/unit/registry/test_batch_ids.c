@@ -141,6 +141,8 @@ START_TEST(test_topic__guids_deletes_contexts_and_aliases)
     ck_assert(accepts_guid_of("t-value", 1) && !accepts_guid_of("u-value", 2));
     ck_assert_int_eq(drop("t-value", 1, false), REGISTRY_OK);
     ck_assert(!accepts(framed(id)) && !accepts_guid_of("u-value", 1));
+    /* The subject now exists only in the other context. */
+    ck_assert(accepts_guid_of(":.team:t-value", 1));
     ck_assert_int_eq(post("t-value", body(1)), id);
     ck_assert(accepts(framed(id)) && !accepts(framed(id + 1)));
     append("{'keytype':'CONFIG','subject':'t-value','magic':0}",

@@ -155,6 +155,10 @@ static const struct {
     {"message A {} message B {}", "message B {} message A {}", false},
     {"message M { map<int32, M> m = 1; message N {} }",
      "message M { message N {} map<int32, M> m = 1; }", false},
+    {"message M { map<int32, M> m = 1; message N {} }",
+     "message M { repeated MEntry m = 1; message MEntry {"
+     "option map_entry = true; int32 key = 1; M value = 2; } message N {} }",
+     false},
     {"message M { int32 a = 1; }", "message M { optional int32 a = 1; }",
      false},
     {"option (confluent.file_meta).doc = 'a';",
@@ -429,8 +433,9 @@ START_TEST(test_protobuf__message_paths)
     ASSERT_CONTAINS(decode(BYTES(""), 100), "names no message");
     ASSERT_CONTAINS(decode(BYTES("\2\4"), 100), "names no message");
     ASSERT_CONTAINS(decode(BYTES("\1"), 100), "names no message");
-    ck_assert_str_eq(encode_and_decode("Outer.Inner", "{\"b\":true}"),
-                     "{\"b\":true}");
+    ck_assert_str_eq(encode_and_decode("Outer", "{}"), "{}");
+    ASSERT_CONTAINS(encode_and_decode("Outer.Inner", "{}"),
+                    "follows a map field");
     ASSERT_CONTAINS(encode_and_decode("google.protobuf.Any", "{}"),
                     "has no message");
 }

@@ -31,6 +31,7 @@ struct registry_client {
     struct arena arena;
     struct registry_endpoints endpoints;
     int current; /* the endpoint that responded last */
+    int wait_ms; /* 0: --wait */
     bool built_in;
     /* Whether requests without other credentials carry the SASL login. Only the
      * built-in registry over TLS gets it before it asks for a login. */
@@ -101,6 +102,11 @@ struct registry_client *registry_open(const struct cli *cli, int *status)
 const char *registry_client_topic(const struct registry_client *r)
 {
     return r->endpoints.topic;
+}
+
+void registry_limit_wait(struct registry_client *r, int ms)
+{
+    r->wait_ms = MIN(ms, client_patience_ms(r->cli));
 }
 
 void registry_close(struct registry_client *r)
@@ -335,12 +341,15 @@ bool registry_request(struct registry_client *r, const char *method,
                       struct registry_response *response)
 {
     const int64_t start_ms = cli_now_ms();
-    struct call c = {.method = method,
-                     .path = path,
-                     .body = body,
-                     .arena = arena,
-                     .response = response,
-                     .deadline_ms = start_ms + client_patience_ms(r->cli)};
+    struct call c = {
+        .method = method,
+        .path = path,
+        .body = body,
+        .arena = arena,
+        .response = response,
+        .deadline_ms =
+            start_ms +
+            (r->wait_ms > 0 ? r->wait_ms : client_patience_ms(r->cli))};
     *response = (struct registry_response){0};
     if (r->http == NULL && (r->http = http_client_new(NULL)) == NULL) {
         response->why = "libcurl is not installed";

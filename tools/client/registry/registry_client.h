@@ -38,6 +38,8 @@ struct registry_client *registry_open_at(const struct cli *settings,
                                          const char *urls);
 /* The topic of a registry that was found through the brokers, or NULL. */
 const char *registry_client_topic(const struct registry_client *registry);
+/* Makes each request give up after this time, if --wait is longer. */
+void registry_limit_wait(struct registry_client *registry, int ms);
 /* Accepts NULL. */
 void registry_close(struct registry_client *registry);
 

@@ -98,8 +98,9 @@ struct producing {
     char separator[256];
     bool verbose, json, keeps_timestamps;
     bool noted_quotes; /* of a spreadsheet */
-    bool whole;        /* an input is a record */
-    bool stalled;      /* nothing was answered for longer than --wait */
+    bool checked_subject;
+    bool whole;   /* an input is a record */
+    bool stalled; /* nothing was answered for longer than --wait */
     int n_inputs;
     struct input *inputs;
     struct progress progress;
@@ -213,9 +214,27 @@ static bool encode_side(struct producing *p, enum record_side side,
     return why == NULL;
 }
 
+/* Only for a person at a terminal, because it takes further requests. */
+static void check_subject(struct producing *p, const struct line_record *r)
+{
+    struct wire_bytes payload;
+    struct schema_id id;
+    if (p->checked_subject || r->value == NULL) {
+        return;
+    }
+    p->checked_subject = true;
+    if (!p->json && !record_schemas_encodes(p->schemas, SIDE_VALUE) &&
+        isatty(STDERR_FILENO) &&
+        !framing_read((struct wire_bytes){r->value, (int32_t)r->value_n},
+                      (struct wire_bytes){NULL, -1}, &id, &payload)) {
+        record_schemas_warn_of_subject(p->cli, cli_argument(p->cli, 0));
+    }
+}
+
 /* Applies --key, and the schemas. False: `why` has the reason. */
 static bool complete_record(struct producing *p, struct line_record *r)
 {
+    check_subject(p, r);
     if (r->key == NULL && p->key != NULL) {
         r->key = p->key;
         r->key_n = strlen(p->key);

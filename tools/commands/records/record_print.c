@@ -30,7 +30,7 @@ static bool decode(struct record_schemas *schemas,
                                        &header, &size);
     }
     return record_schemas_decode(
-        schemas, side, side_of(m, side),
+        schemas, m->topic, side, side_of(m, side),
         (struct wire_bytes){header, header != NULL ? (int32_t)size : -1}, out);
 }
 
@@ -77,8 +77,8 @@ static void print_json_side(FILE *to, struct record_schemas *schemas,
     }
     if (has_schema) {
         struct json_out member = {0};
-        schema_id_write(&member, side, &decoded.id, decoded.type,
-                        decoded.error);
+        schema_id_write(&member, side, &decoded.id, decoded.type, decoded.error,
+                        decoded.notes);
         putc(',', to);
         output_escaped((const char *)member.text.data, member.text.size, to);
         json_out_reset(&member);
@@ -126,9 +126,25 @@ static void print_side(FILE *to, struct record_schemas *schemas,
     struct decoded_side decoded;
     struct wire_bytes raw = side_of(m, side);
     bool has_schema = decode(schemas, m, side, &decoded);
+    if (has_schema && decoded.notes.warning != NULL) {
+        record_schemas_warn(schemas,
+                            "The %s at offset %" PRId64
+                            " of %s partition %d may be misread. %s",
+                            record_side_names[side], m->offset, m->topic,
+                            (int)m->partition, decoded.notes.warning);
+    }
     if (has_schema && decoded.error == NULL) {
         output_escaped((const char *)decoded.json.p, decoded.json.n, to);
         return;
+    }
+    if (!has_schema && raw.n >= 0 &&
+        record_schemas_expected(schemas, m->topic, side)) {
+        record_schemas_warn(schemas,
+                            "The %s at offset %" PRId64
+                            " of %s partition %d has no schema id, unlike "
+                            "earlier ones, and is printed as it is.",
+                            record_side_names[side], m->offset, m->topic,
+                            (int)m->partition);
     }
     if (has_schema) {
         char id[SCHEMA_ID_TEXT_SIZE];

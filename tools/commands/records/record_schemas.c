@@ -11,6 +11,7 @@
 
 #define DECODED_MAX ((size_t)256 << 20)
 #define WARNINGS_MAX 10
+#define ADVICE_WAIT_MS 1000
 
 /* The options of `produce` for one side. */
 static const struct {
@@ -25,6 +26,7 @@ struct side {
     struct arena arena;  /* of the last record */
     /* Separate, so that binary keys do not stop the lookups of values. */
     struct lookup_failures failures;
+    char decoded_topic[256];
     /* For encoding: */
     struct found_schema schema; /* its state is retained */
     int32_t id;
@@ -60,8 +62,7 @@ void record_schemas_close(struct record_schemas *s)
         return;
     }
     if (s->n_warnings > WARNINGS_MAX) {
-        cli_fail(s->cli, EXIT_DONE,
-                 "%lld more keys and values were not decoded.",
+        cli_fail(s->cli, EXIT_DONE, "%lld more keys and values had warnings.",
                  (long long)s->n_warnings - WARNINGS_MAX);
     }
     for (struct side *side = s->sides; side < s->sides + RECORD_SIDES; side++) {
@@ -99,15 +100,18 @@ struct record_schemas *record_schemas_for_consume(const struct cli *cli,
 }
 
 static struct found_schema find_id(struct record_schemas *s, struct side *side,
-                                   const struct schema_id *id)
+                                   const struct schema_id *id,
+                                   struct wire_str subject)
 {
-    struct schema_lookup lookup = {.id = *id, .arena = &side->arena};
+    struct schema_lookup lookup = {
+        .id = *id, .reader = subject, .arena = &side->arena};
     struct registry_response response;
     uint64_t now_ms = (uint64_t)cli_now_ms();
     if (fetched_schemas_find(s->fetched, &lookup, now_ms)) {
         return lookup.found;
     }
-    const char *why = lookup_failures_find(&side->failures, id, now_ms);
+    const char *why =
+        lookup_failures_find(&side->failures, id, subject, now_ms);
     if (why != NULL) {
         return (struct found_schema){.error = why};
     }
@@ -118,15 +122,15 @@ static struct found_schema find_id(struct record_schemas *s, struct side *side,
             &side->arena, "Cannot fetch the schema: %s.", response.why);
     }
     if (lookup.found.error != NULL) {
-        lookup_failures_add(&side->failures, outage ? NULL : id,
+        lookup_failures_add(&side->failures, outage ? NULL : id, subject,
                             lookup.found.error, (uint64_t)cli_now_ms());
     }
     return lookup.found;
 }
 
-bool record_schemas_decode(struct record_schemas *s, enum record_side which,
-                           struct wire_bytes data, struct wire_bytes header,
-                           struct decoded_side *out)
+bool record_schemas_decode(struct record_schemas *s, const char *topic,
+                           enum record_side which, struct wire_bytes data,
+                           struct wire_bytes header, struct decoded_side *out)
 {
     struct side *side = &s->sides[which];
     struct wire_bytes payload;
@@ -136,7 +140,9 @@ bool record_schemas_decode(struct record_schemas *s, enum record_side which,
     }
     arena_free(&side->arena);
     buffer_clear(&side->bytes);
-    struct found_schema schema = find_id(s, side, &out->id);
+    struct found_schema schema =
+        find_id(s, side, &out->id,
+                side_subject(wire_str_of(topic), which, &side->arena));
     const char *error =
         record_decode(s->decoder, &schema, payload, DECODED_MAX, &side->bytes);
     out->type = found_schema_type(&schema);
@@ -145,8 +151,16 @@ bool record_schemas_decode(struct record_schemas *s, enum record_side which,
     } else {
         out->json =
             (struct json_in){(const char *)side->bytes.data, side->bytes.size};
+        out->notes = record_notes_of(s->decoder, &schema, payload);
+        snprintf(side->decoded_topic, sizeof side->decoded_topic, "%s", topic);
     }
     return true;
+}
+
+bool record_schemas_expected(const struct record_schemas *s, const char *topic,
+                             enum record_side side)
+{
+    return s != NULL && strcmp(s->sides[side].decoded_topic, topic) == 0;
 }
 
 void record_schemas_warn(struct record_schemas *s, const char *format, ...)
@@ -212,6 +226,9 @@ static bool resolve_subject(struct record_schemas *s, enum record_side which,
         return false;
     }
     s->sides[which].id = (int32_t)id;
+    /* The registry may have found the subject in another context. */
+    (void)json_in_string(json_in_get(response->body, "subject"), lookup->arena,
+                         &subject);
     lookup->subject = subject_qualify(WIRE_STR(""), subject, lookup->arena);
     lookup->version = (int32_t)version;
     return true;
@@ -268,6 +285,32 @@ struct record_schemas *record_schemas_for_produce(const struct cli *cli,
         }
     }
     return s;
+}
+
+void record_schemas_warn_of_subject(const struct cli *cli, const char *topic)
+{
+    struct registry_absence absence;
+    struct registry_client *registry = registry_discover(cli, &absence);
+    if (registry == NULL) {
+        return;
+    }
+    struct arena arena = {0};
+    struct registry_response response;
+    struct wire_str subject =
+        side_subject(wire_str_of(topic), SIDE_VALUE, &arena);
+    registry_limit_wait(registry, ADVICE_WAIT_MS);
+    if (registry_request(registry, "GET",
+                         arena_printf(&arena, "%s/versions/latest",
+                                      registry_subject_path(&arena, subject)),
+                         NULL, &arena, &response)) {
+        cli_fail(cli, EXIT_DONE,
+                 "Topic %s has a schema, but these values are written without "
+                 "it, and its consumers may fail on them. To encode JSON, add "
+                 "--subject %s.",
+                 topic, subject.p);
+    }
+    arena_free(&arena);
+    registry_close(registry);
 }
 
 bool record_schemas_encodes(const struct record_schemas *s,

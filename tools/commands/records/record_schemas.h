@@ -17,22 +17,29 @@ struct record_schemas *record_schemas_for_produce(const struct cli *cli,
 /* NULL is allowed. */
 void record_schemas_close(struct record_schemas *schemas);
 
-/* Valid until the next record. */
+/* Valid until the next key or value. */
 struct decoded_side {
     struct schema_id id;
     const char *type;  /* NULL: unknown */
     const char *error; /* NULL: `json` is set */
     struct json_in json;
+    struct record_notes notes;
 };
 /* Returns false if the data names no schema. `header` is as for
  * framing_read. */
-bool record_schemas_decode(struct record_schemas *schemas,
+bool record_schemas_decode(struct record_schemas *schemas, const char *topic,
                            enum record_side side, struct wire_bytes data,
                            struct wire_bytes header, struct decoded_side *out);
+/* Whether the last key or value with a schema was of this topic. */
+bool record_schemas_expected(const struct record_schemas *schemas,
+                             const char *topic, enum record_side side);
 /* Prints why a side of a record was not decoded, for the first few records. */
 void record_schemas_warn(struct record_schemas *schemas, const char *format,
                          ...) __attribute__((format(printf, 2, 3)));
 
+/* Prints a warning if the topic's values have a subject. It waits only briefly,
+ * and ignores errors. */
+void record_schemas_warn_of_subject(const struct cli *cli, const char *topic);
 /* Whether the side has a subject. `schemas` may be NULL. */
 bool record_schemas_encodes(const struct record_schemas *schemas,
                             enum record_side side);

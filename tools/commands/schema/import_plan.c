@@ -124,6 +124,7 @@ static bool is_same_schema(struct schema_session *to,
            (have_same_text(there, &item->source) ||
             (session_send(to, "POST", "/subjects", there->subject,
                           "?deleted=true", import_item_body(to, item, false)) &&
+             session_check_context(to, there->subject) &&
              session_number(to->response.body, "id") == there->id));
 }
 

@@ -1,5 +1,6 @@
 #include "tools/commands/schema/publish.h"
 
+#include "registry/protobuf/protobuf.h"
 #include "tools/commands/schema/local_check.h"
 
 enum { INCOMPATIBLE_STATUS = 409, INVALID_SCHEMA = 42201 };
@@ -61,7 +62,7 @@ static int fail(struct schema_session *s, struct schema_draft *d,
 
 static bool look_up(struct schema_session *s, struct schema_draft *d)
 {
-    if (!post(s, d, "/subjects", "")) {
+    if (!post(s, d, "/subjects", "") || !session_check_context(s, d->subject)) {
         return false;
     }
     d->version = session_number(s->response.body, "version");
@@ -151,6 +152,22 @@ int draft_check(struct schema_session *s, struct schema_draft *d)
 }
 
 /* ---- registering --------------------------------------------------------- */
+static void warn_of_ambiguity(struct schema_session *s,
+                              const struct schema_draft *d)
+{
+    struct protobuf_ambiguity found = {0};
+    if (strcmp(d->type, "PROTOBUF") == 0 &&
+        protobuf_find_ambiguous(wire_str_of(d->plain_text), &s->arena,
+                                &found) == NULL &&
+        found.n > 0) {
+        cli_fail(s->cli, EXIT_DONE,
+                 "In %s, clients disagree about the index of the nested "
+                 "message %s. If that is the type of any record, see `flotilla "
+                 "schema audit --help`.",
+                 label_of(d), found.messages[0]);
+    }
+}
+
 int draft_register(struct schema_session *s, struct schema_draft *d)
 {
     if (d->state == DRAFT_REGISTERED || d->state == DRAFT_ADDED) {
@@ -159,6 +176,7 @@ int draft_register(struct schema_session *s, struct schema_draft *d)
     if (!post(s, d, "/subjects", "/versions")) {
         return fail(s, d, "register");
     }
+    warn_of_ambiguity(s, d);
     d->state = DRAFT_ADDED;
     d->id = session_number(s->response.body, "id");
     d->version = session_number(s->response.body, "version");

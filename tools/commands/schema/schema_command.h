@@ -17,6 +17,11 @@ extern const char schema_register_more[], schema_check_more[];
 int schema_register_run(struct cli *cli);
 int schema_check_run(struct cli *cli);
 
+/* schema_audit.c */
+extern const struct cli_option schema_audit_options[];
+extern const char schema_audit_more[];
+int schema_audit_run(struct cli *cli);
+
 /* schema_delete.c */
 extern const struct cli_option schema_delete_options[];
 extern const char schema_delete_more[];

@@ -2,9 +2,11 @@
 
 #include <stdlib.h>
 
+#include "registry/store/subject.h"
 #include "tools/commands/schema/text.h"
 
 #define SUBJECTS "/subjects"
+enum { NO_VERSION = 40402 };
 /* The errors for deleting again. */
 enum { SUBJECT_SOFT_DELETED = 40404, VERSION_SOFT_DELETED = 40406 };
 
@@ -73,6 +75,24 @@ bool session_send(struct schema_session *s, const char *method,
         s->registry, method,
         arena_printf(&s->arena, "%s%s%s", prefix, segment, suffix), body,
         &s->arena, &s->response);
+}
+
+bool session_check_context(struct schema_session *s, const char *subject)
+{
+    struct wire_str sent = wire_str_of(subject);
+    struct wire_str found =
+        wire_str_of(session_text(s, s->response.body, "subject"));
+    if (subject_context(sent).n > 0 || subject_context(found).n == 0 ||
+        !wire_str_equal(subject_name(sent), subject_name(found))) {
+        return true;
+    }
+    s->response = (struct registry_response){
+        .status = NO_VERSION / 100,
+        .error = NO_VERSION,
+        .why = arena_printf(
+            &s->arena, "only subject %s, in another context, has that version",
+            found.p)};
+    return false;
 }
 
 bool session_not_found(const struct schema_session *s)
@@ -179,7 +199,8 @@ bool session_version(struct schema_session *s, const char *subject,
         version == SCHEMA_LATEST ? "latest"
                                  : arena_printf(&s->arena, "%d", (int)version),
         deleted ? "?deleted=true" : "");
-    if (!session_send(s, "GET", SUBJECTS, subject, suffix, NULL)) {
+    if (!session_send(s, "GET", SUBJECTS, subject, suffix, NULL) ||
+        !session_check_context(s, subject)) {
         return false;
     }
     *out = session_read_version(s);

@@ -48,6 +48,10 @@ void session_close(struct schema_session *s);
 bool session_send(struct schema_session *s, const char *method,
                   const char *prefix, const char *subject, const char *suffix,
                   const char *body);
+/* A registry searches the other contexts for a version that a subject lacks.
+ * If the latest response is such a version, makes it a failure, and returns
+ * false. */
+bool session_check_context(struct schema_session *s, const char *subject);
 /* Whether the latest request failed because something does not exist. */
 bool session_not_found(const struct schema_session *s);
 /* Prints the latest error as "Cannot VERB subject SUBJECT: why", and returns an

@@ -38,7 +38,14 @@ function inspect(row: Row, side: Side) {
   return { data, json, views, best };
 }
 
-function Data({ topic, row, side }: { topic: string; row: Row; side: Side }) {
+interface DataProps {
+  topic: string;
+  row: Row;
+  side: Side;
+  expectsSchema: boolean;
+}
+
+function Data({ topic, row, side, expectsSchema }: DataProps) {
   const { data, json, views, best } = useMemo(() => inspect(row, side), [row, side]);
   const [view, setView] = useState(best);
   const content = useMemo(() => data && format(view, data, json), [view, data, json]);
@@ -52,6 +59,7 @@ function Data({ topic, row, side }: { topic: string; row: Row; side: Side }) {
           {decoded?.json && (
             <Badge>
               {formatName(decoded.type)} · schema {decoded.id ?? decoded.guid}
+              {decoded.message && ` · ${decoded.message}`}
             </Badge>
           )}
         </div>
@@ -77,6 +85,17 @@ function Data({ topic, row, side }: { topic: string; row: Row; side: Side }) {
       {decoded?.error && (
         <Notice tone="warn" title={`Not decoded with schema ${decoded.id ?? decoded.guid}:`}>
           {decoded.error}
+        </Notice>
+      )}
+      {decoded?.warning && (
+        <Notice tone="warn" title="This may be another message.">
+          {decoded.warning}
+        </Notice>
+      )}
+      {data && !decoded && expectsSchema && (
+        <Notice tone="warn" title="No schema.">
+          The topic's {side}s have a schema, but this one has no schema id. Consumers may fail on
+          it.
         </Notice>
       )}
       {content && <pre class={view.toLowerCase()}>{content}</pre>}
@@ -118,10 +137,12 @@ interface Props {
   id: string;
   /** The record, if it is in the table. Otherwise it is fetched, as for a shared link. */
   loaded?: Row;
+  /** The sides that have a schema in this topic. */
+  expected: Side[];
   onClose: () => void;
 }
 
-export function RecordPanel({ topic, id, loaded, onClose }: Props) {
+export function RecordPanel({ topic, id, loaded, expected, onClose }: Props) {
   const query = useQuery(
     ["record", topic, id],
     async () => loaded ?? (await loadRow(topic, id)) ?? null,
@@ -141,7 +162,7 @@ export function RecordPanel({ topic, id, loaded, onClose }: Props) {
         <ChangeButton
           icon="send"
           needs={[on("topic", undefined, "Write")]}
-          dialog={<Produce topic={topic} original={record} />}
+          dialog={<Produce topic={topic} original={query.data ?? undefined} />}
         >
           Resend
         </ChangeButton>
@@ -160,8 +181,13 @@ export function RecordPanel({ topic, id, loaded, onClose }: Props) {
           {(row) =>
             row ? (
               <>
-                <Data topic={topic} row={row} side="key" />
-                <Data topic={topic} row={row} side="value" />
+                <Data topic={topic} row={row} side="key" expectsSchema={expected.includes("key")} />
+                <Data
+                  topic={topic}
+                  row={row}
+                  side="value"
+                  expectsSchema={expected.includes("value")}
+                />
                 <Headers headers={row.record.headers} />
               </>
             ) : (

@@ -4,6 +4,7 @@ import { fromText, toEscaped } from "../../decode/bytes";
 import { find } from "../../decode/search";
 import { timestamp } from "../../lib/format";
 import { type Row, rowId, textOf } from "../../model/scan";
+import { Badge } from "../../ui/status";
 
 const EXCERPT = 240;
 const BEFORE_MATCH = 24;
@@ -38,6 +39,18 @@ function Excerpt({ row, side, search }: { row: Row; side: Side; search: string }
   );
 }
 
+/** Marks data that the topic's consumers may not be able to read. */
+function SchemaMark({ row, side, expected }: { row: Row; side: Side; expected: Side[] }) {
+  const decoded = row[side];
+  const sound = decoded?.json !== undefined && !decoded.warning;
+  if (sound || row.record[side] === null || !expected.includes(side)) return null;
+  return (
+    <Badge tone="warn">
+      {!decoded ? "No schema" : decoded.error ? "Not decoded" : "Ambiguous"}
+    </Badge>
+  );
+}
+
 function onArrowKey(event: KeyboardEvent & { currentTarget: Element }): void {
   const row = event.currentTarget.closest("tr");
   const next = { ArrowDown: row?.nextElementSibling, ArrowUp: row?.previousElementSibling }[
@@ -53,10 +66,12 @@ interface Props {
   rows: Row[];
   search: string;
   selected: string;
+  /** The sides that have a schema in this topic. */
+  expected: Side[];
   onSelect: (id: string) => void;
 }
 
-export function RecordTable({ rows, search, selected, onSelect }: Props) {
+export function RecordTable({ rows, search, selected, expected, onSelect }: Props) {
   return (
     <div class="table">
       <table class="records">
@@ -88,9 +103,11 @@ export function RecordTable({ rows, search, selected, onSelect }: Props) {
                 </button>
               </td>
               <td class="mono">
+                <SchemaMark row={row} side="key" expected={expected} />
                 <Excerpt row={row} side="key" search={search} />
               </td>
               <td class="mono optional">
+                <SchemaMark row={row} side="value" expected={expected} />
                 <Excerpt row={row} side="value" search={search} />
               </td>
             </tr>

@@ -1,10 +1,13 @@
 // The record browser.
 
 import { useLayoutEffect, useState } from "preact/hooks";
+import { SIDES } from "../../api/records";
 import { count, plural } from "../../lib/format";
+import { useQuery } from "../../lib/query";
 import { setParams, useParam, useRoute } from "../../lib/router";
 import { Feed } from "../../model/feed";
 import { rowId } from "../../model/scan";
+import { loadSubjectSchemas } from "../../model/topicSchemas";
 import type { Topic } from "../../model/topics";
 import { Button } from "../../ui/controls";
 import { Card } from "../../ui/layout";
@@ -109,6 +112,10 @@ function Results({ topic, plan, search }: { topic: string; plan: Plan; search: s
     void feed.run();
     return () => feed.stop();
   }, [feed]);
+  const schemas = useQuery(["subjects of", topic], () => loadSubjectSchemas(topic), 0).data;
+  const expected = SIDES.filter(
+    (side) => schemas?.[side] || feed.rows.some((row) => row[side]?.json !== undefined),
+  );
   const warning = (feed.rows.length > 0 && feed.error?.message) || feed.scan.warning;
   return (
     <>
@@ -124,7 +131,13 @@ function Results({ topic, plan, search }: { topic: string; plan: Plan; search: s
             <Pager feed={feed} />
           </div>
           {feed.rows.length > 0 ? (
-            <RecordTable rows={feed.rows} search={search} selected={selected} onSelect={select} />
+            <RecordTable
+              rows={feed.rows}
+              search={search}
+              selected={selected}
+              expected={expected}
+              onSelect={select}
+            />
           ) : (
             <NoRows feed={feed} searching={!!search} />
           )}
@@ -135,6 +148,7 @@ function Results({ topic, plan, search }: { topic: string; plan: Plan; search: s
             topic={topic}
             id={selected}
             loaded={feed.rows.find((row) => rowId(row) === selected)}
+            expected={expected}
             onClose={() => select("")}
           />
         )}

@@ -2,7 +2,7 @@
  * test_protobuf_standard.py compares the rows with the published files. */
 #include <stddef.h>
 
-#include "registry/protobuf/standard.h"
+#include "registry/protobuf/standard/standard.h"
 
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma) */
 const char *const pb_standard_rows[] = {
