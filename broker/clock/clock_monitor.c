@@ -19,7 +19,8 @@
  * dropped. */
 #define ROUND_TRIP_MAX_MS 2000
 #define READING_VALID_MS 5000
-#define RESPONSE_BYTES 9
+#define RESPONSE_BYTES_MIN 9 /* from release 0.5.0 */
+#define RESPONSE_BYTES 18
 /* Beyond any time that a kernel accepts. Keeps the arithmetic in range. */
 #define TIME_MAX_MS (INT64_C(1) << 50)
 
@@ -31,6 +32,7 @@ struct peer_clock {
     struct rpc_call call;
     bool is_calling, is_older_release, is_wrong;
     int64_t origin;
+    struct trusted_time trusted;
     int64_t poll_at_ms, sent_ms, valid_until_ms; /* monotonic */
 };
 
@@ -40,7 +42,7 @@ struct clock_monitor {
     struct cluster_time time;
     struct time_record record;
     int64_t own_origin;
-    bool has_older_peer, stopped;
+    bool has_metadata, has_older_peer, stopped;
     bool warned_of_offset, warned_of_pause;
     struct peer_clock peers[LIMIT_BROKERS];
 };
@@ -66,29 +68,51 @@ static struct peer_clock *find(struct clock_monitor *m, node_id node)
 }
 
 /* ---- the decision -------------------------------------------------------- */
+static void add_voter(const struct clock_monitor *m,
+                      const struct peer_clock *peer, struct clock_readings *out)
+{
+    out->n_voters++;
+    if (peer != NULL && out->n < LIMIT_BROKERS &&
+        env_monotonic_ms(m->broker->env) < peer->valid_until_ms) {
+        out->origins[out->n] = peer->origin;
+        out->trusted[out->n++] = peer->trusted;
+    }
+}
+
+/* The metadata names no other broker. While a cluster forms, or its metadata
+ * loads, the connected brokers show that this one is not alone. */
+static void add_unregistered(const struct clock_monitor *m,
+                             struct clock_readings *out)
+{
+    for (int i = 0; i < LIMIT_BROKERS; i++) {
+        if (m->peers[i].monitor != NULL && !m->peers[i].is_older_release) {
+            add_voter(m, &m->peers[i], out);
+        }
+    }
+    if (!m->has_metadata) {
+        out->n_voters *= 2; /* any number may be missing: no majority */
+    }
+}
+
 static void gather(struct clock_monitor *m, struct clock_readings *out)
 {
     const struct broker *b = m->broker;
     const struct image_broker *const *brokers = NULL;
     int n = image_brokers(b->shards[0]->image, &brokers);
-    int64_t now = env_monotonic_ms(b->env);
     out->n = out->n_voters = 1;
     out->origins[0] = machine_origin(b->env);
     m->has_older_peer = false;
-    for (int i = 0; i < n && out->n < LIMIT_BROKERS; i++) {
+    for (int i = 0; i < n; i++) {
         const struct peer_clock *peer = find(m, brokers[i]->node);
         if (peer != NULL && peer->is_older_release) {
             m->has_older_peer = true;
         } else if (brokers[i]->node != broker_node(b)) {
-            out->n_voters++;
-            if (peer != NULL && now < peer->valid_until_ms) {
-                out->origins[out->n++] = peer->origin;
-            }
+            add_voter(m, peer, out);
         }
     }
-    /* Until its metadata is current, a broker cannot know that it is alone. */
-    if (out->n_voters == 1 && !b->ready) {
-        out->n_voters = 2;
+    out->awaits_peers = !m->has_metadata && out->n_voters > 1;
+    if (out->n_voters == 1 && m->time.trusted.kind != TRUST_CONFIRMED) {
+        add_unregistered(m, out);
     }
 }
 
@@ -146,8 +170,9 @@ static void decide(struct clock_monitor *m)
     if (m->broker->ready) {
         log_changes(m, readings.origins[0]);
     }
-    if (m->time.is_confirmed) {
-        time_record_update(&m->record, m->time.trusted + env_monotonic_ms(env));
+    if (m->time.trusted.kind == TRUST_CONFIRMED) {
+        time_record_update(&m->record,
+                           m->time.trusted.origin + env_monotonic_ms(env));
     }
 }
 
@@ -168,7 +193,28 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     (void)size;
     put_i64(response, env_machine_ms(m->broker->env));
     response[8] = is_own_wrong(m);
+    response[9] = (uint8_t)m->time.trusted.kind;
+    put_i64(response + 10,
+            m->time.trusted.origin + env_monotonic_ms(m->broker->env));
     rpc_respond(request, ERR_OK, response, sizeof response);
+}
+
+static void poll_peer(struct peer_clock *peer);
+
+static bool is_valid_time(int64_t ms)
+{
+    return ms > -TIME_MAX_MS && ms < TIME_MAX_MS;
+}
+
+static struct trusted_time read_trusted(const uint8_t *body, size_t size,
+                                        int64_t now)
+{
+    if (size < RESPONSE_BYTES || body[9] > TRUST_CONFIRMED ||
+        !is_valid_time(get_i64(body + 10))) {
+        return (struct trusted_time){TRUST_NONE, 0};
+    }
+    return (struct trusted_time){(enum trust_kind)body[9],
+                                 get_i64(body + 10) - now};
 }
 
 static void on_response(struct rpc_call *call, enum err status,
@@ -179,14 +225,19 @@ static void on_response(struct rpc_call *call, enum err status,
     ASSERT(peer->is_calling && !peer->monitor->stopped);
     peer->is_calling = false;
     peer->is_older_release = status == ERR_UNSUPPORTED;
-    if (status == ERR_OK && size >= RESPONSE_BYTES &&
+    if (status == ERR_OK && size >= RESPONSE_BYTES_MIN &&
         now - peer->sent_ms <= ROUND_TRIP_MAX_MS &&
-        get_i64(body) > -TIME_MAX_MS && get_i64(body) < TIME_MAX_MS) {
+        is_valid_time(get_i64(body))) {
         peer->origin = get_i64(body) - now;
+        peer->trusted = read_trusted(body, size, now);
         peer->is_wrong = body[8] != 0;
         peer->valid_until_ms = now + READING_VALID_MS;
     } else {
         peer->poll_at_ms = 0;
+        /* A starting broker needs a reading before it stamps anything. */
+        if (now - peer->sent_ms >= ROUND_TRIP_MAX_MS) {
+            poll_peer(peer);
+        }
     }
     decide(peer->monitor);
 }
@@ -246,14 +297,10 @@ static void add_connected(struct clock_monitor *m)
     }
 }
 
-void clock_monitor_update(struct broker *b)
+static void update(struct clock_monitor *m)
 {
-    struct clock_monitor *m = b->clock;
-    if (m == NULL || m->stopped) {
-        return;
-    }
     /* If this clock has jumped, the others may have jumped with it. */
-    int64_t own = machine_origin(b->env);
+    int64_t own = machine_origin(m->broker->env);
     bool has_jumped = !clocks_agree(own, m->own_origin);
     m->own_origin = own;
     add_connected(m);
@@ -267,10 +314,19 @@ void clock_monitor_update(struct broker *b)
     decide(m);
 }
 
+void clock_monitor_metadata_ready(struct broker *b)
+{
+    struct clock_monitor *m = b->clock;
+    if (m != NULL && !m->stopped) {
+        m->has_metadata = true;
+        update(m);
+    }
+}
+
 static void tick(struct env_timer *timer)
 {
     struct clock_monitor *m = timer->arg;
-    clock_monitor_update(m->broker);
+    update(m);
     env_timer_start(timer, TICK_MS);
 }
 

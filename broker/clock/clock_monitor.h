@@ -3,7 +3,8 @@
  * decides. Runs on shard 0.
  *
  * RPC_CLOCK has an empty request. The response, in network byte order: i64 the
- * machine's clock; u8 whether a majority disagrees with that clock. Later
+ * machine's clock; u8 whether a majority disagrees with that clock; and since
+ * release 0.6.0, u8 the kind of the trusted time and i64 that time. Later
  * releases may append to both. Release 0.4.0 and earlier reject the request,
  * and do not count towards a majority. */
 #ifndef BROKER_CLOCK_CLOCK_MONITOR_H
@@ -15,8 +16,8 @@ struct broker;
 
 /* Call once all shards are open, before the first replica opens. */
 void clock_monitor_start(struct broker *b);
-/* Applies the current list of brokers now, not at the next tick. */
-void clock_monitor_update(struct broker *b);
+/* Call when the list of brokers is current, before the first write. */
+void clock_monitor_metadata_ready(struct broker *b);
 void clock_monitor_peer_changed(struct broker *b, node_id node, bool up);
 /* Whether the broker reports that a majority disagrees with its clock. */
 bool clock_monitor_is_wrong(const struct broker *b, node_id node);

@@ -6,6 +6,12 @@
  * of a pause, timestamps then use the later time and expiry uses the earlier
  * time, so that nothing is deleted too soon.
  *
+ * At startup, the clocks that are known may disagree. Time has not gone back,
+ * so a clock that is behind a broker's last trusted time is wrong. The earliest
+ * of the other clocks is used. It is exact if the wrong clock is ahead, and
+ * otherwise behind by at most the downtime. If later readings show that it was
+ * behind, that is a jump, and expiry pauses.
+ *
  * All times here are origins (base/env/env_clock.h), except `now_ms`. */
 #ifndef BROKER_CLOCK_CLUSTER_TIME_H
 #define BROKER_CLOCK_CLUSTER_TIME_H
@@ -23,11 +29,24 @@
 #define CLOCK_WRONG_AFTER_MS 2000
 #define CLOCK_RIGHT_AFTER_MS 10000
 
+/* The values are part of RPC_CLOCK. */
+enum trust_kind {
+    TRUST_NONE = 0,
+    TRUST_RECORDED = 1,  /* continues the previous run, without the downtime */
+    TRUST_CONFIRMED = 2, /* a majority has supported it in this run */
+};
+
+/* The time that a broker trusts. The true time is not earlier. */
+struct trusted_time {
+    enum trust_kind kind;
+    int64_t origin;
+};
+
 struct cluster_time {
     int64_t wall, expiry; /* the result; expiry <= wall */
     bool is_own_wrong;    /* this broker's clock disagrees with a majority */
-    bool is_confirmed;    /* a majority has supported `trusted` in this run */
-    int64_t trusted;
+    bool has_read_peer;   /* in this run */
+    struct trusted_time trusted;
     /* The majority has supported `jump_to` instead of `trusted` since
      * `jump_ms`. */
     bool has_jumped;
@@ -40,7 +59,10 @@ struct clock_readings {
     int n_voters; /* the brokers that could report a clock, including this one
                    */
     int n;
-    int64_t origins[LIMIT_BROKERS]; /* the first is this broker's */
+    int64_t origins[LIMIT_BROKERS];             /* the first is this broker's */
+    struct trusted_time trusted[LIMIT_BROKERS]; /* the first is not used */
+    /* The broker has peers, and accepts no writes until it reaches them. */
+    bool awaits_peers;
 };
 
 /* `recorded` is the last trusted time of the previous run, or NULL. */

@@ -1,7 +1,7 @@
 /* The last trusted time, which the next run compares with the machine's clock.
  * It is the modification time of the empty file `clock` in the first data
- * directory; 0 means none. The record is never fsynced, because an older or a
- * lost record can only delay expiry. Runs on shard 0. */
+ * directory; 0 means none. The record is never fsynced, because an older
+ * record is still a time that has passed. Runs on shard 0. */
 #ifndef BROKER_CLOCK_TIME_RECORD_H
 #define BROKER_CLOCK_TIME_RECORD_H
 

@@ -594,6 +594,11 @@ bool probe_misses_disks(const struct world *w);
 /* When the replica on this broker was opened last. */
 uint64_t probe_opened_ns(const struct world *w, const char *topic,
                          int partition, int broker);
+/* Call it while all clocks are right. */
+void clocks_start(struct world *w);
+/* Sets the clock of plan.wrong_clock. */
+void clocks_set_wrong(struct world *w, int64_t offset_ms);
+void clocks_event(struct world *w, struct sim_node *node);
 struct probe *probe_new(struct world *w);
 void probe_free(struct probe *p);
 /* After an event of this node. */
@@ -624,6 +629,11 @@ struct world {
     int n_producers;
     struct consumer *consumers[CONSUMERS_MAX];
     int n_consumers;
+    struct {
+        int64_t true_origin;
+        bool has_jumped; /* the clock of plan.wrong_clock */
+        bool was_small;  /* too few brokers to outvote it, since then */
+    } clocks;
     struct storm {
         int n, faults_left;       /* begun; of this one */
         uint64_t began_ns, to_ns; /* of chaos; load goes on until then */

@@ -106,6 +106,8 @@ static bool reshard(struct world *w, struct whole_broker *b)
     return true;
 }
 
+static void jump_clock(struct world *w, struct whole_broker *b);
+
 static bool crash_all(struct world *w)
 {
     enum sim_crash how = nemesis_any_crash(w);
@@ -117,6 +119,11 @@ static bool crash_all(struct world *w)
         broker_crash(b,
                      prng_chance(&w->prng, 1, 2) ? how : nemesis_any_crash(w));
         broker_restart_later(b, some_ns(w, 10, 3000));
+    }
+    /* Often a machine boots with a wrong clock. */
+    if (w->plan.faults & UINT32_C(1) << FAULT_CLOCK &&
+        w->plan.wrong_clock >= 0 && prng_chance(&w->prng, 2, 3)) {
+        jump_clock(w, NULL);
     }
     return true;
 }
@@ -389,11 +396,11 @@ static void jump_clock(struct world *w, struct whole_broker *b)
     const int64_t hour_ms = 3600000;
     if (w->plan.wrong_clock >= 0) {
         uint64_t pick = prng_below(&w->prng, sizeof hours / sizeof *hours);
-        sim_node_set_wall_offset_ms(w->brokers[w->plan.wrong_clock].node,
-                                    hours[pick] * hour_ms);
+        clocks_set_wrong(w, hours[pick] * hour_ms);
         return;
     }
-    int64_t ms = (int64_t)prng_between(&w->prng, 0, 2 * hour_ms) - hour_ms;
+    int64_t ms =
+        (int64_t)prng_between(&w->prng, 0, 2 * (uint64_t)hour_ms) - hour_ms;
     sim_node_set_wall_offset_ms(b->node, ms);
     queue_note_clock(w, ms);
 }
@@ -590,6 +597,7 @@ bool nemesis_calm(struct world *w)
 void nemesis_start(struct world *w)
 {
     w->storm.began_ns = sim_now_ns(w->sim);
+    clocks_start(w);
     storm_next(w);
 }
 

@@ -483,6 +483,7 @@ static void on_event(void *arg, struct sim_node *node)
 {
     if (copies_event(arg, node)) {
         probe_event(arg, node);
+        clocks_event(arg, node);
     }
     nemesis_ambush(arg, node);
     corruption_event(arg);

@@ -11,12 +11,15 @@
 
 static struct cluster_time t;
 static uint64_t now;
+/* What every peer reports as its trusted time. */
+static struct trusted_time peers;
 
 static void step(uint64_t ms, int n_voters, int n, const int64_t *origins)
 {
     struct clock_readings r = {.n_voters = n_voters, .n = n};
     for (int i = 0; i < n; i++) {
         r.origins[i] = origins[i];
+        r.trusted[i] = peers;
     }
     now += ms;
     cluster_time_step(&t, &r, PAUSE, now);
@@ -35,6 +38,17 @@ static void expect(int64_t expiry, int64_t wall)
 static void start_after(int64_t downtime, int64_t own)
 {
     t = cluster_time_start(own, &(int64_t){-downtime}, now);
+}
+
+static void restart_all_after(int64_t downtime, int64_t own)
+{
+    start_after(downtime, own);
+    peers = (struct trusted_time){TRUST_RECORDED, -downtime};
+}
+
+static void reset(void)
+{
+    peers = (struct trusted_time){TRUST_NONE, 0};
 }
 
 START_TEST(test_time__a_wrong_minority_is_ignored_however_few_brokers_are_left)
@@ -119,6 +133,108 @@ START_TEST(test_time__a_new_broker_with_a_wrong_clock_learns_from_one_peer)
 }
 END_TEST
 
+START_TEST(test_time__a_clock_ahead_at_a_restart_is_never_used)
+{
+    int64_t wrong = _i % 2 == 0 ? YEAR : 8000;
+    int64_t own = _i / 2 % 2 == 0 ? wrong : 0;
+    restart_all_after(2 * HOUR, own);
+    if (_i / 4 == 1) {
+        reset(); /* a peer of release 0.5.0 */
+    }
+    STEP(100, 5, own, wrong - own);
+    expect(-2 * HOUR, 0);
+    STEP(100, 5, own);
+    expect(-2 * HOUR, 0);
+    STEP(100, 5, own, wrong - own, 0);
+    expect(0, 0);
+    STEP(2 * PAUSE, 5, own, wrong - own, 0);
+    expect(0, 0);
+}
+END_TEST
+
+START_TEST(test_time__a_broker_that_waits_for_peers_keeps_to_its_record)
+{
+    struct clock_readings r = {
+        .n_voters = 3, .n = 1, .origins = {YEAR}, .awaits_peers = true};
+    start_after(HOUR, YEAR);
+    cluster_time_step(&t, &r, PAUSE, now);
+    expect(-HOUR, -HOUR);
+    STEP(100, 3, YEAR); /* it serves, and has no other clock */
+    expect(-HOUR, YEAR);
+}
+END_TEST
+
+START_TEST(test_time__a_clock_behind_the_records_pauses_expiry_once)
+{
+    int64_t own = _i == 0 ? -YEAR : 0;
+    restart_all_after(HOUR, own);
+    STEP(100, 3, own, -YEAR - own);
+    STEP(PAUSE - 1, 3, own, -YEAR - own);
+    expect(-HOUR, 0);
+    STEP(1, 3, own, -YEAR - own);
+    expect(0, 0);
+}
+END_TEST
+
+START_TEST(test_time__a_running_peer_exposes_a_clock_behind)
+{
+    start_after(YEAR, -8000);
+    peers = (struct trusted_time){TRUST_CONFIRMED, 0};
+    STEP(100, 3, -8000, 0);
+    expect(0, 0);
+}
+END_TEST
+
+/* As after a copy of the data directory that lost the files' times. */
+START_TEST(test_time__one_record_and_clock_ahead_expire_nothing)
+{
+    int64_t own = _i == 0 ? YEAR : 0;
+    start_after(-own, own);
+    peers = (struct trusted_time){TRUST_RECORDED, YEAR - own};
+    for (int round = 0; round < 3; round++) {
+        STEP(PAUSE, 3, own, YEAR - own);
+        ck_assert_int_eq(t.expiry, 0);
+    }
+}
+END_TEST
+
+START_TEST(test_time__an_early_clock_that_was_used_ends_in_a_pause)
+{
+    restart_all_after(2 * HOUR, 0);
+    if (_i == 0) {
+        STEP(100, 3, 0, -HOUR);
+        expect(-HOUR, -HOUR);
+    } else { /* this is the third broker, which starts later */
+        peers = (struct trusted_time){TRUST_CONFIRMED, -HOUR};
+    }
+    STEP(100, 3, 0, -HOUR, 0);
+    STEP(PAUSE - 1, 3, 0, -HOUR, 0);
+    expect(-HOUR, 0);
+    STEP(1, 3, 0, -HOUR, 0);
+    expect(0, 0);
+}
+END_TEST
+
+/* One clock is off by any amount, and a bare majority restarts. */
+START_TEST(test_time__after_a_restart_no_time_is_ahead_and_the_pause_ends)
+{
+    static const int64_t lengths[] = {0, 4000, 8000, HOUR, 3 * HOUR, YEAR};
+    for (int i = 0; i < 6 * 6 * 2 * 2; i++) {
+        int64_t downtime = lengths[i % 6];
+        int64_t wrong = lengths[i / 6 % 6] * (i / 36 % 2 == 0 ? 1 : -1);
+        int64_t own = i / 72 == 0 ? wrong : 0;
+        restart_all_after(downtime, own);
+        for (int round = 0; round < 2; round++) {
+            STEP(PAUSE, 3, own, wrong - own);
+            ck_assert_int_le(t.wall, CLOCK_TOLERANCE_MS);
+            ck_assert_int_ge(t.expiry, -downtime - CLOCK_TOLERANCE_MS);
+        }
+        ck_assert_int_eq(t.expiry, t.wall);
+        ck_assert(wrong < 0 || clocks_agree(t.wall, 0));
+    }
+}
+END_TEST
+
 START_TEST(test_time__only_a_lasting_disagreement_makes_a_clock_wrong)
 {
     t = cluster_time_start(0, NULL, now);
@@ -157,6 +273,7 @@ START_TEST(test_time__a_minority_never_makes_anything_expire_early)
             }
             step(prng_below(&rng, 2 * (uint64_t)PAUSE), n, n_known, origins);
             ck_assert(t.expiry <= 0 && t.wall >= 0);
+            ck_assert(t.wall == 0 || n_known <= n / 2);
             ck_assert(n_known < n || t.wall == t.expiry);
         }
     }
@@ -168,6 +285,7 @@ int main(void)
     Suite *suite = suite_create("cluster_time");
     TCase *c = tcase_create("cluster_time");
     tcase_set_timeout(c, 300);
+    tcase_add_checked_fixture(c, reset, NULL);
     tcase_add_loop_test(
         c, test_time__a_wrong_minority_is_ignored_however_few_brokers_are_left,
         0, 2);
@@ -181,6 +299,19 @@ int main(void)
     tcase_add_test(c,
                    test_time__only_a_lasting_disagreement_makes_a_clock_wrong);
     tcase_add_test(c, test_time__a_minority_never_makes_anything_expire_early);
+    tcase_add_loop_test(c, test_time__a_clock_ahead_at_a_restart_is_never_used,
+                        0, 8);
+    tcase_add_test(
+        c, test_time__a_broker_that_waits_for_peers_keeps_to_its_record);
+    tcase_add_loop_test(
+        c, test_time__a_clock_behind_the_records_pauses_expiry_once, 0, 2);
+    tcase_add_test(c, test_time__a_running_peer_exposes_a_clock_behind);
+    tcase_add_loop_test(c, test_time__one_record_and_clock_ahead_expire_nothing,
+                        0, 2);
+    tcase_add_loop_test(
+        c, test_time__an_early_clock_that_was_used_ends_in_a_pause, 0, 2);
+    tcase_add_test(
+        c, test_time__after_a_restart_no_time_is_ahead_and_the_pause_ends);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -49,25 +49,35 @@ static int64_t true_ms(void)
     return env_machine_ms(sim_env(host, 0));
 }
 
-static void create(const char *name, const char *key, const char *value)
+/* `settings` has pairs of key and value, and ends with NULL. */
+static void create_with(const char *name, const char *const *settings)
 {
     int32_t replicas[] = {1, 2, 3};
     struct create_topics_request_assignment assignment = {
         .broker_ids = replicas, .n_broker_ids = n_brokers};
-    struct create_topics_request_config config = {wire_str_of(key),
-                                                  wire_str_of(value)};
+    struct create_topics_request_config configs[4];
+    int n = 0;
+    for (; settings[0] != NULL; settings += 2) {
+        configs[n++] = (struct create_topics_request_config){
+            wire_str_of(settings[0]), wire_str_of(settings[1])};
+    }
     struct create_topics_request_topic t = {.name = wire_str_of(name),
                                             .num_partitions = -1,
                                             .replication_factor = -1,
                                             .assignments = &assignment,
                                             .n_assignments = 1,
-                                            .configs = &config,
-                                            .n_configs = 1};
+                                            .configs = configs,
+                                            .n_configs = n};
     struct create_topics_request q = {
         .topics = &t, .n_topics = 1, .timeout_ms = 9000};
     struct create_topics_response a;
     send_request(0, API_CREATE_TOPICS, 4, &q, &a);
     ck_assert_int_eq(a.topics[0].error_code, KAFKA_NONE);
+}
+
+static void create(const char *name, const char *key, const char *value)
+{
+    create_with(name, (const char *[]){key, value, NULL});
 }
 
 static void begin(int n, const char *setting)
@@ -225,6 +235,16 @@ static bool has_offset(const char *group)
     return a.topics[0].partitions[0].committed_offset == 1;
 }
 
+static void delete_topic(const char *name)
+{
+    struct wire_str text = wire_str_of(name);
+    struct delete_topics_request q = {
+        .topic_names = &text, .n_topic_names = 1, .timeout_ms = 9000};
+    struct delete_topics_response a;
+    send_request(0, API_DELETE_TOPICS, 4, &q, &a);
+    ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
+}
+
 /* Creates one of everything that expires, and groups on every broker. */
 static void fill(void)
 {
@@ -243,12 +263,7 @@ static void fill(void)
     for (int i = 0; i < GROUPS; i++) {
         commit((char[]){(char)('0' + i), 0});
     }
-    struct delete_topics_request q = {.topic_names = &WIRE_STR("deleted"),
-                                      .n_topic_names = 1,
-                                      .timeout_ms = 9000};
-    struct delete_topics_response a;
-    send_request(0, API_DELETE_TOPICS, 4, &q, &a);
-    ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
+    delete_topic("deleted");
     sim_run_for(sim, 45 * SIM_S); /* flushes, and compacts once */
 }
 
@@ -320,6 +335,83 @@ START_TEST(test_clock__a_jump_of_all_clocks_expires_after_the_pause)
 }
 END_TEST
 
+/* Stops all brokers, and starts the first two after the downtime. */
+static void restart_two(uint64_t downtime_s, int wrong, int64_t offset_ms)
+{
+    for (int i = 0; i < n_brokers; i++) {
+        sim_node_crash(units[i].node, SIM_KILL);
+    }
+    set_clock(wrong, offset_ms, downtime_s);
+    sim_node_restart(units[0].node);
+    sim_node_restart(units[1].node);
+    sim_run_for(sim, 20 * SIM_S);
+}
+
+static void create_appended(const char *name, const char *retention_ms)
+{
+    create_with(name,
+                (const char *[]){"message.timestamp.type", "LogAppendTime",
+                                 "retention.ms", retention_ms, NULL});
+}
+
+/* Each of the two brokers has the wrong clock in turn. */
+START_TEST(test_clock__wrong_at_a_cluster_restart_stamps_and_expires_right)
+{
+    static const int64_t offsets[] = {MONTH, -MONTH, 8000, -8000};
+    const struct image_topic *const *deleted;
+    int64_t offset_ms = offsets[_i / 2];
+    begin(3, NO_DEMOTION);
+    create_appended("before", "500000");
+    create_appended("after", "60000");
+    create("late", "cleanup.policy", "delete");
+    fill();
+    produce("before", "a", 1);
+    restart_two(600, _i % 2, offset_ms);
+
+    /* A clock that is behind by less than the downtime looks right. */
+    int64_t earliest = true_ms() - (offset_ms == -8000 ? 8100 : 100);
+    int64_t stamped = produce("after", "a", 1);
+    ck_assert(stamped >= earliest && stamped <= true_ms());
+    delete_topic("late");
+    const struct image *image = broker_shard(units[0].broker, 0)->image;
+    ck_assert_int_eq(image_deleted_topics(image, &deleted), 2);
+    for (int i = 0; i < 2; i++) {
+        ck_assert_int_le(deleted[i]->history->changed_ms, true_ms());
+        ck_assert_int_le(env_wall_ms(sim_env(units[i].node, 1)), true_ms());
+    }
+    sim_run_for(sim, 50 * SIM_S);
+    ck_assert_int_eq(first_record("after"), 0);
+
+    sim_run_for(sim, PAUSE_S * SIM_S);
+    ck_assert_int_eq(first_record("before"), -1);
+    ck_assert_int_eq(first_record("after"), -1);
+    ck_assert_int_eq(first_record("t"), 0);
+    ck_assert_int_eq(first_record("keyed"), 0);
+    ck_assert(has_offset("0"));
+    end();
+}
+END_TEST
+
+/* The third broker shows that the two have stamped with an early clock. */
+START_TEST(test_clock__a_broker_that_starts_later_joins_the_pause)
+{
+    begin(3, NO_DEMOTION);
+    restart_two(7200, 0, -3600000);
+    sim_node_restart(units[2].node);
+    for (int paused = 1; paused >= 0; paused--) {
+        sim_run_for(sim, (PAUSE_S / 2 + 10) * SIM_S);
+        for (int i = 0; i < 3; i++) {
+            const struct env *env = sim_env(units[i].node, 0);
+            ck_assert(clocks_agree(env_wall_ms(env), true_ms()));
+            ck_assert(
+                clocks_agree(expiry_age_ms(env_expiry_time(env), true_ms()),
+                             paused ? -3600000 : 0));
+        }
+    }
+    end();
+}
+END_TEST
+
 /* As after a resume from suspension, where the producer has jumped too. */
 START_TEST(test_clock__a_producer_is_accepted_right_after_a_jump)
 {
@@ -358,6 +450,10 @@ int main(void)
     tcase_add_test(c, test_clock__a_producer_is_accepted_right_after_a_jump);
     tcase_add_loop_test(
         c, test_clock__leadership_leaves_a_wrong_clock_and_returns, 0, 2);
+    tcase_add_loop_test(
+        c, test_clock__wrong_at_a_cluster_restart_stamps_and_expires_right, 0,
+        8);
+    tcase_add_test(c, test_clock__a_broker_that_starts_later_joins_the_pause);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
