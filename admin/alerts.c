@@ -116,6 +116,13 @@ const struct alert alerts[] = {
      "{{ $labels.topic }} to compact",
      "Compaction is disabled, fails or cannot keep up, so the topic grows. "
      "Check log.cleaner.enable, free disk space and the broker's log."},
+    {"FlotillaFutureTimestamp",
+     "max by (topic) (flotilla_topic_timestamp_ahead_seconds) > 3600", "5m",
+     "warning",
+     "{{ $labels.topic }} has a timestamp {{ $value | humanizeDuration }} in "
+     "the future",
+     "Retention or compaction waits for that time, so the topic grows. The "
+     "leader's log names the partition and offset."},
     {"FlotillaTierStoreDown", "flotilla_tier_store_up == 0", "5m", "warning",
      "{{ $labels.instance }} cannot use the object store",
      "Its disks fill, and reads of remote records may fail. `flotilla tier "

@@ -287,6 +287,14 @@ static void compaction_backlog(struct page *p, const struct broker_stats *n)
     }
 }
 
+static void future_timestamp(struct page *p, const struct broker_stats *n)
+{
+    EACH_TOPIC(row, n)
+    {
+        page_number(p, SECONDS(row->future_timestamp_ms), row->name);
+    }
+}
+
 static void segment_reads(struct page *p, const struct broker_stats *n)
 {
     page_count(p, n->partitions.cached_bytes, "cache");
@@ -712,6 +720,10 @@ const struct metric metrics[] = {
      "Compaction backlog",
      "Uncompacted bytes in the replicas on this broker that are due for "
      "compaction.", compaction_backlog},
+    {"flotilla_topic_timestamp_ahead_seconds", GAUGE, {"topic"}, "max", NULL,
+     "How far in the future the latest timestamp is that retention or "
+     "compaction waits for, in partitions led by this broker. 0 within five "
+     "seconds.", future_timestamp},
     {"flotilla_request_seconds", HISTOGRAM, {"api"}, "sum",
      "Request latency",
      "Time from receiving a request until its response is ready. For Fetch, "

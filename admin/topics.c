@@ -132,6 +132,8 @@ static void partition_add(struct topics *t, struct broker_shard *s,
     if (!partition_role(p).ready) {
         return;
     }
+    at->sum.future_timestamp_ms =
+        MAX(at->sum.future_timestamp_ms, partition_future_timestamp_ms(p));
     uint64_t open_ms = partition_open_transaction_ms(p);
     if (open_ms > at->sum.open_transaction_ms) {
         at->sum.open_transaction_ms = open_ms;
@@ -150,6 +152,8 @@ static void topic_end(struct topics *t, struct topics_place *at)
     row->bytes_out += at->sum.bytes_out;
     row->bytes += at->sum.bytes;
     row->largest_bytes = MAX(row->largest_bytes, at->sum.largest_bytes);
+    row->future_timestamp_ms =
+        MAX(row->future_timestamp_ms, at->sum.future_timestamp_ms);
     row->compaction_backlog += at->sum.compaction_backlog;
     row->corrupt_replicas += at->sum.corrupt_replicas;
     tier_sums_add(&row->tier, at->sum.tier);

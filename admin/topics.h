@@ -17,7 +17,8 @@ struct topic_row {
     /* the age of the oldest open transaction in the partitions led here */
     uint64_t open_transaction_ms;
     uint64_t compaction_backlog, corrupt_replicas;
-    uint64_t largest_bytes; /* of one replica */
+    uint64_t largest_bytes;       /* of one replica */
+    uint64_t future_timestamp_ms; /* in the partitions led here */
     struct tier_sums tier;
     UT_hash_handle hh;
 };

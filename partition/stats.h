@@ -39,6 +39,9 @@ uint64_t partition_open_transaction_ms(const struct partition *p);
 bool partition_awaits_repair(const struct partition *p);
 /* Uncompacted bytes, if the topic's settings call for a compaction; else 0. */
 uint64_t partition_compaction_backlog(const struct partition *p);
+/* How far the latest timestamp that retention or compaction waits for was in
+ * the future at the last retention check. 0 on a follower. */
+uint64_t partition_future_timestamp_ms(const struct partition *p);
 /* Adds this shard's counters to `sum`. */
 void partition_shard_add_stats(const struct partition_shard *shard,
                                struct partition_shard_stats *sum);

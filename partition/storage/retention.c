@@ -571,6 +571,7 @@ static void maintain(struct partition *p)
     files_poll(p);
     if (p->life == PARTITION_OPEN && !flush_is_unusable(&p->flush)) {
         retention_remove(p);
+        future_timestamps_check(p);
         leftovers_maintain(p);
         corruption_maintain(p);
         compaction_look(p);

@@ -9,6 +9,7 @@
 
 #include "partition/mirror/mirror_log.h"
 #include "partition/partition.h"
+#include "partition/storage/watch/future_timestamps.h"
 #include "partition/tier/tier_list.h"
 
 /* The DeleteRecords requests and producer expiry of one partition. */
@@ -21,6 +22,7 @@ struct retention {
     /* The last entry that this replica proposed to expire producers. */
     log_index forget_index;
     raft_term_t forget_term;
+    struct future_timestamps future;
 };
 
 struct shard_retention {

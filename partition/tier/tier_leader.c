@@ -495,6 +495,14 @@ kafka_offset tier_leader_retention(const struct partition *p)
     return tier_total_retention(p, oldest_path(p));
 }
 
+void tier_leader_each_retention_time(const struct partition *p,
+                                     void (*cb)(void *arg, int64_t time_ms,
+                                                kafka_offset end),
+                                     void *arg)
+{
+    tier_each_retention_time(p, oldest_path(p), cb, arg);
+}
+
 bool partition_tier_is_pending(const struct partition *p, uint64_t nonce)
 {
     const struct tier_leader *l = p->tier.leader;

@@ -12,6 +12,11 @@ void tier_leader_wake(struct partition *p);
 void tier_leader_turn(struct partition *p);
 /* The log start that total retention asks for, if the list is not empty. */
 kafka_offset tier_leader_retention(const struct partition *p);
+/* tier_each_retention_time, with the pages that the leader has in memory. */
+void tier_leader_each_retention_time(const struct partition *p,
+                                     void (*cb)(void *arg, int64_t time_ms,
+                                                kafka_offset end),
+                                     void *arg);
 /* Whether a store is configured, and passed its last probe. */
 bool tier_store_works(const struct partition *p);
 

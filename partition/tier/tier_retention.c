@@ -92,6 +92,29 @@ kafka_offset tier_total_retention(const struct partition *p,
     return local.v > start.v ? local : start;
 }
 
+void tier_each_retention_time(
+    const struct partition *p, const struct tier_path *oldest,
+    void (*cb)(void *arg, int64_t time_ms, kafka_offset end), void *arg)
+{
+    const struct tier_entry *entries = partition_tier_list(p)->entries, *first;
+    uint32_t count = partition_tier_list(p)->count;
+    while ((first = tier_entries_find(entries, count, p->log_start)) != NULL) {
+        for (const struct tier_entry *e = first + 1; e < entries + count; e++) {
+            cb(arg, e->retention_time_ms, e->end);
+        }
+        const struct tier_page *page = tier_path_page(oldest, first);
+        if (page == NULL) {
+            /* A page's time includes its expired entries. */
+            if (!tier_entry_is_page(first) || first->base.v >= p->log_start.v) {
+                cb(arg, first->retention_time_ms, first->end);
+            }
+            return;
+        }
+        entries = page->entries;
+        count = page->count;
+    }
+}
+
 bool tier_needs_space(struct partition *p)
 {
     const struct partition_shard_options *o = &p->shard->options;

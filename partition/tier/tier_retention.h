@@ -15,6 +15,11 @@ void tier_measure(const struct partition *p, const struct tier_path *oldest,
  * not in memory expires only as a whole. */
 kafka_offset tier_total_retention(const struct partition *p,
                                   const struct tier_path *oldest);
+/* Reports the time from which retention.ms counts, for each object or page that
+ * has not expired. */
+void tier_each_retention_time(
+    const struct partition *p, const struct tier_path *oldest,
+    void (*cb)(void *arg, int64_t time_ms, kafka_offset end), void *arg);
 /* Whether the disk of any replica is low on space. */
 bool tier_needs_space(struct partition *p);
 /* The local start that local retention or a low disk asks for. It may be beyond

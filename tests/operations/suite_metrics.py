@@ -102,6 +102,7 @@ class Metrics(Monitoring):
                 check("segment reads and slow requests", self.reads_and_waits)
                 check("recycled segments", self.recycling)
                 check("the compaction backlog", self.compaction)
+                check("a timestamp in the future", self.future_timestamp)
                 check("kept files", self.kept)
                 check("failed logins and an offline directory", self.failures)
                 check("no metric is left out", self.complete)
@@ -540,6 +541,14 @@ class Metrics(Monitoring):
         closed = self.fill_segments("table", [2], "cleanup.policy=compact")
         self.agree(2, lambda: {series: sum(map(os.path.getsize, closed))})
         self.restart(2)
+        self.agree(2, lambda: {series: 0})
+
+    def future_timestamp(self):
+        series, when = ("flotilla_topic_timestamp_ahead_seconds", "ahead"), int(time.time()) + 3000
+        self.create("ahead", [2])
+        self.tool("produce", "ahead", "--timestamp", str(when), stdin=b"x\n")
+        self.agree(2, lambda: {series: (when - time.time() - 60, when - time.time() + 60)})
+        self.tool("topic", "trim", "ahead", "--before", "end", "--yes")
         self.agree(2, lambda: {series: 0})
 
     def kept(self):

@@ -328,6 +328,14 @@ def test_no_compaction(r):
     r.outage("CompactionBehind", r"compaction_backlog_bytes\S* 1\.[1-9]\d*e\+09")
 
 
+def test_future_timestamp(r):
+    cluster = r.start(1, "settle.interval.ms=100")
+    cluster.call(f"topic create t -p 1 -c message.timestamp.after.max.ms={10**12}")
+    r.healthy("timestamp_ahead_seconds")
+    cluster.call(f"produce t --timestamp {int(time.time()) + 30 * 86_400}", stdin=b"x\n")
+    r.outage("FutureTimestamp", nonzero("timestamp_ahead_seconds"))
+
+
 # ---- groups
 
 

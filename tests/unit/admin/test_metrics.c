@@ -163,8 +163,8 @@ static struct broker_stats *some_numbers(void)
         .failed_calls = 6};
     n->validation = (struct validator_stats){.invalid = 7, .unavailable = 8};
     struct topic_row *topic = mem_zalloc(sizeof *topic);
-    *topic =
-        (struct topic_row){mem_strdup("t"), 1, 2, 3, 4, 5, 6, 7, 8, .hh = {0}};
+    *topic = (struct topic_row){mem_strdup("t"), 1, 2, 3, 4, 5, 6, 7, 8, 9,
+                                .hh = {0}};
     add_tier(&n->tier, &topic->tier);
     HASH_ADD_KEYPTR(hh, n->topics.rows, topic->name, 1, topic);
     n->node = 1;

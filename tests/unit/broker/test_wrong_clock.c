@@ -2,13 +2,17 @@
  * and leads partition 0 of every topic unless it is demoted. */
 #include <check.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/env/env_clock.h"
 #include "broker/shard/shard.h"
 #include "metadata/image/topic_history.h"
 #include "partition/record/batch.h"
+#include "partition/stats.h"
+#include "partition/tier/tier.h"
 #include "schema/apis.h"
 #include "schema/create_topics.h"
+#include "schema/delete_records.h"
 #include "schema/delete_topics.h"
 #include "schema/fetch.h"
 #include "schema/find_coordinator.h"
@@ -16,6 +20,7 @@
 #include "schema/offset_commit.h"
 #include "schema/offset_fetch.h"
 #include "schema/produce.h"
+#include "tests/sim/sim_bucket.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -26,6 +31,7 @@
 #define PAUSE_S 100
 
 static struct sim *sim;
+static struct sim_bucket *bucket;
 static struct sim_node *host;
 static struct unit_broker units[BROKERS_MAX];
 static int n_brokers;
@@ -83,6 +89,7 @@ static void create(const char *name, const char *key, const char *value)
 static void begin(int n, const char *setting)
 {
     sim = sim_new(1);
+    bucket = sim_bucket_new(sim);
     arena_init(&arena, 0);
     n_brokers = n;
     for (int i = 0; i < n; i++) {
@@ -99,7 +106,11 @@ static void begin(int n, const char *setting)
                  i + 1, i, i, n > 1 ? ",b1:9093,b2:9093" : "", PAUSE_S * 1000,
                  setting);
         units[i] = (struct unit_broker){
-            .properties = properties[i], .n_shards = 2, .ends = true};
+            .properties = properties[i],
+            .n_shards = 2,
+            .ends = true,
+            .store =
+                strstr(setting, "tier.url") != NULL ? &bucket->store : NULL};
         unit_broker_start(sim, name, &units[i]);
     }
     host = sim_node_add(sim, "host", 1);
@@ -111,6 +122,7 @@ static void begin(int n, const char *setting)
 static void end(void)
 {
     sim_free(sim);
+    sim_bucket_free(bucket);
     arena_free(&arena);
 }
 
@@ -436,6 +448,92 @@ START_TEST(test_clock__leadership_leaves_a_wrong_clock_and_returns)
 }
 END_TEST
 
+static const struct partition *replica(int at, const char *name)
+{
+    struct broker *b = units[at].broker;
+    struct partition_id id = {
+        image_topic(broker_shard(b, 0)->image, name, strlen(name))->id, 0};
+    return shard_find_partition(broker_shard(b, partition_id_shard(&id, 2)),
+                                &id);
+}
+
+static void trim(const char *name, int64_t before)
+{
+    struct delete_records_request_partition p = {.offset = before};
+    struct delete_records_request_topic t = {
+        .name = wire_str_of(name), .partitions = &p, .n_partitions = 1};
+    struct delete_records_request q = {
+        .topics = &t, .n_topics = 1, .timeout_ms = 9000};
+    struct delete_records_response a;
+    send_request(leader(name), API_DELETE_RECORDS, 1, &q, &a);
+    ck_assert_int_eq(a.topics[0].partitions[0].error_code, KAFKA_NONE);
+}
+
+static void expect_ahead(const char *name, int64_t timestamp)
+{
+    int64_t ms =
+        (int64_t)partition_future_timestamp_ms(replica(leader(name), name));
+    int64_t expected = timestamp == 0 ? 0 : timestamp - true_ms();
+    ck_assert_int_ge(ms, expected);
+    ck_assert_int_le(ms, expected == 0 ? 0 : expected + 6000);
+}
+
+#define ANY_FUTURE "log.message.timestamp.after.max.ms=9223372036854775807\n"
+
+START_TEST(test_future__is_reported_where_it_holds_something_back)
+{
+    static const struct {
+        const char *settings[5];
+        bool is_held;
+    } topics[] = {
+        {{"retention.ms", "1000"}, true},
+        {{"retention.ms", "-1"}, false},
+        {{"cleanup.policy", "compact"}, false},
+        {{"cleanup.policy", "compact", "min.compaction.lag.ms", "1000"}, true},
+        {{"cleanup.policy", "compact", "max.compaction.lag.ms", "1000"}, true},
+    };
+    begin(3, ANY_FUTURE);
+    create_with("f", topics[_i].settings);
+    int64_t future = true_ms() + MONTH;
+    produce("f", "a", future);
+    produce("t", "a", true_ms());
+    sim_run_for(sim, 45 * SIM_S);
+    expect_ahead("t", 0);
+    expect_ahead("f", topics[_i].is_held ? future : 0);
+    restart_two(1, 0, 0);
+    expect_ahead("f", topics[_i].is_held ? future : 0);
+    if (_i == 0) {
+        trim("f", 1);
+        sim_run_for(sim, 6 * SIM_S);
+        expect_ahead("f", 0);
+    }
+    end();
+}
+END_TEST
+
+/* With enough objects, the one with the timestamp is inside a page. */
+START_TEST(test_future__is_reported_for_a_record_that_is_only_in_the_bucket)
+{
+    begin(1, ANY_FUTURE "tier.url=file:///tier\ntier.upload.interval.ms=1000");
+    create_with("f", (const char *[]){"remote.storage.enable", "true",
+                                      "local.retention.ms", "1000", NULL});
+    int64_t future = true_ms() + MONTH;
+    for (int i = 0; i < (_i == 0 ? 3 : 100); i++) {
+        produce("f", "a", i == 1 ? future : true_ms());
+        sim_run_for(sim, 6 * SIM_S);
+    }
+    sim_run_for(sim, 90 * SIM_S);
+    ck_assert_int_ge(partition_tier_status(replica(0, "f")).local_start.v, 3);
+    for (int before = 1; before <= 2; before++) {
+        expect_ahead("f", future);
+        trim("f", before);
+        sim_run_for(sim, 12 * SIM_S);
+    }
+    expect_ahead("f", 0);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("wrong_clock");
@@ -454,6 +552,11 @@ int main(void)
         c, test_clock__wrong_at_a_cluster_restart_stamps_and_expires_right, 0,
         8);
     tcase_add_test(c, test_clock__a_broker_that_starts_later_joins_the_pause);
+    tcase_add_loop_test(
+        c, test_future__is_reported_where_it_holds_something_back, 0, 5);
+    tcase_add_loop_test(
+        c, test_future__is_reported_for_a_record_that_is_only_in_the_bucket, 0,
+        2);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -138,6 +138,14 @@ groups:
     annotations:
       summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B of {{ $labels.topic }} to compact'
       description: 'Compaction is disabled, fails or cannot keep up, so the topic grows. Check log.cleaner.enable, free disk space and the broker''s log.'
+  - alert: FlotillaFutureTimestamp
+    expr: 'max by (topic) (flotilla_topic_timestamp_ahead_seconds) > 3600'
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.topic }} has a timestamp {{ $value | humanizeDuration }} in the future'
+      description: 'Retention or compaction waits for that time, so the topic grows. The leader''s log names the partition and offset.'
   - alert: FlotillaTierStoreDown
     expr: 'flotilla_tier_store_up == 0'
     for: 5m
