@@ -12,6 +12,7 @@ COPY --from=build /image/ /
 USER 1000:0
 ENV PATH=/usr/bin:/usr/sbin:/opt/kafka/bin LANG=C.UTF-8
 EXPOSE 9092 9093 9644
+# Upgrades depend on this: see deploy/image/root/etc/kafka/docker/data-directory.
 VOLUME /var/lib/kafka/data
 HEALTHCHECK --interval=5s --timeout=5s --start-period=30s --retries=6 \
   CMD ["flotilla", "cluster", "health", "--local"]

@@ -207,6 +207,7 @@ def configuration(layer: bytes, machine: str, version: str, time: int) -> dict[s
             "Env": ["PATH=/usr/bin:/usr/sbin:/opt/kafka/bin", "LANG=C.UTF-8"],
             "Cmd": ["/etc/kafka/docker/run"],
             "ExposedPorts": {"9092/tcp": {}, "9093/tcp": {}, "9644/tcp": {}},
+            # Upgrades depend on this: see root/etc/kafka/docker/data-directory.
             "Volumes": {"/var/lib/kafka/data": {}},
             "StopSignal": "SIGTERM",
             "Healthcheck": {

@@ -276,6 +276,43 @@ class ContainerTest(KillTest):
                 lambda: "the record is not there",
             )
 
+    def parent_volume(self):
+        """A volume at /var/lib/kafka, first with the data where releases up to 0.5.0 put it."""
+        service = {"image": "flotilla", "network_mode": "none", "volumes": ["data:/var/lib/kafka"]}
+        old = {**service, "command": ["flotilla", "server", "-D", "log.dirs=/var/lib/kafka/data"]}
+
+        def text(broker):
+            return json.dumps({"version": "3", "services": {"b": broker}, "volumes": {"data": {}}})
+
+        def append(compose, expected):
+            tool = [*compose, "exec", "-T", "b", "flotilla"]
+            until(lambda: run([*tool, "cluster", "health", "--local"], status=None) == b"healthy\n",
+                  lambda: run([*compose, "logs"]).decode())  # fmt: skip
+            run([*tool, "topic", "create", "t", "-p", "1", "--if-not-exists"])
+            run([*tool, "produce", "t"], stdin=b"a\n")
+            read = run([*tool, "consume", "t", "-e"])
+            expect(read == b"a\n" * expected, repr(read))
+
+        def recreate(compose):
+            run([*compose, "down"], timeout=120)
+            run([*compose, "up", "-d"], timeout=120)
+
+        with composed("parent", text(old)) as compose:
+            append(compose, 1)
+            with open(compose[compose.index("-f") + 1], "w", encoding="utf-8") as f:
+                f.write(text(service))
+            run([*compose, "up", "-d"], timeout=120)
+            append(compose, 2)
+            recreate(compose)
+            until(lambda: b"of an earlier container" in run([*compose, "logs"]),
+                  lambda: "the broker started without its data")  # fmt: skip
+            name = re.search(rb"anonymous volume (\w{64})", run([*compose, "logs"]))[1]
+            docker("volume", "rm", name.decode())
+        with composed("parent", text(service)) as compose:
+            append(compose, 1)
+            recreate(compose)
+            append(compose, 2)
+
     def apache(self):
         with composed("apache", apache_compose()) as compose:
             self.cluster.wait_all()
@@ -409,6 +446,7 @@ class ContainerTest(KillTest):
             check("the public certificate authorities", self.authorities)
             check("one container, locked down", self.alone)
             check("a volume that is not writable is told", self.unwritable)
+            check("a volume at /var/lib/kafka", self.parent_volume)
             check("three nodes as Bitnami's image has them", self.bitnami)
             check("three nodes as Kafka's image has them", self.apache)
             check("a container's limits are its machine", self.limited)

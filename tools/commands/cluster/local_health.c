@@ -19,10 +19,13 @@
 #define ANSWER_PIECE 4096
 
 /* The default data directories of our image, Bitnami's image, our packages and
- * Kafka. */
+ * Kafka. Our image may use any of the first IMAGE_DIRS, even if the first one
+ * is configured. */
 static const char *const usual[] = {
-    "/var/lib/kafka/data", "/bitnami/kafka/data", "/var/lib/flotilla/data",
-    "/tmp/kafka-logs"};
+    "/var/lib/kafka/data",          "/var/lib/kafka/flotilla",
+    "/var/lib/kafka/data/flotilla", "/bitnami/kafka/data",
+    "/var/lib/flotilla/data",       "/tmp/kafka-logs"};
+#define IMAGE_DIRS 3
 
 /* Returns the socket, or -1 with errno set. The path goes through a descriptor,
  * because the kernel limits socket paths to about 100 bytes. */
@@ -129,8 +132,11 @@ bool local_find(const struct cli *cli, char data[LIMIT_PATH])
     char *told = config_load_data(cli);
     snprintf(data, LIMIT_PATH, "%s", told != NULL ? told : usual[0]);
     int fd = connect_to(data);
-    for (size_t i = 1;
-         told == NULL && fd < 0 && i < sizeof usual / sizeof *usual; i++) {
+    size_t n = sizeof usual / sizeof *usual;
+    if (told != NULL) {
+        n = strcmp(told, usual[0]) == 0 ? IMAGE_DIRS : 0;
+    }
+    for (size_t i = 1; fd < 0 && i < n; i++) {
         fd = connect_to(usual[i]);
         if (fd >= 0) {
             snprintf(data, LIMIT_PATH, "%s", usual[i]);
