@@ -409,7 +409,9 @@ def test_several_files_are_one_and_drift_has_its_own_status(start_cluster, tmp_p
     files = f"-f {tmp_path}/one -f {tmp_path}/two/d.yaml"
     apply(cluster, "", f"{files} --check --drift-status 6", status=6)
     assert "Applied 6 changes" in apply(cluster, "", files)
-    apply(cluster, "", f"{files} --check --drift-status 6 --prune topics,users --all")
+    prune = "--prune topics,users --all"
+    assert ".c.yaml may declare" in apply(cluster, "", f"{files} --check {prune}", status=4)
+    apply(cluster, "", f"{files} --check --drift-status 6 {prune} --exclude .c.yaml")
     assert re.findall(r"name: (\w)", export(cluster)) == list("abdabd")
     denied = "-X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.username=a"
     apply(cluster, "", f"{files} --check --drift-status 6 {denied} -X sasl.password=b", status=1)

@@ -17,6 +17,8 @@ const struct cli_option apply_options[] = {
     CLI_CLIENT_OPTIONS,
     CLI_REGISTRY_OPTION,
     {"file", 'f', "FILE", "a YAML file, a directory, or - (repeatable)"},
+    {"recursive", 'R', NULL, "also read subdirectories and .json files"},
+    {"exclude", 0, "PATTERN", "ignore these names in a directory (repeatable)"},
     {"check", 0, NULL, "change nothing, and exit with 1 on any difference"},
     {"drift-status", 0, "N", "with --check, exit with N on a difference"},
     {"prune", 0, "KIND[,...]", "delete what the file does not list"},
@@ -33,6 +35,8 @@ const char apply_more[] =
     "the first change. Changes that delete or expose data need confirmation.\n"
     "A KIND is topics, groups, quotas, acls, users, schemas, or settings (of\n"
     "the listed entries).\n"
+    "A directory stands for its .yaml and .yml files. --prune is rejected if\n"
+    "another file in or below it may declare something, and is not excluded.\n"
     "Examples:\n"
     "  flotilla apply -f cluster.yaml --dry-run\n"
     "  flotilla apply -f shop.yaml --prune topics,settings --prefix shop.\n";
@@ -99,6 +103,24 @@ static void read_options(const struct cli *cli, struct diff_prune *prune)
             cli,
             "--prune needs one scope: a --prefix that is not empty, or --all.");
     }
+}
+
+/* Pruning would delete what the unread files declare. */
+static int check_unread(const struct apply *a)
+{
+    bool prunes = cli_has(a->cli, "prune");
+    if (a->wanted.n_unread == 0) {
+        return EXIT_DONE;
+    }
+    return cli_fail(a->cli, prunes ? EXIT_REFUSED : EXIT_DONE,
+                    "%sName such a file with -f, or ignore it with --exclude "
+                    "PATTERN.%s",
+                    prunes ? "Cannot prune while a file that may declare "
+                             "something was not read. Nothing was changed. "
+                           : "",
+                    cli_has(a->cli, "recursive")
+                        ? ""
+                        : " --recursive reads subdirectories and .json files.");
 }
 
 /* An empty or wrong file must not delete everything. */
@@ -426,6 +448,9 @@ int apply_run(struct cli *cli)
     a.drift_status = (int)cli_number(cli, "drift-status", EXIT_FAILED, 0,
                                      EXIT_TIMED_OUT - 1);
     int status = spec_load_file(cli, &a.wanted);
+    if (status == EXIT_DONE) {
+        status = check_unread(&a);
+    }
     if (status == EXIT_DONE) {
         status = check_pruned_sections(&a);
     }

@@ -6,7 +6,8 @@
 #include "tools/cli/cli.h"
 #include "tools/commands/apply/spec.h"
 
-/* Reads each --file, with the passwords and schemas that it names. */
+/* Reads each --file, with the passwords and schemas that it names. Warns of
+ * each file in a directory that it skips and that may declare something. */
 int spec_load_file(const struct cli *cli, struct spec *s);
 /* Reads the sections that s->has_section selects, except schemas, with every
  * change that was committed before the call. Clears the ACL section if there is

@@ -1,17 +1,16 @@
 /* Reads the files of `flotilla apply`, and the passwords that they refer to. */
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include "metadata/security/acl_input.h"
 #include "tools/cli/input.h"
+#include "tools/commands/apply/spec_files.h"
 #include "tools/commands/apply/load.h"
 #include "tools/commands/apply/schemas.h"
 
 #define PASSWORD_BYTES_MAX 1023
+#define UNREAD_SHOWN_MAX 20
 
 int spec_fail(const struct cli *cli, int status, const struct spec_item *item,
               const char *why)
@@ -142,40 +141,6 @@ static int load_file(const struct cli *cli, struct spec *s, const char *path)
     return why != NULL ? cli_fail(cli, EXIT_USAGE, "%s", why) : EXIT_DONE;
 }
 
-static int is_spec_file(const struct dirent *entry)
-{
-    const char *dot = strrchr(entry->d_name, '.');
-    return entry->d_name[0] != '.' && dot != NULL &&
-           (strcasecmp(dot, ".yaml") == 0 || strcasecmp(dot, ".yml") == 0);
-}
-
-/* Loads a file, or the YAML files of a directory. */
-static int load_path(const struct cli *cli, struct spec *s, const char *path)
-{
-    struct dirent **entries = NULL;
-    int n = strcmp(path, "-") == 0
-                ? -1
-                : scandirat(AT_FDCWD, path, &entries, is_spec_file, alphasort);
-    if (n < 0) {
-        return load_file(cli, s, path);
-    }
-    int status =
-        n > 0 ? EXIT_DONE
-              : cli_fail(cli, EXIT_USAGE,
-                         "The directory %s has no .yaml or .yml file.", path);
-    const char *slash = path[strlen(path) - 1] == '/' ? "" : "/";
-    for (int i = 0; i < n; i++) {
-        if (status == EXIT_DONE) {
-            status = load_file(cli, s,
-                               arena_printf(&s->arena, "%s%s%s", path, slash,
-                                            entries[i]->d_name));
-        }
-        free(entries[i]);
-    }
-    free(entries);
-    return status;
-}
-
 static bool is_repeated(const struct cli *cli, const char *path, int position)
 {
     for (int i = 0; i < position; i++) {
@@ -186,16 +151,80 @@ static bool is_repeated(const struct cli *cli, const char *path, int position)
     return false;
 }
 
-int spec_load_file(const struct cli *cli, struct spec *s)
+/* Drops the "./" and the final "/" that a shell's completion adds. */
+static const char **read_excludes(const struct cli *cli, struct arena *a)
+{
+    int n = 0;
+    while (cli_value_at(cli, "exclude", n) != NULL) {
+        n++;
+    }
+    const char **all =
+        (const char **)arena_array(a, (size_t)n + 1, sizeof(char *));
+    for (int i = 0; i < n; i++) {
+        const char *text = cli_value_at(cli, "exclude", i);
+        text += strncmp(text, "./", 2) == 0 ? 2 : 0;
+        int length = (int)strlen(text);
+        length -= length > 0 && text[length - 1] == '/';
+        all[i] = arena_printf(a, "%.*s", length, text);
+    }
+    all[n] = NULL;
+    return all;
+}
+
+static int load_files(const struct cli *cli, struct spec *s,
+                      struct spec_files *files)
 {
     const char *path;
+    int status = EXIT_DONE;
     for (int i = 0; (path = cli_value_at(cli, "file", i)) != NULL; i++) {
-        int status =
-            is_repeated(cli, path, i) ? EXIT_DONE : load_path(cli, s, path);
-        if (status != EXIT_DONE) {
-            return status;
+        const char *why =
+            is_repeated(cli, path, i) ? NULL : spec_files_add(files, path);
+        if (why != NULL) {
+            return cli_fail(cli, EXIT_USAGE, "%s", why);
         }
     }
+    for (size_t i = 0; i < path_count(&files->selected) && status == EXIT_DONE;
+         i++) {
+        status = load_file(cli, s, path_at(&files->selected, i));
+    }
+    return status;
+}
+
+struct unread {
+    const struct cli *cli;
+    size_t n;
+};
+
+static void warn_unread(void *arg, const char *path, const char *why)
+{
+    struct unread *u = arg;
+    if (u->n++ < UNREAD_SHOWN_MAX) {
+        cli_fail(u->cli, EXIT_DONE,
+                 "Warning: %s may declare something, but was not read: %s.",
+                 path, why);
+    }
+}
+
+static size_t report_unread(const struct cli *cli, const struct spec *s,
+                            struct spec_files *files)
+{
+    struct unread u = {.cli = cli};
+    for (size_t i = 0; i < spec_count(s, SPEC_SCHEMA); i++) {
+        const char *file = spec_at(s, SPEC_SCHEMA, i)->draft->file;
+        if (file != NULL) {
+            spec_files_note_read(files, file);
+        }
+    }
+    spec_files_find_unread(files, warn_unread, &u);
+    if (u.n > UNREAD_SHOWN_MAX) {
+        cli_fail(cli, EXIT_DONE, "Warning: %zu more were not read.",
+                 u.n - UNREAD_SHOWN_MAX);
+    }
+    return u.n;
+}
+
+static void warn_of_acls(const struct cli *cli, struct spec *s)
+{
     for (size_t i = 0; i < spec_count(s, SPEC_ACL); i++) {
         const struct spec_item *item = spec_at(s, SPEC_ACL, i);
         const char *why = acl_warning(&item->acl, &s->arena);
@@ -204,7 +233,22 @@ int spec_load_file(const struct cli *cli, struct spec *s)
                       arena_printf(&s->arena, "Warning: %s", why));
         }
     }
-    int status = schemas_load_files(cli, s);
+}
+
+int spec_load_file(const struct cli *cli, struct spec *s)
+{
+    struct spec_files files = {.arena = &s->arena,
+                               .recursive = cli_has(cli, "recursive"),
+                               .excludes = read_excludes(cli, &s->arena)};
+    int status = load_files(cli, s, &files);
+    if (status == EXIT_DONE) {
+        warn_of_acls(cli, s);
+        status = schemas_load_files(cli, s);
+    }
+    if (status == EXIT_DONE) {
+        s->n_unread = report_unread(cli, s, &files);
+    }
+    spec_files_free(&files);
     return status != EXIT_DONE || cli_has(cli, "skip-passwords")
                ? status
                : read_passwords(cli, s);

@@ -63,6 +63,7 @@ struct spec {
     struct buffer items[SPEC_KINDS];
     bool has_section[SPEC_KINDS];
     bool filtered; /* it has only the topics and groups that the user may see */
+    size_t n_unread; /* skipped files and directories that may declare items */
     struct draft_set drafts; /* of a file's schemas, once they are loaded */
 };
 
@@ -95,6 +96,13 @@ void spec_quota_names(const struct spec_item *item, struct arena *a,
  * has the error. */
 bool spec_parse(struct spec *s, const char *file, const char *text, size_t size,
                 struct document *d);
+enum spec_likeness {
+    SPEC_UNLIKELY,
+    SPEC_POSSIBLE, /* invalid YAML that has the name of a section */
+    SPEC_LIKELY    /* has a section, perhaps misspelled or invalid */
+};
+/* Whether the text is meant for spec_parse. */
+enum spec_likeness spec_likeness(const char *text, size_t size);
 /* Whether a file can express the item's names and values. */
 bool spec_is_writable(const struct spec_item *item, struct arena *a);
 /* Appends the managed, writable items as YAML, without credentials. */

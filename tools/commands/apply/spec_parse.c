@@ -2,6 +2,7 @@
  * readers of single values return a harmless default after one. */
 #include <ctype.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <sys/param.h>
 
 #include "auth/scram.h"
@@ -617,4 +618,38 @@ bool spec_parse(struct spec *s, const char *file, const char *text, size_t size,
         check_collisions(s, d);
     }
     return d->error_line == 0;
+}
+
+/* ---- recognizing a file -------------------------------------------------- */
+static bool resembles_section(const struct element *e)
+{
+    bool has_entries = e->type == ELEMENT_LIST && e->first != NULL &&
+                       e->first->type == ELEMENT_MAP;
+    for (const char *const *key = top_keys; *key != NULL; key++) {
+        if (strcasecmp(e->key, *key) == 0 ||
+            (has_entries && edit_distance(e->key, *key) <= 2)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum spec_likeness spec_likeness(const char *text, size_t size)
+{
+    struct arena a = {0};
+    struct document d = {.arena = &a, .file = ""};
+    enum spec_likeness result = SPEC_UNLIKELY;
+    if (!document_parse(&d, text, size)) {
+        for (const char *const *key = top_keys; *key != NULL; key++) {
+            if (memmem(text, size, *key, strlen(*key)) != NULL) {
+                result = SPEC_POSSIBLE;
+            }
+        }
+    } else if (d.root != NULL && d.root->type == ELEMENT_MAP) {
+        for (const struct element *e = d.root->first; e != NULL; e = e->next) {
+            result = resembles_section(e) ? SPEC_LIKELY : result;
+        }
+    }
+    arena_free(&a);
+    return result;
 }
