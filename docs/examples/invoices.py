@@ -43,7 +43,8 @@ class Audit:
 
 def write_invoice(producer: Producer, number: int) -> None:
     errors = []
-    producer.produce("invoices", str(number), on_delivery=lambda error, _: errors.append(error))
+    producer.produce("invoices", str(number), partition=0,
+                     on_delivery=lambda error, _: errors.append(error))
     producer.flush()
     if errors[0]:
         raise KafkaException(errors[0])
@@ -75,8 +76,8 @@ def main(fixed: bool, seconds: int) -> None:
     end = time.monotonic() + seconds
     shop = Producer({**CLIENT, "enable.idempotence": True})
     for number in range(1, 2 * ORDERS_PER_SECOND * (seconds + 60)):
-        shop.produce("orders", str(number))
-    shop.produce("invoices", "0")  # The first record creates the topic.
+        shop.produce("orders", str(number), partition=0)
+    shop.produce("invoices", "0", partition=0)  # The first record creates the topic.
     shop.flush()
     audit = Audit()
     last = None

@@ -23,7 +23,7 @@ CLIENT = {
 def main(fixed: bool, seconds: float) -> None:
     producer = Producer({**CLIENT, "acks": "all", "enable.idempotence": fixed})
     end = time.monotonic() + seconds
-    producer.produce("payments", "0")
+    producer.produce("payments", "0", partition=0)
     producer.flush()  # The first record creates the topic.
     ledger = Consumer({**CLIENT, "group.id": "ledger", "enable.auto.commit": False})
     ledger.assign([TopicPartition("payments", 0, 0)])
@@ -31,7 +31,7 @@ def main(fixed: bool, seconds: float) -> None:
     booked: set[bytes] = set()
     while time.monotonic() < end or len(booked) < sent:
         if time.monotonic() < end:
-            producer.produce("payments", str(sent))
+            producer.produce("payments", str(sent), partition=0)
             producer.poll(0)
             sent += 1
         for record in ledger.consume(1000, timeout=0.02):

@@ -133,3 +133,29 @@ def test_the_processor_repeats_the_orders_of_an_aborted_transaction(cluster, sta
     invoices = cluster.call("consume invoices -e").splitlines()
     assert sorted(json.loads(line)["order"] for line in invoices) == list(range(9))
     assert cluster.call("consume orders.invalid -e").decode().split() == [invalid]
+
+
+@pytest.mark.slow
+def test_processors_join_replace_each_other_and_get_new_partitions(cluster, start):
+    def order(first, end, partitions):
+        producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
+        for i in range(first, end):
+            producer.produce("orders", json.dumps({"id": i, "quantity": 1, "cents": 2}),
+                             partition=i % partitions)
+        assert producer.flush(60) == 0
+
+    def invoiced():
+        lines = cluster.call("consume invoices -e").splitlines()
+        return sorted(json.loads(line)["order"] for line in lines)
+
+    order(0, 6000, 3)
+    replaced = start("processor.py", "one")
+    comes_to(invoiced, bool)
+    cluster.call("topic add-partitions orders --by 3")
+    order(6000, 9000, 6)
+    processors = start("processor.py", "two"), start("processor.py", "one")
+    comes_to(lambda: len(set(invoiced())), lambda n: n == 9000, seconds=180)
+    replaced.kill()
+    for processor in processors:
+        processor.kill()
+    assert invoiced() == list(range(9000))

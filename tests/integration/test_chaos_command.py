@@ -362,6 +362,11 @@ def test_brokers_restart_and_leaders_move(chaos):
     restarts.finish(128 + signal.SIGTERM)
 
 
+@pytest.mark.parametrize("name", WRITE_BUGS)
+def test_the_examples_pass_with_several_partitions(chaos, name):
+    chaos(*CALM, "--partitions=16", *example(name, "--seconds=2")).finish(0)
+
+
 @pytest.mark.slow
 def test_lost_responses_expose_both_bugs(chaos):
     faults = ("--seed", 1, "--faults", "lost-response")

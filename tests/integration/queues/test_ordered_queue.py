@@ -7,6 +7,7 @@ import sys
 import time
 from contextlib import closing
 
+import pytest
 from confluent_kafka import Producer
 from harness import ROOT, comes_to, die_with_parent
 
@@ -32,18 +33,28 @@ def await_state(cluster, group, **expected):
     return comes_to(state, lambda row: expected.items() <= row.items(), seconds=120)
 
 
-def check_the_manuals_worker(cluster, database):
+def run_the_manuals_worker(cluster, database):
+    """Returns the stored balances, once the group has no lag."""
+    def lag():
+        rows = json.loads(cluster.call("group explain ledger -o json"))["offsets"]
+        return [row["lag"] for row in rows]
+
+    finished = [0] * len(cluster.partitions("balances"))
     worker = subprocess.Popen(
         [sys.executable, f"{ROOT}/docs/examples/balances.py", cluster.bootstrap, database],
         preexec_fn=die_with_parent)
     try:
-        await_state(cluster, "ledger", lag=0, accepted=6)
+        comes_to(lag, lambda now: now == finished, seconds=120)
     finally:
         worker.kill()
         worker.wait()
     with closing(sqlite3.connect(database)) as stored:
-        assert dict(stored.execute("SELECT account, balance FROM balances")) == {
-            b"ann": b"4", b"bob": b"2"}
+        return dict(stored.execute("SELECT account, balance FROM balances"))
+
+
+def check_the_manuals_worker(cluster, database):
+    assert run_the_manuals_worker(cluster, database) == {b"ann": b"4", b"bob": b"2"}
+    await_state(cluster, "ledger", lag=0, accepted=6)
 
 
 def check_the_blocking_record_is_named(cluster):
@@ -89,3 +100,42 @@ def test_an_ordered_queue(start_cluster, tmp_path):
     check_the_blocking_record_is_named(cluster)
     check_pending_jobs_are_shown(cluster)
     check_warnings(cluster, tmp_path / "topics.yaml")
+
+
+@pytest.mark.parametrize("stamps", ["CreateTime", "LogAppendTime"])
+def test_the_manuals_worker_after_new_partitions_and_a_redrive(start_cluster, tmp_path, stamps):
+    # A killed worker keeps its partitions until its session expires.
+    sessions = [f"group.share.{bound}{key}" for bound in ("", "min.")
+                for key in ("heartbeat.interval.ms=200", "session.timeout.ms=2000")]
+    cluster, database = start_cluster(1, *sessions), tmp_path / "balances.db"
+    create = f"topic create balances -p 1 --config message.timestamp.type={stamps}"
+    accounts = [b"account-%d" % i for i in range(20)]
+
+    def update(*balances):
+        produce(cluster, [(account, balance) for balance in balances for account in accounts])
+
+    def expect(balance):
+        assert run_the_manuals_worker(cluster, database) == dict.fromkeys(accounts, balance)
+
+    cluster.call(create)
+    cluster.call(f"topic create dlq.ledger -p 1 --config {DLQ}group.enable=true")
+    cluster.call(f"config set --group ledger share.ordering=key {DLQ}topic.name=dlq.ledger "
+                 "share.auto.offset.reset=earliest")
+    cluster.call("group reset-offsets ledger --share -t balances --to beginning -y")
+    update(b"1", b"2")
+    expect(b"2")
+    update(b"rejected")
+    cluster.call("consume balances --group ledger --share --count 20 --ack reject")
+    await_state(cluster, "ledger", lag=0)
+    cluster.call("topic add-partitions balances --by 3")
+    update(b"3")
+    expect(b"3")
+    cluster.call("group redrive ledger --yes")
+    assert any(row["lag"] for row in
+               json.loads(cluster.call("group explain ledger -o json"))["offsets"])
+    expect(b"3")
+    if stamps == "LogAppendTime":  # offsets are used again, as after a restore
+        cluster.call("topic delete balances --now --yes")
+        cluster.call(create)
+        update(b"4")
+        expect(b"4")
