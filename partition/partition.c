@@ -335,7 +335,12 @@ static void partition_gone(struct partition *p)
 static void removal_run(struct env_work *work)
 {
     struct partition *p = work->arg;
-    p->removal.status = removal_discard(p->env, p->dir, REMOVAL_DIRECTORY);
+    if (p->leftovers.keep) {
+        leftovers_keep(p);
+    }
+    p->removal.status =
+        p->leftovers.keep ? ERR_IO
+                          : removal_discard(p->env, p->dir, REMOVAL_DIRECTORY);
 }
 
 static void removal_again(struct env_timer *timer);

@@ -446,7 +446,7 @@ static void remove_copy(struct env *env, const struct data_dirs *dirs, int dir,
         return;
     }
     snprintf(path, sizeof path, "%s/%s", dirs->all[dir].partitions, name);
-    struct removal_cause cause = {.reason = REMOVAL_DIRECTORY,
+    struct removal_cause cause = {.reason = REMOVAL_COPY,
                                   .facts = replaced ? 0 : REMOVAL_LAST_COPY};
     enum err e = removal_apply(env, path, cause);
     log_info("disk",

@@ -10,6 +10,7 @@
 #include "base/env/restore/file_restore.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "partition/storage/removal/removal.h"
 #include "raft/log/reshard.h"
 
 #define FILE_NAME "shards"
@@ -171,7 +172,7 @@ static void sweep_one(void *arg, const char *name)
         return;
     }
     snprintf(path, sizeof path, "%s/%s", sweep->dir, name);
-    enum err e = env_dir_remove(sweep->env, path);
+    enum err e = removal_discard(sweep->env, path, REMOVAL_DIRECTORY);
     if (e != ERR_OK) {
         sweep->status = e;
     }

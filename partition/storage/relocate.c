@@ -286,7 +286,7 @@ enum err relocation_complete(struct env *env, const char *dir)
 /* ---- the steps of a move ------------------------------------------------- */
 enum err relocation_begin(struct relocation *r)
 {
-    enum err e = removal_discard(r->env, r->to, REMOVAL_DIRECTORY);
+    enum err e = removal_discard(r->env, r->to, REMOVAL_COPY);
     if (e == ERR_OK) {
         e = env_subdir_make(r->env, r->to);
     }
@@ -371,7 +371,7 @@ enum err relocation_clean(struct relocation *r)
         e = relocation_complete(r->env, r->to);
     }
     const char *dir = r->counts ? r->from : r->to;
-    return e == ERR_OK ? removal_discard(r->env, dir, REMOVAL_DIRECTORY) : e;
+    return e == ERR_OK ? removal_discard(r->env, dir, REMOVAL_COPY) : e;
 }
 
 void relocation_free(struct relocation *r)

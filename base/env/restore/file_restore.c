@@ -6,6 +6,7 @@
 #include "base/env/stored_file.h"
 #include "base/mem.h"
 
+#define NUMBERED_NAMES_MAX 1000
 #define PIECE ((size_t)1 << 20)
 
 enum file_place env_file_place(struct env_file *file, const char *path)
@@ -16,6 +17,21 @@ enum file_place env_file_place(struct env_file *file, const char *path)
 bool env_path_is_missing(struct env *env, const char *path)
 {
     return env->ops->path_is_missing(env, path);
+}
+
+enum err env_path_unused(struct env *env, const char *stem, const char *suffix,
+                         char *out)
+{
+    for (int i = 0; i < NUMBERED_NAMES_MAX; i++) {
+        if (snprintf(out, LIMIT_PATH, "%s%s%.0d%s", stem, i > 0 ? "." : "", i,
+                     suffix) >= LIMIT_PATH) {
+            return ERR_TOO_LARGE;
+        }
+        if (env_path_is_missing(env, out)) {
+            return ERR_OK;
+        }
+    }
+    return ERR_EXISTS;
 }
 
 enum err env_subdir_make(struct env *env, const char *path)
@@ -67,8 +83,7 @@ enum err env_file_restore(struct env_file *file, const char *path, int flags,
     struct env *env = file->env;
     struct env_file *opened = NULL;
     char beside[LIMIT_PATH], saved[LIMIT_PATH];
-    if (snprintf(saved, sizeof saved, "%s.saved", path) >= LIMIT_PATH ||
-        snprintf(beside, sizeof beside, "%s.tmp", path) >= LIMIT_PATH) {
+    if (snprintf(beside, sizeof beside, "%s.tmp", path) >= LIMIT_PATH) {
         return ERR_TOO_LARGE;
     }
     enum err e = write_copy(file, beside);
@@ -76,7 +91,8 @@ enum err env_file_restore(struct env_file *file, const char *path, int flags,
         e = env_file_open(env, beside, flags, &opened);
     }
     if (e == ERR_OK && !env_path_is_missing(env, path)) {
-        e = env_file_rename(env, path, saved);
+        e = env_path_unused(env, path, ".saved", saved);
+        e = e == ERR_OK ? env_file_rename(env, path, saved) : e;
     }
     e = e == ERR_OK ? env->ops->file_replace(env, beside, path) : e;
     if (e != ERR_OK) {

@@ -16,11 +16,15 @@ enum file_place {
 enum file_place env_file_place(struct env_file *file, const char *path);
 /* True only if it is certain that no file or directory has this path. */
 bool env_path_is_missing(struct env *env, const char *path);
+/* Writes the first of STEM SUFFIX, STEM.1 SUFFIX and so on that is missing to
+ * `out`, which has LIMIT_PATH bytes. ERR_EXISTS: a thousand are taken. */
+MUST_USE enum err env_path_unused(struct env *env, const char *stem,
+                                  const char *suffix, char *out);
 /* Like env_dir_make, but a missing parent is ERR_NOT_FOUND. */
 MUST_USE enum err env_subdir_make(struct env *env, const char *path);
 
 /* Durably copies `file` to `path`, and creates missing directories. Another
- * file at that path is renamed to PATH.saved. Nothing may write to `file`
+ * file at that path is renamed to PATH[.N].saved. Nothing may write to `file`
  * meanwhile. Unless `copy` is NULL, opens the copy with `flags`. */
 MUST_USE enum err env_file_restore(struct env_file *file, const char *path,
                                    int flags, struct env_file **copy);

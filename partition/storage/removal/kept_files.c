@@ -28,7 +28,7 @@ static const struct kept_text texts[KEPT_REASONS] = {
          "object store has lost, or they had replaced an active segment.",
          "To inspect a segment with `flotilla log dump`, copy it elsewhere "
          "with a name that ends in .log. Delete them when you no longer need "
-         "them. Moving the replica to another broker deletes them too."},
+         "them. They stay on this broker if the replica is moved or deleted."},
     [KEPT_FOREIGN] = {"foreign",
                       "These belong to another partition or replica, for "
                       "example after a misdirected restore.",
@@ -133,7 +133,8 @@ static struct meaning classify(enum place place, const char *name)
             if (saved) {
                 return kept_directory(KEPT_DUPLICATE);
             }
-            if (partition_dir_read(name, &topic, &replica)) {
+            if (partition_dir_read(name, &topic, &replica) ||
+                removal_has_suffix(name, REMOVAL_KEPT_SUFFIX)) {
                 return directory(IN_REPLICA);
             }
             break;

@@ -9,9 +9,9 @@
 #include "base/log/log.h"
 #include "partition/storage/segment.h"
 
-/* The most copies that are kept of one file name. A further copy replaces the
- * last one. */
-#define COPIES_MAX 4
+/* The most .aside copies of one file name. A further copy replaces the last
+ * one. */
+#define ASIDE_COPIES_MAX 4
 
 /* ---- the decision -------------------------------------------------------- */
 /* The first row applies whose reason matches and whose fact holds. Each reason
@@ -47,8 +47,10 @@ static const struct rule {
 
     {REMOVAL_FOREIGN,    0,                    REMOVAL_SAVE},
 
-    {REMOVAL_DIRECTORY,  REMOVAL_LAST_COPY,    REMOVAL_SAVE},
-    {REMOVAL_DIRECTORY,  0,                    REMOVAL_DELETE},
+    {REMOVAL_DIRECTORY,  0,                    REMOVAL_DELETE_UNSAVED},
+
+    {REMOVAL_COPY,       REMOVAL_LAST_COPY,    REMOVAL_SAVE},
+    {REMOVAL_COPY,       0,                    REMOVAL_DELETE},
 };
 /* clang-format on */
 
@@ -78,15 +80,15 @@ static int length_without(const char *path, const char *suffix)
 
 /* Adds a number if the name is taken, because the earlier file may be the
  * better copy. */
-static enum err keep_file(struct env *env, const char *path, const char *suffix)
+static enum err set_file_aside(struct env *env, const char *path)
 {
     char to[LIMIT_PATH + 32];
     int stem = length_without(path, REMOVAL_ASIDE_SUFFIX);
     enum err e = ERR_OK;
-    for (int i = 0; i < COPIES_MAX && e == ERR_OK; i++) {
+    for (int i = 0; i < ASIDE_COPIES_MAX && e == ERR_OK; i++) {
         struct env_file *file;
         snprintf(to, sizeof to, "%.*s%s%.0d%s", stem, path, i > 0 ? "." : "", i,
-                 suffix);
+                 REMOVAL_ASIDE_SUFFIX);
         e = env_file_open(env, to, ENV_FILE_READ, &file);
         if (e == ERR_OK) {
             env_file_close(file);
@@ -96,12 +98,21 @@ static enum err keep_file(struct env *env, const char *path, const char *suffix)
                                              : e;
 }
 
+static enum err save_file(struct env *env, const char *path, const char *suffix)
+{
+    char stem[LIMIT_PATH], to[LIMIT_PATH];
+    snprintf(stem, sizeof stem, "%.*s",
+             length_without(path, REMOVAL_ASIDE_SUFFIX), path);
+    enum err e = env_path_unused(env, stem, suffix, to);
+    return e == ERR_OK ? env_file_rename(env, path, to) : e;
+}
+
 static enum err save_foreign_file(struct env *env, const char *path,
                                   uint32_t owner)
 {
-    char to[LIMIT_PATH + 32];
-    snprintf(to, sizeof to, "%s.%08x" REMOVAL_SAVED_SUFFIX, path, owner);
-    return env_file_rename(env, path, to);
+    char suffix[32];
+    snprintf(suffix, sizeof suffix, ".%08x" REMOVAL_SAVED_SUFFIX, owner);
+    return save_file(env, path, suffix);
 }
 
 static enum err recycle_file(struct env *env, const char *path)
@@ -143,6 +154,14 @@ static void move_file(void *arg, const char *name)
     snprintf(from, sizeof from, "%s/%s", m->from, name);
     snprintf(to, sizeof to, "%s/%s", m->to, name);
     m->status = m->moved++ == 0 ? env_dir_make(m->env, m->to) : ERR_OK;
+    if (m->status == ERR_OK && !env_path_is_missing(m->env, to)) {
+        /* An earlier file of that name was moved there. */
+        char earlier[LIMIT_PATH];
+        m->status = env_path_unused(m->env, to, REMOVAL_SAVED_SUFFIX, earlier);
+        if (m->status == ERR_OK) {
+            m->status = env_file_rename(m->env, to, earlier);
+        }
+    }
     if (m->status == ERR_OK) {
         m->status = env_file_rename(m->env, from, to);
     }
@@ -167,6 +186,60 @@ static enum err delete_directory(struct env *env, const char *dir)
     return e == ERR_NOT_FOUND ? ERR_OK : e;
 }
 
+struct clearing {
+    struct env *env;
+    const char *dir;
+    unsigned n_saved;
+    enum err status;
+};
+
+static void count_saved(void *arg, const char *name)
+{
+    struct clearing *c = arg;
+    c->n_saved += removal_has_suffix(name, REMOVAL_SAVED_SUFFIX);
+}
+
+static void delete_unless_saved(void *arg, const char *name)
+{
+    struct clearing *c = arg;
+    char path[LIMIT_PATH];
+    if (c->status != ERR_OK || removal_has_suffix(name, REMOVAL_SAVED_SUFFIX)) {
+        return;
+    }
+    snprintf(path, sizeof path, "%s/%s", c->dir, name);
+    enum err e = env_file_unlink(c->env, path);
+    /* The name may be that of a subdirectory. */
+    c->status =
+        e == ERR_OK || env_dir_remove(c->env, path) == ERR_OK ? ERR_OK : e;
+}
+
+/* Creates nothing, so that it frees space on a full disk too. The deletions are
+ * durable before the rename, because nothing cleans up a .kept directory. */
+static enum err delete_unsaved(struct env *env, const char *dir)
+{
+    struct clearing c = {.env = env, .dir = dir};
+    char to[LIMIT_PATH];
+    enum err e = env_dir_list(env, dir, count_saved, &c);
+    if (e != ERR_OK) {
+        return e == ERR_NOT_FOUND ? ERR_OK : e;
+    }
+    if (c.n_saved == 0) {
+        return delete_directory(env, dir);
+    }
+    e = env_dir_list(env, dir, delete_unless_saved, &c);
+    e = e == ERR_OK ? c.status : e;
+    e = e == ERR_OK ? env_dir_sync(env, dir) : e;
+    e = e == ERR_OK ? env_path_unused(env, dir, REMOVAL_KEPT_SUFFIX, to) : e;
+    e = e == ERR_OK ? env_file_rename(env, dir, to) : e;
+    if (e == ERR_OK) {
+        log_warn("disk",
+                 "the kept files of a removed directory are now in %s; "
+                 "`flotilla log kept` shows what to do with them files=%u",
+                 to, c.n_saved);
+    }
+    return e;
+}
+
 static enum err save_directory(struct env *env, const char *dir)
 {
     char to[LIMIT_PATH];
@@ -185,23 +258,25 @@ static enum err save_directory(struct env *env, const char *dir)
 enum err removal_apply(struct env *env, const char *path,
                        struct removal_cause cause)
 {
-    bool is_directory = cause.reason == REMOVAL_DIRECTORY;
+    bool is_directory = cause.reason == REMOVAL_COPY;
     switch (removal_decide(cause)) {
         case REMOVAL_LEAVE:
             break;
         case REMOVAL_DELETE:
             return is_directory ? delete_directory(env, path)
                                 : env_file_unlink(env, path);
+        case REMOVAL_DELETE_UNSAVED:
+            return delete_unsaved(env, path);
         case REMOVAL_RECYCLE:
             return recycle_file(env, path);
         case REMOVAL_SET_ASIDE:
-            return keep_file(env, path, REMOVAL_ASIDE_SUFFIX);
+            return set_file_aside(env, path);
         case REMOVAL_SAVE:
             if (cause.reason == REMOVAL_FOREIGN) {
                 return save_foreign_file(env, path, cause.owner);
             }
             return is_directory ? save_directory(env, path)
-                                : keep_file(env, path, REMOVAL_SAVED_SUFFIX);
+                                : save_file(env, path, REMOVAL_SAVED_SUFFIX);
     }
     return ERR_OK;
 }
@@ -210,7 +285,7 @@ enum err removal_discard(struct env *env, const char *path,
                          enum removal_reason reason)
 {
     ASSERT(reason == REMOVAL_UNFINISHED || reason == REMOVAL_OBSOLETE ||
-           reason == REMOVAL_DIRECTORY);
+           reason == REMOVAL_DIRECTORY || reason == REMOVAL_COPY);
     return removal_apply(env, path, (struct removal_cause){.reason = reason});
 }
 

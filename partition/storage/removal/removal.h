@@ -12,6 +12,7 @@
 /* These suffixes are part of the stored format. */
 #define REMOVAL_ASIDE_SUFFIX ".aside" /* deleted once the log is recovered */
 #define REMOVAL_SAVED_SUFFIX ".saved" /* only the operator deletes it */
+#define REMOVAL_KEPT_SUFFIX ".kept"   /* a removed directory's .saved files */
 
 enum removal_reason {
     REMOVAL_UNFINISHED, /* output of a job that failed or was cancelled */
@@ -22,7 +23,8 @@ enum removal_reason {
     REMOVAL_UNUSABLE,   /* belongs to a replica that cannot start */
     REMOVAL_WAS_ASIDE,  /* an .aside file */
     REMOVAL_FOREIGN,    /* written for another partition or replica */
-    REMOVAL_DIRECTORY,  /* the directory of a deleted or moved replica */
+    REMOVAL_DIRECTORY,  /* the directory of a removed replica or shard */
+    REMOVAL_COPY,       /* a directory whose files are in another one too */
     REMOVAL_REASONS
 };
 
@@ -51,7 +53,10 @@ enum removal_action {
     REMOVAL_DELETE,
     REMOVAL_RECYCLE,   /* BASE.log becomes BASE.spare */
     REMOVAL_SET_ASIDE, /* NAME becomes NAME[.N].aside */
-    REMOVAL_SAVE       /* NAME[.aside] becomes NAME[.N].saved */
+    REMOVAL_SAVE,      /* NAME[.aside] becomes NAME[.N].saved */
+    /* Deletes a directory. If it has .saved files, deletes all other files, and
+     * DIR becomes DIR[.N].kept. */
+    REMOVAL_DELETE_UNSAVED
 };
 
 /* Pure. */

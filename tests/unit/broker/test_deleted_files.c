@@ -276,7 +276,7 @@ END_TEST
 static void move_away(struct env *env, void *arg)
 {
     (void)arg;
-    struct removal_cause cause = {.reason = REMOVAL_DIRECTORY,
+    struct removal_cause cause = {.reason = REMOVAL_COPY,
                                   .facts = REMOVAL_LAST_COPY};
     ck_assert_int_eq(removal_apply(env, "/data/shard-1", cause), ERR_OK);
 }

@@ -86,6 +86,8 @@ static enum removal_action expected(enum removal_reason reason, unsigned facts)
         case REMOVAL_FOREIGN:
             return REMOVAL_SAVE;
         case REMOVAL_DIRECTORY:
+            return REMOVAL_DELETE_UNSAVED;
+        case REMOVAL_COPY:
             return last ? REMOVAL_SAVE : REMOVAL_DELETE;
         case REMOVAL_UNFINISHED:
         case REMOVAL_OBSOLETE:
@@ -161,7 +163,7 @@ END_TEST
 
 static void remove_directories(struct env *e, void *arg)
 {
-    struct removal_cause last = {.reason = REMOVAL_DIRECTORY,
+    struct removal_cause last = {.reason = REMOVAL_COPY,
                                  .facts = REMOVAL_LAST_COPY};
     (void)arg;
     put(DIR, "a.log", 1);
@@ -179,6 +181,53 @@ static void remove_directories(struct env *e, void *arg)
 START_TEST(test_removal__directories)
 {
     sim_node_call(node, 0, remove_directories, NULL);
+}
+END_TEST
+
+static void save_many_times(struct env *e, void *arg)
+{
+    static const struct removal_cause causes[] = {
+        {REMOVAL_LEFTOVER, REMOVAL_RECORDS_LOST, 0},
+        {REMOVAL_FOREIGN, 0, 0xabc},
+        {REMOVAL_COPY, REMOVAL_LAST_COPY, 0}};
+    struct removal_cause cause = causes[*(int *)arg];
+    bool whole = cause.reason == REMOVAL_COPY;
+    int n = 0;
+    for (int i = 0; i < 6; i++) {
+        put(DIR, "a.log", 1);
+        ck_assert_int_eq(removal_apply(e, whole ? DIR : DIR "/a.log", cause),
+                         ERR_OK);
+    }
+    for (const char *c = names(whole ? DIR ".saved" : DIR); *c != '\0'; c++) {
+        n += *c == ' ';
+    }
+    ck_assert_int_eq(n, 6);
+}
+
+START_TEST(test_removal__never_replaces_a_saved_file)
+{
+    sim_node_call(node, 0, save_many_times, &_i);
+}
+END_TEST
+
+static void remove_with_saved_files(struct env *e, void *arg)
+{
+    (void)arg;
+    for (int i = 0; i < 2; i++) {
+        put(DIR, "a.corrupt", 0);
+        put(DIR, "a.log", 1);
+        put(DIR, "a.log.aside", 1);
+        put(DIR, i == 0 ? "a.log.saved" : "a.log.00000abc.saved", 1);
+        ck_assert_int_eq(removal_discard(e, DIR, REMOVAL_DIRECTORY), ERR_OK);
+        ck_assert_str_eq(names(DIR), "missing");
+    }
+    ck_assert_str_eq(names(DIR ".kept"), "a.log.saved ");
+    ck_assert_str_eq(names(DIR ".1.kept"), "a.log.00000abc.saved ");
+}
+
+START_TEST(test_removal__saved_files_outlive_their_directory)
+{
+    sim_node_call(node, 0, remove_with_saved_files, NULL);
 }
 END_TEST
 
@@ -211,6 +260,7 @@ static void find_all(struct env *e, void *arg)
     for (size_t i = 0; i < sizeof in_replica / sizeof in_replica[0]; i++) {
         put(DIR, in_replica[i], i);
     }
+    put(DIR ".kept", "3.log.saved", 9);
     put(DIR ".saved", "1.log", 10);
     put(DIR ".saved", "1.log.aside", 20);
     put("/data/partitions/a.saved-0.AAAAAAAAAAAAAAAAAAAAAg.8", "1.log", 1);
@@ -234,6 +284,7 @@ static void find_all(struct env *e, void *arg)
         "saved 1 2 1.log.1.saved\n"
         "aside 1 5 1.side.aside\n"
         "saved 1 7 2.12345679.log.saved\n"
+        "saved 1 9 3.log.saved\n"
         "duplicate 2 30 orders-0.AAAAAAAAAAAAAAAAAAAAAQ.7.saved\n");
 }
 
@@ -281,6 +332,8 @@ int main(void)
                         sizeof outcomes / sizeof outcomes[0]);
     tcase_add_test(tc, test_removal__keeps_earlier_copies);
     tcase_add_test(tc, test_removal__directories);
+    tcase_add_loop_test(tc, test_removal__never_replaces_a_saved_file, 0, 3);
+    tcase_add_test(tc, test_removal__saved_files_outlive_their_directory);
     tcase_add_test(tc, test_kept__finds_every_kind_and_nothing_else);
     tcase_add_test(tc, test_kept__a_step_is_bounded);
     suite_add_tcase(s, tc);
