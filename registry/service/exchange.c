@@ -4,6 +4,10 @@
 
 #include "base/assert.h"
 #include "registry/service/service_impl.h"
+#include "schema/apis.h"
+#include "schema/list_offsets.h"
+
+#define LIST_OFFSETS_VERSION 7
 
 static void on_response(struct route_call *call,
                         struct route_response *response)
@@ -78,4 +82,30 @@ void exchange_cancel(struct exchange *x)
         route_session_close(x->session);
         x->session = NULL;
     }
+}
+
+void exchange_list_offset(struct exchange *x, const char *topic_name,
+                          int64_t timestamp)
+{
+    struct list_offsets_request_partition partition = {
+        .current_leader_epoch = -1, .timestamp = timestamp};
+    struct list_offsets_request_topic topic = {.name = wire_str_of(topic_name),
+                                               .partitions = &partition,
+                                               .n_partitions = 1};
+    const struct list_offsets_request request = {
+        .replica_id = -1, .topics = &topic, .n_topics = 1};
+    exchange_send(x, API_LIST_OFFSETS, LIST_OFFSETS_VERSION, &request,
+                  REGISTRY_REQUEST_MS);
+}
+
+int64_t exchange_listed_offset(const struct route_response *response,
+                               int16_t *error)
+{
+    const struct list_offsets_response *body = response->body;
+    const struct list_offsets_response_partition *p =
+        body != NULL && body->n_topics == 1 && body->topics->n_partitions == 1
+            ? body->topics->partitions
+            : NULL;
+    *error = p != NULL ? p->error_code : KAFKA_UNKNOWN_SERVER_ERROR;
+    return *error == KAFKA_NONE ? p->offset : -1;
 }

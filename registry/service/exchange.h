@@ -25,6 +25,14 @@ void exchange_init(struct exchange *x, struct registry *r, exchange_done done);
 bool exchange_is_idle(const struct exchange *x);
 void exchange_send(struct exchange *x, int16_t api_key, int16_t version,
                    const void *request, uint32_t timeout_ms);
+#define TIMESTAMP_OF_END (-1)
+#define TIMESTAMP_OF_START (-2)
+/* Sends ListOffsets for the topic's only partition. */
+void exchange_list_offset(struct exchange *x, const char *topic_name,
+                          int64_t timestamp);
+/* The offset in its response. If that is negative, `error` says why. */
+int64_t exchange_listed_offset(const struct route_response *response,
+                               int16_t *error);
 void exchange_pause(struct exchange *x, uint32_t ms);
 /* Reports why a request has failed, and pauses before its retry. */
 void exchange_failed(struct exchange *x, const struct route_response *response,

@@ -9,8 +9,8 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "metadata/registry/registry_topic.h"
-#include "partition/limits.h"
 #include "registry/service/service_impl.h"
+#include "registry/store/log.h"
 #include "schema/apis.h"
 #include "schema/fetch.h"
 
@@ -29,10 +29,7 @@ struct apply_job {
     struct arena arena; /* holds `records` */
     struct wire_records records;
     int64_t high_watermark;
-    struct registry_state *state;
-    int64_t next;
-    int32_t last_epoch;
-    bool gap; /* compaction has removed records that the state has not seen */
+    struct registry_log log;
 };
 
 /* ---- starting over ------------------------------------------------------- */
@@ -42,6 +39,7 @@ static void start_empty(struct follower *f)
     f->snapshot = registry_state_snapshot(f->state);
     f->next = f->known_end = 0;
     f->last_epoch = -1;
+    f->seeks_start = false;
 }
 
 static void reload(struct registry *r, const char *reason)
@@ -86,60 +84,10 @@ void follower_check_topic(struct registry *r)
 }
 
 /* ---- on the worker ------------------------------------------------------- */
-static void pass(struct apply_job *job, int64_t offset)
-{
-    job->gap = job->gap || offset > job->next;
-    job->next = offset + 1;
-}
-
-static void apply_batch(struct apply_job *job, const uint8_t *batch,
-                        const struct batch_header *header)
-{
-    struct batch_records records;
-    struct batch_record record;
-    const int64_t last = batch_last_offset(header).v;
-    const bool control = (header->attributes & BATCH_CONTROL) != 0;
-    enum err status = batch_records_open(&records, batch, batch_size(header),
-                                         LIMIT_BATCH_PLAIN);
-    while (status == ERR_OK && batch_records_next(&records, &record)) {
-        int64_t offset = header->base_offset.v + record.offset_delta;
-        if (offset < job->next) {
-            continue;
-        }
-        pass(job, offset);
-        if (!control) {
-            registry_state_apply(
-                job->state, offset,
-                (struct wire_bytes){record.key, record.key_size},
-                (struct wire_bytes){record.value, record.value_size});
-        }
-    }
-    bool unreadable = status != ERR_OK || records.status != ERR_OK;
-    batch_records_close(&records);
-    if (job->next > last) {
-        return;
-    }
-    if (unreadable) { /* the state counts it, as it may hide an id */
-        const struct wire_bytes garbage = {(const uint8_t *)"?", 1};
-        registry_state_apply(job->state, last, garbage, garbage);
-    }
-    job->gap = true;
-    job->next = last + 1;
-}
-
 static void apply(struct env_work *work)
 {
     struct apply_job *job = work->arg;
-    const uint8_t *at = job->records.p;
-    size_t left = (size_t)job->records.n;
-    struct batch_header header;
-    while (batch_header_read(at, left, &header) == ERR_OK &&
-           batch_size(&header) <= left) {
-        apply_batch(job, at, &header);
-        job->last_epoch = header.leader_epoch;
-        at += batch_size(&header);
-        left -= batch_size(&header);
-    }
+    registry_log_apply(&job->log, job->records.p, (size_t)job->records.n);
 }
 
 /* ---- after a fetch ------------------------------------------------------- */
@@ -189,13 +137,13 @@ static void note_end(struct registry *r, int64_t high_watermark)
 static void take_state(struct registry *r, struct apply_job *job)
 {
     struct follower *f = &r->follower;
-    f->state = job->state;
-    job->state = NULL;
-    if (job->next == f->next) {
+    f->state = job->log.state;
+    job->log.state = NULL;
+    if (job->log.next == f->next) {
         exchange_pause(&f->fetch, REGISTRY_RETRY_MS);
     }
-    f->next = job->next;
-    f->last_epoch = job->last_epoch;
+    f->next = job->log.next;
+    f->last_epoch = job->log.last_epoch;
     writer_observe(r, job->records.p, (size_t)job->records.n);
     note_end(r, job->high_watermark);
 }
@@ -207,14 +155,14 @@ static void on_applied(struct env_work *work)
     r->n_works--;
     if (r->closing || job->reloads != r->follower.reloads) {
         /* The records are not needed any more. */
-    } else if (job->gap && atomic_load(&r->loaded)) {
+    } else if (job->log.gap && atomic_load(&r->loaded)) {
         /* The gap may have held a tombstone. Its age is unknown, because the
          * last fetch may have gone to a deposed leader. */
         reload(r, "new records are already compacted, or unreadable");
     } else {
         take_state(r, job);
     }
-    registry_state_release(job->state);
+    registry_state_release(job->log.state);
     arena_free(&job->arena);
     mem_free(job);
     registry_wake(r);
@@ -231,9 +179,7 @@ static void begin_apply(struct registry *r, struct arena *arena,
         .reloads = f->reloads,
         .records = p->records,
         .high_watermark = p->high_watermark,
-        .state = f->state,
-        .next = f->next,
-        .last_epoch = f->last_epoch};
+        .log = {f->state, f->next, f->last_epoch, false}};
     f->state = NULL;
     arena_move(&job->arena, arena);
     r->n_works++;
@@ -255,7 +201,7 @@ static void on_fetched(struct registry *r, struct route_response *response)
     } else if (p->error_code == KAFKA_OFFSET_OUT_OF_RANGE ||
                p->diverging_epoch.end_offset >= 0) {
         reload(r, "the topic has lost records");
-        f->next = p->log_start_offset > 0 ? p->log_start_offset : 0;
+        f->seeks_start = p->error_code == KAFKA_OFFSET_OUT_OF_RANGE;
         exchange_pause(&f->fetch, REGISTRY_RETRY_MS);
     } else if (p->error_code != KAFKA_NONE) {
         exchange_failed(&f->fetch, response, p->error_code);
@@ -266,6 +212,28 @@ static void on_fetched(struct registry *r, struct route_response *response)
         if (f->next < p->high_watermark || f->next < f->known_end) {
             exchange_pause(&f->fetch, REGISTRY_RETRY_MS);
         }
+    }
+}
+
+static void on_start(struct registry *r, const struct route_response *response)
+{
+    struct follower *f = &r->follower;
+    int16_t error;
+    int64_t start = exchange_listed_offset(response, &error);
+    if (start < 0) {
+        exchange_failed(&f->fetch, response, error);
+    } else {
+        f->next = start;
+        f->seeks_start = false;
+    }
+}
+
+static void on_response(struct registry *r, struct route_response *response)
+{
+    if (r->follower.seeks_start) {
+        on_start(r, response);
+    } else {
+        on_fetched(r, response);
     }
 }
 
@@ -309,8 +277,13 @@ void follower_step(struct registry *r)
         env_now_ms(r->shard->env) >= f->known_end_ms + POLL_LATE_MS) {
         exchange_cancel(&f->fetch);
     }
-    if (!uuid_is_zero(&f->topic) && f->state != NULL &&
-        exchange_is_idle(&f->fetch)) {
+    if (uuid_is_zero(&f->topic) || f->state == NULL ||
+        !exchange_is_idle(&f->fetch)) {
+        return;
+    }
+    if (f->seeks_start) {
+        exchange_list_offset(&f->fetch, r->topic_name, TIMESTAMP_OF_START);
+    } else {
         fetch(r);
     }
 }
@@ -318,7 +291,7 @@ void follower_step(struct registry *r)
 void follower_init(struct registry *r)
 {
     start_empty(&r->follower);
-    exchange_init(&r->follower.fetch, r, on_fetched);
+    exchange_init(&r->follower.fetch, r, on_response);
 }
 
 void follower_free(struct follower *f)

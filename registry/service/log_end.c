@@ -6,11 +6,6 @@
 #include <utlist.h>
 
 #include "registry/service/service_impl.h"
-#include "schema/apis.h"
-#include "schema/list_offsets.h"
-
-#define LIST_OFFSETS_VERSION 7
-#define TIMESTAMP_OF_END (-1)
 
 void log_end_request(struct pending *p)
 {
@@ -50,33 +45,15 @@ static void end_round(struct registry *r, int64_t end)
 
 static void on_listed(struct registry *r, struct route_response *response)
 {
-    const struct list_offsets_response *body = response->body;
-    const struct list_offsets_response_partition *p =
-        body != NULL && body->n_topics == 1 && body->topics->n_partitions == 1
-            ? body->topics->partitions
-            : NULL;
-    if (p == NULL || p->error_code != KAFKA_NONE || p->offset < 0) {
+    int16_t error;
+    int64_t end = exchange_listed_offset(response, &error);
+    if (end < 0) {
         r->log_end.wanted = true;
-        exchange_failed(&r->log_end.list, response,
-                        p != NULL ? p->error_code : KAFKA_UNKNOWN_SERVER_ERROR);
+        exchange_failed(&r->log_end.list, response, error);
         return;
     }
-    end_round(r, p->offset);
-    follower_expect(r, p->offset);
-}
-
-static void list_end(struct registry *r)
-{
-    struct list_offsets_request_partition partition = {
-        .current_leader_epoch = -1, .timestamp = TIMESTAMP_OF_END};
-    struct list_offsets_request_topic topic = {
-        .name = wire_str_of(r->topic_name),
-        .partitions = &partition,
-        .n_partitions = 1};
-    const struct list_offsets_request request = {
-        .replica_id = -1, .topics = &topic, .n_topics = 1};
-    exchange_send(&r->log_end.list, API_LIST_OFFSETS, LIST_OFFSETS_VERSION,
-                  &request, REGISTRY_REQUEST_MS);
+    end_round(r, end);
+    follower_expect(r, end);
 }
 
 /* If the topic has appeared meanwhile, the next step restarts all calls. */
@@ -107,7 +84,7 @@ void log_end_step(struct registry *r)
     e->wanted = false;
     e->round++;
     if (!uuid_is_zero(&r->follower.topic)) {
-        list_end(r);
+        exchange_list_offset(&e->list, r->topic_name, TIMESTAMP_OF_END);
         return;
     }
     e->syncing = true;

@@ -4,6 +4,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/mem.h"
 #include "metadata/registry/registry_topic.h"
 #include "net/front.h"
@@ -25,12 +26,18 @@ bool registry_is_started(const struct broker_shard *s)
 }
 
 /* ---- snapshots ----------------------------------------------------------- */
+static uint64_t part_of(const struct uuid *id)
+{
+    return get_u64(id->b);
+}
+
 void registry_publish(struct registry *r)
 {
     for (unsigned i = 0; i < broker_n_shards(r->shard->broker); i++) {
         registry_state_release(atomic_exchange(
             &r->views[i].offered, registry_state_retain(r->follower.snapshot)));
     }
+    atomic_store(&r->published_topic, part_of(&r->follower.topic));
     atomic_store(&r->loaded, true);
 }
 
@@ -39,6 +46,14 @@ const struct registry_state *registry_current(struct broker_shard *s)
     struct registry *r = registry_of(s);
     struct view *view = &r->views[s->index];
     if (!atomic_load(&r->loaded)) {
+        return NULL;
+    }
+    /* A restore or a link may have replaced the topic since the follower's last
+     * step, and clients would cache what an id named in the old one. */
+    const struct image_topic *topic =
+        image_topic(s->image, r->topic_name, strlen(r->topic_name));
+    if (topic != NULL &&
+        part_of(&topic->id) != atomic_load(&r->published_topic)) {
         return NULL;
     }
     if (atomic_load(&view->offered) != NULL) {

@@ -1,5 +1,5 @@
 /* What the parts of the service share. All of it belongs to shard 0, except for
- * `loaded` and `views`.
+ * `loaded`, `published_topic` and `views`.
  *
  * Each part has a step function that starts whatever the part can do now. An
  * event changes state and calls registry_wake, which runs all of them. */
@@ -47,6 +47,7 @@ struct follower {
     int64_t next;
     int32_t last_epoch;    /* of the batch before `next`, or -1 */
     bool polling;          /* the fetch waits for new records */
+    bool seeks_start;      /* the next request is for the log start offset */
     int64_t known_end;     /* from other requests than fetches */
     uint64_t known_end_ms; /* since when it exceeds `next` */
     struct exchange fetch;
@@ -107,7 +108,8 @@ struct registry {
     void (*closed)(void *arg); /* NULL unless it is yet to be called */
     void *closed_arg;
     atomic_bool loaded;
-    struct view *views; /* by shard */
+    _Atomic uint64_t published_topic; /* a part of the snapshots' topic id */
+    struct view *views;               /* by shard */
 };
 
 /* service.c */

@@ -81,4 +81,7 @@ void registry_decide(const struct registry_state *state,
                      const struct registry_write *write, struct arena *arena,
                      struct registry_decision *out);
 
+/* The last id of a random range that follows `highest`. */
+int32_t registry_skip_ids(int32_t highest, uint32_t random);
+
 #endif

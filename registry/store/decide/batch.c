@@ -117,19 +117,25 @@ void batch_delete_version(struct decider *d,
     batch_delete(d, KEY_SCHEMA, version->subject, version->version);
 }
 
+int32_t registry_skip_ids(int32_t highest, uint32_t random)
+{
+    int64_t floor = (int64_t)highest + SKIP_MIN + random % SKIP_SPREAD;
+    return floor < INT32_MAX ? (int32_t)floor : INT32_MAX;
+}
+
 int32_t batch_skip_ids(struct decider *d)
 {
     const struct registry_state *state = d->state;
-    int64_t floor = state->highest_id > state->id_floor ? state->highest_id
-                                                        : state->id_floor;
-    floor += SKIP_MIN + get_u32(d->lineage->b) % SKIP_SPREAD;
-    floor = floor < INT32_MAX ? floor : INT32_MAX;
+    int32_t floor = registry_skip_ids(state->highest_id > state->id_floor
+                                          ? state->highest_id
+                                          : state->id_floor,
+                                      get_u32(d->lineage->b));
     struct json_out value = {0};
     json_out_object(&value, NULL);
     json_out_int(&value, "id", floor);
     json_out_uuid(&value, "lineage", d->lineage);
     batch_put(d, KEY_ID_FLOOR, WIRE_STR(""), &value);
-    return (int32_t)floor;
+    return floor;
 }
 
 void batch_reserve_id(struct decider *d, int32_t id,
