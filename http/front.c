@@ -16,6 +16,7 @@
 #include "net/front.h"
 #include "net/wire/admission.h"
 #include "net/wire/connection.h"
+#include "registry/copy/link_comparer.h"
 #include "registry/service/service.h"
 #include "registry/validate/validator.h"
 
@@ -197,6 +198,9 @@ static void front_shard_open(struct broker_shard *s)
     char why[512]; /* ignored: rest_settings_warning reported any error */
     struct rest_settings settings;
     net_front.shard_open(s);
+    if (s->index == 0) {
+        link_sync_set_comparer(s->clients->link_sync, &link_comparer);
+    }
     if (!rest_settings_read(broker_static_config(s->broker), &settings, why,
                             sizeof why)) {
         return;

@@ -345,7 +345,8 @@ static void front_shard_close(struct broker_shard *s, uint32_t ms,
     *closing = (struct closing){1, closed, arg, s->clients->fetch_sessions};
     closing->n_left++;
     if (s->index == 0) {
-        link_sync_close(s->clients->link_sync);
+        closing->n_left +=
+            link_sync_close(s->clients->link_sync, one_closed, closing);
         instance_copies_stop_expiry(s->clients->instances);
     }
     link_shard_close(s, one_closed, closing);

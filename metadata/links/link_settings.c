@@ -51,6 +51,7 @@ static const struct link_key keys[] = {
     {"groups", ".*", .kind = LINK_KEY_PATTERN},
     {"groups.exclude", "", .kind = LINK_KEY_PATTERN},
     {"configs.exclude", "", .kind = LINK_KEY_PATTERN},
+    {LINK_UNCHECKED_TOPICS, "", .kind = LINK_KEY_PATTERN},
     {"sync.acls", "false", CHOICE("true, false")},
     {"sync.interval.ms", "5000", NUMBER(100, 3600000)},
     {"replication.factor", "-1", NUMBER(1, GROUP_REPLICAS_MAX)},

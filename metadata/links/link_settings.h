@@ -12,6 +12,9 @@
  * failover. The controller adds them, and the link does not mirror them. */
 #define LINK_DELETED_TOPICS "topics.deleted"
 
+/* A pattern of the topics whose schema ids are not compared. */
+#define LINK_UNCHECKED_TOPICS "schemas.unchecked.topics"
+
 enum link_key_kind {
     LINK_KEY_TEXT,
     LINK_KEY_SECRET,  /* never described, logged or audited */

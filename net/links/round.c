@@ -184,6 +184,18 @@ struct metadata_call *round_change(struct round_call *call)
     return &call->change;
 }
 
+void round_begin_work(struct round_call *call)
+{
+    ASSERT(call->state == CALL_QUEUED && call->source.request == NULL);
+    call->state = CALL_WORK;
+}
+
+void round_end_work(struct round_call *call)
+{
+    ASSERT(call->state == CALL_WORK);
+    complete(call);
+}
+
 const char *round_change_error(const struct round_call *call, int item)
 {
     if (item >= call->change.n_results) {

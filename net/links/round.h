@@ -37,7 +37,7 @@ struct round_call {
     struct metadata_call change;
 
     /* private */
-    enum { CALL_QUEUED, CALL_SOURCE, CALL_LOCAL, CALL_CHANGE } state;
+    enum { CALL_QUEUED, CALL_SOURCE, CALL_LOCAL, CALL_CHANGE, CALL_WORK } state;
     struct route_call local;
     struct round_call **list, *prev, *next;
 };
@@ -76,7 +76,7 @@ void round_cancel(struct round *round);
 void round_free_orphans(struct round_call **orphans);
 
 /* Creates a call, which must then be passed to round_send_source,
- * round_send_local or round_change. */
+ * round_send_local, round_change or round_begin_work. */
 struct round_call *round_call_new(struct round *round,
                                   void (*done)(struct round_call *call),
                                   void *item);
@@ -91,6 +91,10 @@ void round_send_local(struct round_call *call, node_id node, int16_t api,
 /* Returns a metadata_call to pass to a function of metadata.h, with at most
  * LIMIT_METADATA_PART items. The stage's next step waits for the change. */
 struct metadata_call *round_change(struct round_call *call);
+/* Makes the round wait for a job that the caller runs. If the round ends first,
+ * the call is freed, and must not be passed to round_end_work. */
+void round_begin_work(struct round_call *call);
+void round_end_work(struct round_call *call);
 /* Call from `done`. Returns why an item of the change failed, or NULL. */
 const char *round_change_error(const struct round_call *call, int item);
 

@@ -44,6 +44,8 @@ void survey_free(struct survey *s)
         return;
     }
     round_cancel(&s->round);
+    schemas_cancel(s);
+    name_filter_free(&s->schemas.checked);
     name_filter_free(&s->topic_filter);
     name_filter_free(&s->group_filter);
     name_filter_free(&s->config_filter);

@@ -29,6 +29,8 @@ static const round_stage sync_stages[] = {
     stage_read_failback_source,
     stage_read_failback_local,
     stage_plan_failback,
+    stage_compare_schemas,
+    stage_check_schemas,
     stage_record_states,
     stage_limit_partitions,
     stage_read_configs,
@@ -36,6 +38,7 @@ static const round_stage sync_stages[] = {
     stage_create_topics,
     stage_add_partitions,
     stage_write_configs,
+    stage_report_diverged_schemas,
     /* ACLs */
     stage_read_acls,
     stage_add_acls,
@@ -203,6 +206,8 @@ static void begin_sync(struct link_sync *sync, struct link_task *task,
                      link_setting(link, "groups.exclude"));
     name_filter_init(&s->config_filter, ".*",
                      link_setting(link, "configs.exclude"));
+    name_filter_init(&s->schemas.checked, ".*",
+                     link_setting(link, LINK_UNCHECKED_TOPICS));
     s->promotes = s->promotes_link = link->phase == LINK_PHASE_DRAINING;
     task->syncing.running = s;
     task->round++;
@@ -211,6 +216,7 @@ static void begin_sync(struct link_sync *sync, struct link_task *task,
 static void disconnect(struct link_task *task)
 {
     survey_free(task->syncing.running);
+    schemas_forget(task);
     task->syncing = (struct schedule){0};
     task->standstill.holds = false;
     if (task->client != NULL) {
@@ -324,19 +330,31 @@ struct link_sync *link_sync_new(struct broker_shard *first)
     return sync;
 }
 
-void link_sync_close(struct link_sync *sync)
+void link_sync_work_ended(struct link_sync *sync)
+{
+    ASSERT(sync->n_works > 0);
+    if (--sync->n_works == 0 && sync->when_idle != NULL) {
+        sync->when_idle(sync->idle_arg);
+    }
+}
+
+bool link_sync_close(struct link_sync *sync, void (*idle)(void *arg), void *arg)
 {
     env_timer_stop(&sync->timer);
     end_tasks(sync, true);
     sync->closed = true;
     descriptions_abort(sync);
+    sync->when_idle = idle;
+    sync->idle_arg = arg;
+    return sync->n_works > 0;
 }
 
 void link_sync_free(struct link_sync *sync)
 {
     if (!sync->closed) { /* the broker failed to start */
-        link_sync_close(sync);
+        (void)link_sync_close(sync, NULL, NULL);
     }
+    ASSERT(sync->n_works == 0);
     round_free_orphans(&sync->orphans);
     mem_free(sync);
 }

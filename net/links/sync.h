@@ -13,8 +13,10 @@
 #include "schema/describe_links.h"
 
 struct link_sync *link_sync_new(struct broker_shard *first);
-/* Stops syncing all links. */
-void link_sync_close(struct link_sync *sync);
+/* Stops syncing all links. Returns true if a worker is still busy, and then
+ * calls `idle` later. */
+bool link_sync_close(struct link_sync *sync, void (*idle)(void *arg),
+                     void *arg);
 void link_sync_free(struct link_sync *sync);
 
 /* The time since the last complete sync, or since this broker began to try.

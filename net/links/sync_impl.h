@@ -92,6 +92,13 @@ struct survey {
     int n_clamped;
     struct acl_sync *acls;
     struct {
+        const struct metadata_response_topic *source; /* its schemas topic */
+        struct name_filter checked;                   /* of topics */
+        const char *failure; /* why the schemas were not compared, or NULL */
+        bool is_denied;      /* so a retry is unlikely to succeed */
+        bool is_working;     /* a worker will complete a call of this round */
+    } schemas;
+    struct {
         const struct list_config_resources_response *listed;
         struct configured_group *groups; /* uthash */
         struct configured_group *next;   /* the stage's position */
@@ -143,6 +150,7 @@ struct link_task {
     struct synced_offset *offsets; /* uthash */
     struct arena offsets_arena;
     struct acls copied_acls;
+    struct schema_sync *schemas; /* NULL unless the registries are compared */
     /* A hash of the allow ACLs that were last searched for in the source's
      * audit log. */
     uint64_t audited_grants;
@@ -164,11 +172,16 @@ struct link_sync {
     struct survey *descriptions;
     struct round_call *orphans;
     struct env_timer timer;
+    const struct schema_comparer *comparer;
+    unsigned n_works;             /* on worker threads */
+    void (*when_idle)(void *arg); /* set if closing waits for them */
+    void *idle_arg;
 };
 
 /* ---- sync.c ---- */
 struct link_task *link_task_find(const struct link_sync *sync,
                                  const struct uuid *link);
+void link_sync_work_ended(struct link_sync *sync);
 
 /* ---- survey.c ---- */
 static inline struct survey *survey_of(struct round *round)
@@ -258,6 +271,16 @@ bool stage_plan_failback(struct round *round);
 bool stage_limit_partitions(struct round *round);
 bool stage_create_topics(struct round *round);
 bool stage_add_partitions(struct round *round);
+
+/* ---- sync_schemas.c ---- */
+void schemas_note_source_topic(struct survey *s,
+                               const struct metadata_response_topic *source);
+bool stage_compare_schemas(struct round *round);
+bool stage_check_schemas(struct round *round);
+bool stage_report_diverged_schemas(struct round *round);
+/* Call when a survey's round ends. */
+void schemas_cancel(struct survey *s);
+void schemas_forget(struct link_task *task);
 
 /* ---- sync_configs.c ---- */
 bool stage_read_configs(struct round *round);

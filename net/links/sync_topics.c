@@ -238,6 +238,7 @@ bool stage_select_topics(struct round *round)
     } else if (!source->is_internal && name.n > 0 &&
                topic_name_is_valid(name.p, (size_t)name.n) &&
                survey_find(s, name) == NULL) {
+        schemas_note_source_topic(s, source);
         select_topic(s, link, source);
     }
     return true;

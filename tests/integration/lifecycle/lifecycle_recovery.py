@@ -183,7 +183,16 @@ def any_snapshot(w):
 def restore(w, backup, number, more=""):
     w.note("restored", backup.path.name, number, more)
     w.primary.start_all()
-    w.primary.run(f"backup restore {backup.path} --snapshot {number} -r 3 {more} {WAIT}")
+    command = f"backup restore {backup.path} --snapshot {number} -r 3 {WAIT}"
+    done = tool(w.primary, f"{command} {more}")
+    if "--as old-schemas" in done.stderr:
+        w.note("schemas imported for a restore")
+        expect(backup.schema_ids[number] - w.schemas.kept, f"no schema is lost: {done.stderr}")
+        w.primary.run(f"{command} --topic {SCHEMAS_TOPIC} --as old-schemas")
+        w.schemas.import_topic(w.primary, "old-schemas", backup.schema_ids[number])
+        w.primary.run("topic delete old-schemas --now --yes")
+        done = tool(w.primary, f"{command} {more}")
+    expect(done.returncode == 0, done.stdout + done.stderr)
 
 
 def check_snapshot(w, backup, number, name):
@@ -292,6 +301,7 @@ def swap_roles(w):
         patiently(compare_metadata, w.primary, name, topic, mirrors[name].group_limits)
         for index, log in enumerate(topic.logs):
             log.group_offset = patiently(w.primary.group_offset, GROUP, name, index)
+    w.schemas.retired = w.schemas.kept
     w.schemas.take_over(w.primary, w.schemas.mirrored)
     w.restart_applications()
     w.check()
@@ -300,11 +310,23 @@ def swap_roles(w):
 def fail_over(w):
     """The standby takes over with what it had when it last followed."""
     undelete(w)
+    loses_schema = w.state is not Standby.FOLLOWING
+    if loses_schema:
+        w.schemas.register(w.primary)
+        produce(w)
     w.check()
+    is_backed_up = loses_schema and w.random.random() < 0.4
+    if is_backed_up:
+        back_up(w)
     w.primary.stop_brokers()
     w.standby.start_all()
     w.link.run(f"failover --yes {WAIT}")
     swap_roles(w)
+    if is_backed_up:  # the operator looks for the lost records
+        backup = w.backups[w.standby]
+        number = max(backup.snapshots)
+        for name in backup.snapshots[number]:
+            check_snapshot(w, backup, number, name)
 
 
 def promote(w):
@@ -341,18 +363,30 @@ def fail_back(w):
         if topic.has_policy("delete") and w.random.random() < 0.3:  # as its own retention does
             trim_log(w, w.standby, name, 0, topic.logs[0])
     w.standby.run(f"schema release --yes {WAIT}")
-    w.create_link("--failback")
-    status = w.link.wait(lambda s: len(s["topics"]) + len(unrelated_topics(s)) == len(old) + 1)
-    for name in unrelated_topics(status):
-        w.note("failback rejected", name)
-        model = w.schemas if name == SCHEMAS_TOPIC else w.mirrors[name]
-        expect(model.source_replaced, f"{name} is the same topic on both clusters")
-        w.link.run(f"rebuild --topic {name} --yes")
+    # Without a wait, because the link may hold the topics back until the schemas are rebuilt.
+    w.create_link("--failback --no-wait")
+
+    def rebuild_unrelated(names):
+        status = w.link.wait(
+            lambda s: names <= {*unrelated_topics(s), *(topic["topic"] for topic in s["topics"])}
+        )
+        for name in sorted(names.intersection(unrelated_topics(status))):
+            w.note("failback rejected", name)
+            model = w.schemas if name == SCHEMAS_TOPIC else w.mirrors[name]
+            expect(model.source_replaced, f"{name} is the same topic on both clusters")
+            w.link.run(f"rebuild --topic {name} --yes")
+
+    rebuild_unrelated({SCHEMAS_TOPIC})
+    rebuild_unrelated(set(old))
     fence_transactions(w.standby, old)  # as their timeout does
     names = {row["topic"] for row in w.standby.json("topic list")}
-    if f"{SCHEMAS_TOPIC}.diverged-1" in names:
+    if (diverged := f"{SCHEMAS_TOPIC}.diverged-1") in names:
+        w.note("diverged schemas imported", w.schemas.retired - w.schemas.kept)
         w.schemas.source_replaced = False
-        w.standby.run(f"topic delete {SCHEMAS_TOPIC}.diverged-1 --now --yes")
+        w.primary.start_all()
+        source = f"--from {w.standby.bootstrap}"
+        w.schemas.import_topic(w.primary, diverged, w.schemas.retired, source)
+        w.standby.run(f"topic delete {diverged} --now --yes")
     for name, topic in old.items():
         if f"{name}.diverged-1" in names:
             w.note("failback set aside", name)

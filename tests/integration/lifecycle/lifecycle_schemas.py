@@ -1,10 +1,13 @@
 """The schema registry in a sequence: an id keeps its schema, or is lost and never used again."""
 
+import io
 import json
 
+import fastavro
 import httpx
 from harness import expect
 from lifecycle_site import PATIENCE, SCHEMAS_TOPIC, Unavailable, patiently
+from suite_wire import varint
 
 CLIENT = httpx.Client(timeout=PATIENCE, trust_env=False, verify=False)
 
@@ -22,21 +25,52 @@ def call(site, path, body=None):
     return response.json() if response.is_success else None
 
 
+def content(value):
+    """What a value of Schemas.encode must decode to."""
+    text = value[6:].decode()
+    return {text.partition(":")[0]: text}
+
+
+def check_decoding(site, name, records):
+    """Each value decodes with the site's registry as it was written."""
+    if values := [record.value for record in records if record.value is not None]:
+        schemas = {row["id"]: json.loads(row["schema"]) for row in call(site, "/schemas")}
+    for value in values:
+        schema_id = int.from_bytes(value[1:5], "big")
+        if schema_id not in schemas:
+            raise Unavailable(f"{name} on {site.name} has {value}, without schema {schema_id}")
+        found = fastavro.schemaless_reader(io.BytesIO(value[5:]), schemas[schema_id])
+        expect(found == content(value), f"{name} on {site.name}: {value} reads as {found}")
+
+
 class Schemas:
     """The model of both clusters' registries."""
 
     def __init__(self):
         self.issued = {}  # the subject of every id that any cluster has acknowledged
         self.kept, self.mirrored = set(), set()  # the ids of the primary and the standby
+        self.retired = set()  # those of the old primary, until it has failed back
         self.source_replaced = False
 
     def register(self, site):
         subject = f"s{len(self.issued)}"
-        text = json.dumps({"type": "fixed", "name": subject, "size": 1})
+        fields = [{"name": subject, "type": "string"}]
+        text = json.dumps({"type": "record", "name": subject, "fields": fields})
         new = patiently(call, site, f"/subjects/{subject}/versions", {"schema": text})["id"]
         expect(new not in self.issued, f"schema id {new} was issued twice")
         self.issued[new] = subject
         self.kept.add(new)
+
+    def encode(self, text):
+        """A value with the primary's newest schema. It also says which schema that is."""
+        schema_id = next(each for each in reversed(self.issued) if each in self.kept)
+        data = self.issued[schema_id].encode() + b":" + text
+        return b"\0" + schema_id.to_bytes(4, "big") + varint(len(data)) + data
+
+    def import_topic(self, site, topic, ids, more=""):
+        """The manual's step that gives the primary the schemas in a copy of a schemas topic."""
+        site.run(f"schema import --from-topic {topic} {more} --wait {PATIENCE}")
+        self.kept |= ids
 
     def compare(self, site, ids):
         found = {row["id"]: row["subject"] for row in call(site, "/schemas")}

@@ -58,7 +58,7 @@ def weights(w):
         recovery.restore_cluster: 0.7 * bool(w.backups),
         recovery.copy_volumes: 4 * (following and not w.volume_copy),
         recovery.restore_volumes: (6 if behind else 1) * bool(w.volume_copy),
-        recovery.fail_over: 1.5 * (not retired),
+        recovery.fail_over: 1.5 * following + 5 * behind,
         recovery.promote: 1 * following,
         recovery.fail_back: 15 * retired,
     }

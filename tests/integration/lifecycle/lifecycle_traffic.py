@@ -4,6 +4,7 @@ import json
 
 from harness import expect, until
 from lifecycle_model import Log, Record
+from lifecycle_schemas import content
 from lifecycle_site import PATIENCE, Unavailable, patiently
 from lifecycle_world import GROUP, QUEUE, QUEUE_GROUP, TRANSACTIONS, Standby
 from wire_client import wait_for_preferred_leaders
@@ -27,6 +28,7 @@ def some(w, items):
 
 def write(w, producer, name, index, pairs):
     log = w.topics[name].logs[index]
+    pairs = [(key, value and w.schemas.encode(value)) for key, value in pairs]
     offset = w.primary.produce(producer, name, index, pairs)
     w.note("batch", f"{name}/{index}", offset, producer.name or producer.id, pairs)
     expect(offset == log.end, f"{name}/{index} acknowledged offset {offset}, not {log.end}")
@@ -91,9 +93,10 @@ def work_queue(w):
     wait_for_preferred_leaders(w.primary)  # a leader change may deliver a job again
     expected = [record for record in log.visible() if record.offset >= log.queue_offset]
     limit = f"--count {len(expected)} --idle {PATIENCE}" if expected else "--exit"
-    output = w.primary.run(f"consume {QUEUE} -g {QUEUE_GROUP} --share --json {limit}").stdout
+    output = w.primary.run(f"consume {QUEUE} -g {QUEUE_GROUP} --share -j -d {limit}").stdout
     rows = map(json.loads, output.splitlines())
-    jobs = sorted(Record(r["offset"], r["key"].encode(), r["value"].encode()) for r in rows)
+    jobs = sorted(Record(r["offset"], r["key"].encode(), r["value"]) for r in rows)
+    expected = [record._replace(value=content(record.value)) for record in expected]
     expect(jobs == expected, f"the share group got {jobs}, not {expected}")
     log.queue_offset = max(log.queue_offset, log.stable)
 

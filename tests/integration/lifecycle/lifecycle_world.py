@@ -9,7 +9,7 @@ from pathlib import Path
 
 from harness import expect
 from lifecycle_model import POLICY, RETENTION, Log, Topic, any_settings
-from lifecycle_schemas import Schemas
+from lifecycle_schemas import Schemas, check_decoding
 from lifecycle_site import Unavailable, patiently
 from link_clusters import Link
 
@@ -76,6 +76,7 @@ def compare(site, name, topic, final=False):
             text = f"{name}/{index} on {site.name}: {difference}"
             expect(offsets or not final, text)
             raise Differs(text)
+        check_decoding(site, name, view.records)
 
 
 def compare_metadata(site, name, topic, group_limits=None):

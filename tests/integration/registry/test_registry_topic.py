@@ -3,61 +3,19 @@
 import contextlib
 import itertools
 import json
-import re
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event
 
-import httpx
-import pytest
 from confluent_kafka import Producer
 from harness import comes_to
-from link_clusters import Link, Site
+from link_clusters import Link
 from registry_cluster import code, record, register
+from registry_site import TOPIC
 from suite_wire import batch
 from wire_client import WireClient
 
-TOPIC = "_schemas"
 INVALID_TOPIC, NOT_AUTHORIZED, POLICY_VIOLATION = 17, 29, 44
 DROP_CORRUPT = 103  # an election type of Flotilla's own
-
-
-class RegistrySite(Site):
-    def __init__(self, build, port):
-        own = [f"schema.registry.listener=127.0.0.1:{port + 5}", "shards=2"]
-        own += [f"admin.listener=127.0.0.1:{port + 6}", "log.retention.check.interval.ms=100"]
-        super().__init__(build, 1, port, *own)
-        self.http = httpx.Client(base_url=f"http://127.0.0.1:{port + 5}", trust_env=False)
-        self.http.timeout = 90
-        self.metrics_url = f"http://127.0.0.1:{port + 6}/metrics"
-
-    def add(self, name):
-        """Registers a new schema under a subject of the same name, and returns its id."""
-        response = register(self.http, name, record(name))
-        assert code(response) == 200, response.text
-        return response.json()["id"]
-
-    def name_of(self, schema_id):
-        response = self.http.get(f"/schemas/ids/{schema_id}")
-        return None if code(response) == 40403 else json.loads(response.json()["schema"])["name"]
-
-    def metrics(self):
-        found = re.findall(
-            r"(?m)^flotilla_registry_(\S+) (\d+)$", self.http.get(self.metrics_url).text
-        )
-        return {name: int(value) for name, value in found}
-
-    def write_foreign(self, *pairs):
-        def encode(part):
-            return json.dumps(part, separators=(",", ":")) if isinstance(part, dict) else part
-
-        self.write(TOPIC, [{"key": encode(key), "value": encode(value)} for key, value in pairs])
-
-
-@pytest.fixture
-def new_site(build, port):
-    ports = itertools.count(port, 10)
-    with contextlib.ExitStack() as stack:
-        yield lambda: stack.enter_context(RegistrySite(build, next(ports)))
 
 
 def version(name, schema_id, key=None, **more):

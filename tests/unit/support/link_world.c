@@ -218,6 +218,12 @@ void site_configure(struct site *site, const char *topic, const char *key,
 
 int16_t site_produce(struct site *site, const char *topic, int records)
 {
+    return site_write(site, topic, records, "k", "v");
+}
+
+int16_t site_write(struct site *site, const char *topic, int records,
+                   const char *key, const char *value)
+{
     struct batch_builder b;
     struct produce_request_partition p = {0};
     struct produce_request_topic t = {.name = wire_str_of(topic),
@@ -231,8 +237,9 @@ int16_t site_produce(struct site *site, const char *topic, int records)
     size_t size;
     batch_builder_init(&b, CODEC_NONE);
     for (int i = 0; i < records; i++) {
-        batch_builder_add(&b, env_wall_ms(sim_env(entry(site)->node, 0)), "k",
-                          1, "v", 1, NULL, 0);
+        batch_builder_add(&b, env_wall_ms(sim_env(entry(site)->node, 0)), key,
+                          (int32_t)strlen(key), value, (int32_t)strlen(value),
+                          NULL, 0);
     }
     ck_assert_int_eq(batch_builder_finish(&b, &p.records.p, &size), ERR_OK);
     p.records.n = (int32_t)size;

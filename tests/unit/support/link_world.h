@@ -49,8 +49,10 @@ void site_delete(struct site *site, const char *topic);
 int16_t site_grow(struct site *site, const char *topic, int32_t partitions);
 void site_configure(struct site *site, const char *topic, const char *key,
                     const char *value);
-/* The next four functions act on partition 0. */
+/* The next five functions act on partition 0. */
 int16_t site_produce(struct site *site, const char *topic, int records);
+int16_t site_write(struct site *site, const char *topic, int records,
+                   const char *key, const char *value);
 int64_t site_end(struct site *site, const char *topic); /* -1: unknown */
 void site_commit(struct site *site, const char *group, const char *topic,
                  int64_t offset, int32_t epoch);

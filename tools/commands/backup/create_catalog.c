@@ -83,6 +83,7 @@ static bool read_section(struct backup *b, enum config_scope section,
                 .name = keep(arena, e->name),
                 .topic_id = e->topic_id,
                 .internal = e->internal,
+                .holds_schemas = e->holds_schemas,
                 .replication_factor = e->replication_factor,
                 .n_configs = e->n_configs,
                 .n_partitions = e->partition_count};

@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "metadata/image/image.h"
 #include "metadata/limits.h"
+#include "metadata/registry/registry_topic.h"
 
 #define MAGIC "FLOTBKUP"
 #define MAGIC_SIZE 8
@@ -63,6 +64,12 @@ void manifest_tier(const struct backup_manifest_partition *p,
             out->entries[out->count++] = out->entries[i];
         }
     }
+}
+
+bool manifest_holds_schemas(const struct backup_manifest_topic *topic)
+{
+    return topic->holds_schemas ||
+           wire_str_is(topic->name, REGISTRY_TOPIC_DEFAULT);
 }
 
 bool manifest_lists_objects(const struct backup_manifest_topic *topic)

@@ -39,6 +39,8 @@ void manifest_tier(const struct backup_manifest_partition *p,
                    struct manifest_tier *out);
 
 bool manifest_lists_objects(const struct backup_manifest_topic *topic);
+/* Whether it is the topic of a schema registry. */
+bool manifest_holds_schemas(const struct backup_manifest_topic *topic);
 
 /* An empty string if the topic has no such setting. */
 struct wire_str manifest_config(const struct backup_manifest_topic *topic,

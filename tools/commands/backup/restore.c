@@ -25,6 +25,8 @@ const struct cli_option backup_restore_options[] = {
      "start partitions after their missing tiered records"},
     {"after-snapshot", 0, NULL,
      "also restore records tiered after the snapshot"},
+    {"skip-schema-check", 0, NULL,
+     "restore records whose schema ids name other schemas here"},
     CLI_UNASKED_OPTIONS,
     CLI_CLIENT_OPTIONS,
     BACKUP_TIER_STORE_OPTION,
@@ -32,19 +34,26 @@ const struct cli_option backup_restore_options[] = {
     CLI_OUTPUT_OPTION,
     {0}};
 const char backup_restore_more[] =
-    "Creates the topics, with their records at the original offsets and their "
-    "group\n"
-    "offsets. Without --topic it also adds users, quotas, group settings and "
-    "ACLs.\n"
-    "It never overwrites a topic, a user or a quota. A topic is read-only "
-    "until it\n"
-    "is complete. To resume an interrupted restore, run the same command "
-    "again.\n";
+    "Creates the topics, with their records at the original offsets, and the\n"
+    "offsets and settings of their groups. Without --topic it also adds "
+    "users,\n"
+    "quotas, ACLs and the settings of all other groups.\n"
+    "It never overwrites a topic, a user or a quota. It exits with 4 if a\n"
+    "record's schema id is missing in the cluster, or names another schema.\n"
+    "A topic is read-only until it is complete. To resume an interrupted\n"
+    "restore, run the same command again.\n";
 
 static const char permissions[] =
     "A restore needs Alter and AlterConfigs on the cluster, Create, Write and "
     "Read on the topics, and Read on their groups. With --attach, it needs "
     "Read on all topics, without exceptions.";
+
+bool restore_is_in_origin(const struct restore *r)
+{
+    char id[UUID_TEXT_SIZE];
+    uuid_format(&r->manifest.cluster_id, id);
+    return wire_str_is(r->brokers.routes.metadata.cluster_id, id);
+}
 
 /* ---- choosing ------------------------------------------------------------ */
 static void override_config(struct restore *r,
@@ -408,10 +417,12 @@ static void print_result(const struct restore *r, bool dry_run)
 
 /* ---- the command --------------------------------------------------------- */
 /* Group offsets are restored before a topic is marked finished, since a later
- * run only adds missing offsets to a finished topic. Quotas and ACLs come last,
+ * run only adds missing offsets to a finished topic. A group's settings precede
+ * its offsets. Quotas and ACLs come last,
  * so that they cannot throttle or deny the other steps. */
 static bool run_steps(struct restore *r)
 {
+    restore_index_groups(r);
     bool ok = restore_topics(r, RESTORE_CREATE) && restore_records(r) &&
               restore_group_offsets(r) && restore_topics(r, RESTORE_FINISH) &&
               restore_await_writable(r);
@@ -426,7 +437,7 @@ static int run(struct restore *r, const struct cli *cli)
     bool dry_run = cli_has(cli, "dry-run");
     if (!brokers_open(&r->brokers, cli, permissions) ||
         !restore_topics(r, RESTORE_VALIDATE) || !restore_check_tier(r) ||
-        (r->attach && !restore_check_attach(r))) {
+        (r->attach && !restore_check_attach(r)) || !restore_check_schemas(r)) {
         return r->brokers.status;
     }
     if (r->attach && r->manifest.tier_faulted) {
@@ -451,7 +462,8 @@ static int run(struct restore *r, const struct cli *cli)
     }
     print_result(r, dry_run);
     for (int32_t i = 0; !dry_run && i < r->n_topics; i++) {
-        if (wire_str_is(r->topics[i].name, REGISTRY_TOPIC_DEFAULT)) {
+        if (wire_str_is(r->topics[i].name, REGISTRY_TOPIC_DEFAULT) ||
+            (r->topics[i].source.holds_schemas && !cli_has(cli, "as"))) {
             cli_fail(cli, EXIT_DONE, ADOPT_SCHEMAS_HINT);
         }
     }

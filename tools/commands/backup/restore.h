@@ -8,6 +8,7 @@
 
 #include "base/hash.h"
 #include "net/api/backup/backup_api.h"
+#include "registry/format/name_table.h"
 #include "tools/commands/backup/brokers.h"
 #include "tools/commands/backup/directory.h"
 #include "tools/commands/backup/tier_objects.h"
@@ -42,14 +43,24 @@ struct restore {
     struct target_topic *by_name, *by_id; /* uthash */
     int64_t groups, settings, acls;       /* how many were restored */
     json_t *skipped_offsets;
+    /* The snapshot's groups that have settings, by name. */
+    struct name_table group_settings;
     bool incomplete; /* something was skipped, and reported */
 };
+
+/* restore.c */
+/* Whether the cluster is the one that the snapshot was taken of. */
+bool restore_is_in_origin(const struct restore *r);
 
 /* restore_metadata.c */
 bool restore_topics(struct restore *r, enum restore_action action);
 /* Asks the cluster whether the generations in `tier` can be attached. */
 bool restore_check_attach(struct restore *r);
-/* Restores users, quotas and group settings. */
+/* Fills `group_settings`. */
+void restore_index_groups(struct restore *r);
+/* Restores a group's settings, if it has any. Later calls do nothing. */
+bool restore_group_settings(struct restore *r, struct wire_str group);
+/* Restores users, quotas and the settings of the other groups. */
 bool restore_settings(struct restore *r);
 bool restore_acls(struct restore *r);
 
@@ -61,6 +72,11 @@ bool restore_find_newer(struct restore *r);
 /* Goes back to the snapshot's files in each partition whose earlier run the
  * newer objects cannot continue. Call after restore_locate. */
 bool restore_check_resume(struct restore *r);
+
+/* restore_schemas.c */
+/* Fails if a record's schema id would not name the same schema. Call after the
+ * tiered objects were found. */
+bool restore_check_schemas(struct restore *r);
 
 /* restore_records.c */
 /* Sets `reached` for the topics that an earlier run left unfinished. */

@@ -274,7 +274,8 @@ bool restore_commit_offsets(struct restore *r, struct buffer *list,
                     by_group_and_topic(&all[i], &all[i + n]) == 0;) {
             n++;
         }
-        if (commit_some(r, &all[i], (int32_t)n, requests)) {
+        if (restore_group_settings(r, all[i].group) &&
+            commit_some(r, &all[i], (int32_t)n, requests)) {
             r->groups += counted == NULL ||
                          !wire_str_equal(counted->group, all[i].group);
             counted = &all[i];

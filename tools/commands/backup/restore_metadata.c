@@ -6,6 +6,7 @@
 
 /* The topics of one request have about this many partitions at most. */
 #define PARTITIONS_PER_REQUEST 1000
+#define DEAD_LETTER_KEY "errors.deadletterqueue.topic.name"
 
 /* ---- topics -------------------------------------------------------------- */
 static struct restore_topics_request_topic describe_topic(
@@ -35,6 +36,19 @@ static bool take_topic(struct restore *r, enum restore_action action,
                        struct target_topic *t,
                        const struct restore_topics_response_topic *result)
 {
+    if (result->error_code == KAFKA_TOPIC_ALREADY_EXISTS &&
+        result->error_message.n <= 0 && manifest_holds_schemas(&t->source) &&
+        wire_str_equal(t->name, t->source.name)) {
+        return brokers_fail(
+            &r->brokers, EXIT_REFUSED,
+            "Topic %.*s already exists (TOPIC_ALREADY_EXISTS), so this cluster "
+            "has schemas of its own. If no record in it needs them, stop the "
+            "applications, and run `flotilla schema release` and `flotilla "
+            "topic delete %.*s`. Otherwise choose topics with --topic, which "
+            "restores them only if their schema ids name the same schemas "
+            "here.",
+            STR_ARG(t->name), STR_ARG(t->name));
+    }
     if (result->error_code == KAFKA_TOPIC_ALREADY_EXISTS) {
         struct wire_str advice =
             result->error_message.n > 0
@@ -141,6 +155,48 @@ static const char *section_phrase(int8_t section)
     return section == CONFIG_CLIENT ? "quotas of" : "settings of group";
 }
 
+/* For a group, a sentence with the command that sets the backup's values. */
+static const char *how_to_set(
+    struct restore *r, const struct restore_settings_request_resource *group)
+{
+    if (group->section != CONFIG_GROUP) {
+        return "";
+    }
+    const char *settings = "";
+    for (int32_t i = 0; i < group->n_configs; i++) {
+        settings = arena_printf(&r->arena, "%s %.*s=%.*s", settings,
+                                STR_ARG(group->configs[i].name),
+                                STR_ARG(group->configs[i].value));
+    }
+    return arena_printf(&r->arena,
+                        " To use the backup's, run `flotilla config set "
+                        "--group %.*s%s` before its consumers start.",
+                        STR_ARG(group->name), settings);
+}
+
+static void report_rejected(
+    struct restore *r, const struct restore_settings_request_resource *resource,
+    int16_t error, struct wire_str message)
+{
+    /* A group keeps its settings when a topic is deleted, so restoring that
+     * topic needs no permission for them. */
+    bool is_denied = error == KAFKA_CLUSTER_AUTHORIZATION_FAILED ||
+                     error == KAFKA_GROUP_AUTHORIZATION_FAILED;
+    if (!(is_denied && cli_has(r->brokers.cli, "topic") &&
+          restore_is_in_origin(r))) {
+        r->incomplete = true;
+    }
+    if (is_denied) {
+        message =
+            WIRE_STR("That needs AlterConfigs on the cluster and the group.");
+    }
+    cli_fail(r->brokers.cli, EXIT_PARTLY,
+             "The %s %.*s were not restored (%s).%s%.*s%s",
+             section_phrase(resource->section), STR_ARG(resource->name),
+             kafka_error_name(error), message.n > 0 ? " " : "",
+             STR_ARG(message), how_to_set(r, resource));
+}
+
 /* A setting that this cluster rejects does not stop the others. */
 static bool send_settings(struct restore *r,
                           const struct restore_settings_request *in)
@@ -148,29 +204,102 @@ static bool send_settings(struct restore *r,
     struct restore_settings_response out;
     const struct exchange x = {API_RESTORE_SETTINGS, 0, in, &out};
     (void)brokers_request(&r->brokers, WIRE_NULL_STR, &x);
+    if (out.error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED &&
+        cli_has(r->brokers.cli, "topic")) {
+        report_rejected(r, in->resources, out.error_code, WIRE_NULL_STR);
+        return true;
+    }
     for (int32_t i = 0; i < out.n_resources && i < in->n_resources; i++) {
         const struct restore_settings_response_resource *result =
             &out.resources[i];
-        const char *what = section_phrase(in->resources[i].section);
-        struct wire_str name = in->resources[i].name;
+        const struct restore_settings_request_resource *resource =
+            &in->resources[i];
         if (result->error_code != KAFKA_NONE) {
-            r->incomplete = true;
-            cli_fail(r->brokers.cli, EXIT_PARTLY,
-                     "The %s %.*s were not restored (%s). %.*s", what,
-                     STR_ARG(name), kafka_error_name(result->error_code),
-                     STR_ARG(result->error_message));
+            report_rejected(r, resource, result->error_code,
+                            result->error_message);
         } else if (result->kept) {
             cli_fail(r->brokers.cli, EXIT_DONE,
                      "The cluster keeps its own %s %.*s, which differ from the "
-                     "backup's.",
-                     what, STR_ARG(name));
+                     "backup's.%s",
+                     section_phrase(resource->section), STR_ARG(resource->name),
+                     how_to_set(r, resource));
         } else {
             r->settings++;
         }
     }
     return brokers_check(&r->brokers, out.error_code, WIRE_NULL_STR,
-                         "restore users and quotas") &&
+                         "restore users, quotas and group settings") &&
            r->brokers.status == EXIT_DONE;
+}
+
+static struct restore_settings_request_resource describe_resource(
+    struct restore *r, const struct backup_manifest_resource *from)
+{
+    struct restore_settings_request_config *configs =
+        arena_array(&r->arena, (size_t)from->n_configs, sizeof *configs);
+    for (int32_t k = 0; k < from->n_configs; k++) {
+        configs[k].name = from->configs[k].name;
+        configs[k].value = from->configs[k].value;
+    }
+    return (struct restore_settings_request_resource){
+        .section = from->section,
+        .name = from->name,
+        .configs = configs,
+        .n_configs = from->n_configs};
+}
+
+struct group_settings {
+    const struct backup_manifest_resource *resource;
+    bool is_sent;
+};
+
+void restore_index_groups(struct restore *r)
+{
+    for (int32_t i = 0; i < r->manifest.n_resources; i++) {
+        const struct group_settings group = {&r->manifest.resources[i], false};
+        if (group.resource->section == CONFIG_GROUP) {
+            (void)name_table_add(&r->group_settings, group.resource->name,
+                                 arena_copy(&r->arena, &group, sizeof group),
+                                 &r->arena);
+        }
+    }
+}
+
+/* A queue retries a dead letter until its topic exists. */
+static void check_dead_letter_topic(
+    const struct restore *r, const struct backup_manifest_resource *group)
+{
+    const struct backup_manifest_topic settings = {
+        .configs = group->configs, .n_configs = group->n_configs};
+    const struct metadata_response *cluster = &r->brokers.routes.metadata;
+    struct wire_str name = manifest_config(&settings, DEAD_LETTER_KEY);
+    bool exists = name.n <= 0;
+    for (int32_t i = 0; !exists && i < cluster->n_topics; i++) {
+        exists = wire_str_equal(cluster->topics[i].name, name);
+    }
+    for (int32_t i = 0; !exists && i < r->n_topics; i++) {
+        exists = wire_str_equal(r->topics[i].name, name);
+    }
+    if (!exists) {
+        cli_fail(r->brokers.cli, EXIT_DONE,
+                 "Warning: Group %.*s sends dead letters to topic %.*s, which "
+                 "this cluster lacks. Restore or create that topic too.",
+                 STR_ARG(group->name), STR_ARG(name));
+    }
+}
+
+bool restore_group_settings(struct restore *r, struct wire_str name)
+{
+    struct group_settings *group = name_table_get(&r->group_settings, name);
+    if (group == NULL || group->is_sent) {
+        return true;
+    }
+    struct restore_settings_request_resource resource =
+        describe_resource(r, group->resource);
+    group->is_sent = true;
+    check_dead_letter_topic(r, group->resource);
+    return send_settings(r, &(struct restore_settings_request){
+                                .resources = &resource, .n_resources = 1});
 }
 
 bool restore_settings(struct restore *r)
@@ -180,18 +309,13 @@ bool restore_settings(struct restore *r)
     bool ok = true;
     for (int32_t i = 0; ok && i < r->manifest.n_resources; i++) {
         const struct backup_manifest_resource *from = &r->manifest.resources[i];
-        struct restore_settings_request_config *configs =
-            arena_array(&r->arena, (size_t)from->n_configs, sizeof *configs);
-        for (int32_t k = 0; k < from->n_configs; k++) {
-            configs[k].name = from->configs[k].name;
-            configs[k].value = from->configs[k].value;
+        const struct group_settings *group =
+            from->section == CONFIG_GROUP
+                ? name_table_get(&r->group_settings, from->name)
+                : NULL;
+        if (group == NULL || !group->is_sent) {
+            resources[in.n_resources++] = describe_resource(r, from);
         }
-        resources[in.n_resources++] =
-            (struct restore_settings_request_resource){
-                .section = from->section,
-                .name = from->name,
-                .configs = configs,
-                .n_configs = from->n_configs};
         if (in.n_resources == LIMIT_RESTORE_ITEMS) {
             ok = send_settings(r, &in);
             in.n_resources = 0;

@@ -367,6 +367,7 @@ static int cut_over(const struct cli *cli, enum link_action action,
         fflush(stdout);
     }
     link_report_defaults(cli, link, NULL);
+    (void)link_report_schemas(cli, link);
     if (action == LINK_PROMOTE && uncompared_differ(cli, link, false, seen)) {
         return cli_fail(
             cli, EXIT_FAILED,

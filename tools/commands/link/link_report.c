@@ -201,3 +201,33 @@ void link_report_defaults(const struct cli *cli, const json_t *link,
         }
     }
 }
+
+size_t link_report_schemas(const struct cli *cli, const json_t *link)
+{
+    static const char prefix[] = "schemas:";
+    size_t i, n = 0;
+    json_t *row;
+    fflush(stdout);
+    json_array_foreach(json_object_get(link, "notices"), i, row)
+    {
+        const char *resource = row_text(row, "resource");
+        if (strncmp(resource, prefix, strlen(prefix)) != 0) {
+            continue;
+        }
+        const char *topic = resource + strlen(prefix), *chosen;
+        int k = 0;
+        while ((chosen = cli_value_at(cli, "topic", k)) != NULL &&
+               strcmp(chosen, topic) != 0) {
+            k++;
+        }
+        if ((chosen != NULL || k == 0) && n++ == 0) {
+            cli_fail(cli, EXIT_DONE, "Topic %s: %s", topic,
+                     row_text(row, "message"));
+        }
+    }
+    if (n > 1) {
+        cli_fail(cli, EXIT_DONE,
+                 "`flotilla link status` lists %zu more such topic(s).", n - 1);
+    }
+    return n;
+}

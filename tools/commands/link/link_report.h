@@ -18,5 +18,8 @@ void link_report_defaults(const struct cli *cli, const json_t *link,
                           const json_t *shown);
 /* Prints the link's faults and whatever is not synced, if anything. */
 void link_report_notices(const json_t *link);
+/* Reports on standard error the topics, of those in --topic, whose schema ids
+ * may name other schemas than on the source. Returns their number. */
+size_t link_report_schemas(const struct cli *cli, const json_t *link);
 
 #endif

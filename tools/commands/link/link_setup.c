@@ -40,7 +40,8 @@ const char link_create_more[] =
     "The brokers of the destination (-b) copy topics from the source (--from)\n"
     "with the same offsets, and sync their settings and group offsets. The\n"
     "copies, called mirrors, are read-only until promoted or failed over.\n"
-    "Exits with 5 if the link was created but cannot reach the source.\n"
+    "Exits with 5 if the link was created but cannot reach the source, or\n"
+    "leaves out topics whose schema ids would name other schemas.\n"
     "Examples:\n"
     "  flotilla link create old --from kafka-1:9092 --topics 'orders|pay.*'\n"
     "  flotilla link create east --source-config east.properties --topics "
@@ -188,6 +189,9 @@ static int report_contact(const struct cli *cli)
         link_report_notices(link);
     }
     link_report_defaults(cli, link, NULL);
+    if (link_report_schemas(cli, link) > 0) {
+        status = EXIT_PARTLY;
+    }
     json_decref(link);
     return status;
 }

@@ -8,6 +8,7 @@
 #include "tools/client/request.h"
 #include "tools/commands/link/link_call.h"
 #include "tools/commands/link/link_command.h"
+#include "tools/commands/link/link_report.h"
 #include "tools/commands/link/log_reader.h"
 #include "tools/commands/link/source_config.h"
 #include "tools/query/configs.h"
@@ -384,6 +385,9 @@ int link_verify_run(struct cli *cli)
                             row_text(link, "link"));
     if (v.rows != NULL) {
         status = report(cli, v.rows, status);
+    }
+    if (link_report_schemas(cli, link) > 0 && status == EXIT_DONE) {
+        status = EXIT_FAILED;
     }
     json_decref(v.rows);
     json_decref(link);

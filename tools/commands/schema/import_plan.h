@@ -12,6 +12,7 @@ struct import_item {
     bool deleted;      /* it is soft-deleted in the source */
     bool needs_copy;   /* the destination lacks it */
     bool needs_delete; /* after the copy, the destination has it live */
+    bool raises_ids;   /* the destination's new ids would follow its id */
     bool referenced, ordered;
 };
 
@@ -21,6 +22,8 @@ struct import_plan {
     /* All versions of the source, each after those that it refers to. */
     struct import_item **items;
     size_t n_items, n_copies, n_deletes;
+    /* From a topic, `from` is NULL, and new ids must come after this one. */
+    int32_t skipped_id;
     /* private */
     struct name_table by_name;
 };

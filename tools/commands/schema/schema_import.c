@@ -4,7 +4,7 @@
 #include "tools/client/client.h"
 #include "tools/client/command_config.h"
 #include "tools/client/properties.h"
-#include "tools/commands/schema/import_plan.h"
+#include "tools/commands/schema/import_topic.h"
 #include "tools/commands/schema/schema_command.h"
 
 #define PLACEHOLDER "flotilla-import-placeholder"
@@ -13,6 +13,7 @@
 const struct cli_option schema_import_options[] = {
     SCHEMA_CLIENT_OPTIONS,
     {"from", 0, "URL[,...]", "the registry to copy"},
+    {"from-topic", 0, "TOPIC", "add the schemas in a copy of a schemas topic"},
     {"source-config", 0, "FILE",
      "client properties for that registry, such as basic.auth.user.info"},
     {"keep-import-mode", 0, NULL, "stay in IMPORT mode, to import again later"},
@@ -25,8 +26,14 @@ const char schema_import_more[] =
     "up.\n"
     "Two writable registries give one id to different schemas, so stop writes\n"
     "to the source first, or use --keep-import-mode until you have.\n"
-    "Example:\n"
-    "  flotilla schema import --from http://old-registry:8081\n";
+    "--from-topic adds the ids that this registry lacks, and no levels. The\n"
+    "topic is in this cluster, or in the one whose brokers --from names. If a\n"
+    "subject has other versions here, the copy goes to SUBJECT.idN. It exits\n"
+    "with 5 if an id names another schema here.\n"
+    "Examples:\n"
+    "  flotilla schema import --from http://old-registry:8081\n"
+    "  flotilla schema import --from-topic _schemas.diverged-1 --from "
+    "east:9092\n";
 
 struct import {
     struct import_plan plan;
@@ -118,13 +125,26 @@ static bool has_id(const struct import_plan *plan, const char *context,
     return false;
 }
 
+/* Importing and erasing a placeholder makes new ids start above its id. */
+static int reserve_up_to(struct schema_session *to, const char *context,
+                         int32_t highest)
+{
+    const char *subject = arena_printf(&to->arena, "%s" PLACEHOLDER, context);
+    const char *body = arena_printf(
+        &to->arena, "{\"schema\":\"[\\\"null\\\"]\",\"id\":%d}", (int)highest);
+    bool ok = session_send(to, "POST", "/subjects", subject, "/versions", body)
+                  ? session_delete(to, subject, SCHEMA_LATEST, true)
+                  : to->response.error == ID_IS_TAKEN;
+    return ok ? EXIT_DONE
+              : session_fail(to, "reserve the source's deleted ids", NULL);
+}
+
 /* Records and clients' caches may still have an id that the source has deleted
- * permanently. Importing and erasing a placeholder with the source's highest id
- * makes new ids start above it. */
+ * permanently. */
 static int reserve_ids(struct import *m, const struct import_item *item,
                        const char *context)
 {
-    struct schema_session *from = m->plan.from, *to = m->plan.to;
+    struct schema_session *from = m->plan.from;
     if (!session_send(
             from, "GET", "/schemas/ids/", NULL,
             import_item_id_path(&from->arena, item, "?fetchMaxId=true"),
@@ -136,14 +156,7 @@ static int reserve_ids(struct import *m, const struct import_item *item,
     if (highest == 0 || has_id(&m->plan, context, highest)) {
         return EXIT_DONE;
     }
-    const char *subject = arena_printf(&to->arena, "%s" PLACEHOLDER, context);
-    const char *body = arena_printf(
-        &to->arena, "{\"schema\":\"[\\\"null\\\"]\",\"id\":%d}", (int)highest);
-    bool ok = session_send(to, "POST", "/subjects", subject, "/versions", body)
-                  ? session_delete(to, subject, SCHEMA_LATEST, true)
-                  : to->response.error == ID_IS_TAKEN;
-    return ok ? EXIT_DONE
-              : session_fail(to, "reserve the source's deleted ids", NULL);
+    return reserve_up_to(m->plan.to, context, highest);
 }
 
 /* Each context has its own ids. */
@@ -154,11 +167,16 @@ static int reserve_all_ids(struct import *m)
     int status = EXIT_DONE;
     for (size_t i = 0; i < m->plan.n_items && status == EXIT_DONE; i++) {
         struct import_item *item = m->plan.items[i];
+        if (m->plan.from == NULL && !item->raises_ids) {
+            continue;
+        }
         const char *context =
             schema_subject_in(arena, item->source.subject, "");
         if (name_table_add(&contexts, wire_str_of(context), item, arena) ==
             NULL) {
-            status = reserve_ids(m, item, context);
+            status = m->plan.from != NULL ? reserve_ids(m, item, context)
+                                          : reserve_up_to(m->plan.to, context,
+                                                          m->plan.skipped_id);
         }
     }
     return status;
@@ -277,11 +295,17 @@ static int copy_all(struct import *m)
     if (!resumed && !session_set_mode(to, NULL, "IMPORT", true)) {
         return session_fail(to, "enter IMPORT mode", NULL);
     }
-    int status = copy_versions(m);
+    /* The ids after a topic's last one may be in use elsewhere. They are
+     * skipped first, because a resumed import cannot tell whether that is done.
+     */
+    int status = m->plan.from == NULL ? reserve_all_ids(m) : EXIT_DONE;
     if (status == EXIT_DONE) {
+        status = copy_versions(m);
+    }
+    if (status == EXIT_DONE && m->plan.from != NULL) {
         status = copy_configs(m);
     }
-    if (status == EXIT_DONE && !keep) {
+    if (status == EXIT_DONE && m->plan.from != NULL && !keep) {
         status = reserve_all_ids(m);
     }
     if (status == EXIT_DONE && !keep &&
@@ -319,10 +343,33 @@ static void summarize(const struct import *m)
     }
 }
 
+static int import_topic(struct schema_session *to)
+{
+    const struct cli *cli = to->cli;
+    struct import m = {
+        .plan = {.to = to}, .cli = cli, .dry_run = cli_has(cli, "dry-run")};
+    m.status =
+        import_plan_from_topic(&m.plan, cli_value(cli, "from-topic", ""));
+    if (m.status != EXIT_DONE && m.status != EXIT_PARTLY) {
+        return m.status;
+    }
+    /* An interrupted import has left the registry in IMPORT mode, so this runs
+     * even if nothing is left to copy. */
+    int status = m.dry_run ? EXIT_DONE : copy_all(&m);
+    if (status == EXIT_DONE) {
+        summarize(&m);
+    }
+    return status != EXIT_DONE ? status : m.status;
+}
+
 /* The source gets only the properties of --source-config, and never the
  * credentials for this cluster. */
 int schema_import_run(struct cli *cli)
 {
+    cli_once(cli, "from-topic");
+    if (cli_has(cli, "from-topic")) {
+        return session_run(cli, import_topic);
+    }
     struct cli *settings = cli_with_only(cli, "source-config");
     command_config_read(settings);
     cli_once(cli, "from");
