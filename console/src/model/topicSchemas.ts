@@ -1,6 +1,6 @@
 // The schemas that a topic's keys and values are expected to have.
 
-import { optional, request } from "../api/http";
+import { ApiError, optional, request } from "../api/http";
 import { type RecordSchema, readPage, SIDES, type Side } from "../api/records";
 import { loadSettings } from "../api/session";
 import type { Row } from "./scan";
@@ -17,13 +17,19 @@ const RECENT_RECORDS = 20;
 /** A topic without a leader must not block the dialog. */
 const RECENT_TIMEOUT_MS = 5000;
 
+/** A missing subject, registry or permission means no schema. An outage does not. */
+function unlessUnavailable(error: unknown): undefined {
+  if (error instanceof ApiError && (error.status === 403 || error.status === 404)) return undefined;
+  throw error;
+}
+
 /** The latest versions of TOPIC-key and TOPIC-value, in the registry that decodes the records. */
 export async function loadSubjectSchemas(topic: string): Promise<TopicSchemas> {
   const registry = (await loadSettings()).schema_registry ? "schemas" : "registry";
   const [key, value] = await Promise.all(
     SIDES.map(async (side) => {
       const path = [registry, "subjects", `${topic}-${side}`, "versions", "latest"];
-      const found = await optional(request<Summary>("GET", path));
+      const found = await request<Summary>("GET", path).catch(unlessUnavailable);
       if (!found) return undefined;
       const origin = `${found.subject}, version ${found.version}`;
       return { id: found.id, type: found.schemaType ?? "AVRO", origin };

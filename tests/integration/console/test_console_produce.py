@@ -69,6 +69,15 @@ def test_produce_encodes_json_and_asks_before_it_writes_text(console, cluster):
     assert cluster.read("payments", 3)[2].value() == value + b"\x64"
 
 
+def test_produce_asks_while_the_registry_is_unavailable(console, cluster):
+    cluster.topic("unknown")
+    console.page.route("**/versions/latest", lambda route: route.fulfill(status=503, body="{}"))
+    console.open("topics/unknown")
+    console.click("Produce record")
+    expect(console.dialog).to_contain_text("The topic's schema is unknown.")
+    expect(console.dialog.locator("[type=submit]")).to_be_disabled()
+
+
 def test_resend_keeps_bytes_only_where_their_schema_suits(console, cluster):
     old = prefix(cluster, "charges-value", payment("old"))
     prefix(cluster, "charges-value", payment("old", "new"))

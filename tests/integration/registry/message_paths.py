@@ -60,7 +60,8 @@ def with_entries(file):
 
     def field(f):
         label = "repeated " if f.label == FieldDescriptorProto.LABEL_REPEATED else ""
-        return f"{label}{f.type_name or 'string'} {f.name} = {f.number};"
+        scalar = FieldDescriptorProto.Type.Name(f.type).removeprefix("TYPE_").lower()
+        return f"{label}{f.type_name or scalar} {f.name} = {f.number};"
 
     def message(m):
         parts = ["option map_entry = true;"] * m.options.map_entry

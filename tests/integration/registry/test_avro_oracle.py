@@ -13,6 +13,7 @@ import fetch
 import pytest
 from avro_schemas import Generator, Values, changed, damaged, kind_of, places
 from jvm import java
+from fastavro.schema import to_parsing_canonical_form
 from schema_shell import Rejected, SchemaShell, schema
 
 ORACLE = Path(__file__).parent / "apache_avro"
@@ -64,6 +65,16 @@ def test_parsing_printing_and_verdicts_equal_apache_avros(shell, count):
     assert verdicts[True] + verdicts[False] >= 0.8 * count, verdicts
     assert min(verdicts[True], verdicts[False]) >= 0.25 * count, verdicts
     assert verdicts[None] >= 0.05 * count, verdicts
+
+
+def test_printing_keeps_the_parsing_canonical_form(shell):
+    """That form decides how a record is read, and clients take fingerprints of it."""
+    rng = random.Random(1)
+    for _ in range(300):
+        sent = Generator(rng).named("record", 3, "")
+        for style in "stored", "normalized":
+            stored = json.loads(shell.print(schema("AVRO", sent), style))
+            assert to_parsing_canonical_form(stored) == to_parsing_canonical_form(sent), sent
 
 
 def exact(text):

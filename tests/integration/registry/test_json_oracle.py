@@ -105,6 +105,12 @@ def test_encoding_rejects_the_documents_that_jsonschema_rejects(shell, count):
                 assert accepted and "unevaluated" in json.dumps(root), json.dumps([root, value])
 
 
+def test_printing_keeps_values_and_the_order_of_properties(shell):
+    for sent, _, _ in generate_pairs(shell, random.Random(1), 300):
+        assert json.dumps(json.loads(shell.print(schema("JSON", sent)))) == json.dumps(sent)
+        assert json.loads(shell.print(schema("JSON", sent), "normalized")) == sent
+
+
 def test_a_ref_makes_no_connection(shell):
     """Apicurio #9264."""
     with socket.create_server(("127.0.0.1", 0)) as server:
