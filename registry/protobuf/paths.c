@@ -180,7 +180,10 @@ static void compare_scopes(struct comparison *c, const struct pb_scope *sent,
     bool moved = false;
     for (const struct pb_message *x; (x = advance(&a)) != NULL;) {
         const struct pb_message *y = advance(&b);
-        ASSERT(y != NULL);
+        if (y == NULL) {
+            c->statements_differ = c->positions_differ = true;
+            return;
+        }
         int32_t written = c->skips_entries ? 0 : a.written_entries;
         c->statements_differ |= !x->implied && written != b.written_entries;
         moved |= a.entries != b.entries;

@@ -12,8 +12,8 @@ import fastavro
 import fetch
 import pytest
 from avro_schemas import Generator, Values, changed, damaged, kind_of, places
-from jvm import java
 from fastavro.schema import to_parsing_canonical_form
+from jvm import java
 from schema_shell import Rejected, SchemaShell, schema
 
 ORACLE = Path(__file__).parent / "apache_avro"
