@@ -327,6 +327,7 @@ static void start_metadata(struct broker *b)
         .rack = broker_config_get(c, "broker.rack"),
         .heartbeat_ms = 200,
         .session_ms = 3000,
+        .erase_ms = (uint64_t)broker_config_int(c, "log.erase.interval.ms"),
         .num_partitions = (int32_t)broker_config_int(c, "num.partitions"),
         .default_replication_factor =
             (int16_t)broker_config_int(c, "default.replication.factor"),

@@ -844,6 +844,10 @@ const struct config_key config_broker_table[] = {
     STATIC("log.dirs", LIST, NULL, INT64_MIN, INT64_MAX, NULL,
         "Data directories, one per disk. The first holds the write-ahead log "
         "and the metadata. Replicas are spread over all."),
+    STATIC("log.erase.interval.ms", LONG, "300000", 0, 604800000, NULL,
+        "How long a broker keeps leftover copies of records before it starts "
+        "to erase them. A deleted record is gone within three times this "
+        "interval. 0 disables erasure."),
     NO_OP("log.flush.interval.messages", LONG, LONG_MAX_TEXT, false, 1,
         INT64_MAX, NULL,
         "No effect: a majority of the replicas always fsyncs a record "

@@ -207,6 +207,7 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
         m->snapshot = m->snapshot_before = (struct snapshot_ref){0};
         return ERR_LOST;
     }
+    old_snapshots_replaced(m);
     calls_applied(m); /* after a transfer: much was applied at once */
     heartbeat_applied(m);
     return ERR_OK;
@@ -384,6 +385,7 @@ static void sm_settled(void *sm, struct settle_job *job)
     if (job->status == ERR_OK && s->bytes.size > 0) {
         m->snapshot_before = m->snapshot;
         m->snapshot = s->ref;
+        old_snapshots_replaced(m);
     }
     buffer_free(&s->bytes);
     mem_free(s->dir);
@@ -613,6 +615,7 @@ enum err metadata_new(const struct metadata_options *options,
     m->turn.arg = m;
     prng_seed(&m->random, env_random(m->env));
     heartbeat_init(m);
+    old_snapshots_init(m);
     controller_init(m);
     struct transport *t = m->options.transport;
     transport_serve(t, RPC_FORMATION, formation_serve, m);
@@ -661,6 +664,7 @@ void metadata_free(struct metadata *m)
     transport_serve(t, RPC_BROKER_LEVELS, NULL, NULL);
     transport_serve(t, RPC_JOIN, NULL, NULL);
     heartbeat_stop(m);
+    old_snapshots_stop(m);
     controller_free(m);
     calls_free(m);
     split_change_free(m);

@@ -32,6 +32,7 @@ struct metadata_options {
     const char *rack;      /* NULL: none */
     uint32_t heartbeat_ms; /* broker to metadata leader, 200 */
     uint32_t session_ms;   /* fenced after this silence, 3000 */
+    uint64_t erase_ms;     /* see member/old_snapshots.h; 0: they stay */
     /* defaults of new topics */
     int32_t num_partitions;
     int16_t default_replication_factor;

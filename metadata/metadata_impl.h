@@ -19,6 +19,7 @@
 #include "metadata/member/heartbeat.h"
 #include "metadata/member/identity.h"
 #include "metadata/member/level_report.h"
+#include "metadata/member/old_snapshots.h"
 #include "metadata/member/quorum_recovery.h"
 #include "metadata/metadata.h"
 
@@ -58,6 +59,7 @@ struct metadata {
     struct quorum quorum;
     struct quorum_recovery quorum_recovery;
     struct snapshot_transfer transfer;
+    struct old_snapshots old_snapshots;
     struct controller controller;
     struct auto_finalize auto_finalize;
 };

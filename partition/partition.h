@@ -80,6 +80,7 @@ struct partition_shard_options {
     uint64_t cache_replay_bytes;
     /* Recycled segments (storage/recycle.h); 0 ms turns them off. */
     uint64_t recycle_ms, recycle_bytes_min;
+    uint64_t erase_ms; /* see storage/erasure/erasure.h; 0: nothing is erased */
     struct disk_space *space; /* of `dir`; NULL: unlimited */
     /* Longest time between two looks for segments to delete or to compact, and
      * for producers to forget; 0: as usual, which is never exceeded. */

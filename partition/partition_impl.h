@@ -32,6 +32,7 @@
 #include "partition/share/share_leader.h"
 #include "partition/slow_requests.h"
 #include "partition/stats.h"
+#include "partition/storage/erasure/erasure.h"
 #include "partition/storage/leftovers.h"
 #include "partition/storage/recycle.h"
 #include "partition/storage/retention.h"
@@ -152,6 +153,7 @@ struct partition {
     struct recycling recycling;
     struct partition_cache cache;
     struct retention retention;
+    struct erasure erasure;
     struct partition_compaction compaction;
     struct partition_catchup catchup;
     struct partition_repair repair;

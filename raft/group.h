@@ -234,6 +234,7 @@ struct raft_host_options {
     uint64_t wal_bytes_max;    /* of all of them */
     uint32_t bypass_bytes;     /* see struct wal_options */
     uint32_t bypass_files_max; /* the same */
+    uint64_t erase_ms;         /* the same */
     uint32_t settle_ms;        /* oldest unsettled entry, 2000 */
     uint32_t settle_bytes;     /* at most; 4 MiB */
     struct disk_space *space;  /* NULL: without end */

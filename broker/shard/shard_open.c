@@ -198,6 +198,7 @@ enum err shard_open(struct broker_shard *s)
         .bypass_files_max = resources_bypass_files(c),
         .frees_full_disks = s->broker->options.store != NULL,
         .wal_bytes_max = (uint64_t)broker_config_int(c, "wal.bytes.max"),
+        .erase_ms = (uint64_t)broker_config_int(c, "log.erase.interval.ms"),
         .settle_ms = (uint32_t)broker_config_int(c, "settle.interval.ms"),
         .settle_bytes = (uint32_t)broker_config_int(c, "settle.bytes"),
         .space = data_dir(b->dirs, 0)->space,
@@ -225,6 +226,7 @@ enum err shard_open(struct broker_shard *s)
         .cache_replay_bytes =
             (uint64_t)broker_config_int(c, "read.cache.replay.bytes") /
             b->options.n_shards,
+        .erase_ms = ho.erase_ms,
         .recycle_ms = (uint64_t)broker_config_int(c, "log.segment.recycle.ms"),
         .recycle_bytes_min =
             (uint64_t)broker_config_int(c, "log.segment.recycle.min.bytes"),

@@ -120,6 +120,21 @@ static void remove_old(void *arg, const char *name)
     (void)!env_file_unlink(r->env, path); /* tried again next time */
 }
 
+static void remove_earlier(void *arg, const char *name)
+{
+    const struct removing *r = arg;
+    if (index_of_name(name) < r->keep[0]) {
+        remove_old(arg, name);
+    }
+}
+
+enum err snapshot_remove_before(struct env *env, const char *dir,
+                                log_index index)
+{
+    struct removing removing = {env, dir, {index.v}};
+    return env_dir_list(env, dir, remove_earlier, &removing);
+}
+
 static enum err verify(void *ref, enum pair_side side, const uint8_t *data,
                        size_t size)
 {

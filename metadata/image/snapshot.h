@@ -43,6 +43,9 @@ MUST_USE enum err snapshot_write(struct env *env, const char *dir,
                                  const struct buffer *bytes,
                                  const struct snapshot_ref *ref,
                                  const log_index *keep, struct env_file **file);
+/* Removes the snapshots with a lower index. For workers. */
+MUST_USE enum err snapshot_remove_before(struct env *env, const char *dir,
+                                         log_index index);
 /* Durably writes the copy of a snapshot, unless the disk is full.
  * snapshot_write includes this. */
 MUST_USE enum err snapshot_write_copy(struct env *env, const char *dir,

@@ -178,6 +178,7 @@ static const char *const keeping_broker_keys[] = {
     "log.buffer.bytes",
     "log.cleaner.max.compaction.lag.ms",
     "log.cleaner.min.cleanable.ratio",
+    "log.erase.interval.ms",
     "log.format",
     "log.level",
     "log.local.retention.bytes",

@@ -345,6 +345,9 @@ static bool record_stays(const struct compact *c, const struct batch_header *h,
                          const struct batch_record *record)
 {
     kafka_offset offset = {h->base_offset.v + record->offset_delta};
+    if (c->log_start.v > 0) {
+        return offset.v >= c->log_start.v;
+    }
     if (record->key == NULL) {
         return false; /* as Kafka: what has no key has no place here */
     }
@@ -407,6 +410,9 @@ static bool batch_make(struct compact *c, const uint8_t *batch, size_t size,
     bool good =
         batch_records_open(&r, batch, size, LIMIT_BATCH_PLAIN) == ERR_OK;
     batch_rewrite_begin(w, &r.header, horizon);
+    if (c->log_start.v > 0) { /* its marker stays too */
+        batch_rewrite_keep_transaction(w, &r.header);
+    }
     while (good && batch_records_next(&r, &record)) {
         if (record_stays(c, &r.header, &record)) {
             good = batch_rewrite_keep(w, &record);
@@ -526,12 +532,71 @@ static enum err copy_marker(struct compact *c, struct side_entry *e,
     return output_batch(c->out, e, batch);
 }
 
+/* ---- records below the log start ----------------------------------------- */
+/* Markers hold no user data, and stay. So does a batch that reaches the log
+ * start and cannot be parsed. */
+static bool has_deleted(const struct compact *c, const struct side_entry *e,
+                        const uint8_t *batch)
+{
+    if (e->base_offset.v >= c->log_start.v || e->record_count == 0 ||
+        (e->attributes & BATCH_CONTROL) != 0) {
+        return false;
+    }
+    if (side_last_offset(e).v < c->log_start.v) {
+        return true;
+    }
+    struct outcome outcome = batch_look(c, batch, e->size);
+    return outcome.readable && outcome.kept < outcome.all;
+}
+
+enum err compact_find_deleted(struct compact *c, bool *found, bool *done)
+{
+    struct source s = {.view = &c->view, .cursor = {.next = c->slot}};
+    struct side_entry e;
+    const uint8_t *batch;
+    enum err status = segment_view_open(&c->view, true);
+    *found = *done = false;
+    while (status == ERR_OK && !*done && s.bytes < COMPACT_STEP_BYTES) {
+        status = source_next(&s, &e, &batch);
+        if (status == ERR_OK && batch != NULL) {
+            *found = has_deleted(c, &e, batch);
+            *done = *found || e.base_offset.v >= c->log_start.v;
+        }
+    }
+    c->slot = s.cursor.next;
+    source_close(&s);
+    *done = *done || status == ERR_NOT_FOUND;
+    return status == ERR_NOT_FOUND ? ERR_OK : status;
+}
+
+static enum err copy_undeleted(struct compact *c, struct side_entry *e,
+                               const uint8_t *batch)
+{
+    size_t size = e->size;
+    if (has_deleted(c, e, batch)) {
+        if (side_last_offset(e).v < c->log_start.v) {
+            return copy_nothing(c, e, batch);
+        }
+        if (batch_make(c, batch, e->size, -1, &batch, &size)) {
+            c->out->changed = true;
+            describe(e, batch, size);
+        }
+    }
+    /* A horizon stays in a batch after its tombstones are gone. */
+    c->out->segment.horizon = c->view.segment.horizon;
+    return output_batch(c->out, e, batch);
+}
+
+/* ---- entries ------------------------------------------------------------- */
 static enum err copy_batch(struct compact *c, struct side_entry *e,
                            const uint8_t *batch)
 {
     struct compact_output *o = c->out;
     if (c->frames_only) {
         return copy_frame(c, e, batch);
+    }
+    if (c->log_start.v > 0) {
+        return copy_undeleted(c, e, batch);
     }
     if (c->verbatim) {
         note_horizon(o, batch, e->size);

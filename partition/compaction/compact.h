@@ -71,6 +71,9 @@ struct compact {
     log_index last;
     uint64_t chain;
     bool frames_only; /* nothing is taken out, and there is no map */
+    /* Above 0: only the records below this offset are taken out, and there is
+     * no map (storage/erasure/erasure.h). */
+    kafka_offset log_start;
     /* the segment being read */
     struct segment_view view;
     uint64_t slot; /* where to go on; 0: at its beginning */
@@ -89,6 +92,9 @@ MUST_USE enum err compact_scan(struct compact *c, bool *done);
  * *done: there is one (*found), or none up to the end. ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err compact_find_linked(struct compact *c, bool *found,
                                       bool *done);
+/* The same for a record below `log_start`. */
+MUST_USE enum err compact_find_deleted(struct compact *c, bool *found,
+                                       bool *done);
 /* Copies the next batches of the segment to the output, which is made at the
  * first call, with this base and generation. */
 MUST_USE enum err compact_copy(struct compact *c, kafka_offset base,

@@ -2,7 +2,9 @@
  * the switch. compact.h says what it does to the records.
  *
  *   find    once after an earlier release: segments whose lz4 frames not every
- *           client reads. Each is copied, with nothing taken out; then mark
+ *           client reads. Each is copied, with nothing taken out; then mark.
+ *           Or, for erasure: whether the first segment has records below the
+ *           log start. It is copied without them
  *   decide  which transactions were aborted among what is to be compacted
  *   scan    the segments not compacted yet, into the map of keys
  *   copy    all segments up to the map's end, oldest first; some become one
@@ -30,6 +32,8 @@
 
 /* After a run that failed or got nowhere. */
 #define AGAIN_MS 60000
+/* Above any result of need(), because erasure has a deadline. */
+#define ERASURE_NEED 4
 
 enum phase {
     FIND,
@@ -258,6 +262,20 @@ static void frames_begin(struct partition *p)
     next(k);
 }
 
+static void erasure_begin(struct partition *p)
+{
+    struct compaction *k = compaction_new(p, 1);
+    k->c.log_start = flush_log_start(&p->flush);
+    take_producers(p, &k->c);
+    k->phase = FIND;
+    next(k);
+}
+
+static bool is_erasure(const struct compaction *k)
+{
+    return k->c.log_start.v > 0;
+}
+
 /* Files are closed and removed on a worker, which may outlive the partition. */
 struct leaving {
     struct env_work work;
@@ -376,7 +394,9 @@ static void work_run(struct env_work *work)
     struct compact *c = &k->c;
     switch (k->phase) {
         case FIND:
-            k->status = compact_find_linked(c, &k->found, &k->step_done);
+            k->status = is_erasure(k)
+                            ? compact_find_deleted(c, &k->found, &k->step_done)
+                            : compact_find_linked(c, &k->found, &k->step_done);
             break;
         case SCAN:
             k->status = compact_scan(c, &k->step_done);
@@ -441,8 +461,30 @@ static void copy_begin(struct compaction *k)
     next(k);
 }
 
+static void erase_next(struct compaction *k)
+{
+    struct partition *p = k->partition;
+    if (k->at == 0) {
+        if (!read_step(k)) {
+            give_up(k, ERR_OK); /* retention took it */
+        }
+        return;
+    }
+    if (k->changed) {
+        log_info("partition", "%s: erased the records below offset %lld",
+                 p->name, (long long)k->c.log_start.v);
+    }
+    erasure_rewritten(p, k->c.log_start);
+    k->phase = END;
+    next(k);
+}
+
 static void find_next(struct compaction *k)
 {
+    if (is_erasure(k)) {
+        erase_next(k);
+        return;
+    }
     while (k->at < k->n_inputs) {
         if (k->inputs[k->at].compaction != 0 && read_step(k)) {
             return;
@@ -620,7 +662,7 @@ static void marked(struct compaction *k)
 /* A segment is dealt with. */
 static void go_on(struct compaction *k)
 {
-    if (k->c.frames_only) {
+    if (k->c.frames_only || is_erasure(k)) {
         k->phase = FIND;
         next(k);
     } else {
@@ -782,6 +824,8 @@ void compaction_look(struct partition *p)
     }
     if (wants_frames(p)) {
         n = INFINITY; /* before anything else */
+    } else if (erasure_wants_rewrite(p)) {
+        n = ERASURE_NEED;
     } else if (wants_compaction(p)) {
         n = need(p, env_expiry_time(p->env));
     }
@@ -800,6 +844,8 @@ void compaction_consider(struct partition_shard *shard)
         struct expiry_time now = env_expiry_time(most->env);
         if (wants_frames(most)) {
             frames_begin(most);
+        } else if (erasure_wants_rewrite(most)) {
+            erasure_begin(most);
         } else if (wants_compaction(most) && need(most, now) > 0) {
             compaction_begin(most, now);
         }

@@ -666,6 +666,7 @@ static void switched(struct refetch *r)
     size_t n;
     const struct segment *from = replaced(r, &n);
     struct segment *old = mem_alloc(n * sizeof *old);
+    erasure_reset(p);
     memcpy(old, from, n * sizeof *old);
     segments_adopt(p, r->list, r->n_list, r->compacted_then);
     segments_set_frames_good(&p->segments, false); /* a peer's may be older */

@@ -86,6 +86,14 @@ bool control_read_mirror(const uint8_t *payload, uint32_t size,
            mirror_entry_read(payload + CONTROL_HEAD, size - CONTROL_HEAD, out);
 }
 
+kafka_offset control_log_start(const uint8_t *payload, uint32_t size)
+{
+    bool is_start = size == CONTROL_HEAD + 8 &&
+                    get_u16(payload) == CONTROL_VERSION &&
+                    get_u16(payload + 2) == CONTROL_LOG_START;
+    return (kafka_offset){is_start ? get_i64(payload + CONTROL_HEAD) : -1};
+}
+
 /* Only the effect on producers, which a restart replays. The mirror's own
  * state is in the checkpoint. */
 static bool apply_mirror(struct partition *p, const uint8_t *at, size_t size)
@@ -574,6 +582,7 @@ static void maintain(struct partition *p)
         future_timestamps_check(p);
         leftovers_maintain(p);
         corruption_maintain(p);
+        erasure_maintain(p);
         compaction_look(p);
         recycle_maintain(p);
     }

@@ -63,6 +63,8 @@ void forget_producers_turn(struct partition *p);
 /* Parses a mirror entry. Returns false for any other kind of control entry. */
 bool control_read_mirror(const uint8_t *payload, uint32_t size,
                          struct mirror_entry *out);
+/* The log start that a control entry sets; -1 for any other kind. */
+kafka_offset control_log_start(const uint8_t *payload, uint32_t size);
 /* On a leader, proposes a control entry that changes nothing. */
 void retention_touch(struct partition *p);
 /* Where the local segments would start under retention.*, and under

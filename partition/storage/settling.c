@@ -444,6 +444,7 @@ static void reset(struct partition *p)
     p->flush.state.running_max = p->flush.state.first_timestamp = -1;
     bypass_reset(&p->bypass);
     recycle_give_up(p);
+    erasure_reset(p);
     p->flush.dir_made = false;
     p->log_start.v = 0;
     tier_list_free(&p->tier.list);
@@ -527,6 +528,15 @@ static int64_t segment_age_max(const struct partition *p, kafka_offset base)
     return age;
 }
 
+/* Whether a batch closes the segment with this base, which is `age` old by
+ * then. `start` is the log start at that batch. */
+static bool closes_by_age(const struct partition *p, const struct log_entry *e,
+                          kafka_offset base, int64_t age, kafka_offset start)
+{
+    return age > segment_age_max(p, base) || erasure_is_roll_marker(e) ||
+           (start.v > base.v && age > erasure_segment_age_ms(p));
+}
+
 /* Only whole segments can be removed, so those of a tiered topic are not much
  * larger than its objects. */
 static uint64_t segment_bytes_max(const struct partition *p)
@@ -606,8 +616,8 @@ bool settle_would_roll(struct partition *p, const struct log_entry *e,
     int64_t first = p->flush.state.first_timestamp;
     return position + e->size > segment_bytes_max(p) ||
            rolls_early(p, position) ||
-           time - (first >= 0 ? first : now) >
-               segment_age_max(p, p->flush.state.base);
+           closes_by_age(p, e, p->flush.state.base,
+                         time - (first >= 0 ? first : now), p->log_start);
 }
 
 /* Where segments begin: decided here, so that the worker only writes. */
@@ -621,16 +631,22 @@ static void plan_rolls(struct partition *p, struct settle *s)
         (position > 0 && partition_local_start(p).v >= s->from.next.v) ||
         rolls_early(p, position);
     bool one = s->anew && s->from.slots > 0;
-    int64_t age_max = segment_age_max(p, s->from.base);
+    kafka_offset base = s->from.base;
+    /* As of each entry, so that replicas agree whenever they flush. */
+    kafka_offset start = p->flush.log_start;
     for (size_t i = s->n_gone; i < s->n_entries; i++) {
         struct settle_entry *e = &s->entries[i];
         const struct log_entry *in =
             ring_at(&p->ring, ring_find(&p->ring, e->index));
+        if (e->type == ENTRY_CONTROL &&
+            control_log_start(e->payload, e->size).v > start.v) {
+            start = control_log_start(e->payload, e->size);
+        }
         if (e->type != ENTRY_DATA) {
             continue;
         }
         bool full = position + e->size > segment_bytes_max(p);
-        bool old = batch_time(in, s) - first > age_max;
+        bool old = closes_by_age(p, in, base, batch_time(in, s) - first, start);
         if (position > 0 && (full || old || gone) && !one &&
             e->index.v > bypass_last_index(&p->bypass).v) {
             e->roll = true;
@@ -640,7 +656,7 @@ static void plan_rolls(struct partition *p, struct settle *s)
         }
         if (position == 0) {
             first = batch_time(in, s);
-            age_max = segment_age_max(p, in->base_offset);
+            base = in->base_offset;
         }
         position += e->size;
     }

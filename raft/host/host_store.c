@@ -235,7 +235,31 @@ static void on_bypass_failed(void *arg, const struct partition_id *id,
         g->ops->bypass_failed(g->sm, run);
 }
 
+/* The WAL may have the last copy of what a corrupt replica lacks. Until there
+ * is a checkpoint, it is also the only evidence of its own corruption. */
+static bool on_may_erase(void *arg)
+{
+    const struct raft_host *host = arg;
+    bool may = host->life == HOST_RUNNING && !host->held &&
+               host->store.n_unmade == 0 &&
+               (!host->store.damaged || flush_has_checkpoint(&host->flush));
+
+    for (uint32_t i = 0; i < host->n_groups && may; i++)
+        may = proof_log_is_intact(&host->groups[i]->proof);
+    return may;
+}
+
+static void on_wants_checkpoint(void *arg)
+{
+    struct raft_host *host = arg;
+
+    flush_request_checkpoint(host);
+    flush_all_content(host);
+}
+
 static const struct wal_ops log_ops = {
+    .may_erase = on_may_erase,
+    .wants_checkpoint = on_wants_checkpoint,
     .bypass = on_bypass,
     .bypass_failed = on_bypass_failed,
     .durable = on_durable,
@@ -438,6 +462,7 @@ static enum err open_log(struct raft_host *host, struct recovery *r)
         .buffer_bytes_max = host->options.log_buffer_bytes,
         .bypass_bytes = host->options.bypass_bytes,
         .bypass_files_max = host->options.bypass_files_max,
+        .erase_ms = host->options.erase_ms,
     };
     enum err e = checkpoint_load(host->env, host->dir, &r->checkpoint);
 

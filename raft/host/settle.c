@@ -403,6 +403,13 @@ void flush_for_wal(struct group *g)
     settle_check(g);
 }
 
+void flush_all_content(struct raft_host *host)
+{
+    for (uint32_t i = 0; i < host->n_groups; i++)
+        if (has_content(host->groups[i]))
+            due_push(host->groups[i]);
+}
+
 void settle_mark(struct group *g)
 {
     if (g->flush.dirty_ms == 0 && has_content(g))
@@ -1316,9 +1323,7 @@ void settle_now(struct raft_host *host)
                                                   wal_watch_is_busy(host->wal));
     if (host->flush.postponed)
         return;
-    for (uint32_t i = 0; i < host->n_groups; i++)
-        if (has_content(host->groups[i]))
-            due_push(host->groups[i]);
+    flush_all_content(host);
     if (host->wal != NULL &&
         (host->lists[LIST_DUE].n > 0 || needs_checkpoint(host)))
         lanes_poll(host, true);

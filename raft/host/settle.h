@@ -66,6 +66,11 @@ static inline uint64_t flush_backlog_bytes(const struct host_flush *flush)
     return flush->owed;
 }
 
+static inline bool flush_has_checkpoint(const struct host_flush *flush)
+{
+    return flush->checkpoint_seq > 0;
+}
+
 static inline bool flush_awaits_checkpoint(const struct host_flush *flush)
 {
     return flush->checkpoint_seq < flush->checkpoint_wanted;
@@ -78,6 +83,8 @@ void flush_request_checkpoint(struct raft_host *host);
 void flush_for_window(struct group *group);
 /* Requests a flush of the Raft group now, so that the WAL can reuse a file. */
 void flush_for_wal(struct group *group);
+/* Makes every Raft group due that has more than no-ops to flush. */
+void flush_all_content(struct raft_host *host);
 /* Records the number of a checkpoint that recovery found, so that new
  * checkpoints get higher numbers. */
 void flush_found_checkpoint(struct raft_host *host, uint64_t seq);

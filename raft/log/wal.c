@@ -259,6 +259,7 @@ void wal_stats(const struct wal *wal, struct wal_stats *out)
         .files = wal_files_count(&wal->files),
         .file_bytes = wal_file_bytes(wal),
         .files_begun = wal_files_begun(&wal->files),
+        .bytes_erased = wal_erase_bytes(&wal->erase),
         .bytes_relogged = wal_relog_bytes(&wal->relog),
         .entries_moved = wal_relog_entries_moved(&wal->relog)};
     wal_writer_stats(wal, out);
@@ -299,6 +300,7 @@ static struct wal *wal_new(const struct wal_options *options,
     wal_buffer_init(wal);
     wal_writer_init(wal);
     wal_fill_init(wal);
+    wal_erase_init(wal);
     wal->turn = (struct env_deferred){.cb = turn_end, .arg = wal};
     wal->close_step = (struct env_deferred){.cb = close_step_due, .arg = wal};
     return wal;
@@ -310,6 +312,7 @@ enum err wal_open(const struct wal_options *options, const struct wal_ops *ops,
     struct wal *wal = wal_new(options, ops, arg);
     enum err e = wal_recover(wal, settled);
     if (e == ERR_OK) {
+        wal_erase_start(wal);
         /* Names the last flush found, so that what was read is durable and
          * what was discarded never comes back. */
         e = wal_receipts_prepare(wal);
@@ -354,6 +357,7 @@ static void timers_stop(struct wal *wal)
 {
     wal_writer_stop(wal);
     wal_fill_stop(wal);
+    wal_erase_stop(wal);
     wal_buffer_stop(wal);
 }
 

@@ -38,6 +38,7 @@ struct wal_options {
     uint32_t bypass_bytes;
     /* Segments that the bypass may have open at once; 0: no such limit. */
     uint32_t bypass_files_max;
+    uint64_t erase_ms; /* see wal_erase.h; 0: nothing is erased */
     /* What the newest readable checkpoint says of this log; all zero when
      * there is none. A log that does not fit it is ERR_CORRUPT. */
     struct wal_expect {
@@ -96,6 +97,12 @@ struct wal_ops {
      * the buffer's bound where it is short, for they may never settle it. NULL:
      * all are served. */
     bool (*served)(void *arg, const struct partition_id *group);
+    /* False: the files in use must not be freed early for erasure, because they
+     * may hold entries that recovery could not return. NULL: they may. */
+    bool (*may_erase)(void *arg);
+    /* Erasure has started a new file: the owner should flush the entries that
+     * have content, and write a checkpoint. May be NULL. */
+    void (*wants_checkpoint)(void *arg);
 };
 
 /* What recovery found of one group, in the order of the log, after truncations
@@ -268,6 +275,7 @@ struct wal_stats {
     uint64_t bytes_relogged; /* entries logged again to free a file */
     uint64_t entries_moved;  /* within the log buffer */
     uint64_t bytes_bypassed; /* written to where they are settled */
+    uint64_t bytes_erased;   /* zeros written over old records */
     /* of flushes, from giving one to the disk until it is durable */
     struct histogram flush;
 };

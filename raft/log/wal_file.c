@@ -84,6 +84,7 @@ void wal_file_use(struct wal *wal, struct wal_file *file, uint64_t generation)
     file->state = WAL_FILE_USED;
     file->generation = generation;
     file->reclaimed = 0;
+    wal_erase_file_reused(wal, file);
     wal_pins_clear(&file->pins);
     wal->files.used[wal->files.n_used++] = file;
     wal->files.generation = generation;
@@ -121,6 +122,8 @@ bool wal_file_switch(struct wal *wal, uint64_t bytes)
         wal->files.bytes_total -= file->bytes - wal->options.file_bytes;
         file->bytes = wal->options.file_bytes;
     }
+    wal_fill_file_left(
+        wal, wal->files.offset + bytes > wal_file_limit(wal_file_current(wal)));
     wal_file_use(wal, file, wal->files.generation + 1);
     wal_fill_clear_request(wal); /* who does not fit will ask again */
     wal->files.n_begun++;

@@ -6,6 +6,7 @@
 #ifndef RAFT_LOG_WAL_FILE_H
 #define RAFT_LOG_WAL_FILE_H
 
+#include "raft/log/erase/wal_erase.h"
 #include "raft/log/wal_format.h"
 #include "raft/log/wal_pins.h"
 
@@ -27,6 +28,7 @@ struct wal_file {
     enum wal_file_state state;
     struct env_file *file;
     struct wal_pins pins; /* entries not yet flushed to segments */
+    struct wal_residue residue;
 };
 
 struct wal_files {

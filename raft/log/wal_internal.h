@@ -9,6 +9,7 @@
 #include "raft/log/wal.h"
 #include "raft/log/wal_buffer.h"
 #include "raft/log/wal_bypass.h"
+#include "raft/log/erase/wal_erase.h"
 #include "raft/log/wal_file.h"
 #include "raft/log/wal_pins.h"
 #include "raft/log/wal_receipt.h"
@@ -47,6 +48,7 @@ struct wal {
     struct wal_bypass bypass;
     struct wal_receipts receipts;
     struct wal_watch watch;
+    struct wal_erase erase;
 
     struct env_deferred turn;
     struct wal_recovered_group *recovered;

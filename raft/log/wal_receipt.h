@@ -47,6 +47,12 @@ struct wal_receipts {
     struct env_file *file;
     uint8_t *slots;
     unsigned next_slot;
+    /* What each slot holds. The first receipt of a WAL file in a slot also
+     * overwrites the remains of longer ones, which erases their records. */
+    struct wal_receipt_use {
+        uint64_t generation;
+        uint32_t bytes;
+    } used[WAL_RECEIPT_SLOTS], writing;
     uint64_t write_ns; /* how long the last receipt took */
     /* The receipts that recovery found, oldest first. Valid until the first
      * write. */

@@ -143,6 +143,9 @@ uint8_t *wal_append_frame(struct wal *wal, const struct wal_frame *frame,
                               ? LOG_RUN_COPIES
                               : flush->file->generation;
     log_chunk_run(flush->chunk, from, generation)->to = flush->chunk->fill;
+    if (frame->type == WAL_FRAME_ENTRY && frame->entry_type == ENTRY_DATA) {
+        wal_erase_appended(wal, flush->file, generation == LOG_RUN_COPIES);
+    }
     if (chunk != NULL) {
         *chunk = flush->chunk;
     }
@@ -293,6 +296,8 @@ static void write_retire(struct wal *wal)
     uint32_t n_flushes = wal_bypass_flushes(&wal->bypass);
     uint32_t saved = wal_bypass_saved_bytes(&wal->bypass);
     struct wal_file *file = wal->writer.queue->file;
+    uint64_t offset = wal->writer.queue->file_offset;
+    uint64_t bytes_before = wal->writer.bytes_written;
     wal_files_free_below(wal, wal->writer.queue->oldest);
     flush_retire(wal);
     for (uint32_t k = 1; k < n_flushes; k++) {
@@ -305,6 +310,7 @@ static void write_retire(struct wal *wal)
     }
     wal->writer.bytes_written -= saved;
     wal->writer.bytes_bypassed += saved;
+    wal_erase_written(file, offset, wal->writer.bytes_written - bytes_before);
     wal_bypass_retire(wal, wal->writer.durable);
 }
 
@@ -522,6 +528,7 @@ bool wal_writer_drain(struct wal *wal)
     flush_submit(wal);
     if (!is_idle(wal) || wal_fill_in_progress(wal) ||
         wal_watch_is_running(&wal->watch) ||
+        wal_erase_is_writing(&wal->erase) ||
         wal_buffer_is_growing(&wal->buffer)) {
         return false;
     }

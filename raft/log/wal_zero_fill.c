@@ -395,6 +395,17 @@ static void fill_begin(struct wal *wal, struct wal_file *extends)
     fill_continue(wal);
 }
 
+/* Erasure changes files without any load. That must not make the WAL grow. */
+static bool is_quiet(const struct wal *wal)
+{
+    uint64_t bytes =
+        wal_min(FILL_AFTER_BYTES, wal_file_current(wal)->bytes / 4);
+    return wal_file_current(wal)->generation > 1 && !wal->zero_fill.ran_full &&
+           wal->zero_fill.requested_bytes == 0 &&
+           wal_files_offset(&wal->files) <
+               wal_files_begin_bytes(&wal->files) + bytes;
+}
+
 void wal_fill_maybe(struct wal *wal)
 {
     if (wal->zero_fill.job != NULL) {
@@ -405,7 +416,7 @@ void wal_fill_maybe(struct wal *wal)
         }
         return;
     }
-    if (wal->zero_fill.pause == WAL_FILL_NO_SPACE) {
+    if (wal->zero_fill.pause == WAL_FILL_NO_SPACE || is_quiet(wal)) {
         return;
     }
     struct wal_file *extends = fill_extends(wal);
@@ -451,6 +462,11 @@ void wal_fill_request(struct wal *wal, uint64_t bytes)
 void wal_fill_clear_request(struct wal *wal)
 {
     wal->zero_fill.requested_bytes = 0;
+}
+
+void wal_fill_file_left(struct wal *wal, bool was_full)
+{
+    wal->zero_fill.ran_full = was_full;
 }
 
 bool wal_fill_in_progress(const struct wal *wal)

@@ -28,7 +28,8 @@ struct wal_zero_fill {
     struct wal_fill *job;     /* the fill in progress, or NULL */
     uint64_t requested_bytes; /* a reservation needs a file this large */
     enum wal_fill_pause pause;
-    bool due; /* the delay after opening the WAL has passed */
+    bool due;      /* the delay after opening the WAL has passed */
+    bool ran_full; /* the previous file was left because it was full */
     /* A full device was logged since the last successful fill. */
     bool no_space_logged;
     struct env_timer timer;
@@ -48,6 +49,9 @@ bool wal_fill_possible(const struct wal *wal);
  * no free file is large enough. */
 void wal_fill_request(struct wal *wal, uint64_t bytes);
 void wal_fill_clear_request(struct wal *wal);
+/* Call when the WAL has left a file because it was full, or for another
+ * reason. */
+void wal_fill_file_left(struct wal *wal, bool was_full);
 bool wal_fill_in_progress(const struct wal *wal);
 /* Whether a worker is writing a piece now. */
 bool wal_fill_is_writing(const struct wal *wal);

@@ -21,6 +21,7 @@
 
 struct tier_spill {
     struct env_file *file; /* NULL until the first write */
+    uint64_t created_ms;
     struct env_work work;
     struct partition *partition; /* referenced by the work */
     /* The write in progress, and its results. */
@@ -41,6 +42,7 @@ static struct tier_spill *spill_new(const struct partition_shard *shard)
     units = units < UNITS_MAX ? units : UNITS_MAX;
     struct tier_spill *s = mem_zalloc(sizeof *s + units * sizeof *s->used);
     s->n_units = (uint32_t)units;
+    s->created_ms = env_now_ms(shard->options.env);
     return s;
 }
 
@@ -99,10 +101,19 @@ void tier_spill_release(struct tier_block *b)
     }
 }
 
+/* Any place may hold deleted records, and only closing the file erases them. */
+static bool is_too_old(const struct partition_shard *shard)
+{
+    const struct tier_spill *s = shard->tier_cache.spill;
+    return s != NULL && shard->options.erase_ms > 0 &&
+           env_now_ms(shard->options.env) >
+               s->created_ms + 2 * shard->options.erase_ms;
+}
+
 uint64_t tier_spill_keep_ms(const struct partition_shard *shard)
 {
     const struct tier_spill *s = shard->tier_cache.spill;
-    if (disk_space_is_tight(shard->options.space)) {
+    if (disk_space_is_tight(shard->options.space) || is_too_old(shard)) {
         return 0;
     }
     return s != NULL && s->n_used > s->n_units / 8 * 7 ? KEEP_CROWDED_MS
@@ -193,7 +204,7 @@ bool tier_spill_write(struct tier_block *b)
     struct partition *p = b->partition;
     struct tier_cache *c = &p->shard->tier_cache;
     ASSERT(b->state == BLOCK_LOADED && b->size > 0 && b->place.units == 0);
-    if (env_now_ms(p->env) < c->spill_after_ms ||
+    if (env_now_ms(p->env) < c->spill_after_ms || is_too_old(p->shard) ||
         !disk_space_allows_cache(p->shard->options.space)) {
         return false;
     }

@@ -54,6 +54,14 @@ static struct env_file_op encode(struct wal_receipts *r,
     uint32_t bytes = copy ? length_without_padding(flush) : WAL_FLUSH_HEADER;
     uint32_t size = (uint32_t)wal_align(AT_FLUSH + bytes, WAL_BLOCK);
     uint8_t *slot = r->slots;
+    struct wal_receipt_use *used = &r->used[r->next_slot];
+    used->bytes = size > used->bytes ? size : used->bytes;
+    r->writing = *used;
+    if (used->generation != le_get64(flush + WAL_FLUSH_AT_GENERATION)) {
+        r->writing = (struct wal_receipt_use){
+            le_get64(flush + WAL_FLUSH_AT_GENERATION), size};
+        size = used->bytes;
+    }
     ASSERT(size <= WAL_RECEIPT_SLOT_BYTES && r->n_found == 0);
     le_put32(slot, MAGIC);
     le_put32(slot + AT_FILE, file->number);
@@ -139,6 +147,7 @@ enum err wal_receipts_load(struct wal *wal)
         e = stored_file_read(r->file, r->slots + at, WAL_RECEIPT_SLOT_BYTES, at,
                              &got);
         note_slot(wal, slot);
+        r->used[slot].bytes = WAL_RECEIPT_SLOT_BYTES;
         r->n_unused += e == ERR_OK && got > 0 && le_get64(r->slots + at) == 0;
         if (e == ERR_IO) { /* treated like a corrupt receipt */
             log_warn("wal", "ignoring an unreadable part of %s", path);
@@ -183,6 +192,7 @@ static enum err advance(struct wal *wal, uint64_t start_ns, enum err status)
     struct wal_receipts *r = &wal->receipts;
     if (status == ERR_OK) {
         r->write_ns = env_now_ns(wal->env) - start_ns;
+        r->used[r->next_slot] = r->writing;
         r->next_slot = (r->next_slot + 1) % WAL_RECEIPT_SLOTS;
     }
     return status;

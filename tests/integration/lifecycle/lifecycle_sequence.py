@@ -14,6 +14,7 @@ import lifecycle_recovery as recovery
 import lifecycle_settings as settings
 import lifecycle_traffic as traffic
 from command_line import tool
+from lifecycle_erasure import erase_deleted_values
 from lifecycle_model import any_settings
 from lifecycle_site import LifecycleSite
 from lifecycle_world import LINK, Standby, World
@@ -88,6 +89,7 @@ def run_steps(w, seed):
         if step is traffic.produce:
             w.schemas.register(w.primary)
         w.check()
+    erase_deleted_values(w)
 
 
 def run_on_new_clusters(build, port, seed, stack):

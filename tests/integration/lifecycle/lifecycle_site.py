@@ -22,6 +22,7 @@ SETTINGS = [
     "wal.file.bytes=1048576",
     "wal.bytes.max=8388608",
     "settle.interval.ms=50",
+    "log.erase.interval.ms=0",  # until lifecycle_erasure
     "log.retention.check.interval.ms=100",
     "offsets.topic.num.partitions=1",
     "topic.delete.grace.ms=3600000",

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "jepsen/support/random.h"
 #include "partition/record/batch.h"
+#include "partition/storage/erasure/erasure.h"
 #include "schema/create_partitions.h"
 #include "schema/create_topics.h"
 #include "schema/delete_records.h"
@@ -27,7 +28,8 @@
 #include "tests/sim/whole/queue/queue.h"
 
 #define SLOTS 3
-#define RECORDS_MAX 400 /* written to one topic */
+#define RECORDS_MAX 400               /* written to one topic */
+#define OFFSETS_MAX (3 * RECORDS_MAX) /* with the markers of erasure */
 #define PARTITIONS_MAX 4
 #define CHANGE_MS 5000
 /* A request is held back by the network for 20 s at most, waits in a paused
@@ -61,7 +63,7 @@ struct slot {
     /* partition 0 */
     int64_t n_written, acked_end;
     int64_t low, low_maybe;       /* start of the log; perhaps */
-    int64_t acked[RECORDS_MAX];   /* by offset: number + 1 */
+    int64_t acked[OFFSETS_MAX];   /* by offset: number + 1 */
     int64_t offsets[RECORDS_MAX]; /* by number: offset + 1 */
     int64_t read_at;
     bool read_all;                   /* in the finale */
@@ -452,7 +454,7 @@ static void write_acked(struct admin *a, struct slot *s, int64_t base)
 {
     for (int64_t i = 0; i < a->arg; i++) {
         int64_t number = s->n_written - a->arg + i;
-        if (base < 0 || base + i >= RECORDS_MAX ||
+        if (base < 0 || base + i >= OFFSETS_MAX ||
             (s->acked[base + i] != 0 && s->acked[base + i] != number + 1)) {
             FAIL(a, s, "record %lld was acknowledged at offset %lld",
                  (long long)number, (long long)(base + i));
@@ -592,7 +594,7 @@ static void read_record(struct admin *a, struct slot *s, int64_t low,
              (long long)s->incarnation, (long long)offset, (long long)value[2],
              (long long)value[1], (long long)value[0]);
     }
-    if (offset != s->read_at || offset < low || offset >= RECORDS_MAX) {
+    if (offset != s->read_at || offset < low || offset >= OFFSETS_MAX) {
         FAIL(a, s, "offset %lld is read at %lld, the log begins at %lld",
              (long long)offset, (long long)s->read_at, (long long)low);
     }
@@ -605,6 +607,17 @@ static void read_record(struct admin *a, struct slot *s, int64_t low,
     }
     s->acked[offset] = value[2] + 1;
     s->offsets[value[2]] = offset + 1;
+    s->read_at = offset + 1;
+}
+
+/* Only erasure takes an offset, and never that of a record. */
+static void read_marker(struct admin *a, struct slot *s, int64_t offset)
+{
+    if (offset != s->read_at || s->low_maybe == 0 ||
+        (offset < OFFSETS_MAX && s->acked[offset] != 0)) {
+        FAIL(a, s, "a marker is at offset %lld, and read at %lld",
+             (long long)offset, (long long)s->read_at);
+    }
     s->read_at = offset + 1;
 }
 
@@ -638,7 +651,9 @@ static void read_batches(struct admin *a, struct slot *s,
            batch_records_open(&records, p, batch_size(&h), 1 << 20) == ERR_OK) {
         while (batch_records_next(&records, &record)) {
             int64_t offset = h.base_offset.v + record.offset_delta;
-            if (offset >= s->read_at) {
+            if (h.producer_id == ROLL_MARKER_PRODUCER_ID) {
+                read_marker(a, s, offset);
+            } else if (offset >= s->read_at) {
                 read_record(a, s, newest ? s->low : in->log_start_offset,
                             offset, &record);
             }

@@ -37,6 +37,7 @@ static void draw_properties(struct plan *p, struct prng *rng)
     add(p, "wal.apart.bytes", 8192);
     add(p, "log.segment.recycle.min.bytes", 0);
     add(p, "log.segment.recycle.ms", 20000);
+    add(p, "log.erase.interval.ms", 20000);
     uint64_t buffer = ONE_OF(rng, 4, 8, 16) << 20;
     add(p, "log.buffer.bytes", buffer);
     p->memory_max = p->n_shards * (buffer + (48 << 20));

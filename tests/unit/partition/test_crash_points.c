@@ -11,8 +11,8 @@
 #include "tests/unit/support/crash/crash_points.h"
 
 static const struct crash_load *const all[] = {
-    &crash_load_log, &crash_load_store, &crash_load_apart,
-    &crash_load_recycled};
+    &crash_load_log,      &crash_load_store,  &crash_load_apart,
+    &crash_load_recycled, &crash_load_erased, &crash_load_trimmed};
 #define N_LOADS ((int)(sizeof all / sizeof *all))
 
 START_TEST(test_crash_points)

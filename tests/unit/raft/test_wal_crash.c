@@ -21,6 +21,7 @@ static void run_seed(uint64_t seed, uint64_t *begun, uint64_t *relogged,
 {
     model_begin(&m, seed);
     m.options.bypass_bytes = seed % 2 == 0 ? 2 * ENV_BLOCK_SIZE : 0;
+    m.options.erase_ms = seed % 3 == 0 ? 10 : 0;
     ck_assert_int_eq(model_open(&m), ERR_OK);
     for (int round = 0; round < 12; round++) {
         uint64_t steps = prng_below(&m.prng, 200);

@@ -34,7 +34,7 @@ static struct node nodes[N];
 static struct partition_config config;
 static struct tier_options tier_options;
 static bool small_buffer;
-static uint64_t recycle_ms;
+static uint64_t recycle_ms, erase_ms;
 static uint32_t open_files_max;
 static uint32_t bypass_bytes; /* 0: nothing bypasses the WAL */
 static unsigned bypass_level; /* the feature level otherwise */
@@ -119,6 +119,7 @@ static void boot(struct env *env, void *arg)
         .wal_file_bytes = small_buffer ? 4 << 20 : 16 << 20,
         .wal_bytes_max = 64 << 20,
         .bypass_bytes = bypass_bytes,
+        .erase_ms = erase_ms,
         .settle_ms = settles_late ? 3600000 : 200,
         .settle_bytes = settles_late ? 1 << 20 : 65536,
     };
@@ -137,6 +138,7 @@ static void boot(struct env *env, void *arg)
                                             .open_files_max = open_files_max,
                                             .read_bytes_max = 4 << 20,
                                             .recycle_ms = recycle_ms,
+                                            .erase_ms = erase_ms,
                                             .tier = tier_options,
                                             .scrub_bytes_per_s = scrub};
     n->shard = partition_shard_new(&shard);
@@ -417,12 +419,13 @@ static void read_batches(struct reading *r)
             ck_assert_int_eq(batch_header_read(at, left, &h), ERR_OK);
             size_t size = batch_size(&h);
             ck_assert(batch_is_whole(at, size));
-            if (!keyed) {
+            if (!keyed && (erase_ms == 0 || r->records > 0)) {
                 ck_assert_int_eq(h.base_offset.v, r->next);
             }
             ck_assert_int_eq(batch_records_open(&records, at, size, 1 << 20),
                              ERR_OK);
-            while (batch_records_next(&records, &record)) {
+            while (h.producer_id != ROLL_MARKER_PRODUCER_ID &&
+                   batch_records_next(&records, &record)) {
                 read_record(r, &h, &record);
             }
             r->next = batch_last_offset(&h).v + 1;

@@ -48,6 +48,30 @@ static void run(uint64_t seed)
     model_end(&m);
 }
 
+/* Little traffic, so that erasure changes the files and not the load. */
+static void run_erased(uint64_t seed)
+{
+    struct wal_stats stats;
+    model_begin(&m, seed);
+    m.options.bypass_bytes = seed % 2 == 0 ? 2 * ENV_BLOCK_SIZE : 0;
+    m.options.erase_ms = 20;
+    open_whole();
+    work(20);
+    crash_points_watch(m.node);
+    for (int round = 0; round < 10 && !crash_points_done(); round++) {
+        m.stuck[round % MODEL_GROUPS] = prng_below(&m.prng, 2) == 0;
+        model_run_us(&m, 60000);
+        wal_stats(m.wal, &stats);
+        ck_assert_uint_gt(stats.bytes_erased, 0);
+        if (round % 3 == 2) {
+            model_crash(&m, SIM_TORN);
+            open_whole();
+        }
+        work(2);
+    }
+    model_end(&m);
+}
+
 /* What was recovered is durable at once, and the log goes on. */
 static void judge(void)
 {
@@ -67,3 +91,5 @@ static uint64_t promised(void)
 }
 
 const struct crash_load crash_load_log = {"log", run, judge, promised};
+const struct crash_load crash_load_erased = {"erased", run_erased, judge,
+                                             promised};

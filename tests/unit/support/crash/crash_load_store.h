@@ -67,6 +67,7 @@ static struct {
     struct part parts[PARTS];
     uint64_t n_acked;
     enum err status;
+    uint64_t erase_ms;
     bool large; /* some batches lie apart from the log */
 } w;
 
@@ -155,6 +156,7 @@ static void boot(struct env *env, void *arg)
                                      .wal_file_bytes = 64 << 10,
                                      .wal_bytes_max = 256 << 10,
                                      .bypass_bytes = w.large ? 9000 : 0,
+                                     .erase_ms = w.erase_ms,
                                      .settle_ms = 5,
                                      .settle_bytes = 2000};
     w.status = raft_host_new(&host, &w.host);
@@ -164,12 +166,15 @@ static void boot(struct env *env, void *arg)
     if (w.large) {
         raft_host_set_level(w.host, LEVEL_WRITE_ONCE);
     }
-    struct partition_shard_options shard = {.env = env,
-                                            .host = w.host,
-                                            .dir = "topics",
-                                            .open_files_max = 8,
-                                            .recycle_ms = 60000,
-                                            .read_bytes_max = 1 << 20};
+    struct partition_shard_options shard = {
+        .env = env,
+        .host = w.host,
+        .dir = "topics",
+        .open_files_max = 8,
+        .recycle_ms = 60000,
+        .erase_ms = w.erase_ms,
+        .retention_check_ms = (uint32_t)w.erase_ms / 4,
+        .read_bytes_max = 1 << 20};
     w.shard = partition_shard_new(&shard);
     for (int k = 0; k < PARTS && w.status == ERR_OK; k++) {
         if (w.parts[k].wanted) {
@@ -283,7 +288,11 @@ static void read_batch(struct reading *r, const uint8_t *at, size_t size,
     ck_assert(batch_is_whole(at, size));
     ck_assert_int_eq(h->base_offset.v, s->base);
     ck_assert(s->base == r->next || r->next == r->start);
-    ck_assert_uint_eq(crc32c(0, at + 21, size - 21), s->crc);
+    if (w.erase_ms > 0 && s->base < r->start && h->record_count < s->n) {
+        ck_assert_int_ge(h->record_count, s->base + s->n - r->start);
+    } else {
+        ck_assert_uint_eq(crc32c(0, at + 21, size - 21), s->crc);
+    }
     r->next = s->base + s->n;
 }
 
@@ -641,6 +650,35 @@ static void run_recycled(uint64_t seed)
     world_free();
 }
 
+/* Trims a closed segment, and waits until it and the WAL have been erased. */
+static void run_trimmed(uint64_t seed)
+{
+    struct part *part = &w.parts[0];
+    world_make(seed, false);
+    w.erase_ms = 100;
+    sim_node_start(w.node, boot, NULL);
+    check_all();
+    while (segments_closed_count(&part->p->segments) < 2) {
+        send(0);
+        sim_run_for(w.sim, 5 * SIM_MS);
+    }
+    int64_t end = segments_closed(&part->p->segments)[0].end.v;
+    part->start_asked = 1 + (int64_t)prng_below(&w.prng, (uint64_t)end - 1);
+    part->deletion = (struct partition_delete_records){
+        .before = {part->start_asked}, .cb = deleted, .arg = part};
+    sim_node_call(w.node, 0, call_delete_records, part);
+    sim_run_for(w.sim, 80 * SIM_MS);
+    note_promises(part);
+    crash_points_watch(w.node);
+    for (int i = 0; i < 4; i++) {
+        sim_run_for(w.sim, 100 * SIM_MS);
+        note_promises(part);
+        send(0);
+    }
+    ck_assert_uint_ne(segments_closed(&part->p->segments)[0].compaction, 0);
+    world_free();
+}
+
 static void judge(void)
 {
     boot_again();
@@ -673,5 +711,7 @@ const struct crash_load crash_load_apart = {"apart", run_large, judge,
                                             promised};
 const struct crash_load crash_load_recycled = {"recycled", run_recycled, judge,
                                                promised};
+const struct crash_load crash_load_trimmed = {"trimmed", run_trimmed, judge,
+                                              promised};
 
 #endif

@@ -42,5 +42,7 @@ extern const struct crash_load crash_load_log;      /* the write-ahead log */
 extern const struct crash_load crash_load_store;    /* host and partitions */
 extern const struct crash_load crash_load_apart;    /* with large batches */
 extern const struct crash_load crash_load_recycled; /* reusing segment files */
+extern const struct crash_load crash_load_erased;   /* erasing WAL files */
+extern const struct crash_load crash_load_trimmed;  /* erasing in segments */
 
 #endif

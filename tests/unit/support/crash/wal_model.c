@@ -179,6 +179,16 @@ static void on_wants_settled(void *arg, const struct partition_id *id,
     }
 }
 
+static void on_wants_checkpoint(void *arg)
+{
+    struct model *m = arg;
+    for (int k = 0; k < MODEL_GROUPS; k++) {
+        if (!m->stuck[k]) {
+            model_settle(m, k);
+        }
+    }
+}
+
 static bool on_evict(void *arg, const struct partition_id *id, log_index upto)
 {
     struct model *m = arg;
@@ -567,6 +577,7 @@ static void open_inside(struct env *env, void *arg)
     static const struct wal_ops ops = {.durable = on_durable,
                                        .file_begins = on_file_begins,
                                        .wants_settled = on_wants_settled,
+                                       .wants_checkpoint = on_wants_checkpoint,
                                        .evict = on_evict,
                                        .room = on_room,
                                        .moved = on_moved,
@@ -699,6 +710,13 @@ void model_begin(struct model *m, uint64_t seed)
                                       .bytes_max = 4 * 64 << 10,
                                       .buffer_bytes_max = 32 << 10};
     sim_node_start(m->node, NULL, NULL);
+}
+
+void model_last_payload(const struct model *m, int group, uint8_t *out,
+                        uint32_t size)
+{
+    const struct model_group *g = &m->now.groups[group];
+    fill(out, size, mix(group, g->self, g->last, g->terms[g->last]));
 }
 
 uint64_t model_files_begun(const struct model *m)

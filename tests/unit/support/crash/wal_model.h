@@ -89,6 +89,9 @@ void model_delete(struct model *m, int group);
 void model_settle(struct model *m, int group);
 /* Size 0: what the random work would take. */
 uint32_t model_size(int group, replica_id self, uint64_t index, uint64_t term);
+/* The payload of the group's newest entry, which has `size` bytes. */
+void model_last_payload(const struct model *m, int group, uint8_t *out,
+                        uint32_t size);
 /* Since the WAL was opened. */
 uint64_t model_files_begun(const struct model *m);
 
