@@ -131,7 +131,7 @@ struct group_partition {
     bool live;
     struct classic_group *groups; /* uthash */
     struct share_job *share_jobs; /* oldest first */
-    int n_share_jobs;
+    int n_share_jobs;             /* those that are running */
     struct offset_moves moves;
     /* The scan for expired offsets. Between its steps, the partition is either
      * in the coordinator's `expiring` list or has a write in flight. */

@@ -39,8 +39,8 @@
 /* The most partitions in a share group. A topic that would exceed the limit is
  * not added. */
 #define LIMIT_SHARE_GROUP_PARTITIONS 20000
-/* The most running and queued changes to delivery state, for the groups of one
- * partition of __consumer_offsets. */
+/* The most running changes to delivery state, for the groups of one partition
+ * of __consumer_offsets. Further changes wait. */
 #define LIMIT_SHARE_JOBS 64
 /* The maximum size of a StreamsGroupHeartbeat, most of which is the
  * topology. */

@@ -25,7 +25,7 @@
 /* Data larger than this is parsed or formatted on a worker thread. */
 #define LIMIT_REST_INLINE ((size_t)64 << 10)
 /* The limit for each of two per-shard totals. If buffered request bodies exceed
- * it, large requests get status 503. If unsent records exceed it, reads pause.
+ * it, large requests wait. If unsent records exceed it, reads pause.
  * A small request.memory.bytes lowers the limit (broker/memory.h). */
 #define LIMIT_REST_MEMORY ((size_t)64 << 20)
 /* How long Kafka requests are retried: several elections, and less than the

@@ -62,8 +62,8 @@
 /* The maximum size of a metadata snapshot: enough for a few million
  * partitions. */
 #define LIMIT_METADATA_SNAPSHOT (1u << 30)
-/* The most changes that may wait at the controller, and the most calls that may
- * wait at a broker. */
+/* The most changes that may wait at the controller, and the most that a
+ * broker has in flight. Further changes wait at their broker. */
 #define LIMIT_METADATA_CALLS 1024
 /* The most leadership reports in one heartbeat, and in one metadata log
  * entry. */

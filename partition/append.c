@@ -6,8 +6,8 @@
  * moves the log's end. The request then waits in a list ordered by index until
  * the entry is durable (acks 1) or applied (acks -1).
  *
- * Failure modes: no room in the log (waits, in order, in a bounded queue, and
- * everything behind it too); leadership lost or the entry truncated
+ * Failure modes: no room in the log (waits, in order, and
+ * so does everything behind it); leadership lost or the entry truncated
  * (NOT_LEADER_OR_FOLLOWER; the entry may still commit); too few replicas. */
 #include "partition/append.h"
 
@@ -208,14 +208,12 @@ void produce_fail_waiting(struct partition *p, enum kafka_error error)
     fail_all(&p->produces.wait_commit, error);
     fail_all(&p->produces.wait_durable, error);
     fail_all(&p->produces.wait_room, error);
-    p->produces.n_wait_room = 0;
+    validate_fail_waiting(p);
 }
 
-/* Returns the number of failed requests. A request with acks=0 stays, because
- * it is never retried. */
-static uint32_t fail_acknowledged(struct partition_link *list)
+/* A request with acks=0 stays, because it is never retried. */
+static void fail_acknowledged(struct partition_link *list)
 {
-    uint32_t n = 0;
     for (struct partition_link *l = list->next, *next; l != list; l = next) {
         struct partition_produce *req =
             LINK_OF(struct partition_produce, link, l);
@@ -225,17 +223,15 @@ static uint32_t fail_acknowledged(struct partition_link *list)
             produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT,
                               "The broker's disk does not complete writes; the "
                               "record batch may still be committed");
-            n++;
         }
     }
-    return n;
 }
 
 void produce_fail_stalled(struct partition *p)
 {
-    (void)fail_acknowledged(&p->produces.wait_commit);
-    (void)fail_acknowledged(&p->produces.wait_durable);
-    p->produces.n_wait_room -= fail_acknowledged(&p->produces.wait_room);
+    fail_acknowledged(&p->produces.wait_commit);
+    fail_acknowledged(&p->produces.wait_durable);
+    fail_acknowledged(&p->produces.wait_room);
 }
 
 /* Puts a request among those that wait, by index; nearly always last. */
@@ -589,19 +585,26 @@ static void ask_for_room(struct partition *p)
     }
 }
 
+/* A marker passes the clients' batches. It completes work that has begun, and
+ * its coordinator sends it again if it waits for long. To the batches, that is
+ * the same as a delay in the network. */
+static struct partition_link *place_in_queue(
+    struct partition *p, const struct partition_produce *req)
+{
+    struct partition_link *queue = &p->produces.wait_room;
+    struct partition_link *at = req->ends != NULL ? queue->next : queue;
+    while (at != queue && LINK_OF(struct partition_produce, link, at)->own) {
+        at = at->next;
+    }
+    return at;
+}
+
 static void wait_for_room(struct partition *p, struct partition_produce *req)
 {
-    if (p->produces.n_wait_room == LIMIT_PRODUCE_WAITING) {
-        produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT,
-                          "Too many produce requests are waiting for space in "
-                          "the write-ahead log; retry later");
-        return;
-    }
     ASSERT(req->link.next == NULL);
     req->keeps = true;
-    link_add(&p->produces.wait_room, &req->link);
+    link_add(place_in_queue(p, req), &req->link);
     watch_request(req);
-    p->produces.n_wait_room++;
     ask_for_room(p);
 }
 
@@ -616,32 +619,45 @@ static void room_made(struct group_room_wait *wait)
     ASSERT(p->produces.room == room && !partition_is_closed(p));
     mem_free(room);
     p->produces.room = NULL;
-    while (!list_empty(&p->produces.wait_room)) {
+    hold_room_made(p);
+    while (!hold_needs_room(&p->holds) && !list_empty(&p->produces.wait_room)) {
         struct partition_produce *req =
             LINK_OF(struct partition_produce, link, p->produces.wait_room.next);
         link_remove(&req->link);
-        p->produces.n_wait_room--;
-        if (!append(p, req)) {
+        if (req->gone != NULL && atomic_load(req->gone)) {
+            /* The client sends the batch again on its next connection. */
+            produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT, NULL);
+        } else if (!append(p, req)) {
             link_add(p->produces.wait_room.next, &req->link);
-            p->produces.n_wait_room++;
             ask_for_room(p);
             return;
         }
     }
 }
 
+bool produce_resume(struct partition *p, struct partition_produce *req)
+{
+    report_if_slow(req, WAIT_TRANSACTION);
+    if (append(p, req)) {
+        return true;
+    }
+    ask_for_room(p);
+    return false;
+}
+
 void produce_checked(struct partition *p, struct partition_produce *req)
 {
-    report_if_slow(req, req->held_ms > 0 ? WAIT_TRANSACTION : WAIT_VALIDATION);
+    report_if_slow(req, WAIT_VALIDATION);
     if (req->given_up) {
         produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT,
                           "The request timed out before the record batch was "
                           "validated; the batch was not written");
-    } else if (req->verdict.error == KAFKA_REQUEST_TIMED_OUT) {
+    } else if (req->verdict.error == KAFKA_NOT_LEADER_OR_FOLLOWER) {
         produce_turn_away(req, req->verdict.error, req->verdict.message);
     } else if (req->verdict.error != KAFKA_NONE) {
         produce_fail(req, req->verdict.error, req->verdict.message);
-    } else if (!list_empty(&p->produces.wait_room) || !append(p, req)) {
+    } else if (!list_empty(&p->produces.wait_room) ||
+               hold_needs_room(&p->holds) || !append(p, req)) {
         wait_for_room(p, req);
     }
 }
@@ -656,6 +672,8 @@ void produce_begin(struct partition *p, struct partition_produce *req)
     req->held_ms = 0;
     req->message = NULL;
     req->checked = req->on_worker = req->given_up = req->held = false;
+    req->packing = false;
+    req->pack_prev = req->pack_next = NULL;
     memset(&req->packed, 0, sizeof req->packed);
     memset(&req->verdict, 0, sizeof req->verdict);
     req->link.next = req->link.prev = NULL;
@@ -679,6 +697,7 @@ bool partition_produce_cancel(struct partition_produce *req)
     struct partition *p = req->partition;
     if (req->on_worker) {
         req->given_up = true;
+        validate_withdraw(req);
         return false;
     }
     if (req->index.v == 0 && req->doubt == NULL) { /* it leaves a gap */
@@ -689,14 +708,6 @@ bool partition_produce_cancel(struct partition_produce *req)
     if (req->doubt != NULL) {
         req->doubt->req = NULL;
         req->doubt = NULL;
-    }
-    /* Those that wait for room are counted. */
-    for (struct partition_link *l = p->produces.wait_room.next;
-         l != &p->produces.wait_room; l = l->next) {
-        if (l == &req->link) {
-            p->produces.n_wait_room--;
-            break;
-        }
     }
     link_remove(&req->link);
     return true;
@@ -744,8 +755,7 @@ void produce_closed(struct partition *p)
 
 bool produce_is_idle(const struct partition *p)
 {
-    return list_empty(&p->produces.done) && p->produces.room == NULL &&
-           p->produces.n_wait_room == 0;
+    return list_empty(&p->produces.done) && p->produces.room == NULL;
 }
 
 /* ---- invariants ---------------------------------------------------------- */
@@ -755,10 +765,9 @@ static const struct partition_produce *first_of(
     return LINK_OF(struct partition_produce, link, list->next);
 }
 
-static uint32_t check_order(const struct partition *p,
-                            const struct partition_link *list)
+static void check_order(const struct partition *p,
+                        const struct partition_link *list)
 {
-    uint32_t n = 0;
     uint64_t before = 0;
     for (struct partition_link *l = list->next; l != list; l = l->next) {
         const struct partition_produce *req =
@@ -766,9 +775,7 @@ static uint32_t check_order(const struct partition *p,
         ASSERT(req->partition == p && !req->on_worker);
         ASSERT(before <= req->index.v);
         before = req->index.v;
-        n++;
     }
-    return n;
 }
 
 void produce_check(const struct partition *p)
@@ -776,19 +783,17 @@ void produce_check(const struct partition *p)
     bool closed = partition_is_closed(p);
     ASSERT(IMPLIES(!list_empty(&p->produces.wait_commit),
                    first_of(&p->produces.wait_commit)->index.v > p->applied.v));
-    ASSERT((p->produces.n_wait_room == 0) ==
-           list_empty(&p->produces.wait_room));
-    ASSERT(IMPLIES(p->produces.n_wait_room > 0, p->produces.room != NULL));
+    ASSERT(IMPLIES(
+        !list_empty(&p->produces.wait_room) || hold_needs_room(&p->holds),
+        p->produces.room != NULL));
     ASSERT(p->produces.room == NULL || p->produces.room->partition == p);
-    ASSERT(p->produces.n_wait_room <= LIMIT_PRODUCE_WAITING);
     ASSERT(IMPLIES(!list_empty(&p->produces.done), p->turn_queued));
     ASSERT(IMPLIES(closed, p->produces.room == NULL));
     ASSERT(IMPLIES(closed, list_empty(&p->produces.wait_commit)));
     ASSERT(IMPLIES(closed, list_empty(&p->produces.wait_durable)));
     if (assert_is_thorough()) {
-        (void)check_order(p, &p->produces.wait_commit);
-        (void)check_order(p, &p->produces.wait_durable);
-        ASSERT(check_order(p, &p->produces.wait_room) ==
-               p->produces.n_wait_room);
+        check_order(p, &p->produces.wait_commit);
+        check_order(p, &p->produces.wait_durable);
+        check_order(p, &p->produces.wait_room);
     }
 }

@@ -1,6 +1,9 @@
 /* Appends produced batches, and keeps the requests that wait for space in
  * the WAL, for durability (acks=1) or for the commit (acks=all). A request
- * is in at most one queue, and requests are appended in order of arrival.
+ * is in at most one queue, and batches are appended in order of arrival.
+ * Transaction markers and held batches (txn/txn_markers.h) go first. The queues
+ * have no limit of their own: each request holds request memory, and the broker
+ * stops reading from clients when that is exhausted.
  * Callbacks run at the end of an event loop iteration, never inside a
  * callback of the Raft group. Runs on the shard's thread. */
 #ifndef PARTITION_APPEND_H
@@ -21,7 +24,6 @@ struct produce_queues {
     uint64_t turned_away_ms;    /* time of the last retriable error */
     struct env_timer slow_timer; /* fires when a queued request becomes slow */
     uint64_t slow_due_ms;
-    uint32_t n_wait_room;
     bool turned_away; /* turned_away_ms is set */
 };
 
@@ -37,6 +39,10 @@ bool produce_may_append(struct partition *p, struct partition_produce *req);
 /* Called after validation. Appends the batch, queues it, or fails the
  * request. */
 void produce_checked(struct partition *p, struct partition_produce *req);
+/* Like produce_checked, for a held batch, which has already had its turn.
+ * Returns false if the log has no space; hold_room_made is then called later.
+ */
+bool produce_resume(struct partition *p, struct partition_produce *req);
 void produce_fail(struct partition_produce *req, enum kafka_error error,
                   const char *message);
 /* Like produce_fail, but for a retriable error, which may leave a gap in the

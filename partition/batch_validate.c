@@ -1,5 +1,7 @@
 #include "partition/batch_validate.h"
 
+#include <utlist.h>
+
 #include "base/assert.h"
 #include "base/env/env_clock.h"
 #include "base/feature_level.h"
@@ -154,19 +156,33 @@ static void queue_drain(struct partition *p)
     }
 }
 
-/* Accounts for the recompressed copy, which takes memory in addition to the
- * request. */
-static void count_recompressed(struct partition_produce *req)
+static void validate_done(struct env_work *work);
+
+static void submit(struct partition_produce *req,
+                   void (*run)(struct env_work *work))
 {
-    struct partition_shard *shard = req->partition->shard;
-    if (shard->validation.packed_bytes + req->packed.capacity >
-        LIMIT_PACKED_BYTES) {
-        buffer_free(&req->packed);
-        req->verdict.error = KAFKA_REQUEST_TIMED_OUT;
-        req->verdict.message =
-            "The broker is recompressing too many record batches; retry later";
+    partition_read_work(req->partition->env, &req->work, run, validate_done,
+                        req);
+}
+
+/* Starts the oldest recompressions that memory allows. The batches that hold
+ * the memory arrived earlier, so they never wait for these. */
+static void start_packing(struct shard_validation *v)
+{
+    while (v->to_pack != NULL && v->n_packing < LIMIT_PACKING &&
+           v->packed_bytes < LIMIT_PACKED_BYTES) {
+        struct partition_produce *req = v->to_pack;
+        DL_DELETE2(v->to_pack, req, pack_prev, pack_next);
+        req->pack_prev = NULL;
+        req->packing = true;
+        v->n_packing++;
+        submit(req, validate_run);
     }
-    shard->validation.packed_bytes += req->packed.capacity;
+}
+
+static void validate_skip(struct env_work *work)
+{
+    (void)work;
 }
 
 static void validate_done(struct env_work *work)
@@ -176,8 +192,11 @@ static void validate_done(struct env_work *work)
     ASSERT(req->on_worker && !req->checked);
     req->checked = true;
     req->on_worker = false;
-    count_recompressed(req);
+    struct shard_validation *v = &p->shard->validation;
+    v->packed_bytes += req->packed.capacity;
+    v->n_packing -= req->packing;
     queue_drain(p);
+    start_packing(v);
     partition_unref(p);
 }
 
@@ -196,11 +215,41 @@ void validate_begin(struct partition *p, struct partition_produce *req)
     }
     req->keeps = true;
     link_add(&p->validation.queue, &req->link);
-    if (!req->checked) {
-        req->on_worker = true;
-        partition_ref(p);
-        partition_read_work(p->env, &req->work, validate_run, validate_done,
-                            req);
+    if (req->checked) {
+        return;
+    }
+    req->on_worker = true;
+    partition_ref(p);
+    /* A coordinator's write never waits, because the batches that hold the
+     * memory may be waiting for that coordinator. */
+    if (req->own || !needs_recompression(req, codec_of(req))) {
+        submit(req, validate_run);
+        return;
+    }
+    DL_APPEND2(p->shard->validation.to_pack, req, pack_prev, pack_next);
+    start_packing(&p->shard->validation);
+}
+
+void validate_withdraw(struct partition_produce *req)
+{
+    if (req->pack_prev != NULL) {
+        struct shard_validation *v = &req->partition->shard->validation;
+        DL_DELETE2(v->to_pack, req, pack_prev, pack_next);
+        req->pack_prev = NULL;
+        submit(req, validate_skip);
+    }
+}
+
+void validate_fail_waiting(struct partition *p)
+{
+    for (struct partition_link *l = p->validation.queue.next;
+         l != &p->validation.queue; l = l->next) {
+        struct partition_produce *req =
+            LINK_OF(struct partition_produce, link, l);
+        if (req->pack_prev != NULL) {
+            req->verdict.error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+            validate_withdraw(req);
+        }
     }
 }
 
@@ -210,6 +259,7 @@ void validate_release(struct partition_produce *req)
     ASSERT(shard->validation.packed_bytes >= req->packed.capacity);
     shard->validation.packed_bytes -= req->packed.capacity;
     buffer_free(&req->packed);
+    start_packing(&shard->validation);
 }
 
 void validate_init(struct partition *p)
@@ -220,6 +270,7 @@ void validate_init(struct partition *p)
 void validate_free_shard(struct partition_shard *shard)
 {
     ASSERT(shard->validation.packed_bytes == 0);
+    ASSERT(shard->validation.to_pack == NULL);
     buffer_free(&shard->validation.window);
 }
 

@@ -4,8 +4,8 @@
  *
  * Batches leave in order of arrival, which idempotent producers need, so the
  * first queued batch is always on a worker. A request that is cancelled on a
- * worker completes when the worker is done. If recompressed batches exceed
- * their memory limit, the request gets a retriable error. */
+ * worker completes when the worker is done. While recompressed batches are at
+ * their memory limit, further ones wait for their worker, in order. */
 #ifndef PARTITION_BATCH_VALIDATE_H
 #define PARTITION_BATCH_VALIDATE_H
 
@@ -19,7 +19,9 @@ struct shard_validation {
     struct buffer window; /* for decompressing on the shard's thread */
     uint64_t budget_ms;   /* the millisecond that checked_bytes counts for */
     size_t checked_bytes;
-    size_t packed_bytes; /* memory held by recompressed batches */
+    size_t packed_bytes;               /* memory held by recompressed batches */
+    struct partition_produce *to_pack; /* waiting requests, oldest first */
+    unsigned n_packing;                /* recompressions on workers */
 };
 
 void validate_init(struct partition *p);
@@ -27,6 +29,11 @@ void validate_init(struct partition *p);
 void validate_begin(struct partition *p, struct partition_produce *req);
 /* Frees the recompressed copy of the batch, if there is one. */
 void validate_release(struct partition_produce *req);
+/* Skips the validation of a request that still waits for its worker. Set
+ * `given_up` or the verdict's error first. */
+void validate_withdraw(struct partition_produce *req);
+/* Fails the requests that wait for a worker with NOT_LEADER_OR_FOLLOWER. */
+void validate_fail_waiting(struct partition *p);
 void validate_check(const struct partition *p);
 void validate_free_shard(struct partition_shard *shard);
 

@@ -17,8 +17,10 @@
  * with the slowest codec. Workers handle the excess. */
 #define LIMIT_CHECK_TURN_BYTES ((size_t)512 << 10)
 /* Bytes of recompressed batches per shard that wait for space in the log.
- * Beyond this, producers get a retriable error. */
+ * Beyond this, further batches wait before they are recompressed. The batches
+ * that are on a worker, at most LIMIT_PACKING, may exceed the limit. */
 #define LIMIT_PACKED_BYTES ((size_t)64 << 20)
+#define LIMIT_PACKING 4
 /* The maximum size of a partition's list of closed segments. At 64 bytes per
  * segment it allows a million segments, already too many for one directory. */
 #define LIMIT_MANIFEST_BYTES ((size_t)64 << 20)
@@ -28,17 +30,9 @@
 /* Producers tracked per partition, 0.5 KiB each. Beyond this, the leader
  * expires those that have been idle longest. */
 #define LIMIT_PRODUCERS 100000
-/* Produce requests per partition that wait for space in the log. Further ones
- * fail with the retriable REQUEST_TIMED_OUT. The request memory limit bounds
- * their size. */
-#define LIMIT_PRODUCE_WAITING 256
 /* Longest wait of a produce request for the previous transaction to end, unless
  * its own timeout is shorter. Matches the clients' request timeout. */
 #define LIMIT_PRODUCE_HELD_MS 30000
-/* When LIMIT_PRODUCE_WAITING requests wait for transactions, the requests of a
- * producer that has waited this long are rejected to free their places. So one
- * unresponsive coordinator cannot block all producers. */
-#define LIMIT_PRODUCE_HELD_ALONE_MS 1000
 /* After a produce request is rejected, the client's requests pipelined behind
  * it are rejected for this long: enough to find the new leader and resend. */
 #define LIMIT_PRODUCE_GAP_MS 5000

@@ -241,6 +241,9 @@ struct partition_produce {
     /* Unless NULL, the batch is appended only if it gets this offset, and else
      * fails with OFFSET_OUT_OF_RANGE. Must live until cb. */
     const int64_t *expected_offset;
+    /* Unless NULL, becomes true when the client disconnects. A batch that waits
+     * for space in the log is then dropped. Must live until cb. */
+    const atomic_bool *gone;
     void (*cb)(struct partition_produce *req);
     void *arg;
     /* out */
@@ -261,6 +264,10 @@ struct partition_produce {
     bool packs;
     enum batch_codec codec;
     int codec_level;
+    /* links in the shard's queue for recompression; pack_prev is NULL outside
+     */
+    struct partition_produce *pack_prev, *pack_next;
+    bool packing; /* it counts against LIMIT_PACKING */
     bool checked, on_worker, given_up, held;
     bool slow;            /* it was reported as a slow request */
     struct buffer packed; /* takes the place of `batch` if there is something */

@@ -10,8 +10,9 @@
  * loop iteration (about 5 ms). A batch is always replayed whole, even beyond
  * the limit. */
 #define LIMIT_TURN_REPLAYED 2000
-/* The most requests per partition that may wait for space in the log. */
-#define LIMIT_REPLICATED_WAITING 256
+/* The most queued writes of a partition that are decided in one event loop
+ * iteration. Request memory bounds the queue itself. */
+#define LIMIT_TURN_WRITES 256
 /* The batch size for records that need not be written atomically. It is far
  * below the log's maximum. */
 #define LIMIT_REPLICATED_BATCH ((size_t)256 << 10)

@@ -457,6 +457,7 @@ static struct replicated *open_partition(struct replicated_topic *t,
     r->turn = (struct env_deferred){.cb = replicated_resume, .arg = r};
     env_timer_init(t->env, &r->load, load_step, r);
     replicated_commit_init(r);
+    replicated_writes_init(r);
     HASH_ADD(hh, t->partitions, index, sizeof r->index, r);
     return r;
 }

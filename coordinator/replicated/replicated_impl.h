@@ -91,7 +91,7 @@ struct replicated {
     struct replicated_write *waiting;
     /* writes queued behind `waiting`, not yet decided */
     struct replicated_write *queue;
-    uint32_t n_queue;
+    struct env_timer next_writes; /* continues with a long queue */
     /* writes without records, which wait until the records that their decisions
      * saw are committed */
     struct replicated_write *parked;
@@ -139,6 +139,7 @@ void replicated_open_free(struct replicated *r);
 /* replicated_write.c */
 /* Resumes waiting writes at the end of this event loop iteration. Called after
  * a commit, or when the log has space again. */
+void replicated_writes_init(struct replicated *r);
 void replicated_schedule_resume(struct replicated *r);
 /* Fails the queued and parked writes when the state is dropped. */
 void replicated_writes_leave(struct replicated *r);

@@ -26,13 +26,10 @@ static void check_tail(const struct replicated *r)
 static void check_queue(const struct replicated *r)
 {
     const struct replicated_write *w;
-    uint32_t n = 0;
     DL_FOREACH(r->queue, w)
     {
         ASSERT(w->r == r && w->batches == NULL); /* `decide` has not run yet */
-        n++;
     }
-    ASSERT(r->n_queue == n);
     DL_FOREACH(r->parked, w)
     {
         ASSERT(w->r == r && w->era == r->era && w->batches == NULL);
@@ -56,11 +53,10 @@ void replicated_check_all(const struct replicated *r)
     ASSERT(IMPLIES(r->tail == NULL, r->befores == NULL));
     ASSERT(IMPLIES(r->open == NULL && r->tail == NULL, r->open_bytes == 0));
     ASSERT(IMPLIES(r->pending != NULL, r->open_bytes > 0));
-    ASSERT(r->n_queue <= LIMIT_REPLICATED_WAITING);
-    ASSERT((r->queue == NULL) == (r->n_queue == 0));
     /* every waiting write has a pending event that will resume it */
-    ASSERT(IMPLIES(r->queue != NULL,
-                   r->waiting != NULL || r->turn.queued || committing));
+    ASSERT(IMPLIES(r->queue != NULL, r->waiting != NULL || r->turn.queued ||
+                                         committing ||
+                                         env_timer_running(&r->next_writes)));
     ASSERT(committing == env_timer_running(&r->commit.timer));
     ASSERT(IMPLIES(committing, r->tail != NULL));
     ASSERT(IMPLIES(r->parked != NULL, r->tail != NULL || r->turn.queued));

@@ -250,16 +250,11 @@ void replicated_write(struct replicated_topic *t, int32_t index,
     if (r != NULL) {
         replicated_ref(r);
     }
-    if (e == KAFKA_NONE && r->n_queue == LIMIT_REPLICATED_WAITING) {
-        e = KAFKA_COORDINATOR_NOT_AVAILABLE;
-        w->era = r->era; /* `done` needs the state to arrange a retry */
-    }
     if (e != KAFKA_NONE) {
         write_complete(t->env, w, e);
     } else if (r->waiting != NULL || r->queue != NULL ||
                r->commit.transaction != NULL) {
         DL_APPEND(r->queue, w);
-        r->n_queue++;
     } else {
         write_decide(r, w);
     }
@@ -271,12 +266,15 @@ static void resume_queued(struct replicated *r)
     if (r->waiting != NULL && !waits_for_space(r->waiting)) {
         r->waiting = NULL;
     }
-    while (r->queue != NULL && r->waiting == NULL &&
-           r->commit.transaction == NULL) {
+    for (int n = 0; r->queue != NULL && r->waiting == NULL &&
+                    r->commit.transaction == NULL;
+         n++) {
+        if (n == LIMIT_TURN_WRITES) {
+            env_timer_start(&r->next_writes, 0);
+            return;
+        }
         struct replicated_write *w = r->queue;
-        ASSERT(r->n_queue > 0);
         DL_DELETE(r->queue, w);
-        r->n_queue--;
         write_decide(r, w);
     }
 }
@@ -310,6 +308,16 @@ void replicated_schedule_resume(struct replicated *r)
     }
 }
 
+static void on_next_writes(struct env_timer *timer)
+{
+    replicated_schedule_resume(timer->arg);
+}
+
+void replicated_writes_init(struct replicated *r)
+{
+    env_timer_init(r->env, &r->next_writes, on_next_writes, r);
+}
+
 static void reject_all(struct replicated *r, struct replicated_write **list)
 {
     while (*list != NULL) {
@@ -323,7 +331,7 @@ void replicated_writes_leave(struct replicated *r)
 {
     reject_all(r, &r->queue);
     reject_all(r, &r->parked);
-    r->n_queue = 0;
+    env_timer_stop(&r->next_writes);
     /* The waiting write is already submitted, so the partition will complete
      * it. */
     r->waiting = NULL;

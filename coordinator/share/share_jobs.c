@@ -357,6 +357,18 @@ static void note_initialized(struct roster *r, enum kafka_error error)
         error == KAFKA_NONE ? 0 : env_now_ms(classic_group_env(r->group));
 }
 
+/* Starts the oldest jobs whose groups have no earlier job. */
+static void start_queued(struct group_partition *gp)
+{
+    for (struct share_job *job = gp->share_jobs;
+         job != NULL && gp->n_share_jobs < LIMIT_SHARE_JOBS; job = job->next) {
+        if (job->phase == JOB_QUEUED && first_job(gp, &job->group) == job) {
+            gp->n_share_jobs++;
+            job_start(job);
+        }
+    }
+}
+
 static void job_finish(struct share_job *job, enum kafka_error error)
 {
     struct group_partition *gp = job->gp;
@@ -368,10 +380,7 @@ static void job_finish(struct share_job *job, enum kafka_error error)
     if (gp != NULL) {
         DL_DELETE(gp->share_jobs, job);
         gp->n_share_jobs--;
-        struct share_job *next = first_job(gp, &job->group);
-        if (next != NULL) {
-            job_start(next);
-        }
+        start_queued(gp);
     }
     if (job->change != NULL) {
         report_change(job, error);
@@ -476,19 +485,13 @@ static void job_submit(struct coordinator *c, int32_t index,
     enum kafka_error e = job->group.n <= 0 || job->group.n > LIMIT_ROSTER_ID
                              ? KAFKA_INVALID_GROUP_ID
                              : partition_live(c, index, &gp);
-    if (e == KAFKA_NONE && gp->n_share_jobs == LIMIT_SHARE_JOBS) {
-        e = KAFKA_COORDINATOR_NOT_AVAILABLE;
-    }
     if (e != KAFKA_NONE) {
         fail_later(c, job, e);
         return;
     }
     job->gp = gp;
     DL_APPEND(gp->share_jobs, job);
-    gp->n_share_jobs++;
-    if (first_job(gp, &job->group) == job) {
-        job_start(job);
-    }
+    start_queued(gp);
 }
 
 void share_jobs_abandon(struct group_partition *gp)

@@ -48,6 +48,7 @@ struct transaction {
     /* An InitProducerId has given this transactional id a new epoch since the
      * log was loaded. */
     bool begun_here;
+    bool timing_out; /* the write that aborts it for its timeout is pending */
     struct transaction *prev_active, *next_active;
     UT_hash_handle hh;
 };
@@ -948,6 +949,9 @@ static void timeout_done(struct replicated_write *w, void *state)
 {
     struct own_write *own = w->arg;
     struct transaction *t = state == NULL ? NULL : id_find(state, own->id);
+    if (t != NULL) {
+        t->timing_out = false;
+    }
     if (w->error == KAFKA_NONE && t != NULL &&
         transaction_is_ending(&t->state)) {
         log_info("coordinator",
@@ -981,7 +985,7 @@ static void check_timeouts(void *arg, void *state)
     if (ip->hold_until_ms != 0 && now_ms >= ip->hold_until_ms) {
         hold_end(ip);
     }
-    if (ip->forget_next != NULL) { /* a full write queue interrupts the scan */
+    if (ip->forget_next != NULL) { /* a failed write interrupts the scan */
         env_timer_start(&ip->forget_step, 0);
     }
     DL_FOREACH_SAFE2(ip->active, t, next, next_active)
@@ -989,7 +993,8 @@ static void check_timeouts(void *arg, void *state)
         expire_waiting(t, now_ms);
         if (t->ending != NULL) {
             end_retry(t->ending, now_ms);
-        } else if (is_expired(t, expiry)) {
+        } else if (!t->timing_out && is_expired(t, expiry)) {
+            t->timing_out = true;
             own_write(ip, t, timeout_decide, timeout_done);
         }
     }

@@ -1,15 +1,42 @@
-/* Receives the body of a call, within its limits. */
+/* Receives the body of a call, within its limits. Once LIMIT_REST_INLINE bytes
+ * have arrived, the call reserves memory for the whole body, and is not read
+ * until it has that. A body that its route takes in pieces reserves nothing. */
 #include <strings.h>
+#include <utlist.h>
 
 #include "http/call/call_impl.h"
 #include "http/limits.h"
+
+static void fail_busy(struct rest_call *call)
+{
+    rest_fail(call, HTTP_UNAVAILABLE,
+              "The broker is busy with other large requests. Try again.");
+}
+
+static bool is_streamed(const struct call *c)
+{
+    return (c->route->flags & REST_STREAMED_BODY) != 0;
+}
+
+static size_t body_limit(const struct call *c)
+{
+    return (c->route->flags & REST_PUBLIC) != 0 ? LIMIT_REST_HEAD
+           : (c->route->flags & (REST_LARGE_BODY | REST_STREAMED_BODY)) != 0
+               ? c->home->settings.body_max
+               : LIMIT_REST_BODY;
+}
+
+static void count_body(struct call *c, size_t size)
+{
+    c->home->body_bytes = c->home->body_bytes - c->body_bytes + size;
+    c->body_bytes = size;
+}
 
 static bool check_memory(struct call *c, uint64_t size)
 {
     if (size > LIMIT_REST_INLINE && c->home->body_bytes - c->body_bytes + size >
                                         c->home->settings.bodies_max) {
-        rest_fail(&c->pub, HTTP_UNAVAILABLE,
-                  "The broker is busy with other large requests. Try again.");
+        fail_busy(&c->pub);
         return false;
     }
     return true;
@@ -21,12 +48,8 @@ static bool admit(struct call *c, uint64_t size)
 {
     bool large =
         (c->route->flags & (REST_LARGE_BODY | REST_STREAMED_BODY)) != 0;
-    size_t most = large ? c->home->settings.body_max : LIMIT_REST_BODY;
-    if ((c->route->flags & REST_PUBLIC) != 0) {
-        most = LIMIT_REST_HEAD;
-    }
-    if (size > most && c->pub.request.chunked &&
-        (c->route->flags & REST_STREAMED_BODY) != 0) {
+    size_t most = body_limit(c);
+    if (size > most && c->pub.request.chunked && is_streamed(c)) {
         /* Count only `most` bytes, because the route is about to drop the
          * excess. */
         return check_memory(c, most);
@@ -38,7 +61,7 @@ static bool admit(struct call *c, uint64_t size)
             most, large ? ", or raise http.request.max.bytes" : "");
         return false;
     }
-    return check_memory(c, size);
+    return !is_streamed(c) || check_memory(c, size);
 }
 
 size_t rest_body_max(struct rest_call *call)
@@ -64,8 +87,7 @@ bool rest_admit_records(struct rest_call *call, int32_t n)
     if (!check_memory(c, cost)) {
         return false;
     }
-    c->home->body_bytes += cost - c->body_bytes;
-    c->body_bytes = cost;
+    count_body(c, cost);
     return true;
 }
 
@@ -74,9 +96,11 @@ void call_body_take(struct call *c)
     struct rest_call *call = &c->pub;
     size_t before = call->body.size;
     enum http_body_state state = http_body_take(c->exchange, &call->body);
-    c->home->body_bytes = c->home->body_bytes - c->body_bytes + call->body.size;
-    c->body_bytes = call->body.size;
     call->body_ended = state == HTTP_BODY_ENDED;
+    if (is_streamed(c) || (c->body_reserved && call->body_ended)) {
+        count_body(c, call->body.size);
+        call_body_memory_freed(c->home);
+    }
     if (state == HTTP_BODY_MALFORMED) {
         rest_fail(call, HTTP_BAD_REQUEST,
                   "The request body is incomplete, or its chunked encoding is "
@@ -142,12 +166,55 @@ static void parse(struct rest_call *call)
     }
 }
 
+static void receive(struct rest_call *call);
+
+static bool reserve(struct call *c)
+{
+    const struct http_request *request = &c->pub.request;
+    size_t size = request->chunked ? body_limit(c) : request->content_length;
+    if (c->home->body_bytes + size > c->home->settings.bodies_max) {
+        return false;
+    }
+    count_body(c, size);
+    c->body_reserved = true;
+    return true;
+}
+
+static void stop_waiting(struct call *c)
+{
+    DL_DELETE2(c->home->awaiting_memory, c, memory_prev, memory_next);
+    c->memory_prev = NULL;
+}
+
+void call_body_memory_freed(struct rest_shard *home)
+{
+    while (home->awaiting_memory != NULL && reserve(home->awaiting_memory)) {
+        struct call *c = home->awaiting_memory;
+        stop_waiting(c);
+        env_timer_stop(&c->timer);
+        rest_after(&c->pub, 0, receive);
+    }
+}
+
+void call_body_cancel(struct call *c)
+{
+    if (c->memory_prev != NULL) {
+        stop_waiting(c);
+    }
+}
+
 static void receive(struct rest_call *call)
 {
+    struct call *c = call_of(call);
     if (call->body_ended) {
-        rest_work(call, call->body.size, parse, call_of(call)->route->handle);
-    } else {
+        rest_work(call, call->body.size, parse, c->route->handle);
+    } else if (c->body_reserved || call->body.size <= LIMIT_REST_INLINE ||
+               (c->home->awaiting_memory == NULL && reserve(c))) {
         rest_body_more(call, receive);
+    } else {
+        c->after_body = NULL;
+        DL_APPEND2(c->home->awaiting_memory, c, memory_prev, memory_next);
+        rest_after(call, LIMIT_REST_TIMEOUT_MS, fail_busy);
     }
 }
 
@@ -180,7 +247,7 @@ void call_body_then_route(struct rest_call *call)
         rest_fail(
             call, HTTP_UNSUPPORTED_MEDIA_TYPE,
             "Content-Encoding is not supported. Send the body uncompressed.");
-    } else if ((c->route->flags & REST_STREAMED_BODY) != 0) {
+    } else if (is_streamed(c)) {
         c->route->handle(call);
     } else if (admit(c, request->content_length)) {
         receive(call);

@@ -38,6 +38,7 @@ static void call_free(struct env_deferred *d)
         at->run(at->arg);
     }
     home->body_bytes -= c->body_bytes;
+    call_body_memory_freed(home);
     home->fetched_bytes -= c->fetched_bytes;
     home->n_calls--;
     buffer_free(&c->pub.body);
@@ -53,6 +54,7 @@ void call_end(struct call *c)
     env_timer_stop(&c->timer);
     call_kafka_cancel(c);
     call_work_cancel(c);
+    call_body_cancel(c);
     if (c->cancel != NULL) {
         c->cancel(&c->pub);
     }

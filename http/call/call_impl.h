@@ -15,6 +15,7 @@ struct rest_shard {
     unsigned next_shard, n_handshakes;
     unsigned n_calls;
     size_t body_bytes, fetched_bytes; /* see LIMIT_REST_MEMORY */
+    struct call *awaiting_memory;     /* for their bodies, oldest first */
     /* Queues for worker threads. Only the first call of each is running, which
      * leaves the other threads to the disks. */
     struct call *work, *logins;
@@ -79,6 +80,10 @@ struct call {
      * struct rest_shard. */
     size_t body_bytes, fetched_bytes;
 
+    /* links in home->awaiting_memory; memory_prev is NULL outside */
+    struct call *memory_prev, *memory_next;
+    bool body_reserved; /* body_bytes covers the whole body */
+
     struct env_timer timer;
     rest_step after_timer, after_body, after_send;
 
@@ -123,6 +128,10 @@ void call_work_cancel(struct call *c);
 
 /* body.c */
 void call_body_take(struct call *c);
+/* Ends the call's wait for memory, if it waits. */
+void call_body_cancel(struct call *c);
+/* Call when home->body_bytes has fallen. */
+void call_body_memory_freed(struct rest_shard *home);
 /* Reads and parses the body as the route's flags say, then runs the route. */
 void call_body_then_route(struct rest_call *call);
 

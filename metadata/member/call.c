@@ -29,9 +29,24 @@ static enum change_kind kind_of(const struct call *call)
     return (enum change_kind)call->body.data[KIND_AT];
 }
 
+/* Moves a call from the queue to the calls in flight. */
+static void call_enter(struct call *call)
+{
+    struct calls *calls = &call->m->calls;
+    if (call->state == CALL_QUEUED) {
+        DL_DELETE(calls->queue, call);
+        call->state = CALL_PAUSED;
+    }
+    DL_APPEND(calls->list, call);
+    calls->n++;
+}
+
 /* Twice is fine: a request without any time may be refused as well. */
 static void call_finish(struct call *call, enum kafka_error error)
 {
+    if (call->state == CALL_QUEUED) {
+        call_enter(call);
+    }
     if (call->state == CALL_SENDING && call->asked >= 0) {
         transport_cancel(call->m->options.transport, &call->rpc);
     }
@@ -96,7 +111,7 @@ static void call_answered(struct rpc_call *rpc, enum err status,
 static void call_timer(struct env_timer *timer)
 {
     struct call *call = timer->arg;
-    ASSERT(call->state == CALL_PAUSED || call->state == CALL_APPLYING);
+    ASSERT(call->state != CALL_SENDING && call->state != CALL_DONE);
     if (call->state == CALL_PAUSED) {
         call_send(call);
     } else {
@@ -193,6 +208,44 @@ static void call_send(struct call *call)
                    &call->rpc);
 }
 
+static void call_start(struct call *call)
+{
+    struct calls *calls = &call->m->calls;
+    call_enter(call);
+    if (call->user != NULL && call->order > calls->entered_order) {
+        calls->entered_order = call->order;
+    }
+    call_send(call);
+}
+
+/* The next part of a split change is not queued if a later change has entered,
+ * because that one may be waiting for it. */
+static bool must_queue(const struct call *call)
+{
+    const struct calls *calls = &call->m->calls;
+    return call->user != NULL && call->order > calls->entered_order &&
+           (calls_are_full(calls) || calls->queue != NULL);
+}
+
+static void call_queue(struct call *call)
+{
+    struct calls *calls = &call->m->calls;
+    struct call *after = calls->queue != NULL ? calls->queue->prev : NULL;
+    while (after != NULL && after->order > call->order) {
+        after = after == calls->queue ? NULL : after->prev;
+    }
+    DL_APPEND_ELEM(calls->queue, after, call);
+    call->state = CALL_QUEUED;
+    env_timer_start(&call->timer, time_left(call));
+}
+
+static void calls_start_queued(struct calls *calls)
+{
+    while (calls->queue != NULL && !calls_are_full(calls)) {
+        call_start(calls->queue);
+    }
+}
+
 static struct call *call_begin(struct metadata *m, const struct change *change,
                                const struct uuid *request, uint32_t timeout_ms,
                                struct metadata_call *user)
@@ -213,12 +266,13 @@ static struct call *call_begin(struct metadata *m, const struct change *change,
     full.request = *request;
     full.timeout_ms = timeout_ms;
     change_encode(&call->body, &full);
-    DL_APPEND(m->calls.list, call);
-    m->calls.n++;
     if (timeout_ms == 0) {
+        call_enter(call);
         call_finish(call, KAFKA_REQUEST_TIMED_OUT);
+    } else if (must_queue(call)) {
+        call_queue(call);
     } else {
-        call_send(call);
+        call_start(call);
     }
     return call;
 }
@@ -245,6 +299,9 @@ void call_drop(struct call *call)
 
 void calls_free(struct metadata *m)
 {
+    while (m->calls.queue != NULL) {
+        call_enter(m->calls.queue);
+    }
     while (m->calls.list != NULL) {
         call_drop(m->calls.list);
     }
@@ -367,12 +424,16 @@ void calls_finish(struct metadata *m)
     if (any) {
         calls_send_next(m);
     }
+    calls_start_queued(&m->calls);
 }
 
 void metadata_stop_calls(struct metadata *m)
 {
     struct call *call;
     m->calls.stopped = true;
+    while (m->calls.queue != NULL) {
+        call_finish(m->calls.queue, KAFKA_REQUEST_TIMED_OUT);
+    }
     DL_FOREACH(m->calls.list, call)
     {
         if (call->user != NULL && call->state != CALL_DONE) {
@@ -501,7 +562,7 @@ void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
     enum kafka_error refused = KAFKA_NONE;
     if (!change_fits(change)) {
         refused = KAFKA_INVALID_REQUEST;
-    } else if (calls_are_full(&m->calls) || m->calls.stopped) {
+    } else if (m->calls.stopped) {
         refused = KAFKA_REQUEST_TIMED_OUT; /* which is tried again */
     }
     if (refused != KAFKA_NONE) {
@@ -696,7 +757,7 @@ bool calls_are_stopped(const struct calls *calls)
 
 bool calls_are_empty(const struct calls *calls)
 {
-    return calls->list == NULL;
+    return calls->list == NULL && calls->queue == NULL;
 }
 
 void calls_check(const struct metadata *m)
@@ -718,4 +779,7 @@ void calls_check(const struct metadata *m)
         ASSERT((call->user == NULL) == (call->done != NULL));
     }
     ASSERT(m->calls.n == n);
+    call = m->calls.queue;
+    ASSERT(call == NULL || (call->state == CALL_QUEUED &&
+                            call->order > m->calls.entered_order));
 }

@@ -11,8 +11,15 @@
 struct metadata;
 
 /* A change in flight. It is sent to the controller and retried until its
- * deadline, and then waits to be applied locally. */
-enum call_state { CALL_SENDING, CALL_PAUSED, CALL_APPLYING, CALL_DONE };
+ * deadline, and then waits to be applied locally. A user's change is queued
+ * first if LIMIT_METADATA_CALLS are in flight. */
+enum call_state {
+    CALL_SENDING,
+    CALL_PAUSED,
+    CALL_APPLYING,
+    CALL_DONE,
+    CALL_QUEUED
+};
 struct call {
     struct call *prev, *next;
     struct metadata *m;
@@ -38,6 +45,10 @@ struct call {
 struct calls {
     struct call *list; /* in order of creation */
     int n;
+    /* The calls that wait to enter `list`, sorted by `order`. All of them are
+     * later than `entered_order`, the latest user's call that has entered. */
+    struct call *queue;
+    uint64_t entered_order;
     bool stopped; /* the broker is shutting down */
     uint64_t next_request, next_order;
 };

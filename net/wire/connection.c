@@ -218,9 +218,30 @@ static bool is_room(const struct connection *c, size_t size)
     return size <= most && all->memory <= most - size;
 }
 
+/* A complete Produce keeps its memory while it waits for its partition, and
+ * returns it without any help from other clients. So no further frame may
+ * exceed the limit until then. */
+static bool is_overdrawn(const struct connections *all)
+{
+    return all->n_producing > 0 &&
+           all->memory > all->options.memory_max + LIMIT_READ_PIECE;
+}
+
+void connections_produce_ended(struct connections *all)
+{
+    ASSERT(all->n_producing > 0);
+    bool overdrawn = is_overdrawn(all);
+    all->n_producing--;
+    if (overdrawn) {
+        wake_soon(all);
+    }
+}
+
 static bool may_hold(const struct connection *c)
 {
-    return c->frame != NULL && (c->all->holder == NULL || c->all->holder == c);
+    return c->frame != NULL &&
+           (c->all->holder == c ||
+            (c->all->holder == NULL && !is_overdrawn(c->all)));
 }
 
 /* Whether `c` may take memory; otherwise it waits until there is some. Of those
@@ -824,6 +845,15 @@ static bool is_outside(const struct connection *c)
     return c->client.sasl != NULL && !sasl_is_inside(c->client.sasl);
 }
 
+/* A login that waits for the broker's worker is not the client's delay. */
+static bool is_late_to_log_in(const struct connection *c, uint64_t now)
+{
+    bool queued = c->slots != NULL && c->slots->rq.in_pieces &&
+                  c->slots->rq.api_key == API_SASL_AUTHENTICATE;
+    return is_outside(c) && !queued &&
+           now - c->client.opened_ms >= LIMIT_LOGIN_MS;
+}
+
 static bool is_idle(const struct connection *c, uint64_t now, bool crowded)
 {
     uint32_t most = c->all->options.idle_max_ms;
@@ -865,9 +895,7 @@ static void tick(struct env_timer *timer)
                 "the client is not reading its response, which holds memory "
                 "that other clients need (request.memory.bytes)");
             connection_end(c);
-        } else if (is_idle(c, now, crowded) ||
-                   (is_outside(c) &&
-                    now - c->client.opened_ms >= LIMIT_LOGIN_MS)) {
+        } else if (is_idle(c, now, crowded) || is_late_to_log_in(c, now)) {
             connection_end(c);
         }
     }

@@ -143,6 +143,7 @@ struct connections {
     size_t turn_bytes;          /* how much was answered in it */
     struct connection *holder;  /* may read its frame to the end beyond the
                                  * limit, so that somebody gets on */
+    unsigned n_producing;       /* Produce requests with their handler */
     struct gathering gathering;
     struct env_deferred wake;
     struct env_timer next_turn;
@@ -175,6 +176,7 @@ void connection_maybe_free(struct connection *c);
 bool connection_may_answer(struct connection *c);
 /* So many bytes of an answer were made. */
 void connections_answered(struct connections *all, size_t size);
+void connections_produce_ended(struct connections *all);
 void connections_return_answer(struct connections *all, size_t size);
 void connections_return_building(struct connections *all, size_t size);
 /* Whether its response is about as long as the request. */

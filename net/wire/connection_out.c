@@ -238,6 +238,7 @@ void connection_begin_requests(struct connection *c)
             s->next != NULL && s->next->state == SLOT_WAITING ? s->next : NULL;
         ASSERT(s->state == SLOT_WAITING && s->rq.state == REQUEST_QUEUED);
         s->state = SLOT_BEGUN;
+        c->all->n_producing += s->rq.api_key == API_PRODUCE;
         s->rq.state = REQUEST_HANDLING;
         s->begun_ms = env_now_ms(all->env);
         c->n_begun++;
@@ -283,6 +284,9 @@ static void slot_deliver(struct request *rq, struct wire_writer *frame,
     ASSERT(rq->n_tasks == 0 && !rq->in_pieces && s->paused_prev == NULL);
     rq->state = REQUEST_DELIVERED;
     c->n_begun--;
+    if (rq->api_key == API_PRODUCE) {
+        connections_produce_ended(c->all);
+    }
     c->pipeline.bytes.in_flight -= s->pipelined_bytes;
     c->pipeline.time.in_flight -= s->pipelined_ns;
     c->all->parked -= s->parked;

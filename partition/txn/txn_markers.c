@@ -1,21 +1,24 @@
 #include "partition/txn/txn_markers.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 
 struct hold {
     struct partition_link link; /* in p->holds.producers */
+    UT_hash_handle hh;          /* in p->holds.by_id */
     struct partition *partition;
     int64_t producer_id;
     struct partition_link waiting; /* requests, in order of arrival */
     struct partition_produce *passing;
-    bool again;   /* retry at the end of the event loop iteration */
-    bool asks;    /* needs the coordinator's verification */
-    bool asking;  /* the verification request is in flight */
-    bool stale;   /* a marker arrived during the verification */
-    bool allowed; /* the coordinator has agreed */
+    bool again;      /* retry at the end of the event loop iteration */
+    bool asks;       /* needs the coordinator's verification */
+    bool asking;     /* the verification request is in flight */
+    bool stale;      /* a marker arrived during the verification */
+    bool allowed;    /* the coordinator has agreed */
+    bool needs_room; /* the first request waits for space in the log */
     struct partition_begin begin;
     char *transactional_id;
     struct env_timer timer; /* the first request's timeout */
@@ -23,14 +26,9 @@ struct hold {
 
 static struct hold *hold_of(const struct partition *p, int64_t producer_id)
 {
-    for (struct partition_link *l = p->holds.producers.next;
-         l != &p->holds.producers; l = l->next) {
-        struct hold *d = LINK_OF(struct hold, link, l);
-        if (d->producer_id == producer_id) {
-            return d;
-        }
-    }
-    return NULL;
+    struct hold *d;
+    HASH_FIND(hh, p->holds.by_id, &producer_id, sizeof producer_id, d);
+    return d;
 }
 
 static struct partition_produce *hold_first(const struct hold *d)
@@ -50,6 +48,7 @@ static struct hold *hold_new(struct partition *p, int64_t producer_id)
     env_timer_init(p->env, &d->timer, hold_timed_out, d);
     env_timer_start(&d->timer, LIMIT_PRODUCE_HELD_MS);
     link_add(&p->holds.producers, &d->link);
+    HASH_ADD(hh, p->holds.by_id, producer_id, sizeof d->producer_id, d);
     return d;
 }
 
@@ -58,8 +57,17 @@ static void hold_free(struct hold *d)
     ASSERT(!d->asking && list_empty(&d->waiting));
     env_timer_stop(&d->timer);
     link_remove(&d->link);
+    HASH_DEL(d->partition->holds.by_id, d);
     mem_free(d->transactional_id);
     mem_free(d);
+}
+
+static void hold_put(struct partition_link *before,
+                     struct partition_produce *req)
+{
+    link_add(before, &req->link);
+    req->keeps = req->held = true;
+    req->partition->holds.n_requests++;
 }
 
 static void hold_take(struct partition_produce *req)
@@ -123,12 +131,15 @@ static void hold_resume(struct hold *d)
 {
     ASSERT(!d->asking && d->passing == NULL);
     struct partition *p = d->partition;
-    d->again = false;
+    d->again = d->needs_room = false;
     while (!list_empty(&d->waiting) && !d->asks) {
         struct partition_produce *req = hold_first(d);
         hold_take(req);
         d->passing = req;
-        produce_checked(p, req);
+        if (!produce_resume(p, req)) {
+            hold_put(d->waiting.next, req);
+            d->needs_room = p->holds.needs_room = true;
+        }
         d->passing = NULL;
         if (req->held) {
             break;
@@ -192,34 +203,6 @@ void partition_began(struct partition_begin *begin, enum kafka_error error)
 }
 
 /* ---- batches that wait --------------------------------------------------- */
-#define TOO_MANY                                                           \
-    "Too many produce requests are waiting for transactions to complete; " \
-    "retry later"
-
-/* Rejects all held requests of the producer that has waited longest, other than
- * `but`. False if none has waited long enough. */
-static bool hold_evict_oldest(struct partition *p, const struct hold *but)
-{
-    struct hold *oldest = NULL;
-    uint64_t now_ms = env_now_ms(p->env);
-    for (struct partition_link *l = p->holds.producers.next;
-         l != &p->holds.producers; l = l->next) {
-        struct hold *d = LINK_OF(struct hold, link, l);
-        if (d != but && !list_empty(&d->waiting) &&
-            hold_first(d)->held_ms + LIMIT_PRODUCE_HELD_ALONE_MS <= now_ms &&
-            (oldest == NULL ||
-             hold_first(d)->held_ms < hold_first(oldest)->held_ms)) {
-            oldest = d;
-        }
-    }
-    while (oldest != NULL && !list_empty(&oldest->waiting)) {
-        struct partition_produce *req = hold_first(oldest);
-        hold_take(req);
-        produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT, TOO_MANY);
-    }
-    return oldest != NULL;
-}
-
 bool hold_batch(struct partition *p, struct partition_produce *req,
                 enum kafka_error error)
 {
@@ -241,17 +224,10 @@ bool hold_batch(struct partition *p, struct partition_produce *req,
     if (!queued && !asks && error != KAFKA_CONCURRENT_TRANSACTIONS) {
         return false;
     }
-    if (p->holds.n_requests == LIMIT_PRODUCE_WAITING &&
-        !hold_evict_oldest(p, d)) {
-        produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT, TOO_MANY);
-        return true;
-    }
     bool first = d == NULL;
     d = first ? hold_new(p, h->producer_id) : d;
-    req->keeps = req->held = true;
     req->held_ms = req->held_ms > 0 ? req->held_ms : env_now_ms(p->env);
-    link_add(queued || first ? &d->waiting : d->waiting.next, &req->link);
-    p->holds.n_requests++;
+    hold_put(queued || first ? &d->waiting : d->waiting.next, req);
     if (!queued) {
         d->asks = asks;
         if (first && asks) {
@@ -284,8 +260,23 @@ void hold_turn(struct partition *p)
     }
 }
 
+void hold_room_made(struct partition *p)
+{
+    bool needed = p->holds.needs_room;
+    p->holds.needs_room = false;
+    for (struct partition_link *l = p->holds.producers.next, *next;
+         needed && l != &p->holds.producers && !p->holds.needs_room; l = next) {
+        struct hold *d = LINK_OF(struct hold, link, l);
+        next = l->next;
+        if (d->needs_room) {
+            hold_resume(d);
+        }
+    }
+}
+
 void hold_fail(struct partition *p, enum kafka_error error)
 {
+    p->holds.needs_room = false;
     for (struct partition_link *l = p->holds.producers.next, *next;
          l != &p->holds.producers; l = next) {
         struct hold *d = LINK_OF(struct hold, link, l);
@@ -306,6 +297,7 @@ static void check_holds(const struct partition *p)
         ASSERT(d->partition == p && hold_of(p, d->producer_id) == d);
         ASSERT(d->passing == NULL && env_timer_running(&d->timer));
         ASSERT(!d->asks && IMPLIES(d->allowed, !d->stale));
+        ASSERT(IMPLIES(d->needs_room, p->holds.needs_room && !d->asking));
         for (struct partition_link *w = d->waiting.next; w != &d->waiting;
              w = w->next) {
             const struct partition_produce *req =
@@ -320,7 +312,6 @@ static void check_holds(const struct partition *p)
 
 void hold_check(const struct partition *p)
 {
-    ASSERT(p->holds.n_requests <= LIMIT_PRODUCE_WAITING);
     ASSERT(IMPLIES(p->holds.n_requests > 0, !list_empty(&p->holds.producers)));
     if (assert_is_thorough()) {
         check_holds(p);

@@ -336,6 +336,8 @@ static void part_begin(struct produce_call *call,
         .expected_offset = rq->client->internal && in->condition != NULL
                                ? &in->condition->offset
                                : NULL,
+        /* A producer with acks=0 may disconnect as soon as it has sent. */
+        .gone = call->in.acks != 0 ? &rq->client_gone : NULL,
         .cb = part_decided,
         .arg = part,
         .base_offset = {-1},

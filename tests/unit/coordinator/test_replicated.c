@@ -25,7 +25,6 @@ struct count {
     int done;
     bool in_call;
     enum kafka_error error;
-    bool had_state;
 };
 static struct count *counts[COUNTS_MAX];
 static int n_counts;
@@ -63,7 +62,7 @@ static enum kafka_error count_decide(struct replicated_write *write,
 static void count_done(struct replicated_write *write, void *state)
 {
     struct count *c = write->arg;
-    c->had_state = state != NULL;
+    (void)state;
     ck_assert(!c->in_call);
     ck_assert_int_eq(c->done, 0);
     c->done++;
@@ -316,11 +315,11 @@ START_TEST(test_replicated__decisions_are_a_chain)
 }
 END_TEST
 
-/* While the log is full, a bounded number of writes queue up before reading the
+/* While the log is full, writes queue up before reading the
  * state. Each then sees the result of the previous write. */
 START_TEST(test_replicated__no_room)
 {
-    int n = LIMIT_REPLICATED_WAITING + 40;
+    int n = 3 * LIMIT_TURN_WRITES;
     world_begin(3, 0);
     n_counts = 0;
     sim_node_call(w.node, 0, call_space, NULL);
@@ -329,16 +328,11 @@ START_TEST(test_replicated__no_room)
     }
     run_ms(1000);
     for (int i = 0; i < n; i++) {
-        bool refused = i > LIMIT_REPLICATED_WAITING;
-        ck_assert_int_eq(counts[i]->done, refused);
-        ck_assert(!refused ||
-                  counts[i]->error == KAFKA_COORDINATOR_NOT_AVAILABLE);
-        /* The owner needs it to retry, as for the removal of a dead member. */
-        ck_assert(!refused || counts[i]->had_state);
+        ck_assert(!counts[i]->done);
     }
     sim_node_call(w.node, 0, call_space, &n);
     run_ms(1000);
-    for (int i = 0; i <= LIMIT_REPLICATED_WAITING; i++) {
+    for (int i = 0; i < n; i++) {
         ck_assert_int_eq(counts[i]->done, 1);
         ck_assert_int_eq(counts[i]->error, KAFKA_NONE);
         ck_assert_int_eq(counts[i]->seen[0], i);

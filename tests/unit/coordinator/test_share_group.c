@@ -284,20 +284,20 @@ START_TEST(test_member_that_joins_during_deletion__gets_new_state)
 }
 END_TEST
 
-START_TEST(test_jobs__are_bounded_and_fail_with_the_leadership)
+START_TEST(test_jobs__wait_and_fail_with_the_leadership)
 {
-    static struct share_group_change changes[LIMIT_SHARE_JOBS];
+    enum { JOBS = 2 * LIMIT_SHARE_JOBS };
+    static struct share_group_change changes[JOBS];
     struct share_group_item item = {.partition = {topic_id("t"), 0}};
     leaders[0].slow = true;
-    for (int i = 0; i < LIMIT_SHARE_JOBS; i++) {
+    for (int i = 0; i < JOBS; i++) {
         changes[i] = (struct share_group_change){request_new(), &item, 1};
         sim_node_call(w.node, 0, call_reset, &changes[i]);
     }
-    ck_assert_int_eq(reset(1, 0), KAFKA_COORDINATOR_NOT_AVAILABLE);
-    run_ms(2000);
+    run_ms(3000); /* the first job ends after 2 s */
     fail_over();
     run_ms(2000);
-    for (int i = 0; i < LIMIT_SHARE_JOBS; i++) {
+    for (int i = 0; i < JOBS; i++) {
         ck_assert_ptr_nonnull(changes[i].request.arg);
         ck_assert_int_eq(changes[i].request.error,
                          i == 0 ? KAFKA_NONE : KAFKA_NOT_COORDINATOR);
@@ -342,7 +342,7 @@ int main(void)
     tcase_add_test(tc, test_delayed_reset__is_fenced_before_members_read);
     tcase_add_loop_test(tc, test_interrupted_deletion__is_completed, 0, 3);
     tcase_add_test(tc, test_member_that_joins_during_deletion__gets_new_state);
-    tcase_add_test(tc, test_jobs__are_bounded_and_fail_with_the_leadership);
+    tcase_add_test(tc, test_jobs__wait_and_fail_with_the_leadership);
     tcase_add_test(tc, test_members_and_partitions__are_bounded);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);

@@ -694,11 +694,11 @@ static void call_space(struct env *env, void *arg)
     fake_give_room(w.host);
 }
 
-/* The transaction completes once there is space, even though the log and the
- * queue of waiting requests were both full. */
+/* The transaction completes once there is space, even though the log was full
+ * and many requests were waiting. */
 START_TEST(test_transactions__end_is_written_when_there_is_room)
 {
-    struct asked *others[LIMIT_REPLICATED_WAITING + 1];
+    struct asked *others[LIMIT_TURN_WRITES + 1];
     struct producer_identity none = {-1, -1};
     world_begin(8);
     struct producer_identity me = begun();

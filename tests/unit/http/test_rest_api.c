@@ -295,8 +295,11 @@ START_TEST(test_rest__memory_of_bodies_and_pages_is_bounded)
     size_t unsent = http_server_unsent(first_shard()->server);
     ck_assert_uint_ge(unsent, LIMIT_REST_MEMORY);
     ck_assert_uint_le(unsent, LIMIT_REST_MEMORY + LIMIT_REST_PAGE);
-    ck_assert_int_eq(status_of(produce(0, 1, 100000)), 503);
+    struct client *large = produce(0, 1, 200000);
     ck_assert_int_eq(status_of(produce(0, 2, 100)), 200);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_uint_eq(large->n_in, 0); /* until the slow senders time out */
+    ck_assert_int_eq(status_of(large), 200);
     sim_run_for(sim, LIMIT_HTTP_SLOW_MS * SIM_MS);
     ck_assert_int_eq(status_of(produce(0, 3, 100000)), 200);
     ck_assert_int_eq(status_of(send_to(0, "GET " RECORDS " HTTP/1.0\r\n\r\n")),
@@ -355,6 +358,22 @@ START_TEST(test_rest__stream_ends_with_its_session)
 }
 END_TEST
 
+/* Together the bodies are three times the limit. */
+START_TEST(test_rest__large_bodies_wait_for_memory)
+{
+    struct client *crowd[12];
+    begin(1, 1,
+          "request.memory.bytes=2097152\nhttp.request.max.bytes=1048576\n");
+    for (int i = 0; i < 12; i++) {
+        crowd[i] = produce(0, i, 260000);
+    }
+    for (int i = 0; i < 12; i++) {
+        ck_assert_int_eq(status_of(crowd[i]), 200);
+    }
+    end();
+}
+END_TEST
+
 START_TEST(test_rest__memory_limits_follow_the_configuration)
 {
     begin(_i, 1, "request.memory.bytes=16777216\n");
@@ -363,8 +382,8 @@ START_TEST(test_rest__memory_limits_follow_the_configuration)
         send_to(0, POST "Content-Length: %d\r\n\r\n%*s", 4 << 20, (4 << 20) - 1,
                 "");
     }
-    sim_run_for(sim, 5 * SIM_S);
-    ck_assert_int_eq(status_of(produce(0, 1, 100000)), 503);
+    sim_run_for(sim, 2 * SIM_S);
+    ck_assert_int_eq(status_of(produce(0, 1, 200000)), 503);
     end();
 
     char why[256];
@@ -452,6 +471,7 @@ int main(void)
     tcase_add_test(faults, test_rest__lagging_broker_never_denies_a_new_topic);
     tcase_add_test(faults,
                    test_rest__broker_stops_while_calls_wait_for_the_controller);
+    tcase_add_test(limits, test_rest__large_bodies_wait_for_memory);
     tcase_add_test(limits, test_rest__memory_limits_follow_the_configuration);
     tcase_add_test(limits,
                    test_rest__large_listing_is_rejected_while_memory_is_short);

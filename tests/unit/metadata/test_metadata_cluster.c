@@ -1568,6 +1568,44 @@ START_TEST(test_call__keeps_the_order_of_a_connection)
 }
 END_TEST
 
+/* While there is no controller, more calls arrive than may be in flight. Two
+ * changes of one connection keep their order, and a deadline still applies. */
+START_TEST(test_call__a_crowd_waits)
+{
+    enum { CROWD = LIMIT_METADATA_CALLS + 100 };
+    static const int connection;
+    static struct asked crowd[CROWD];
+    struct asked first = {
+        .timeout_ms = 30000,
+        .call.by.connection = &connection,
+        .topic = {.name = "t", .n_partitions = 1, .replication_factor = 1}};
+    struct asked second = {.timeout_ms = 30000,
+                           .call.by.connection = &connection,
+                           .ref = {.name = "t"}};
+    struct asked hasty = {.timeout_ms = 100};
+    struct broker *b = lose_quorum();
+    for (int i = 0; i < CROWD; i++) {
+        crowd[i].timeout_ms = 30000;
+        begin(&crowd[i], b, ask_sync);
+    }
+    begin(&first, b, ask_create);
+    begin(&hasty, b, ask_sync);
+    begin(&second, b, ask_delete);
+    finish(&hasty);
+    ck_assert_int_eq(hasty.error, KAFKA_REQUEST_TIMED_OUT);
+    ck_assert_uint_ge(hasty.done_ns - hasty.begun_ns, 99 * SIM_MS);
+    restart_crashed();
+    for (int i = 0; i < CROWD; i++) {
+        finish(&crowd[i]);
+        ck_assert_int_eq(crowd[i].error, KAFKA_NONE);
+    }
+    finish(&second);
+    ck_assert_int_eq(second.error, KAFKA_NONE);
+    ck_assert_int_eq(second.result.error, KAFKA_NONE);
+    ck_assert(!has_topic(b, "t"));
+}
+END_TEST
+
 static void ask_too_much(struct env *env, void *arg)
 {
     struct asked *a = arg;
@@ -1971,6 +2009,7 @@ int main(void)
     tcase_add_test(c, test_create__no_majority_times_out);
     tcase_add_test(c, test_call__is_not_retried_for_a_client_that_is_gone);
     tcase_add_loop_test(c, test_call__keeps_the_order_of_a_connection, 0, 10);
+    tcase_add_test(c, test_call__a_crowd_waits);
     tcase_add_test(c, test_stop__calls_do_not_wait);
     tcase_add_test(c, test_unregistered__registers_anew);
     tcase_add_test(c, test_registered__is_not_fenced_for_its_silence_before);

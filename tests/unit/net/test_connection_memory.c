@@ -42,6 +42,10 @@ static void gather(void *arg)
 }
 static void handle(struct request *rq)
 {
+    if (rq->api_key == API_PRODUCE) { /* it waits for its partition */
+        gathered[n_gathered++] = rq;
+        return;
+    }
     if (rq->api_key == API_DESCRIBE_GROUPS) {
         rq->handler_data = arena_alloc(&rq->arena, sizeof gathers);
         *(size_t *)rq->handler_data = gathers;
@@ -68,7 +72,7 @@ static void handle(struct request *rq)
 static bool has_handler(int16_t key)
 {
     return key == API_HEARTBEAT || key == API_LIST_GROUPS ||
-           key == API_DESCRIBE_GROUPS;
+           key == API_DESCRIBE_GROUPS || key == API_PRODUCE;
 }
 static bool ask_short(struct broker_shard *shard)
 {
@@ -339,6 +343,49 @@ START_TEST(test_memory__halves_stop_nobody)
 }
 END_TEST
 
+#define PRODUCE_BYTES (1 << 18)
+
+/* Sends a Produce v3 in two parts, so that all clients are in the middle of a
+ * frame at once. */
+static void act_produce(struct client *c)
+{
+    static const uint8_t frame[4 + PRODUCE_BYTES] = {0, 4, 0, 0, 0, 0, 0, 3};
+    if (c->n_sent++ == 0) {
+        send_bytes(c, frame, 100);
+        env_timer_start(&c->timer, 100);
+    } else {
+        send_bytes(c, frame + 100, sizeof frame - 100);
+    }
+}
+
+static void boot_producers(struct env *env, void *arg)
+{
+    (void)arg;
+    for (int i = 0; i < BAD; i++) {
+        open_client(env, &bad[i], act_produce);
+    }
+}
+
+static void call_end_produce(struct env *env, void *rq)
+{
+    (void)env;
+    request_no_response(rq);
+}
+
+START_TEST(test_memory__waiting_producers_stop_the_reading)
+{
+    start_world(boot_producers);
+    for (int i = 0; i < BAD; i++) {
+        ck_assert_uint_le(run_ms(i == 0 ? 3000 : 50),
+                          MEMORY_MAX + PRODUCE_BYTES + 2 * LIMIT_READ_PIECE);
+        ck_assert_int_gt(n_gathered, i);
+        sim_node_call(server, 0, call_end_produce, gathered[i]);
+    }
+    ck_assert_uint_eq(n_gone(), 0);
+    sim_free(sim);
+}
+END_TEST
+
 START_TEST(test_memory__answers_that_nobody_takes)
 {
     start_world(boot_deaf);
@@ -546,6 +593,7 @@ int main(void)
     TCase *tc = tcase_create("all");
     tcase_set_timeout(tc, 120);
     tcase_add_test(tc, test_memory__halves_stop_nobody);
+    tcase_add_test(tc, test_memory__waiting_producers_stop_the_reading);
     tcase_add_test(tc, test_memory__answers_that_nobody_takes);
     tcase_add_test(tc, test_memory__long_answers_for_who_takes_them);
     tcase_add_test(tc, test_memory__answers_hold_their_own_bytes);

@@ -981,37 +981,101 @@ END_TEST
 START_TEST(test_partition__room)
 {
     world_begin(12);
-    struct produced *d[LIMIT_PRODUCE_WAITING + 1];
+    enum { CROWD = 1000 };
+    struct produced *d[CROWD];
     w.host->busy = true;
-    for (int i = 0; i <= LIMIT_PRODUCE_WAITING; i++) {
+    for (int i = 0; i < CROWD; i++) {
         d[i] = batch_new(1, 1, 1, 9, 0, i);
         send(d[i]);
     }
     run();
-    ck_assert(d[LIMIT_PRODUCE_WAITING]->done);
-    ck_assert_int_eq(d[LIMIT_PRODUCE_WAITING]->req.error,
-                     KAFKA_REQUEST_TIMED_OUT);
+    ck_assert(!d[CROWD - 1]->done);
     ck_assert(d[0]->req.keeps && !d[0]->done);
     /* Room may come before it is told; nobody overtakes those who wait. */
     w.host->busy = false;
     struct produced *late = batch_new(1, 1, 1, -1, -1, -1);
-    (void)!partition_produce_cancel(&d[LIMIT_PRODUCE_WAITING - 1]->req);
+    (void)!partition_produce_cancel(&d[CROWD - 1]->req);
     send(late);
     run();
     ck_assert(!late->done);
     sim_node_call(w.node, 0, call_free_space, w.host);
     run();
     ck_assert(late->done);
-    ck_assert_int_eq(late->req.base_offset.v, LIMIT_PRODUCE_WAITING - 1);
+    ck_assert_int_eq(late->req.base_offset.v, CROWD - 1);
     batch_free(late);
-    for (int i = 0; i <= LIMIT_PRODUCE_WAITING; i++) {
-        ck_assert_int_eq(d[i]->done, i != LIMIT_PRODUCE_WAITING - 1);
-        if (i < LIMIT_PRODUCE_WAITING - 1) {
+    for (int i = 0; i < CROWD; i++) {
+        ck_assert_int_eq(d[i]->done, i != CROWD - 1);
+        if (i < CROWD - 1) {
             ck_assert_int_eq(d[i]->req.error, KAFKA_NONE);
             ck_assert_int_eq(d[i]->req.base_offset.v, i);
         }
         batch_free(d[i]);
     }
+    world_end();
+}
+END_TEST
+
+START_TEST(test_partition__no_room_for_a_client_that_is_gone)
+{
+    static atomic_bool gone[2];
+    struct produced *d[2];
+    world_begin(12);
+    w.host->busy = true;
+    for (int i = 0; i < 2; i++) {
+        d[i] = batch_new(1, 1, 1, -1, -1, -1);
+        d[i]->req.gone = &gone[i];
+        send(d[i]);
+    }
+    gone[0] = true;
+    sim_node_call(w.node, 0, call_free_space, w.host);
+    run();
+    ck_assert(d[0]->done && d[1]->done);
+    ck_assert_int_eq(d[0]->req.error, KAFKA_REQUEST_TIMED_OUT);
+    ck_assert_int_eq(d[1]->req.base_offset.v, 0);
+    batch_free(d[0]);
+    batch_free(d[1]);
+    world_end();
+}
+END_TEST
+
+static void call_fail_waiting(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    partition_fail_waiting(w.p, KAFKA_NOT_LEADER_OR_FOLLOWER);
+}
+
+/* Small batches that recompress to more than the limit, while the log is full.
+ * They then get space (0), or the leader changes (1). */
+START_TEST(test_partition__recompression_waits_for_memory)
+{
+    enum { SIZE = 500000, N = LIMIT_PACKED_BYTES / SIZE + 30 };
+    struct produced *d[N];
+    world_begin(33);
+    w.config.packs = true;
+    w.config.codec = CODEC_NONE;
+    partition_configure(w.p, &w.config);
+    w.host->busy = true;
+    for (int i = 0; i < N; i++) {
+        d[i] = packed_new(CODEC_ZSTD, 1, 1000, SIZE, 9, 0, i);
+        send(d[i]);
+    }
+    sim_run_for(w.sim, SIM_S);
+    for (int i = 0; i < N; i++) {
+        ck_assert(!d[i]->done);
+    }
+    ck_assert_uint_le(w.shard->validation.packed_bytes,
+                      LIMIT_PACKED_BYTES + (size_t)LIMIT_PACKING * 2 * SIZE);
+    ck_assert(!partition_produce_cancel(&d[N - 1]->req));
+    sim_node_call(w.node, 0, _i == 0 ? call_free_space : call_fail_waiting,
+                  w.host);
+    sim_run_for(w.sim, SIM_S);
+    for (int i = 0; i < N; i++) {
+        ck_assert(d[i]->done);
+        ck_assert_int_eq(d[i]->req.base_offset.v,
+                         _i == 0 && i < N - 1 ? i : -1);
+        batch_free(d[i]);
+    }
+    ck_assert_uint_eq(w.shard->validation.packed_bytes, 0);
     world_end();
 }
 END_TEST
@@ -2066,6 +2130,9 @@ int main(void)
     tcase_add_test(tc, test_partition__retention);
     tcase_add_test(tc, test_partition__retention_by_time);
     tcase_add_test(tc, test_partition__room);
+    tcase_add_test(tc, test_partition__no_room_for_a_client_that_is_gone);
+    tcase_add_loop_test(tc, test_partition__recompression_waits_for_memory, 0,
+                        2);
     tcase_add_test(tc, test_partition__min_insync);
     tcase_add_test(tc, test_partition__damage);
     tcase_add_test(tc, test_partition__no_descriptors);

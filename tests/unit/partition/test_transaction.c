@@ -496,7 +496,8 @@ END_TEST
 
 /* Unresponsive coordinators do not block the producers of other
  * coordinators. */
-static struct partition_begin *unanswered[LIMIT_PRODUCE_WAITING + 2];
+#define CROWD 600
+static struct partition_begin *unanswered[CROWD + 1];
 static int n_unanswered;
 
 static void on_begins_silent(void *arg, struct partition *p,
@@ -521,26 +522,19 @@ static struct produced *waiting_of(int64_t producer)
     return d;
 }
 
-START_TEST(test_transaction__who_waits_for_long_makes_room)
+START_TEST(test_transaction__a_crowd_waits_for_its_coordinators)
 {
-    struct produced *d[LIMIT_PRODUCE_WAITING];
+    struct produced *d[CROWD];
     n_unanswered = 0;
     fake_level = LEVEL_NEWEST;
     world_begin_with(13, on_begins_silent);
-    for (int i = 0; i < LIMIT_PRODUCE_WAITING; i++) {
+    for (int i = 0; i < CROWD; i++) {
         d[i] = waiting_of(100 + i);
     }
     run();
-    /* Rejected, because no queued request has waited long enough to be
-     * evicted. */
     struct produced *one = waiting_of(7);
     run();
-    answered(one, KAFKA_REQUEST_TIMED_OUT, -1);
-    sim_run_for(w.sim, LIMIT_PRODUCE_HELD_ALONE_MS * SIM_MS);
-    one = waiting_of(7);
-    run();
     ck_assert(!one->done);
-    answered(d[0], KAFKA_REQUEST_TIMED_OUT, -1);
     sim_node_call(w.node, 0, call_respond_last, NULL);
     run();
     answered(one, KAFKA_NONE, 0);
@@ -548,11 +542,53 @@ START_TEST(test_transaction__who_waits_for_long_makes_room)
         sim_node_call(w.node, 0, call_respond_last, NULL);
     }
     run();
-    for (int i = 1; i < LIMIT_PRODUCE_WAITING; i++) {
+    for (int i = 0; i < CROWD; i++) {
         ck_assert(d[i]->done);
         ck_assert_int_eq(d[i]->req.error, KAFKA_NONE);
         batch_free(d[i]);
     }
+    world_end();
+}
+END_TEST
+
+/* The log is full when the coordinator agrees, and the producer's next batch
+ * is already waiting for space. */
+START_TEST(test_transaction__a_held_batch_keeps_its_turn)
+{
+    asking_world_begin(15);
+    struct produced *a = sent(0, 0);
+    w.host->busy = true;
+    struct produced *plain = batch_new(1, 1000, 20, -1, -1, -1);
+    send(plain);
+    struct produced *b = sent(0, 1);
+    agree(KAFKA_NONE);
+    ck_assert(!a->done && !plain->done && !b->done);
+    sim_node_call(w.node, 0, call_free_space, w.host);
+    run();
+    answered(a, KAFKA_NONE, 0);
+    answered(plain, KAFKA_NONE, 1);
+    answered(b, KAFKA_NONE, 2);
+    ck_assert_int_eq(n_asked, 1);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transaction__a_marker_passes_waiting_batches)
+{
+    struct ended e = {.req = {.producer_id = 7,
+                              .control = {CONTROL_COMMIT, 1},
+                              .cb = ended_cb,
+                              .arg = &e}};
+    txn_world_begin(16);
+    (void)write(7, 0, 0, 1);
+    w.host->busy = true;
+    struct produced *plain = batch_new(1, 1000, 20, -1, -1, -1);
+    send(plain);
+    sim_node_call(w.node, 0, call_end, &e);
+    sim_node_call(w.node, 0, call_free_space, w.host);
+    run();
+    ck_assert(e.done && e.req.error == KAFKA_NONE);
+    answered(plain, KAFKA_NONE, 2);
     world_end();
 }
 END_TEST
@@ -653,15 +689,15 @@ START_TEST(test_transaction__a_stalled_leader_fails_held_batches)
 END_TEST
 
 /* The wait for a marker times out. A client with acks=0 has no timeout of its
- * own, so its requests would otherwise fill the queue. */
+ * own, so its requests would otherwise keep their memory. */
 START_TEST(test_transaction__nobody_waits_for_ever)
 {
-    static struct produced *held[LIMIT_PRODUCE_WAITING];
+    static struct produced *held[CROWD];
     asking_world_begin(14);
     struct produced *a = sent(0, 0);
     agree(KAFKA_NONE);
     answered(a, KAFKA_NONE, 0);
-    for (int i = 0; i < LIMIT_PRODUCE_WAITING; i++) {
+    for (int i = 0; i < CROWD; i++) {
         /* The batch waits for the previous epoch's marker, which never
          * comes. */
         held[i] = txn_batch(7, 1, i, 1);
@@ -669,18 +705,12 @@ START_TEST(test_transaction__nobody_waits_for_ever)
         send(held[i]);
     }
     run();
-    struct produced *other = txn_batch(8, 0, 0, 1);
-    other->req.transactional_id = "pays";
-    other->req.transactional_id_size = 4;
-    send(other);
-    run();
-    answered(other, KAFKA_REQUEST_TIMED_OUT, -1);
     ck_assert(!held[0]->done);
     sim_run_for(w.sim, LIMIT_PRODUCE_HELD_MS * SIM_MS);
-    for (int i = 0; i < LIMIT_PRODUCE_WAITING; i++) {
+    for (int i = 0; i < CROWD; i++) {
         answered(held[i], KAFKA_REQUEST_TIMED_OUT, -1);
     }
-    other = txn_batch(8, 0, 0, 1);
+    struct produced *other = txn_batch(8, 0, 0, 1);
     other->req.transactional_id = "pays";
     other->req.transactional_id_size = 4;
     send(other);
@@ -1115,13 +1145,15 @@ int main(void)
     tcase_add_test(
         waits, test_transaction__answer_from_before_an_end_of_nothing_is_stale);
     tcase_add_test(waits, test_transaction__answer_is_of_one_epoch);
-    tcase_add_test(waits, test_transaction__who_waits_for_long_makes_room);
+    tcase_add_test(waits, test_transaction__a_crowd_waits_for_its_coordinators);
     tcase_add_test(waits, test_transaction__coordinators_do_not_wait);
     tcase_add_test(waits, test_transaction__coordinators_come_late);
     tcase_add_test(waits, test_transaction__nobody_waits_any_more);
     tcase_add_test(waits,
                    test_transaction__a_stalled_leader_fails_held_batches);
     tcase_add_test(waits, test_transaction__nobody_waits_for_ever);
+    tcase_add_test(waits, test_transaction__a_held_batch_keeps_its_turn);
+    tcase_add_test(waits, test_transaction__a_marker_passes_waiting_batches);
     suite_add_tcase(s, seen);
     tcase_add_loop_test(seen, test_transaction__lag_skips_markers, 0, 4);
     tcase_add_test(seen, test_transaction__delayed_marker_jepsen_bufstream);
