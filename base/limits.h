@@ -45,12 +45,15 @@
 #define LIMIT_LOOKUP_NAMES 512
 #define LIMIT_LOOKUP_MS 200
 /* Time from a connection to the end of its handshake: a slow client on a slow
- * network takes a second. */
+ * network takes a second. The time spent waiting for the broker does not
+ * count. */
 #define LIMIT_HANDSHAKE_MS 10000
-/* Handshakes that a shard gets on with in one turn of its loop. Each takes a
- * signature, a millisecond or several; thousands that come at once (a broker
- * was restarted) must not keep the loop from its peers. */
+/* Handshake steps of a shard in one event loop iteration, and signatures in one
+ * job of its worker. A signature takes a millisecond or several. */
 #define LIMIT_TURN_HANDSHAKES 4
+/* Once a ClientHello has waited this long, the newest is answered first.
+ * Clients allow 10 to 30 s for a connection, including its login. */
+#define LIMIT_HELLO_FRESH_MS 2000
 /* Encrypted bytes of a connection that wait to be sent, and that came and wait
  * to be read: some records, so that a write costs little for each. */
 #define LIMIT_TLS_PIECE ((size_t)64 << 10)

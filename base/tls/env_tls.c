@@ -10,6 +10,7 @@
 #include "base/env/env_peer.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/tls/tls_hellos.h"
 #include "base/tls/tls_session.h"
 
 /* Plaintext bytes per TLS record, and a record's maximum overhead. */
@@ -32,13 +33,18 @@ struct tls_stream {
     struct env_stream base;
     struct env_tls *all;
     struct env_stream *inner;
-    struct tls_session *session;
+    struct tls_session *session; /* NULL: on a worker, or moved */
 
     bool shaking;
     struct tls_stream *prev, *next; /* links in env_tls.shaking */
     bool queued; /* the handshake waits for a later loop iteration */
     struct tls_stream *queue_prev, *queue_next;
+    /* The deadline stands still while the handshake waits for this side. */
     struct env_timer deadline;
+    uint64_t left_ms, resumed_ms;
+    bool awaits_hello; /* a client's stream on which nothing was sent yet */
+    struct tls_hello hello;
+    size_t hello_bytes; /* read since the hello was queued */
     /* The callback of env_tls_accept. NULL for an outgoing stream. */
     env_tls_cb cb;
     void *cb_arg;
@@ -65,6 +71,7 @@ struct env_tls {
     uint64_t turn_ms; /* loop time of the current iteration */
     unsigned n_turn;  /* handshake steps in the current iteration */
     struct env_timer next_turn;
+    struct tls_hellos hellos;
     void (*closed)(void *arg);
     void *closed_arg;
     struct env_deferred finish;
@@ -344,14 +351,17 @@ static void end(struct tls_stream *s)
     if (!s->shaking) {
         tls_session_end(s->session);
     }
-    send_out(s); /* sends close_notify, unless a write is in flight */
+    if (s->session != NULL) {
+        send_out(s); /* sends close_notify, unless a write is in flight */
+    }
     env_stream_close(s->inner);
 }
 
 /* ---- handshakes ---------------------------------------------------------- */
 static void finish_when_empty(struct env_tls *all)
 {
-    if (all->stopping && all->n_streams == 0) {
+    if (all->stopping && all->n_streams == 0 &&
+        !tls_hellos_are_running(&all->hellos)) {
         env_defer(all->env, &all->finish);
     }
 }
@@ -364,9 +374,27 @@ static void unqueue(struct tls_stream *s)
     }
 }
 
+static void deadline_pause(struct tls_stream *s)
+{
+    uint64_t used_ms = env_now_ms(s->base.env) - s->resumed_ms;
+    if (env_timer_running(&s->deadline)) {
+        s->left_ms -= used_ms < s->left_ms ? used_ms : s->left_ms;
+        env_timer_stop(&s->deadline);
+    }
+}
+
+static void deadline_resume(struct tls_stream *s)
+{
+    if (!env_timer_running(&s->deadline)) {
+        s->resumed_ms = env_now_ms(s->base.env);
+        env_timer_start(&s->deadline, s->left_ms);
+    }
+}
+
 static void handshake_end(struct tls_stream *s)
 {
     unqueue(s);
+    tls_hellos_cancel(&s->all->hellos, &s->hello);
     env_timer_stop(&s->deadline);
     DL_DELETE(s->all->shaking, s);
     s->all->n_shaking--;
@@ -418,18 +446,11 @@ static bool take_handshake_budget(struct env_tls *all)
     return all->n_turn++ < LIMIT_TURN_HANDSHAKES;
 }
 
-static void handshake_step(struct tls_stream *s)
+static void handshake_stepped(struct tls_stream *s, enum tls_result result)
 {
     char why[256];
-    if (!take_handshake_budget(s->all)) {
-        s->queued = true;
-        DL_APPEND2(s->all->queue, s, queue_prev, queue_next);
-        if (!env_timer_running(&s->all->next_turn)) {
-            env_timer_start(&s->all->next_turn, 1);
-        }
-        return;
-    }
-    switch (tls_session_handshake(s->session)) {
+    deadline_resume(s);
+    switch (result) {
         case TLS_WANTS_MORE:
             flush(s);
             return;
@@ -443,6 +464,56 @@ static void handshake_step(struct tls_stream *s)
             handshake_fail(s, ERR_REFUSED, why);
             return;
     }
+}
+
+static void handshake_step(struct tls_stream *s)
+{
+    if (take_handshake_budget(s->all)) {
+        handshake_stepped(s, tls_session_handshake(s->session));
+        return;
+    }
+    deadline_pause(s);
+    s->queued = true;
+    DL_APPEND2(s->all->queue, s, queue_prev, queue_next);
+    if (!env_timer_running(&s->all->next_turn)) {
+        env_timer_start(&s->all->next_turn, 1);
+    }
+}
+
+/* Handshakes that have had their signature go before new ones. */
+static void run_hellos(void *arg)
+{
+    struct env_tls *all = arg;
+    if (all->queue == NULL) {
+        tls_hellos_run(&all->hellos);
+    }
+    finish_when_empty(all);
+}
+
+static void hello_done(struct tls_hello *hello, enum tls_result result)
+{
+    struct tls_stream *s = hello->arg;
+    s->awaits_hello = tls_session_out(s->session)->size == 0;
+    if (!s->awaits_hello) { /* do not waste the signature on a late client */
+        s->left_ms = LIMIT_HANDSHAKE_MS;
+    }
+    handshake_stepped(s, result);
+    if (!s->closing) {
+        env_stream_resume(s->inner);
+    }
+}
+
+static void hello_read(struct tls_stream *s, size_t size)
+{
+    tls_session_keep(s->session);
+    if (tls_hello_is_queued(&s->hello)) {
+        s->hello_bytes += size;
+        return;
+    }
+    s->hello_bytes = size;
+    deadline_pause(s);
+    tls_hellos_add(&s->all->hellos, &s->hello);
+    run_hellos(s->all);
 }
 
 static void resume_handshakes(struct env_timer *timer)
@@ -459,6 +530,7 @@ static void resume_handshakes(struct env_timer *timer)
     if (all->queue != NULL) {
         env_timer_start(timer, 1);
     }
+    run_hellos(all);
 }
 
 /* ---- callbacks of the inner stream --------------------------------------- */
@@ -470,11 +542,19 @@ static bool has_output_backlog(const struct tls_stream *s)
     return s->writing && tls_session_out(s->session)->size >= RECORD_BYTES;
 }
 
+/* A stream is still read while its hello is queued, so that a client that
+ * disconnects costs no signature. */
+static bool handshake_reads(const struct tls_stream *s)
+{
+    return tls_hello_is_queued(&s->hello) ? s->hello_bytes < RECORD_BYTES
+                                          : !s->queued && s->session != NULL;
+}
+
 static struct iovec inner_alloc(struct env_stream *inner)
 {
     struct tls_stream *s = env_stream_arg(inner);
-    bool reads =
-        s->shaking ? !s->queued : s->started && !s->paused && !s->read_ended;
+    bool reads = s->shaking ? handshake_reads(s)
+                            : s->started && !s->paused && !s->read_ended;
     s->held = has_output_backlog(s);
     return reads && !s->closing && !s->held
                ? (struct iovec){s->all->piece, piece_bytes(s)}
@@ -489,7 +569,9 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
     }
     if (status != ERR_OK) {
         if (s->shaking) {
-            tls_session_cut(s->session);
+            if (!s->awaits_hello) {
+                tls_session_cut(s->session);
+            }
             /* Report ERR_CLOSED, not a connect error: the TCP connection was
              * established. */
             handshake_fail(s, ERR_CLOSED, "");
@@ -499,13 +581,14 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
         return;
     }
     tls_session_feed(s->session, s->all->piece, size);
-    if (s->shaking) {
+    if (s->awaits_hello) {
+        hello_read(s, size);
+    } else if (s->shaking) {
         handshake_step(s);
     } else {
         deliver(s);
     }
     if (s->session != NULL) {
-        /* The session is NULL if the stream has moved to another shard. */
         tls_session_keep(s->session);
     }
 }
@@ -602,7 +685,8 @@ static void handshake_begin(struct tls_stream *s, uint64_t ms)
     s->shaking = true;
     DL_APPEND(s->all->shaking, s);
     s->all->n_shaking++;
-    env_timer_start(&s->deadline, ms);
+    s->left_ms = ms;
+    deadline_resume(s);
 }
 
 static void accept_with_session(struct env_tls *all, struct env_stream *inner,
@@ -613,6 +697,9 @@ static void accept_with_session(struct env_tls *all, struct env_stream *inner,
     s->inner = inner;
     s->cb = cb;
     s->cb_arg = arg;
+    s->awaits_hello = !tls_session_is_broker(session);
+    s->hello = (struct tls_hello){
+        .session = &s->session, .done = hello_done, .arg = s};
     handshake_begin(s, ms);
     env_stream_start(inner, &inner_ops, s);
 }
@@ -758,6 +845,8 @@ struct env_tls *env_tls_new(struct env *env)
     all->env = env;
     all->finish = (struct env_deferred){.cb = finish, .arg = all};
     env_timer_init(env, &all->next_turn, resume_handshakes, all);
+    all->hellos =
+        (struct tls_hellos){.env = env, .job_ended = run_hellos, .arg = all};
     return all;
 }
 
@@ -775,7 +864,7 @@ void env_tls_close(struct env_tls *all, void (*closed)(void *arg), void *arg)
 
 void env_tls_free(struct env_tls *all)
 {
-    ASSERT(all->n_streams == 0);
+    ASSERT(all->n_streams == 0 && !tls_hellos_are_running(&all->hellos));
     env_timer_stop(&all->next_turn);
     while (all->n_spare > 0) {
         buffer_free(&all->spare[--all->n_spare]);

@@ -593,6 +593,132 @@ START_TEST(test_handshake__many_at_once)
 }
 END_TEST
 
+/* ---- a storm of handshakes ----------------------------------------------- */
+static void call_ping(struct env *env, void *client)
+{
+    (void)env;
+    tls_client_send(client, "ping", 4);
+}
+
+static void connect_clients(int from, int to)
+{
+    for (int i = from; i < to; i++) {
+        connect_client(&clients[i]);
+        sim_run_for(sim, 10 * SIM_MS);
+    }
+}
+
+static void end_clients(void)
+{
+    for (int i = 0; i < CLIENTS; i++) {
+        end_client(&clients[i]);
+    }
+    finish();
+}
+
+/* The worker takes longer than a handshake may. */
+START_TEST(test_storm__clients_wait_and_the_connected_are_served)
+{
+    begin(1, TLS_CLIENT_NONE);
+    connect_clients(0, 1);
+    sim_run_for(sim, SIM_S);
+    sim_disk_stall(server, sim_now_ns(sim) + 3 * LIMIT_HANDSHAKE_MS * SIM_MS);
+    connect_clients(1, CLIENTS);
+    sim_node_call(host, 0, call_ping, &clients[0]);
+    sim_run_for(sim, 2 * LIMIT_HANDSHAKE_MS * SIM_MS);
+    ck_assert_uint_eq(clients[0].in.size, 4);
+    ck_assert_int_eq(n_given, 1);
+    sim_run_for(sim, 2 * LIMIT_HANDSHAKE_MS * SIM_MS);
+    ck_assert_int_eq(n_given, CLIENTS);
+    ck_assert_int_eq(n_refused + n_went, 0);
+    end_clients();
+}
+END_TEST
+
+START_TEST(test_storm__a_client_that_is_gone_leaves_the_queue)
+{
+    begin(1, TLS_CLIENT_NONE);
+    sim_disk_stall(server, sim_now_ns(sim) + 5 * SIM_S);
+    connect_clients(0, CLIENTS);
+    for (int i = 0; i < CLIENTS - 1; i++) {
+        sim_node_call(host, 0, call_end, &clients[i]);
+    }
+    sim_run_for(sim, SIM_S);
+    /* The first is with the worker, and the last is still there. */
+    ck_assert_uint_le(env_tls_handshake_count(all), 2);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_int_eq(n_went, CLIENTS - 1);
+    ck_assert_int_eq(n_given, 1);
+    end_clients();
+}
+END_TEST
+
+static bool is_accepted(void *arg)
+{
+    (void)arg;
+    return env_tls_handshake_count(all) == 1;
+}
+
+/* The hello arrives just in time, and the client is slow to finish too. */
+START_TEST(test_storm__a_signature_gives_a_client_its_time_again)
+{
+    const uint64_t nearly = (LIMIT_HANDSHAKE_MS - 1000) * SIM_MS;
+    begin(1, TLS_CLIENT_NONE);
+    connect_client(&clients[0]);
+    ck_assert(sim_run_while_not(sim, is_accepted, NULL, SIM_S));
+    sim_disk_stall(server, sim_now_ns(sim) + nearly + SIM_S);
+    sim_node_pause(host, sim_now_ns(sim) + nearly);
+    sim_run_for(sim, nearly + SIM_S / 2);
+    sim_node_pause(host, sim_now_ns(sim) + nearly);
+    sim_run_for(sim, nearly + SIM_S);
+    ck_assert_int_eq(n_given, 1);
+    end_client(&clients[0]);
+    finish();
+}
+END_TEST
+
+static int order[CLIENTS], n_ordered;
+
+static void note_order(struct tls_client *c)
+{
+    if (c->shaken && c->arg == NULL) {
+        c->arg = c;
+        order[n_ordered++] = (int)(c - clients);
+    }
+}
+
+/* After a short wait (0) the oldest go first, and after a long one (1) the
+ * newest. */
+START_TEST(test_storm__order)
+{
+    begin(1, TLS_CLIENT_NONE);
+    for (int i = 0; i < CLIENTS; i++) {
+        clients[i].news = note_order;
+    }
+    uint64_t wait_ms =
+        _i == 0 ? LIMIT_HELLO_FRESH_MS / 2 : LIMIT_HELLO_FRESH_MS * 2;
+    sim_disk_stall(server, sim_now_ns(sim) + wait_ms * SIM_MS);
+    connect_clients(0, CLIENTS);
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert_int_eq(n_ordered, CLIENTS);
+    ck_assert_int_eq(order[CLIENTS - 1] < CLIENTS / 2, _i);
+    end_clients();
+}
+END_TEST
+
+START_TEST(test_storm__the_server_stops_during_a_job)
+{
+    begin(1, TLS_CLIENT_NONE);
+    sim_disk_stall(server, sim_now_ns(sim) + 5 * SIM_S);
+    connect_clients(0, CLIENTS);
+    sim_node_call(server, 0, call_close, NULL);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(n_went, CLIENTS);
+    ck_assert(!all_closed);
+    end_clients();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("env_tls");
@@ -608,6 +734,11 @@ int main(void)
     tcase_add_loop_test(t, test_handshake__unusual_names, 0, 4);
     tcase_add_test(t, test_handshake__the_client_does_not_believe);
     tcase_add_test(t, test_handshake__many_at_once);
+    tcase_add_test(t, test_storm__clients_wait_and_the_connected_are_served);
+    tcase_add_test(t, test_storm__a_client_that_is_gone_leaves_the_queue);
+    tcase_add_test(t, test_storm__a_signature_gives_a_client_its_time_again);
+    tcase_add_loop_test(t, test_storm__order, 0, 2);
+    tcase_add_test(t, test_storm__the_server_stops_during_a_job);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
