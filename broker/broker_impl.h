@@ -24,7 +24,8 @@ struct broker {
     struct reconfiguring *reconfiguring; /* under way */
     struct env *env;                     /* of shard 0 */
     struct identity identity;
-    atomic_bool controller_lost;    /* it does not respond to heartbeats */
+    atomic_bool controller_lost; /* it does not respond to heartbeats */
+    struct replay_budget replay_budget;
     atomic_int corrupt_replicas;    /* that no other replica could repair */
     atomic_bool has_diverged_files; /* disk/diverged.h */
     struct layout layout;           /* of the shards' directories */

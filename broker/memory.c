@@ -33,6 +33,10 @@ static size_t share(const struct broker_config *c, uint64_t of_128, size_t most)
 
 size_t memory_decoded_max(const struct broker_config *c)
 {
+    size_t set = (size_t)bytes_of(c, "request.decoded.max.bytes");
+    if (set > 0) {
+        return set;
+    }
     size_t n = share(c, 64, LIMIT_REQUEST_DECODED);
     return n > MEMORY_DECODED_LEAST ? n : MEMORY_DECODED_LEAST;
 }
@@ -77,10 +81,19 @@ size_t memory_http_bodies_max(const struct broker_config *c)
     return memory_http_max(c) > largest ? memory_http_max(c) : largest;
 }
 
+static bool has_registry(const struct broker_config *c)
+{
+    return broker_config_get(c, "schema.registry.listener")[0] != '\0';
+}
+
+uint64_t memory_registry(const struct broker_config *c)
+{
+    return has_registry(c) ? bytes_of(c, "schema.registry.max.bytes") : 0;
+}
+
 static bool serves_http(const struct broker_config *c)
 {
-    return broker_config_get(c, "http.listener")[0] != '\0' ||
-           broker_config_get(c, "schema.registry.listener")[0] != '\0';
+    return broker_config_get(c, "http.listener")[0] != '\0' || has_registry(c);
 }
 
 static bool routes_requests(const struct broker_config *c)
@@ -124,7 +137,7 @@ uint64_t memory_bound(const struct broker_config *c, unsigned n_shards,
     uint64_t http = serves_http(c)
                         ? n_shards * MEMORY_HTTP_SHARD + MEMORY_HTTP_INSTANCES
                         : 0;
-    return memory_buffers(c, n_shards, n_peers) + http +
+    return memory_buffers(c, n_shards, n_peers) + http + memory_registry(c) +
            n_shards * bytes_of(c, "request.memory.bytes") +
            bytes_of(c, "response.memory.bytes") +
            n_connections * memory_connection(c) +

@@ -13,6 +13,7 @@
  *              for their responses (net/route/README.md)
  *   HTTP       request bodies in three forms (JSON, records, batches), and
  *              responses in two; rarely MEMORY_HTTP_SHARD as well
+ *   registry   schema.registry.max.bytes, for the whole broker
  *   log        log.buffer.bytes: what is not settled, and the cache at the
  *              tail; chunks that fetched answers or peers hold count as long as
  *              they do. Answers hold at most as much as `memory_lent_max` says
@@ -45,9 +46,6 @@
 #define MEMORY_HTTP_SHARD ((uint64_t)84 << 20)
 #define MEMORY_HTTP_INSTANCES ((uint64_t)32 << 20)
 
-/* What a shard is of use with. */
-#define MEMORY_SHARD_LEAST ((uint64_t)164 << 20)
-
 /* Bytes that one request may decode to, and partitions in all fetch sessions of
  * a shard: as request.memory.bytes has it, and their limits at its default. */
 size_t memory_decoded_max(const struct broker_config *c);
@@ -56,6 +54,8 @@ size_t memory_session_partitions(const struct broker_config *c);
  * request bodies. */
 size_t memory_http_max(const struct broker_config *c);
 size_t memory_http_bodies_max(const struct broker_config *c);
+/* Of the schemas; 0 without the registry. */
+uint64_t memory_registry(const struct broker_config *c);
 /* Of a connection, with the listeners that there are. */
 uint64_t memory_connection(const struct broker_config *c);
 /* Other brokers that the configuration names. */

@@ -32,7 +32,8 @@
 #define STREAMS_LEAST 32
 
 /* ---- memory -------------------------------------------------------------- */
-#define PEER_QUEUE_LEAST (8 * MIB)
+/* The part of the memory for the registry's schemas. */
+#define REGISTRY_PART 16
 
 /* The keys that limit memory, each with its useful minimum, and the number of
  * maximum-size batches that it must hold. */
@@ -44,7 +45,7 @@ static const struct {
     {"log.buffer.bytes", 32 * MIB, 4},
     {"request.memory.bytes", 16 * MIB, 2},
     {"read.memory.bytes", 8 * MIB, 2},
-    {"peer.queue.bytes", PEER_QUEUE_LEAST, 2},
+    {"peer.queue.bytes", 8 * MIB, 2},
     {"socket.request.max.bytes", 16 * MIB, 2},
     {"tier.cache.bytes", 16 * MIB, 2},
     {"tier.object.bytes", 8 * MIB, 1},
@@ -58,6 +59,19 @@ static bool memory_suffices(const struct machine *m,
            m->memory / 8 * BOUNDS_EIGHTHS;
 }
 
+/* The most that memory_bound should be. */
+static uint64_t bound_max(const struct machine *m)
+{
+    return m->memory / 8 * (8 - CONNECTIONS_EIGHTHS);
+}
+
+static bool bound_fits(const struct machine *m, const struct broker_config *c,
+                       unsigned n_shards)
+{
+    return memory_suffices(m, c, n_shards) &&
+           memory_bound(c, n_shards, memory_peers(c), 0, 0) <= bound_max(m);
+}
+
 static void set_fitted(struct broker_config *c, const char *key, int64_t value)
 {
     char text[32], why[256];
@@ -65,7 +79,7 @@ static void set_fitted(struct broker_config *c, const char *key, int64_t value)
     enum err e = broker_config_set(c, key, text,
                                    "automatic sizing to the available memory",
                                    NULL, why, sizeof why);
-    ASSERT(e == ERR_OK); /* the value never exceeds the key's default */
+    ASSERT(e == ERR_OK); /* the value is within the key's range */
 }
 
 /* Sets a key to steps/STEPS of its default, but not below its minimum. */
@@ -87,7 +101,7 @@ static void response_fit(const struct machine *m, struct broker_config *c,
                          unsigned n_shards)
 {
     static const char key[] = "response.memory.bytes";
-    uint64_t there = m->memory / 8 * (8 - CONNECTIONS_EIGHTHS);
+    uint64_t there = bound_max(m);
     uint64_t bound = memory_bound(c, n_shards, memory_peers(c), 0, 0);
     if (broker_config_is_set(c, key) || bound <= there) {
         return;
@@ -119,11 +133,25 @@ static void read_cache_fit(const struct machine *m, struct broker_config *c)
     }
 }
 
-static void memory_fit(const struct machine *m, struct broker_config *c,
-                       unsigned n_shards)
+static void registry_fit(const struct machine *m, struct broker_config *c)
+{
+    static const char key[] = "schema.registry.max.bytes";
+    uint64_t most = m->memory / REGISTRY_PART;
+    most = most > (uint64_t)MIB ? most : (uint64_t)MIB;
+    if (!broker_config_is_set(c, key) && memory_registry(c) > most) {
+        set_fitted(c, key, (int64_t)most);
+    }
+}
+
+typedef bool (*fit_rule)(const struct machine *m, const struct broker_config *c,
+                         unsigned n_shards);
+
+/* Lowers the unset keys of `fitted` in steps, until `fits` holds. Returns false
+ * if it does not hold even at their minimums. */
+static bool shrink(const struct machine *m, struct broker_config *c,
+                   unsigned n_shards, fit_rule fits)
 {
     int64_t whole[N_FITTED];
-    read_cache_fit(m, c);
     for (int i = 0; i < N_FITTED; i++) {
         bool unused = strncmp(fitted[i].key, "tier.", strlen("tier.")) == 0 &&
                       !broker_config_is_set(c, "tier.url");
@@ -131,15 +159,76 @@ static void memory_fit(const struct machine *m, struct broker_config *c,
                        ? -1
                        : broker_config_int(c, fitted[i].key);
     }
-    for (int steps = STEPS - 1; steps > 0 && !memory_suffices(m, c, n_shards);
-         steps--) {
+    for (int steps = STEPS - 1; steps > 0 && !fits(m, c, n_shards); steps--) {
         for (int i = 0; i < N_FITTED; i++) {
             if (whole[i] >= 0) {
                 fit_one(c, i, whole[i], steps);
             }
         }
     }
-    if (memory_suffices(m, c, n_shards)) {
+    return fits(m, c, n_shards);
+}
+
+/* Sets the limits on what a client may send and request to those of a broker
+ * with one shard. They then depend on the memory, and not on the cores. */
+static void client_limits_fit(const struct machine *m, struct broker_config *c)
+{
+    static const char *const keys[] = {"socket.request.max.bytes",
+                                       "response.memory.bytes"};
+    static const char decoded[] = "request.decoded.max.bytes";
+    struct broker_config *one = broker_config_copy(c);
+    (void)shrink(m, one, 1, memory_suffices);
+    response_fit(m, one, 1);
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (!broker_config_is_set(c, keys[i])) {
+            set_fitted(c, keys[i], broker_config_int(one, keys[i]));
+        }
+    }
+    if (!broker_config_is_set(c, decoded)) {
+        set_fitted(c, decoded, (int64_t)memory_decoded_max(one));
+    }
+    broker_config_free(one);
+}
+
+/* The most shards, up to `most`, for which `fits` can hold; 0 if none. */
+static unsigned memory_shards(const struct machine *m,
+                              const struct broker_config *c, unsigned most,
+                              fit_rule fits)
+{
+    struct broker_config *least = broker_config_copy(c);
+    (void)shrink(m, least, most, fits);
+    while (most > 0 && !fits(m, least, most)) {
+        most--;
+    }
+    broker_config_free(least);
+    return most;
+}
+
+/* The same, if clients keep the limits of a broker with one shard. */
+static unsigned shards_with_client_limits(const struct machine *m,
+                                          const struct broker_config *c,
+                                          unsigned most)
+{
+    struct broker_config *trial = broker_config_copy(c);
+    registry_fit(m, trial);
+    client_limits_fit(m, trial);
+    unsigned n = memory_shards(m, trial, most, bound_fits);
+    broker_config_free(trial);
+    return n;
+}
+
+static void memory_fit(const struct machine *m, struct broker_config *c,
+                       unsigned n_shards)
+{
+    read_cache_fit(m, c);
+    registry_fit(m, c);
+    if (bound_fits(m, c, n_shards)) {
+        return;
+    }
+    if (n_shards > 1 && shards_with_client_limits(m, c, n_shards) == n_shards) {
+        client_limits_fit(m, c);
+        (void)shrink(m, c, n_shards, bound_fits);
+    } else if (shrink(m, c, n_shards, memory_suffices)) {
         response_fit(m, c, n_shards);
     } else { /* Shrinking the defaults was not enough, so warn the operator. */
         log_warn(
@@ -171,6 +260,13 @@ static uint64_t descriptors_fixed(const struct broker_config *c,
            n_shards * (SHARD_DESCRIPTORS + resources_bypass_files(c) + logs);
 }
 
+static uint64_t descriptors_for_files(const struct broker_config *c,
+                                      unsigned n_shards)
+{
+    return descriptors_fixed(c, n_shards) +
+           n_shards * (uint64_t)broker_config_int(c, "open.files.max");
+}
+
 /* Lowers the default open.files.max, so that segments use at most a quarter of
  * the file descriptors. */
 static void descriptors_fit(const struct machine *m, struct broker_config *c,
@@ -194,9 +290,7 @@ uint64_t resources_streams(const struct machine *m,
                            const struct broker_config *c, unsigned n_shards,
                            const char **why)
 {
-    uint64_t files =
-        descriptors_fixed(c, n_shards) +
-        n_shards * (uint64_t)broker_config_int(c, "open.files.max");
+    uint64_t files = descriptors_for_files(c, n_shards);
     uint64_t left = m->descriptors > files ? m->descriptors - files : 0;
     uint64_t room = m->memory / 8 * CONNECTIONS_EIGHTHS / memory_connection(c);
     uint64_t n = left < room ? left : room;
@@ -216,29 +310,42 @@ uint32_t resources_strangers(uint64_t descriptors)
 }
 
 /* ---- shards and the overall fit ------------------------------------------ */
-/* Half the processors, or fewer if memory is short: a container may see all
- * processors of a large machine, but have little memory. */
-static int64_t shards_that_fit(const struct machine *m,
-                               const struct broker_config *c)
+/* Whether the shards' files leave half of the descriptors to connections. */
+static bool descriptors_suffice(const struct machine *m,
+                                const struct broker_config *c,
+                                unsigned n_shards)
 {
-    uint64_t room = m->memory / 8 * BOUNDS_EIGHTHS;
-    uint64_t common =
-        MEMORY_PROCESS + (uint64_t)(2 * PEER_QUEUE_LEAST) * memory_peers(c);
-    uint64_t n = room > common ? (room - common) / MEMORY_SHARD_LEAST : 0;
-    n = n < m->processors / 2 ? n : m->processors / 2;
-    return n > 0 ? (int64_t)n : 1;
+    struct broker_config *trial = broker_config_copy(c);
+    descriptors_fit(m, trial, n_shards);
+    bool suffice = descriptors_for_files(trial, n_shards) <= m->descriptors / 2;
+    broker_config_free(trial);
+    return suffice;
+}
+
+/* Half the processors, or fewer if memory or descriptors are short: a container
+ * may see all processors of a large machine, but have little else. */
+static unsigned shards_that_fit(const struct machine *m,
+                                const struct broker_config *c)
+{
+    unsigned n = m->processors / 2;
+    n = n < BROKER_SHARDS_MAX ? n : BROKER_SHARDS_MAX;
+    n = n > 1 ? shards_with_client_limits(m, c, n) : 1;
+    while (n > 1 && !descriptors_suffice(m, c, n)) {
+        n--;
+    }
+    return n > 0 ? n : 1;
 }
 
 unsigned resources_shards(const struct machine *m,
                           const struct broker_config *c, unsigned n_data)
 {
     int64_t n = broker_config_int(c, "shards");
-    int64_t fit = shards_that_fit(m, c);
-    if (n == 0) {
-        bool too_many =
-            n_data > fit && m->memory / 8 * BOUNDS_EIGHTHS / n_data <
-                                (uint64_t)MEMORY_SHARD_LEAST;
-        n = n_data > 0 && !too_many ? n_data : fit;
+    if (n == 0 && n_data > 0 &&
+        memory_shards(m, c, n_data, memory_suffices) == n_data) {
+        n = n_data;
+    } else if (n == 0) {
+        n = shards_that_fit(m, c);
+        n = n_data > 0 && n_data < n ? n_data : n;
     }
     return (unsigned)(n > BROKER_SHARDS_MAX ? BROKER_SHARDS_MAX : n);
 }

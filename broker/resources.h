@@ -13,7 +13,8 @@ struct machine {
 
 /* Chooses the number of shards. The `shards` setting takes precedence. Without
  * it, uses `n_data`, the shard count of the existing data (0: no data), if
- * memory allows. The default is half the processors, limited by memory. */
+ * memory allows. The default is half the processors, but only as many as fit
+ * without lowering the limits on what a client may send and request. */
 unsigned resources_shards(const struct machine *m,
                           const struct broker_config *c, unsigned n_data);
 

@@ -747,7 +747,7 @@ const struct config_key config_broker_table[] = {
         "Whether the start fails if http.listener cannot be opened. If false, "
         "the broker only warns."),
     STATIC("http.max.connections", INT, "1024", 1, 65536, NULL,
-        "Connections to http.listener, divided evenly among the shards."),
+        "Maximum connections to http.listener and schema.registry.listener together."),
     STATIC("http.request.max.bytes", INT, "4194304", 65536, 67108864, NULL,
         "Largest body of an HTTP produce request."),
     STATIC("http.security.listener", STRING, "", INT64_MIN, INT64_MAX, NULL,
@@ -1184,6 +1184,9 @@ const struct config_key config_broker_table[] = {
         INT32_MAX, NULL,
         "No effect: replica moves are paced by the throttled rates and "
         "moves.bytes.per.second alone."),
+    STATIC("request.decoded.max.bytes", LONG, "0", 0, 67108864, NULL,
+        "Memory limit for the decoded form of one request, without its "
+        "records. 0 means half of request.memory.bytes, from 8 to 64 MiB."),
     STATIC("request.memory.bytes", LONG, "134217728", 1048576, INT64_MAX, NULL,
         "Memory limit for requests and responses, per shard. At the limit, "
         "the broker stops reading from connections."),
@@ -1273,6 +1276,11 @@ const struct config_key config_broker_table[] = {
     STATIC("schema.registry.listener", STRING, "", INT64_MIN, INT64_MAX, NULL,
         "HOST:PORT for the schema registry, to which the other http.* keys "
         "also apply. Empty disables the registry."),
+    STATIC("schema.registry.max.bytes", LONG, "1073741824", 1048576, INT64_MAX,
+        NULL,
+        "Memory for schemas beyond which this broker rejects new ones. Stored "
+        "schemas are always loaded. Unless set, at most a sixteenth of the "
+        "memory."),
     STATIC("schema.registry.topic", STRING, "_schemas", INT64_MIN, INT64_MAX,
         NULL,
         "The topic in which the built-in or an external schema registry stores "

@@ -20,8 +20,24 @@
 #include "registry/service/service.h"
 #include "registry/validate/validator.h"
 
+/* The number of connections on each shard. A connection may outlive shard 0,
+ * so each holds a reference. */
+struct rest_spread {
+    atomic_uint refs;
+    atomic_uint n[];
+};
+
+static void spread_release(struct rest_spread *spread)
+{
+    if (spread != NULL && atomic_fetch_sub(&spread->refs, 1) == 1) {
+        mem_free(spread);
+    }
+}
+
 /* The client of one connection. */
 struct peer {
+    struct rest_spread *spread;
+    unsigned shard_index;
     struct broker_shard *shard;
     struct admission_place *place;
     struct tls_context *tls; /* NULL: plaintext */
@@ -36,6 +52,8 @@ static void peer_free(void *arg)
     if (p->place != NULL) {
         admission_leave(p->place);
     }
+    atomic_fetch_sub(&p->spread->n[p->shard_index], 1);
+    spread_release(p->spread);
     tls_context_free(p->tls);
     mem_free(p->certificate_user);
     mem_free(p);
@@ -132,6 +150,31 @@ static struct admission_place *admit(const struct broker_shard *s,
                            env_now_ms(s->env));
 }
 
+/* Chooses the shard with the fewest connections, so that no shard is at its
+ * part of http.max.connections before the broker is at the limit. */
+static void choose_shard(struct rest_shard *first, struct peer *p)
+{
+    struct broker *b = first->shard->broker;
+    unsigned n = broker_n_shards(b), best = first->next_shard % n;
+    if (first->spread == NULL) {
+        first->spread =
+            mem_zalloc(sizeof *first->spread + n * sizeof(atomic_uint));
+        atomic_store(&first->spread->refs, 1);
+    }
+    p->spread = first->spread;
+    for (unsigned i = 1; i < n; i++) {
+        unsigned at = (first->next_shard + i) % n;
+        if (atomic_load(&p->spread->n[at]) < atomic_load(&p->spread->n[best])) {
+            best = at;
+        }
+    }
+    first->next_shard = best + 1;
+    atomic_fetch_add(&p->spread->refs, 1);
+    atomic_fetch_add(&p->spread->n[best], 1);
+    p->shard_index = best;
+    p->shard = broker_shard(b, best);
+}
+
 static void accept_on(struct rest_shard *first, enum rest_endpoint_id endpoint,
                       struct env_stream *stream)
 {
@@ -144,7 +187,7 @@ static void accept_on(struct rest_shard *first, enum rest_endpoint_id endpoint,
                              &port)) {
         p->place = admit(first->shard, p->host);
     }
-    p->shard = broker_shard(b, first->next_shard++ % broker_n_shards(b));
+    choose_shard(first, p);
     p->tls = certificates_take(front_certificates(b), security->name);
     if (p->place == NULL || (security->tls && p->tls == NULL)) {
         drop(p, stream);
@@ -348,6 +391,7 @@ static void front_shard_free(struct broker_shard *s)
             registry_free(s);
         }
         registry_cache_free(home->schemas);
+        spread_release(home->spread);
         http_server_free(home->server);
         rest_producers_free(home->producers);
         decoding_caches_free(home->decoding_caches);

@@ -75,6 +75,7 @@ struct shared {
     struct jwks *jwks;
     struct kerberos *kerberos;
     struct gathering_queue large_responses;
+    atomic_uint n_fetch_sessions;
     void (*loaded)(void *arg); /* the callback of await_credentials */
     void *loaded_arg;
     struct config_listeners listeners;
@@ -265,7 +266,6 @@ static void front_free_shared(void *arg)
 
 static void front_shard_open(struct broker_shard *s)
 {
-    unsigned n_shards = broker_n_shards(s->broker);
     const struct broker_config *c = broker_static_config(s->broker);
     uint32_t slots = config_u32(c, "max.incremental.fetch.session.cache.slots");
     s->clients = mem_zalloc(sizeof *s->clients);
@@ -284,9 +284,8 @@ static void front_shard_open(struct broker_shard *s)
         usage_new(s->index, env_wall_ms(s->env), env_now_ms(s->env));
     s->clients->instances = instance_copies_new();
     s->clients->share_sessions = share_sessions_new();
-    s->clients->fetch_sessions =
-        fetch_sessions_new(s->env, (slots + n_shards - 1) / n_shards,
-                           memory_session_partitions(c));
+    s->clients->fetch_sessions = fetch_sessions_new(
+        s->env, &shared->n_fetch_sessions, slots, memory_session_partitions(c));
     link_shard_open(s);
     if (s->index == 0) {
         s->clients->link_sync = link_sync_new(s);

@@ -63,6 +63,11 @@ struct partition_config {
 /* What the partitions of one shard share: directory, bounded cache of open
  * files, read buffers. */
 struct partition_shard;
+/* What replays have recently added to the page cache (read/page_cache.h). */
+struct replay_budget {
+    _Atomic uint64_t replayed;    /* bytes */
+    _Atomic uint64_t refilled_ms; /* when `replayed` was last lowered */
+};
 struct partition_shard_options {
     struct env *env;
     atomic_int *corrupt_replicas; /* counts those of all shards; may be NULL */
@@ -78,6 +83,7 @@ struct partition_shard_options {
     /* The read cache (read/page_cache.h). */
     bool direct_writes;
     uint64_t cache_replay_bytes;
+    struct replay_budget *replay_budget; /* of all shards; NULL: its own */
     /* Recycled segments (storage/recycle.h); 0 ms turns them off. */
     uint64_t recycle_ms, recycle_bytes_min;
     uint64_t erase_ms; /* see storage/erasure/erasure.h; 0: nothing is erased */

@@ -224,8 +224,8 @@ enum err shard_open(struct broker_shard *s)
         .read_bytes_max = (uint64_t)broker_config_int(c, "read.memory.bytes"),
         .direct_writes = !broker_config_bool(c, "read.cache.writes"),
         .cache_replay_bytes =
-            (uint64_t)broker_config_int(c, "read.cache.replay.bytes") /
-            b->options.n_shards,
+            (uint64_t)broker_config_int(c, "read.cache.replay.bytes"),
+        .replay_budget = &b->replay_budget,
         .erase_ms = ho.erase_ms,
         .recycle_ms = (uint64_t)broker_config_int(c, "log.segment.recycle.ms"),
         .recycle_bytes_min =

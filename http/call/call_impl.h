@@ -12,6 +12,7 @@ struct rest_shard {
     struct rest_settings settings;
     struct http_server *server;
     struct env_listener *listeners[REST_ENDPOINTS]; /* set only on shard 0 */
+    struct rest_spread *spread; /* only on shard 0, from the first connection */
     unsigned next_shard, n_handshakes;
     unsigned n_calls;
     size_t body_bytes, fetched_bytes; /* see LIMIT_REST_MEMORY */

@@ -27,17 +27,32 @@ void page_cache_note_consumer(struct partition *p)
     p->cache.read_until_ms = env_now_ms(p->env) + FOLLOWER_READ_MS;
 }
 
+static struct replay_budget *budget_of(struct partition_shard *shard)
+{
+    return shard->options.replay_budget != NULL ? shard->options.replay_budget
+                                                : &shard->cache.own_budget;
+}
+
 static bool has_budget(struct partition_shard *shard)
 {
-    struct shard_cache *c = &shard->cache;
+    struct replay_budget *b = budget_of(shard);
     uint64_t budget = shard->options.cache_replay_bytes;
-    uint64_t seconds = (env_now_ms(shard->options.env) - c->refilled_ms) / 1000;
-    uint64_t refill = seconds < REFILL_SECONDS
-                          ? budget / REFILL_SECONDS * seconds
-                          : c->replayed;
-    c->refilled_ms += seconds * 1000;
-    c->replayed -= refill < c->replayed ? refill : c->replayed;
-    return c->replayed < budget;
+    uint64_t now_ms = env_now_ms(shard->options.env);
+    uint64_t last_ms = atomic_load(&b->refilled_ms);
+    uint64_t seconds = now_ms > last_ms ? (now_ms - last_ms) / 1000 : 0;
+    /* Only the shard that advances the time refills for those seconds. */
+    if (seconds > 0 &&
+        atomic_compare_exchange_strong(&b->refilled_ms, &last_ms,
+                                       last_ms + seconds * 1000)) {
+        uint64_t refill = seconds < REFILL_SECONDS
+                              ? budget / REFILL_SECONDS * seconds
+                              : UINT64_MAX;
+        uint64_t used = atomic_load(&b->replayed);
+        while (!atomic_compare_exchange_weak(
+            &b->replayed, &used, used > refill ? used - refill : 0)) {
+        }
+    }
+    return atomic_load(&b->replayed) < budget;
 }
 
 static bool is_second_read(const struct partition *p, kafka_offset offset)
@@ -67,6 +82,6 @@ void page_cache_note_read(struct partition *p, kafka_offset from,
         }
         p->cache.direct_to = to;
     } else if (has_budget(p->shard)) {
-        c->replayed += read->device_bytes;
+        atomic_fetch_add(&budget_of(p->shard)->replayed, read->device_bytes);
     }
 }

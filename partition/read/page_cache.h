@@ -2,7 +2,7 @@
  * broker's read cache. The kernel sizes it and evicts from it.
  *
  * A replica that serves consumers writes its segments through the cache. A
- * fetch that misses the cache fills it only within the shard's replay budget,
+ * fetch that misses the cache fills it only within the broker's replay budget,
  * so that one replay of a long history does not evict recent records. All other
  * segment I/O of producers and consumers is direct. Runs on the shard's
  * thread. */
@@ -20,8 +20,7 @@ struct partition_cache {
 };
 
 struct shard_cache {
-    uint64_t replayed;    /* bytes charged to the replay budget */
-    uint64_t refilled_ms; /* when `replayed` was last lowered */
+    struct replay_budget own_budget;     /* unless the options name one */
     uint64_t cached_bytes, device_bytes; /* read for fetches, by origin */
 };
 

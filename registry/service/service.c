@@ -238,6 +238,8 @@ void registry_start(struct broker_shard *first)
     r->shard = first;
     r->topic_name = broker_config_get(broker_static_config(first->broker),
                                       REGISTRY_TOPIC_KEY);
+    r->bytes_max = broker_config_int(broker_static_config(first->broker),
+                                     "schema.registry.max.bytes");
     r->views = mem_zalloc(broker_n_shards(first->broker) * sizeof *r->views);
     r->step = (struct env_deferred){.cb = step, .arg = r};
     follower_init(r);

@@ -93,6 +93,7 @@ struct view {
 
 struct registry {
     struct broker_shard *shard;
+    int64_t bytes_max; /* schema.registry.max.bytes */
     const char *topic_name;
     struct pending *syncs, *writes; /* oldest first */
     unsigned n_calls;

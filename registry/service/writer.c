@@ -242,6 +242,7 @@ static void decide(struct env_work *work)
     arena_free(&p->arena);
     struct registry_write write = *p->write;
     write.reserved = p->reserved;
+    write.bytes_max = p->registry->bytes_max;
     registry_decide(w->snapshot, w->cache, &w->lineage, &write, &p->arena,
                     &p->decision);
     if (p->decision.n_records > 0 && p->decision.reservation.id != 0) {

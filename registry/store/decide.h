@@ -42,6 +42,9 @@ struct registry_write {
     const char *creator;
     bool deny_import; /* the user may not choose ids in IMPORT mode */
     struct registry_reservation reserved; /* by an earlier decision of it */
+    /* The memory of all versions and settings beyond which none is added; 0 for
+     * no limit. The service sets it. */
+    int64_t bytes_max;
 };
 
 struct registry_record {

@@ -8,9 +8,9 @@
 #define LIMIT_REGISTRY_SUBJECT 1024
 /* The records of one write. A batch of the default size holds them. */
 #define LIMIT_REGISTRY_BATCH 1000000
-/* The memory of all versions and settings, beyond which none is added. */
+/* The largest default of schema.registry.max.bytes. */
 #define LIMIT_REGISTRY_BYTES ((int64_t)1 << 30)
-/* The part of that which one subject may use, unless it is imported. */
+/* The memory that one subject may use, unless it is imported. */
 #define LIMIT_REGISTRY_SUBJECT_BYTES (32 << 20)
 /* The metadata or the rules of one schema, as JSON. */
 #define LIMIT_REGISTRY_ANNOTATIONS ((size_t)64 * 1024)

@@ -18,6 +18,7 @@
 
 struct fetch_sessions {
     struct env *env;
+    atomic_uint *n_slots; /* the sessions of all shards */
     uint32_t slots_max;
     size_t n_parts, parts_max; /* of all sessions */
     struct fetch_session *by_id;
@@ -30,11 +31,12 @@ struct fetch_sessions {
 static void part_changed(void *arg);
 static void expire(struct env_timer *timer);
 
-struct fetch_sessions *fetch_sessions_new(struct env *env, uint32_t slots_max,
-                                          size_t parts_max)
+struct fetch_sessions *fetch_sessions_new(struct env *env, atomic_uint *n_slots,
+                                          uint32_t slots_max, size_t parts_max)
 {
     struct fetch_sessions *cache = mem_zalloc(sizeof *cache);
     cache->env = env;
+    cache->n_slots = n_slots;
     cache->slots_max = slots_max;
     cache->parts_max = parts_max;
     cache->watches = (struct fetch_watches){.env = env, .fired = part_changed};
@@ -225,6 +227,7 @@ static void session_close(struct fetch_session *s)
             HASH_DEL(s->cache->by_connection, s);
         } else {
             HASH_DEL(s->cache->by_id, s);
+            atomic_fetch_sub(s->cache->n_slots, 1);
         }
         session_unref(s);
     }
@@ -443,8 +446,8 @@ int32_t fetch_context_open(struct fetch_sessions *cache,
                            struct fetch_context *ctx)
 {
     size_t size = request_size(in);
-    if (size == 0 || (fetch_sessions_count(cache) >= cache->slots_max &&
-                      (cache->slots_max == 0 || !evict(cache, size)))) {
+    if (size == 0 || (atomic_load(cache->n_slots) >= cache->slots_max &&
+                      (cache->by_id == NULL || !evict(cache, size)))) {
         return FETCH_SESSION_NONE;
     }
     struct fetch_session *s = mem_zalloc(sizeof *s);
@@ -461,6 +464,7 @@ int32_t fetch_context_open(struct fetch_sessions *cache,
     }
     s->cached = true;
     HASH_ADD(hh, cache->by_id, id, sizeof s->id, s);
+    atomic_fetch_add(cache->n_slots, 1);
     s->refs++;
     ctx->session = s;
     if (!env_timer_running(&cache->expiry)) {

@@ -85,9 +85,10 @@ struct fetch_session {
 };
 
 struct fetch_sessions;
-/* At most so many sessions, and partitions in all of them. */
-struct fetch_sessions *fetch_sessions_new(struct env *env, uint32_t slots_max,
-                                          size_t parts_max);
+/* At most `slots_max` sessions in all the caches that share the counter
+ * `n_slots`, and `parts_max` partitions in this cache. */
+struct fetch_sessions *fetch_sessions_new(struct env *env, atomic_uint *n_slots,
+                                          uint32_t slots_max, size_t parts_max);
 /* Closes all sessions once no request is left. Calls `cb`, possibly at once,
  * when their watches have returned from the other shards. */
 void fetch_sessions_close(struct fetch_sessions *cache, void (*cb)(void *arg),

@@ -70,11 +70,16 @@ static bool check_batch(struct decider *d)
             stats->first_unreadable_offset);
     }
     enum registry_operation operation = d->write->operation;
-    if (d->records.size > 0 && stats->bytes > LIMIT_REGISTRY_BYTES &&
+    int64_t most = d->write->bytes_max;
+    if (d->records.size > 0 && most > 0 && stats->bytes > most &&
         (operation == REGISTRY_REGISTER || operation == REGISTRY_SET_CONFIG)) {
         return DECIDE_FAIL(d, REGISTRY_TOO_LARGE,
-                           "The registry is full: it holds 1 GiB. Permanently "
-                           "delete versions that no record uses.");
+                           "The registry is full: its schemas take %" PRId64
+                           " bytes of memory, and "
+                           "schema.registry.max.bytes is %" PRId64
+                           ". Permanently delete versions that no record uses, "
+                           "or give all brokers more memory.",
+                           stats->bytes, most);
     }
     return d->bytes <= LIMIT_REGISTRY_BATCH ||
            DECIDE_FAIL(d, REGISTRY_TOO_LARGE,

@@ -238,3 +238,25 @@ def test_a_restore_keeps_validation_and_the_records_before_it(new_site, tmp_path
     assert len(restored.try_write("orders", [b"no id"])) == 1
     assert restored.values("orders") == [b"no id", valid]
     assert restored.metrics()['rejected_batches_total{reason="invalid"}'] == 1
+
+
+def test_a_full_registry_rejects_new_schemas_and_loads_the_stored_ones(new_site):
+    site = new_site()
+
+    def add_large(name):
+        return register(site.http, name, json.dumps({"type": "int", name: "x" * 600_000}))
+
+    ids = {name: add_large(name).json()["id"] for name in "abcd"}
+    site.end(1)
+    site.restart(1, "schema.registry.max.bytes=1048576")
+    site.wait_all()
+    for name, schema_id in ids.items():
+        assert name in json.loads(site.http.get(f"/schemas/ids/{schema_id}").json()["schema"])
+    assert add_large("d").json()["id"] == ids["d"]
+    rejected = add_large("e")
+    assert code(rejected) == 42209
+    assert "schema.registry.max.bytes" in rejected.json()["message"]
+    for name in "abc":
+        assert code(site.http.delete(f"/subjects/{name}")) == 200
+        assert code(site.http.delete(f"/subjects/{name}?permanent=true")) == 200
+    assert code(add_large("e")) == 200

@@ -583,10 +583,11 @@ START_TEST(test_fit__shards)
     m.memory = (uint64_t)16 << 30;
     ck_assert_uint_eq(resources_shards(&m, c, 2), 2);
     m.processors = 9;
+    m.descriptors = 1 << 20;
     ck_assert_uint_eq(resources_shards(&m, c, 0), 4);
     /* a pod whose memory is limited, on a large machine */
     m = (struct machine){64, (uint64_t)2 << 30, 1 << 20, 4096};
-    ck_assert_uint_eq(resources_shards(&m, c, 0), 7);
+    ck_assert_uint_eq(resources_shards(&m, c, 0), 3);
     ck_assert_uint_eq(resources_shards(&m, c, 7), 7);
     resources_fit(&m, c, 7);
     ck_assert_uint_le(memory_buffers(c, 7, 2), m.memory / 8 * 5);
@@ -595,6 +596,79 @@ START_TEST(test_fit__shards)
     broker_config_free(c);
     c = config_with("shards", "3");
     ck_assert_uint_eq(resources_shards(&m, c, 2), 3);
+    broker_config_free(c);
+}
+END_TEST
+
+static struct broker_config *config_with_features(int features)
+{
+    static const char *const keys[][2] = {{"http.listener", "a:80"},
+                                          {"schema.registry.listener", "a:81"},
+                                          {"tier.url", "s3://bucket/prefix"}};
+    char why[256];
+    struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
+    for (int i = 0; i < features; i++) {
+        ck_assert_int_eq(broker_config_set(c, keys[i][0], keys[i][1], "test",
+                                           NULL, why, sizeof why),
+                         ERR_OK);
+    }
+    return c;
+}
+
+/* Returns the configuration of a new broker on the machine. */
+static struct broker_config *fitted_to(const struct machine *m, int features)
+{
+    struct broker_config *c = config_with_features(features);
+    unsigned n = resources_shards(m, c, 0);
+    ck_assert_uint_eq(resources_shards(m, c, n), n); /* after a restart */
+    resources_fit(m, c, n);
+    ck_assert_uint_le(memory_buffers(c, n, 2), m->memory / 8 * 5);
+    ck_assert_uint_le(memory_bound(c, n, 2, 0, 0), m->memory / 8 * 7);
+    return c;
+}
+
+/* Without HTTP, with it, with the registry too, and with tiering too. */
+START_TEST(test_fit__client_limits_do_not_depend_on_the_cores)
+{
+    static const char *const keys[] = {"socket.request.max.bytes",
+                                       "response.memory.bytes",
+                                       "schema.registry.max.bytes"};
+    for (uint64_t mib = 768; mib < 40000; mib += mib / 3) {
+        struct machine m = {2, mib << 20, 1 << 20, 4096};
+        struct broker_config *small = fitted_to(&m, _i);
+        for (m.processors = 4; m.processors <= 64; m.processors *= 4) {
+            struct broker_config *c = fitted_to(&m, _i);
+            for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+                ck_assert_int_eq(broker_config_int(c, keys[i]),
+                                 broker_config_int(small, keys[i]));
+            }
+            ck_assert_uint_eq(memory_decoded_max(c), memory_decoded_max(small));
+            broker_config_free(c);
+        }
+        broker_config_free(small);
+    }
+}
+END_TEST
+
+START_TEST(test_fit__shards_that_do_not_fit_with_http_are_reduced)
+{
+    struct machine m = {16, (uint64_t)2 << 30, 1 << 20, 4096};
+    struct broker_config *c = config_with_features(2);
+    ck_assert_uint_eq(resources_shards(&m, c, 7), 3);
+    resources_fit(&m, c, 3);
+    ck_assert_uint_eq(memory_registry(c), 128 << 20);
+    broker_config_free(c);
+}
+END_TEST
+
+START_TEST(test_fit__shards_leave_descriptors_for_connections)
+{
+    struct machine m = {64, (uint64_t)64 << 30, 1024, 4096};
+    struct broker_config *c = config_with_features(0);
+    const char *why;
+    unsigned n = resources_shards(&m, c, 0);
+    resources_fit(&m, c, n);
+    ck_assert_uint_ge(resources_streams(&m, c, n, &why), 512);
     broker_config_free(c);
 }
 END_TEST
@@ -684,6 +758,10 @@ int main(void)
     tcase_add_test(tc, test_fit__bounds_follow_the_memory);
     tcase_add_test(tc, test_fit__descriptors_are_for_files_first);
     tcase_add_test(tc, test_fit__shards);
+    tcase_add_loop_test(tc, test_fit__client_limits_do_not_depend_on_the_cores,
+                        0, 4);
+    tcase_add_test(tc, test_fit__shards_that_do_not_fit_with_http_are_reduced);
+    tcase_add_test(tc, test_fit__shards_leave_descriptors_for_connections);
     tcase_add_test(tc, test_fit__more_request_memory_does_not_shrink_responses);
     tcase_add_test(tc, test_log__a_full_pipe_loses_lines_and_says_how_many);
     tcase_add_test(tc, test_log__a_closed_pipe_ends_nobody);

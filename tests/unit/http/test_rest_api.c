@@ -231,6 +231,22 @@ START_TEST(test_rest__broker_stops_with_calls_in_flight)
 END_TEST
 
 /* ---- limits -------------------------------------------------------------- */
+/* Long and short requests alternate, so in turns one shard would get all the
+ * long ones. */
+START_TEST(test_rest__connection_limit_is_the_brokers)
+{
+    begin(1, 2, "http.max.connections=4\n");
+    for (int i = 0; i < 3; i++) {
+        struct client *stream = send_to(0, FOLLOW "\r\n");
+        sim_run_for(sim, SIM_S);
+        ck_assert_ptr_nonnull(strstr(stream->in, " 200 "));
+        ck_assert_int_eq(status_of(produce(0, i, 4)), 200);
+        sim_run_for(sim, 3 * SIM_S);
+    }
+    end();
+}
+END_TEST
+
 START_TEST(test_rest__slow_senders_time_out_and_free_their_connections)
 {
     begin(_i, 1, "http.max.connections=3\n");
@@ -472,6 +488,7 @@ int main(void)
     tcase_add_test(faults,
                    test_rest__broker_stops_while_calls_wait_for_the_controller);
     tcase_add_test(limits, test_rest__large_bodies_wait_for_memory);
+    tcase_add_test(limits, test_rest__connection_limit_is_the_brokers);
     tcase_add_test(limits, test_rest__memory_limits_follow_the_configuration);
     tcase_add_test(limits,
                    test_rest__large_listing_is_rejected_while_memory_is_short);

@@ -11,12 +11,13 @@ static struct sim *sim;
 static struct env *the_env;
 static struct fetch_sessions *cache;
 static uint32_t slots;
+static atomic_uint n_slots;
 
 static void boot(struct env *env, void *arg)
 {
     (void)arg;
     the_env = env;
-    cache = fetch_sessions_new(env, slots, 1000000);
+    cache = fetch_sessions_new(env, &n_slots, slots, 1000000);
 }
 
 static void world_begin(uint32_t slots_max)
@@ -297,6 +298,22 @@ START_TEST(test_session__epoch_wraps)
 }
 END_TEST
 
+/* One shard may use all slots of the broker. */
+START_TEST(test_slots__are_shared_by_the_shards)
+{
+    world_begin(3);
+    struct fetch_sessions *first = cache;
+    for (int i = 0; i < 3; i++) {
+        ck_assert_int_ne(open_session(12, 1, 2), FETCH_SESSION_NONE);
+    }
+    boot(the_env, NULL);
+    ck_assert_int_eq(open_session(12, 1, 2), FETCH_SESSION_NONE);
+    fetch_sessions_free(first);
+    ck_assert_int_ne(open_session(12, 1, 2), FETCH_SESSION_NONE);
+    world_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("fetch_session");
@@ -307,6 +324,7 @@ int main(void)
     tcase_add_test(tc, test_session__bounds);
     tcase_add_test(tc, test_session__abandoned_ones_expire);
     tcase_add_test(tc, test_session__epoch_wraps);
+    tcase_add_test(tc, test_slots__are_shared_by_the_shards);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -112,6 +112,22 @@ START_TEST(test_cache__a_replay_fills_it_within_the_budget)
 }
 END_TEST
 
+START_TEST(test_cache__shards_share_the_budget)
+{
+    static struct replay_budget budget;
+    begin(3, 8192);
+    write_backlog();
+    for (int i = 1; i <= 2; i++) {
+        struct node *n = follower(i);
+        n->shard->options.cache_replay_bytes = 2 * MB;
+        n->shard->options.replay_budget = &budget;
+        uint64_t first = device_bytes(n, 0), second = device_bytes(n, 0);
+        ck_assert_int_eq(first > second + MB, i == 1);
+    }
+    end();
+}
+END_TEST
+
 /* ---- the cache and the device differ ------------------------------------- */
 START_TEST(test_cache__a_corrupt_page_is_dropped)
 {
@@ -222,6 +238,7 @@ int main(void)
     tcase_add_loop_test(tc, test_cache__has_what_the_leader_wrote, 0, 2);
     tcase_add_test(tc, test_cache__follows_the_consumers_to_a_follower);
     tcase_add_test(tc, test_cache__a_replay_fills_it_within_the_budget);
+    tcase_add_test(tc, test_cache__shards_share_the_budget);
     tcase_add_test(tc, test_cache__a_corrupt_page_is_dropped);
     tcase_add_test(tc, test_cache__does_not_hide_a_corrupt_device);
     tcase_add_loop_test(tc, test_cache__does_not_hide_a_failed_fsync, 0, 32);

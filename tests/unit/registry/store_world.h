@@ -20,6 +20,7 @@ static struct {
     struct registry_state *state;
     struct registry_cache *cache;
     struct uuid lineage;
+    int64_t bytes_max;
     struct registry_decision last;
 } world;
 
@@ -81,6 +82,7 @@ static inline void append(const char *key, const char *value)
 
 static inline enum registry_code submit(struct registry_write write)
 {
+    write.bytes_max = world.bytes_max;
     registry_decide(world.state, world.cache, &world.lineage, &write,
                     &world.arena, &world.last);
     if (world.last.n_records > 0 && world.last.reservation.id != 0) {

@@ -579,7 +579,7 @@ END_TEST
 START_TEST(test_memory__a_full_registry_takes_no_version)
 {
     EXPECT(post("a", body(1)), 1);
-    world.state->stats.bytes = LIMIT_REGISTRY_BYTES + 1;
+    world.bytes_max = world.state->stats.bytes - 1;
     EXPECT(post("a", body(1)), 1);
     EXPECT(post("a", body(2)), -42209);
     EXPECT(drop("a", 0, false), REGISTRY_OK);
