@@ -194,6 +194,7 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
     for (int i = 0; i < data_dirs_count(dirs); i++) {
         n->offline_dirs += atomic_load(&data_dir(dirs, i)->failed);
     }
+    device_stats_gather(dirs, &n->devices);
     n->kept = shard_disks_kept(s);
     n->node = broker_node(s->broker);
     for (int i = 0; i < CONFIG_LISTENERS_MAX; i++) {

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "admin/page.h"
-#include "admin/queue_metrics.h"
+#include "admin/features/queue_metrics.h"
 #include "base/kafka_error.h"
 
 #define SECONDS(ms) ((double)(ms) / 1e3)
@@ -886,6 +886,19 @@ const struct metric metrics[] = {
      disk_available},
     {"flotilla_offline_directories", GAUGE, {0}, EACH, NULL,
      "Directories in log.dirs that have failed.", offline_dirs},
+    {"flotilla_io_bytes_total", COUNTER, {"directory", "class"}, EACH,
+     "Disk I/O by class",
+     "Bytes that each class of work read and wrote on a device: commit, "
+     "consume, copy, compact, upload or scrub.", io_metric_bytes},
+    {"flotilla_io_steps_total", COUNTER, {"directory", "class"}, EACH, NULL,
+     "Steps in which those bytes were read and written.", io_metric_steps},
+    {"flotilla_io_wait_seconds_total", COUNTER, {"directory", "class"}, EACH,
+     "Waits for the disk by class",
+     "Time that those steps waited for their turn. Commits never wait.",
+     io_metric_waits},
+    {"flotilla_io_window_bytes", GAUGE, {"directory"}, EACH, NULL,
+     "Background I/O that may be at a device at once. It falls while commits "
+     "are delayed.", io_metric_window},
     {"flotilla_segment_read_bytes_total", COUNTER, {"source"}, EACH,
      "Segment reads",
      "Bytes that fetches read from segments, from the page cache or from the "

@@ -2,6 +2,7 @@
 #ifndef ADMIN_STATS_H
 #define ADMIN_STATS_H
 
+#include "admin/features/io_metrics.h"
 #include "admin/lag.h"
 #include "admin/link_stats.h"
 #include "admin/partitions.h"
@@ -53,6 +54,7 @@ struct broker_stats {
     /* Size and free space of the file system that stores the data. */
     uint64_t disk_bytes, disk_available;
     uint32_t offline_dirs;
+    struct device_stats devices;
     struct kept_totals kept;
     struct env_usage process;
 };

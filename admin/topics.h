@@ -3,7 +3,7 @@
 #ifndef ADMIN_TOPICS_H
 #define ADMIN_TOPICS_H
 
-#include "admin/tier_metrics.h"
+#include "admin/features/tier_metrics.h"
 #include "base/hash.h"
 #include "broker/shard/shard.h"
 #include "partition/stats.h"

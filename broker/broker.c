@@ -13,6 +13,8 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/disk/relocations.h"
+#include "broker/shard/copy_rate.h"
 #include "broker/clock/clock_monitor.h"
 #include "broker/tier/store_monitor.h"
 #include "broker/memory.h"
@@ -604,6 +606,9 @@ struct broker *broker_start(const struct broker_options *options)
     b->env = options->envs[0];
     atomic_init(&b->controller, -1);
     atomic_init(&b->hurry, false);
+    b->move_limits.all = rate_limit_new(COPY_RATE_INITIAL, MOVE_LIMIT_SAVED_MS);
+    b->move_limits.throttled = rate_limit_new(UINT64_MAX, MOVE_LIMIT_SAVED_MS);
+    b->relocation_limit = rate_limit_new(UINT64_MAX, RELOCATION_POLL_MS);
     snprintf(b->waiting, sizeof b->waiting, "recovering the write-ahead log");
     tell_memory(b);
     b->begin = (struct env_deferred){.cb = begin, .arg = b};
@@ -630,5 +635,8 @@ void broker_free(struct broker *b)
     buffer_free(&b->bootstrap_users);
     buffer_free(&b->image_batches);
     data_dirs_free(b->dirs);
+    rate_limit_free(b->move_limits.all);
+    rate_limit_free(b->move_limits.throttled);
+    rate_limit_free(b->relocation_limit);
     mem_free(b);
 }

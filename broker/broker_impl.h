@@ -13,6 +13,7 @@
 #include "broker/shard/shard.h"
 #include "broker/shard/shard_disks.h"
 #include "broker/peers/start_check.h"
+#include "raft/recovery/move_limits.h"
 
 #define BROKER_PATH_SIZE LAYOUT_PATH_MAX
 
@@ -45,6 +46,8 @@ struct broker {
     struct store_monitor *store_monitor;
     atomic_bool store_usable;    /* the verdict of store_monitor */
     _Atomic uint64_t slow, busy; /* a bit for each shard: copy_rate.h */
+    struct move_limits move_limits;
+    struct rate_limit *relocation_limit; /* disk/relocations.h */
     void *front_shared;
     struct buffer bootstrap_users; /* metadata_options */
     struct listener *listeners[CONFIG_LISTENERS_MAX];

@@ -5,6 +5,7 @@
  * replica elsewhere that could take the leadership, so ours goes as well; and a
  * change of the metadata may wait for this broker, which answers no more. */
 #include "base/assert.h"
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/clock/clock_monitor.h"
@@ -270,6 +271,11 @@ void broker_stop(struct broker *b)
     if (b->n_up < b->options.n_shards) {
         b->options.stopped(b->options.arg); /* nothing was begun */
         return;
+    }
+    for (int i = 0; i < data_dirs_count(b->dirs); i++) {
+        if (data_dir(b->dirs, i)->owns_io) {
+            io_scheduler_stop(data_dir(b->dirs, i)->io, b->env);
+        }
     }
     for (int i = 0; i < b->addresses.n; i++) {
         if (b->listeners[i] != NULL) {

@@ -821,8 +821,8 @@ const struct config_key config_broker_table[] = {
         "background, with a fixed amount of memory."),
     NO_OP("log.cleaner.io.max.bytes.per.second", DOUBLE,
         "1.7976931348623157E308", false, INT64_MIN, INT64_MAX, NULL,
-        "No effect: each shard compacts one partition at a time in the "
-        "background, with a fixed amount of memory."),
+        "No effect: compaction uses the bandwidth that commits and consumers "
+        "leave."),
     DYNAMIC("log.cleaner.max.compaction.lag.ms", LONG, LONG_MAX_TEXT, 1,
         INT64_MAX, NULL, "Default of the topics' max.compaction.lag.ms."),
     DYNAMIC("log.cleaner.min.cleanable.ratio", DOUBLE, "0.5", 0, 1, NULL,
@@ -926,10 +926,13 @@ const struct config_key config_broker_table[] = {
         "Default of the topics' segment.jitter.ms."),
     DYNAMIC("log.roll.ms", LONG, NULL, 1, INT64_MAX, NULL,
         "Default of the topics' segment.ms."),
+    STATIC("log.scrub.interval.ms", LONG, "86400000", 0, INT64_MAX, NULL,
+        "Time from the end of a replica's scrub until its next one. Each "
+        "replica is also scrubbed after the broker starts."),
     STATIC("log.scrub.max.bytes.per.second", LONG, "4194304", 0, INT64_MAX,
         NULL,
-        "Rate at which each shard rereads stored data to find and repair "
-        "corruption; 0 disables the scrub."),
+        "Maximum rate at which the scrub rereads each device to find and "
+        "repair corruption; 0 disables the scrub."),
     DYNAMIC("log.segment.bytes", INT, "1073741824", 14, INT32_MAX, NULL,
         "Default of the topics' segment.bytes."),
     NO_OP("log.segment.delete.delay.ms", LONG, "60000", false, 0, INT64_MAX,

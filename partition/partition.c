@@ -101,6 +101,14 @@ void partition_work(struct env *env, struct env_work *work,
     env_work_submit(env, ENV_POOL_IO, work);
 }
 
+void partition_step(struct partition *p, enum io_class io_class,
+                    struct env_work *work, void (*run)(struct env_work *work),
+                    void (*done)(struct env_work *work), void *arg)
+{
+    *work = (struct env_work){.run = run, .done = done, .arg = arg};
+    io_submit(partition_io(p), io_class, p->env, work);
+}
+
 void partition_read_work(struct env *env, struct env_work *work,
                          void (*run)(struct env_work *work),
                          void (*done)(struct env_work *work), void *arg)

@@ -53,7 +53,7 @@ struct partition_config {
     int64_t delete_retention_ms;
     bool keeps_markers; /* of transactions, as long as tombstones */
     int64_t min_compaction_lag_ms, max_compaction_lag_ms;
-    bool throttled;          /* its new replicas are: raft_host_throttle */
+    bool throttled;          /* its new replicas are (move_limits.h) */
     bool takes_dead_letters; /* of share groups */
     bool deleted;            /* its topic is kept only for an undelete */
     struct mirror_config mirror;
@@ -75,8 +75,7 @@ struct partition_shard_options {
     const char *dir;            /* partitions' directories lie here */
     uint32_t open_files_max;    /* bound of the file cache */
     uint64_t read_bytes_max;    /* memory of file reads, until released */
-    uint64_t scrub_bytes_per_s; /* of settled segments, looked through for
-                                 * damage in the background; 0: none */
+    uint64_t scrub_interval_ms; /* between two scrubs of one replica */
     uint64_t lent_bytes_max;    /* of the log buffer, lent to fetches; beyond it
                                  * they get copies. 0: as read_bytes_max */
     size_t compaction_bytes;    /* memory of a compaction's keys; 0: as usual */
@@ -88,6 +87,7 @@ struct partition_shard_options {
     uint64_t recycle_ms, recycle_bytes_min;
     uint64_t erase_ms; /* see storage/erasure/erasure.h; 0: nothing is erased */
     struct disk_space *space; /* of `dir`; NULL: unlimited */
+    struct io_scheduler *io;  /* of `dir`; NULL: nothing is scrubbed */
     /* Longest time between two looks for segments to delete or to compact, and
      * for producers to forget; 0: as usual, which is never exceeded. */
     uint32_t retention_check_ms;

@@ -6,6 +6,7 @@
 #ifndef PARTITION_PARTITION_IMPL_H
 #define PARTITION_PARTITION_IMPL_H
 
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/hash.h"
 #include "partition/append.h"
 #include "partition/batch_validate.h"
@@ -53,6 +54,11 @@
 /* Gives a worker for files something to do. */
 void partition_work(struct env *env, struct env_work *work,
                     void (*run)(struct env_work *work),
+                    void (*done)(struct env_work *work), void *arg);
+/* The same for a step of background work, which waits for the scheduler of the
+ * replica's device. */
+void partition_step(struct partition *p, enum io_class io_class,
+                    struct env_work *work, void (*run)(struct env_work *work),
                     void (*done)(struct env_work *work), void *arg);
 /* The same for a client's request that touches no files (env_read_submit). */
 void partition_read_work(struct env *env, struct env_work *work,
@@ -182,6 +188,10 @@ static inline bool partition_is_closed(const struct partition *p)
 static inline struct disk_space *partition_disk_space(const struct partition *p)
 {
     return p->disk != NULL ? p->disk->space : p->shard->options.space;
+}
+static inline struct io_scheduler *partition_io(const struct partition *p)
+{
+    return p->disk != NULL ? p->disk->io : p->shard->options.io;
 }
 /* Some file of it cannot be written any more: ends the process where the log is
  * on the same disk, else costs the replicas on that disk. */

@@ -186,6 +186,8 @@ struct raft_host;
 struct group;
 struct transport;
 struct disk_space;
+struct io_scheduler;
+struct move_limits;
 struct raft_disk;
 
 /* What a change of members waits for. */
@@ -238,6 +240,9 @@ struct raft_host_options {
     uint32_t settle_ms;        /* oldest unsettled entry, 2000 */
     uint32_t settle_bytes;     /* at most; 4 MiB */
     struct disk_space *space;  /* NULL: without end */
+    struct io_scheduler *io;   /* of the WAL's device; may be NULL */
+
+    struct move_limits *move_limits; /* NULL: none */
 };
 
 /* Recovers the shard's log and checkpoint (blocking; before serving). Then
@@ -324,16 +329,6 @@ uint64_t raft_host_found_position(const struct raft_host *host);
 /* The cluster's level (base/feature_level.h): soon the shard's checkpoint names
  * it, and releases that do not know it refuse the directory. It never falls. */
 void raft_host_set_level(struct raft_host *host, unsigned level);
-/* Replicas that join get so many bytes a second of what they lack, all of this
- * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. Unless
- * the limit is `strict`, a replica whose log grows gets more, to overtake it.
- */
-void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate,
-                               bool strict);
-/* A second limit, for those of them that are throttled (catchup.h). */
-void raft_host_throttle(struct raft_host *host, uint64_t rate);
-/* Has the first limit held one of them back since this was last asked? */
-bool raft_host_newcomers_waited(struct raft_host *host);
 /* The groups led here take none in, but for the metadata. */
 void raft_host_pause_newcomers(struct raft_host *host, bool paused);
 /* Brokers that are to lead nothing, as long as others can: their groups hand

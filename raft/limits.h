@@ -61,9 +61,6 @@
  * memory. */
 #define LIMIT_CATCHUP_FETCHES 16
 #define LIMIT_CATCHUP_READS 32
-/* The rate at which a shard receives transfers. It leaves disk and network
- * capacity for producers. A higher limit for replica moves overrides it. */
-#define LIMIT_CATCHUP_BYTES_PER_S ((uint64_t)128 << 20)
 /* One request's share of an event loop iteration: steps of work (one partition
  * each, a few microseconds) and response structs encoded. That takes 1 to 3 ms,
  * so 100,000 partitions need 100 iterations. */

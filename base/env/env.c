@@ -8,11 +8,13 @@
 
 #include "base/assert.h"
 #include "base/env/env_clock.h"
+#include "base/env/scheduler/env_device.h"
 #include "base/env/stored_file.h"
 #include "base/env/env_impl.h"
 #include "base/env/env_peer.h"
 #include "base/env/env_redirect.h"
 #include "base/env/env_thread.h"
+#include "base/env/scheduler/io_slice.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -327,7 +329,9 @@ void env_file_close(struct env_file *file)
 enum err env_file_pread(struct env_file *file, void *buf, size_t size,
                         uint64_t offset, size_t *got)
 {
-    return file->env->ops->file_pread(file, buf, size, offset, got);
+    enum err e = file->env->ops->file_pread(file, buf, size, offset, got);
+    io_slices_count(*got);
+    return e;
 }
 
 /* The kernel stamps a changed file with the machine's clock, but records
@@ -346,6 +350,9 @@ static enum err correct_file_time(struct env_file *file, enum err status)
 enum err env_file_pwritev(struct env_file *file, const struct iovec *iov,
                           int n_iov, uint64_t offset, bool durable)
 {
+    for (int i = 0; i < n_iov; i++) {
+        io_slices_count(iov[i].iov_len);
+    }
     return correct_file_time(
         file, file->env->ops->file_pwritev(file, iov, n_iov, offset, durable));
 }
@@ -591,6 +598,11 @@ enum err env_fs_space(struct env *env, const char *path, uint64_t *total,
                       uint64_t *available)
 {
     return env->ops->fs_space(env, path, total, available);
+}
+
+bool env_same_device(struct env *env, const char *a, const char *b)
+{
+    return env->ops->same_device != NULL && env->ops->same_device(a, b);
 }
 
 enum err env_fs_reserve(struct env *env, const char *path, uint64_t bytes)

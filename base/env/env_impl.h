@@ -68,6 +68,7 @@ struct env_ops {
                          void (*each)(void *arg, const char *name), void *arg);
     enum err (*fs_space)(struct env *env, const char *path, uint64_t *total,
                          uint64_t *available);
+    bool (*same_device)(const char *a, const char *b); /* NULL: none are */
     enum err (*fs_reserve)(struct env *env, const char *path, uint64_t bytes);
     enum err (*dir_lock)(struct env *env, const char *path);
 

@@ -456,6 +456,7 @@ const struct env_ops env_uv_ops = {
     .dir_sync = uv_dir_sync,
     .fs_sync = uv_syncfs,
     .fs_sync_covers = uv_syncfs_covers,
+    .same_device = uv_same_device,
     .dir_remove = uv_dir_remove,
     .dir_list = uv_dir_list,
     .fs_space = uv_fs_space,

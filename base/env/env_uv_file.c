@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_uv_impl.h"
+#include "base/env/scheduler/io_slice.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -27,6 +28,11 @@ struct uv_file {
     atomic_bool direct;
     bool cached;   /* opened with ENV_FILE_CACHED */
     bool no_dsync; /* the file system does not know RWF_DSYNC */
+    /* Bytes that scheduled steps have left in the page cache (io_slice.h). */
+    size_t unwritten;
+    /* Writing them back failed. The kernel reports that only once, so every
+     * later write and fsync fails too. */
+    atomic_bool failed;
 };
 
 static struct uv_file *uv_file_of(struct env_file *file)
@@ -130,12 +136,13 @@ enum err uv_file_pread(struct env_file *base, void *buf, size_t size,
                        uint64_t offset, size_t *got)
 {
     struct uv_file *file = uv_file_of(base);
-    size_t done = 0;
+    size_t done = 0, slice = io_slice_bytes();
     *got = 0;
     while (done < size) {
         bool direct = file->direct;
-        ssize_t n = pread(file->fd, (char *)buf + done, size - done,
-                          (off_t)(offset + done));
+        size_t want = size - done < slice ? size - done : slice;
+        ssize_t n =
+            pread(file->fd, (char *)buf + done, want, (off_t)(offset + done));
         if (n < 0 && (errno == EINTR || go_buffered(file, direct))) {
             continue;
         }
@@ -217,10 +224,53 @@ static enum err write_all(struct uv_file *file, const struct iovec *iov,
     return ERR_OK;
 }
 
+/* Waits until the device has the file's data. That makes nothing durable, so it
+ * does not matter if the file system cannot do it. */
+static enum err write_back(struct uv_file *file)
+{
+    unsigned flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
+                     SYNC_FILE_RANGE_WAIT_AFTER;
+    file->unwritten = 0;
+    if (sync_file_range(file->fd, 0, 0, flags) == 0 || errno == ENOSYS ||
+        errno == EINVAL || errno == ESPIPE || errno == EPERM ||
+        errno == EOPNOTSUPP) {
+        return ERR_OK;
+    }
+    file->failed = true;
+    return ERR_IO;
+}
+
+static enum err write_slices(struct uv_file *file, struct iovec left,
+                             uint64_t offset, size_t slice)
+{
+    enum err e = ERR_OK;
+    while (e == ERR_OK && left.iov_len > 0) {
+        /* A slice ends with a block, so that no block is written twice. */
+        size_t most = slice - offset % ENV_BLOCK_SIZE;
+        struct iovec part = {left.iov_base,
+                             left.iov_len < most ? left.iov_len : most};
+        e = write_all(file, &part, 1, offset, false);
+        left = (struct iovec){(char *)left.iov_base + part.iov_len,
+                              left.iov_len - part.iov_len};
+        offset += part.iov_len;
+        file->unwritten += part.iov_len;
+        if (e == ERR_OK && file->unwritten >= most) {
+            e = write_back(file);
+        }
+    }
+    return e;
+}
+
 enum err uv_file_pwritev(struct env_file *base, const struct iovec *iov,
                          int n_iov, uint64_t offset, bool durable)
 {
     struct uv_file *file = uv_file_of(base);
+    if (file->failed) {
+        return ERR_IO;
+    }
+    if (io_slice_bytes() != SIZE_MAX && n_iov == 1 && !durable) {
+        return write_slices(file, *iov, offset, io_slice_bytes());
+    }
     enum err e = write_all(file, iov, n_iov, offset, durable);
     if (e == ERR_OK && durable && file->no_dsync) {
         e = uv_file_sync(base);
@@ -236,6 +286,9 @@ enum err uv_file_pwritev(struct env_file *base, const struct iovec *iov,
 enum err uv_file_sync(struct env_file *base)
 {
     int status;
+    if (uv_file_of(base)->failed) {
+        return ERR_IO;
+    }
     do {
         status = fdatasync(uv_file_of(base)->fd);
     } while (status != 0 && errno == EINTR);
@@ -256,6 +309,12 @@ bool uv_file_has_links(struct env_file *file)
 {
     struct stat st;
     return fstat(uv_file_fd(file), &st) != 0 || st.st_nlink > 1;
+}
+
+bool uv_same_device(const char *a, const char *b)
+{
+    struct stat x, y;
+    return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev;
 }
 
 bool uv_path_is_missing(struct env *env, const char *path)

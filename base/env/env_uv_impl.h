@@ -111,6 +111,7 @@ enum err uv_file_time(struct env_file *file, int64_t *wall_ms);
 enum err uv_file_set_time(struct env_file *file, int64_t wall_ms);
 bool uv_file_has_links(struct env_file *file);
 enum file_place uv_file_place(struct env_file *file, const char *path);
+bool uv_same_device(const char *a, const char *b);
 bool uv_path_is_missing(struct env *env, const char *path);
 uint64_t uv_file_uncached(struct env_file *file, uint64_t offset,
                           uint64_t size);

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/env/scheduler/env_device.h"
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/crc32c.h"
 #include "base/env/restore/file_restore.h"
 #include "base/hash.h"
@@ -749,6 +751,20 @@ static void log_missing(struct data_dirs *dirs)
     }
 }
 
+static void attach_scheduler(struct env *env, const struct broker_config *c,
+                             struct data_dirs *dirs, struct data_dir *dir)
+{
+    for (struct data_dir *other = dirs->all; other != dir; other++) {
+        if (other->owns_io && env_same_device(env, other->path, dir->path)) {
+            dir->io = other->io;
+            return;
+        }
+    }
+    dir->owns_io = true;
+    dir->io = io_scheduler_new(
+        (uint64_t)broker_config_int(c, "log.scrub.max.bytes.per.second"));
+}
+
 enum err data_dirs_open(struct env *env, const struct broker_config *c,
                         const struct identity *first, unsigned n_shards,
                         struct data_dirs **out, char *why, size_t why_size)
@@ -789,6 +805,7 @@ enum err data_dirs_open(struct env *env, const struct broker_config *c,
              */
             (void)!env_dir_sync(env, dir->partitions);
             dir->space = disk_space_new(env, dir->path, n_shards);
+            attach_scheduler(env, c, dirs, dir);
         }
     }
     return ERR_OK;
@@ -808,6 +825,7 @@ void data_dirs_free(struct data_dirs *dirs)
     }
     for (int i = 0; i < dirs->n; i++) {
         disk_space_free(dirs->all[i].space);
+        io_scheduler_free(dirs->all[i].owns_io ? dirs->all[i].io : NULL);
         mem_free(dirs->all[i].path);
         mem_free(dirs->all[i].partitions);
     }

@@ -24,6 +24,9 @@ struct data_dir {
     char *path, *partitions;
     struct uuid id; /* zero if the id could never be read */
     struct disk_space *space;
+    /* Directories on one device share it. NULL: failed at startup. */
+    struct io_scheduler *io;
+    bool owns_io;
     /* The directory failed at startup or later; only a restart clears the
      * flag. */
     atomic_bool failed;

@@ -5,6 +5,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -20,7 +21,6 @@
 #define REST_BYTES ((uint64_t)16 << 20)
 #define ROUNDS_MAX 8
 #define HAND_OVER_MS 5000
-#define POLL_MS 10
 #define SLOW_MS 250
 /* The minimum rate, so that a move always finishes. */
 #define RATE_LEAST ((uint64_t)64 << 10)
@@ -45,8 +45,8 @@ struct relocating {
     bool given_up; /* cancelled, or the replica is gone */
     bool begun, handed_over, is_closed;
     int rounds;
-    uint64_t step;         /* bytes that the worker copies now */
-    uint64_t next_step_ms; /* when the rate limit allows another step */
+    uint64_t step;   /* bytes that the worker copies now */
+    uint64_t ticket; /* of that step, in the broker's rate limit */
     uint64_t until_ms;
     struct relocation *files;
     struct env_work work;
@@ -104,8 +104,7 @@ uint64_t relocation_rate(const struct broker_shard *s)
     int64_t rate = config_broker_effective_int(
         s->image, broker_current_config(s->broker), broker_node(s->broker),
         "replica.alter.log.dirs.io.max.bytes.per.second");
-    uint64_t own = (uint64_t)rate / s->broker->options.n_shards;
-    return own < RATE_LEAST ? RATE_LEAST : own;
+    return (uint64_t)rate < RATE_LEAST ? RATE_LEAST : (uint64_t)rate;
 }
 
 static void work_run(struct env_work *work)
@@ -165,22 +164,32 @@ static void work_done(struct env_work *work)
     if (m->stage == FINISHING) {
         m->stage = OPENING;
     }
-    uint64_t now = env_now_ms(m->shard->env);
-    if (m->stage == COPYING && !m->given_up && now < m->next_step_ms) {
-        env_timer_start(&m->timer, m->next_step_ms - now);
-        return;
-    }
     advance(m);
 }
 
 static void work_begin(struct relocating *m)
 {
-    uint64_t rate = relocation_rate(m->shard);
-    m->step = rate / 4 < STEP_BYTES ? rate / 4 : STEP_BYTES;
-    m->next_step_ms = env_now_ms(m->shard->env) + m->step * 1000 / rate;
+    struct broker *b = m->shard->broker;
+    struct io_scheduler *io = NULL;
+    if (m->stage == COPYING) {
+        uint64_t rate = relocation_rate(m->shard);
+        m->step = rate / 4 < STEP_BYTES ? rate / 4 : STEP_BYTES;
+        m->ticket = rate_limit_charge(b->relocation_limit,
+                                      env_now_ms(m->shard->env), m->step);
+        /* Of the two devices, the one with the WAL matters most. */
+        io = data_dir(b->dirs, m->from == 0 ? m->from : m->to)->io;
+    }
     m->working = true;
     m->work = (struct env_work){.run = work_run, .done = work_done, .arg = m};
-    env_work_submit(m->shard->env, ENV_POOL_IO, &m->work);
+    io_submit(io, IO_COPY, m->shard->env, &m->work);
+}
+
+static bool limit_allows_step(const struct relocating *m)
+{
+    struct rate_limit *limit = m->shard->broker->relocation_limit;
+    uint64_t now = env_now_ms(m->shard->env);
+    rate_limit_set(limit, now, relocation_rate(m->shard));
+    return rate_limit_is_paid(limit, now, m->ticket);
 }
 
 /* ---- stages -------------------------------------------------------------- */
@@ -246,7 +255,7 @@ static void leave(struct relocating *m)
         m->stage = FINISHING; /* relocation_closed continues the move */
         return;
     }
-    env_timer_start(&m->timer, POLL_MS);
+    env_timer_start(&m->timer, RELOCATION_POLL_MS);
 }
 
 /* Whether all the replica's WAL entries are durable, and its files are
@@ -264,7 +273,7 @@ static void finish(struct relocating *m)
     if (is_free(m)) {
         work_begin(m);
     } else {
-        env_timer_start(&m->timer, POLL_MS);
+        env_timer_start(&m->timer, RELOCATION_POLL_MS);
     }
 }
 
@@ -290,7 +299,7 @@ static void reopen(struct relocating *m)
 {
     struct broker_shard *s = m->shard;
     if (!is_free(m) || !s->caught_up) {
-        env_timer_start(&m->timer, POLL_MS);
+        env_timer_start(&m->timer, RELOCATION_POLL_MS);
         return;
     }
     if (m->files->counts) {
@@ -341,7 +350,11 @@ static void advance(struct relocating *m)
             copy(m);
             break;
         case COPYING:
-            copy(m);
+            if (limit_allows_step(m)) {
+                copy(m);
+            } else {
+                env_timer_start(&m->timer, RELOCATION_POLL_MS);
+            }
             break;
         case LEAVING:
             leave(m);

@@ -12,6 +12,9 @@
 
 #include "broker/shard/shard.h"
 
+/* How often a move checks what it waits for. */
+#define RELOCATION_POLL_MS 10
+
 /* Moves the replica to directory `dir`. Naming its current directory cancels a
  * move. Errors include REPLICA_NOT_AVAILABLE and KAFKA_STORAGE_ERROR. */
 enum kafka_error relocation_request(struct broker_shard *s,
@@ -24,7 +27,7 @@ bool relocation_holds(const struct broker_shard *s,
 int relocation_progress(const struct broker_shard *s,
                         const struct partition_id *id, int64_t *bytes,
                         int64_t *lag);
-/* This shard's current copy limit, in bytes per second. */
+/* The broker's current copy limit, in bytes per second. */
 uint64_t relocation_rate(const struct broker_shard *s);
 /* Reports that this partition's replica has closed. */
 void relocation_closed(struct broker_shard *s, const struct partition_id *id,

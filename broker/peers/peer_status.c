@@ -14,7 +14,9 @@
 #include "broker/peers/fitness_monitor.h"
 #include "broker/shard/copy_rate.h"
 #include "broker/shard/shard_stalls.h"
+#include "raft/host/broker_status.h"
 #include "raft/peer/rpc_overtake.h"
+#include "raft/recovery/catchup.h"
 
 #define TICK_MS FITNESS_TICK_MS
 #define ASK_TICKS 2
@@ -54,7 +56,7 @@ struct peer_status_source {
     struct broker_shard *shard;
     struct env_timer timer;
     uint64_t version; /* version of the last report */
-    bool told;
+    bool told, recovering;
 };
 
 /* ---- the view, given to every shard -------------------------------------- */
@@ -76,6 +78,8 @@ static void take_view(struct broker_shard *s, struct peer_status_view *view)
         shard_relieve(s);
     }
     if (s->host != NULL) {
+        const struct peer_status_nodes *nodes = peer_status_recovering(view);
+        raft_host_set_recovering(s->host, nodes->nodes, nodes->n);
         fitness_apply(s);
     }
 }
@@ -161,6 +165,7 @@ static void own_renew(struct peer_status_exchange *desk)
     }
     for (unsigned i = 0; i < b->options.n_shards; i++) {
         const struct peer_report *part = &desk->parts[i];
+        desk->own.recovering |= part->recovering;
         for (int k = 0; k < part->n_lags; k++) {
             const struct peer_status_lag *lag = &part->lags[k];
             peer_report_add(&desk->own, &lag->id, lag->nodes, lag->n);
@@ -452,6 +457,7 @@ static void send_part(struct peer_status_source *teller)
     struct part_post *news = mem_zalloc(sizeof *news);
     news->post = (struct env_post){.cb = part_arrived, .arg = news};
     news->shard = s;
+    news->part.recovering = teller->recovering;
     shard_offline_report(s, &news->part);
     raft_host_each_lagging(s->host, add_lag, &news->part);
     if (s->index == 0) {
@@ -467,7 +473,10 @@ static void source_tick(struct env_timer *timer)
     struct broker_shard *s = teller->shard;
     uint64_t version =
         raft_host_lagging_version(s->host) + shard_offline_version(s);
-    if (!teller->told || teller->version != version) {
+    bool recovering = raft_host_is_recovering(s->host);
+    if (!teller->told || teller->version != version ||
+        teller->recovering != recovering) {
+        teller->recovering = recovering;
         teller->told = true;
         teller->version = version;
         send_part(teller);

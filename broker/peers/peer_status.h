@@ -16,7 +16,7 @@
  * (i32); the lagging partitions (16-byte topic id, i32 partition, u8 n, n i32
  * brokers). Then come u8 flags: disk full, producers delayed
  * (copy_rate.h), has producers, has corrupt replicas, disk space is tight, uses
- * the object store, lacks the object store, has diverged files.
+ * the object store, lacks the object store, has diverged files, is recovering.
  * Older releases omit all flags but the first. Later releases may append to
  * both messages. */
 #ifndef BROKER_PEERS_PEER_STATUS_H
@@ -60,6 +60,7 @@ struct peer_report {
     bool diverged; /* it has files that were set aside (disk/diverged.h) */
     bool uses_store;  /* its latest check of the object store has passed */
     bool lacks_store; /* health_lacks_store */
+    bool recovering;  /* raft_host_is_recovering on one of its shards */
 };
 /* Frees the contents of the report, but not the struct itself. */
 void peer_report_free(struct peer_report *word);
@@ -124,6 +125,9 @@ bool peer_status_lacks_store(const struct peer_status_view *view, node_id node);
 bool peer_status_any_lacks_store(const struct peer_status_view *view);
 bool peer_status_any_uses_store(const struct peer_status_view *view);
 bool peer_status_any_full(const struct peer_status_view *view);
+/* The brokers that report that they are recovering. */
+const struct peer_status_nodes *peer_status_recovering(
+    const struct peer_status_view *view);
 bool peer_status_any_slow(const struct peer_status_view *view);
 bool peer_status_any_busy(const struct peer_status_view *view);
 

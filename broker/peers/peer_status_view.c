@@ -101,6 +101,7 @@ void peer_report_encode(const struct peer_report *word, struct buffer *out)
     codec_put_bool(out, word->uses_store);
     codec_put_bool(out, word->lacks_store);
     codec_put_bool(out, word->diverged);
+    codec_put_bool(out, word->recovering);
 }
 
 static void get_nodes(struct reader *r, struct peer_status_nodes *out)
@@ -151,6 +152,7 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
     out->uses_store = r.left > 0 && codec_get_bool(&r);
     out->lacks_store = r.left > 0 && codec_get_bool(&r);
     out->diverged = r.left > 0 && codec_get_bool(&r);
+    out->recovering = r.left > 0 && codec_get_bool(&r);
     if (!codec_ok(&r)) {
         peer_report_free(out);
         return ERR_INVALID;
@@ -172,6 +174,7 @@ struct peer_status_view {
     int n_brokers, n_lags;
     bool any_full, any_slow, any_busy;
     bool any_uses_store, any_lacks_store;
+    struct peer_status_nodes recovering;
     struct view_broker *brokers;
     struct peer_status_lag *lags; /* from all reports, sorted by partition */
 };
@@ -255,6 +258,9 @@ struct peer_status_view *peer_status_view_new(
             view->any_slow = view->any_slow || brokers[i].word->slow;
             view->any_busy = view->any_busy || brokers[i].word->busy;
             add_lags(view, &brokers[i]);
+            if (brokers[i].word->recovering) {
+                peer_status_nodes_add(&view->recovering, brokers[i].node);
+            }
         }
     }
     if (view->n_lags > 0) {
@@ -279,6 +285,7 @@ void peer_status_view_unref(struct peer_status_view *view)
         mem_free(view->brokers[i].vague.nodes);
     }
     mem_free(view->brokers);
+    mem_free(view->recovering.nodes);
     mem_free(view->lags);
     mem_free(view);
 }
@@ -371,6 +378,12 @@ bool peer_status_any_uses_store(const struct peer_status_view *view)
 bool peer_status_any_full(const struct peer_status_view *view)
 {
     return view != NULL && view->any_full;
+}
+
+const struct peer_status_nodes *peer_status_recovering(
+    const struct peer_status_view *view)
+{
+    return &view->recovering;
 }
 
 bool peer_status_any_slow(const struct peer_status_view *view)

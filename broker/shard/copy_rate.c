@@ -3,10 +3,9 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/peers/peer_status.h"
-#include "raft/limits.h"
 
 #define RATE_MIN (UINT64_C(4) << 20)
-#define RATE_MAX ((uint64_t)LIMIT_CATCHUP_BYTES_PER_S)
+#define RATE_MAX (UINT64_C(2) << 30)
 /* A produce latency below this value never lowers the copy rate. */
 #define FAST_NS UINT64_C(10000000)
 /* The minimum number of samples for a 99th percentile. */
@@ -116,16 +115,17 @@ static void on_tick(struct env_timer *timer)
                                            ? b->options.front->produced(s)
                                            : NULL;
     uint64_t rate = p->copy_rate.rate;
+    bool reached =
+        s->index == 0 && atomic_exchange(&b->move_limits.reached, false);
     copy_rate_sample(&p->copy_rate, produced != NULL ? produced : &none,
                      (struct copy_rate_peers){
                          .moves = image_moves(s->image, &moves) > 0,
-                         .uncommitted = s->host != NULL &&
-                                        raft_host_newcomers_waited(s->host),
+                         .uncommitted = reached,
                          .others_produce = peer_status_any_busy(s->peer_status),
                          .others_wait = peer_status_any_slow(s->peer_status)});
     set_shard_flag(&b->slow, s, p->copy_rate.slow);
     set_shard_flag(&b->busy, s, p->copy_rate.busy > 0);
-    if (p->copy_rate.rate != rate) {
+    if (s->index == 0 && p->copy_rate.rate != rate) {
         shard_limit_newcomers(s);
     }
     env_timer_start(timer, COPY_RATE_MS);

@@ -3,17 +3,18 @@
  * Each broker reports whether it has producers and whether they are delayed
  * (peer_status.h). While any broker has producers, the rate starts low, rises
  * gradually as long as it is the bottleneck, and halves when producers are
- * delayed. */
+ * delayed. This protects the network and the processors, which the devices'
+ * schedulers do not see. */
 #ifndef BROKER_SHARD_COPY_RATE_H
 #define BROKER_SHARD_COPY_RATE_H
 
 #include "base/env/env.h"
 #include "base/histogram.h"
-#include "raft/limits.h"
 
 #define COPY_RATE_MS 500
+#define MOVE_LIMIT_SAVED_MS 250 /* rate_limit_new */
 /* The rate while there are no producers. */
-#define COPY_RATE_INITIAL (LIMIT_CATCHUP_BYTES_PER_S / 4)
+#define COPY_RATE_INITIAL (UINT64_C(32) << 20)
 
 /* ---- rate control (pure) ------------------------------------------------- */
 struct copy_rate {
@@ -43,7 +44,7 @@ struct broker_shard;
 void copy_rate_start(struct broker_shard *s);
 void copy_rate_stop(struct broker_shard *s);
 void copy_rate_free(struct broker_shard *s);
-/* This shard's current share of the copy rate. */
+/* The broker's copy rate. Call it on shard 0. */
 uint64_t copy_rate_current(const struct broker_shard *s);
 /* Whether producers are delayed on any shard. */
 bool copy_rate_is_slow(const struct broker *b);

@@ -494,6 +494,7 @@ void shard_disks_start(struct broker_shard *s)
         disk->raft = (struct raft_disk){.dir = data_dir(dirs, i)->path,
                                         .index = i,
                                         .space = data_dir(dirs, i)->space,
+                                        .io = data_dir(dirs, i)->io,
                                         .failed = disk_failed,
                                         .arg = disk};
     }

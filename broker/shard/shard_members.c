@@ -221,7 +221,8 @@ void shard_members_caught_up(struct broker_shard *s)
 }
 
 /* Applies the copy limit for new replicas: Kafka's leader and follower
- * throttles, the limit for all moves, or the adaptive rate. */
+ * throttles, the limit for all moves, or the adaptive rate. Shard 0 sets the
+ * rates for all shards. */
 void shard_limit_newcomers(struct broker_shard *s)
 {
     const struct image_broker *const *brokers = NULL;
@@ -232,8 +233,7 @@ void shard_limit_newcomers(struct broker_shard *s)
     }
     bool paused = replica_policy_read(s->image, config, self).paused;
     raft_host_pause_newcomers(s->host, paused);
-    if (paused) {
-        raft_host_limit_newcomers(s->host, 0, true);
+    if (s->index != 0) {
         return;
     }
     int n = image_brokers(s->image, &brokers);
@@ -247,11 +247,11 @@ void shard_limit_newcomers(struct broker_shard *s)
                                         "leader.replication.throttled.rate");
         least = rate < least ? rate : least;
     }
-    unsigned n_shards = s->broker->options.n_shards;
-    raft_host_throttle(s->host, (uint64_t)least / n_shards);
-    raft_host_limit_newcomers(
-        s->host, set > 0 ? (uint64_t)set / n_shards : copy_rate_current(s),
-        set > 0);
+    struct move_limits *limits = &s->broker->move_limits;
+    uint64_t rate = set > 0 ? (uint64_t)set : copy_rate_current(s);
+    limits->strict = paused || set > 0;
+    rate_limit_set(limits->all, env_now_ms(s->env), paused ? 0 : rate);
+    rate_limit_set(limits->throttled, env_now_ms(s->env), (uint64_t)least);
 }
 
 /* Tells the Raft groups which brokers should not lead: drained brokers,

@@ -202,6 +202,8 @@ enum err shard_open(struct broker_shard *s)
         .settle_ms = (uint32_t)broker_config_int(c, "settle.interval.ms"),
         .settle_bytes = (uint32_t)broker_config_int(c, "settle.bytes"),
         .space = data_dir(b->dirs, 0)->space,
+        .io = data_dir(b->dirs, 0)->io,
+        .move_limits = &b->move_limits,
     };
     shard_disks_start(s);
     shard_partitions_init(s);
@@ -233,8 +235,9 @@ enum err shard_open(struct broker_shard *s)
         .space = data_dir(b->dirs, 0)->space,
         .lent_bytes_max = memory_lent_max(c),
         .retention_check_ms = interval_ms(c, "log.retention.check.interval.ms"),
-        .scrub_bytes_per_s =
-            (uint64_t)broker_config_int(c, "log.scrub.max.bytes.per.second"),
+        .io = data_dir(b->dirs, 0)->io,
+        .scrub_interval_ms =
+            (uint64_t)broker_config_int(c, "log.scrub.interval.ms"),
         .refuses = shard_refuses_records,
         .refuses_arg = s,
         .share = &broker_share_host,

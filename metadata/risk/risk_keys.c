@@ -191,6 +191,7 @@ static const char *const keeping_broker_keys[] = {
     "log.roll.jitter.hours",
     "log.roll.jitter.ms",
     "log.roll.ms",
+    "log.scrub.interval.ms",
     "log.scrub.max.bytes.per.second",
     "log.segment.bytes",
     "log.segment.recycle.min.bytes",

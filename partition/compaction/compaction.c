@@ -433,7 +433,12 @@ static void submit(struct compaction *k)
     ASSERT(!k->working);
     k->working = true;
     partition_ref(k->partition);
-    partition_work(k->partition->env, &k->work, work_run, work_done, k);
+    if (k->phase == FIND || k->phase == SCAN || k->phase == COPY) {
+        partition_step(k->partition, IO_COMPACT, &k->work, work_run, work_done,
+                       k);
+    } else {
+        partition_work(k->partition->env, &k->work, work_run, work_done, k);
+    }
 }
 
 /* Reads on in segment `at`; false: it is not there any more. */

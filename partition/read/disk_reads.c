@@ -3,7 +3,6 @@
 #include <stdatomic.h>
 
 #include "base/assert.h"
-#include "base/env/stored_file.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/limits.h"
@@ -21,7 +20,8 @@
 
 struct disk_read {
     struct env_work work;
-    struct env_work *job; /* the caller's */
+    struct env_work *job;       /* the caller's */
+    const struct io_step *step; /* NULL: it is not scheduled */
     struct partition_link link;
     struct partition *partition;
     struct read_disk *disk;
@@ -160,6 +160,9 @@ static void find_overdue(struct read_disk *d, uint64_t now)
     for (struct partition_link *l = d->reads.next; l != &d->reads;
          l = l->next) {
         struct disk_read *r = read_at(l);
+        if (io_step_is_waiting(r->step)) {
+            r->begun = r->advanced = now;
+        }
         advanced = later(advanced, r->advanced);
         if (now - advanced < limit) {
             return;
@@ -278,7 +281,11 @@ static void submit(struct partition *p, int64_t segment, struct env_work *work,
         .advanced = all->now};
     link_add(&r->disk->reads, &r->link);
     keep_ticking(all);
-    env_disk_read_submit(p->env, p->disk == NULL ? "" : p->disk->dir, &r->work);
+    /* Reads from the page cache and short lookups do not wait for a turn. */
+    bool waits = segment != NO_SEGMENT && page_cache_expects_miss(&p->cache);
+    r->step =
+        io_submit_read(waits ? partition_io(p) : NULL,
+                       p->disk == NULL ? "" : p->disk->dir, p->env, &r->work);
 }
 
 void disk_read_submit(struct partition *p, struct env_work *work,

@@ -72,6 +72,7 @@ void page_cache_note_read(struct partition *p, kafka_offset from,
                           kafka_offset to, const struct segment_fetch *read)
 {
     struct shard_cache *c = &p->shard->cache;
+    p->cache.missed = read->device_bytes > 0;
     c->device_bytes += read->device_bytes;
     if (read->size > read->device_bytes) {
         c->cached_bytes += read->size - read->device_bytes;

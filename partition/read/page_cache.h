@@ -17,6 +17,7 @@ struct partition_cache {
     uint64_t read_until_ms; /* a follower counts as being read until then */
     /* The offsets that one consumer has just read with direct I/O. */
     kafka_offset direct_from, direct_to;
+    bool missed; /* the last read went to the device */
 };
 
 struct shard_cache {
@@ -27,6 +28,12 @@ struct shard_cache {
 static inline bool page_cache_takes_writes(const struct partition_cache *c)
 {
     return c->writes;
+}
+
+/* Whether the next fetch from a segment is likely to read the device. */
+static inline bool page_cache_expects_miss(const struct partition_cache *c)
+{
+    return c->missed;
 }
 
 /* Chooses between buffered and direct writes. Call only while no write to the

@@ -11,6 +11,8 @@
 
 /* The maximum number of bytes verified after one write. */
 #define CHECK_MAX ((uint64_t)8 * CATCHUP_RANGE_MAX)
+/* A file is fsynced whenever it has grown by this much. */
+#define SYNC_BYTES ((uint64_t)4 * CATCHUP_RANGE_MAX)
 
 bool transfer_next(void *sm, struct catchup_range *out)
 {
@@ -227,8 +229,7 @@ enum err transfer_write_begin(void *sm, struct catchup_job *job)
     w->cold_from = part->from;
     w->cold_bytes = part->checked - part->from;
     w->ends_snapshot = s == NULL && end == part->size;
-    w->syncs =
-        end == part->size || end / job->sync_bytes != at / job->sync_bytes;
+    w->syncs = end == part->size || end / SYNC_BYTES != at / SYNC_BYTES;
     if (s != NULL) {
         segment_file(
             w->path, p->dir, s,

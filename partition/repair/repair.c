@@ -24,6 +24,7 @@
 #include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/crc32c.h"
+#include "base/env/scheduler/rate_limit.h"
 #include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -505,7 +506,27 @@ static void submit(struct repair *r, void (*run)(struct env_work *work),
 {
     ASSERT(!r->working && !r->stopped);
     r->working = true;
-    partition_work(r->partition->env, &r->work, run, done, r);
+    if (run == scan_run) {
+        partition_step(r->partition, r->scrubs ? IO_SCRUB : IO_COPY, &r->work,
+                       run, done, r);
+    } else {
+        partition_work(r->partition->env, &r->work, run, done, r);
+    }
+}
+
+static void scrub_charge(struct partition *p, uint64_t bytes)
+{
+    struct shard_scrub *s = &p->shard->scrub;
+    s->limit = io_scrub_limit(partition_io(p));
+    s->ticket = rate_limit_charge(s->limit, env_now_ms(p->env), bytes);
+}
+
+static bool scrub_is_paid(const struct partition_shard *shard)
+{
+    return shard->scrub.limit == NULL ||
+           rate_limit_is_paid(shard->scrub.limit,
+                              env_now_ms(shard->options.env),
+                              shard->scrub.ticket);
 }
 
 static void scan_done(struct env_work *work)
@@ -514,7 +535,9 @@ static void scan_done(struct env_work *work)
     struct partition *p = r->partition;
     ASSERT(r->working);
     r->working = false;
-    p->shard->scrub.debt += r->scan.bytes;
+    if (r->scrubs) {
+        scrub_charge(p, r->scan.bytes);
+    }
     if (r->stopped) {
         repair_free(r);
     } else if (r->status != ERR_OK) {
@@ -525,7 +548,7 @@ static void scan_done(struct env_work *work)
         item_next(r);
     } else if (r->scan.over) {
         repair_end(r);
-    } else if (!r->scrubs || p->repair.verifying) {
+    } else if (!r->scrubs || p->repair.verifying || scrub_is_paid(p->shard)) {
         submit(r, scan_run, scan_done);
     } /* else goes on with the next tick */
 }
@@ -1058,7 +1081,10 @@ void partition_tell_damage(struct partition *p, kafka_offset offset)
 static bool scrub_partition(struct partition *p)
 {
     size_t n = partition_segment_count(p);
-    if (!may_begin(p) || n == 0) {
+    uint64_t now_ms = env_now_ms(p->env);
+    if (now_ms < p->repair.scrub_due_ms || !may_begin(p) || n == 0 ||
+        partition_io(p) == NULL ||
+        !rate_limit_is_paid(io_scrub_limit(partition_io(p)), now_ms, 0)) {
         return false;
     }
     size_t i = p->repair.scrub_next.v == 0
@@ -1066,12 +1092,17 @@ static bool scrub_partition(struct partition *p)
                    : partition_segment_find(p, p->repair.scrub_next);
     if (i >= n || partition_segment_at(p, i).end.v < p->repair.scrub_next.v ||
         p->repair.scrub_next.v >= flush_state(&p->flush)->next.v) {
+        if (p->repair.scrub_next.v > 0) {
+            p->repair.scrub_due_ms =
+                now_ms + p->shard->options.scrub_interval_ms;
+        }
         p->repair.scrub_next.v = 0;
         return false;
     }
+    /* The active segment ends the scrub, however much is appended meanwhile. */
     int64_t end = partition_segment_at(p, i).end.v;
     p->repair.scrub_next.v =
-        end > p->repair.scrub_next.v ? end : flush_state(&p->flush)->next.v;
+        i + 1 < n && end > p->repair.scrub_next.v ? end : INT64_MAX;
     begin(p, i, true);
     return true;
 }
@@ -1116,19 +1147,14 @@ static void scrub_next(struct partition_shard *shard)
 
 static void repair_scrub(struct partition_shard *shard)
 {
-    uint64_t allowed = shard->options.scrub_bytes_per_s * SCRUB_TICK_MS / 1000;
     struct repair *r =
         shard->scrub.current == NULL ? NULL : shard->scrub.current->repair.job;
-    shard->scrub.debt -=
-        shard->scrub.debt < allowed ? shard->scrub.debt : allowed;
     begin_wanted(shard);
-    if (shard->scrub.debt > 0) {
+    if (!scrub_is_paid(shard)) {
         return;
     }
     if (r == NULL) {
-        if (allowed > 0) {
-            scrub_next(shard);
-        }
+        scrub_next(shard);
     } else if (!r->working && r->n_items == 0) {
         submit(r, scan_run, scan_done);
     }

@@ -15,6 +15,7 @@ struct partition_repair {
     struct repair *job;      /* a repair or scrub in progress, or NULL */
     kafka_offset offset;     /* an offset in the segment to repair */
     kafka_offset scrub_next; /* an offset in the next segment to scrub */
+    uint64_t scrub_due_ms;   /* of the next scrub */
     uint64_t not_before_ms;  /* backoff after a failure */
     uint32_t failures;       /* consecutive failed repairs */
     bool wanted;
@@ -33,8 +34,10 @@ struct shard_scrub {
     struct env_timer timer;
     /* The next partition to scrub; NULL: start with the first. */
     struct partition_link *next;
-    struct partition *current;    /* being scrubbed, or NULL */
-    uint64_t debt;                /* bytes read beyond the rate limit */
+    struct partition *current; /* being scrubbed, or NULL */
+    /* The limit that the last step was charged to, or NULL; and its ticket. */
+    struct rate_limit *limit;
+    uint64_t ticket;
     uint32_t repairs_wanted;      /* partitions that want a repair */
     uint64_t n_found, n_repaired; /* for metrics */
 };

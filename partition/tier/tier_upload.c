@@ -305,7 +305,7 @@ static void read_next(struct tier_upload *u)
     }
     partition_view_take(p, at, &u->read.view);
     ASSERT(u->read.view.segment.base.v <= u->entry->end.v);
-    partition_work(p->env, &u->work, read_run, read_done, u);
+    partition_step(p, IO_UPLOAD, &u->work, read_run, read_done, u);
 }
 
 /* ---- the interface ------------------------------------------------------- */

@@ -150,6 +150,9 @@ static bool is_due(const struct group *g, const struct group_peer *to)
 
     if (group_demotion(g, g->host->options.node) > group_demotion(g, to->node))
         return group_now(g) >= t->until_ms + RETRY_MS;
+    if (raft_host_peer_is_recovering(g->host, to->node) &&
+        group_leader_penalty(g, g->host->options.node) == 0)
+        return false;
     return group_now(g) - t->preferred_since_ms >= PREFERRED_MS;
 }
 

@@ -50,6 +50,26 @@ void raft_host_relieve(struct raft_host *host, const node_id *nodes, int n)
             rest_wake(host->groups[i]); /* the preferred leader may differ */
 }
 
+void raft_host_set_recovering(struct raft_host *host, const node_id *nodes,
+                              int n)
+{
+    size_t size = (size_t)n * sizeof *nodes;
+
+    mem_free(host->brokers.recovering);
+    host->brokers.recovering = n == 0 ? NULL : mem_alloc(size);
+    host->brokers.n_recovering = n;
+    if (n > 0)
+        memcpy(host->brokers.recovering, nodes, size);
+}
+
+bool raft_host_peer_is_recovering(const struct raft_host *host, node_id node)
+{
+    for (int i = 0; i < host->brokers.n_recovering; i++)
+        if (host->brokers.recovering[i] == node)
+            return true;
+    return false;
+}
+
 /* Whether `node` is the leader, or is the preferred leader while there is
  * none. */
 static bool follows(const struct group *g, node_id node)
@@ -247,5 +267,6 @@ void broker_status_free(struct raft_host *host)
 {
     mem_free(host->brokers.down);
     mem_free(host->brokers.demoted);
+    mem_free(host->brokers.recovering);
     mem_free(host->brokers.drained);
 }

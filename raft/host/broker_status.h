@@ -31,6 +31,8 @@ struct broker_status {
     uint32_t n_down, down_size;
     node_id *drained;
     int n_drained;
+    node_id *recovering;
+    int n_recovering;
     struct demoted_broker *demoted;
     int n_demoted;
     uint32_t demoted_disks; /* of this broker: a bit for each disk's index */
@@ -39,6 +41,11 @@ struct broker_status {
 bool raft_host_is_down(const struct raft_host *host, node_id node);
 /* Whether the broker should lead nothing, for example because it is drained. */
 bool raft_host_is_relieved(const struct raft_host *host, node_id node);
+/* Replaces the list of brokers that are copying what their voters have missed.
+ * Leadership returns to such a broker only from a drained or demoted one. */
+void raft_host_set_recovering(struct raft_host *host, const node_id *nodes,
+                              int n);
+bool raft_host_peer_is_recovering(const struct raft_host *host, node_id node);
 /* Whether `node` leads any Raft group of the host. */
 bool raft_host_is_led_by(const struct raft_host *host, node_id node);
 /* Replaces the list of demoted brokers. */

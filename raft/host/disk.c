@@ -28,6 +28,11 @@ void group_set_disk(struct group *group, struct raft_disk *disk)
     }
 }
 
+struct io_scheduler *group_io(const struct group *group)
+{
+    return group->disk != NULL ? group->disk->io : group->host->options.io;
+}
+
 struct disk_space *group_space(const struct group *group)
 {
     return group->disk != NULL ? group->disk->space

@@ -19,6 +19,7 @@ struct raft_disk {
     const char *dir;
     int index; /* below LIMIT_DATA_DIRS; 0 stands for the WAL's disk */
     struct disk_space *space; /* NULL: unlimited */
+    struct io_scheduler *io;  /* may be NULL */
     /* Called once, on the host's thread. Must not call raft_host_shelve
      * directly. */
     void (*failed)(struct raft_disk *disk, enum err status);

@@ -316,7 +316,6 @@ struct raft_host *raft_host_new_over(const struct raft_host_options *options,
     guard_init_host(&host->guard);
     wal_waiters_init(host);
     host->entry_bytes_max = LIMIT_ENTRY_BYTES;
-    catchup_init(host);
     scheduler_init(host);
     return host;
 }

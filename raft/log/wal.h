@@ -20,6 +20,7 @@
 
 struct wal;
 struct disk_space;
+struct io_scheduler;
 
 /* A smaller entry never bypasses the WAL. */
 #define WAL_BYPASS_ENTRY_MIN ENV_BLOCK_SIZE
@@ -33,6 +34,7 @@ struct wal_options {
                                 * used, 16 MiB until load asks for more */
     bool must_exist; /* this log was made before; ERR_LOST if it is missing */
     struct disk_space *space; /* NULL: without end */
+    struct io_scheduler *io;  /* learns of each write; may be NULL */
     /* A Raft group bypasses the WAL when it has this many bytes to write at
      * once; at least two blocks. 0: never. */
     uint32_t bypass_bytes;

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/log/log.h"
 #include "raft/limits.h"
 #include "raft/log/wal_internal.h"
@@ -372,6 +373,7 @@ static void write_complete(struct wal *wal)
         .receipt_ns = wal_receipts_write_ns(&wal->receipts),
         .logged_ns = w->work_logged_ns};
     wal_bypass_observe(&wal->bypass, &sample);
+    io_note_commit(wal->options.io, now_ns, ns, sample.bytes);
 }
 
 static void flush_done(struct env_work *work)

@@ -14,9 +14,11 @@
 
 #include "base/assert.h"
 #include "base/env/disk_space.h"
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/log/log.h"
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
+#include "raft/recovery/move_limits.h"
 #include "raft/recovery/unusable.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/log/wal_format.h"
@@ -26,17 +28,17 @@
 #define AGAIN_MS 500    /* a call that failed is repeated */
 #define ANEW_MS 5000    /* after a transfer was given up */
 #define ASK_TIMEOUT_MS 5000
-#define READ_TIMEOUT_MS 20000
 #define ROUNDS_MAX 8 /* manifests of one transfer before it switches anyway */
 #define FETCHES 4    /* ranges of one transfer under way, at most */
-#define FETCHES_URGENT 2 /* of a shard's are for urgent transfers only */
-#define SYNCS_PER_S 64
-#define SYNC_RANGES_MAX 32
+#define FETCHES_URGENT 2   /* of a shard's are for urgent transfers only */
+#define RECOVERING_MS 3000 /* after a voter's last range */
 /* A transfer may copy this many times as fast as the leader's log grows. */
 #define GROWTH_FACTOR 2
 #define ALLOWANCE_SAVED_MAX ((uint64_t)64 << 20) /* from earlier offers */
-/* Beyond any device; a thousand times as much is still a number. */
-#define RATE_MAX ((uint64_t)1 << 40)
+/* A transfer must copy 1.5 times what the leader appends, or it might never
+ * end. While it is this far behind that, it does not wait for the devices'
+ * schedulers. */
+#define DEFICIT_MAX ((uint64_t)16 << 20)
 
 enum transfer_state { T_ASK, T_FETCH, T_CONFIRM, T_READY, T_END };
 
@@ -48,6 +50,7 @@ struct fetch {
     struct transfer *t;
     enum fetch_state state;
     bool have_bytes; /* AGAIN: write them again (the disk was full) */
+    bool scheduled;  /* it waits for its turn at both devices */
     struct rpc_call call;
     struct env_work work;
     struct catchup_job job;
@@ -69,6 +72,7 @@ struct transfer {
     uint64_t copied_position; /* in the WAL; see log_is_independent */
     uint64_t offered_index;   /* the highest so far */
     uint64_t allowance; /* bytes beyond the rate limits; see allow_growth */
+    uint64_t deficit;   /* see DEFICIT_MAX */
     struct rpc_call ask;
     struct fetch fetches[FETCHES];
 };
@@ -200,24 +204,6 @@ bool catchup_holds_files(const struct group *g)
 
 /* ---- ranges -------------------------------------------------------------- */
 
-/* Is there enough for a range? */
-static bool bucket_fill(struct catchup_bucket *b, uint64_t now)
-{
-    uint64_t most = b->rate / 4;
-    uint64_t passed = now - b->filled_ms;
-    uint64_t more = passed > 1000 ? b->rate : b->rate * passed / 1000;
-
-    if (most < CATCHUP_RANGE_MAX)
-        most = CATCHUP_RANGE_MAX;
-    if (more > 0) {
-        b->bytes += more;
-        b->filled_ms = now;
-    }
-    if (b->bytes > most)
-        b->bytes = most;
-    return b->bytes >= CATCHUP_RANGE_MAX;
-}
-
 /* A replica that is to come, while the others do without it. None of the
  * metadata: only from that its broker learns that the limit is lifted. */
 static bool is_newcomer(const struct group *g)
@@ -244,7 +230,9 @@ static bool is_throttled(const struct group *g)
 
 static bool is_strictly_limited(const struct group *g)
 {
-    return is_newcomer(g) && g->host->catchup.strict_limit;
+    const struct move_limits *limits = g->host->options.move_limits;
+
+    return is_newcomer(g) && limits != NULL && limits->strict;
 }
 
 /* A transfer that is slower than the producers would never end. Only a limit
@@ -256,9 +244,13 @@ static void allow_growth(struct transfer *t, uint64_t offered_index)
     if (t->allowance > ALLOWANCE_SAVED_MAX)
         t->allowance = ALLOWANCE_SAVED_MAX;
     if (t->began && t->offered_index != 0 &&
-        ops_of(t)->receive_entry_bytes != NULL && !is_strictly_limited(t->g))
-        t->allowance += GROWTH_FACTOR * (offered_index - t->offered_index) *
-                        ops_of(t)->receive_entry_bytes(t->g->sm);
+        ops_of(t)->receive_entry_bytes != NULL && !is_strictly_limited(t->g)) {
+        uint64_t growth = (offered_index - t->offered_index) *
+                          ops_of(t)->receive_entry_bytes(t->g->sm);
+
+        t->allowance += GROWTH_FACTOR * growth;
+        t->deficit += growth + growth / 2;
+    }
     t->offered_index = offered_index;
 }
 
@@ -268,62 +260,46 @@ static bool has_allowance(const struct group *g)
            !is_strictly_limited(g);
 }
 
-/* Room for one more range under way, and the allowed rate not used up. */
+/* Whether a range may be in flight, and the limits on moves allow it. */
 static bool may_fetch(const struct group *g)
 {
-    struct raft_host *host = g->host;
-    uint64_t now = env_now_ms(host->env);
+    const struct host_catchup *c = &g->host->catchup;
+    struct move_limits *limits = g->host->options.move_limits;
+    uint64_t now = env_now_ms(g->host->env);
     uint32_t most = LIMIT_CATCHUP_FETCHES - FETCHES_URGENT;
 
     if (is_urgent(g))
-        return host->catchup.n_fetching < LIMIT_CATCHUP_FETCHES;
-    if (is_throttled(g) && !bucket_fill(&host->catchup.throttled, now))
+        return c->n_fetching < LIMIT_CATCHUP_FETCHES;
+    if (!is_newcomer(g))
+        return c->n_fetching < most;
+    if (c->n_fetching >= most - FETCHES) /* these are for recovering voters */
         return false;
-    if (has_allowance(g)) /* new replicas leave room for a recovering voter */
-        return host->catchup.n_fetching < most - (is_newcomer(g) ? FETCHES : 0);
-    if (is_newcomer(g) && !bucket_fill(&host->catchup.newcomers, now)) {
-        host->catchup.newcomers.ran_out = true;
+    if (limits == NULL)
+        return true;
+    if (is_throttled(g) &&
+        !rate_limit_is_paid(limits->throttled, now, c->throttled_ticket))
         return false;
-    }
-    return bucket_fill(&host->catchup.all, now) &&
-           host->catchup.n_fetching < most;
+    if (has_allowance(g) ||
+        rate_limit_is_paid(limits->all, now, c->move_ticket))
+        return true;
+    limits->reached = true;
+    return false;
 }
 
-static void take_tokens(const struct group *g, uint32_t size)
+static void charge_range(const struct group *g, uint32_t size)
 {
-    struct raft_host *host = g->host;
+    struct transfer *t = g->catchup.transfer;
+    struct host_catchup *c = &g->host->catchup;
+    struct move_limits *limits = g->host->options.move_limits;
+    uint64_t now = env_now_ms(g->host->env);
 
-    if (is_throttled(g)) {
-        ASSERT(size <= host->catchup.throttled.bytes);
-        host->catchup.throttled.bytes -= size;
-    }
-    if (has_allowance(g)) {
-        g->catchup.transfer->allowance -= size;
-        return;
-    }
-    ASSERT(size <= host->catchup.all.bytes || is_urgent(g));
-    host->catchup.all.bytes -=
-        size < host->catchup.all.bytes ? size : host->catchup.all.bytes;
-    if (is_newcomer(g)) {
-        ASSERT(size <= host->catchup.newcomers.bytes);
-        host->catchup.newcomers.bytes -= size;
-    }
-}
-
-void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate,
-                               bool strict)
-{
-    uint64_t usual = LIMIT_CATCHUP_BYTES_PER_S;
-
-    host->catchup.strict_limit = strict;
-    host->catchup.newcomers.rate = rate < RATE_MAX ? rate : RATE_MAX;
-    host->catchup.all.rate =
-        rate > usual ? host->catchup.newcomers.rate : usual;
-}
-
-void raft_host_throttle(struct raft_host *host, uint64_t rate)
-{
-    host->catchup.throttled.rate = rate < RATE_MAX ? rate : RATE_MAX;
+    if (limits != NULL && is_throttled(g))
+        c->throttled_ticket = rate_limit_charge(limits->throttled, now, size);
+    t->deficit -= size < t->deficit ? size : t->deficit;
+    if (has_allowance(g))
+        t->allowance -= size;
+    else if (limits != NULL && is_newcomer(g))
+        c->move_ticket = rate_limit_charge(limits->all, now, size);
 }
 
 void raft_host_pause_newcomers(struct raft_host *host, bool paused)
@@ -331,12 +307,9 @@ void raft_host_pause_newcomers(struct raft_host *host, bool paused)
     host->catchup.paused = paused;
 }
 
-bool raft_host_newcomers_waited(struct raft_host *host)
+bool raft_host_is_recovering(const struct raft_host *host)
 {
-    bool waited = host->catchup.newcomers.ran_out;
-
-    host->catchup.newcomers.ran_out = false;
-    return waited;
+    return env_now_ms(host->env) < host->catchup.recovering_until_ms;
 }
 
 static void fetch_again(struct fetch *f, bool have_bytes)
@@ -376,27 +349,15 @@ static void fetch_written(struct env_work *work)
             raft_host_want_turn(host);
         return;
     }
+    if (!is_newcomer(g))
+        g->host->catchup.recovering_until_ms =
+            env_now_ms(g->host->env) + RECOVERING_MS;
     transfer_step(t);
-}
-
-/* The log's own writes queue behind a sync of what was received, so each is
- * small; but where the rate is high, one for each range would be what limits
- * it. */
-static uint64_t sync_bytes(const struct transfer *t)
-{
-    uint64_t rate =
-        t->g->host->catchup.newcomers.rate + t->allowance * (1000 / OFFER_MS);
-    uint64_t ranges = rate / SYNCS_PER_S / CATCHUP_RANGE_MAX;
-
-    ranges = ranges < SYNC_RANGES_MAX ? ranges : SYNC_RANGES_MAX;
-    return (ranges > 0 ? ranges : 1) * CATCHUP_RANGE_MAX;
 }
 
 static void fetch_write(struct fetch *f)
 {
     struct transfer *t = f->t;
-
-    f->job.sync_bytes = sync_bytes(t);
     enum err e = ops_of(t)->write_begin(t->g->sm, &f->job);
 
     if (err_is_shortage(e)) {
@@ -412,7 +373,8 @@ static void fetch_write(struct fetch *f)
     t->g->catchup.jobs++;
     f->work =
         (struct env_work){.run = fetch_run, .done = fetch_written, .arg = f};
-    env_work_submit(t->g->host->env, ENV_POOL_IO, &f->work);
+    io_submit(f->scheduled ? group_io(t->g) : NULL, IO_COPY, t->g->host->env,
+              &f->work);
 }
 
 static void fetch_answered(struct rpc_call *call, enum err status,
@@ -451,17 +413,18 @@ static void request_head(const struct transfer *t, enum catchup_operation op,
 static void fetch_call(struct fetch *f)
 {
     struct transfer *t = f->t;
-    uint8_t body[CATCHUP_REQUEST_HEAD + 20];
+    uint8_t body[CATCHUP_REQUEST_HEAD + 21];
 
     ASSERT(f->state == F_IDLE || f->state == F_AGAIN);
     request_head(t, CATCHUP_READ, body);
     le_put64(body + 21, f->job.range.file);
     le_put64(body + 29, f->job.range.offset);
     le_put32(body + 37, f->job.range.size);
+    body[41] = f->scheduled;
     f->state = F_CALLING;
     f->call = (struct rpc_call){.cb = fetch_answered, .arg = f};
     transport_call(t->g->host->options.transport, t->manifest_from, RPC_CATCHUP,
-                   body, sizeof body, READ_TIMEOUT_MS, &f->call);
+                   body, sizeof body, CATCHUP_READ_TIMEOUT_MS, &f->call);
 }
 
 /* Repeats what failed; false: the transfer may have ended. */
@@ -496,7 +459,8 @@ static bool fetch_more(struct transfer *t)
             if (ops_of(t)->receive_next(t->g->sm, &f->job.range)) {
                 ASSERT(is_range_sane(&f->job.range));
                 t->g->host->catchup.n_fetching++;
-                take_tokens(t->g, f->job.range.size);
+                f->scheduled = !is_urgent(t->g) && t->deficit < DEFICIT_MAX;
+                charge_range(t->g, f->job.range.size);
                 fetch_call(f);
             } else {
                 t->given_out = true;
@@ -971,14 +935,7 @@ void catchup_switch(struct group *g, struct settle_job *job)
             io_send_matched(g, g->peers[i].id, index);
 }
 
-/* ---- setup and invariants ------------------------------------------------ */
-
-void catchup_init(struct raft_host *host)
-{
-    host->catchup.all.rate = host->catchup.newcomers.rate =
-        LIMIT_CATCHUP_BYTES_PER_S;
-    raft_host_throttle(host, UINT64_MAX);
-}
+/* ---- invariants ---------------------------------------------------------- */
 
 void catchup_check_invariants(const struct group *g)
 {

@@ -64,8 +64,6 @@ struct catchup_job {
      * with all of them. Follower: the bytes, as the leader sent them (CRC
      * checked). */
     uint8_t *data;
-    /* Follower: so much of a file may be written before it is synced. */
-    uint64_t sync_bytes;
     enum err status; /* of run */
 };
 
@@ -100,7 +98,7 @@ struct catchup_ops {
     /* Its state is small, and much waits for it: it goes before the others,
      * whatever these have used up. May be NULL: no. */
     bool (*is_urgent)(const void *sm);
-    /* As a newcomer it keeps to raft_host_throttle. May be NULL: no. */
+    /* As a new replica it is throttled (move_limits.h). May be NULL: no. */
     bool (*is_throttled)(const void *sm);
     /* A manifest arrived: decide what is needed. Bytes from the network: check
      * everything. Local files whose bytes are the same may be used; files
@@ -178,6 +176,9 @@ void group_fetch_cancel(struct group_fetch *fetch); /* twice is fine */
 /* Files have been replaced: a follower's reads fail until it has requested a
  * new manifest. Returns whether any follower is behind. */
 bool group_manifests_outdated(struct group *group);
+
+/* Whether a voter of this host is copying what it has missed, or just was. */
+bool raft_host_is_recovering(const struct raft_host *host);
 
 /* Is this replica receiving? And how many bytes of how many are missing (0 of
  * 0: not known yet). */

@@ -14,13 +14,6 @@
 struct group_config;
 struct group_peer;
 
-/* Bytes that may come now; it fills up to a quarter of a second. */
-struct catchup_bucket {
-    uint64_t rate; /* a second */
-    uint64_t bytes, filled_ms;
-    bool ran_out;
-};
-
 struct group_catchup {
     /* as follower */
     struct transfer *transfer; /* NULL: none in progress */
@@ -46,10 +39,9 @@ struct host_catchup {
     uint32_t n_receiving;
     uint32_t n_fetching, n_reads; /* ranges being fetched; being served */
     bool paused;                  /* no new replicas are added */
-    bool strict_limit; /* new replicas get no allowance for their growth */
-    /* rate limits: all transfers, those of new replicas, the throttled of those
-     */
-    struct catchup_bucket all, newcomers, throttled;
+    /* The tickets of the last ranges of new replicas (move_limits.h). */
+    uint64_t move_ticket, throttled_ticket;
+    uint64_t recovering_until_ms; /* raft_host_is_recovering */
     uint64_t offer_ms; /* when the leaders next repeat their offers */
 };
 
@@ -95,7 +87,6 @@ static inline bool catchup_holds(const struct peer_catchup *peer, uint64_t upto,
     return now_ms < peer->hold_until_ms && peer->hold_index < upto;
 }
 
-void catchup_init(struct raft_host *host);
 void catchup_check_invariants(const struct group *group);
 void catchup_check_host(const struct raft_host *host);
 /* Visits every Raft group; too slow for every event. */
@@ -105,17 +96,13 @@ void catchup_check_groups(const struct raft_host *host);
  * operation, then little-endian:
  *   MANIFEST  u64 index that the follower has all of, 0: nothing; perhaps u64
  *             file in which its last transfer found damage
- *   READ      u64 file, u64 offset, u32 size
- *   LAST      nothing
- * Answers:
- *   MANIFEST  u64 index, u64 term, u64 index of the newest configuration at or
- *             below, u64 its term, u32 its size, its bytes, then the state
- *             machine's manifest; nothing after the first 16 bytes: the leader
- *             can go on with entries from behind the asked index, no need of
- *             another manifest
- *   READ      the bytes
- *   LAST      u64 term of the leader, u64 term and u64 index of its last entry
- *             (proof.c) */
+ *   READ      u64 file, u64 offset, u32 size; perhaps u8 1, if the read may
+ * wait for the device's scheduler LAST      nothing Answers: MANIFEST  u64
+ * index, u64 term, u64 index of the newest configuration at or below, u64 its
+ * term, u32 its size, its bytes, then the state machine's manifest; nothing
+ * after the first 16 bytes: the leader can go on with entries from behind the
+ * asked index, no need of another manifest READ      the bytes LAST      u64
+ * term of the leader, u64 term and u64 index of its last entry (proof.c) */
 enum catchup_operation {
     CATCHUP_MANIFEST = 1,
     CATCHUP_READ = 2,
@@ -124,6 +111,7 @@ enum catchup_operation {
 };
 #define CATCHUP_REQUEST_HEAD 21
 #define CATCHUP_ANSWER_GO 16
+#define CATCHUP_READ_TIMEOUT_MS 20000
 #define CATCHUP_ANSWER_HEAD 36
 
 /* At every tick of the host; nothing happens without a transport. */

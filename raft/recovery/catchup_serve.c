@@ -2,6 +2,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/log/log.h"
 #include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
@@ -16,6 +17,7 @@
 #define LEASE_MS 30000
 /* What follows the state that is complete there is kept so long for it. */
 #define HOLD_MS 5000
+#define READ_WAIT_MAX_NS (CATCHUP_READ_TIMEOUT_MS / 2 * UINT64_C(1000000))
 
 /* ---- leases -------------------------------------------------------------- */
 
@@ -184,13 +186,18 @@ struct serving {
     struct group *group;
     struct rpc_request *request;
     struct catchup_job job;
+    /* A read that has not begun by then might come too late, and is skipped. */
+    uint64_t deadline_ns;
+    bool skipped;
 };
 
 static void serving_run(struct env_work *work)
 {
     struct serving *s = work->arg;
 
-    s->job.status = s->job.run(&s->job);
+    s->skipped = env_now_ns(work->env) > s->deadline_ns;
+    if (!s->skipped)
+        s->job.status = s->job.run(&s->job);
 }
 
 static void serving_done(struct env_work *work)
@@ -198,10 +205,11 @@ static void serving_done(struct env_work *work)
     struct serving *s = work->arg;
     struct group *g = s->group;
     struct raft_host *host = g->host;
+    enum err status = s->skipped ? ERR_BUSY : s->job.status;
 
     ASSERT(host->catchup.n_reads > 0 && g->catchup.jobs > 0);
-    rpc_respond(s->request, s->job.status, s->job.data,
-                s->job.status == ERR_OK ? s->job.range.size : 0);
+    rpc_respond(s->request, status, s->job.data,
+                status == ERR_OK ? s->job.range.size : 0);
     g->ops->catchup->read_end(g->sm, &s->job);
     host->catchup.n_reads--;
     if (--g->catchup.jobs == 0 && g->life == GROUP_CLOSING)
@@ -211,7 +219,7 @@ static void serving_done(struct env_work *work)
 }
 
 static void serve_read(struct group *g, struct rpc_request *request,
-                       const struct catchup_range *range)
+                       const struct catchup_range *range, bool scheduled)
 {
     struct raft_host *host = g->host;
     struct serving *s;
@@ -243,7 +251,9 @@ static void serve_read(struct group *g, struct rpc_request *request,
         (struct env_work){.run = serving_run, .done = serving_done, .arg = s};
     host->catchup.n_reads++;
     g->catchup.jobs++;
-    env_work_submit(host->env, ENV_POOL_IO, &s->work);
+    s->deadline_ns =
+        scheduled ? env_now_ns(host->env) + READ_WAIT_MAX_NS : UINT64_MAX;
+    io_submit(scheduled ? group_io(g) : NULL, IO_COPY, host->env, &s->work);
 }
 
 /* ---- requests ------------------------------------------------------------ */
@@ -278,7 +288,8 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
         serve_read(g, request,
                    &(struct catchup_range){.file = le_get64(p),
                                            .offset = le_get64(p + 8),
-                                           .size = le_get32(p + 16)});
+                                           .size = le_get32(p + 16)},
+                   size > 20 && p[20] == 1);
     else
         rpc_respond(request, ERR_INVALID, NULL, 0);
 }

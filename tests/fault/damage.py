@@ -178,7 +178,7 @@ def main():
     for number in range(args.rounds):
         # A broker that halts stays down: every round has its own cluster.
         cluster = Cluster(args.build, port=args.port, defines=[
-            "log.scrub.max.bytes.per.second=268435456"])
+            "log.scrub.max.bytes.per.second=268435456", "log.scrub.interval.ms=0"])
         rounds = Rounds(cluster, args.seed)
         try:
             cluster.start()

@@ -480,7 +480,8 @@ class Metrics(Monitoring):
             }
 
         paths = [self.fill_segments("copies-%d" % len(r), r)[0] for r in ([2, 1, 3], [2])]
-        self.restart(2, "log.scrub.max.bytes.per.second=%d" % (100 * MIB))
+        self.restart(2, "log.scrub.max.bytes.per.second=%d" % (100 * MIB),
+                     "log.scrub.interval.ms=0")
         self.agree(2, lambda: counts(0, 0))
         for path in paths:
             with open(path, "r+b") as f:

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/env/scheduler/io_slice.h"
 #include "base/crc32c.h"
 #include "base/env/env_clock.h"
 #include "base/limits.h"
@@ -88,6 +89,9 @@ struct sim_disk {
     struct inode *inodes;    /* newest first */
     uint64_t n_inodes;
     uint64_t read_ns, write_ns, sync_ns;
+    uint64_t bytes_per_s; /* 0: no bound */
+    /* By `mounted`: when all bytes are moved, and those of unsliced jobs. */
+    uint64_t busy_until_ns[2], unsliced_until_ns[2];
     uint64_t stalled_until_ns;
     uint64_t capacity;
     bool full;
@@ -1009,6 +1013,11 @@ void sim_disk_latency(struct sim_node *node, uint64_t read_ns,
     disk->sync_ns = sync_ns == 0 ? disk->sync_ns : sync_ns;
 }
 
+void sim_disk_bandwidth(struct sim_node *node, uint64_t bytes_per_s)
+{
+    node->disk->bytes_per_s = bytes_per_s;
+}
+
 void sim_disk_stall(struct sim_node *node, uint64_t until_ns)
 {
     node->disk->stalled_until_ns = until_ns;
@@ -1310,6 +1319,37 @@ static enum err op_begin(struct sim_disk *disk, bool mounted,
     return ERR_OK;
 }
 
+static uint64_t later_ns(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* The running job ends no sooner than the device has moved these bytes, after
+ * those of earlier jobs. A job that is not sliced (io_slice.h) waits for only
+ * one slice of each job that is. */
+static void use_bandwidth(struct sim_disk *disk, bool mounted, uint64_t bytes)
+{
+    struct sim *sim = disk->node->sim;
+    uint64_t *busy = &disk->busy_until_ns[mounted], slices = 0;
+    uint64_t *unsliced = &disk->unsliced_until_ns[mounted];
+    if (sim->job == NULL || disk->bytes_per_s == 0 || bytes == 0) {
+        return;
+    }
+    uint64_t ns = bytes * SIM_S / disk->bytes_per_s;
+    uint64_t end_ns = *busy = later_ns(*busy, sim->now_ns) + ns;
+    if (io_slice_bytes() != SIZE_MAX) {
+        sim->job->slice_bytes = io_slice_bytes();
+    } else {
+        for (struct sim_job *j = disk->node->jobs; j != NULL; j = j->running) {
+            slices += j->mounted == mounted ? j->slice_bytes : 0;
+        }
+        *unsliced = later_ns(*unsliced, sim->now_ns) + ns;
+        uint64_t sooner = *unsliced + slices * SIM_S / disk->bytes_per_s;
+        end_ns = sooner < end_ns ? sooner : end_ns;
+    }
+    sim->job->cost_ns = later_ns(sim->job->cost_ns, end_ns - sim->now_ns);
+}
+
 /* Whatever opens something, for a moment too, may get no descriptor. */
 static bool no_descriptor(struct sim_disk *disk)
 {
@@ -1545,7 +1585,12 @@ enum err sim_file_pread(struct env_file *base, void *buf, size_t size,
         e = ERR_IO;
     }
     if (e == ERR_OK) {
+        uint64_t cold =
+            disk->bytes_per_s == 0 || (file->flags & ENV_FILE_DIRECT) != 0
+                ? size
+                : sim_file_uncached(base, offset, size);
         *got = file_read(file, buf, size, offset);
+        use_bandwidth(disk, file->inode->mounted, cold < *got ? cold : *got);
         read_rot(disk, file->inode, buf, *got);
         disk->bytes_read += file->is_wal ? 0 : *got;
     }
@@ -1635,6 +1680,7 @@ enum err sim_file_pwritev(struct env_file *base, const struct iovec *iov,
     if (!overwrite_unreadable(file->inode, offset, size)) {
         return ERR_IO;
     }
+    use_bandwidth(disk, file->inode->mounted, size);
     struct op *op = op_new(disk, OP_WRITE, file->inode);
     op->offset = offset;
     op->size = size;

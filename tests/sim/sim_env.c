@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/env/scheduler/io_slice.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -450,6 +451,7 @@ static void fire_job_start(struct sim_event *event)
     sim->job = job;
     bool goes_on = sim_run_in(job->env, call_run, job->work, false);
     sim->job = NULL;
+    io_slices_end(); /* a crash may have interrupted a step */
     if (goes_on) {
         sim_event_add(sim, sim->now_ns + TURN_COST_NS + job->cost_ns,
                       SIM_EVENT_JOB_DONE, fire_job_done, node)

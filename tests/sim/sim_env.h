@@ -165,6 +165,9 @@ uint64_t sim_net_open_streams(const struct sim_node *node);
 /* Mean costs; 0 keeps what is set. */
 void sim_disk_latency(struct sim_node *node, uint64_t read_ns,
                       uint64_t write_ns, uint64_t sync_ns);
+/* Each file system serves its writes and uncached reads in order, at this rate.
+ * 0: no bound. */
+void sim_disk_bandwidth(struct sim_node *node, uint64_t bytes_per_s);
 /* No work that is on the disk, or comes to it, ends before then. */
 void sim_disk_stall(struct sim_node *node, uint64_t until_ns);
 /* Sum of file sizes allowed; 0: no bound. */

@@ -168,6 +168,7 @@ struct sim_job {
     bool is_cut; /* a crash comes after the first `cut` of them */
     unsigned cut;
     uint64_t cost_ns;
+    uint64_t slice_bytes;      /* 0: its I/O is not sliced */
     uint64_t delayed_until_ns; /* by sim_disk_delay */
     bool mounted;              /* it was at the other file system */
     struct sim_job *next;      /* in the log's queue */

@@ -305,7 +305,8 @@ def test_lost_directory(r, tmp_path):
 
 
 def test_corrupt_segment(r):
-    cluster = r.start(1, "settle.interval.ms=100", f"log.scrub.max.bytes.per.second={100 * MIB}")
+    scrub = f"log.scrub.max.bytes.per.second={100 * MIB}", "log.scrub.interval.ms=0"
+    cluster = r.start(1, "settle.interval.ms=100", *scrub)
     cluster.call("topic create t -p 1 -c segment.bytes=1048576")
     cluster.fill("t", 4)
     data = Path(cluster.path(1, "data"))

@@ -122,6 +122,10 @@ void broker_add(struct world *w, int at)
     if (w->plan.spread) {
         sim_disk_mount(b->node, SECOND_DISK);
     }
+    if (w->options.seed % 3 == 1) { /* 5, 25 or 125 MB/s */
+        static const uint64_t mb[] = {5, 25, 125};
+        sim_disk_bandwidth(b->node, mb[w->options.seed / 3 % 3] * 1000000);
+    }
     if (w->options.seed % 4 == 3) {
         sim_disk_no_fs_sync(b->node);
     }

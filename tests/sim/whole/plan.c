@@ -51,6 +51,7 @@ static void draw_properties(struct plan *p, struct prng *rng)
     add(p, "group.initial.rebalance.delay.ms", ONE_OF(rng, 0, 300, 3000));
     add(p, "group.min.session.timeout.ms", 1000);
     add(p, "log.scrub.max.bytes.per.second", ONE_OF(rng, 5000, 20000, 100000));
+    add(p, "log.scrub.interval.ms", 1000);
     add(p, "open.files.max", ONE_OF(rng, 16, 64, 1024));
     add(p, "auto.create.topics.enable", 0);
     char *zero = strstr(p->properties, "enable=0");
@@ -126,7 +127,8 @@ static void draw_actors(struct plan *p, uint64_t seed)
     p->n_admins = (int)ONE_OF(&rng, 0, 1, 1, 2);
     if (prng_chance(&rng, 1, 3)) {
         p->faults |= UINT32_C(1) << FAULT_RESHARD;
-        p->memory_max = p->memory_max / p->n_shards * 3;
+        p->memory_max =
+            p->memory_max / p->n_shards * (p->n_shards > 3 ? p->n_shards : 3);
     }
     p->rotten = (int)prng_below(&rng, (uint64_t)p->n_brokers);
     if (prng_chance(&rng, 1, 3)) {
@@ -396,6 +398,9 @@ void plan_make(struct plan *p, const struct whole_options *o)
     }
     p->n_brokers = o->corrupt ? 3 : p->n_brokers;
     p->n_shards = (unsigned)ONE_OF(&rng, 1, 1, 2, 3);
+    if (p->n_brokers == 3 && o->seed % 16 == 9) { /* they take long to run */
+        p->n_shards = 4u << o->seed / 16 % 3;
+    }
     draw_topics(p, &rng);
     p->n_idempotent = (int)prng_between(&rng, 1, 3);
     p->n_plain = (int)prng_between(&rng, 0, 1);

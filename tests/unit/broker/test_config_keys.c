@@ -22,6 +22,7 @@
 #include "metadata/registry/schema_rules.h"
 #include "metadata/tier/deletion_rules.h"
 #include "metadata/tier/owner_keys.h"
+#include "raft/recovery/move_limits.h"
 #include "raft/group/group_impl.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/unit/support/unit_broker.h"
@@ -459,33 +460,35 @@ static bool reaches_the_log(const struct config_key *key)
 static bool throttles_new_replicas(const struct config_key *key)
 {
     const struct raft_host *h = broker_shard(unit.broker, 0)->host;
-    uint64_t before = h->catchup.newcomers.rate;
+    uint64_t before = rate_limit_rate(h->options.move_limits->all);
     set(key, "2097152");
-    ck_assert_uint_eq(h->catchup.newcomers.rate, 2097152);
-    ck_assert(h->catchup.strict_limit);
+    ck_assert_uint_eq(rate_limit_rate(h->options.move_limits->all), 2097152);
+    ck_assert(h->options.move_limits->strict);
     set(key, NULL);
-    ck_assert(!h->catchup.strict_limit);
-    return h->catchup.newcomers.rate == before && before > 2097152;
+    ck_assert(!h->options.move_limits->strict);
+    return rate_limit_rate(h->options.move_limits->all) == before &&
+           before > 2097152;
 }
 
 static bool throttles_only(const struct config_key *key)
 {
     const struct raft_host *h = broker_shard(unit.broker, 0)->host;
-    uint64_t others = h->catchup.newcomers.rate;
+    uint64_t others = rate_limit_rate(h->options.move_limits->all);
     set(key, "2097152");
-    ck_assert_uint_eq(h->catchup.throttled.rate, 2097152);
-    ck_assert_uint_eq(h->catchup.newcomers.rate, others);
+    ck_assert_uint_eq(rate_limit_rate(h->options.move_limits->throttled),
+                      2097152);
+    ck_assert_uint_eq(rate_limit_rate(h->options.move_limits->all), others);
     set(key, NULL);
-    return h->catchup.throttled.rate > others;
+    return rate_limit_rate(h->options.move_limits->throttled) > others;
 }
 
 static bool holds_newcomers(const struct config_key *key)
 {
     const struct raft_host *h = broker_shard(unit.broker, 0)->host;
     set(key, "true");
-    ck_assert_uint_eq(h->catchup.newcomers.rate, 0);
+    ck_assert_uint_eq(rate_limit_rate(h->options.move_limits->all), 0);
     set(key, NULL);
-    return h->catchup.newcomers.rate > 0;
+    return rate_limit_rate(h->options.move_limits->all) > 0;
 }
 
 /* ---- automatic replica placement (see also test_drain) ------------------- */

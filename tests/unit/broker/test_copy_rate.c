@@ -78,7 +78,7 @@ START_TEST(test_copy_rate__others_count_and_silence_does_not)
     for (int i = 0; i < 10; i++) {
         sample(0, 0, true, false);
     }
-    ck_assert_uint_eq(copy_rate.rate, 128 * MIB);
+    ck_assert_uint_eq(copy_rate.rate, 2048 * MIB);
     /* Three slow requests are too few to count. */
     sample(3, 5000, true, false);
     ck_assert(!copy_rate.slow);

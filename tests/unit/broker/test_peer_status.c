@@ -123,7 +123,7 @@ static void put_through(struct peer_report *word)
     word->busy = word->corrupt = word->lacks_store = true;
     peer_report_encode(word, &b);
     /* An older release omits the fields about producers. */
-    size_t older = b.size - 7;
+    size_t older = b.size - 8;
     for (size_t size = 0; size < older; size++) {
         ck_assert_int_eq(peer_report_decode(b.data, size, &out), ERR_INVALID);
         ck_assert(out.n_lags == 0 && out.lags == NULL);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "jepsen/support/random.h"
@@ -499,6 +500,7 @@ static void boot(struct env *env, void *arg)
         .wal_bytes_max = 32 << 20,
         .settle_ms = 200,
         .settle_bytes = 65536,
+        .io = io_scheduler_new(0),
     };
     ck_assert_int_eq(raft_host_new(&host, &n->host), ERR_OK);
     n->tape = mem_zalloc(sizeof *n->tape);
@@ -682,7 +684,14 @@ static bool is_open(void *arg)
     return is_alive(arg);
 }
 
-/* Other transfers have used up the rate, or the ranges. */
+static uint64_t scheduled_bytes(const struct node *n)
+{
+    struct io_stats stats;
+    io_scheduler_stats(n->host->options.io, &stats);
+    return stats.classes[IO_COPY].bytes;
+}
+
+/* It waits neither for a scheduler, nor for the ranges of other transfers. */
 START_TEST(test_catchup__what_is_urgent_goes_first)
 {
     urgent = _i % 2 == 1;
@@ -692,12 +701,12 @@ START_TEST(test_catchup__what_is_urgent_goes_first)
     restart(&nodes[2]);
     ck_assert(sim_run_while_not(sim, is_open, &nodes[2], SIM_S));
     struct raft_host *host = nodes[2].host;
-    if (_i / 2 == 0)
-        host->catchup.all.rate = host->catchup.all.bytes = 0;
-    else
+    if (_i / 2 == 1)
         host->catchup.n_fetching += LIMIT_CATCHUP_FETCHES - 2;
     sim_run_for(sim, 30 * SIM_S);
-    ck_assert_int_eq(nodes[2].switches, urgent);
+    ck_assert_int_eq(nodes[2].switches, urgent || _i / 2 == 0);
+    ck_assert_int_eq(scheduled_bytes(&nodes[2]) > 0, _i == 0);
+    ck_assert_int_eq(scheduled_bytes(leader()) > 0, _i == 0);
     finish();
 }
 END_TEST
@@ -765,16 +774,54 @@ START_TEST(test_catchup__under_load)
 }
 END_TEST
 
-/* The log grows by 2 MB/s, twenty times the rate limit. */
-START_TEST(test_catchup__overtakes_producers_above_the_rate_limit)
+static void read_slowly(struct env_work *work)
+{
+    struct env_file *file;
+    static uint8_t bytes[1 << 20];
+    size_t got;
+    ck_assert_int_eq(env_file_open(work->env, "busy", ENV_FILE_READ, &file),
+                     ERR_OK);
+    ck_assert_int_eq(env_file_pread(file, bytes, sizeof bytes, 0, &got),
+                     ERR_OK);
+    env_file_close(file);
+}
+
+static void read_again(struct env_work *work)
+{
+    work->run = read_slowly;
+    io_submit(nodes[2].host->options.io, IO_COPY, work->env, work);
+}
+
+static void make_busy_file(struct env_work *work)
+{
+    static const uint8_t zeros[1 << 20];
+    ck_assert_int_eq(
+        env_file_write_whole(work->env, "busy", zeros, sizeof zeros), ERR_OK);
+}
+
+static void keep_disk_busy(struct env *env, void *arg)
+{
+    static struct env_work works[60];
+    (void)arg;
+    for (size_t i = 0; i < sizeof works / sizeof *works; i++) {
+        works[i] = (struct env_work){
+            .run = i == 0 ? make_busy_file : read_slowly, .done = read_again};
+        env_work_submit(env, ENV_POOL_LOG, &works[i]);
+    }
+}
+
+/* The log grows by 2 MB/s, and other work leaves the transfer less than that.
+ */
+START_TEST(test_catchup__overtakes_producers_on_a_busy_disk)
 {
     start(1);
     sim_node_crash(nodes[2].sim_node, SIM_KILL);
     write_entries(2 * WINDOW);
     restart(&nodes[2]);
     ck_assert(sim_run_while_not(sim, is_open, &nodes[2], SIM_S));
-    nodes[2].host->catchup.all.rate = 100000;
-    for (int i = 0; i < 150 && nodes[2].switches == 0; i++) {
+    sim_disk_bandwidth(nodes[2].sim_node, 20000000);
+    sim_node_call(nodes[2].sim_node, 0, keep_disk_busy, NULL);
+    for (int i = 0; i < 900 && nodes[2].switches == 0; i++) {
         leader()->produce = 50;
         sim_run_for(sim, 100 * SIM_MS);
         if (i == 10)
@@ -946,7 +993,7 @@ int main(void)
     tcase_add_loop_test(tc, test_catchup__while_it_settles, 0, 3);
     tcase_add_loop_test(tc, test_catchup__what_is_urgent_goes_first, 0, 4);
     tcase_add_test(tc, test_catchup__under_load);
-    tcase_add_test(tc, test_catchup__overtakes_producers_above_the_rate_limit);
+    tcase_add_test(tc, test_catchup__overtakes_producers_on_a_busy_disk);
     tcase_add_test(tc, test_catchup__a_stuck_follower_does_not_stop_the_others);
     tcase_add_loop_test(tc, test_catchup__a_slow_follower_in_sync_is_waited_for,
                         4, 7);

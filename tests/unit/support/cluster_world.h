@@ -123,6 +123,7 @@ static void boot(struct env *env, void *arg)
         .settle_ms = settles_late ? 3600000 : 200,
         .settle_bytes = settles_late ? 1 << 20 : 65536,
     };
+    host.io = io_scheduler_new(scrub);
     enum err e = raft_host_new(&host, &n->host);
     if (e != ERR_OK && may_refuse) {
         n->refused = true;
@@ -140,7 +141,7 @@ static void boot(struct env *env, void *arg)
                                             .recycle_ms = recycle_ms,
                                             .erase_ms = erase_ms,
                                             .tier = tier_options,
-                                            .scrub_bytes_per_s = scrub};
+                                            .io = host.io};
     n->shard = partition_shard_new(&shard);
     struct group_creation creation = {.id = {{{7}}, 3},
                                       .directory = transport.directory,

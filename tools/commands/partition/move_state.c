@@ -378,7 +378,7 @@ void move_state_print_sum(const struct cli *cli, const json_t *rows)
             limit > 0
                 ? "which is the configured limit"
                 : "on an idle cluster; under load, the rate starts at 4 MiB/s "
-                  "per shard and rises while produce latency allows",
+                  "and rises while produce latency allows",
             move_state_pause(cli));
 }
 

@@ -110,7 +110,7 @@ static void begin(const struct levels *levels, const char *tier_settings)
             "PLAINTEXT\n"
             "authorizer.class.name="
             "org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
-            "allow.everyone.if.no.acl.found=true\n"
+            "allow.everyone.if.no.acl.found=true\nlog.scrub.interval.ms=0\n"
             "log.dirs=/data\nshards=%d\nseeds=b0:9093,b1:9093,b2:9093\n"
             "offsets.topic.num.partitions=1\nclock.jump.pause.ms=0\n"
             "transaction.state.log.num.partitions=1\n"

@@ -1,8 +1,8 @@
 /* The value functions of the share group metrics in metrics.c's table. Totals
  * are omitted unless every partition reported, because a partial sum would look
  * like a counter reset. Runs on the admin port's thread. */
-#ifndef ADMIN_QUEUE_METRICS_H
-#define ADMIN_QUEUE_METRICS_H
+#ifndef ADMIN_FEATURES_QUEUE_METRICS_H
+#define ADMIN_FEATURES_QUEUE_METRICS_H
 
 #include "admin/page.h"
 

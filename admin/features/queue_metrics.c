@@ -1,4 +1,4 @@
-#include "admin/queue_metrics.h"
+#include "admin/features/queue_metrics.h"
 
 /* Writes a sample if enough partitions reported: all for a counter, otherwise
  * at least one. `detail` is the optional third label. */

@@ -1,4 +1,4 @@
-#include "admin/tier_metrics.h"
+#include "admin/features/tier_metrics.h"
 
 #include "admin/page.h"
 #include "broker/tier/store_monitor.h"

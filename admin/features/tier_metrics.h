@@ -1,7 +1,7 @@
 /* The tiered storage metrics of metrics.c's table. They have no samples on a
  * broker with neither a store nor a tiered replica. */
-#ifndef ADMIN_TIER_METRICS_H
-#define ADMIN_TIER_METRICS_H
+#ifndef ADMIN_FEATURES_TIER_METRICS_H
+#define ADMIN_FEATURES_TIER_METRICS_H
 
 #include "broker/shard/shard.h"
 

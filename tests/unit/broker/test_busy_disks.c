@@ -1,0 +1,344 @@
+/* Three brokers with several shards, on healthy disks of limited bandwidth. */
+#include <check.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/env/scheduler/io_scheduler.h"
+#include "base/mem.h"
+#include "broker/broker_impl.h"
+#include "broker/shard/copy_rate.h"
+#include "partition/record/batch.h"
+#include "tests/unit/support/unit_broker.h"
+
+#define BROKERS 3
+#define MB UINT64_C(1000000)
+#define BATCH_BYTES 250000
+
+static struct sim *sim;
+static struct unit_broker units[BROKERS];
+static char properties[BROKERS][512];
+static int unacknowledged;
+static uint64_t longest_wait_ns;
+
+static bool all_ready(void *arg)
+{
+    (void)arg;
+    return units[0].ready && units[1].ready && units[2].ready;
+}
+
+static void begin(unsigned n_shards, const char *settings)
+{
+    sim = sim_new(1);
+    for (int i = 0; i < BROKERS; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "b%d", i);
+        snprintf(properties[i], sizeof properties[i],
+                 "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
+                 "peer.listener=b%d:9093\nlog.dirs=/data\n"
+                 "seeds=b0:9093,b1:9093,b2:9093\nwal.file.bytes=1048576\n%s",
+                 i + 1, i, i, settings);
+        units[i] = (struct unit_broker){.n_shards = n_shards,
+                                        .properties = properties[i]};
+        unit_broker_start(sim, name, &units[i]);
+    }
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    sim_run_for(sim, 5 * SIM_S); /* waits for the feature level to rise */
+}
+
+/* ---- replicas of the topic t --------------------------------------------- */
+static struct partition *replica(int at, int32_t partition, unsigned *shard)
+{
+    struct broker *b = units[at].broker;
+    bool runs = sim_node_up(units[at].node) && units[at].ready;
+    for (*shard = 0; runs && *shard < broker_n_shards(b); ++*shard) {
+        struct broker_shard *s = broker_shard(b, *shard);
+        const struct image_topic *t = image_topic(s->image, "t", 1);
+        struct partition *p =
+            t == NULL ? NULL
+                      : shard_find_partition(
+                            s, &(struct partition_id){t->id, partition});
+        if (p != NULL) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+static bool leads(int at, int32_t partition)
+{
+    unsigned shard;
+    struct partition *p = replica(at, partition, &shard);
+    return p != NULL && partition_role(p).is_leader && partition_role(p).ready;
+}
+
+struct write {
+    struct partition_produce request;
+    uint64_t sent_ns;
+};
+
+static void on_produced(struct partition_produce *request)
+{
+    struct write *w = request->arg;
+    uint64_t ns = sim_now_ns(sim) - w->sent_ns;
+    ck_assert(request->error == KAFKA_NONE ||
+              request->error == KAFKA_NOT_LEADER_OR_FOLLOWER);
+    longest_wait_ns = ns > longest_wait_ns ? ns : longest_wait_ns;
+    unacknowledged--;
+}
+
+static void send_batch(struct env *env, void *partition)
+{
+    static const uint8_t value[BATCH_BYTES];
+    static struct batch_builder b;
+    static const uint8_t *batch;
+    static size_t size;
+    if (batch == NULL) {
+        static uint8_t copy[2 * BATCH_BYTES];
+        batch_builder_init(&b, CODEC_NONE);
+        batch_builder_add(&b, env_wall_ms(env), NULL, -1, value, BATCH_BYTES,
+                          NULL, 0);
+        ck_assert_int_eq(batch_builder_finish(&b, &batch, &size), ERR_OK);
+        batch = memcpy(copy, batch, size);
+        batch_builder_free(&b);
+    }
+    struct write *w = mem_alloc(sizeof *w);
+    *w = (struct write){.request = {.batch = batch,
+                                    .size = (uint32_t)size,
+                                    .acks = -1,
+                                    .api_version = 9,
+                                    .cb = on_produced,
+                                    .arg = w},
+                        .sent_ns = sim_now_ns(sim)};
+    unacknowledged++;
+    partition_produce(partition, &w->request);
+}
+
+/* Sends one batch if the partition has a leader. */
+static void produce(int32_t partition)
+{
+    for (int at = 0; at < BROKERS; at++) {
+        unsigned shard;
+        struct partition *p = replica(at, partition, &shard);
+        if (leads(at, partition)) {
+            sim_node_call(units[at].node, shard, send_batch, p);
+        }
+    }
+}
+
+static bool is_acknowledged(void *arg)
+{
+    (void)arg;
+    return unacknowledged == 0;
+}
+
+static void fill(int32_t partitions, uint64_t bytes)
+{
+    for (uint64_t i = 0; i < bytes / BATCH_BYTES; i++) {
+        produce((int32_t)(i % (uint64_t)partitions));
+        ck_assert(sim_run_while_not(sim, is_acknowledged, NULL, 10 * SIM_S));
+    }
+}
+
+static uint64_t bytes_of(int at, enum io_class io_class)
+{
+    struct io_stats stats;
+    io_scheduler_stats(data_dir(units[at].broker->dirs, 0)->io, &stats);
+    return stats.classes[io_class].bytes;
+}
+
+/* ---- a broker returns ---------------------------------------------------- */
+#define PARTITIONS 24
+
+static int n_led(int at)
+{
+    int n = 0;
+    for (int32_t i = 0; i < PARTITIONS; i++) {
+        n += leads(at, i);
+    }
+    return n;
+}
+
+START_TEST(test_busy_disks__leadership_returns_after_the_catch_up)
+{
+    begin(4, "");
+    unit_broker_create(sim, &units[0], "t", PARTITIONS);
+    sim_run_for(sim, 5 * SIM_S);
+    int preferred = n_led(2);
+    ck_assert_int_gt(preferred, 0);
+    sim_node_crash(units[2].node, SIM_KILL);
+    units[2].ready = false;
+    sim_run_for(sim, 5 * SIM_S);
+    fill(PARTITIONS / 2, 120 * MB); /* the other half has missed nothing */
+    sim_run_for(sim, 10 * SIM_S);
+    for (int at = 0; at < BROKERS; at++) {
+        sim_disk_bandwidth(units[at].node, 25 * MB);
+    }
+    sim_node_restart(units[2].node);
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    longest_wait_ns = 0;
+    uint64_t copied_at_return = 0;
+    for (int i = 0; i < 240 && n_led(2) < preferred; i++) {
+        produce(i % PARTITIONS);
+        sim_run_for(sim, 250 * SIM_MS);
+        if (copied_at_return == 0 && n_led(2) > 0) {
+            copied_at_return = bytes_of(2, IO_COPY) + 1;
+        }
+    }
+    ck_assert_int_eq(n_led(2), preferred);
+    ck_assert_uint_gt(copied_at_return, 120 * MB);
+    ck_assert_uint_eq(copied_at_return, bytes_of(2, IO_COPY) + 1);
+    ck_assert(sim_run_while_not(sim, is_acknowledged, NULL, 2 * SIM_S));
+    ck_assert_uint_lt(longest_wait_ns, SIM_S);
+    sim_free(sim);
+}
+END_TEST
+
+/* ---- limits do not depend on the shards ---------------------------------- */
+static bool change_done;
+
+static void on_changed(struct metadata_call *call)
+{
+    ck_assert_int_eq(call->error, KAFKA_NONE);
+    ck_assert_int_eq(call->results[0].error, KAFKA_NONE);
+    change_done = true;
+}
+
+static bool is_changed(void *arg)
+{
+    (void)arg;
+    return change_done;
+}
+
+static void request_move(struct env *env, void *n_nodes)
+{
+    static const node_id nodes[] = {1, 2};
+    static struct metadata_call call;
+    const struct metadata_move move = {
+        .topic = "t", .n_nodes = *(int *)n_nodes, .nodes = nodes};
+    (void)env;
+    call = (struct metadata_call){.cb = on_changed};
+    metadata_move(broker_metadata(units[0].broker), &move, 1, 20000, &call);
+}
+
+static bool nothing_moves(void *arg)
+{
+    const struct image_move *const *moves = NULL;
+    (void)arg;
+    return image_moves(broker_shard(units[0].broker, 0)->image, &moves) == 0;
+}
+
+/* Returns how long it took. */
+static uint64_t move_to_first(int n_brokers)
+{
+    uint64_t began_ns = sim_now_ns(sim);
+    change_done = false;
+    sim_node_call(units[0].node, 0, request_move, &n_brokers);
+    ck_assert(sim_run_while_not(sim, is_changed, NULL, 20 * SIM_S));
+    sim_run_for(sim, 100 * SIM_MS);
+    ck_assert(sim_run_while_not(sim, nothing_moves, NULL, 30 * SIM_S));
+    return sim_now_ns(sim) - began_ns;
+}
+
+START_TEST(test_busy_disks__one_move_gets_the_whole_limit)
+{
+    begin(_i == 0 ? 1 : 16, "moves.bytes.per.second=4000000\n");
+    unit_broker_create(sim, &units[0], "t", 1);
+    move_to_first(1);
+    sim_run_for(sim, SIM_S);
+    fill(1, 24 * MB);
+    sim_run_for(sim, 5 * SIM_S);
+    uint64_t ns = move_to_first(2);
+    ck_assert_uint_gt(ns, 5 * SIM_S);
+    ck_assert_uint_lt(ns, 9 * SIM_S);
+    sim_free(sim);
+}
+END_TEST
+
+static void keep_rate_low(struct env *env, void *arg)
+{
+    struct broker *b = units[1].broker;
+    (void)arg;
+    copy_rate_stop(broker_shard(b, 0));
+    rate_limit_set(b->move_limits.all, env_now_ms(env), MB / 10);
+}
+
+/* The log grows by 2.5 MB/s, far above the adaptive rate. */
+START_TEST(test_busy_disks__a_move_overtakes_producers)
+{
+    int n_brokers = 2;
+    begin(1, "log.buffer.bytes=4194304\n");
+    unit_broker_create(sim, &units[0], "t", 1);
+    move_to_first(1);
+    sim_run_for(sim, SIM_S);
+    fill(1, 10 * MB);
+    sim_node_call(units[0].node, 0, request_move, &n_brokers);
+    for (int i = 0; i < 200 && (i < 10 || !nothing_moves(NULL)); i++) {
+        sim_node_call(units[1].node, 0, keep_rate_low, NULL);
+        produce(0);
+        sim_run_for(sim, 100 * SIM_MS);
+        ck_assert(i != 10 || !nothing_moves(NULL));
+    }
+    ck_assert(nothing_moves(NULL));
+    sim_free(sim);
+}
+END_TEST
+
+START_TEST(test_busy_disks__the_scrub_has_one_rate_and_rests)
+{
+    begin(8,
+          "log.scrub.max.bytes.per.second=2000000\n"
+          "log.scrub.interval.ms=30000\n");
+    unit_broker_create(sim, &units[0], "t", 8);
+    sim_run_for(sim, 2 * SIM_S);
+    fill(8, 32 * MB);
+    sim_run_for(sim, 3 * SIM_S);
+    sim_node_crash(units[0].node, SIM_KILL);
+    units[0].ready = false;
+    sim_node_restart(units[0].node);
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    sim_run_for(sim, 5 * SIM_S);
+    /* Each shard's first step is not delayed. */
+    ck_assert_uint_lt(bytes_of(0, IO_SCRUB), 5 * 2 * MB + 8 * 2 * MB);
+    sim_run_for(sim, 18 * SIM_S);
+    uint64_t one_pass = bytes_of(0, IO_SCRUB);
+    ck_assert_uint_gt(one_pass, 32 * MB);
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert_uint_eq(bytes_of(0, IO_SCRUB), one_pass);
+    sim_run_for(sim, 20 * SIM_S);
+    ck_assert_uint_gt(bytes_of(0, IO_SCRUB), one_pass);
+    sim_free(sim);
+}
+END_TEST
+
+START_TEST(test_busy_disks__the_scrub_leaves_a_growing_segment)
+{
+    begin(1, "settle.interval.ms=100\n");
+    unit_broker_create(sim, &units[0], "t", 1);
+    for (int i = 0; i < 100; i++) {
+        produce(0);
+        sim_run_for(sim, 100 * SIM_MS);
+    }
+    ck_assert_uint_gt(bytes_of(0, IO_SCRUB), 0);
+    ck_assert_uint_lt(bytes_of(0, IO_SCRUB), 5 * MB);
+    sim_free(sim);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("busy_disks");
+    TCase *c = tcase_create("busy_disks");
+    tcase_set_timeout(c, 600);
+    tcase_add_test(c, test_busy_disks__leadership_returns_after_the_catch_up);
+    tcase_add_loop_test(c, test_busy_disks__one_move_gets_the_whole_limit, 0,
+                        2);
+    tcase_add_test(c, test_busy_disks__a_move_overtakes_producers);
+    tcase_add_test(c, test_busy_disks__the_scrub_has_one_rate_and_rests);
+    tcase_add_test(c, test_busy_disks__the_scrub_leaves_a_growing_segment);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
