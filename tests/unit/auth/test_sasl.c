@@ -454,6 +454,29 @@ START_TEST(test_login__by_scram)
 }
 END_TEST
 
+/* The password arrives in time, and its check ends after the deadline. */
+START_TEST(test_login__may_wait_for_a_busy_worker)
+{
+    struct api_versions_request q;
+    struct api_versions_response a;
+    static const char bob[] = "\0bob\0one";
+    begin();
+    log_in_admin();
+    ck_assert_int_eq(alter("bob", "one", 4096), KAFKA_NONE);
+    leave();
+    connect_client();
+    api_versions_request_init(&q);
+    for (int i = 0; i < 4; i++) {
+        ck_assert(send_request(API_API_VERSIONS, 0, &q, &a));
+        sim_run_for(sim, (LIMIT_LOGIN_MS - 2000) / 4 * SIM_MS);
+    }
+    ck_assert_int_eq(choose("PLAIN", 1), KAFKA_NONE);
+    sim_disk_stall(unit.node, sim_now_ns(sim) + 4 * SIM_S);
+    ck_assert_int_eq(send_message(bob, sizeof bob - 1).error_code, KAFKA_NONE);
+    finish();
+}
+END_TEST
+
 /* The salt and iterations in the broker's challenge for `user`. */
 static void expect_salt(const char *user, char *out, size_t size)
 {
@@ -817,6 +840,7 @@ int main(void)
     tcase_add_test(t, test_login__has_to_come_again);
     tcase_add_test(t, test_login__comes_before_anything_else);
     tcase_add_test(t, test_login__has_its_time);
+    tcase_add_test(t, test_login__may_wait_for_a_busy_worker);
     tcase_add_test(t, test_login__by_plain);
     tcase_add_test(t, test_login__without_headers);
     tcase_add_test(t, test_login__by_scram);
