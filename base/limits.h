@@ -22,6 +22,8 @@
 /* Part of a disk that the write-ahead logs of all shards may take, beyond the
  * two files that each has. */
 #define LIMIT_DISK_LOGS_PART 4
+/* Until a load needs more, one file of every WAL together takes this part. */
+#define LIMIT_DISK_IDLE_LOGS_PART 32
 /* As large a part as LIMIT_DISK_PART is held by a file, against others who fill
  * the disk. */
 #define LIMIT_DISK_KEPT_MAX ((uint64_t)64 << 20)

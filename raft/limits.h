@@ -20,6 +20,8 @@
 /* The size of the first WAL file, which is zero-filled before the broker
  * serves. */
 #define LIMIT_WAL_FIRST_FILE_BYTES ((uint64_t)4 << 20)
+/* The smallest WAL file that a small disk or many shards can cause. */
+#define LIMIT_WAL_SMALL_FILE_BYTES ((uint64_t)1 << 20)
 /* Minimum interval between a shard's separate commit announcements to
  * followers. Under load, appends carry the commit index anyway, and each
  * message costs a system call on the leader and a wake-up on the follower. */

@@ -35,6 +35,7 @@ struct disk_shard {
     atomic_uint_fast64_t taken; /* total bytes appended to the WAL */
     /* `taken` + `less` is the number of the shard's unflushed bytes. */
     atomic_int_fast64_t less;
+    uint64_t log_bytes; /* the size of its WAL */
 };
 
 struct disk_space {
@@ -50,6 +51,7 @@ struct disk_space {
     atomic_bool ran_out;
     /* The disk's size and free space at the last check. */
     atomic_uint_fast64_t total, available;
+    atomic_uint_fast64_t log_bytes; /* of all WALs */
     struct disk_shard *shards;
     struct env_timer timer;
     struct env_work work;
@@ -373,20 +375,42 @@ bool disk_space_fits(struct disk_space *space, uint64_t bytes)
     return false;
 }
 
-uint64_t disk_space_log_share(const struct disk_space *space)
+void disk_space_set_log(struct disk_space *space, unsigned shard,
+                        uint64_t bytes)
 {
-    if (space == NULL) {
-        return UINT64_MAX;
+    if (space != NULL && space->shards[shard].log_bytes != bytes) {
+        atomic_fetch_add(&space->log_bytes,
+                         bytes - space->shards[shard].log_bytes);
+        space->shards[shard].log_bytes = bytes;
     }
-    return atomic_load(&space->total) / LIMIT_DISK_LOGS_PART / space->n_shards;
 }
 
-bool disk_space_for_log(const struct disk_space *space, uint64_t bytes,
-                        uint64_t more)
+static uint64_t logs_headroom(const struct disk_space *space)
 {
-    if (space == NULL) {
-        return true;
-    }
-    return bytes + more <= disk_space_log_share(space) &&
-           left_now(space) >= 2 * (int64_t)more;
+    uint64_t most = atomic_load(&space->total) / LIMIT_DISK_LOGS_PART;
+    uint64_t used = atomic_load(&space->log_bytes);
+    return most > used ? most - used : 0;
+}
+
+bool disk_space_has_twice(const struct disk_space *space, uint64_t more)
+{
+    return space == NULL || left_now(space) >= 2 * (int64_t)more;
+}
+
+bool disk_space_for_log(const struct disk_space *space, uint64_t more)
+{
+    return space == NULL ||
+           (more <= logs_headroom(space) && disk_space_has_twice(space, more));
+}
+
+uint64_t disk_space_log_headroom(const struct disk_space *space)
+{
+    return space == NULL ? UINT64_MAX : logs_headroom(space) / space->n_shards;
+}
+
+uint64_t disk_space_idle_log_file(const struct disk_space *space)
+{
+    return space == NULL ? UINT64_MAX
+                         : atomic_load(&space->total) /
+                               LIMIT_DISK_IDLE_LOGS_PART / space->n_shards;
 }

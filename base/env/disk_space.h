@@ -57,11 +57,17 @@ uint64_t disk_space_spare(const struct disk_space *space, bool frees);
  * because they may free space. If the reserve file can cover the write, it is
  * released, so that a retry succeeds. */
 bool disk_space_fits(struct disk_space *space, uint64_t bytes);
-/* Whether a shard's WAL of `bytes` may grow by `more`. All WALs together must
- * leave most of the disk to segments. */
-bool disk_space_for_log(const struct disk_space *space, uint64_t bytes,
-                        uint64_t more);
-/* The maximum WAL size that disk_space_for_log allows a shard. */
-uint64_t disk_space_log_share(const struct disk_space *space);
+/* Sets the size of a shard's WAL. Call on that shard's thread. */
+void disk_space_set_log(struct disk_space *space, unsigned shard,
+                        uint64_t bytes);
+/* Whether a WAL may grow by `more`. All WALs together must leave most of the
+ * disk to segments. */
+bool disk_space_for_log(const struct disk_space *space, uint64_t more);
+/* Whether `more` bytes of WAL would leave as much space for records. */
+bool disk_space_has_twice(const struct disk_space *space, uint64_t more);
+/* A shard's equal part of what all WALs may still grow by. */
+uint64_t disk_space_log_headroom(const struct disk_space *space);
+/* The largest WAL file that a shard without load should have. */
+uint64_t disk_space_idle_log_file(const struct disk_space *space);
 
 #endif

@@ -460,6 +460,7 @@ static enum err open_log(struct raft_host *host, struct recovery *r)
         .bytes_max = host->options.wal_bytes_max,
         .space = host->options.space,
         .io = host->options.io,
+        .shard = host->options.shard,
         .buffer_bytes_max = host->options.log_buffer_bytes,
         .bypass_bytes = host->options.bypass_bytes,
         .bypass_files_max = host->options.bypass_files_max,

@@ -47,10 +47,9 @@ static void add_peers(const struct transport *t, struct raft_stats *sum)
  * the size of its existing files. */
 static uint64_t log_bytes_max(const struct raft_host *host, uint64_t has)
 {
-    uint64_t share = disk_space_log_share(host->options.space);
+    uint64_t more = disk_space_log_headroom(host->options.space);
     uint64_t most = host->options.wal_bytes_max;
-    most = share < most ? share : most;
-    return has > most ? has : most;
+    return has > most ? has : more < most - has ? has + more : most;
 }
 
 /* Whether fewer replicas are in sync than desired. A new replica that is still

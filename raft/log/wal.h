@@ -35,6 +35,7 @@ struct wal_options {
     bool must_exist; /* this log was made before; ERR_LOST if it is missing */
     struct disk_space *space; /* NULL: without end */
     struct io_scheduler *io;  /* learns of each write; may be NULL */
+    unsigned shard;           /* for `space` */
     /* A Raft group bypasses the WAL when it has this many bytes to write at
      * once; at least two blocks. 0: never. */
     uint32_t bypass_bytes;

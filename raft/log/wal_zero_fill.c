@@ -21,6 +21,9 @@
  * waiting writers get to use it first. */
 #define FILL_COOLDOWN_MS 1000
 
+/* The next file may be this many times as large as one that ran full. */
+#define GROWTH 4
+
 /* A file that a worker creates or extends, piece by piece. */
 struct wal_fill {
     struct env_work work;
@@ -198,6 +201,40 @@ void wal_fill_drop(struct wal *wal)
     fill_end(wal);
 }
 
+/* ---- sizes --------------------------------------------------------------- */
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* A file size of at least `bytes`, unless that exceeds wal.file.bytes. */
+static uint64_t file_size_for(const struct wal *wal, uint64_t bytes)
+{
+    bytes = larger(bytes, disk_space_idle_log_file(wal->options.space));
+    bytes = larger(bytes, LIMIT_WAL_SMALL_FILE_BYTES);
+    return wal_align(wal_min(bytes, wal->options.file_bytes), WAL_BLOCK);
+}
+
+/* The size to which files are filled now. */
+static uint64_t full_size(const struct wal *wal)
+{
+    const struct wal_zero_fill *z = &wal->zero_fill;
+    uint64_t bytes = file_size_for(wal, z->load_bytes);
+    if (z->load_bytes == 0 || !disk_space_for_log(wal->options.space, bytes)) {
+        bytes = 0;
+    }
+    return file_size_for(wal, larger(bytes, z->requested_bytes));
+}
+
+/* The disk counts a file from the start of its fill. */
+static void report_size(const struct wal *wal)
+{
+    const struct wal_fill *fill = wal->zero_fill.job;
+    disk_space_set_log(
+        wal->options.space, wal->options.shard,
+        wal_file_bytes(wal) + (fill != NULL ? fill->bytes - fill->from : 0));
+}
+
 /* ---- pacing -------------------------------------------------------------- */
 /* Whether the WAL is about to need the file. */
 static bool is_wanted(const struct wal *wal)
@@ -222,7 +259,7 @@ static bool is_behind(const struct wal *wal)
 static bool rest_does_not_fit(const struct wal *wal, uint64_t rest)
 {
     return wal_files_count(&wal->files) >= 2 &&
-           !disk_space_for_log(wal->options.space, 0, rest / 2);
+           !disk_space_has_twice(wal->options.space, rest / 2);
 }
 
 static void fill_done(struct env_work *work);
@@ -292,12 +329,27 @@ static void fill_done(struct env_work *work)
 }
 
 /* ---- scheduling ---------------------------------------------------------- */
-/* A WAL always needs two files. More are allowed if enough space remains for
- * segments. */
+/* Whether an append waits for a larger file than any that can become free. */
+static bool lacks_requested_size(const struct wal *wal)
+{
+    for (uint32_t k = 0; k < wal_files_count(&wal->files); k++) {
+        const struct wal_file *file = wal_files_at(&wal->files, k);
+        if (file != wal_file_current(wal) &&
+            file->bytes >= wal->zero_fill.requested_bytes) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A WAL always needs two files that fit its entries. More is allowed if enough
+ * space remains for segments. */
 static bool fill_fits(const struct wal *wal, uint64_t more)
 {
     return wal_files_count(&wal->files) < 2 ||
-           disk_space_for_log(wal->options.space, wal_file_bytes(wal), more);
+           disk_space_for_log(wal->options.space, more) ||
+           (lacks_requested_size(wal) &&
+            disk_space_has_twice(wal->options.space, more));
 }
 
 bool wal_fill_possible(const struct wal *wal)
@@ -305,9 +357,8 @@ bool wal_fill_possible(const struct wal *wal)
     return wal->zero_fill.job != NULL ||
            (wal->zero_fill.pause != WAL_FILL_NO_SPACE &&
             wal_files_count(&wal->files) < WAL_FILES_MAX &&
-            wal_file_bytes(wal) + wal->options.file_bytes <=
-                wal->options.bytes_max &&
-            fill_fits(wal, wal->options.file_bytes));
+            wal_file_bytes(wal) + full_size(wal) <= wal->options.bytes_max &&
+            fill_fits(wal, full_size(wal)));
 }
 
 static bool fill_needed(const struct wal *wal)
@@ -316,7 +367,7 @@ static bool fill_needed(const struct wal *wal)
     if (wal_files_count(&wal->files) > 1 &&
         wal->zero_fill.requested_bytes == 0 &&
         wal_files_offset(&wal->files) < current->bytes / 4 &&
-        current->bytes >= wal->options.file_bytes) {
+        current->bytes >= full_size(wal)) {
         /* No new file is needed yet: the previous file may be free soon. */
         return false;
     }
@@ -339,8 +390,7 @@ static bool fill_needed(const struct wal *wal)
  * too small for a waiting append. */
 static struct wal_file *fill_extends(const struct wal *wal)
 {
-    uint64_t full = wal->options.file_bytes,
-             asked = wal->zero_fill.requested_bytes;
+    uint64_t full = full_size(wal), asked = wal->zero_fill.requested_bytes;
     bool soon =
         wal_files_free(wal) == 1 &&
         wal_files_offset(&wal->files) > wal_file_current(wal)->bytes / 2;
@@ -364,7 +414,7 @@ static struct wal_file *fill_extends(const struct wal *wal)
  * smaller if the disk is small. */
 static uint64_t fill_size(const struct wal *wal)
 {
-    uint64_t bytes = wal->options.file_bytes;
+    uint64_t bytes = full_size(wal);
     while (wal_files_count(&wal->files) < 2 &&
            bytes / 2 >= LIMIT_WAL_FIRST_FILE_BYTES &&
            !disk_space_fits(wal->options.space, bytes + bytes / 4)) {
@@ -378,7 +428,7 @@ static void fill_begin(struct wal *wal, struct wal_file *extends)
     ASSERT(wal->zero_fill.job == NULL && wal->life != WAL_CLOSING);
     struct wal_fill *fill = mem_zalloc(sizeof *fill);
     fill->wal = wal;
-    fill->bytes = extends != NULL ? wal->options.file_bytes : fill_size(wal);
+    fill->bytes = extends != NULL ? full_size(wal) : fill_size(wal);
     fill->logged = wal_writer_bytes_written(&wal->writer);
     if (extends != NULL) {
         extends->state = WAL_FILE_FILLING;
@@ -392,6 +442,7 @@ static void fill_begin(struct wal *wal, struct wal_file *extends)
     wal_meta_path(wal->dir, fill->meta_path);
     memcpy(fill->dir, wal->dir, sizeof fill->dir);
     wal->zero_fill.job = fill;
+    report_size(wal);
     fill_continue(wal);
 }
 
@@ -408,6 +459,7 @@ static bool is_quiet(const struct wal *wal)
 
 void wal_fill_maybe(struct wal *wal)
 {
+    report_size(wal);
     if (wal->zero_fill.job != NULL) {
         if (!wal->zero_fill.job->running &&
             (is_wanted(wal) || is_behind(wal))) {
@@ -427,6 +479,7 @@ void wal_fill_maybe(struct wal *wal)
 
 void wal_fill_start(struct wal *wal)
 {
+    report_size(wal);
     env_timer_start(&wal->zero_fill.timer, FILL_AFTER_MS);
 }
 
@@ -466,7 +519,11 @@ void wal_fill_clear_request(struct wal *wal)
 
 void wal_fill_file_left(struct wal *wal, bool was_full)
 {
-    wal->zero_fill.ran_full = was_full;
+    struct wal_zero_fill *z = &wal->zero_fill;
+    z->ran_full = was_full;
+    z->load_bytes =
+        was_full ? larger(z->load_bytes, GROWTH * wal_file_current(wal)->bytes)
+                 : 0;
 }
 
 bool wal_fill_in_progress(const struct wal *wal)
@@ -489,9 +546,9 @@ bool wal_fill_is_extending(const struct wal *wal, const struct wal_file *file)
 enum err wal_file_make_first(struct wal *wal)
 {
     uint64_t half = wal_align(wal->options.file_bytes / 2, WAL_BLOCK);
-    struct wal_fill fill = {.step = half < LIMIT_WAL_FIRST_FILE_BYTES
-                                        ? half
-                                        : LIMIT_WAL_FIRST_FILE_BYTES};
+    struct wal_fill fill = {.step =
+                                wal_min(wal_min(half, file_size_for(wal, 0)),
+                                        LIMIT_WAL_FIRST_FILE_BYTES)};
     wal_file_path(wal->dir, 1, fill.path);
     enum err e = fill_step(wal->env, &fill);
     if (e == ERR_OK) {

@@ -177,11 +177,15 @@ END_TEST
 START_TEST(test_disk_space__logs_leave_most_to_others)
 {
     uint64_t share = DISK / LIMIT_DISK_LOGS_PART / 2;
-    ck_assert(disk_space_for_log(space, share / 2, share / 2));
-    ck_assert(!disk_space_for_log(space, share / 2, share / 2 + 1));
+    ck_assert(disk_space_for_log(space, 2 * share)); /* one shard gets all */
+    disk_space_set_log(space, 0, share);
+    disk_space_set_log(space, 1, share / 2);
+    ck_assert(disk_space_for_log(space, share / 2));
+    ck_assert(!disk_space_for_log(space, share / 2 + 1));
+    disk_space_set_log(space, 0, 0);
     fill(DISK - 2 * PART - share);
-    ck_assert(!disk_space_for_log(space, 0, share));
-    ck_assert(disk_space_for_log(space, 0, share / 2));
+    ck_assert(!disk_space_for_log(space, share));
+    ck_assert(disk_space_for_log(space, share / 2));
 }
 END_TEST
 
@@ -190,7 +194,7 @@ START_TEST(test_disk_space__none_is_without_end)
     disk_space_take(NULL, 0, UINT64_MAX);
     ck_assert_int_eq(disk_space_level(NULL), DISK_ROOM);
     ck_assert(disk_space_fits(NULL, UINT64_MAX));
-    ck_assert(disk_space_for_log(NULL, 0, UINT64_MAX));
+    ck_assert(disk_space_for_log(NULL, UINT64_MAX));
 }
 END_TEST
 

@@ -307,6 +307,9 @@ START_TEST(test_wal__goes_on_past_what_does_not_settle)
     m.options.file_bytes = 16 << 20;
     m.options.bytes_max = 1 << 30;
     m.options.buffer_bytes_max = 64 << 20;
+    ck_assert_int_eq(model_open(&m), ERR_OK);
+    model_run_us(&m, 5000000); /* two files, which take all that a WAL may */
+    model_restart(&m);
     sim_disk_capacity(m.node, 64 << 20);
     in_node(small_disk, NULL);
     ck_assert_int_eq(model_open(&m), ERR_OK);
