@@ -14,7 +14,7 @@ from lifecycle_traffic import end_transactions
 from lifecycle_world import TRANSACTIONS
 
 INTERVAL = "log.erase.interval.ms=1000"
-STORED_VALUE = re.compile(rb"\x04k\d.(v\d+)\x00", re.DOTALL)  # key, length, value, no headers
+STORED_VALUE = re.compile(rb":(v\d+)\x00")  # the unique end of a value, and its count of headers
 # The exceptions in the manual: kept files, and the topics that a failback has renamed.
 EXEMPT = re.compile(r"\.saved|diverged")
 
@@ -23,8 +23,8 @@ def stored_values(site):
     """A file for each value in the site's data directories."""
     found = {}
     for node in site.ports:
-        for folder, _, names in os.walk(site.path(node, "data")):
-            for path in (Path(folder, name) for name in names):
+        for folder, _, files in os.walk(site.path(node, "data")):
+            for path in (Path(folder, name) for name in files):
                 try:
                     data = path.read_bytes() if path.is_file() else b""
                 except FileNotFoundError:
@@ -32,6 +32,10 @@ def stored_values(site):
                 if not EXEMPT.search(str(path)):
                     found |= dict.fromkeys(STORED_VALUE.findall(data), path)
     return found
+
+
+def names(records):
+    return {name for r in records if r.value for name in STORED_VALUE.findall(r.value + b"\0")}
 
 
 def logs(w):
@@ -48,13 +52,13 @@ def require_erased(w, site):
         records = [record for record in view.records if record.offset < log.end]
         difference = log.record_difference(view._replace(records=records), topic.compacted)
         expect(not difference or site is w.standby, f"{name}/{index}: {difference}")
-        live |= {record.value for record in records}
-        deleted |= {record.value for record in log.records}
-    deleted -= live | {None}
+        live |= names(records)
+        deleted |= names(log.records)
+    deleted -= live
     stored = stored_values(site)
     if remaining := {value: stored[value] for value in deleted & stored.keys()}:
         raise Unavailable(f"{site.name} still stores deleted values: {remaining}")
-    if unseen := {value for value in live if value and value[:1] == b"v"} - stored.keys():
+    if unseen := live - stored.keys():
         raise Unavailable(f"the search of {site.name} misses the live values {unseen}")
     return len(deleted)
 

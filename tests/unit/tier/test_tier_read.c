@@ -460,6 +460,20 @@ START_TEST(test_cache__the_read_ahead_of_verify_is_not_spilled)
 }
 END_TEST
 
+/* The file may hold records that have been deleted meanwhile. */
+START_TEST(test_cache__the_spill_file_is_closed_for_erasure)
+{
+    begin(SMALL_OBJECTS);
+    world_produce(0, 3, 1);
+    tier_all();
+    spill_first_chunk();
+    const struct partition_shard *shard = leader(0)->shard;
+    world_run_ms(2 * shard->options.erase_ms + 5000);
+    ck_assert_ptr_null(shard->tier_cache.spill);
+    ck_assert_int_eq(read_to(1, 3), 3);
+}
+END_TEST
+
 /* The cache must not be what makes the replicas remove their local records. */
 START_TEST(test_fetch__spills_only_to_a_disk_with_space)
 {
@@ -1115,6 +1129,7 @@ int main(void)
         tc, test_fetch__downloads_a_chunk_again_if_its_copy_is_bad, 0, 2);
     tcase_add_test(
         tc, test_fetch__a_spilled_chunk_hides_no_loss_from_other_readers);
+    tcase_add_test(tc, test_cache__the_spill_file_is_closed_for_erasure);
     tcase_add_test(tc, test_fetch__spills_only_to_a_disk_with_space);
     tcase_add_test(
         tc, test_fetch__reads_no_spilled_chunk_for_a_batch_that_cannot_fit);
