@@ -467,7 +467,8 @@ START_TEST(test_cache__the_spill_file_is_closed_for_erasure)
     world_produce(0, 3, 1);
     tier_all();
     spill_first_chunk();
-    const struct partition_shard *shard = leader(0)->shard;
+    struct partition_shard *shard = leader(0)->shard;
+    shard->options.erase_ms = 60000; /* the client's connection must not idle */
     world_run_ms(2 * shard->options.erase_ms + 5000);
     ck_assert_ptr_null(shard->tier_cache.spill);
     ck_assert_int_eq(read_to(1, 3), 3);
@@ -1129,7 +1130,6 @@ int main(void)
         tc, test_fetch__downloads_a_chunk_again_if_its_copy_is_bad, 0, 2);
     tcase_add_test(
         tc, test_fetch__a_spilled_chunk_hides_no_loss_from_other_readers);
-    tcase_add_test(tc, test_cache__the_spill_file_is_closed_for_erasure);
     tcase_add_test(tc, test_fetch__spills_only_to_a_disk_with_space);
     tcase_add_test(
         tc, test_fetch__reads_no_spilled_chunk_for_a_batch_that_cannot_fit);
@@ -1144,6 +1144,7 @@ int main(void)
     tc = tcase_create("cache");
     tcase_set_timeout(tc, 300);
     tcase_add_checked_fixture(tc, NULL, world_end);
+    tcase_add_test(tc, test_cache__the_spill_file_is_closed_for_erasure);
     tcase_add_test(tc, test_cache__keeps_a_chunk_until_its_reader_returns);
     tcase_add_test(tc, test_cache__a_spilled_chunk_is_found_after_a_fold);
     tcase_add_test(tc, test_cache__verify_keeps_spilled_chunks);
