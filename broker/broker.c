@@ -170,20 +170,40 @@ static void client_listen(struct broker *b)
     b->options.ready(b->options.arg, b);
 }
 
+/* A client that finds a replica still loading backs off and retries, which
+ * takes longer than most loads. A slow directory delays the start only this
+ * long. */
+#define LOADS_WAIT_MS 1000
+#define LOADS_POLL_MS 2
+
+static void listen_when_loaded(struct env_timer *timer)
+{
+    struct broker *b = timer->arg;
+    if (b->failed || b->stopping) {
+        return;
+    }
+    if (atomic_load(&b->n_loading) > 0 &&
+        env_now_ms(b->env) < b->loads_until_ms) {
+        env_timer_start(timer, LOADS_POLL_MS);
+    } else {
+        client_listen(b);
+    }
+}
+
 static void credentials_loaded(void *arg)
 {
     struct broker *b = arg;
     b->awaits_credentials = false;
-    if (!b->failed && !b->stopping) {
-        client_listen(b);
-    }
+    b->loads_until_ms = env_now_ms(b->env) + LOADS_WAIT_MS;
+    listen_when_loaded(&b->loads_timer);
 }
 
 static void metadata_ready(void *arg)
 {
     struct broker *b = arg;
     atomic_store(&b->controller, metadata_leader(b->metadata));
-    if (!b->ready && !b->failed && !b->stopping) {
+    if (!b->ready && !b->failed && !b->stopping &&
+        !env_timer_running(&b->loads_timer)) {
         clock_monitor_metadata_ready(b);
         shard_partitions_caught_up(b);
         orphans_sweep(b->shards[0]);
@@ -405,7 +425,9 @@ static void shard_is_up(struct env_post *post)
         clock_monitor_start(b);
         store_monitor_start(b);
         if (peer_history_open(b)) {
+            struct env *env = b->env;
             start_metadata(b);
+            env_forbid_files(env, true);
         }
     }
 }
@@ -445,6 +467,7 @@ static void shard_begin(struct env_post *post)
     if (start->status == ERR_OK) {
         raft_host_recovered(s->host, check_owner, start);
     }
+    env_forbid_files(s->env, s->index > 0); /* shard 0: see shard_is_up */
     start->post = (struct env_post){.cb = shard_is_up, .arg = start};
     env_post(s->broker->env, &start->post);
 }
@@ -611,6 +634,7 @@ struct broker *broker_start(const struct broker_options *options)
     b->relocation_limit = rate_limit_new(UINT64_MAX, RELOCATION_POLL_MS);
     snprintf(b->waiting, sizeof b->waiting, "recovering the write-ahead log");
     tell_memory(b);
+    env_timer_init(b->env, &b->loads_timer, listen_when_loaded, b);
     b->begin = (struct env_deferred){.cb = begin, .arg = b};
     env_defer(b->env, &b->begin);
     return b;
@@ -619,6 +643,7 @@ struct broker *broker_start(const struct broker_options *options)
 void broker_free(struct broker *b)
 {
     start_check_stop(b);
+    env_timer_stop(&b->loads_timer);
     peer_history_free(b);
     store_monitor_free(b);
     clock_monitor_free(b);

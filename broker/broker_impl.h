@@ -28,6 +28,7 @@ struct broker {
     atomic_bool controller_lost; /* it does not respond to heartbeats */
     struct replay_budget replay_budget;
     atomic_int corrupt_replicas;    /* that no other replica could repair */
+    atomic_int n_loading;           /* replicas: shard/shard_loads.h */
     atomic_bool has_diverged_files; /* disk/diverged.h */
     struct layout layout;           /* of the shards' directories */
     struct broker_shard *shards[BROKER_SHARDS_MAX];
@@ -54,6 +55,8 @@ struct broker {
     struct config_listeners addresses;
     _Atomic node_id controller;
     struct env_deferred begin;
+    struct env_timer loads_timer; /* before the listeners open */
+    uint64_t loads_until_ms;
     _Atomic bool hurry;
     bool failed, ready, stopping;
     bool metadata_handed_over;
@@ -121,7 +124,13 @@ void shard_partitions_open(struct broker_shard *s,
 /* The one of this partition, if this broker shall have a replica. */
 void shard_partition_open(struct broker_shard *s,
                           const struct image_topic *topic, int32_t partition);
-/* The same at once, for a replica with corrupt files. An error: call again. */
+/* Completes the opening of a replica. `topic` is NULL if it was deleted. */
+void shard_partition_opened(struct shard_partition *sp,
+                            const struct image_topic *topic);
+/* Call when a replica has finished loading. */
+void shard_partitions_loaded(struct broker_shard *s);
+/* Like shard_partition_open, but at once and for a replica with corrupt files.
+ * An error: call again. */
 enum err shard_partition_reopen(struct broker_shard *s,
                                 const struct image_topic *topic,
                                 int32_t partition, enum salvage_mode mode);
@@ -137,7 +146,7 @@ void shard_partitions_caught_up(struct broker *b);
 void shard_partition_abandon(struct broker_shard *s,
                              const struct image_topic *topic, int32_t partition,
                              replica_id replica);
-/* One replica, at once; nothing where it is not open. */
+/* One replica: at once, or when it has loaded. Nothing if there is none. */
 void shard_partition_delete(struct broker_shard *s,
                             const struct partition_id *id);
 /* The topic's settings, or what they fall back to, changed. */

@@ -51,7 +51,7 @@ static void shard_stopped(struct env_post *post)
     b->n_stopped++;
     broker_check(b);
     if (b->n_stopped == b->options.n_shards) {
-        startup_files_restore(b);
+        startup_files_restore_now(b);
         if (b->metadata_diverged) {
             diverged_set_metadata_aside(b);
         } else {
@@ -71,7 +71,8 @@ static void shard_partitions_gone(void *arg)
 {
     struct shard_stop *stop = arg;
     struct broker_shard *s = stop->shard;
-    if (relocations_busy(s) || shard_disks_busy(s) || s->shares->n_busy > 0 ||
+    if (s->n_load_jobs > 0 || relocations_busy(s) || shard_disks_busy(s) ||
+        s->shares->n_busy > 0 ||
         (s->index == 0 && !store_monitor_stop(s->broker)) ||
         (s->index == 0 && !clock_monitor_stop(s->broker)) ||
         s->sweeper != NULL ||
@@ -110,6 +111,7 @@ static void shard_host_stopped(void *arg)
 
 static void host_stop(struct shard_stop *stop)
 {
+    env_forbid_files(stop->shard->env, false); /* it has no clients left */
     raft_host_stop(stop->shard->host, STOP_TRANSFER_MS, shard_host_stopped,
                    stop);
 }
@@ -268,6 +270,7 @@ void broker_stop(struct broker *b)
     }
     b->stopping = true;
     start_check_stop(b);
+    env_timer_stop(&b->loads_timer);
     if (b->n_up < b->options.n_shards) {
         b->options.stopped(b->options.arg); /* nothing was begun */
         return;

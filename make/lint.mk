@@ -57,6 +57,7 @@ lint-layers:
 	@tests/lint/layers.sh
 	@tests/lint/access.sh
 	@tests/lint/removal.sh
+	@tests/lint/loop_files.py
 # Every header compiles alone.
 lint-headers: $(GEN_HEADERS)
 	@echo $@

@@ -161,6 +161,22 @@ static enum err load_batch(void *arg, const uint8_t *batch, size_t size)
     return apply_batch(m, m->snapshot.index, batch, size);
 }
 
+/* After a transfer the snapshot is in memory. Otherwise the broker is starting,
+ * and may block. */
+static enum err load_snapshot(struct metadata *m)
+{
+    void *data = m->transfer.switched;
+    if (data == NULL) {
+        return snapshot_read(m->env, m->options.dir, &m->snapshot, load_batch,
+                             m);
+    }
+    m->transfer.switched = NULL;
+    enum err e = snapshot_parse(data, (size_t)m->snapshot.size + SNAPSHOT_HEAD,
+                                &m->snapshot, load_batch, m);
+    mem_free(data);
+    return e;
+}
+
 static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
                            const uint8_t *blob, uint32_t blob_size)
 {
@@ -183,7 +199,7 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
         e = ERR_CORRUPT;
     }
     if (e == ERR_OK) {
-        e = snapshot_read(m->env, m->options.dir, &m->snapshot, load_batch, m);
+        e = load_snapshot(m);
     }
     if (err_is_shortage(e)) { /* the caller retries or reports it */
         m->applied = applied;

@@ -289,7 +289,7 @@ static void on_closed(void *sm)
 
 const struct group_ops partition_group_ops = {
     .restore = settled_restore,
-    .set_aside = leftovers_set_all_aside,
+    .set_aside = replica_files_set_aside,
     .appended = on_appended,
     .truncated = on_truncated,
     .applied = on_applied,

@@ -6,13 +6,14 @@
 
 #include "base/assert.h"
 #include "base/env/env_thread.h"
+#include "base/env/stored_file.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "partition/load/opening.h"
 #include "partition/partition_impl.h"
 #include "partition/stall.h"
 #include "partition/storage/removal/removal.h"
-#include "partition/storage/stranded.h"
 #include "partition/tier/tier_leader.h"
 #include "raft/recovery/unusable.h"
 
@@ -162,15 +163,17 @@ bool partition_shard_has_dir(const struct partition_shard *shard,
 
 static void partition_turn(struct env_deferred *d);
 
-static struct partition *partition_new(struct partition_shard *shard,
-                                       const struct partition_place *place,
-                                       const struct group_creation *creation,
-                                       const char *name)
+struct partition *partition_new(struct partition_shard *shard,
+                                const struct partition_place *place,
+                                const struct group_creation *creation,
+                                const char *name,
+                                const struct partition_ops *ops, void *arg)
 {
     struct partition *p = mem_zalloc(sizeof *p);
     p->shard = shard;
     p->env = shard->options.env;
-    p->number = shard->next_number++;
+    p->ops = *ops;
+    p->arg = arg;
     p->id = creation->id;
     p->replica = creation->self;
     p->name = mem_strdup(name);
@@ -179,6 +182,7 @@ static struct partition *partition_new(struct partition_shard *shard,
     p->producers = producers_new();
     p->leader_epoch = -1;
     flush_init(&p->flush, place == NULL ? SALVAGE_EXACT : place->salvage);
+    p->stored.are_absent = place != NULL && place->is_new;
     timestamp_cache_init(&p->timestamp_cache);
     segments_init(p);
     produce_init(p);
@@ -192,7 +196,6 @@ static struct partition *partition_new(struct partition_shard *shard,
     env_timer_init(p->env, &p->leaderless, partition_leaderless, p);
     p->turn.cb = partition_turn;
     p->turn.arg = p;
-    link_add(&shard->partitions, &p->link);
     HASH_ADD(hh, shard->by_replica, replica, sizeof p->replica, p);
     return p;
 }
@@ -214,6 +217,7 @@ static void partition_free(struct partition *p)
     epochs_free(&p->epochs);
     tier_list_free(&p->tier.list);
     flush_free(&p->flush);
+    load_copy_free(p->stored.loaded);
     producers_free(p->producers);
     share_free(p);
     mirror_leader_free(p);
@@ -227,18 +231,16 @@ static void partition_free(struct partition *p)
     shard_emptied(shard);
 }
 
-enum err partition_open(struct partition_shard *shard,
-                        const struct partition_place *place,
-                        const struct group_creation *creation, const char *name,
-                        const struct partition_config *config,
-                        const struct partition_ops *ops, void *arg,
-                        struct partition **out)
+enum err partition_start(struct partition *p,
+                         const struct group_creation *creation,
+                         const struct partition_config *config)
 {
-    struct partition *p = partition_new(shard, place, creation, name);
+    struct partition_shard *shard = p->shard;
     struct group *group = NULL;
+    ASSERT(p->life == PARTITION_OPENING);
     p->config = *config;
-    p->ops = *ops;
-    p->arg = arg;
+    p->number = shard->next_number++;
+    link_add(&shard->partitions, &p->link);
     enum err status = raft_host_create(shard->options.host, creation,
                                        &partition_group_ops, p, &group);
     if (status == ERR_EXISTS) {
@@ -247,14 +249,19 @@ enum err partition_open(struct partition_shard *shard,
     }
     if (status != ERR_OK) {
         ASSERT(!p->turn_queued);
-        partition_free(p);
+        link_remove(&p->link);
         return status;
     }
     p->group = group;
     p->life = PARTITION_OPEN;
     group_set_disk(group, p->disk);
-    *out = p;
     return ERR_OK;
+}
+
+void partition_discard(struct partition *p)
+{
+    ASSERT(p->life == PARTITION_OPENING);
+    partition_free(p);
 }
 
 void partition_write_failed(struct partition *p, const char *what,
@@ -291,9 +298,8 @@ void partition_salvage(struct partition *p, enum salvage_mode mode)
     }
     if (!flush_is_unusable(&p->flush)) {
         repair_verify_all(p, mode);
-    } else if (mode > SALVAGE_EXACT && settled_salvage(p, mode)) {
-        producers_rebuild(p);
-        group_files_rebuilt(p->group);
+    } else if (mode > SALVAGE_EXACT) {
+        replica_files_rebuild(p, mode);
     }
 }
 
@@ -302,13 +308,9 @@ void partition_force_recover(struct partition *p, raft_term_t term)
     if (flush_is_unusable(&p->flush) &&
         flush_salvage_tried(&p->flush) < SALVAGE_UNCLEAN) {
         partition_salvage(p, SALVAGE_UNCLEAN);
+    } else if (p->life == PARTITION_OPEN && replica_files_save(p)) {
+        (void)!group_force_recover(p->group, term);
     }
-    if (!flush_is_unusable(&p->flush) && !group_log_is_intact(p->group) &&
-        stranded_save(p) != ERR_OK) {
-        return;
-    }
-    leftovers_keep(p);
-    (void)!group_force_recover(p->group, term);
 }
 
 void partition_delete(struct partition *p)
@@ -379,12 +381,27 @@ static void removal_done(struct env_work *work)
     env_timer_start(&p->removal.again, REMOVAL_AGAIN_MS);
 }
 
+/* A deleted topic can have thousands of replicas. On another disk than the
+ * WAL's they use that disk's threads: if it hangs, they would occupy all the
+ * shared ones. */
+static void removal_submit(struct partition *p)
+{
+    struct env_work *work = &p->removal.work;
+    *work =
+        (struct env_work){.run = removal_run, .done = removal_done, .arg = p};
+    if (p->disk == NULL) {
+        env_work_submit(p->env, ENV_POOL_IO, work);
+    } else {
+        env_disk_read_submit(p->env, p->disk->dir, work);
+    }
+}
+
 static void removal_again(struct env_timer *timer)
 {
     struct partition *p = timer->arg;
     ASSERT(p->life == PARTITION_STUCK);
     p->life = PARTITION_REMOVING;
-    partition_work(p->env, &p->removal.work, removal_run, removal_done, p);
+    removal_submit(p);
 }
 
 /* Nobody waits for a removal to be tried again. */
@@ -415,14 +432,15 @@ void partition_unref(struct partition *p)
     }
     ASSERT(partition_is_closed(p));
     if (p->life == PARTITION_CLOSED) {
-        segment_watch_closed(p);
-        partition_gone(p);
+        if (segment_watch_closed(p)) {
+            partition_gone(p);
+        }
         return;
     }
     segment_watch_release(p);
     ASSERT(p->life == PARTITION_REMOVING);
     file_cache_forget(p->shard->files, p->number, -1);
-    partition_work(p->env, &p->removal.work, removal_run, removal_done, p);
+    removal_submit(p);
 }
 
 /* ---- the end of a turn --------------------------------------------------- */

@@ -162,10 +162,10 @@ enum replica_condition {
 enum replica_condition partition_condition(struct partition *p, char *text,
                                            size_t size);
 bool partition_is_unusable(const struct partition *p);
-/* As partition_size_bytes, but of an unusable replica only what is left. */
-int64_t partition_stored_bytes(const struct partition *p);
-/* Rebuilds unusable files, or else starts to verify all segments. Corrupt data
- * is requested from the other replicas before `mode` applies. */
+/* Whether a worker is rebuilding or setting aside its unusable files. */
+bool partition_is_rebuilding(const struct partition *p);
+/* Starts to rebuild unusable files, or else to verify all segments. Corrupt
+ * data is requested from the other replicas before `mode` applies. */
 void partition_salvage(struct partition *p, enum salvage_mode mode);
 /* Makes this replica the only voter (group_force_recover). Call until it leads.
  */
@@ -176,23 +176,13 @@ struct partition_place {
     const char *dir;           /* its own directory lies there */
     struct raft_disk *disk;    /* NULL: the log's */
     enum salvage_mode salvage; /* for files that cannot be loaded */
+    bool is_new;               /* its own directory is known not to exist */
 };
 /* Has the checkpoint something of this replica that lies in files? */
 bool partition_has_files(const struct partition_shard *shard,
                          const struct partition_id *id);
 
-/* Opens a replica: from its creation record when the host does not know the
- * group, else what the host recovered (`creation` as raft_host_recovered gave
- * it). `name` is for people (directory names, logs): "orders-3"; the same at
- * every start. `place` NULL: the shard's directory. Blocks on files when there
- * is something settled. ERR_LOST, ERR_CORRUPT. */
-MUST_USE enum err partition_open(struct partition_shard *shard,
-                                 const struct partition_place *place,
-                                 const struct group_creation *creation,
-                                 const char *name,
-                                 const struct partition_config *config,
-                                 const struct partition_ops *ops, void *arg,
-                                 struct partition **out);
+/* opening.h opens a replica. */
 void partition_configure(struct partition *p,
                          const struct partition_config *config);
 /* The topic was deleted: closes the group, then removes the files. Where the

@@ -2,7 +2,8 @@
  * plain fields are the partition's identity, life cycle and position in the
  * log, which all modules read. Each embedded struct belongs to the module
  * whose header declares it: the others call that header's functions.
- * Everything here runs on the shard's thread. */
+ * Everything here runs on the shard's thread, except with a worker's copy of a
+ * partition (load/load.h). */
 #ifndef PARTITION_PARTITION_IMPL_H
 #define PARTITION_PARTITION_IMPL_H
 
@@ -16,6 +17,8 @@
 #include "partition/files/owner.h"
 #include "partition/list.h"
 #include "partition/list_offset.h"
+#include "partition/load/load.h"
+#include "partition/load/replica_files.h"
 #include "partition/log_ring.h"
 #include "partition/mirror/mirror_leader.h"
 #include "partition/mirror/mirror_replica.h"
@@ -166,6 +169,8 @@ struct partition {
     struct partition_refetch refetch;
     struct corrupt_segments corruption;
     struct leftovers leftovers;
+    struct replica_files_state stored;
+    struct load_facts load;
 
     /* requests */
     struct validation validation;

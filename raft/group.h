@@ -140,11 +140,13 @@ struct group_ops {
     /* Before anything else after a restart: the state at `settled`, as the
      * newest durable checkpoint has it (size 0 and index 1 for a new group).
      * ERR_CORRUPT: the replica is lost. ERR_LOST: its files are unusable, but
-     * it can take `appended` calls (raft/recovery/unusable.h). */
+     * it can take `appended` calls (raft/recovery/unusable.h). ERR_NOT_READY:
+     * the state is not loaded yet, and the owner opens the group again. */
     enum err (*restore)(void *sm, log_index settled, raft_term_t term,
                         const uint8_t *blob, uint32_t blob_size);
     /* Only after ERR_LOST: moves the files out of the way, without deleting
-     * them. A `restore` of the empty state follows, and must succeed. */
+     * them. A `restore` of the empty state follows, and must succeed.
+     * ERR_NOT_READY: in progress, and called again at the next tick. */
     enum err (*set_aside)(void *sm);
     /* An entry is now in this replica's log (not durable, not committed). In
      * index order. On the leader: before group_propose returns. After a

@@ -375,6 +375,14 @@ bool disk_space_fits(struct disk_space *space, uint64_t bytes)
     return false;
 }
 
+bool disk_space_measured(const struct disk_space *space, uint64_t *total,
+                         uint64_t *available)
+{
+    *total = space == NULL ? 0 : atomic_load(&space->total);
+    *available = space == NULL ? 0 : atomic_load(&space->available);
+    return *total > 0;
+}
+
 void disk_space_set_log(struct disk_space *space, unsigned shard,
                         uint64_t bytes)
 {

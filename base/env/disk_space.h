@@ -25,6 +25,10 @@ struct disk_space *disk_space_new(struct env *env, const char *dir,
 /* Call only after the other shards have stopped using `space`. */
 void disk_space_free(struct disk_space *space);
 
+/* The disk's size and free space at the last check, about a second ago. False:
+ * no check has succeeded. */
+bool disk_space_measured(const struct disk_space *space, uint64_t *total,
+                         uint64_t *available);
 enum disk_level disk_space_level(const struct disk_space *space);
 /* Whether client writes are being rejected, or soon will be. */
 bool disk_space_runs_low(const struct disk_space *space);

@@ -316,12 +316,12 @@ void env_disk_read_submit(struct env *env, const char *disk,
 enum err env_file_open(struct env *env, const char *path, int flags,
                        struct env_file **out)
 {
-    return env->ops->file_open(env, path, flags, out);
+    return env_file_ops(env, "file_open")->file_open(env, path, flags, out);
 }
 
 void env_file_close(struct env_file *file)
 {
-    if (file != NULL) {
+    if (file != NULL && !env_file_close_elsewhere(file)) {
         file->env->ops->file_close(file);
     }
 }
@@ -329,7 +329,8 @@ void env_file_close(struct env_file *file)
 enum err env_file_pread(struct env_file *file, void *buf, size_t size,
                         uint64_t offset, size_t *got)
 {
-    enum err e = file->env->ops->file_pread(file, buf, size, offset, got);
+    enum err e = env_file_ops(file->env, "file_pread")
+                     ->file_pread(file, buf, size, offset, got);
     io_slices_count(*got);
     return e;
 }
@@ -354,37 +355,41 @@ enum err env_file_pwritev(struct env_file *file, const struct iovec *iov,
         io_slices_count(iov[i].iov_len);
     }
     return correct_file_time(
-        file, file->env->ops->file_pwritev(file, iov, n_iov, offset, durable));
+        file, env_file_ops(file->env, "file_pwritev")
+                  ->file_pwritev(file, iov, n_iov, offset, durable));
 }
 
 enum err env_file_sync(struct env_file *file)
 {
-    return file->env->ops->file_sync(file);
+    return env_file_ops(file->env, "file_sync")->file_sync(file);
 }
 
 enum err env_file_size(struct env_file *file, uint64_t *size)
 {
-    return file->env->ops->file_size(file, size);
+    return env_file_ops(file->env, "file_size")->file_size(file, size);
 }
 
 enum err env_file_truncate(struct env_file *file, uint64_t size)
 {
-    return correct_file_time(file, file->env->ops->file_truncate(file, size));
+    return correct_file_time(
+        file,
+        env_file_ops(file->env, "file_truncate")->file_truncate(file, size));
 }
 
 enum err env_file_time(struct env_file *file, int64_t *wall_ms)
 {
-    return file->env->ops->file_time(file, wall_ms);
+    return env_file_ops(file->env, "file_time")->file_time(file, wall_ms);
 }
 
 enum err env_file_set_time(struct env_file *file, int64_t wall_ms)
 {
-    return file->env->ops->file_set_time(file, wall_ms);
+    return env_file_ops(file->env, "file_set_time")
+        ->file_set_time(file, wall_ms);
 }
 
 void env_file_allocate(struct env_file *file, uint64_t offset, uint64_t size)
 {
-    file->env->ops->file_allocate(file, offset, size);
+    env_file_ops(file->env, "file_allocate")->file_allocate(file, offset, size);
 }
 
 void env_file_op_run(struct env_file_op *op)
@@ -399,7 +404,7 @@ enum err env_file_batch(struct env *env, struct env_file_op *ops, unsigned n)
 {
     ASSERT(n <= ENV_BATCH_MAX);
     if (n > 1 && env->ops->file_batch != NULL) {
-        env->ops->file_batch(env, ops, n);
+        env_file_ops(env, "file_batch")->file_batch(env, ops, n);
         for (unsigned i = 0; i < n; i++) {
             ops[i].status = correct_file_time(ops[i].file, ops[i].status);
         }
@@ -419,30 +424,32 @@ enum err env_file_batch(struct env *env, struct env_file_op *ops, unsigned n)
 bool env_file_has_links(struct env_file *file)
 {
     return file->env->ops->file_has_links != NULL &&
-           file->env->ops->file_has_links(file);
+           env_file_ops(file->env, "file_has_links")->file_has_links(file);
 }
 
 uint64_t env_file_uncached(struct env_file *file, uint64_t offset,
                            uint64_t size)
 {
-    return size == 0 ? 0 : file->env->ops->file_uncached(file, offset, size);
+    return size == 0 ? 0
+                     : env_file_ops(file->env, "file_uncached")
+                           ->file_uncached(file, offset, size);
 }
 
 void env_file_evict(struct env_file *file, uint64_t offset, uint64_t size)
 {
     if (size > 0) {
-        file->env->ops->file_evict(file, offset, size);
+        env_file_ops(file->env, "file_evict")->file_evict(file, offset, size);
     }
 }
 
 enum err env_file_rename(struct env *env, const char *from, const char *to)
 {
-    return env->ops->file_rename(env, from, to);
+    return env_file_ops(env, "file_rename")->file_rename(env, from, to);
 }
 
 enum err env_file_unlink(struct env *env, const char *path)
 {
-    return env->ops->file_unlink(env, path);
+    return env_file_ops(env, "file_unlink")->file_unlink(env, path);
 }
 
 void env_path_parent(const char *path, char parent[LIMIT_PATH])
@@ -488,7 +495,9 @@ enum err env_file_write_whole(struct env *env, const char *path,
         return ERR_TOO_LARGE;
     }
     enum err e = file_fill(env, beside, data, size);
-    return e == ERR_OK ? env->ops->file_replace(env, beside, path) : e;
+    return e == ERR_OK ? env_file_ops(env, "file_replace")
+                             ->file_replace(env, beside, path)
+                       : e;
 }
 
 enum err env_file_read_whole(struct env *env, const char *path, size_t limit,
@@ -564,55 +573,57 @@ void env_dirs_prepare(struct env *env, const char *const *paths, unsigned n)
         }
     }
     if (n > 1 && env->ops->dirs_prepare != NULL) {
-        env->ops->dirs_prepare(paths, n);
+        env_file_ops(env, "dirs_prepare")->dirs_prepare(paths, n);
     }
 }
 
 enum err env_dir_sync(struct env *env, const char *path)
 {
-    return env->ops->dir_sync(env, path);
+    return env_file_ops(env, "dir_sync")->dir_sync(env, path);
 }
 
 enum err env_fs_sync(struct env *env, const char *path)
 {
-    return env->ops->fs_sync(env, path);
+    return env_file_ops(env, "fs_sync")->fs_sync(env, path);
 }
 
 bool env_fs_sync_covers(const char *path, struct env_file *file)
 {
-    return file->env->ops->fs_sync_covers(path, file);
+    return env_file_ops(file->env, "fs_sync_covers")
+        ->fs_sync_covers(path, file);
 }
 
 enum err env_dir_remove(struct env *env, const char *path)
 {
-    return env->ops->dir_remove(env, path);
+    return env_file_ops(env, "dir_remove")->dir_remove(env, path);
 }
 
 enum err env_dir_list(struct env *env, const char *path,
                       void (*each)(void *arg, const char *name), void *arg)
 {
-    return env->ops->dir_list(env, path, each, arg);
+    return env_file_ops(env, "dir_list")->dir_list(env, path, each, arg);
 }
 
 enum err env_fs_space(struct env *env, const char *path, uint64_t *total,
                       uint64_t *available)
 {
-    return env->ops->fs_space(env, path, total, available);
+    return env_file_ops(env, "fs_space")->fs_space(env, path, total, available);
 }
 
 bool env_same_device(struct env *env, const char *a, const char *b)
 {
-    return env->ops->same_device != NULL && env->ops->same_device(a, b);
+    return env->ops->same_device != NULL &&
+           env_file_ops(env, "same_device")->same_device(a, b);
 }
 
 enum err env_fs_reserve(struct env *env, const char *path, uint64_t bytes)
 {
-    return env->ops->fs_reserve(env, path, bytes);
+    return env_file_ops(env, "fs_reserve")->fs_reserve(env, path, bytes);
 }
 
 enum err env_dir_lock(struct env *env, const char *path)
 {
-    return env->ops->dir_lock(env, path);
+    return env_file_ops(env, "dir_lock")->dir_lock(env, path);
 }
 
 /* ---- streams ------------------------------------------------------------- */

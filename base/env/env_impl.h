@@ -23,6 +23,8 @@ struct env_ops {
     void (*deferred)(struct env *env);
 
     bool (*is_current)(const struct env *env);
+    /* The event loop that the caller runs in; NULL on any other thread. */
+    struct env *(*calling_loop)(const struct env *env);
     void (*post)(struct env *to, struct env_post *msg);
     void (*work_submit)(struct env *env, enum env_pool pool,
                         struct env_work *work);
@@ -109,6 +111,9 @@ struct env {
     uint32_t n_timers, timers_capacity;
     uint64_t timer_order; /* of the newest start */
     struct env_deferred *deferred_first, *deferred_last;
+    _Atomic bool stuck;           /* loop/watchdog.h */
+    _Atomic bool files_forbidden; /* env_thread.h */
+    uint64_t file_error_ms;       /* no such error is logged before then */
     _Atomic int64_t wall_origin, expiry_origin; /* env_clock.h */
 };
 struct env_file {
@@ -128,6 +133,12 @@ struct env_listener {
 
 void env_base_init(struct env *env, const struct env_ops *ops, uint64_t seed);
 void env_base_free(struct env *env);
+
+/* The table for a blocking file operation: see env_forbid_files. `what` names
+ * the operation in the log. */
+const struct env_ops *env_file_ops(const struct env *env, const char *what);
+/* Closes the file on a worker if the caller must not; then returns true. */
+bool env_file_close_elsewhere(struct env_file *file);
 
 /* When the earliest timer is due; false when none runs. */
 bool env_timers_due(const struct env *env, uint64_t *due_ms);

@@ -356,7 +356,13 @@ struct env *env_uv_new(const struct env_uv_options *options)
     return &env->base;
 }
 
-static _Thread_local const struct env *running_here;
+static _Thread_local struct env *running_here;
+
+static struct env *uv_calling_loop(const struct env *base)
+{
+    (void)base;
+    return running_here;
+}
 
 static bool uv_env_is_current(const struct env *base)
 {
@@ -428,6 +434,7 @@ const struct env_ops env_uv_ops = {
     .usage = uv_env_usage,
     .fatal = uv_env_fatal,
     .is_current = uv_env_is_current,
+    .calling_loop = uv_calling_loop,
     .post = uv_env_post,
     .work_submit = uv_env_work_submit,
     .read_submit = uv_pool_submit_read,

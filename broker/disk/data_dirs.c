@@ -595,6 +595,27 @@ static void list_replicas(struct env *env, struct data_dirs *dirs)
     }
 }
 
+static void note_only_copy(void *arg, const char *name)
+{
+    struct data_dirs *dirs = arg;
+    struct replica_key key;
+    memset(&key, 0, sizeof key);
+    if (partition_dir_read(name, &key.topic, &key.replica)) {
+        replica_of(dirs, &key)->dir = 0;
+        atomic_fetch_add(&dirs->all[0].n_replicas, 1);
+    }
+}
+
+/* A single directory has no moves to resolve, so the names suffice. They are
+ * needed, because a replica that is not listed is opened as one without files.
+ */
+static enum err list_only_directory(struct env *env, struct data_dirs *dirs)
+{
+    enum err e =
+        env_dir_list(env, dirs->all[0].partitions, note_only_copy, dirs);
+    return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
 int data_dirs_of_replica(const struct data_dirs *dirs, const struct uuid *topic,
                          replica_id replica)
 {
@@ -790,6 +811,10 @@ enum err data_dirs_open(struct env *env, const struct broker_config *c,
     log_missing(dirs);
     if (dirs->n > 1 || dirs->lacks_one) {
         list_replicas(env, dirs);
+    } else if ((e = list_only_directory(env, dirs)) != ERR_OK) {
+        snprintf(why, why_size, "cannot list the replicas in %.400s: %s",
+                 dirs->all[0].partitions, err_text(e));
+        return e;
     }
     news = rank_missing_last(dirs) || news;
     if (news && (e = data_dirs_save_list(env, dirs)) != ERR_OK) {

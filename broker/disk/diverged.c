@@ -17,7 +17,7 @@
 #define FOLDER "diverged"
 #define LOOK_MS 1000
 #define STEP_MS 20
-#define MOVES_PER_STEP 16
+#define MOVES_AT_ONCE 16
 
 enum stage { FLUSHING, CLOSING, EMPTIED };
 
@@ -29,7 +29,14 @@ struct replica {
     enum divergence cause;
     int64_t end_offset;
     bool failure_logged;
-    char *from, *to;
+    struct diverged *diverged;
+    const char *data_dir;
+    /* While `moving`, a worker owns the fields below. */
+    bool moving;
+    struct env_work work;
+    char *from, *to; /* `to` is NULL until the first attempt */
+    enum err status;
+    bool has_files;
 };
 
 struct diverged {
@@ -37,6 +44,7 @@ struct diverged {
     struct env_timer timer;
     uint64_t seen; /* raft_host_divergences */
     struct replica *replicas;
+    int n_moving;
 };
 
 static const char *cause_text(enum divergence cause)
@@ -147,6 +155,7 @@ static void find_diverged(struct diverged *d)
         if (diverged_group(sp) != NULL && find(d, &sp->id) == NULL) {
             struct replica *r = mem_zalloc(sizeof *r);
             r->id = sp->id;
+            r->diverged = d;
             LL_PREPEND(d->replicas, r);
         }
     }
@@ -156,7 +165,6 @@ static void find_diverged(struct diverged *d)
 static bool close_when_flushed(struct broker_shard *s, struct replica *r)
 {
     struct shard_partition *sp = NULL;
-    char to[LIMIT_PATH];
     HASH_FIND(hh, s->partitions, &r->id, sizeof r->id, sp);
     struct group *g = diverged_group(sp);
     if (g == NULL) {
@@ -168,15 +176,13 @@ static bool close_when_flushed(struct broker_shard *s, struct replica *r)
         return true;
     }
     const char *from = partition_dir(sp->partition);
-    const char *dir = data_dir(s->broker->dirs, sp->dir)->path;
+    r->data_dir = data_dir(s->broker->dirs, sp->dir)->path;
     r->replica = sp->replica;
     r->cause = group_divergence(g);
     r->end_offset = partition_high_watermark(sp->partition).v;
     if (!shard_try_close_replica(s, sp, 0)) {
         r->stage = CLOSING;
         r->from = mem_strdup(from);
-        choose_path(s->env, dir, strrchr(from, '/') + 1, to);
-        r->to = mem_strdup(to);
     }
     return true;
 }
@@ -205,9 +211,25 @@ static enum err move_directory(struct env *env, const char *from,
     return e;
 }
 
-static void move_files(struct broker_shard *s, struct replica *r)
+static void move_run(struct env_work *work)
 {
-    enum err e = move_directory(s->env, r->from, r->to);
+    struct replica *r = work->arg;
+    char to[LIMIT_PATH];
+    if (r->to == NULL) {
+        choose_path(work->env, r->data_dir, strrchr(r->from, '/') + 1, to);
+        r->to = mem_strdup(to);
+    }
+    r->status = move_directory(work->env, r->from, r->to);
+    r->has_files = !env_path_is_missing(work->env, r->to);
+}
+
+static void move_done(struct env_work *work)
+{
+    struct replica *r = work->arg;
+    struct broker_shard *s = r->diverged->shard;
+    enum err e = r->status;
+    r->moving = false;
+    r->diverged->n_moving--;
     if (e != ERR_OK) {
         if (!r->failure_logged) {
             log_error("disk",
@@ -219,7 +241,7 @@ static void move_files(struct broker_shard *s, struct replica *r)
         r->failure_logged = true;
         return;
     }
-    if (env_path_is_missing(s->env, r->to)) {
+    if (!r->has_files) {
         log_warn("disk",
                  "the leader lacks entries that are committed in %s, none of "
                  "which has records. %s. The replica now copies the leader",
@@ -232,8 +254,11 @@ static void move_files(struct broker_shard *s, struct replica *r)
                   "`flotilla log dump`. The replica now copies the leader",
                   cause_text(r->cause), (long long)r->end_offset, r->to);
     }
-    raft_host_discard(s->host, &r->id);
-    r->stage = EMPTIED;
+    /* After a stop, the next start finds that the files are missing. */
+    if (s->host != NULL && raft_host_may_open(s->host, &r->id)) {
+        raft_host_discard(s->host, &r->id);
+        r->stage = EMPTIED;
+    }
 }
 
 static void reopen(struct broker_shard *s, const struct replica *r)
@@ -252,8 +277,11 @@ static void reopen(struct broker_shard *s, const struct replica *r)
 }
 
 /* Returns false when the replica needs nothing more. */
-static bool advance(struct broker_shard *s, struct replica *r, int *moves)
+static bool advance(struct broker_shard *s, struct replica *r)
 {
+    if (r->moving) {
+        return true;
+    }
     if (r->stage == FLUSHING) {
         return close_when_flushed(s, r);
     }
@@ -262,8 +290,12 @@ static bool advance(struct broker_shard *s, struct replica *r, int *moves)
     }
     if (raft_host_may_open(s->host, &r->id) &&
         !partition_shard_has_dir(s->partitions_of, strrchr(r->from, '/') + 1) &&
-        ++*moves <= MOVES_PER_STEP) {
-        move_files(s, r);
+        r->diverged->n_moving < MOVES_AT_ONCE) {
+        r->moving = true;
+        r->diverged->n_moving++;
+        r->work =
+            (struct env_work){.run = move_run, .done = move_done, .arg = r};
+        env_work_submit(s->env, ENV_POOL_IO, &r->work);
     }
     return raft_host_find(s->host, &r->id) != NULL;
 }
@@ -273,14 +305,13 @@ static void step(struct env_timer *timer)
     struct diverged *d = timer->arg;
     struct broker_shard *s = d->shard;
     struct replica *r, *next;
-    int moves = 0;
     if (s->host != NULL && raft_host_divergences(s->host) != d->seen) {
         d->seen = raft_host_divergences(s->host);
         find_diverged(d);
     }
     LL_FOREACH_SAFE(d->replicas, r, next)
     {
-        if (!advance(s, r, &moves)) {
+        if (!advance(s, r)) {
             LL_DELETE(d->replicas, r);
             if (r->stage == EMPTIED) {
                 reopen(s, r);
@@ -311,6 +342,11 @@ struct diverged *diverged_start(struct broker_shard *s)
 void diverged_stop(struct diverged *d)
 {
     env_timer_stop(&d->timer);
+}
+
+bool diverged_is_busy(const struct diverged *d)
+{
+    return d->n_moving > 0;
 }
 
 void diverged_free(struct diverged *d)

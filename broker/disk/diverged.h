@@ -20,6 +20,8 @@ struct diverged;
 struct diverged *diverged_start(struct broker_shard *s);
 /* A replica that is still in its place diverges again after the next start. */
 void diverged_stop(struct diverged *d);
+/* After diverged_stop: whether a worker is still moving files. */
+bool diverged_is_busy(const struct diverged *d);
 void diverged_free(struct diverged *d);
 /* Whether the replica must stay closed, because it is being set aside. */
 bool diverged_holds(const struct diverged *d, const struct partition_id *id);

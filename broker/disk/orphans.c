@@ -8,6 +8,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/shard/shard_loads.h"
 #include "metadata/member/quorum_recovery.h"
 #include "partition/partition.h"
 #include "metadata/image/topic_history.h"
@@ -382,7 +383,7 @@ static bool is_left(struct broker_shard *s, const struct partition_id *id,
 {
     node_id node = -1;
     return !shard_has_replica(s, id, replica, &node) &&
-           shard_find_partition(s, id) == NULL;
+           shard_find_partition(s, id) == NULL && !shard_is_loading(s, id);
 }
 
 static void note_group(void *arg, const struct group_creation *creation)

@@ -23,14 +23,31 @@ static bool lacks_snapshot(struct env *env, const struct broker *b,
     return snapshot.v != 0 && env_path_is_missing(env, path);
 }
 
-bool startup_files_are_missing(struct env *env, const struct broker *b,
-                               log_index snapshot)
+void startup_files_check(struct startup_files *f, struct env *env,
+                         const struct broker *b, log_index snapshot)
 {
-    return (identity_is_missing(env, b->dir) ||
-            layout_is_missing(env, b->dir) ||
-            data_dirs_list_is_missing(env, b->dirs) ||
-            lacks_snapshot(env, b, snapshot)) &&
-           has_wal(env, b);
+    *f = (struct startup_files){
+        .lacks_identity = identity_is_missing(env, b->dir),
+        .lacks_layout = layout_is_missing(env, b->dir),
+        .lacks_list = data_dirs_list_is_missing(env, b->dirs),
+        .lacks_snapshot = lacks_snapshot(env, b, snapshot),
+        .checked_snapshot = snapshot};
+}
+
+bool startup_files_prepare(struct startup_files *f, const struct broker *b)
+{
+    if (!b->ready) {
+        return false;
+    }
+    f->identity = *metadata_stored_identity(b->metadata);
+    f->lacks_snapshot &=
+        f->checked_snapshot.v == metadata_snapshot_index(b->metadata).v;
+    if (f->lacks_snapshot) {
+        f->snapshot_status = metadata_remake_snapshot(b->metadata, &f->snapshot,
+                                                      &f->snapshot_ref);
+    }
+    return f->lacks_identity || f->lacks_layout || f->lacks_list ||
+           f->lacks_snapshot;
 }
 
 static void report(const struct broker *b, const char *what, enum err e)
@@ -46,25 +63,46 @@ static void report(const struct broker *b, const char *what, enum err e)
               e == ERR_OK ? "" : err_text(e));
 }
 
-void startup_files_restore(struct broker *b)
+static void write_missing(const struct startup_files *f, struct env *env,
+                          const struct broker *b)
 {
-    struct env *env = b->env;
     struct layout layout = b->layout;
-    if (!b->ready || !has_wal(env, b)) {
-        return;
-    }
-    if (identity_is_missing(env, b->dir)) {
+    if (f->lacks_identity) {
         (void)!env_dir_lock(env, b->dir); /* its file may be gone too */
-        report(b, "meta.properties", metadata_rewrite_identity(b->metadata));
+        report(b, "meta.properties", identity_save(env, b->dir, &f->identity));
     }
-    if (layout_is_missing(env, b->dir)) {
+    if (f->lacks_layout) {
         report(b, "the file `shards`", layout_record(env, b->dir, &layout));
     }
-    if (data_dirs_list_is_missing(env, b->dirs)) {
+    if (f->lacks_list) {
         report(b, "the file `directories`", data_dirs_save_list(env, b->dirs));
     }
-    if (lacks_snapshot(env, b, metadata_snapshot_index(b->metadata))) {
+    if (f->lacks_snapshot) {
         report(b, "the metadata snapshot",
-               metadata_rewrite_snapshot(b->metadata));
+               f->snapshot_status != ERR_OK
+                   ? f->snapshot_status
+                   : metadata_rewrite_snapshot(env, b->dir, &f->snapshot,
+                                               &f->snapshot_ref));
+    }
+}
+
+void startup_files_restore(struct startup_files *f, struct env *env,
+                           const struct broker *b)
+{
+    if (has_wal(env, b)) {
+        write_missing(f, env, b);
+    }
+    buffer_free(&f->snapshot);
+}
+
+void startup_files_restore_now(const struct broker *b)
+{
+    struct startup_files f;
+    if (!b->ready) {
+        return;
+    }
+    startup_files_check(&f, b->env, b, metadata_snapshot_index(b->metadata));
+    if (startup_files_prepare(&f, b)) {
+        startup_files_restore(&f, b->env, b);
     }
 }

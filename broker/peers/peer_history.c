@@ -222,8 +222,8 @@ static void count_on_shard(struct env_post *post)
 {
     struct visit *v = post->arg;
     struct broker_shard *s = v->shard;
-    v->all_open =
-        s->host != NULL && !s->closing && s->caught_up && s->opening == NULL;
+    v->all_open = s->host != NULL && !s->closing && s->caught_up &&
+                  s->opening == NULL && s->loads == NULL;
     if (v->all_open) {
         raft_host_trust_new_groups(s->host);
     }

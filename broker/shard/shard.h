@@ -68,10 +68,12 @@ struct broker_shard {
     /* partitions to be opened or deleted, oldest first */
     struct shard_opening *opening;
     struct env_timer opening_timer;
-    uint64_t opening_ms;     /* when the last of them were, and */
-    int32_t opening_done;    /* how many in that millisecond */
-    int32_t n_gone;          /* deleted since memory was given back */
-    struct env_post *opened; /* shard_partitions_when_open */
+    uint64_t opening_ms;      /* when the last of them were, and */
+    int32_t opening_done;     /* how many in that millisecond */
+    int32_t n_gone;           /* deleted since memory was given back */
+    struct shard_load *loads; /* uthash: shard_loads.h */
+    unsigned n_load_jobs;     /* of their workers, also of cancelled ones */
+    struct env_post *opened;  /* shard_partitions_when_open */
     bool caught_up; /* the image is as new as the cluster was at the start */
     bool postponed; /* replicas to be made then */
     bool closing;   /* no more of them */

@@ -9,6 +9,7 @@
 #include "broker/disk/kept_count.h"
 #include "broker/disk/relocations.h"
 #include "broker/disk/startup_files.h"
+#include "broker/shard/shard_loads.h"
 #include "broker/shard/shard_salvage.h"
 #include "broker/shard/traffic.h"
 #include "broker/peers/peer_status.h"
@@ -57,7 +58,7 @@ struct watch {
     struct shard_disks *disks; /* NULL if freed during a check */
     bool checking, over;
     log_index snapshot; /* of the metadata */
-    bool files_missing;
+    struct startup_files files;
     enum err found[LIMIT_DATA_DIRS];
     /* Counting is a separate job, so that it delays no check. */
     struct kept_count kept;
@@ -213,6 +214,7 @@ int shard_place(struct broker_shard *s, const struct partition_id *id,
         offline_add(s, id);
         return -1;
     }
+    out->is_new = dir < 0 && !data_dirs_lack_one(dirs);
     if (dir < 0) {
         /* A new replica. Below LEVEL_DIRECTORIES, use the first directory,
          * because older releases search no other. */
@@ -325,6 +327,7 @@ static void on_failure_notice(struct env_post *post)
         disk->until_ms = env_now_ms(s->env) + HAND_OVER_MS;
         raft_disk_fail(&disk->raft, ERR_IO);
         env_timer_start(&s->disks->timer, 0);
+        shard_loads_fail(s, notice->dir);
     }
     mem_free(notice);
 }
@@ -363,7 +366,7 @@ static void watch_run(struct env_work *work)
 {
     struct watch *w = work->arg;
     struct broker *b = w->shard->broker;
-    w->files_missing = startup_files_are_missing(work->env, b, w->snapshot);
+    startup_files_check(&w->files, work->env, b, w->snapshot);
     for (int i = 1; i < data_dirs_count(b->dirs); i++) {
         const struct data_dir *dir = data_dir(b->dirs, i);
         w->found[i] =
@@ -405,6 +408,23 @@ static void count_done(struct env_work *work)
     }
 }
 
+static void restore_run(struct env_work *work)
+{
+    struct watch *w = work->arg;
+    startup_files_restore(&w->files, work->env, w->shard->broker);
+}
+
+static void restore_done(struct env_work *work)
+{
+    struct watch *w = work->arg;
+    w->checking = false;
+    if (w->over) {
+        watch_free_if_idle(w);
+    } else {
+        env_timer_start(&w->timer, WATCH_MS);
+    }
+}
+
 static void watch_done(struct env_work *work)
 {
     struct watch *w = work->arg;
@@ -419,10 +439,14 @@ static void watch_done(struct env_work *work)
             shard_disks_fail(s, i, w->found[i]);
         }
     }
-    if (w->files_missing) {
-        startup_files_restore(s->broker);
+    if (startup_files_prepare(&w->files, s->broker)) {
+        w->checking = true;
+        w->work = (struct env_work){
+            .run = restore_run, .done = restore_done, .arg = w};
+        env_work_submit(s->env, ENV_POOL_IO, &w->work);
+    } else {
+        env_timer_start(&w->timer, WATCH_MS);
     }
-    env_timer_start(&w->timer, WATCH_MS);
 }
 
 static void watch_submit(struct env_timer *timer)
@@ -477,7 +501,7 @@ struct kept_totals shard_disks_kept(const struct broker_shard *s)
 
 bool shard_disks_busy(const struct broker_shard *s)
 {
-    return s->disks->watch != NULL;
+    return s->disks->watch != NULL || diverged_is_busy(s->disks->diverged);
 }
 
 /* ---- life cycle ---------------------------------------------------------- */

@@ -16,7 +16,7 @@ struct peer_report;
 void shard_disks_start(struct broker_shard *s);
 /* Stops checking directories and closing the replicas of failed directories. */
 void shard_disks_stop(struct broker_shard *s);
-/* After shard_disks_stop: whether a worker is still checking directories. */
+/* After shard_disks_stop: whether a worker is still using directories. */
 bool shard_disks_busy(const struct broker_shard *s);
 void shard_disks_free(struct broker_shard *s);
 

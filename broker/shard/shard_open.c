@@ -309,7 +309,7 @@ enum err shard_open(struct broker_shard *s)
 
 void shard_free(struct broker_shard *s)
 {
-    ASSERT(s->opening == NULL); /* shard_partitions_stop */
+    ASSERT(s->opening == NULL && s->loads == NULL); /* shard_partitions_stop */
     peer_status_free(s);
     copy_rate_free(s);
     shard_leaders_free(s);

@@ -10,12 +10,14 @@
 #include "broker/broker_impl.h"
 #include "broker/disk/relocations.h"
 #include "broker/limits.h"
+#include "broker/shard/shard_loads.h"
 #include "broker/shard/traffic.h"
 #include "broker/peers/transaction_calls.h"
 #include "metadata/image/topic_history.h"
 #include "broker/disk/early_purge.h"
 #include "broker/tier/sweeper.h"
 #include "metadata/placement/leader_racks.h"
+#include "partition/load/opening.h"
 
 static void partition_role_told(void *arg, struct partition *p,
                                 const struct group_role *role)
@@ -143,8 +145,23 @@ static void pin_leader(struct partition *p, const struct image_topic *topic)
     }
 }
 
-/* ERR_OK too when there is nothing to open here, or nothing that can be. A
- * shortage: it may be opened a little later. */
+void shard_partition_opened(struct shard_partition *sp,
+                            const struct image_topic *topic)
+{
+    if (topic != NULL) {
+        pin_leader(sp->partition, topic);
+    }
+    /* what it knew at once, before `partition` was set */
+    struct group_role role = partition_role(sp->partition);
+    partition_role_told(sp, sp->partition, &role);
+    if (topic != NULL) {
+        shard_partition_want(sp->shard, sp->partition,
+                             &topic->partitions[sp->id.partition], &sp->id);
+    }
+}
+
+/* Begins to open the replica (shard_loads.h). ERR_OK too when there is nothing
+ * to open here, or nothing that can be. ERR_BUSY: try a little later. */
 static enum err open_partition(struct broker_shard *s,
                                const struct image_topic *topic, int32_t index,
                                const struct partition_config *config,
@@ -165,7 +182,8 @@ static enum err open_partition(struct broker_shard *s,
     memcpy(creation.replicas, ip->replicas,
            (size_t)creation.n_replicas * sizeof *creation.replicas);
     if (creation.self == 0 || shard_owner(s, &creation.id) != s ||
-        shard_find_partition(s, &creation.id) != NULL) {
+        shard_find_partition(s, &creation.id) != NULL ||
+        shard_is_loading(s, &creation.id)) {
         return ERR_OK;
     }
     if (shard_holds_closed(s, &creation.id)) {
@@ -190,7 +208,9 @@ static enum err open_partition(struct broker_shard *s,
     if (dir < 0) {
         return ERR_OK; /* offline */
     }
-    shard_offline_forget(s, &creation.id);
+    if (other || salvage == SALVAGE_EXACT) { /* else corrupt until rebuilt */
+        shard_offline_forget(s, &creation.id);
+    }
     struct shard_partition *sp = mem_zalloc(sizeof *sp);
     sp->dir = dir;
     sp->id = creation.id;
@@ -200,28 +220,12 @@ static enum err open_partition(struct broker_shard *s,
     char name[TOPIC_NAME_MAX + 16];
     snprintf(name, sizeof name, "%s-%d", topic_directory_name(topic),
              (int)index);
-    HASH_ADD(hh, s->partitions, id, sizeof sp->id, sp);
-    enum err e =
-        partition_open(s->partitions_of, &place, &creation, name, config,
-                       sp->log != NULL ? &coordinator_partition_callbacks
-                                       : &partition_callbacks,
-                       sp, &sp->partition);
-    if (e != ERR_OK) {
-        log_error("broker",
-                  "cannot open the local replica of partition %s: %s%s", name,
-                  err_text(e), e == ERR_CORRUPT ? ". " HOT_COPY_HINT : "");
-        HASH_DEL(s->partitions, sp);
-        mem_free(sp);
-        if (!err_is_shortage(e)) {
-            shard_open_failed(s, &creation.id, e);
-        }
-        return err_is_shortage(e) ? e : ERR_OK;
-    }
-    pin_leader(sp->partition, topic);
-    /* what it knew at once, before `partition` was set */
-    struct group_role role = partition_role(sp->partition);
-    partition_role_told(sp, sp->partition, &role);
-    shard_partition_want(s, sp->partition, ip, &sp->id);
+    struct partition *p =
+        partition_new(s->partitions_of, &place, &creation, name,
+                      sp->log != NULL ? &coordinator_partition_callbacks
+                                      : &partition_callbacks,
+                      sp);
+    shard_load_begin(sp, p, &creation, name, config);
     return ERR_OK;
 }
 
@@ -237,6 +241,9 @@ void shard_partition_delete(struct broker_shard *s,
                             const struct partition_id *id)
 {
     shard_leader_forget(s, id);
+    if (shard_load_delete(s, id)) {
+        return;
+    }
     struct shard_partition *sp = NULL;
     HASH_FIND(hh, s->partitions, id, sizeof *id, sp);
     if (sp == NULL) {
@@ -332,12 +339,12 @@ static uint64_t opening_step(struct broker_shard *s, struct shard_opening *o)
     return PAUSE_MS;
 }
 
-/* Nothing is to be opened any more: who waits for that hears of it. */
-static void openings_over(struct broker_shard *s)
+/* Posts s->opened once no replica is waiting to open or loading. */
+void shard_partitions_loaded(struct broker_shard *s)
 {
     struct env_post *post = s->opened;
-    s->opened = NULL;
-    if (post != NULL) {
+    if (post != NULL && s->opening == NULL && s->loads == NULL) {
+        s->opened = NULL;
         env_post(s->env, post);
     }
 }
@@ -352,7 +359,7 @@ static void openings_go_on(struct broker_shard *s)
     if (s->opening != NULL) {
         env_timer_start(&s->opening_timer, pause_ms);
     } else {
-        openings_over(s);
+        shard_partitions_loaded(s);
     }
 }
 
@@ -394,19 +401,18 @@ void shard_partitions_stop(struct broker_shard *s)
     relocations_stop(s);
     early_purge_stop(s);
     sweeper_stop(s);
+    shard_loads_stop(s);
     while (s->opening != NULL) {
         opening_end(s, s->opening);
     }
-    openings_over(s);
+    shard_partitions_loaded(s);
 }
 
 void shard_partitions_when_open(struct broker_shard *s, struct env_post *post)
 {
     ASSERT(s->opened == NULL);
     s->opened = post;
-    if (s->opening == NULL) {
-        openings_over(s);
-    }
+    shard_partitions_loaded(s);
 }
 
 /* ---- after a start ------------------------------------------------------- */

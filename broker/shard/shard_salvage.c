@@ -2,9 +2,9 @@
 
 #include "broker/broker_impl.h"
 #include "broker/peers/peer_status.h"
+#include "broker/shard/shard_loads.h"
 #include "metadata/placement/force_recover.h"
 #include "metadata/registry/registry_topic.h"
-#include "partition/storage/stranded.h"
 #include "raft/recovery/unusable.h"
 
 static bool reaches_all_replicas(const struct broker_shard *s,
@@ -22,12 +22,14 @@ static bool reaches_all_replicas(const struct broker_shard *s,
 int64_t shard_stranded_end(struct broker_shard *s,
                            const struct partition_id *id)
 {
-    const struct partition *p = shard_find_partition(s, id);
     const struct group *g = raft_host_find(s->host, id);
-    if (p != NULL) {
-        return stranded_end(p).v;
-    }
     return g != NULL && !group_log_is_intact(g) ? -1 : 0;
+}
+
+bool shard_is_salvaging(struct broker_shard *s, const struct partition_id *id)
+{
+    const struct partition *p = shard_find_partition(s, id);
+    return p != NULL ? partition_is_rebuilding(p) : shard_is_loading(s, id);
 }
 
 enum kafka_error shard_salvage(struct broker_shard *s,
@@ -35,7 +37,8 @@ enum kafka_error shard_salvage(struct broker_shard *s,
                                enum salvage_mode mode, const char **why)
 {
     const struct image_topic *topic = image_topic_by_id(s->image, &id->topic);
-    if (topic == NULL || id->partition >= topic->n_partitions || s->closing) {
+    if (topic == NULL || id->partition >= topic->n_partitions || s->closing ||
+        shard_is_salvaging(s, id)) {
         return KAFKA_REQUEST_TIMED_OUT;
     }
     if (mode == SALVAGE_DROP && image_level(s->image) < LEVEL_RECOVERY) {

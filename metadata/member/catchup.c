@@ -33,6 +33,7 @@ struct finishing {
     struct snapshot_ref ref;
     struct levels levels;
     struct env_file *file; /* when it has its name; NULL before */
+    void *data;            /* the file's contents */
 };
 
 static struct transfer *transfer_new(struct metadata *m)
@@ -242,7 +243,7 @@ static enum err finish_run(struct settle_job *job)
     if (e == ERR_OK) {
         e = snapshot_write_copy(f->env, f->dir, &f->ref, data);
     }
-    mem_free(data);
+    f->data = data;
     struct env_file *file = NULL;
     if (e == ERR_OK) {
         e = env_file_open(f->env, from, ENV_FILE_WRITE, &file);
@@ -273,6 +274,7 @@ static void finishing_free(struct metadata *m)
     if (f->file != NULL) {
         env_file_close(f->file);
     }
+    mem_free(f->data);
     mem_free(f->dir);
     mem_free(f);
     m->transfer.finishing = NULL;
@@ -300,7 +302,10 @@ static void receive_finish(void *sm, struct settle_job *job)
 static void receive_end(void *sm, bool switched)
 {
     struct metadata *m = sm;
-    (void)switched; /* `restore` takes the new snapshot's name over */
+    if (switched) {
+        m->transfer.switched = m->transfer.finishing->data;
+        m->transfer.finishing->data = NULL;
+    }
     finishing_free(m);
     memset(&m->transfer.receiving, 0, sizeof m->transfer.receiving);
     m->transfer.received = 0;

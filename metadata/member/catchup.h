@@ -14,6 +14,8 @@ struct snapshot_transfer {
     uint64_t receive_next; /* offset of the next range to request */
     /* The job that verifies and renames the received file, or NULL. */
     struct finishing *finishing;
+    /* The verified snapshot, from the switch until its restore; or NULL. */
+    void *switched;
     bool leased;
 };
 

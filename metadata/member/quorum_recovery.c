@@ -71,6 +71,7 @@ struct removal {
     struct metadata *m;
     char *path;
     enum err e;
+    void (*then)(struct metadata *m); /* may be NULL */
 };
 
 static void remove_run(struct env_work *work)
@@ -88,7 +89,9 @@ static void remove_done(struct env_work *work)
         log_warn("metadata", "cannot remove the forced recovery marker %s: %s",
                  r->path, err_text(r->e));
     }
-    (void)metadata_work_end(r->m);
+    if (metadata_work_end(r->m) && r->then != NULL) {
+        r->then(r->m);
+    }
     mem_free(r->path);
     mem_free(r);
 }
@@ -140,11 +143,12 @@ bool quorum_recovery_ids_are_safe(struct metadata *m, struct buffer *records)
     return false;
 }
 
-static void file_remove(struct metadata *m)
+static void file_remove(struct metadata *m, void (*then)(struct metadata *m))
 {
     ASSERT(m->quorum_recovery.term != 0);
     struct removal *r = mem_zalloc(sizeof *r);
     r->m = m;
+    r->then = then;
     r->path = path_of(m->options.dir);
     r->work.run = remove_run;
     r->work.done = remove_done;
@@ -154,15 +158,11 @@ static void file_remove(struct metadata *m)
     env_work_submit(m->env, ENV_POOL_IO, &r->work);
 }
 
-/* Cancels a recovery that has no usable metadata. The marker file is removed at
- * once, so that the broker can rejoin a cluster that is recovered from another
+/* Cancels a recovery that has no usable metadata. The marker file is removed
+ * first, so that the broker can rejoin a cluster that is recovered from another
  * survivor. */
 static void fail_without_metadata(struct metadata *m)
 {
-    char *path = path_of(m->options.dir);
-    (void)!env_file_unlink(m->env, path);
-    mem_free(path);
-    m->quorum_recovery.term = 0;
     metadata_refuse(
         m,
         "forced recovery cancelled: the metadata snapshot or the checkpoint in "
@@ -196,14 +196,14 @@ void quorum_recovery_step(struct metadata *m)
                   "forced recovery cancelled: broker %d is the controller, so "
                   "the majority is not lost; this broker stays in the cluster",
                   m->role.leader);
-        file_remove(m);
+        file_remove(m, NULL);
     } else if (!reached && more >= 0) {
         log_error("metadata",
                   "forced recovery cancelled: broker %d has a newer copy of "
                   "the metadata; run `flotilla cluster force-recover` on that "
                   "broker instead",
                   more);
-        file_remove(m);
+        file_remove(m, NULL);
     } else if (!m->role.is_leader || !m->role.ready) {
         raft_term_t term = {m->quorum_recovery.term};
         bool listened =
@@ -211,12 +211,12 @@ void quorum_recovery_step(struct metadata *m)
             LISTEN_MS;
         if ((reached || listened) &&
             group_force_recover(m->group, term) == ERR_LOST && listened) {
-            fail_without_metadata(m);
+            file_remove(m, fail_without_metadata);
         }
     } else if (m->quorum_recovery.first_id != 0 &&
                image_next_replica(m->image) >= m->quorum_recovery.first_id) {
         /* The id counters are now past any id of the lost majority. The
          * recovery is complete, so remove QUORUM_RECOVERY_FILE. */
-        file_remove(m);
+        file_remove(m, NULL);
     }
 }

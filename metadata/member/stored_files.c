@@ -7,29 +7,31 @@ log_index metadata_snapshot_index(const struct metadata *m)
     return m->snapshot.index;
 }
 
-enum err metadata_rewrite_snapshot(const struct metadata *m)
+enum err metadata_remake_snapshot(const struct metadata *m,
+                                  struct buffer *bytes,
+                                  struct snapshot_ref *ref)
 {
-    struct buffer bytes = {0};
-    struct snapshot_ref ref;
-    char path[LIMIT_PATH];
     if (image_version(m->image).v != m->snapshot.index.v) {
         return ERR_NOT_READY;
     }
-    snapshot_make(m->image, &bytes, &ref);
-    snapshot_path(m->options.dir, ref.index, path);
+    snapshot_make(m->image, bytes, ref);
     /* Another release may have written the same image with other bytes. */
-    enum err e =
-        ref.crc == m->snapshot.crc && ref.size == m->snapshot.size
-            ? env_file_write_whole(m->env, path, bytes.data, bytes.size)
-            : ERR_UNSUPPORTED;
-    if (e == ERR_OK) {
-        e = snapshot_write_copy(m->env, m->options.dir, &ref, bytes.data);
-    }
-    buffer_free(&bytes);
-    return e;
+    return ref->crc == m->snapshot.crc && ref->size == m->snapshot.size
+               ? ERR_OK
+               : ERR_UNSUPPORTED;
 }
 
-enum err metadata_rewrite_identity(const struct metadata *m)
+const struct identity *metadata_stored_identity(const struct metadata *m)
 {
-    return identity_save(m->env, m->options.dir, &m->identity);
+    return &m->identity;
+}
+
+enum err metadata_rewrite_snapshot(struct env *env, const char *dir,
+                                   const struct buffer *bytes,
+                                   const struct snapshot_ref *ref)
+{
+    char path[LIMIT_PATH];
+    snapshot_path(dir, ref->index, path);
+    enum err e = env_file_write_whole(env, path, bytes->data, bytes->size);
+    return e == ERR_OK ? snapshot_write_copy(env, dir, ref, bytes->data) : e;
 }

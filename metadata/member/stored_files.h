@@ -1,18 +1,28 @@
 /* The metadata's files in the first data directory, for a broker that must
- * write them again. The functions run on shard 0, and block. */
+ * write them again. */
 #ifndef METADATA_MEMBER_STORED_FILES_H
 #define METADATA_MEMBER_STORED_FILES_H
 
-#include "base/err.h"
-#include "base/types.h"
+#include "base/buffer.h"
+#include "metadata/image/snapshot.h"
+#include "metadata/member/identity.h"
 
 struct metadata;
 
+/* These run on shard 0. */
 /* The index of the snapshot that the checkpoint names; 0 if there is none. */
 log_index metadata_snapshot_index(const struct metadata *m);
-/* ERR_NOT_READY: the metadata has changed, and the next flush writes a newer
+/* Encodes that snapshot again. The caller frees `bytes`, also after an error.
+ * ERR_NOT_READY: the metadata has changed, and the next flush writes a newer
  * snapshot. */
-MUST_USE enum err metadata_rewrite_snapshot(const struct metadata *m);
-MUST_USE enum err metadata_rewrite_identity(const struct metadata *m);
+MUST_USE enum err metadata_remake_snapshot(const struct metadata *m,
+                                           struct buffer *bytes,
+                                           struct snapshot_ref *ref);
+const struct identity *metadata_stored_identity(const struct metadata *m);
+
+/* Writes the snapshot and its copy. Runs on a worker. */
+MUST_USE enum err metadata_rewrite_snapshot(struct env *env, const char *dir,
+                                            const struct buffer *bytes,
+                                            const struct snapshot_ref *ref);
 
 #endif

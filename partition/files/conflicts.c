@@ -29,8 +29,9 @@ enum {
 static const struct file_rule rules[N_FILE_JOBS] = {
     /*  job                does             waits for */
     ROW(FLUSH,             APPEND,          WRITERS, .ahead_of = REPLACE),
-    ROW(RESTORE,           0,               WRITERS | REWRITE,
-                                            .ahead_of = REWRITE),
+    ROW(RESTORE,           REPLACE | REWRITE, WRITERS | REWRITE,
+                                            .ahead_of = REWRITE,
+                                            .inherits = REPLACE),
     ROW(REFETCH_SWITCH,    REPLACE,         WRITERS | REMOVE | SEND,
                                             .yields = LOW_DISK | OVERDUE,
                                             .ahead_of = SEND),
@@ -63,6 +64,7 @@ static const struct file_rule rules[N_FILE_JOBS] = {
     ROW(RETIRE,            REMOVE,          0),
     ROW(REMOVE,            REMOVE,          0),
     ROW(UNRESTORED,        MISSING,         0),
+    ROW(LOAD,              REPLACE | REMOVE, WRITERS),
 };
 /* clang-format on */
 

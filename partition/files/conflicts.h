@@ -59,6 +59,7 @@ enum file_job {
     JOB_RETIRE,
     JOB_REMOVE,
     JOB_UNRESTORED,
+    JOB_LOAD,
     N_FILE_JOBS
 };
 
@@ -73,7 +74,8 @@ struct file_rule {
     /* While the job waits, no job that does this begins, unless it waits for
        FILES_MISSING, which may last until an operator frees space. */
     unsigned ahead_of;
-    /* What the job takes over from a holder. No job is ahead of it there. */
+    /* What the job takes over from a holder, or must do at once. No job is
+       ahead of it there. */
     unsigned inherits;
     bool shared; /* the job does not wait for holders of its own kind */
 };

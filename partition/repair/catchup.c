@@ -300,6 +300,7 @@ const struct catchup_ops partition_catchup_ops = {
     .suspect = on_suspect,
     .receive_damage = transfer_corruption,
     .receive_begin = transfer_begin,
+    .receive_waits = transfer_is_deleting,
     .receive_next = transfer_next,
     .receive_progress = transfer_progress,
     .receive_entry_bytes = transfer_entry_bytes,

@@ -21,6 +21,8 @@ struct partition_catchup {
     uint64_t size_then, flushed_then;
     bool restarted; /* segments were replaced during this lease */
     bool outrun_logged;
+    /* Jobs that delete received files. JOB_RECEIVE is held until they end. */
+    uint32_t n_deleting;
 };
 
 static inline bool transfer_was_restarted(const struct partition_catchup *c)

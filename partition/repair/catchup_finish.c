@@ -1,6 +1,7 @@
 /* Finishes a transfer. A worker verifies the remaining batches and the checksum
- * chain, and makes the files and the segment list durable. The host's next
- * checkpoint then switches the replica to the received files. */
+ * chain, and makes the files and the segment list durable. It also loads the
+ * new state, so that the host's next checkpoint can switch the replica to it at
+ * once. */
 #include "base/assert.h"
 #include "base/env/disk_space.h"
 #include "base/limits.h"
@@ -239,10 +240,15 @@ static enum err finish_run(struct settle_job *job)
         status = manifest_write(t->partition->env, t->partition->dir, t->closed,
                                 n, t->compacted, false);
     }
+    if (status == ERR_OK) {
+        status = load_verified(t->loaded);
+    }
+    if (status == ERR_OK && w.dropped) {
+        leftovers_keep(t->loaded); /* the leader lacks batches */
+    }
     if (status == ERR_NOT_FOUND) {
         status = ERR_CORRUPT;
     }
-    t->dropped = w.dropped;
     uint8_t blob[SETTLE_BLOB_MAX];
     uint32_t size =
         settled_encode(&t->state, t->log_start, &t->epochs, &t->tier, blob);
@@ -278,6 +284,13 @@ void transfer_finish(void *sm, struct settle_job *job)
     /* Save the last partial block in the other of the two tail areas (tail.h).
      * The current area is needed until the transfer takes effect. */
     t->state.tail_area = !flush_state(&p->flush)->tail_area;
+    if (t->loaded !=
+        NULL) { /* of an attempt that lacked descriptors or space */
+        load_copy_free(t->loaded);
+        file_cache_close_unused(p->shard->files);
+    }
+    t->loaded = load_copy_new(p);
+    load_copy_set_state(t->loaded, &t->state, t->log_start, &t->tier);
     job->upto = t->state.index;
     job->run = finish_run;
     job->arg = t;
@@ -369,19 +382,18 @@ void transfer_end(void *sm, bool switched)
         disk_space_runs_low(partition_disk_space(p))) {
         transfer_discard(p->catchup.transfer);
     }
-    if (switched && p->catchup.transfer->dropped) {
-        leftovers_keep(p);
-    }
     if (switched && p->catchup.transfer->cut) {
         cut_later(
             p, &p->catchup.transfer->closed[p->catchup.transfer->n_closed - 1]);
     }
     if (switched) {
         cut_completed(p, p->catchup.transfer);
+        replica_files_received(p, p->catchup.transfer->loaded);
+        p->catchup.transfer->loaded = NULL;
     }
     transfer_free(p->catchup.transfer);
     p->catchup.transfer = NULL;
-    files_set_held(p, JOB_RECEIVE, false);
+    files_set_held(p, JOB_RECEIVE, transfer_is_deleting(p));
     if (switched) {
         log_info("partition", "%s: caught up by state transfer from the leader",
                  p->name);

@@ -63,8 +63,8 @@ struct partition_transfer {
     struct partition *partition;
     struct segment *closed; /* the closed segments after the transfer */
     size_t n_closed;
-    bool cut;     /* the last local segment must be truncated */
-    bool dropped; /* the leader lacks batches after a forced recovery */
+    struct partition *loaded; /* a copy with the new state (load/load.h) */
+    bool cut;                 /* the last local segment must be truncated */
 };
 
 /* catchup.c */
@@ -78,8 +78,9 @@ size_t transfer_segment_named(const struct partition *p, int64_t base);
 enum err transfer_begin(void *sm, log_index index, raft_term_t term,
                         const uint8_t *manifest, size_t size);
 void transfer_free(struct partition_transfer *t);
-/* Deletes the files that a cancelled transfer has created. */
+/* Starts to delete the files that a cancelled transfer has created. */
 void transfer_discard(const struct partition_transfer *t);
+bool transfer_is_deleting(const void *sm);
 /* The segment that a part belongs to; NULL for the snapshot. */
 const struct segment *transfer_part_segment(const struct partition_transfer *t,
                                             const struct transfer_part *part);

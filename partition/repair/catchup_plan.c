@@ -18,6 +18,7 @@ void transfer_free(struct partition_transfer *t)
         mem_free(t->here);
         mem_free(t->parts);
         mem_free(t->closed);
+        load_copy_free(t->loaded);
         mem_free(t);
     }
 }
@@ -272,14 +273,61 @@ static void reuse_received(struct partition_transfer *t,
     }
 }
 
+/* The names of these files may be used again, so neither the transfer nor a
+ * flush continues until they are deleted. */
+struct deletion {
+    struct env_work work;
+    struct partition *partition;
+    struct buffer paths; /* each ends with a zero byte */
+};
+
+static void deletion_run(struct env_work *work)
+{
+    const struct deletion *d = work->arg;
+    const char *paths = (const char *)d->paths.data;
+    for (size_t at = 0; at < d->paths.size; at += strlen(paths + at) + 1) {
+        removal_discard(work->env, paths + at, REMOVAL_UNFINISHED);
+    }
+}
+
+static void deletion_done(struct env_work *work)
+{
+    struct deletion *d = work->arg;
+    struct partition *p = d->partition;
+    buffer_free(&d->paths);
+    mem_free(d);
+    p->catchup.n_deleting--;
+    files_set_held(p, JOB_RECEIVE,
+                   p->catchup.transfer != NULL || transfer_is_deleting(p));
+    partition_unref(p);
+}
+
+/* Takes ownership of `paths`. */
+static void deletion_start(struct partition *p, struct buffer paths)
+{
+    struct deletion *d = mem_zalloc(sizeof *d);
+    ASSERT(files_holders(&p->files, JOB_RECEIVE) == 1);
+    d->partition = p;
+    d->paths = paths;
+    p->catchup.n_deleting++;
+    partition_ref(p);
+    partition_work(p->env, &d->work, deletion_run, deletion_done, d);
+}
+
+bool transfer_is_deleting(const void *sm)
+{
+    return ((const struct partition *)sm)->catchup.n_deleting > 0;
+}
+
 /* Deletes the received files of segments that the leader has since replaced. No
  * segment list can name these files, because they have this transfer's
  * generation or follow the active segment. */
 static void delete_outdated(const struct partition_transfer *t,
                             const struct partition_transfer *old)
 {
-    const struct partition *p = t->partition;
+    struct partition *p = t->partition;
     const struct log_state *ours = flush_state(&p->flush);
+    struct buffer paths = {0};
     for (size_t i = 0; i < old->n_parts && old->closed == NULL; i++) {
         const struct transfer_part *was = &old->parts[i];
         const struct transfer_part *part =
@@ -295,8 +343,11 @@ static void delete_outdated(const struct partition_transfer *t,
             segment_file(
                 path, p->dir, s,
                 transfer_suffix((enum transfer_file)(was->number & 3)));
-            removal_discard(p->env, path, REMOVAL_UNFINISHED);
+            buffer_append(&paths, path, strlen(path) + 1);
         }
+    }
+    if (paths.size > 0) {
+        deletion_start(p, paths);
     }
 }
 
@@ -309,7 +360,7 @@ enum err transfer_begin(void *sm, log_index index, raft_term_t term,
                         const uint8_t *manifest, size_t size)
 {
     struct partition *p = sm;
-    if (!files_available(p, JOB_RECEIVE)) {
+    if (!files_available(p, JOB_RECEIVE) || transfer_is_deleting(p)) {
         return ERR_NOT_READY; /* the host asks again */
     }
     struct partition_transfer *t = mem_zalloc(sizeof *t);

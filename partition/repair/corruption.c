@@ -142,37 +142,6 @@ bool partition_is_unusable(const struct partition *p)
     return flush_is_unusable(&p->flush);
 }
 
-struct sizing {
-    const struct partition *partition;
-    uint64_t bytes;
-};
-
-static void add_log_file(void *arg, const char *name)
-{
-    struct sizing *s = arg;
-    char path[LIMIT_PATH];
-    struct env_file *file;
-    uint64_t size;
-    const char *suffix = strrchr(name, '.');
-    snprintf(path, sizeof path, "%s/%s", s->partition->dir, name);
-    if (suffix != NULL && strcmp(suffix, ".log") == 0 &&
-        env_file_open(s->partition->env, path, ENV_FILE_READ, &file) ==
-            ERR_OK) {
-        s->bytes += env_file_size(file, &size) == ERR_OK ? size : 0;
-        env_file_close(file);
-    }
-}
-
-int64_t partition_stored_bytes(const struct partition *p)
-{
-    struct sizing s = {p, p->end_bytes - flush_state(&p->flush)->bytes};
-    if (!partition_is_unusable(p)) {
-        return partition_size_bytes(p);
-    }
-    (void)!env_dir_list(p->env, p->dir, add_log_file, &s);
-    return (int64_t)s.bytes;
-}
-
 enum replica_condition partition_condition(struct partition *p, char *text,
                                            size_t size)
 {

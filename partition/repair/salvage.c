@@ -21,25 +21,31 @@ static void add_segment(struct index_rebuild *job, struct segment s)
     job->segments[job->n_segments++] = s;
 }
 
-struct index_rebuild salvage_job(const struct partition *p,
-                                 enum salvage_mode mode)
+static struct index_rebuild job_of(const struct partition *p,
+                                   enum salvage_mode mode)
 {
-    const struct group *g = raft_host_find(p->shard->options.host, &p->id);
-    struct index_rebuild job = {
-        .env = p->env,
-        .dir = p->dir,
-        .name = p->name,
-        .group = p->id,
-        .state = *flush_state(&p->flush),
-        .mode = g != NULL && group_level(g) >= LEVEL_RECOVERY ? mode
-                                                              : SALVAGE_EXACT};
+    struct index_rebuild job = {.env = p->env,
+                                .dir = p->dir,
+                                .name = p->name,
+                                .group = p->id,
+                                .state = *flush_state(&p->flush),
+                                .mode = mode};
     for (size_t i = 0; i < partition_segment_count(p); i++) {
         add_segment(&job, partition_segment_at(p, i));
     }
     return job;
 }
 
+struct index_rebuild salvage_job(const struct partition *p,
+                                 enum salvage_mode mode)
+{
+    const struct group *g = raft_host_find(p->shard->options.host, &p->id);
+    bool may_lose = g != NULL && group_level(g) >= LEVEL_RECOVERY;
+    return job_of(p, may_lose ? mode : SALVAGE_EXACT);
+}
+
 struct listing {
+    struct prng *prng;
     struct index_rebuild *job;
     kafka_offset local_start;
     bool ambiguous; /* a segment has files of two generations */
@@ -59,7 +65,7 @@ static void list_log_file(void *arg, const char *name)
     l->ambiguous |= previous->base.v == s.base.v && previous->horizon >= 0;
     previous->end = s.base;
     if (s.generation > 0) {
-        s.compaction = env_random(job->env) | 1;
+        s.compaction = prng_next(l->prng) | 1;
         s.horizon = 1;
     }
     if (s.base.v <= l->local_start.v) {
@@ -71,10 +77,11 @@ static void list_log_file(void *arg, const char *name)
 /* Lists the closed segments by the names of their .log files. The list begins
  * with a placeholder at the local start, which remains if the first file is
  * missing. */
-static enum err list_log_files(const struct partition *p,
-                               struct index_rebuild *job)
+static enum err list_log_files(struct partition *p, struct index_rebuild *job)
 {
-    struct listing l = {.job = job, .local_start = partition_local_start(p)};
+    struct listing l = {.prng = &p->load.prng,
+                        .job = job,
+                        .local_start = partition_local_start(p)};
     struct segment active = job->segments[job->n_segments - 1];
     enum err e = ERR_OK;
     job->n_segments = 0;
@@ -98,7 +105,8 @@ enum err salvage_segments(struct partition *p, enum salvage_mode mode)
     segments_reset(p);
     e = segments_load(p);
     bool listed = e != ERR_CORRUPT;
-    struct index_rebuild job = salvage_job(p, mode);
+    struct index_rebuild job =
+        job_of(p, p->load.may_lose ? mode : SALVAGE_EXACT);
     if (!listed) {
         e = list_log_files(p, &job);
     }
@@ -154,7 +162,7 @@ static enum err replay_segment(struct partition *p, struct segment segment,
             forget_source(p, r);
         }
         p->shares.table.recreates_groups = !r->complete;
-        status = settled_replay(p, &v, &c, &e);
+        status = load_replay(p, &v, &c, &e);
     }
     p->shares.table.recreates_groups = false;
     side_cursor_free(&c);

@@ -1,6 +1,7 @@
 /* Uses the record batches to rebuild the files that a replica needs at startup:
- * the segment indexes, the segment list and the state snapshot. Blocks the
- * shard's thread, and runs only after such a file was found corrupt. */
+ * the segment indexes, the segment list and the state snapshot. Only after such
+ * a file was found corrupt. Except for salvage_job, the functions run on a
+ * worker, with a copy of the replica (load/load.h). */
 #ifndef PARTITION_REPAIR_SALVAGE_H
 #define PARTITION_REPAIR_SALVAGE_H
 

@@ -60,6 +60,13 @@ void share_table_clear(struct share_table *table)
     }
 }
 
+void share_table_move(struct share_table *to, struct share_table *from)
+{
+    share_table_clear(to);
+    to->states = from->states;
+    from->states = NULL;
+}
+
 /* Returns the oldest of the deleted states, or of the live states, if there are
  * LIMIT_SHARE_GROUPS of that kind. Otherwise returns NULL. */
 static struct share_state *oldest_if_full(const struct share_table *table,

@@ -84,6 +84,8 @@ struct share_state *share_table_find(const struct share_table *table,
 bool share_table_admits(const struct share_table *table, struct wire_str group);
 uint64_t share_table_range_count(const struct share_table *table);
 void share_table_clear(struct share_table *table);
+/* Replaces the states of `to` with those of `from`, which becomes empty. */
+void share_table_move(struct share_table *to, struct share_table *from);
 
 void share_table_save(const struct share_table *table, struct buffer *out);
 /* Loads a snapshot into an empty table, which stays empty after ERR_CORRUPT. */

@@ -50,7 +50,7 @@ static void save_aside(void *arg, const char *name)
     }
 }
 
-static void save_last_copy(struct partition *p, const char *name,
+static void save_last_copy(const struct partition *p, const char *name,
                            struct removal_cause cause)
 {
     ASSERT(removal_decide(cause) == REMOVAL_SAVE);
@@ -63,7 +63,8 @@ static void save_last_copy(struct partition *p, const char *name,
     }
 }
 
-void leftovers_save_segment(struct partition *p, const struct segment *segment,
+void leftovers_save_segment(const struct partition *p,
+                            const struct segment *segment,
                             const struct removal_cause *cause)
 {
     char path[LIMIT_PATH];
@@ -80,6 +81,12 @@ static bool is_last_copy(const struct partition *p, const struct segment *file,
     return (strcmp(suffix, "log") == 0 || strcmp(suffix, "side") == 0) &&
            partition_tier_list(p)->faults.count > 0 &&
            tier_is_last_copy(p, file->base, stranded_segment_end(p, file));
+}
+
+static void note_corrupt(struct leftovers *l, struct segment segment)
+{
+    l->corrupt = mem_realloc(l->corrupt, (l->n_corrupt + 1) * sizeof segment);
+    l->corrupt[l->n_corrupt++] = segment;
 }
 
 static void sweep_name(void *arg, const char *name)
@@ -100,9 +107,9 @@ static void sweep_name(void *arg, const char *name)
     bool all = s->cause.reason == REMOVAL_UNUSABLE;
     if (named && !spare && !all) {
         if (strcmp(suffix, CORRUPTION_SUFFIX) == 0) {
-            file =
-                partition_segment_at(p, partition_segment_find(p, file.base));
-            corruption_note(p, (struct corrupt_segment){.segment = file});
+            note_corrupt(
+                &p->leftovers,
+                partition_segment_at(p, partition_segment_find(p, file.base)));
         }
     } else if (spare) {
         remove_name(p, name,
@@ -138,11 +145,10 @@ static enum err sweep(struct sweep s, void (*each)(void *arg, const char *name))
  * WAL are known to be complete. A new replica has neither. */
 static struct removal_cause leftover_cause(const struct partition *p)
 {
-    const struct group *g = raft_host_find(p->shard->options.host, &p->id);
     struct removal_cause cause = {.reason = REMOVAL_LEFTOVER};
-    if (g == NULL || flush_salvage_tried(&p->flush) > SALVAGE_EXACT) {
+    if (!p->load.has_group || flush_salvage_tried(&p->flush) > SALVAGE_EXACT) {
         cause.facts = REMOVAL_RECORDS_LOST;
-    } else if (!group_log_is_intact(g)) {
+    } else if (!p->load.log_is_intact) {
         cause.facts = REMOVAL_LOG_IN_DOUBT;
     }
     return cause;
@@ -159,9 +165,9 @@ enum err leftovers_sweep(struct partition *p)
     return sweep(s, sweep_name);
 }
 
-enum err leftovers_set_all_aside(void *sm)
+enum err leftovers_set_all_aside(struct partition *p)
 {
-    struct sweep s = {.partition = sm, .cause.reason = REMOVAL_UNUSABLE};
+    struct sweep s = {.partition = p, .cause.reason = REMOVAL_UNUSABLE};
     return sweep(s, sweep_name);
 }
 
@@ -175,7 +181,19 @@ void leftovers_keep(struct partition *p)
     }
 }
 
-/* ---- deleting what has been replaced ------------------------------------- */
+/* ---- on the shard's thread ----------------------------------------------- */
+void leftovers_adopt(struct partition *p, struct partition *copy)
+{
+    struct leftovers *found = &copy->leftovers;
+    p->leftovers.aside = found->aside;
+    p->leftovers.keep = found->keep;
+    for (size_t i = 0; i < found->n_corrupt; i++) {
+        corruption_note(p,
+                        (struct corrupt_segment){.segment = found->corrupt[i]});
+    }
+    found->n_corrupt = 0;
+}
+
 static void delete_aside(void *arg, const char *name)
 {
     if (is_aside(name)) {
@@ -208,8 +226,9 @@ static bool may_delete_aside(const struct partition *p)
 void leftovers_maintain(struct partition *p)
 {
     if (p->leftovers.keep) {
-        leftovers_keep(p);
-    } else if (p->leftovers.aside && may_delete_aside(p)) {
+        replica_files_keep_aside(p);
+    } else if (p->leftovers.aside && may_delete_aside(p) &&
+               files_holders(&p->files, JOB_LOAD) == 0) {
         p->leftovers.aside = false;
         partition_ref(p);
         partition_work(p->env, mem_alloc(sizeof(struct env_work)), delete_run,

@@ -51,7 +51,7 @@
 #define SOON_MS 50
 
 /* ---- apply --------------------------------------------------------------- */
-static void apply_log_start(struct partition *p, kafka_offset offset)
+void control_apply_log_start(struct partition *p, kafka_offset offset)
 {
     if (offset.v > p->high_watermark.v) {
         offset = p->high_watermark;
@@ -114,8 +114,9 @@ static bool apply_tier(struct partition *p, const uint8_t *at, size_t size)
     if (!tier_change_read(at, size, &change)) {
         return false;
     }
-    apply_log_start(p, tier_list_apply(&p->tier.list, &change, p->log_start,
-                                       p->high_watermark));
+    control_apply_log_start(
+        p, tier_list_apply(&p->tier.list, &change, p->log_start,
+                           p->high_watermark));
     if (change.kind == TIER_REWIND) {
         p->tier.rewinds++;
         p->tier.rewound_end = partition_tiered_end(p);
@@ -133,7 +134,7 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size)
             case CONTROL_LOG_START:
                 good = rest == 8;
                 if (good) {
-                    apply_log_start(p, (kafka_offset){get_i64(body)});
+                    control_apply_log_start(p, (kafka_offset){get_i64(body)});
                 }
                 break;
             case CONTROL_FORGET:

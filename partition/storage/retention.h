@@ -40,6 +40,7 @@ void retention_skip(struct partition *p);
 
 /* Applies a committed control entry. */
 void control_apply(struct partition *p, const uint8_t *payload, uint32_t size);
+void control_apply_log_start(struct partition *p, kafka_offset offset);
 /* Applies a flushed control entry again at startup, to the state that the
  * checkpoint does not hold. */
 void control_replay(struct partition *p, const uint8_t *payload, uint32_t size);

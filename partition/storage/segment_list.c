@@ -178,9 +178,11 @@ void segments_adopt(struct partition *p, struct segment *list, size_t n,
 struct removal {
     struct env_work work;
     struct partition *partition;
-    enum removal_reason reason;
     size_t n;
-    struct segment segments[];
+    struct removed_segment {
+        struct segment segment;
+        struct removal_cause cause;
+    } segments[];
 };
 
 void segments_removal_begins(struct partition *p)
@@ -197,9 +199,13 @@ static void removal_run(struct env_work *work)
 {
     struct removal *r = work->arg;
     for (size_t i = 0; i < r->n; i++) {
-        removal_apply_segment(r->partition->env, r->partition->dir,
-                              &r->segments[i],
-                              (struct removal_cause){.reason = r->reason});
+        const struct partition *p = r->partition;
+        const struct removed_segment *s = &r->segments[i];
+        if (removal_decide(s->cause) == REMOVAL_DELETE) {
+            removal_apply_segment(p->env, p->dir, &s->segment, s->cause);
+        } else {
+            leftovers_save_segment(p, &s->segment, &s->cause);
+        }
     }
 }
 
@@ -230,25 +236,18 @@ static void remove_segments(struct partition *p, const struct segment *segments,
 {
     ASSERT(n > 0);
     struct removal *r = mem_zalloc(sizeof *r + n * sizeof r->segments[0]);
-    bool needs_job = false; /* also after a save: its end wakes waiting jobs */
     r->partition = p;
-    r->reason = reason;
     for (const struct segment *s = segments; s < segments + n; s++) {
         struct removal_cause cause = cause_of(p, s, reason);
         enum removal_action action = removal_decide(cause);
         if (action == REMOVAL_RECYCLE) {
             recycle_take(p, s);
         } else if (action != REMOVAL_LEAVE) {
-            if (action == REMOVAL_DELETE) {
-                r->segments[r->n++] = *s;
-            } else {
-                leftovers_save_segment(p, s, &cause);
-            }
+            r->segments[r->n++] = (struct removed_segment){*s, cause};
             file_cache_forget(p->shard->files, p->number, s->base.v);
-            needs_job = true;
         }
     }
-    if (!needs_job) {
+    if (r->n == 0) {
         mem_free(r);
         return;
     }
@@ -307,9 +306,23 @@ void segments_reset(struct partition *p)
     mem_free(p->segments.closed);
     p->segments.closed = NULL;
     p->segments.n_closed = 0;
-    file_cache_forget(p->shard->files, p->number, -1);
     p->segments.compacted.v = 0;
     p->segments.frames_good = true;
+}
+
+void segments_copy(struct partition *p, const struct partition *source)
+{
+    struct segment_list *to = &p->segments;
+    const struct segment_list *from = &source->segments;
+    size_t size = from->n_closed * sizeof *from->closed;
+    mem_free(to->closed);
+    to->closed = size > 0 ? memcpy(mem_alloc(size), from->closed, size) : NULL;
+    to->n_closed = from->n_closed;
+    to->compacted = from->compacted;
+    to->frames_good = from->frames_good;
+    if (from->next_generation > to->next_generation) {
+        to->next_generation = from->next_generation;
+    }
 }
 
 int64_t segments_file_time(const struct partition *p, const struct segment *s)

@@ -129,8 +129,10 @@ void segments_retire(struct partition *p, struct segment *segments, size_t n,
 void segments_init(struct partition *p);
 /* Empties the list before another state is restored. */
 void segments_reset(struct partition *p);
-/* Reads the list from disk, without segments below the log start. Does blocking
- * I/O. */
+/* Copies the list between a replica and a worker's copy of it (load.h). */
+void segments_copy(struct partition *p, const struct partition *source);
+/* Reads the list from disk, without segments below the log start. Runs on a
+ * worker. */
 MUST_USE enum err segments_load(struct partition *p);
 /* Returns the file time of a segment with no timestamp or a future one, and 0
  * for other segments. Also returns 0 if the time cannot be read; a segment

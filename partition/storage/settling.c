@@ -21,7 +21,6 @@
 
 #include "base/assert.h"
 #include "base/codec/be.h"
-#include "base/env/stored_file.h"
 #include "base/feature_level.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -30,13 +29,9 @@
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 #include "partition/storage/removal/removal.h"
-#include "partition/storage/snapshot_check.h"
-#include "partition/storage/stranded.h"
 #include "partition/state_snapshot.h"
-#include "partition/storage/tail.h"
 #include "partition/tier/tier_leader.h"
 #include "partition/tier/tier_retention.h"
-#include "raft/recovery/unusable.h"
 
 #define BLOB_VERSION 1
 #define BLOB_VERSION_MIRROR 2
@@ -214,218 +209,11 @@ bool partition_has_files(const struct partition_shard *shard,
 }
 
 /* ---- restore ------------------------------------------------------------- */
-/* The active segment's end must be what the checkpoint says. */
-static enum err check_active(struct partition *p)
-{
-    struct segment_view v = {.env = p->env,
-                             .dir = p->dir,
-                             .group = &p->id,
-                             .segment = partition_segment_at(
-                                 p, segments_closed_count(&p->segments))};
-    uint64_t log_size, side_size;
-    struct side_head head;
-    enum err status = segment_view_open(&v, true);
-    if (status == ERR_OK) {
-        status = env_file_size(v.log.file, &log_size);
-    }
-    if (status == ERR_OK) {
-        status = env_file_size(v.side.file, &side_size);
-    }
-    bypass_set_file_bytes(&p->bypass, status == ERR_OK ? log_size : 0);
-    if (status == ERR_OK &&
-        log_size >= p->flush.state.position + ENV_BLOCK_SIZE) {
-        recycle_found_excess(p);
-    }
-    if (status == ERR_OK && (log_size < p->flush.state.position ||
-                             side_slots_in(side_size) < p->flush.state.slots)) {
-        status = ERR_CORRUPT;
-    }
-    if (status == ERR_OK) {
-        /* After a failed fsync, a cached last block may hide a torn one. */
-        uint64_t end = p->flush.state.position;
-        env_file_evict(v.log.file, end, log_size - end + 1);
-        env_file_evict(v.side.file, side_offset(p->flush.state.slots), 1);
-        status = tail_repair(v.log.file, v.side.file, &p->flush.state, p->name);
-    }
-    /* Slots behind it are of batches that may not have been written: who reads
-     * the files without the checkpoint would take those for damaged. */
-    if (status == ERR_OK && !leftovers_go_aside(p)) {
-        status = removal_cut(v.side.file, side_offset(p->flush.state.slots));
-    }
-    if (status == ERR_OK) {
-        status = segment_read_head(&v, &head);
-    }
-    if (status == ERR_OK && v.segment.slots > 1) {
-        struct side_entry last;
-        uint64_t slot = v.segment.slots - 1;
-        status = segment_read_entry(&v, &slot, &last);
-        p->flush.state.aborted_slot = side_newest_aborted(&last, slot);
-        if (status == ERR_OK && last.chain != p->flush.state.chain) {
-            status = ERR_CORRUPT; /* from a log with another history */
-        }
-    }
-    segment_view_close(&v);
-    return status;
-}
-
-static enum err load_snapshot(struct partition *p)
-{
-    char path[LIMIT_PATH];
-    void *data;
-    size_t size;
-    if (p->flush.state.snapshot_index.v == 0) {
-        return ERR_OK;
-    }
-    segment_path(path, p->dir, (int64_t)p->flush.state.snapshot_index.v,
-                 "producers");
-    enum err status = stored_file_read_whole(p->env, path, LIMIT_SNAPSHOT_BYTES,
-                                             &data, &size);
-    if (status == ERR_OK) {
-        status = state_snapshot_load(p->producers, &p->shares.table, data, size,
-                                     env_now_ms(p->env));
-        p->flush.state.snapshot_bytes = size; /* it may have been rebuilt */
-        mem_free(data);
-    }
-    if (status == ERR_OK && snapshot_contradicts_log(p)) {
-        log_error("partition",
-                  "%s: %s is not this partition's file: it describes batches "
-                  "that the log does not have",
-                  p->name, path);
-        status = ERR_CORRUPT;
-    }
-    return status == ERR_NOT_FOUND || status == ERR_TOO_LARGE ? ERR_CORRUPT
-                                                              : status;
-}
-
-enum err settled_replay(struct partition *p, struct segment_view *v,
-                        const struct side_cursor *c, const struct side_entry *e)
-{
-    enum err status = ERR_OK;
-    if (e->type == ENTRY_DATA) {
-        struct batch_header h;
-        struct control_batch control = side_entry_control(e);
-        side_entry_header(e, &h);
-        producers_apply(p->producers, &h, &control, env_now_ms(p->env));
-    } else if (e->type == ENTRY_CONTROL) {
-        uint8_t *payload;
-        status = segment_read_payload(v, c->next - side_slots(e->type, e->size),
-                                      e, &payload);
-        if (status == ERR_OK) {
-            control_replay(p, payload, e->size);
-            mem_free(payload);
-        }
-    }
-    return status;
-}
-
-/* Producers since the snapshot, from the side file, expiry included. */
-static enum err load_producers(struct partition *p)
-{
-    struct segment_view v = {.env = p->env, .dir = p->dir};
-    struct side_cursor c = {.next = p->flush.state.snapshot_slot};
-    struct side_entry e;
-    if (c.next >= p->flush.state.slots) {
-        return ERR_OK;
-    }
-    v.segment = partition_segment_at(p, segments_closed_count(&p->segments));
-    enum err status = segment_view_open(&v, false);
-    if (status == ERR_OK && c.next > 0) {
-        /* In a rebuilt index, that slot may be inside a placeholder. */
-        status = segment_read_entry(&v, &c.next, &e);
-    }
-    while (status == ERR_OK &&
-           (status = side_cursor_next(&v, &c, &e)) == ERR_OK) {
-        status = settled_replay(p, &v, &c, &e);
-    }
-    side_cursor_free(&c);
-    segment_view_close(&v);
-    return status == ERR_NOT_FOUND ? ERR_OK : status;
-}
-
-static enum err restore_files(struct partition *p)
-{
-    enum err status;
-    if (p->flush.state.slots == 0) {
-        return ERR_OK;
-    }
-    p->flush.dir_made = true; /* also if it cannot be read now */
-    status = p->flush.salvage > SALVAGE_EXACT ? stranded_save(p) : ERR_OK;
-    status = status == ERR_OK ? segments_load(p) : status;
-    if (status != ERR_OK) {
-        return status;
-    }
-    /* before anything is written to it */
-    struct segment active =
-        partition_segment_at(p, segments_closed_count(&p->segments));
-    p->flush.state.written_ms = segments_file_time(p, &active);
-    return check_active(p);
-}
-
-static void forget_state(struct partition *p)
+void flush_forget_state(struct partition *p)
 {
     producers_free(p->producers);
     p->producers = producers_new();
     share_table_clear(&p->shares.table);
-}
-
-/* `rebuild`: how to replace a corrupt snapshot, or NULL. */
-static enum err load_once(struct partition *p, const enum salvage_mode *rebuild)
-{
-    forget_state(p);
-    segments_reset(p);
-    enum err status = restore_files(p);
-    if (status != ERR_OK) {
-        return status;
-    }
-    status = load_snapshot(p);
-    if (status == ERR_CORRUPT && rebuild != NULL) {
-        forget_state(p);
-        status = salvage_state(p, *rebuild);
-        forget_state(p);
-        status = status == ERR_OK ? load_snapshot(p) : status;
-    }
-    return status == ERR_OK ? load_producers(p) : status;
-}
-
-/* Deletes nothing unless everything has been loaded. */
-static enum err load(struct partition *p)
-{
-    files_note_rewrite(p, NULL); /* by a transfer, or by a rebuild below */
-    enum err status = load_once(p, NULL);
-    if (status == ERR_CORRUPT) { /* it may have been one wrong read */
-        status = load_once(p, NULL);
-    }
-    if (status == ERR_CORRUPT) {
-        const struct group *g = raft_host_find(p->shard->options.host, &p->id);
-        enum salvage_mode mode = p->flush.salvage;
-        if (mode == SALVAGE_EXACT && group_is_alone(g)) {
-            mode = SALVAGE_RECORDS;
-        }
-        status = salvage_segments(p, mode);
-        status = status == ERR_OK ? load_once(p, &mode) : status;
-    }
-    if (status == ERR_OK) {
-        status = leftovers_sweep(p);
-    }
-    if (status == ERR_OK && p->flush.salvage > SALVAGE_EXACT) {
-        leftovers_keep(p);
-        p->flush.salvage = SALVAGE_EXACT;
-    }
-    p->flush.unusable = status != ERR_OK;
-    p->flush.awaits_load = err_is_shortage(status);
-    p->flush.state.stable = partition_last_stable(p);
-    return status;
-}
-
-bool settled_salvage(struct partition *p, enum salvage_mode mode)
-{
-    ASSERT(p->flush.unusable && p->applied.v == p->flush.state.index.v);
-    p->flush.salvage = mode;
-    enum err status = load(p);
-    if (err_is_shortage(status)) {
-        p->flush.salvage = SALVAGE_EXACT; /* worth another try */
-    }
-    return status == ERR_OK;
 }
 
 /* Forgets everything: a new state is about to be restored. */
@@ -436,10 +224,11 @@ static void reset(struct partition *p)
         ring_pop_back(&p->ring);
     }
     epochs_free(&p->epochs);
-    forget_state(p);
+    flush_forget_state(p);
     corruption_free(p);
     aborted_free(&p->aborted);
     segments_reset(p);
+    file_cache_forget(p->shard->files, p->number, -1);
     memset(&p->flush.state, 0, sizeof p->flush.state);
     p->flush.state.running_max = p->flush.state.first_timestamp = -1;
     bypass_reset(&p->bypass);
@@ -467,12 +256,7 @@ static enum err restore(struct partition *p, log_index settled,
     mirror_restore(p, &p->flush.state.mirror);
     p->end = p->high_watermark = p->flush.state.next;
     p->end_bytes = p->applied_bytes = p->flush.state.bytes;
-    if (p->flush.unusable && size == 0) { /* its files are set aside */
-        p->flush.unusable = false;
-        p->flush.salvage = SALVAGE_EXACT;
-        return ERR_OK;
-    }
-    return status == ERR_OK ? load(p) : status;
+    return status == ERR_OK ? replica_files_take(p, size == 0) : status;
 }
 
 enum err settled_restore(void *sm, log_index settled, raft_term_t term,
@@ -483,7 +267,7 @@ enum err settled_restore(void *sm, log_index settled, raft_term_t term,
     if (err_is_shortage(status)) {
         /* What could not be opened may be whole: it is tried again. */
         file_cache_close_unused(p->shard->files);
-    } else if (status != ERR_OK) {
+    } else if (status != ERR_OK && status != ERR_NOT_READY) {
         log_error(
             "partition",
             "%s: the segments in %s cannot be used: %s. They are kept. If no "

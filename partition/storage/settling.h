@@ -23,7 +23,7 @@ struct segment_flush {
     bool snapshot_wanted; /* the next flush writes a snapshot */
     bool
         unusable; /* the files could not be loaded (raft/recovery/unusable.h) */
-    bool awaits_load; /* and only descriptors or space were lacking */
+    bool awaits_load; /* and a load is running, or lacked descriptors */
     /* The salvage mode for the first load, or the mode of the last failed
      * load. */
     enum salvage_mode salvage;
@@ -92,12 +92,8 @@ void flush_renew_snapshot(struct partition *p, log_index bad);
 /* Triggers a snapshot after a segment index was rebuilt, because replaying the
  * new index may not reproduce the state in memory. */
 void flush_index_rebuilt(struct partition *p, uint64_t aborted_slot);
-/* Tries again to load unusable files. Returns whether they are usable now. */
-bool settled_salvage(struct partition *p, enum salvage_mode mode);
-/* Applies the entry that the cursor has just read to the state in memory. */
-MUST_USE enum err settled_replay(struct partition *p, struct segment_view *v,
-                                 const struct side_cursor *c,
-                                 const struct side_entry *e);
+/* Empties the state of the producers and the share groups. */
+void flush_forget_state(struct partition *p);
 
 /* Encodes a state for a checkpoint, and returns its size. */
 uint32_t settled_encode(const struct log_state *state, kafka_offset log_start,

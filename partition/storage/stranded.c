@@ -8,7 +8,6 @@
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 #include "partition/storage/removal/removal.h"
-#include "raft/recovery/unusable.h"
 
 #define PIECE ((size_t)1 << 20)
 /* Slots at the end of an index that are searched for an intact entry. */
@@ -55,13 +54,11 @@ static void search_index(void *arg, const char *name)
     }
 }
 
-kafka_offset stranded_end(const struct partition *p)
+kafka_offset stranded_find_end(const struct partition *p)
 {
     struct search s = {.partition = p};
-    if (p->group != NULL && !group_log_is_intact(p->group)) {
-        (void)!env_dir_list(p->env, p->dir, search_index, &s);
-    }
-    return s.end.v > p->end.v ? s.end : (kafka_offset){0};
+    (void)!env_dir_list(p->env, p->dir, search_index, &s);
+    return s.end;
 }
 
 kafka_offset stranded_segment_end(const struct partition *p,

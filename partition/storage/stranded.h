@@ -1,14 +1,13 @@
 /* Stranded records: a replica flushed them to its segments, but has lost the
  * checkpoint that named them. Unless the WAL or another replica has them too, a
- * forced recovery loses them. Blocks the shard's thread. */
+ * forced recovery loses them. Runs on a worker. */
 #ifndef PARTITION_STORAGE_STRANDED_H
 #define PARTITION_STORAGE_STRANDED_H
 
 #include "partition/partition.h"
 
-/* The end offset of the stranded records, or 0 if there are none beyond the end
- * of the log. */
-kafka_offset stranded_end(const struct partition *p);
+/* The highest end offset in any segment index of the replica's directory. */
+kafka_offset stranded_find_end(const struct partition *p);
 /* The end offset of a segment that the log does not have, by its index. If that
  * is unreadable, the result is INT64_MAX. */
 struct segment;

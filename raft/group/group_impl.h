@@ -265,8 +265,5 @@ void group_shrink_window(struct group *group);
 /* Of the disk that it settles into. */
 struct disk_space *group_space(const struct group *group);
 struct io_scheduler *group_io(const struct group *group);
-/* As raft_host_shelve, when nothing of it is being settled; also while the core
- * is stopped. */
-void group_shelve(struct group *group);
 
 #endif

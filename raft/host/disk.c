@@ -119,15 +119,6 @@ static bool log_whole(struct group *g)
     return true;
 }
 
-void group_shelve(struct group *g)
-{
-    struct raft_host *host = g->host;
-    struct group *found = as_found(g);
-
-    raft_host_close_group(host, g);
-    raft_host_add(host, found);
-}
-
 bool raft_host_shelve(struct raft_host *host, struct group *g)
 {
     ASSERT(g->host == host && g->in_core == 0);
@@ -138,6 +129,9 @@ bool raft_host_shelve(struct raft_host *host, struct group *g)
      * flush keeps the old Raft group alive, and its result is ignored. */
     if ((flush_in_progress(&g->flush) && !settle_is_held(g)) || !log_whole(g))
         return false;
-    group_shelve(g);
+    struct group *found = as_found(g);
+
+    raft_host_close_group(host, g);
+    raft_host_add(host, found);
     return true;
 }

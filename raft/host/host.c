@@ -120,7 +120,8 @@ void raft_host_free_closed(struct raft_host *host)
 
         if (g->run >= RUN_NOW || flush_in_progress(&g->flush) ||
             scheduler_turn_is_queued(&g->schedule) ||
-            catchup_is_busy(&g->catchup) || waits_to_be_void(host, g)) {
+            catchup_is_busy(&g->catchup) || proof_is_saving_tail(&g->proof) ||
+            waits_to_be_void(host, g)) {
             at = &g->next_dead;
             continue;
         }

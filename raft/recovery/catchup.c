@@ -19,7 +19,6 @@
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
 #include "raft/recovery/move_limits.h"
-#include "raft/recovery/unusable.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/log/wal_format.h"
 
@@ -688,6 +687,8 @@ static void transfer_step(struct transfer *t)
         transfer_end(t, "the leader stopped offering its state");
         return;
     }
+    if (ops_of(t)->receive_waits != NULL && ops_of(t)->receive_waits(g->sm))
+        return;
     if (t->state == T_FETCH && t->from != t->manifest_from)
         t->state = T_ASK; /* another leader: its own manifest */
     if (t->state == T_FETCH && fetch_more(t)) {
@@ -871,34 +872,19 @@ void catchup_settle_failed(struct group *g, struct settle_job *job)
         transfer_end(g->catchup.transfer, err_text(job->status));
 }
 
-enum err catchup_load(struct group *g)
+static void restore_received(struct group *g)
 {
-    enum err e = ERR_NO_FILES;
     char topic[UUID_TEXT_SIZE];
+    enum err e =
+        g->ops->restore(g->sm, (log_index){g->settled},
+                        (raft_term_t){g->settled_term}, g->blob, g->blob_size);
 
-    /* A state machine closes its unused files when it lacks a descriptor. */
-    for (int i = 0; i < 2 && err_is_shortage(e); i++)
-        e = g->ops->restore(g->sm, (log_index){g->settled},
-                            (raft_term_t){g->settled_term}, g->blob,
-                            g->blob_size);
     if (e == ERR_OK)
-        return e;
+        return;
     uuid_format(&g->creation.id.topic, topic);
-    if (err_is_shortage(e)) {
-        if (!proof_files_are_loading(&g->proof))
-            log_warn("catchup",
-                     "cannot load the received state, will retry: %s topic=%s "
-                     "partition=%d",
-                     err_text(e), topic, g->creation.id.partition);
-    } else if (g->disk == NULL) {
-        env_fatal(
-            g->host->env,
-            "the state received for topic %s partition %d cannot be used: %s",
-            topic, g->creation.id.partition, err_text(e));
-    } else {
-        raft_disk_fail(g->disk, e);
-    }
-    return e;
+    env_fatal(g->host->env,
+              "the state received for topic %s partition %d cannot be used: %s",
+              topic, g->creation.id.partition, err_text(e));
 }
 
 void catchup_switch(struct group *g, struct settle_job *job)
@@ -922,13 +908,7 @@ void catchup_switch(struct group *g, struct settle_job *job)
     ops_of(t)->receive_end(g->sm, true);
     transfer_say(t, "completed", "the replica now uses the received state");
     transfer_free(t);
-    enum err e = catchup_load(g);
-    if (err_is_shortage(e)) {
-        unusable_await_load(g);
-    } else if (e != ERR_OK) {
-        group_shelve(g);
-        return;
-    }
+    restore_received(g);
     group_start(g);
     for (int i = 0; i < g->n_peers; i++)
         if (g->peers[i].node == from)

@@ -111,6 +111,9 @@ struct catchup_ops {
      * receive_damage and receive_end follow also when it has failed. */
     enum err (*receive_begin)(void *sm, log_index index, raft_term_t term,
                               const uint8_t *manifest, size_t size);
+    /* True while it is not ready for ranges; asked again at each tick. May be
+     * NULL: it always is. */
+    bool (*receive_waits)(const void *sm);
     /* The next range to fetch, each once; false: all were given out. */
     bool (*receive_next)(void *sm, struct catchup_range *out);
     /* Bytes still to be fetched and bytes in all, for progress. */
@@ -141,9 +144,10 @@ struct catchup_ops {
      * May be NULL. */
     bool (*receive_damage)(const void *sm, uint64_t *file);
     /* The transfer is over. switched: the checkpoint with the blob is durable
-     * and `restore` follows at once: close everything of the old state, its
-     * files that are not part of the new may be deleted. Else: forget it. The
-     * settle job's arg is to be freed here too. */
+     * and `restore` follows at once. That must not fail, so `run` has to load
+     * what it needs. Close everything of the old state, its files that are not
+     * part of the new may be deleted. Else: forget it. The settle job's arg is
+     * to be freed here too. */
     void (*receive_end)(void *sm, bool switched);
 };
 

@@ -152,9 +152,6 @@ void catchup_settle_state(const struct group *group, uint64_t *term,
                           struct group_config *config);
 /* The checkpoint is durable: switches. */
 void catchup_switch(struct group *group, struct settle_job *job);
-/* Makes the state machine load the received state. Any error but a shortage
- * ends the process, or fails the replica's additional disk. */
-enum err catchup_load(struct group *group);
 /* run of the job failed, or the disk was full, or the group was closed. */
 void catchup_settle_failed(struct group *group, struct settle_job *job);
 /* A round that settled the group is over, whatever it settled: what was ended

@@ -36,6 +36,7 @@ struct group_proof {
     uint64_t tail_position; /* in the WAL, of the tail's truncation */
     uint64_t lost_config;   /* the index of a configuration in the tail; or 0 */
     struct buffer tail;     /* its batches, which a forced recovery saves */
+    bool tail_saving, tail_saved;
 
     /* Requests to the leader and to the other replicas. */
     bool asking; /* `ask` is in flight */
@@ -56,9 +57,10 @@ static inline bool proof_files_are_usable(const struct group_proof *proof)
     return proof->state.files == REPLICA_FILES_USABLE;
 }
 
-static inline bool proof_files_are_loading(const struct group_proof *proof)
+/* While true, the Raft group must not be freed. */
+static inline bool proof_is_saving_tail(const struct group_proof *proof)
 {
-    return proof->state.files == REPLICA_FILES_LOADING;
+    return proof->tail_saving;
 }
 
 /* False: the replica must not campaign. */

@@ -39,8 +39,7 @@ void recovery_files_lost(struct recovery_state *s)
 void recovery_copy_found(struct recovery_state *s)
 {
     ASSERT(s->files != REPLICA_FILES_USABLE);
-    if (s->files == REPLICA_FILES_UNUSABLE)
-        s->files = REPLICA_FILES_REPLACEABLE;
+    s->files = REPLICA_FILES_REPLACEABLE;
 }
 
 void recovery_files_set_aside(struct recovery_state *s)
@@ -53,12 +52,6 @@ void recovery_set_aside_failed(struct recovery_state *s)
 {
     ASSERT(s->files == REPLICA_FILES_REPLACEABLE);
     s->files = REPLICA_FILES_UNUSABLE;
-}
-
-void recovery_load_delayed(struct recovery_state *s)
-{
-    ASSERT(s->files == REPLICA_FILES_USABLE);
-    s->files = REPLICA_FILES_LOADING;
 }
 
 void recovery_files_loaded(struct recovery_state *s)

@@ -3,7 +3,7 @@
  * unusable.c observe the events and do the work. raft/README.md has the table.
  *
  * The log and the state machine's files are lost and recovered independently,
- * so each has its own state, and all twelve pairs can occur. A replica may lead
+ * so each has its own state, and all nine pairs can occur. A replica may lead
  * only with an intact log and usable files, which is the zero value. */
 #ifndef RAFT_RECOVERY_RECOVERY_STATE_H
 #define RAFT_RECOVERY_RECOVERY_STATE_H
@@ -27,9 +27,7 @@ enum replica_files {
     /* They are corrupt, but are kept because they may be the last copy. */
     REPLICA_FILES_UNUSABLE,
     /* They are corrupt, and another replica has every committed entry. */
-    REPLICA_FILES_REPLACEABLE,
-    /* They are intact, but descriptors or space to load them are lacking. */
-    REPLICA_FILES_LOADING
+    REPLICA_FILES_REPLACEABLE
 };
 
 struct recovery_state {
@@ -50,16 +48,13 @@ void recovery_loss_accepted(struct recovery_state *state);
 /* ---- the files ----------------------------------------------------------- */
 /* The state machine found its files corrupt when the replica was opened. */
 void recovery_files_lost(struct recovery_state *state);
-/* Another replica has every committed entry. Files that are only waiting to be
- * loaded are never replaced. */
+/* Another replica has every committed entry. */
 void recovery_copy_found(struct recovery_state *state);
 /* The files were set aside, so the replica can start over without a log. */
 void recovery_files_set_aside(struct recovery_state *state);
 /* They could not be set aside. Another copy must be found before a retry. */
 void recovery_set_aside_failed(struct recovery_state *state);
-/* The files of a state transfer cannot be loaded yet. */
-void recovery_load_delayed(struct recovery_state *state);
-/* The state machine has loaded or rebuilt its files. */
+/* The state machine has rebuilt its files. */
 void recovery_files_loaded(struct recovery_state *state);
 
 #endif

@@ -16,9 +16,6 @@ void unusable_keep_files(struct group *group);
 /* Restarts the replica as an empty one, once that is safe. Called at every
  * tick. */
 void unusable_tick(struct group *group);
-/* The files of a state transfer are intact, but descriptors or space to load
- * them are lacking. The replica is unusable until a tick has loaded them. */
-void unusable_await_load(struct group *group);
 /* Call when the state machine has rebuilt its files. */
 void group_files_rebuilt(struct group *group);
 

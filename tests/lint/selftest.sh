@@ -95,6 +95,17 @@ for call in env_file_unlink env_file_rename env_file_truncate env_dir_remove; do
     expect catch "removal: $call" removal "e = $call(x);"
 done
 
+loop_files() {
+    tree
+    printf 'enum err env_dir_sync(void)\n{\n    env_file_ops(env);\n}\n%s\n{\n}\n' \
+        'void *env_file_ops(void)' >"$work/tree/base/env.c"
+    printf 'static void %s(struct env_work *work)\n{\n    env_dir_sync();\n}\n%s\n' \
+        "$1" "static struct env_work job = {$1};" >"$work/tree/net/x.c"
+    "$here/loop_files.py" "$work/tree"
+}
+expect pass "loop_files: on a worker" loop_files sync_run
+expect catch "loop_files: in a callback" loop_files sync_done
+
 headers() {
     tree
     [ $# = 0 ] || printf '%s\n' "$2" >"$work/tree/$1"

@@ -226,6 +226,7 @@ static void node_died(struct sim *sim, struct sim_node *node)
 {
     sim->current = NULL;
     sim->job = NULL;
+    sim->in_call = false;
     mem_arena_enter(NULL);
     node->crash_wanted = false;
     if (sim->crash_point != NULL) {
@@ -287,6 +288,15 @@ static bool op_is_current(const struct env *env)
 {
     const struct sim_env *current = sim_env_of(env)->node->sim->current;
     return current == NULL || current == sim_env_of(env);
+}
+
+/* A test's own function (sim_node_call) is not part of the event loop. */
+static struct env *op_calling_loop(const struct env *env)
+{
+    const struct sim *sim = sim_env_of(env)->node->sim;
+    return sim->current == NULL || sim->job != NULL || sim->in_call
+               ? NULL
+               : &sim->current->base;
 }
 
 static void op_fatal(struct env *env, const char *line)
@@ -509,6 +519,7 @@ static const struct env_ops sim_ops = {
     .is_current = op_is_current,
     .timers_changed = op_timers_changed,
     .deferred = op_deferred,
+    .calling_loop = op_calling_loop,
     .post = op_post,
     .work_submit = op_work_submit,
     .read_submit = op_read_submit,
@@ -655,7 +666,10 @@ struct call {
 static void call_fn(void *ctx)
 {
     struct call *call = ctx;
+    struct sim *sim = sim_env_of(call->env)->node->sim;
+    sim->in_call = true;
     call->fn(call->env, call->arg);
+    sim->in_call = false;
 }
 
 void sim_node_call(struct sim_node *node, unsigned shard,

@@ -112,6 +112,7 @@ struct sim {
     unsigned n_nodes;
     struct sim_env *current; /* whose code runs */
     struct sim_job *job;     /* whose `run` runs */
+    bool in_call;            /* the function of a sim_node_call runs */
     jmp_buf fatal_jump;
     char fatal_line[LIMIT_LOG_LINE];
     const struct sim_crash_point *crash_point; /* sim_crash_now */

@@ -11,12 +11,12 @@
 
 enum file_place env_file_place(struct env_file *file, const char *path)
 {
-    return file->env->ops->file_place(file, path);
+    return env_file_ops(file->env, "file_place")->file_place(file, path);
 }
 
 bool env_path_is_missing(struct env *env, const char *path)
 {
-    return env->ops->path_is_missing(env, path);
+    return env_file_ops(env, "path_is_missing")->path_is_missing(env, path);
 }
 
 enum err env_path_unused(struct env *env, const char *stem, const char *suffix,
@@ -36,7 +36,7 @@ enum err env_path_unused(struct env *env, const char *stem, const char *suffix,
 
 enum err env_subdir_make(struct env *env, const char *path)
 {
-    enum err e = env->ops->dir_make_one(env, path);
+    enum err e = env_file_ops(env, "dir_make_one")->dir_make_one(env, path);
     return e == ERR_EXISTS ? ERR_OK : e;
 }
 
@@ -94,7 +94,9 @@ enum err env_file_restore(struct env_file *file, const char *path, int flags,
         e = env_path_unused(env, path, ".saved", saved);
         e = e == ERR_OK ? env_file_rename(env, path, saved) : e;
     }
-    e = e == ERR_OK ? env->ops->file_replace(env, beside, path) : e;
+    e = e == ERR_OK
+            ? env_file_ops(env, "file_replace")->file_replace(env, beside, path)
+            : e;
     if (e != ERR_OK) {
         env_file_close(opened);
         (void)!env_file_unlink(env, beside);

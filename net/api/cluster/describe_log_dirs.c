@@ -123,7 +123,7 @@ static void answer_dir(struct dirs_call *call, int i,
     out->is_cordoned =
         disk_space_level(dir->space) != DISK_ROOM ||
         image_dir_is_cordoned(rq->shard->image, broker_node(b), dir->path);
-    if (env_fs_space(rq->shard->env, dir->path, &total, &available) == ERR_OK) {
+    if (disk_space_measured(dir->space, &total, &available)) {
         out->total_bytes = (int64_t)total;
         out->usable_bytes = (int64_t)available;
     }

@@ -4,11 +4,14 @@
 #include "broker/shard/shard_salvage.h"
 #include "metadata/placement/force_recover.h"
 #include "net/route/partition_api.h"
+#include "partition/load/survey.h"
 #include "schema/describe_quorum.h"
 
 struct replica_part {
     struct partition_step step;
     struct partition_timestamp lookup;
+    struct partition_survey survey;
+    int n_waits; /* for those two, and for part_start */
     struct describe_quorum_response_replica_state self, condition;
     char problem[128];
     struct describe_quorum_response_partition *out;
@@ -29,11 +32,26 @@ static void respond(struct partition_fan *fan)
     request_respond(fan->rq, &describe_quorum_response_message, &call->out);
 }
 
+static void wait_ended(struct replica_part *part)
+{
+    if (--part->n_waits == 0) {
+        shard_task_end(&part->step.task);
+    }
+}
+
 static void lookup_done(struct partition_timestamp *lookup)
 {
     struct replica_part *part = lookup->arg;
     part->self.last_caught_up_timestamp = lookup->timestamp_ms;
-    shard_task_end(&part->step.task);
+    wait_ended(part);
+}
+
+static void survey_done(struct partition_survey *survey)
+{
+    struct replica_part *part = survey->arg;
+    part->condition.log_end_offset = survey->stored_bytes;
+    part->condition.last_fetch_timestamp = survey->stranded_end.v;
+    wait_ended(part);
 }
 
 static void describe_condition(struct replica_part *part, struct partition *p)
@@ -41,16 +59,21 @@ static void describe_condition(struct replica_part *part, struct partition *p)
     if (p != NULL) {
         part->condition.replica_id = (int32_t)partition_condition(
             p, part->problem, sizeof part->problem);
-        part->condition.log_end_offset = partition_stored_bytes(p);
         part->out->error_message = wire_str_of(part->problem);
+        part->survey =
+            (struct partition_survey){.cb = survey_done, .arg = part};
+        part->n_waits++;
+        if (partition_survey(p, &part->survey)) {
+            survey_done(&part->survey);
+        }
     } else if (shard_is_corrupt(part->step.task.to, &part->step.id)) {
         part->condition.replica_id = REPLICA_UNUSABLE;
         part->out->error_message = WIRE_STR(REPLICA_UNUSABLE_TEXT);
+        part->condition.last_fetch_timestamp =
+            shard_stranded_end(part->step.task.to, &part->step.id);
     } else {
         return;
     }
-    part->condition.last_fetch_timestamp =
-        shard_stranded_end(part->step.task.to, &part->step.id);
     part->out->observers = &part->condition;
     part->out->n_observers = 1;
 }
@@ -58,10 +81,11 @@ static void describe_condition(struct replica_part *part, struct partition *p)
 static void part_start(struct partition_step *step, struct partition *p)
 {
     struct replica_part *part = (struct replica_part *)step;
+    part->n_waits = 1;
     describe_condition(part, p);
     if (p == NULL || partition_group(p) == NULL) {
         part->out->error_code = KAFKA_REPLICA_NOT_AVAILABLE;
-        shard_task_end(&step->task);
+        wait_ended(part);
         return;
     }
     kafka_offset committed = partition_high_watermark(p);
@@ -78,7 +102,7 @@ static void part_start(struct partition_step *step, struct partition *p)
     part->self.last_caught_up_timestamp = partition_uncommitted_timestamp(p);
     if (part->self.last_caught_up_timestamp >= 0 ||
         committed.v <= partition_log_start(p).v) {
-        shard_task_end(&step->task);
+        wait_ended(part);
     } else if (partition_timestamp_at(p, &part->lookup)) {
         lookup_done(&part->lookup);
     }

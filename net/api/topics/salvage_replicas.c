@@ -1,10 +1,13 @@
 /* ElectLeaders with ELECT_SALVAGE, for `flotilla partition force-recover`. The
- * response does not wait for the outcome, which describe_replicas.c reports. */
+ * response waits until unusable files are rebuilt, but not for the verification
+ * of usable ones. describe_replicas.c reports the outcome. */
 #include "broker/shard/shard_salvage.h"
 #include "metadata/placement/force_recover.h"
 #include "net/api/audit_event.h"
 #include "net/route/partition_api.h"
 #include "schema/elect_leaders.h"
+
+#define POLL_MS 10
 
 struct salvage_call {
     struct partition_fan fan;
@@ -17,6 +20,7 @@ struct salvage_call {
 
 struct salvage_part {
     struct partition_step step;
+    struct env_timer timer;
     enum salvage_mode mode;
     struct wire_str topic;
     struct elect_leaders_response_partition_result *out;
@@ -29,6 +33,21 @@ static void respond(struct partition_fan *fan)
                         &call->out);
 }
 
+static void end_when_rebuilt(struct env_timer *timer)
+{
+    struct salvage_part *part = timer->arg;
+    struct broker_shard *s = part->step.task.to;
+    if (part->out->error_code == KAFKA_NONE &&
+        shard_is_salvaging(s, &part->step.id)) {
+        if (!s->closing) {
+            env_timer_start(timer, POLL_MS);
+            return;
+        }
+        part->out->error_code = KAFKA_REQUEST_TIMED_OUT;
+    }
+    shard_task_end(&part->step.task);
+}
+
 static void part_start(struct partition_step *step, struct partition *p)
 {
     struct salvage_part *part = (struct salvage_part *)step;
@@ -37,7 +56,8 @@ static void part_start(struct partition_step *step, struct partition *p)
     part->out->error_code =
         (int16_t)shard_salvage(step->task.to, &step->id, part->mode, &why);
     part->out->error_message = wire_str_of(why);
-    shard_task_end(&step->task);
+    env_timer_init(step->task.to->env, &part->timer, end_when_rebuilt, part);
+    end_when_rebuilt(&part->timer);
 }
 
 static void part_back(struct partition_step *step)

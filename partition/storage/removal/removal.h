@@ -2,8 +2,8 @@
  * (tests/lint/removal.sh). The caller states why a file must go and what it
  * knows, and the table in removal.c decides what happens to the file.
  *
- * The caller must own the file. All functions but removal_decide block, and may
- * run on any thread. */
+ * The caller must own the file. All functions but removal_decide block, and
+ * run on a worker. */
 #ifndef PARTITION_STORAGE_REMOVAL_REMOVAL_H
 #define PARTITION_STORAGE_REMOVAL_REMOVAL_H
 

@@ -113,48 +113,95 @@ void segment_watch_release(struct partition *p)
     files_set_held(p, JOB_UNRESTORED, false);
 }
 
-/* Returns true if it restored a file. */
-static bool restore(struct partition *p)
+/* ---- restoring ----------------------------------------------------------- */
+struct segment_restore {
+    struct env_work work;
+    struct segment_restore *next;
+    struct raft_disk *disk;
+    struct active_files files;
+    enum err earlier; /* the error of the previous attempt */
+    bool misplaced[FILES];
+    enum err status[FILES];
+};
+
+static void restore_run(struct env_work *work)
 {
-    struct active_files a;
+    struct segment_restore *r = work->arg;
     char path[LIMIT_PATH];
-    bool any = false;
-    enum err earlier = p->unrestored.error;
-    (void)files_take(p, &a);
-    segment_watch_release(p);
     for (int i = 0; i < FILES; i++) {
-        if (!is_misplaced(&a, i, path)) {
+        r->misplaced[i] = is_misplaced(&r->files, i, path);
+        if (!r->misplaced[i]) {
             continue;
         }
-        enum err e = env_file_restore(a.uses[i].file, path, 0, NULL);
-        if (e == ERR_OK || e != earlier) {
-            log_restore(p, path, e);
+        r->status[i] = env_file_restore(r->files.uses[i].file, path, 0, NULL);
+        if (r->status[i] == ERR_OK || r->status[i] != r->earlier) {
+            log_restore(r->files.partition, path, r->status[i]);
         }
-        if (e != ERR_OK) {
-            p->unrestored.error = e;
+    }
+}
+
+static struct segment_restore *restore_new(const struct active_files *files)
+{
+    struct segment_restore *r = mem_zalloc(sizeof *r);
+    r->files = *files;
+    r->disk = files->partition->disk;
+    r->earlier = files->partition->unrestored.error;
+    return r;
+}
+
+/* Returns true if the worker restored a file. */
+static bool restore_end(struct segment_restore *r)
+{
+    struct active_files *a = &r->files;
+    struct partition *p = a->partition;
+    bool any = false;
+    segment_watch_release(p);
+    for (int i = 0; i < FILES; i++) {
+        if (!r->misplaced[i]) {
+            continue;
+        }
+        if (r->status[i] != ERR_OK) {
+            p->unrestored.error = r->status[i];
             files_set_held(p, JOB_UNRESTORED, true);
-            p->unrestored.uses[i] = a.uses[i];
-            a.uses[i] = (struct file_use){0};
+            p->unrestored.uses[i] = a->uses[i];
+            a->uses[i] = (struct file_use){0};
         } else {
             any = true;
-            files_note_rewrite(p, &(struct segment){.base = a.base});
+            files_note_rewrite(p, &(struct segment){.base = a->base});
             file_cache_forget_kinds(
-                p->shard->files, p->number, a.base.v,
+                p->shard->files, p->number, a->base.v,
                 i == LOG ? 1U << FILE_LOG | 1U << FILE_LOG_DIRECT |
                                1U << FILE_LOG_FLUSH
                          : 1U << FILE_SIDE | 1U << FILE_SIDE_FLUSH);
         }
     }
-    files_give(&a);
+    files_give(a);
+    mem_free(r);
     return any;
 }
 
-void segment_watch_closed(struct partition *p)
+static void last_restore_done(struct env_work *work)
 {
-    if (p->disk == NULL) { /* another disk may be closed because it hangs */
-        (void)restore(p);
+    struct segment_restore *r = work->arg;
+    struct partition *p = r->files.partition;
+    (void)restore_end(r);
+    partition_unref(p);
+}
+
+bool segment_watch_closed(struct partition *p)
+{
+    struct active_files a;
+    ASSERT(p->refs == 0);
+    /* Another disk may have been closed because it hangs. */
+    if (p->disk != NULL || p->unrestored.checked_last || !files_take(p, &a)) {
+        segment_watch_release(p);
+        return true;
     }
-    segment_watch_release(p);
+    struct segment_restore *r = restore_new(&a);
+    p->unrestored.checked_last = true;
+    p->refs = 1;
+    partition_work(p->env, &r->work, restore_run, last_restore_done, r);
+    return false;
 }
 
 /* ---- the checks ---------------------------------------------------------- */
@@ -183,54 +230,57 @@ static void verify_replaced(struct partition *p)
     partition_salvage(p, SALVAGE_EXACT);
 }
 
-static void resume(struct partition *p);
-
-/* Returns true if it restored a file. */
-static bool try_restore(struct partition *p)
+static void restore_done(struct env_work *work)
 {
-    if (!files_request(p, JOB_RESTORE, resume)) {
-        return false;
-    }
-    p->shard->watch.restored_ms = env_now_ms(p->env);
-    bool was_missing = p->unrestored.error != ERR_OK;
-    if (!restore(p)) {
-        if (was_missing && p->unrestored.error == ERR_OK) {
-            verify_replaced(p);
-        }
-        return false;
-    }
-    bypass_invalidate(p); /* runs may have gone to another file */
-    flush_request_snapshot(p);
-    repair_verify_all(p, SALVAGE_EXACT);
-    hurry(p);
-    return true;
-}
-
-/* Restores at once, before the next flush begins. Many flushes may end
- * together, so the shard's other replicas are left to the next check. */
-static void resume(struct partition *p)
-{
-    if (p->life == PARTITION_OPEN && !raft_disk_is_dead(p->disk) &&
-        env_now_ms(p->env) != p->shard->watch.restored_ms) {
-        (void)try_restore(p);
-    } else {
-        files_cancel(p, JOB_RESTORE);
+    struct segment_restore *r = work->arg;
+    struct partition *p = r->files.partition;
+    bool was_missing = r->earlier != ERR_OK;
+    LL_DELETE(p->shard->watch.restores, r);
+    bool restored = restore_end(r);
+    files_release(p, JOB_RESTORE);
+    if (restored && p->life == PARTITION_OPEN) {
+        bypass_invalidate(p); /* runs may have gone to another file */
+        flush_request_snapshot(p);
+        repair_verify_all(p, SALVAGE_EXACT);
         hurry(p);
+    } else if (was_missing && p->unrestored.error == ERR_OK) {
+        verify_replaced(p);
     }
+    partition_unref(p);
 }
 
-/* Restores one replica at most, so that the shard keeps serving. */
+/* Starts at once if it can, before the next flush begins. A disk restores one
+ * replica at a time, and leaves the others to the next check. */
+static void try_restore(struct partition *p)
+{
+    struct segment_watch *w = &p->shard->watch;
+    struct segment_restore *r;
+    struct active_files a;
+    LL_SEARCH_SCALAR(w->restores, r, disk, p->disk);
+    if (r != NULL || p->life != PARTITION_OPEN || raft_disk_is_dead(p->disk)) {
+        files_cancel(p, JOB_RESTORE);
+        return;
+    }
+    if (!files_request(p, JOB_RESTORE, try_restore)) {
+        return;
+    }
+    (void)files_take(p, &a);
+    r = restore_new(&a);
+    LL_PREPEND(w->restores, r);
+    files_acquire(p, JOB_RESTORE);
+    partition_ref(p);
+    partition_work(p->env, &r->work, restore_run, restore_done, r);
+}
+
 static void check_done(struct env_work *work)
 {
     struct segment_check *c = work->arg;
-    bool restored = false;
     LL_DELETE(c->shard->watch.checks, c);
     for (int i = 0; i < c->n; i++) {
         struct partition *p = c->all[i].partition;
         files_give(&c->all[i]);
-        if ((c->all[i].misplaced || p->unrestored.error != ERR_OK) &&
-            !restored && p->life == PARTITION_OPEN) {
-            restored = try_restore(p);
+        if (c->all[i].misplaced || p->unrestored.error != ERR_OK) {
+            try_restore(p);
         }
         partition_unref(p);
     }
@@ -301,6 +351,6 @@ void segment_watch_start(struct partition_shard *shard)
 
 void segment_watch_stop(struct partition_shard *shard)
 {
-    ASSERT(shard->watch.checks == NULL);
+    ASSERT(shard->watch.checks == NULL && shard->watch.restores == NULL);
     env_timer_stop(&shard->watch.timer);
 }

@@ -3,8 +3,8 @@
  * Such a segment is copied back from the descriptor that flushes use, and the
  * replica's other segments are verified.
  *
- * Workers check, with at most one job per disk. The copy blocks the shard's
- * thread, so that no flush, transfer or repair can overlap it. */
+ * Workers check and copy. A copy holds JOB_RESTORE, so that no flush, transfer
+ * or repair overlaps it. */
 #ifndef PARTITION_STORAGE_WATCH_SEGMENT_WATCH_H
 #define PARTITION_STORAGE_WATCH_SEGMENT_WATCH_H
 
@@ -12,13 +12,14 @@
 #include "partition/storage/file_cache.h"
 
 struct segment_check;
+struct segment_restore;
 
 struct segment_watch {
     struct env_timer timer;
-    struct segment_check *checks; /* in progress */
-    uint64_t next_number;         /* of the partition to check next */
-    uint64_t hurry_until_ms;      /* no pauses until then: a file was missing */
-    uint64_t restored_ms;         /* when a restore was last attempted */
+    struct segment_check *checks;     /* in progress, at most one per disk */
+    struct segment_restore *restores; /* the same */
+    uint64_t next_number;             /* of the partition to check next */
+    uint64_t hurry_until_ms; /* no pauses until then: a file was missing */
 };
 
 /* The active files of a replica that could not be restored. They stay open,
@@ -27,12 +28,14 @@ struct segment_watch {
 struct unrestored {
     enum err error; /* ERR_OK: there are none */
     struct file_use uses[UNRESTORED_FILES];
+    bool checked_last; /* by segment_watch_closed */
 };
 
 void segment_watch_start(struct partition_shard *shard);
 void segment_watch_stop(struct partition_shard *shard);
-/* Checks a closed replica for the last time, before its files are closed. */
-void segment_watch_closed(struct partition *p);
+/* Checks a closed replica without references for the last time, before its
+ * files are closed. Returns false if a job has taken a reference for that. */
+MUST_USE bool segment_watch_closed(struct partition *p);
 /* Lets the file cache close the files that could not be restored. */
 void segment_watch_release(struct partition *p);
 

@@ -392,9 +392,6 @@ static void check_watermark(struct probe *p, struct seen_group *g, int b,
              (long long)s->watermark);
     }
     s->watermark = watermark;
-    if (proof_files_are_loading(&group->proof)) {
-        return; /* it rejects fetches until it knows its open transactions */
-    }
     int64_t stable = partition_last_stable(partition).v;
     if (stable < s->stable || stable > watermark) {
         fail(p, g, b, "last stable offset %lld after %lld", (long long)stable,
@@ -518,8 +515,7 @@ static void check_replica(struct probe *p, struct seen_group *g, int b,
     if (s->starts != starts || s->group != group || was_reset) {
         check_recovered(p, g, b, group, s);
     }
-    s->unusable = !proof_files_are_usable(&group->proof) &&
-                  !proof_files_are_loading(&group->proof);
+    s->unusable = !proof_files_are_usable(&group->proof);
     s->closed = false;
     g->writes[b].n = 0;
     uint64_t last = group_last_index(group).v;

@@ -11,6 +11,7 @@
 #include "broker/broker_impl.h"
 #include "broker/disk/kept_count.h"
 #include "broker/disk/relocations.h"
+#include "broker/shard/shard_loads.h"
 #include "jepsen/support/random.h"
 #include "metadata/placement/drain.h"
 #include "partition/partition_impl.h"
@@ -1119,6 +1120,130 @@ START_TEST(test_data_dirs__power_fails_while_they_move)
 }
 END_TEST
 
+/* ---- a directory hangs while its replicas load --------------------------- */
+static int dirs_before[PARTITIONS];
+
+static bool is_loading(int32_t partition)
+{
+    struct partition_id id = id_of(0, partition);
+    return shard_is_loading(shard(0), &id);
+}
+
+/* Restarts broker 0, whose second disk then completes nothing. */
+static void restart_with_hung_loads(uint64_t seed)
+{
+    begin(seed);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        dirs_before[p] = replica(0, p)->dir;
+    }
+    stop_at_once(0, SIM_KILL);
+    sim_disk_hang(units[0].node, UINT64_MAX);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 20 * SIM_S));
+    sim_run_for(sim, 5 * SIM_S);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        ck_assert(is_loading(p) == (dirs_before[p] == 1));
+        ck_assert((replica(0, p) != NULL) == (dirs_before[p] == 0));
+    }
+}
+
+START_TEST(test_loads__delay_only_their_own_replicas)
+{
+    restart_with_hung_loads(40);
+    produce_all();
+    n_records++;
+    sim_run_for(sim, SIM_S);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        struct partition_id id = id_of(0, p);
+        const struct group *g = raft_host_find(shard(0)->host, &id);
+        /* A replica that is loading neither votes nor acknowledges. */
+        ck_assert(dirs_before[p] == 1
+                      ? g->life == GROUP_FOUND
+                      : partition_end(replica(0, p)->partition).v == n_records);
+    }
+    sim_disk_hang(units[0].node, 0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
+static void count_replica_file(void *arg, const char *path, uint64_t size)
+{
+    (void)size;
+    *(int *)arg += strstr(path, "/b/partitions/t-") != NULL;
+}
+
+static int files_on_second_disk(void)
+{
+    int n = 0;
+    sim_disk_list(units[0].node, count_replica_file, &n);
+    return n;
+}
+
+START_TEST(test_loads__a_deletion_follows_them)
+{
+    struct metadata_call call = {.cb = on_deleted};
+    restart_with_hung_loads(41);
+    struct partition_id id = id_of(0, 0);
+    sim_node_call(units[0].node, 0, call_delete, &call);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_ptr_null(shard(0)->partitions);
+    ck_assert_uint_eq(HASH_COUNT(shard(1)->partitions), 0);
+    ck_assert_int_gt(files_on_second_disk(), 0);
+    sim_disk_hang(units[0].node, 0);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert(shard(0)->partitions == NULL && shard(0)->loads == NULL);
+    for (id.partition = 0; id.partition < PARTITIONS; id.partition++) {
+        ck_assert_ptr_null(raft_host_find(shard(0)->host, &id));
+    }
+    ck_assert_int_eq(files_on_second_disk(), 0);
+    sim_free(sim);
+}
+END_TEST
+
+START_TEST(test_loads__a_stop_waits_for_them_and_keeps_the_files)
+{
+    restart_with_hung_loads(42);
+    unit_broker_stop(&units[0]);
+    sim_run_for(sim, 20 * SIM_S);
+    ck_assert(!units[0].stopped);
+    sim_disk_hang(units[0].node, 0);
+    ck_assert(
+        sim_run_while_not(sim, unit_broker_is_stopped, &units[0], 20 * SIM_S));
+    ck_assert_int_gt(files_on_second_disk(), 0);
+    stop_at_once(0, SIM_KILL);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
+static void call_fail_second_disk(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    shard_disks_fail(shard(0), 1, ERR_IO);
+}
+
+START_TEST(test_loads__a_failed_directory_takes_them_offline)
+{
+    restart_with_hung_loads(43);
+    sim_node_call(units[0].node, 0, call_fail_second_disk, NULL);
+    for (int returned = 0; returned < 2; returned++) {
+        sim_run_for(sim, SIM_S);
+        for (int32_t p = 0; p < PARTITIONS; p++) {
+            struct partition_id id = id_of(0, p);
+            ck_assert(!is_loading(p));
+            ck_assert(shard_is_offline(shard(0), &id) == (dirs_before[p] == 1));
+            ck_assert((replica(0, p) != NULL) == (dirs_before[p] == 0));
+        }
+        sim_disk_hang(units[0].node, 0);
+    }
+    ck_assert_uint_eq(shard(0)->n_load_jobs, 0);
+    ck_assert_int_gt(files_on_second_disk(), 0);
+    sim_free(sim);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("data_dirs");
@@ -1156,6 +1281,14 @@ int main(void)
     tcase_add_test(missing,
                    test_data_dirs__a_flush_does_not_recreate_a_missing_one);
     suite_add_tcase(suite, missing);
+    TCase *loads = tcase_create("loads");
+    tcase_set_timeout(loads, 60);
+    tcase_add_test(loads, test_loads__delay_only_their_own_replicas);
+    tcase_add_test(loads, test_loads__a_deletion_follows_them);
+    tcase_add_test(loads,
+                   test_loads__a_stop_waits_for_them_and_keeps_the_files);
+    tcase_add_test(loads, test_loads__a_failed_directory_takes_them_offline);
+    suite_add_tcase(suite, loads);
     tcase_add_test(c, test_data_dirs__a_broker_stops_while_they_move);
     tcase_add_test(c, test_data_dirs__power_fails_while_they_move);
     tcase_add_test(c, test_data_dirs__a_corrupt_identity_is_rewritten);

@@ -1927,7 +1927,7 @@ START_TEST(test_away_for_long__gets_the_snapshot)
         struct group *g = raft_host_find(brokers[2].host, &GROUP_METADATA);
         starve_next_load(brokers[2].node, g);
         sim_run_for(sim, 20 * SIM_S);
-        ck_assert(proof_files_are_loading(&g->proof) && !brokers[2].ready);
+        ck_assert(starved.began && !brokers[2].ready);
         sim_disk_short_files(brokers[2].node, 0);
     }
     for (int ms = 0; _i == 2 && !brokers[2].ready; ms++) {

@@ -99,7 +99,6 @@ static void start_restore(struct partition *p)
     if (files_holders(&p->files, JOB_RECEIVE) > 0) {
         note_damage(base); /* the transfer closes the file before the restore */
     }
-    p->shard->watch.restored_ms = 0;
     env_timer_start(&p->shard->watch.timer, 0);
 }
 
@@ -111,7 +110,7 @@ static void remove_obstacle(struct partition *p)
 
 static bool is_restored(struct partition *p)
 {
-    return p->shard->watch.restored_ms != 0 &&
+    return p->shard->watch.checks == NULL && p->shard->watch.restores == NULL &&
            !env_path_is_missing(p->env, deleted);
 }
 

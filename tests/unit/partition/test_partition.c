@@ -1155,9 +1155,9 @@ START_TEST(test_partition__damage)
 }
 END_TEST
 
-static void run_out_of_files(void)
+static void run_out_of_files(bool loads)
 {
-    sim_disk_short_files(w.node, 1);
+    sim_disk_short_files(w.node, loads ? 1 : 0);
 }
 
 /* A file that could not be opened for want of a descriptor is whole. */
@@ -1175,12 +1175,12 @@ START_TEST(test_partition__no_descriptors)
     ck_assert_int_eq(fetch(0, 1000).error, KAFKA_KAFKA_STORAGE_ERROR);
     ck_assert(!w.p->repair.corruption_logged);
     sim_disk_short_files(w.node, 0);
-    fake_before_restore = run_out_of_files;
+    fake_around_load = run_out_of_files;
     sim_node_crash(w.node, SIM_KILL);
     sim_node_restart(w.node);
     run();
     ck_assert_int_eq(w.open_status, ERR_NO_FILES);
-    fake_before_restore = NULL;
+    fake_around_load = NULL;
     sim_disk_short_files(w.node, 0);
     crash(SIM_KILL);
     ck_assert_int_eq(read_all(0, 30, 2000), 30);

@@ -7,8 +7,8 @@
 #include "raft/recovery/recovery_state.h"
 
 /* A letter for each state, in the order of the enums. */
-#define LOGS "IPN"   /* intact, incomplete (partial), no target */
-#define FILES "UXRL" /* usable, unusable, replaceable, loading */
+#define LOGS "IPN"  /* intact, incomplete (partial), no target */
+#define FILES "UXR" /* usable, unusable, replaceable */
 enum { N_LOGS = sizeof LOGS - 1, N_FILES = sizeof FILES - 1 };
 
 static void known_loss(struct recovery_state *s)
@@ -26,17 +26,16 @@ static const struct transition {
     void (*apply)(struct recovery_state *state);
     const char *log, *files;
 } transitions[] = {
-    {known_loss, "PPN", "U---"},
-    {unknown_loss, "NNN", "U---"},
+    {known_loss, "PPN", "U--"},
+    {unknown_loss, "NNN", "U--"},
     {recovery_target_found, "-PP", FILES},
     {recovery_target_reached, "-I-", FILES},
-    {recovery_loss_accepted, "III", "U---"},
-    {recovery_files_lost, LOGS, "X---"},
-    {recovery_copy_found, LOGS, "-RRL"},
-    {recovery_files_set_aside, LOGS, "--U-"},
-    {recovery_set_aside_failed, LOGS, "--X-"},
-    {recovery_load_delayed, LOGS, "L---"},
-    {recovery_files_loaded, LOGS, "-UUU"},
+    {recovery_loss_accepted, "III", "U--"},
+    {recovery_files_lost, LOGS, "X--"},
+    {recovery_copy_found, LOGS, "-RR"},
+    {recovery_files_set_aside, LOGS, "--U"},
+    {recovery_set_aside_failed, LOGS, "--X"},
+    {recovery_files_loaded, LOGS, "-UU"},
 };
 enum { N_TRANSITIONS = sizeof transitions / sizeof transitions[0] };
 

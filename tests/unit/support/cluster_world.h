@@ -15,6 +15,7 @@
 #include "partition/partition_impl.h"
 #include "raft/peer/transport.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/raft/open_replica.h"
 
 #define N 3
 #define IN_FLIGHT 5

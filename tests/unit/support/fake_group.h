@@ -20,6 +20,7 @@
 #include "raft/wait_cause.h"
 #include "raft/host/disk.h"
 #include "raft/group.h"
+#include "tests/unit/support/raft/open_replica.h"
 
 #define FAKE_ENTRIES 100000
 
@@ -354,8 +355,9 @@ static void fake_evict(struct raft_host *h, log_index upto)
 }
 
 /* ---- raft/group.h -------------------------------------------------------- */
-/* Called when only the state machine's own files are to be read. */
-static void (*fake_before_restore)(void);
+/* Called with true when only the state machine's own files are to be read, and
+ * with false afterwards. */
+static void (*fake_around_load)(bool loads);
 
 enum err raft_host_new(const struct raft_host_options *options,
                        struct raft_host **out)
@@ -386,6 +388,17 @@ static struct group *fake_new(struct raft_host *h,
     return g;
 }
 
+static enum err fake_await_load(struct group *g)
+{
+    g->host->group = NULL;
+    mem_free(g->entries);
+    mem_free(g);
+    if (fake_around_load != NULL) {
+        fake_around_load(true);
+    }
+    return ERR_NOT_READY;
+}
+
 enum err raft_host_create(struct raft_host *h,
                           const struct group_creation *creation,
                           const struct group_ops *ops, void *sm,
@@ -394,15 +407,21 @@ enum err raft_host_create(struct raft_host *h,
     void *data;
     size_t size;
     char path[LIMIT_PATH];
+    if (fake_around_load != NULL) {
+        fake_around_load(false);
+    }
     fake_path(h, "wal", path);
     if (env_file_read_whole(h->env, path, (size_t)1 << 30, &data, &size) ==
         ERR_OK) {
         mem_free(data);
         return ERR_EXISTS;
     }
-    ASSERT(env_file_write_whole(h->env, path, "", 0) == ERR_OK);
     struct group *g = fake_new(h, creation, ops, sm);
     enum err status = ops->restore(sm, g->settled, (raft_term_t){0}, NULL, 0);
+    if (status == ERR_NOT_READY) {
+        return fake_await_load(g);
+    }
+    ASSERT(env_file_write_whole(h->env, path, "", 0) == ERR_OK);
     *out = g;
     return status;
 }
@@ -481,13 +500,13 @@ enum err raft_host_open(struct raft_host *h, const struct partition_id *id,
             head[0];
         g->role.term.v = g->settled_term.v = head[2];
     }
-    if (fake_before_restore != NULL) {
-        fake_before_restore();
-    }
     enum err restored =
         ops->restore(sm, g->settled, g->settled_term, blob, (uint32_t)head[1]);
     if (status == ERR_OK) {
         mem_free(data);
+    }
+    if (restored == ERR_NOT_READY) {
+        return fake_await_load(g);
     }
     if (restored != ERR_OK) {
         return restored == ERR_LOST ? ERR_CORRUPT : restored;

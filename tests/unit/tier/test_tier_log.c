@@ -276,19 +276,9 @@ START_TEST(test_transfer__a_cancelled_one_frees_a_low_disk)
 }
 END_TEST
 
-/* Stands for a read that was admitted before the switch. */
-static void call_open_view(struct env *env, void *partition)
+static bool has_switched(void *arg)
 {
-    struct segment_view view = {0};
-    (void)env;
-    partition_view_take(partition, 0, &view);
-    ck_assert(err_is_shortage(segment_view_open(&view, true)));
-    partition_view_give(partition, &view);
-}
-
-static bool is_usable(void *arg)
-{
-    return !partition_is_unusable(((struct node *)arg)->p);
+    return !catchup_in_progress(&((struct node *)arg)->p->group->catchup);
 }
 
 START_TEST(test_transfer__waits_for_descriptors_to_load_its_files)
@@ -296,13 +286,14 @@ START_TEST(test_transfer__waits_for_descriptors_to_load_its_files)
     begin(-1, 50);
     struct node *away = start_transfer();
     starve_next_load(away->sim_node, away->p->group);
-    produce(10);
-    ck_assert(sim_node_up(away->sim_node) && partition_is_unusable(away->p));
     uint64_t settled = away->p->group->settled;
+    produce(10);
+    ck_assert(starved.began && sim_node_up(away->sim_node));
+    ck_assert(!has_switched(away) && !partition_is_unusable(away->p));
+    ck_assert_uint_eq(away->p->group->settled, settled);
     sim_disk_short_files(away->sim_node, 0);
-    sim_node_call(away->sim_node, 0, call_open_view, away->p);
-    ck_assert(sim_run_while_not(sim, is_usable, away, SIM_S));
-    ck_assert_uint_ge(away->p->group->settled, settled);
+    ck_assert(sim_run_while_not(sim, has_switched, away, 5 * SIM_S));
+    ck_assert_uint_gt(away->p->group->settled, settled);
     rest();
     check_all();
 }

@@ -25,6 +25,7 @@
 #include "partition/partition_impl.h"
 #include "raft/peer/transport.h"
 #include "tests/unit/support/crash/crash_points.h"
+#include "tests/unit/support/raft/open_replica.h"
 #include "tests/unit/support/raft/probe.h"
 
 #define PARTS 3
