@@ -154,7 +154,7 @@ bool uv_lookup_wait(const char *host, uint16_t port,
 /* env_uv_stream.c */
 extern atomic_uint uv_n_streams; /* of the process */
 /* A stream of a connected socket, which becomes its; NULL: it was closed. */
-struct env_stream *uv_stream_of_fd(struct env *env, int fd);
+struct env_stream *uv_stream_of_fd(struct env *env, int fd, bool is_client);
 void uv_address_format(const struct sockaddr *sa, char text[LIMIT_ADDRESS]);
 /* False: the host is a name. */
 bool uv_address_literal(const char *host, uint16_t port,

@@ -19,6 +19,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_uv_impl.h"
+#include "base/env/loop/client_sockets.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -153,7 +154,7 @@ static void admit_connection(struct tcp_listener *l, int fd)
         log_rejected(l, streams_why);
         return;
     }
-    struct env_stream *stream = uv_stream_of_fd(l->base.env, fd);
+    struct env_stream *stream = uv_stream_of_fd(l->base.env, fd, l->yields);
     if (stream != NULL) {
         l->accept(l->arg, stream);
     }
@@ -181,7 +182,9 @@ static void on_readable(uv_poll_t *handle, int status, int events)
 
 void uv_listener_yield(struct env_listener *base)
 {
-    ((struct tcp_listener *)base)->yields = true;
+    struct tcp_listener *l = (struct tcp_listener *)base;
+    l->yields = true;
+    client_sockets_add(l->fd, base->env, true);
 }
 
 static void on_listener_closed(uv_handle_t *handle)
@@ -195,6 +198,9 @@ void uv_listener_close(struct env_listener *base)
     DL_DELETE(uv_env_of(base->env)->listeners, l);
     env_timer_stop(&l->again);
     uv_close((uv_handle_t *)&l->poll, on_listener_closed);
+    if (l->yields) {
+        client_sockets_remove(l->fd);
+    }
     close(l->fd);
     if (l->spare >= 0) {
         close(l->spare);

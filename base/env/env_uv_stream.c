@@ -15,6 +15,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_uv_impl.h"
+#include "base/env/loop/client_sockets.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
@@ -37,6 +38,8 @@ struct tcp_stream {
     struct env_write *ended, **ended_end;     /* writes to call back */
     struct tcp_write *waiting, **waiting_end; /* until connected */
     enum err failure;                         /* of connecting, to be told */
+    int client_fd; /* in client_sockets.h, if `is_client` */
+    bool is_client;
     bool connected;
     bool reading; /* libuv reads */
     bool read_ended;
@@ -506,6 +509,9 @@ static void uv_stream_close(struct env_stream *base)
     }
     s->closing = true;
     s->reading = false;
+    if (s->is_client) {
+        client_sockets_remove(s->client_fd);
+    }
     cancel_waiting(s);
     if (s->lookup != NULL) {
         uv_lookup_cancel(s->lookup);
@@ -517,12 +523,17 @@ static void uv_stream_close(struct env_stream *base)
 }
 
 /* ---- accepted elsewhere -------------------------------------------------- */
-struct env_stream *uv_stream_of_fd(struct env *env, int fd)
+struct env_stream *uv_stream_of_fd(struct env *env, int fd, bool is_client)
 {
     struct tcp_stream *s = stream_new(uv_env_of(env));
+    if (is_client) {
+        client_sockets_add(fd, env, false);
+    }
+    s->is_client = is_client;
+    s->client_fd = fd;
     if (uv_tcp_open(&s->tcp, fd) != 0) {
-        close(fd);
         uv_stream_close(&s->base);
+        close(fd);
         return NULL;
     }
     uv_tcp_nodelay(&s->tcp, 1);
@@ -536,6 +547,7 @@ struct stream_arrival {
     struct env_post post;
     struct env *to;
     int fd; /* negative: there was none */
+    bool is_client;
     env_accept_cb accept;
     void *arg;
 };
@@ -543,9 +555,10 @@ struct stream_arrival {
 static void on_arrival(struct env_post *post)
 {
     struct stream_arrival *arrival = post->arg;
-    arrival->accept(
-        arrival->arg,
-        arrival->fd < 0 ? NULL : uv_stream_of_fd(arrival->to, arrival->fd));
+    arrival->accept(arrival->arg,
+                    arrival->fd < 0 ? NULL
+                                    : uv_stream_of_fd(arrival->to, arrival->fd,
+                                                      arrival->is_client));
     mem_free(arrival);
 }
 
@@ -563,6 +576,10 @@ static void uv_stream_move(struct env_stream *stream, struct env *to,
     arrival->post.arg = arrival;
     arrival->to = to;
     arrival->fd = fd;
+    arrival->is_client = s->is_client;
+    if (fd >= 0 && s->is_client) { /* `to` may be stuck */
+        client_sockets_add(fd, to, false);
+    }
     arrival->accept = accept;
     arrival->arg = arg;
     env_post(to, &arrival->post);

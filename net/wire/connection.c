@@ -13,6 +13,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/loop/watchdog.h"
 #include "base/env/env_thread.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -865,6 +866,29 @@ static bool is_idle(const struct connection *c, uint64_t now, bool crowded)
            now - c->active_ms >= most;
 }
 
+/* A bit for each shard that this one's requests have used, and that is stuck.
+ */
+static uint64_t stuck_shards(const struct connections *all)
+{
+    uint64_t stuck = 0;
+    for (unsigned i = 0; i < BROKER_SHARDS_MAX; i++) {
+        if (all->task_envs[i] != NULL && env_is_stuck(all->task_envs[i])) {
+            stuck |= (uint64_t)1 << i;
+        }
+    }
+    return stuck;
+}
+
+static bool waits_for_shard(const struct connection *c, uint64_t shards)
+{
+    for (const struct slot *s = c->slots; s != NULL; s = s->next) {
+        if (s->rq.n_tasks > 0 && (s->task_shards & shards) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void tick(struct env_timer *timer)
 {
     struct connections *all = timer->arg;
@@ -876,6 +900,7 @@ static void tick(struct env_timer *timer)
         all->list != NULL &&
         (all->n_short > 0 || (all->options.is_short != NULL &&
                               all->options.is_short(all->options.shard)));
+    uint64_t stuck = stuck_shards(all);
     DL_FOREACH_SAFE(all->list, c, tmp)
     {
         if (c->ended) {
@@ -894,6 +919,11 @@ static void tick(struct env_timer *timer)
                 c, NULL,
                 "the client is not reading its response, which holds memory "
                 "that other clients need (request.memory.bytes)");
+            connection_end(c);
+        } else if (stuck != 0 && waits_for_shard(c, stuck)) {
+            connection_complain(
+                c, NULL,
+                "a request waits for a shard whose event loop is stuck");
             connection_end(c);
         } else if (is_idle(c, now, crowded) || is_late_to_log_in(c, now)) {
             connection_end(c);

@@ -2,6 +2,7 @@
 #ifndef NET_WIRE_CONNECTION_IMPL_H
 #define NET_WIRE_CONNECTION_IMPL_H
 
+#include "broker/broker.h"
 #include "net/limits.h"
 #include "net/quota/throttle.h"
 #include "net/wire/connection.h"
@@ -30,7 +31,8 @@ struct slot {
     struct slot *prev, *next; /* in order of arrival */
     enum slot_state state;
     const char *why;
-    bool hurried; /* a Fetch that must not wait */
+    bool hurried;         /* a Fetch that must not wait */
+    uint64_t task_shards; /* a bit for each shard that it has sent a task to */
     uint8_t *frame;
     size_t charged;   /* bytes counted for it, */
     size_t decoded;   /* of them, what its handler took until now */
@@ -145,6 +147,8 @@ struct connections {
                                  * limit, so that somebody gets on */
     unsigned n_producing;       /* Produce requests with their handler */
     struct gathering gathering;
+    /* By index, the shards that its requests have sent tasks to. */
+    const struct env *task_envs[BROKER_SHARDS_MAX];
     struct env_deferred wake;
     struct env_timer next_turn;
     struct env_timer tick;

@@ -6,6 +6,7 @@
 
 #include "base/tls/env_tls.h"
 #include "base/env/env_peer.h"
+#include "base/env/loop/watchdog.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "config/listeners.h"
@@ -177,17 +178,27 @@ static struct admission_place *enter(const struct listener *l,
                            env_now_ms(l->env));
 }
 
+/* Shards take turns, except those that are stuck. */
+static struct broker_shard *next_shard(struct listener *l)
+{
+    struct broker_shard *s;
+    do {
+        s = broker_shard(l->broker, l->next);
+        l->next = (l->next + 1) % broker_n_shards(l->broker);
+    } while (s->env != l->env && env_is_stuck(s->env));
+    return s;
+}
+
 static void let_in(struct listener *l, struct env_stream *stream,
                    struct admission_place *place)
 {
     struct move here = {
-        .to = broker_shard(l->broker, l->next),
+        .to = next_shard(l),
         .name = l->name,
         .place = place,
         .tls = certificates_take(front_certificates(l->broker), l->name),
         .sasl = front_sasl(l->broker, l->name),
         .principals = front_principals(l->broker, l->name)};
-    l->next = (l->next + 1) % broker_n_shards(l->broker);
     if (here.to->env == l->env) {
         arrive(&here, stream);
         return;

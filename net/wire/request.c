@@ -1,6 +1,7 @@
 #include "net/wire/request.h"
 
 #include "base/assert.h"
+#include "net/wire/connection_impl.h"
 #include "net/wire/stats.h"
 #include "broker/shard/shard.h"
 #include "net/quota/throttle.h"
@@ -29,6 +30,11 @@ void request_task_begin(struct request *rq, struct shard_task *task,
                         struct broker_shard *to)
 {
     ASSERT(request_is_active(rq));
+    struct slot *slot = rq->origin;
+    if (slot != NULL) {
+        slot->task_shards |= (uint64_t)1 << to->index;
+        slot->c->all->task_envs[to->index] = to->env;
+    }
     task->in_flight = &rq->n_tasks;
     shard_task_begin(task, rq->shard, to);
 }

@@ -1,11 +1,17 @@
 /* Preloaded into a broker by preloaded_faults.py. Files in the directory
- * $FAULTS control its name server and its disk. */
+ * $FAULTS control its name server, its disks and its event loops. */
+#undef _FORTIFY_SOURCE /* it would define some of these functions */
+#include <dirent.h>
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <netdb.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -65,4 +71,51 @@ ssize_t pwritev2(int fd, const struct iovec *iov, int n, off_t offset,
         delay_fsync();
     }
     return NEXT(pwritev2)(fd, iov, n, offset, flags);
+}
+
+/* A disk whose names are not cached: every lookup of a path on it waits. */
+static void look_up(const char *path)
+{
+    if (strstr(path, "/cold-disk") != NULL) {
+        (void)setting("cold-disk");
+    }
+}
+
+int open(const char *path, int flags, ...)
+{
+    va_list args;
+    va_start(args, flags);
+    mode_t mode = va_arg(args, mode_t);
+    va_end(args);
+    look_up(path);
+    return NEXT(open)(path, flags, mode);
+}
+
+DIR *opendir(const char *path)
+{
+    look_up(path);
+    return NEXT(opendir)(path);
+}
+
+int stat(const char *path, struct stat *out)
+{
+    look_up(path);
+    return NEXT(stat)(path, out);
+}
+
+int statvfs(const char *path, struct statvfs *out)
+{
+    look_up(path);
+    return NEXT(statvfs)(path, out);
+}
+
+/* The event loop that receives this client id waits. */
+ssize_t read(int fd, void *buffer, size_t size)
+{
+    static const char id[] = "stuck-loop";
+    ssize_t n = NEXT(read)(fd, buffer, size);
+    if (n > 0 && memmem(buffer, (size_t)n, id, sizeof id - 1) != NULL) {
+        (void)setting("loop");
+    }
+    return n;
 }

@@ -16,7 +16,11 @@ class Faults:
         self.environment = {"LD_PRELOAD": str(library), "FAULTS": str(folder)}
 
     def set(self, name: str, value: str) -> None:
-        """`dns` is the address of all *.test names, `fsync` a delay in ms. Both can be "hang"."""
+        """`dns` is the address of all *.test names, `fsync` a delay in ms. Both can be "hang".
+
+        So can `cold-disk`, for each path that contains "/cold-disk", and `loop`, for the event
+        loop that receives a request with the client id "stuck-loop".
+        """
         link = self.folder / "new"
         link.symlink_to(value)
         link.replace(self.folder / name)

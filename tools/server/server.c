@@ -12,6 +12,7 @@
 #include "admin/admin.h"
 #include "base/assert.h"
 #include "base/env/env_uv.h"
+#include "base/env/loop/watchdog.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -61,6 +62,7 @@ struct server {
     struct env *envs[BROKER_SHARDS_MAX];
     struct env *admin_env;
     struct admin *admin;
+    struct watchdog *watchdog; /* in admin_env */
     struct env_deferred started;
     struct env_timer waiting;
     bool ready, manager_knows; /* that it runs */
@@ -213,6 +215,7 @@ static void start_admin(struct server *s)
                                     .commit = cli_commit()};
     s->admin_env = options.env;
     s->admin = admin_new(&options);
+    s->watchdog = watchdog_start(s->admin_env, s->envs, s->n_shards);
     env_uv_thread_start(s->admin_env);
 }
 
@@ -425,6 +428,7 @@ static void serve(struct server *s)
     }
     env_timer_stop(&s->waiting);
     stop_admin(s);
+    watchdog_free(s->watchdog);
     broker_free(s->broker);
     if (s->admin != NULL) {
         admin_free(s->admin);
