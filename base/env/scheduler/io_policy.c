@@ -16,6 +16,8 @@
 #define DELAY_MAX_NS (20 * MS)
 /* Background I/O gets at least one byte for this many committed bytes. */
 #define COMMIT_WEIGHT 4
+/* It remembers a shortfall or a surplus up to this size. */
+#define OWED_MAX (INT64_C(2) << 20)
 /* What a first commit or a flush may have to wait for. */
 #define SLICE_MAX_NS (50 * MS)
 #define PAUSE_MAX_NS (500 * MS)
@@ -68,8 +70,8 @@ static uint64_t percent_for_commits(const struct io_policy *p)
     uint64_t allowed = clamp(p->baseline_ns, DELAY_MIN_NS, DELAY_MAX_NS);
     uint64_t delay =
         at_least(i->commit_ns / i->commits, p->baseline_ns) - p->baseline_ns;
-    if (i->step_bytes * COMMIT_WEIGHT < i->commit_bytes) {
-        return 125;
+    if (p->owed > 0) {
+        return p->owed < OWED_MAX ? 125 : 200;
     }
     if (p->depth <= IO_DEPTH_ONE && delay > allowed) {
         /* A commit waits for the device twice, so one slice can delay it twice.
@@ -96,8 +98,15 @@ static uint64_t next_percent(const struct io_policy *p, uint64_t now_ns)
 
 static void adjust_depth(struct io_policy *p, uint64_t now_ns)
 {
+    p->owed += (int64_t)(p->interval.commit_bytes / COMMIT_WEIGHT) -
+               (int64_t)p->interval.step_bytes;
+    p->owed = p->owed > OWED_MAX ? OWED_MAX : p->owed;
+    p->owed = p->owed < -OWED_MAX ? -OWED_MAX : p->owed;
+    if (!p->interval.waited && p->owed > 0) {
+        p->owed = 0; /* it got all that it wanted */
+    }
     uint64_t percent = next_percent(p, now_ns);
-    if (percent < 100 || p->interval.limited) {
+    if (percent < 100 || p->interval.waited || p->interval.sliced) {
         p->depth = (uint32_t)clamp((p->depth * percent + 50) / 100, DEPTH_MIN,
                                    DEPTH_MAX);
     }
@@ -169,7 +178,7 @@ bool io_policy_next(struct io_policy *p, uint64_t now_ns, struct io_grant *out)
     }
     forget_hanging_steps(p, now_ns);
     if (p->released == 0 && (p->running >= steps_max || p->draining)) {
-        p->interval.limited = true;
+        p->interval.waited = true;
         return false;
     }
     enum io_class c = p->released > 0 ? IO_CONSUME : next_class(p);
@@ -187,7 +196,7 @@ bool io_policy_next(struct io_policy *p, uint64_t now_ns, struct io_grant *out)
     p->running++;
     p->served = at_least(p->served, p->used[c]);
     p->progress_ns = at_least(p->progress_ns, out->start_ns);
-    p->interval.limited |= out->start_ns > now_ns;
+    p->interval.waited |= out->start_ns > now_ns;
     return true;
 }
 
@@ -228,7 +237,7 @@ void io_policy_done(struct io_policy *p, const struct io_grant *grant,
     i->steps++;
     i->step_bytes += bytes;
     i->slice_ns += ns / at_least(bytes / grant->slice_bytes, 1);
-    i->limited |= bytes > grant->slice_bytes;
+    i->sliced |= bytes > grant->slice_bytes;
     if (now_ns >= i->start_ns + INTERVAL_NS) {
         adjust_depth(p, now_ns);
     }

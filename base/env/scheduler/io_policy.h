@@ -39,7 +39,8 @@ struct io_interval {
     uint64_t start_ns;
     uint64_t commits, commit_ns, commit_bytes;
     uint64_t steps, slice_ns, step_bytes;
-    bool limited; /* a greater depth would have been used */
+    bool waited; /* a step waited for its turn */
+    bool sliced; /* a step was larger than its slice */
 };
 
 struct io_policy {
@@ -57,6 +58,7 @@ struct io_policy {
     uint32_t released; /* waiting consumers that may begin at any depth */
     uint64_t committed_ns, last_commit_ns; /* its end (0: none), its duration */
     uint64_t baseline_ns, baseline_at_ns;
+    int64_t owed; /* bytes that background I/O lacks of its minimum share */
     bool draining; /* for a pause that renews the baseline */
     struct io_interval interval;
 };
