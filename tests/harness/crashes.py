@@ -23,6 +23,8 @@ LOG_BYTES = 8000
 # By default a sanitizer exits with 1, like a broker that rejects its configuration.
 for _name in ("ASAN_OPTIONS", "UBSAN_OPTIONS"):
     os.environ[_name] = "abort_on_error=1:" + os.environ.get(_name, "")
+# Without this, a broker only logs that an event loop has touched a file.
+os.environ["ABORT_ON_EVENT_LOOP_FILE_IO"] = "1"
 
 _lock = threading.RLock()
 _running = []

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/env/env_thread.h"
 #include "base/env/scheduler/io_slice.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
@@ -826,6 +827,7 @@ struct sim *sim_new(uint64_t seed)
     log_set_sink(on_log, sim);
     assert_set_hook(on_assert, sim);
     assert_set_thorough(true);
+    env_make_file_rule_fatal();
     memory_sim = sim;
     mem_set_exhausted_hook(on_exhausted);
     return sim;

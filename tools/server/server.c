@@ -11,6 +11,7 @@
 
 #include "admin/admin.h"
 #include "base/assert.h"
+#include "base/env/env_thread.h"
 #include "base/env/env_uv.h"
 #include "base/env/loop/watchdog.h"
 #include "base/limits.h"
@@ -386,6 +387,9 @@ static void serve(struct server *s)
     bool io_uring = broker_config_bool(s->config, "io.uring.enable");
     struct env_uv_options shard0 = {
         .on_signal = on_signal, .arg = s, .io_uring = io_uring};
+    if (getenv("ABORT_ON_EVENT_LOOP_FILE_IO") != NULL) { /* tests set it */
+        env_make_file_rule_fatal();
+    }
     known_hosts_load(s->config);
     know_own_names(s->config);
     s->envs[0] = env_uv_new(&shard0);
