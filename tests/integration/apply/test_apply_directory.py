@@ -78,6 +78,8 @@ def test_everything_doubtful_prevents_pruning(cluster, apply, tmp_path):
         "extensionless": declare("b"),
         "broken.json": declare("b")[:-1],
         "misspelled.json": declare("b").replace("topics", "topcis"),
+        "list.json": f"[{declare('b')}]",
+        "b.yaml.tpl": "topics:\n{{ range .names }}\n- name: {{ . }}\n{{ end }}\n",
         "unreadable.json": declare("b"),
     }
     write(folder, {"a.yaml": declare("a"), "closed/b.yaml": declare("b"), **files})
@@ -89,9 +91,9 @@ def test_everything_doubtful_prevents_pruning(cluster, apply, tmp_path):
         (folder / name).chmod(0)
     try:
         assert apply(PRUNE, status=4) == doubtful
-        for name in doubtful - {".hidden/b.yaml", "pipe.json"}:
+        for name in doubtful - {".hidden/b.yaml"}:
             others = doubtful - {name}
-            unread = name in (".hidden.yaml", "b.yaml.bak", "extensionless")
+            unread = name in (".hidden.yaml", "b.yaml.bak", "b.yaml.tpl", "extensionless")
             excludes = " ".join(f"--exclude {other}" for other in others)
             apply(f"{PRUNE} --recursive {excludes}", status=4 if unread else 2)
     finally:

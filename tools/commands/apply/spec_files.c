@@ -51,11 +51,27 @@ static bool is_yaml(const char *name)
     return has_extension(name, ".yaml") || has_extension(name, ".yml");
 }
 
-/* A YAML or JSON file also counts if it cannot be read or parsed. Any other
+/* Also matches copies and templates, such as shop.yaml.j2 and shop.tpl. */
+static bool is_named_like_a_spec(const char *path)
+{
+    static const char *const patterns[] = {
+        "*.yaml",   "*.yaml.*", "*.yml",  "*.yml.*",  "*.json",
+        "*.json.*", "*.tpl",    "*.tmpl", "*.jinja*", "*.j2"};
+    const char *slash = strrchr(path, '/');
+    const char *name = slash != NULL ? slash + 1 : path;
+    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++) {
+        if (fnmatch(patterns[i], name, FNM_CASEFOLD) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A file with such a name also counts if it cannot be read or parsed. Any other
  * file does not. */
 static bool may_declare(const char *path, const struct stat *st)
 {
-    bool in_doubt = is_yaml(path) || has_extension(path, ".json");
+    bool in_doubt = is_named_like_a_spec(path);
     if (!S_ISREG(st->st_mode) || (size_t)st->st_size > DOCUMENT_BYTES_MAX) {
         return in_doubt;
     }
@@ -180,7 +196,9 @@ static void select_file(struct walk *w, const char *path, const struct stat *st)
     if (is_yaml(path) || (set->recursive && has_extension(path, ".json") &&
                           may_declare(path, st))) {
         w->n_selected++;
-        if (take(&set->taken, st, set->arena)) {
+        if (!S_ISREG(st->st_mode)) { /* reading a pipe could block */
+            w->failed(w, path, "it is not a regular file");
+        } else if (take(&set->taken, st, set->arena)) {
             path_add(&set->selected, path);
         }
     }

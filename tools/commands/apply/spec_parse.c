@@ -634,6 +634,17 @@ static bool resembles_section(const struct element *e)
     return false;
 }
 
+static bool has_section(const struct element *map)
+{
+    for (const struct element *e = map->first;
+         map->type == ELEMENT_MAP && e != NULL; e = e->next) {
+        if (resembles_section(e)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum spec_likeness spec_likeness(const char *text, size_t size)
 {
     struct arena a = {0};
@@ -645,10 +656,12 @@ enum spec_likeness spec_likeness(const char *text, size_t size)
                 result = SPEC_POSSIBLE;
             }
         }
-    } else if (d.root != NULL && d.root->type == ELEMENT_MAP) {
+    } else if (d.root != NULL && d.root->type == ELEMENT_LIST) {
         for (const struct element *e = d.root->first; e != NULL; e = e->next) {
-            result = resembles_section(e) ? SPEC_LIKELY : result;
+            result = has_section(e) ? SPEC_LIKELY : result;
         }
+    } else if (d.root != NULL && has_section(d.root)) {
+        result = SPEC_LIKELY;
     }
     arena_free(&a);
     return result;
