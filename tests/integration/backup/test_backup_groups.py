@@ -20,6 +20,9 @@ def test_one_topic_brings_the_settings_of_its_groups(new_cluster, tmp_path):
         old.call(f"group reset-offsets {group} --share -t jobs --to 1 --yes")
     old.call("config set -g readers consumer.session.timeout.ms=50000")
     old.call("group reset-offsets readers -t jobs --to 1 --yes")
+    old.call("topic create mail -p 1")
+    old.call(f"config set -g senders {QUEUE}")
+    old.call("group reset-offsets senders --share -t mail --to 0 --yes")
     backup(old, "create", tmp_path)
     new.call("config set -g tuned share.retry.backoff.ms=5")
     before = {group: settings(new, group) for group in ("tuned", "unrelated")}
@@ -36,3 +39,8 @@ def test_one_topic_brings_the_settings_of_its_groups(new_cluster, tmp_path):
     (advice,) = (line for line in done.stderr.splitlines() if "keeps its own" in line)
     new.call(advice.split("`")[1].removeprefix("flotilla "))
     assert b"key" in new.call("config get -g tuned share.ordering").split()
+
+    assert "the other topics that they read: senders." in done.stderr
+    (advice,) = (line for line in done.stderr.splitlines() if "has no offsets" in line)
+    new.call(advice.split("`")[1].removeprefix("flotilla "))
+    assert settings(new, "unrelated") == settings(old, "unrelated")

@@ -426,10 +426,11 @@ static bool run_steps(struct restore *r)
     bool ok = restore_topics(r, RESTORE_CREATE) && restore_records(r) &&
               restore_group_offsets(r) && restore_topics(r, RESTORE_FINISH) &&
               restore_await_writable(r);
-    if (!ok || cli_has(r->brokers.cli, "topic")) {
-        return ok;
+    if (ok && cli_has(r->brokers.cli, "topic")) {
+        restore_report_other_groups(r);
+        return true;
     }
-    return restore_settings(r) && restore_acls(r);
+    return ok && restore_settings(r) && restore_acls(r);
 }
 
 static int run(struct restore *r, const struct cli *cli)

@@ -60,6 +60,11 @@ bool restore_check_attach(struct restore *r);
 void restore_index_groups(struct restore *r);
 /* Restores a group's settings, if it has any. Later calls do nothing. */
 bool restore_group_settings(struct restore *r, struct wire_str group);
+/* Notes that the snapshot has an offset of the group, or its deletion. */
+void restore_note_group(const struct restore *r, struct wire_str group,
+                        bool has_offset);
+/* With --topic, names the groups whose settings were left out. */
+void restore_report_other_groups(struct restore *r);
 /* Restores users, quotas and the settings of the other groups. */
 bool restore_settings(struct restore *r);
 bool restore_acls(struct restore *r);

@@ -62,6 +62,7 @@ static void replay_offset(void *arg, const struct offset_record *record,
     if (o != NULL) {
         forget(replay, o);
     }
+    restore_note_group(replay->restore, record->group_id, !tombstone);
     if (tombstone ||
         !resolve(replay->restore, &record->topic_id, record->topic, &value)) {
         buffer_free(&bytes);
@@ -164,6 +165,7 @@ bool restore_group_offsets(struct restore *r)
         struct group_offset o = {.group = saved->group_id,
                                  .partition = saved->partition_index,
                                  .offset = saved->start_offset};
+        restore_note_group(r, o.group, true);
         if (resolve(r, &saved->topic_id, WIRE_NULL_STR, &o)) {
             buffer_append(&list, &o, sizeof o);
         }

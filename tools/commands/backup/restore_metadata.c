@@ -6,6 +6,8 @@
 
 /* The topics of one request have about this many partitions at most. */
 #define PARTITIONS_PER_REQUEST 1000
+/* The groups that one message names. */
+#define GROUPS_SHOWN 10
 #define DEAD_LETTER_KEY "errors.deadletterqueue.topic.name"
 
 /* ---- topics -------------------------------------------------------------- */
@@ -251,12 +253,14 @@ static struct restore_settings_request_resource describe_resource(
 struct group_settings {
     const struct backup_manifest_resource *resource;
     bool is_sent;
+    bool has_offset; /* in any topic of the snapshot */
 };
 
 void restore_index_groups(struct restore *r)
 {
     for (int32_t i = 0; i < r->manifest.n_resources; i++) {
-        const struct group_settings group = {&r->manifest.resources[i], false};
+        const struct group_settings group = {.resource =
+                                                 &r->manifest.resources[i]};
         if (group.resource->section == CONFIG_GROUP) {
             (void)name_table_add(&r->group_settings, group.resource->name,
                                  arena_copy(&r->arena, &group, sizeof group),
@@ -300,6 +304,53 @@ bool restore_group_settings(struct restore *r, struct wire_str name)
     check_dead_letter_topic(r, group->resource);
     return send_settings(r, &(struct restore_settings_request){
                                 .resources = &resource, .n_resources = 1});
+}
+
+void restore_note_group(const struct restore *r, struct wire_str name,
+                        bool has_offset)
+{
+    struct group_settings *group = name_table_get(&r->group_settings, name);
+    if (group != NULL) {
+        group->has_offset = has_offset;
+    }
+}
+
+void restore_report_other_groups(struct restore *r)
+{
+    const char *names = "";
+    int32_t n_elsewhere = 0;
+    if (restore_is_in_origin(r)) {
+        return; /* a group keeps its settings when a topic is deleted */
+    }
+    for (int32_t i = 0; i < r->manifest.n_resources; i++) {
+        const struct backup_manifest_resource *from = &r->manifest.resources[i];
+        const struct group_settings *group =
+            from->section == CONFIG_GROUP
+                ? name_table_get(&r->group_settings, from->name)
+                : NULL;
+        if (group == NULL || group->is_sent) {
+            continue;
+        }
+        if (!group->has_offset) {
+            const struct restore_settings_request_resource resource =
+                describe_resource(r, from);
+            cli_fail(r->brokers.cli, EXIT_DONE,
+                     "Warning: The settings of group %.*s were not restored, "
+                     "because it has no offsets that tie it to a topic.%s",
+                     STR_ARG(from->name), how_to_set(r, &resource));
+        } else if (n_elsewhere++ < GROUPS_SHOWN) {
+            names =
+                arena_printf(&r->arena, "%s%s%.*s", names,
+                             n_elsewhere > 1 ? ", " : "", STR_ARG(from->name));
+        }
+    }
+    if (n_elsewhere > 0) {
+        cli_fail(r->brokers.cli, EXIT_DONE,
+                 "The settings of %d group(s) are restored only with the other "
+                 "topics that they read: %s%s.",
+                 (int)n_elsewhere, names,
+                 n_elsewhere > GROUPS_SHOWN ? " and others" : "");
+    }
 }
 
 bool restore_settings(struct restore *r)
