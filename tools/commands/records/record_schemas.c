@@ -234,6 +234,33 @@ static bool resolve_subject(struct record_schemas *s, enum record_side which,
     return true;
 }
 
+/* A record has only the id, which consumers look up by the topic's subject.
+ * That can lead to another context than the one of `subject`. */
+static void warn_if_misread(struct record_schemas *s, enum record_side which,
+                            struct wire_str subject)
+{
+    struct side *side = &s->sides[which];
+    struct wire_str reader =
+        side_subject(wire_str_of(cli_argument(s->cli, 0)), which, &side->arena);
+    if (wire_str_equal(subject, reader)) {
+        return;
+    }
+    const struct registry_version *read =
+        find_id(s, side, &(struct schema_id){.number = side->id}, reader)
+            .version;
+    if (read != NULL && !wire_str_equal(read->schema->text,
+                                        side->schema.version->schema->text)) {
+        cli_fail(
+            s->cli, EXIT_DONE,
+            "Warning: These %ss will be misread. They have schema id %d of "
+            "%.*s, but a lookup by %.*s finds another schema with that id "
+            "in another context. Set the context in the consumers' "
+            "registry URL, or give each context its own topic and subject.",
+            record_side_names[which], (int)side->id, REGISTRY_STR(subject),
+            REGISTRY_STR(reader));
+    }
+}
+
 static int load_subject(struct record_schemas *s, enum record_side which)
 {
     struct side *side = &s->sides[which];
@@ -262,6 +289,7 @@ static int load_subject(struct record_schemas *s, enum record_side which)
                         "another type of schema.",
                         options[which].message, subject);
     }
+    warn_if_misread(s, which, lookup.subject);
     return EXIT_DONE;
 }
 
