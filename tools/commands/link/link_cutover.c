@@ -135,8 +135,8 @@ static void show_progress(struct status_line *line, const json_t *link,
 {
     char text[sizeof line->last];
     size_t total = json_array_size(json_object_get(link, "topics"));
-    int n = snprintf(text, sizeof text, "%zu of %zu topic(s) writable",
-                     total - r.topics, total);
+    int n = snprintf(text, sizeof text, "Waiting for %zu of %zu topic(s)",
+                     r.topics, total);
     if (r.lag > 0) {
         snprintf(text + n, sizeof text - (size_t)n, ", %lld offset(s) behind",
                  r.lag);

@@ -57,8 +57,9 @@ static void print_owner(const struct cli *cli, bool adopted,
                                   output_bytes(topic.p, (size_t)topic.n), done,
                                   !dry));
     } else {
-        cli_print(stdout, "%.*s %s%s\n", (int)topic.n, topic.p,
+        cli_print(stdout, "%.*s %s%s", (int)topic.n, topic.p,
                   dry ? "would be " : "", done);
+        putchar('\n');
     }
 }
 
