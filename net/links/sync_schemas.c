@@ -1,8 +1,8 @@
 /* Keeps mirrored records from naming other schemas than on their source.
  *
- * If both clusters have a schemas topic, and the local one is not this link's
- * mirror, each round reads the new records of both, and compares their ids. A
- * topic whose ids differ is not mirrored. An existing mirror continues, because
+ * If both clusters have a registry, and the link does not mirror the schemas
+ * topic, each round reads the new records of both, and compares their ids. If
+ * they differ, no new topic is mirrored. An existing mirror continues, because
  * its records may be the only copy, but it cannot be promoted. */
 #include <stdio.h>
 
@@ -26,7 +26,7 @@
 
 struct schemas_log {
     char name[TOPIC_NAME_MAX + 1];
-    struct uuid id;
+    struct uuid id; /* zero for a local topic that does not exist yet */
     int64_t next;
     int64_t end; /* the high watermark in this round; -1 until it is known */
 };
@@ -274,6 +274,14 @@ static const char *registry_topic_name(const struct survey *s)
                              REGISTRY_TOPIC_KEY);
 }
 
+/* A registry creates its topic with its first schema, and then issues the same
+ * ids as the source. */
+static bool runs_registry(const struct survey *s)
+{
+    return broker_config_get(broker_static_config(s->round.shard->broker),
+                             "schema.registry.listener")[0] != '\0';
+}
+
 /* Whether the link copies the source's schemas into this cluster's topic, or
  * begins to in this round. */
 static bool mirrors_schemas(const struct survey *s)
@@ -293,7 +301,7 @@ static bool is_log(const struct schemas_log *log, struct wire_str name,
 
 static struct schema_sync *schema_sync_new(
     struct link_sync *sync, const struct metadata_response_topic *source,
-    const struct image_topic *local)
+    const char *local_name, struct uuid local_id)
 {
     struct schema_sync *c = mem_zalloc(sizeof *c);
     struct schemas_log *from = &c->logs[REGISTRY_OF_SOURCE],
@@ -302,9 +310,9 @@ static struct schema_sync *schema_sync_new(
     c->pair = sync->comparer->open();
     snprintf(from->name, sizeof from->name, "%.*s", source->name.n,
              source->name.p);
-    snprintf(to->name, sizeof to->name, "%s", local->name);
+    snprintf(to->name, sizeof to->name, "%s", local_name);
     from->id = source->topic_id;
-    to->id = local->id;
+    to->id = local_id;
     return c;
 }
 
@@ -326,27 +334,29 @@ bool stage_compare_schemas(struct round *round)
     const struct metadata_response_topic *source = s->schemas.source;
     const struct image_topic *local =
         image_topic(survey_image(s), name, strlen(name));
+    const struct uuid local_id = local != NULL ? local->id : (struct uuid){0};
     const struct schema_sync *old = s->task->schemas;
     bool compares =
         link != NULL && s->sync->comparer != NULL && source != NULL &&
-        local != NULL && !mirrors_schemas(s) &&
+        (local != NULL || runs_registry(s)) && !mirrors_schemas(s) &&
         strcmp(link_setting(link, LINK_UNCHECKED_TOPICS), ".*") != 0;
     if (old != NULL && !(compares &&
                          is_log(&old->logs[REGISTRY_OF_SOURCE], source->name,
                                 &source->topic_id) &&
                          is_log(&old->logs[REGISTRY_OF_MIRROR],
-                                wire_str_of(name), &local->id))) {
+                                wire_str_of(name), &local_id))) {
         schemas_forget(s->task);
     }
     if (!compares) {
         return false;
     }
     if (s->task->schemas == NULL) {
-        s->task->schemas = schema_sync_new(s->sync, source, local);
+        s->task->schemas = schema_sync_new(s->sync, source, name, local_id);
     }
     struct schema_sync *c = s->task->schemas;
     c->side = REGISTRY_OF_SOURCE;
-    c->logs[REGISTRY_OF_SOURCE].end = c->logs[REGISTRY_OF_MIRROR].end = -1;
+    c->logs[REGISTRY_OF_SOURCE].end = -1;
+    c->logs[REGISTRY_OF_MIRROR].end = local != NULL ? -1 : 0;
     c->source_leader = source_leader(s->metadata, source_partition(source, 0));
     if (c->source_leader < 0) {
         fail(s, kafka_error_name(KAFKA_LEADER_NOT_AVAILABLE));
@@ -380,6 +390,12 @@ static const char *find_problem(struct survey *s, const struct sync_topic *t)
                            "%s. Run `flotilla schema release`, so that the "
                            "link can fail back %s too",
                            m->text, own->name);
+    }
+    if (uuid_is_zero(&c->logs[REGISTRY_OF_MIRROR].id) &&
+        strcmp(c->logs[REGISTRY_OF_SOURCE].name,
+               c->logs[REGISTRY_OF_MIRROR].name) == 0) {
+        return survey_text(s, "%s. Add %s with `flotilla link update --topics`",
+                           m->text, c->logs[REGISTRY_OF_SOURCE].name);
     }
     if (m->is_missing) {
         return survey_text(s,
@@ -417,8 +433,11 @@ bool stage_check_schemas(struct round *round)
         return true;
     }
     survey_notice(s, topic_is_promoted(s, t), "schemas", wire_str_of(t->name),
-                  "%s: %s. Or set " LINK_UNCHECKED_TOPICS ".",
-                  is_new ? "Not mirrored" : "Records may be misread", problem);
+                  "%s: %s. Or%s " LINK_UNCHECKED_TOPICS ".",
+                  is_new ? "Not mirrored" : "Records may be misread", problem,
+                  s->schemas.failure == NULL
+                      ? ", if the topic uses no such id, add it to"
+                      : " set");
     if (is_new) {
         t->role = TOPIC_IGNORED;
         t->next = t->mirror;

@@ -1,6 +1,6 @@
-/* A link also copies records that do not exist yet, so a topic's subjects stand
- * for its records. A subject that names no topic, as with RecordNameStrategy,
- * counts for all topics unless other schemas refer to it. */
+/* A link also copies records that do not exist yet, and a record may use the id
+ * of any subject. An id that the destination lacks, or that names another
+ * schema there, therefore counts for all topics. */
 #include "registry/copy/link_comparer.h"
 
 #include "base/mem.h"
@@ -68,34 +68,51 @@ static void note(struct registry_pair *pair, struct wire_str topic,
     }
 }
 
+/* A topic's subject, in either registry, can lead its consumers to another
+ * context. */
+static void compare_lookup(struct registry_pair *pair, struct id_comparison *c,
+                           const struct registry_version *v)
+{
+    struct wire_str topic = subject_topic(v->subject);
+    if (topic.n <= 0 || v->id <= 0) {
+        return;
+    }
+    const char *end = v->subject.p + v->subject.n;
+    bool is_key = memcmp(end - strlen("-key"), "-key", strlen("-key")) == 0;
+    struct id_finding f = id_compare_in_topic(
+        c, (struct copied_topic){topic, topic}, is_key ? SIDE_KEY : SIDE_VALUE,
+        &(struct schema_id){.number = v->id});
+    if (f.verdict >= ID_MISSING) {
+        note(pair, topic, &f);
+    }
+}
+
 static void compare(struct registry_pair *pair)
 {
-    const struct registry_state *source = pair->logs[REGISTRY_OF_SOURCE].state;
     struct id_comparison *c =
-        id_comparison_new(source, pair->logs[REGISTRY_OF_MIRROR].state);
+        id_comparison_new(pair->logs[REGISTRY_OF_SOURCE].state,
+                          pair->logs[REGISTRY_OF_MIRROR].state);
     arena_free(&pair->arena);
     pair->by_topic = (struct name_table){0};
-    for (const struct registry_version *v =
-             registry_next(source, WIRE_STR(""), 0, true);
-         v != NULL; v = registry_next(source, v->subject, v->version, true)) {
-        struct wire_str topic = subject_topic(v->subject);
-        struct id_finding f = id_compare_version(c, v);
-        if (f.verdict == ID_SAME && topic.n > 0 && v->id > 0) {
-            const char *end = v->subject.p + v->subject.n;
-            bool is_key =
-                memcmp(end - strlen("-key"), "-key", strlen("-key")) == 0;
-            f = id_compare_in_topic(c, (struct copied_topic){topic, topic},
-                                    is_key ? SIDE_KEY : SIDE_VALUE,
-                                    &(struct schema_id){.number = v->id});
-        }
-        if (f.verdict >= ID_MISSING &&
-            (topic.n > 0 || registry_next_referrer(source, v, NULL) == NULL)) {
-            note(pair, topic.n > 0 ? topic : ANY_TOPIC, &f);
+    for (enum registry_side side = 0; side < REGISTRY_SIDES; side++) {
+        const struct registry_state *state = pair->logs[side].state;
+        for (const struct registry_version *v =
+                 registry_next(state, WIRE_STR(""), 0, true);
+             v != NULL;
+             v = registry_next(state, v->subject, v->version, true)) {
+            if (side == REGISTRY_OF_SOURCE) {
+                struct id_finding f = id_compare_version(c, v);
+                if (f.verdict >= ID_MISSING) {
+                    note(pair, ANY_TOPIC, &f);
+                }
+            }
+            compare_lookup(pair, c, v);
         }
     }
     id_comparison_free(c);
 }
 
+/* The topic's own subjects come first, as its records most likely use them. */
 static const struct schema_mismatch *mismatch(const struct registry_pair *pair,
                                               const char *topic)
 {

@@ -154,16 +154,21 @@ def test_a_link_mirrors_only_topics_whose_ids_agree(new_site):
     assert "Not mirrored: schema id" in link.create(status=PARTLY).stderr
     notices = schema_notices(link.json("status"))
     assert "names another schema" in notices["dr-other"]
-    assert topics(west) - {"__consumer_offsets"} == {TOPIC, "dr-same", "dr-plain"}
+    assert set(notices) == {"dr-same", "dr-other", "dr-missing", "dr-plain"}
+    assert topics(west) - {"__consumer_offsets"} == {TOPIC}
 
     command = notices["dr-missing"].split("`")[1].replace("SOURCE", east.bootstrap)
     west.run(command.removeprefix("flotilla "), PARTLY)
+    link.run("update -c schemas.unchecked.topics=dr-(missing|same|plain)")
     link.catch_up("dr-missing")
     assert decoded(west, "dr-missing") == [{"days": 50}]
 
     # A mirror's source gets a schema that the destination lacks.
+    link.catch_up("dr-same")
+    link.run("update -c schemas.unchecked.topics=dr-plain")
     east.write("dr-same", [prefix(add(east, "dr-same-value", avro("later"))) + FIFTY])
-    link.wait(lambda status: "may be misread" in schema_notices(status).get("dr-same", ""))
+    expected = "may be misread: schema id 4 of dr-same-value"
+    link.wait(lambda status: expected in schema_notices(status).get("dr-same", ""))
     link.catch_up("dr-same")
     link.run("verify --topic dr-plain")
     assert "is missing" in link.run("verify --topic dr-same", 1).stderr
@@ -181,12 +186,56 @@ def test_a_link_mirrors_only_topics_whose_ids_agree(new_site):
     assert decoded(west, "dr-other") == [{"cents": 50}]
 
 
-def test_a_subject_without_a_topic_counts_for_all_topics(new_site):
+@pytest.mark.parametrize("subject", ["com.acme.Payment", "pay-value"])
+def test_every_subject_counts_for_all_topics(new_site, subject):
     east, west = new_site(), new_site()
-    east.topic("dr-events", [prefix(add(east, "com.acme.Payment", avro("cents"))) + FIFTY])
+    east.topic("dr-retry", [prefix(add(east, subject, avro("cents"))) + FIFTY])
     west.add("Stock")
-    assert "com.acme.Payment" in Link("dr", east, west).create(status=PARTLY).stderr
-    assert "dr-events" not in topics(west)
+    refusal = Link("dr", east, west).create(status=PARTLY).stderr
+    assert f"of {subject} names another schema" in refusal
+    assert "add it to schemas.unchecked.topics." in refusal
+    assert "dr-retry" not in topics(west)
+
+
+def test_an_empty_registry_would_issue_the_same_ids(new_site):
+    east, west = new_site(), new_site()
+    east.topic("dr-retry", [prefix(add(east, "pay-value", avro("cents"))) + FIFTY])
+    link = Link("dr", east, west)
+    assert f"is missing in this cluster. Add {TOPIC} with" in link.create(status=PARTLY).stderr
+    assert "dr-retry" not in topics(west)
+    link.run("update --topics .*")
+    link.catch_up("dr-retry")
+    link.catch_up(TOPIC)
+    assert decoded(west, "dr-retry") == [{"cents": 50}]
+
+    promotion = link.run("promote --yes")
+    assert "0 of 2" not in promotion.stderr
+    assert "2 topic(s) of link dr were promoted" in promotion.stdout
+    assert west.run("schema adopt").stdout == f"{TOPIC} adopted\n"
+    assert west.run("schema release --yes").stdout == f"{TOPIC} released\n"
+
+
+def test_a_subject_of_the_destination_leads_to_another_context(new_site):
+    east, west = new_site(), new_site()
+    cents = add(east, "pay-value", avro("cents"))
+    assert add(west, "pay-value", avro("cents")) == cents
+    assert add(west, ":.team:dr-retry-value", avro("shelf")) == cents
+    for topic in "dr-retry", "dr-pay":
+        east.topic(topic, [prefix(cents) + FIFTY])
+    link = Link("dr", east, west)
+    assert "another context" in link.create(status=PARTLY).stderr
+    link.catch_up("dr-pay")
+    assert "dr-retry" not in topics(west)
+
+
+def test_produce_warns_if_its_id_is_read_in_another_context(new_site, tmp_path):
+    site = new_site()
+    assert add(site, ":.eu:ord-value", avro("cents")) == add(site, ":.us:ord-value", avro("us"))
+    site.topic("ord")
+    (tmp_path / "value").write_text("{}")
+    produce = f"produce ord {tmp_path / 'value'} --subject"
+    assert "misread" not in site.run(f"{produce} :.eu:ord-value").stderr
+    assert "These values will be misread" in site.run(f"{produce} :.us:ord-value").stderr
 
 
 def test_schemas_topics_need_not_start_at_zero(new_site):

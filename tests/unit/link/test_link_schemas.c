@@ -47,13 +47,14 @@ START_TEST(test_comparison__follows_both_topics)
     begin();
     EVENTUALLY(site_has_notice(&b, "schemas:t", "is missing"));
     ck_assert_ptr_null(site_topic(&b, "t"));
-    ck_assert_ptr_nonnull(site_topic(&b, "plain"));
+    ck_assert_ptr_null(site_topic(&b, "plain"));
     add_schema(&b, "t-value", 1, "int");
-    EVENTUALLY(site_topic(&b, "t") != NULL);
+    EVENTUALLY(site_topic(&b, "t") != NULL && site_topic(&b, "plain") != NULL);
 
     add_schema(&a, "t-value", 2, "long");
     add_schema(&b, "other-value", 2, "string");
     EVENTUALLY(site_has_notice(&b, "schemas:t", "names another schema"));
+    EVENTUALLY(site_has_notice(&b, "schemas:plain", "may be misread"));
     site_link(&b, LINK_PROMOTE, "t");
     sim_run_for(link_sim, 10 * SIM_S);
     ck_assert(site_mirror_is(&b, "t", "promoting", "names another schema"));
