@@ -203,8 +203,8 @@ static void metadata_ready(void *arg)
     struct broker *b = arg;
     atomic_store(&b->controller, metadata_leader(b->metadata));
     if (!b->ready && !b->failed && !b->stopping &&
-        !env_timer_running(&b->loads_timer)) {
-        clock_monitor_metadata_ready(b);
+        !env_timer_running(&b->loads_timer) &&
+        clock_monitor_await(b, metadata_ready)) {
         shard_partitions_caught_up(b);
         orphans_sweep(b->shards[0]);
         peer_status_meet(b); /* clients may ask at once who is in sync */

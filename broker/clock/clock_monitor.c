@@ -42,7 +42,10 @@ struct clock_monitor {
     struct cluster_time time;
     struct time_record record;
     int64_t own_origin;
-    bool has_metadata, has_older_peer, stopped;
+    bool has_metadata, is_serving, has_older_peer, stopped;
+    /* From has_metadata to is_serving: see clock_monitor_await. */
+    uint64_t wait_until_ms;
+    void (*resume)(void *arg);
     bool warned_of_offset, warned_of_pause;
     struct peer_clock peers[LIMIT_BROKERS];
 };
@@ -110,7 +113,7 @@ static void gather(struct clock_monitor *m, struct clock_readings *out)
             add_voter(m, peer, out);
         }
     }
-    out->awaits_peers = !m->has_metadata && out->n_voters > 1;
+    out->awaits_peers = !m->is_serving && out->n_voters > 1;
     if (out->n_voters == 1 && m->time.trusted.kind != TRUST_CONFIRMED) {
         add_unregistered(m, out);
     }
@@ -240,6 +243,9 @@ static void on_response(struct rpc_call *call, enum err status,
         }
     }
     decide(peer->monitor);
+    if (peer->monitor->resume != NULL) {
+        env_timer_start(&peer->monitor->timer, 0);
+    }
 }
 
 static void poll_peer(struct peer_clock *peer)
@@ -314,20 +320,44 @@ static void update(struct clock_monitor *m)
     decide(m);
 }
 
-void clock_monitor_metadata_ready(struct broker *b)
+static bool must_wait(const struct clock_monitor *m)
+{
+    return !m->is_serving && m->time.is_guess &&
+           env_now_ms(m->broker->env) < m->wait_until_ms;
+}
+
+bool clock_monitor_await(struct broker *b, void (*resume)(void *arg))
 {
     struct clock_monitor *m = b->clock;
-    if (m != NULL && !m->stopped) {
-        m->has_metadata = true;
-        update(m);
+    if (m == NULL || m->stopped) {
+        return true;
     }
+    if (!m->has_metadata) {
+        m->has_metadata = true;
+        m->wait_until_ms = env_now_ms(b->env) + CLOCK_PEER_WAIT_MS;
+    }
+    update(m);
+    m->is_serving = !must_wait(m);
+    m->resume = m->is_serving ? NULL : resume;
+    decide(m);
+    return m->is_serving;
 }
 
 static void tick(struct env_timer *timer)
 {
     struct clock_monitor *m = timer->arg;
+    void (*resume)(void *arg) = m->resume;
     update(m);
     env_timer_start(timer, TICK_MS);
+    if (resume != NULL && !must_wait(m)) {
+        m->resume = NULL;
+        resume(m->broker);
+    }
+}
+
+bool clock_monitor_is_guess(const struct broker *b)
+{
+    return b->clock != NULL && b->clock->time.is_guess;
 }
 
 bool clock_monitor_is_wrong(const struct broker *b, node_id node)

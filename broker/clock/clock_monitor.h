@@ -12,12 +12,19 @@
 
 #include "base/types.h"
 
+/* The peers may be lost for good, and the downtime may be real. */
+#define CLOCK_PEER_WAIT_MS 3000
+
 struct broker;
 
 /* Call once all shards are open, before the first replica opens. */
 void clock_monitor_start(struct broker *b);
-/* Call when the list of brokers is current, before the first write. */
-void clock_monitor_metadata_ready(struct broker *b);
+/* Call when the list of brokers is current, before the first write. Returns
+ * false while the time is a guess that a peer's clock could correct, for at
+ * most CLOCK_PEER_WAIT_MS, and then calls `resume` with the broker. */
+bool clock_monitor_await(struct broker *b, void (*resume)(void *arg));
+/* Whether timestamps use a clock that the broker has been unable to check. */
+bool clock_monitor_is_guess(const struct broker *b);
 void clock_monitor_peer_changed(struct broker *b, node_id node, bool up);
 /* Whether the broker reports that a majority disagrees with its clock. */
 bool clock_monitor_is_wrong(const struct broker *b, node_id node);

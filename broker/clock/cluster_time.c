@@ -163,10 +163,13 @@ static void estimate_in_minority(struct cluster_time *t,
     }
     if (r->n > 1) {
         t->wall = likeliest != NO_TIME ? likeliest : latest;
+        t->is_guess = likeliest == NO_TIME && !clocks_agree(latest, t->expiry);
     } else if (!t->has_read_peer) {
         /* A broker that waits only flushes and compacts the records of its
          * previous run, so the time of that run is not too early. */
         t->wall = r->awaits_peers ? t->trusted.origin : latest;
+        t->is_guess = t->trusted.kind == TRUST_NONE ||
+                      !clocks_agree(latest, t->trusted.origin);
     }
     t->expiry = earlier(t->expiry, t->wall);
 }
@@ -183,6 +186,7 @@ static bool estimate_in_range(struct cluster_time *t,
     int64_t likeliest = likeliest_clock(t, r);
     if (likeliest == NO_TIME) {
         set_result(t, range.earliest, range.latest);
+        t->is_guess = true;
         return false;
     }
     int64_t passed = later(passed_time(t, r, TRUST_RECORDED, majority_of(r)),
@@ -224,6 +228,7 @@ static bool estimate(struct cluster_time *t, const struct clock_readings *r,
                      struct time_range range, uint64_t pause_ms,
                      uint64_t now_ms)
 {
+    t->is_guess = false;
     if (!clocks_agree(range.earliest, range.latest)) {
         return estimate_in_range(t, r, range, pause_ms, now_ms);
     }

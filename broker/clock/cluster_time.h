@@ -46,6 +46,8 @@ struct cluster_time {
     int64_t wall, expiry; /* the result; expiry <= wall */
     bool is_own_wrong;    /* this broker's clock disagrees with a majority */
     bool has_read_peer;   /* in this run */
+    /* `wall` may be ahead: no other clock and no trusted time supports it. */
+    bool is_guess;
     struct trusted_time trusted;
     /* The majority has supported `jump_to` instead of `trusted` since
      * `jump_ms`. */

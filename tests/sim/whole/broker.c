@@ -103,6 +103,7 @@ static void boot(struct env *env, void *arg)
         b->goes_alone = false;
     }
     b->ready = b->stopping = false;
+    b->start_ns = sim_now_ns(b->world->sim);
     options.config = broker_config_on(b, sim_node_name(b->node));
     for (unsigned i = 0; i < options.n_shards; i++) {
         options.envs[i] = sim_env(b->node, i);

@@ -1,8 +1,19 @@
 /* Checks that one wrong clock puts no broker's time ahead. The expiry time is
  * never later than the time for timestamps, so this covers both. */
 #include "base/env/env_clock.h"
+#include "broker/clock/clock_monitor.h"
 #include "broker/shard/shard.h"
 #include "tests/sim/whole/impl.h"
+
+/* Without another clock, a broker cannot tell a clock that is ahead from
+ * downtime, or a jump from a correction. But it must have waited for one. */
+static bool cannot_know(const struct world *w, const struct whole_broker *b)
+{
+    return clock_monitor_is_guess(b->broker) &&
+           (sim_now_ns(w->sim) + SIM_MS >=
+                b->start_ns + CLOCK_PEER_WAIT_MS * SIM_MS ||
+            w->clocks.jump_ns > b->start_ns);
+}
 
 static void check_broker(struct world *w, const struct whole_broker *b)
 {
@@ -14,7 +25,8 @@ static void check_broker(struct world *w, const struct whole_broker *b)
         image_brokers(broker_shard(b->broker, 0)->image, &brokers) < 3) {
         w->clocks.was_small = true;
     }
-    if (b->ready && !w->clocks.was_small && env_wall_ms(env) > limit_ms) {
+    if (b->ready && !w->clocks.was_small && env_wall_ms(env) > limit_ms &&
+        !cannot_know(w, b)) {
         sim_fail(w->sim, "b%d would stamp a time %lld s in the future", b->at,
                  (long long)(env_wall_ms(env) - limit_ms) / 1000);
     }
@@ -37,6 +49,7 @@ void clocks_set_wrong(struct world *w, int64_t offset_ms)
     sim_node_set_wall_offset_ms(w->brokers[w->plan.wrong_clock].node,
                                 offset_ms);
     w->clocks.has_jumped = true;
+    w->clocks.jump_ns = sim_now_ns(w->sim);
 }
 
 void clocks_start(struct world *w)

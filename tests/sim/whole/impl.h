@@ -140,6 +140,7 @@ struct whole_broker {
     bool goes_alone;   /* `cluster force-recover` precedes its next start */
     bool second_fails; /* its second data directory does */
     uint64_t hangs_ns; /* it hangs until then */
+    uint64_t start_ns; /* of the running incarnation */
     bool lacks_disk;   /* or did since its start */
     unsigned doubted; /* the newest start that may read a rotten log; 0: none */
 };
@@ -631,6 +632,7 @@ struct world {
     int n_consumers;
     struct {
         int64_t true_origin;
+        uint64_t jump_ns;
         bool has_jumped; /* the clock of plan.wrong_clock */
         bool was_small;  /* too few brokers to outvote it, since then */
     } clocks;

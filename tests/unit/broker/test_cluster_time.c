@@ -164,6 +164,32 @@ START_TEST(test_time__a_broker_that_waits_for_peers_keeps_to_its_record)
 }
 END_TEST
 
+START_TEST(test_time__is_a_guess_until_a_record_or_a_peer_supports_it)
+{
+    start_after(1000, 0);
+    STEP(100, 5, 0);
+    ck_assert(!t.is_guess);
+    restart_all_after(1000, YEAR);
+    STEP(100, 5, YEAR);
+    ck_assert(t.is_guess);
+    STEP(100, 5, YEAR, 0);
+    STEP(100, 5, YEAR);
+    ck_assert(!t.is_guess);
+
+    start_after(YEAR, 0); /* a single broker has no peer to wait for */
+    STEP(100, 2, 0);
+    STEP(100, 1, 0);
+    ck_assert(!t.is_guess);
+
+    reset();
+    t = cluster_time_start(YEAR, NULL, now);
+    for (int n = 1; n <= 4; n++) {
+        step(100, 5, n, (int64_t[]){YEAR, 0, 0, 0});
+        ck_assert(t.is_guess == (n < 4) && t.is_guess == (t.wall > 0));
+    }
+}
+END_TEST
+
 START_TEST(test_time__a_clock_behind_the_records_pauses_expiry_once)
 {
     int64_t own = _i == 0 ? -YEAR : 0;
@@ -312,6 +338,8 @@ int main(void)
         c, test_time__an_early_clock_that_was_used_ends_in_a_pause, 0, 2);
     tcase_add_test(
         c, test_time__after_a_restart_no_time_is_ahead_and_the_pause_ends);
+    tcase_add_test(c,
+                   test_time__is_a_guess_until_a_record_or_a_peer_supports_it);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
