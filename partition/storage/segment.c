@@ -128,7 +128,7 @@ static enum err writer_close_segment(struct writer *w)
                          .bytes = s->to.position,
                          .slots = s->to.slots,
                          .max_timestamp = s->to.running_max,
-                         .first_ms = s->to.first_timestamp,
+                         .first_ms = log_state_first_ms(&s->to),
                          .written_ms = s->to.written_ms};
     if (w->log == s->new_log) {
         env_file_close(s->new_log);
@@ -276,6 +276,7 @@ static enum err writer_add(struct writer *w, const struct settle_entry *e)
         if (to->position == 0) {
             to->first_timestamp =
                 out.max_timestamp >= 0 ? out.max_timestamp : w->s->now_ms;
+            to->first_stored_ms = w->s->now_ms;
         }
         to->written_ms = w->s->now_ms;
         if (out.max_timestamp > to->running_max) {

@@ -40,6 +40,8 @@ struct log_state {
     int64_t written_ms;      /* wall clock, as its file has it; known where
                               * running_max is -1. In no checkpoint */
     /* In no checkpoint either: */
+    int64_t first_stored_ms; /* its first batch was stored by then; 0: not
+                              * known */
     uint64_t aborted_slot; /* newest one that tells of an aborted transaction */
     kafka_offset stable;   /* what began before had ended at `index` */
     bool tail_area;        /* which of its copies of the tail is true */
@@ -49,6 +51,15 @@ struct log_state {
     uint64_t snapshot_slot, snapshot_bytes;
     struct mirror_log mirror;
 };
+
+/* When the active segment's first batch was made. A producer's timestamp may be
+ * in the future, so this is no later than the time when it was stored. */
+static inline int64_t log_state_first_ms(const struct log_state *s)
+{
+    return s->first_stored_ms > 0 && s->first_stored_ms < s->first_timestamp
+               ? s->first_stored_ms
+               : s->first_timestamp;
+}
 
 /* A segment that is no longer written. */
 struct segment {

@@ -24,7 +24,7 @@ struct segment partition_segment_at(const struct partition *p, size_t i)
         .bytes = flush_state(&p->flush)->position,
         .slots = flush_state(&p->flush)->slots,
         .max_timestamp = flush_state(&p->flush)->running_max,
-        .first_ms = flush_state(&p->flush)->first_timestamp,
+        .first_ms = log_state_first_ms(flush_state(&p->flush)),
         .written_ms = flush_state(&p->flush)->written_ms};
 }
 

@@ -250,6 +250,7 @@ static enum err restore(struct partition *p, log_index settled,
         status = settled_decode(blob, size, term, &p->flush.state,
                                 &p->log_start, &p->epochs, &p->tier.list);
     }
+    p->flush.state.first_stored_ms = env_wall_ms(p->env);
     p->flush.log_start = p->log_start;
     tier_list_copy(&p->flush.tier, &p->tier.list);
     p->last = p->applied = settled;

@@ -69,15 +69,23 @@ static bool has_only_roll_marker(const struct log_state *active)
            active->next.v == active->base.v + 1;
 }
 
-/* A batch that is not flushed yet may close the segment without a marker. */
+/* A batch that is not flushed yet may close the segment without a marker, but
+ * not by its age if the segment began with a timestamp in the future. */
+static bool may_close_by_itself(const struct partition *p)
+{
+    const struct log_state *active = flush_state(&p->flush);
+    return active->next.v != p->end.v &&
+           clocks_agree(active->first_timestamp, log_state_first_ms(active));
+}
+
 static bool awaits_compaction(const struct partition *p)
 {
     const struct log_state *active = flush_state(&p->flush);
     const struct partition_config *c = &p->config;
     return c->cleanup_compact && !c->compaction_off &&
            c->max_compaction_lag_ms > 0 && active->position > 0 &&
-           active->next.v == p->end.v && !has_only_roll_marker(active) &&
-           expiry_age_ms(env_expiry_time(p->env), active->first_timestamp) >
+           !may_close_by_itself(p) && !has_only_roll_marker(active) &&
+           expiry_age_ms(env_expiry_time(p->env), log_state_first_ms(active)) >
                c->max_compaction_lag_ms;
 }
 

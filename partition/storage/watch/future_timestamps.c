@@ -38,27 +38,19 @@ static struct future_timestamps search(const struct partition *p)
     bool expires = c->cleanup_delete && c->retention_ms >= 0 &&
                    mirror_check_write(p) == KAFKA_NONE;
     bool has_min_lag = c->cleanup_compact && c->min_compaction_lag_ms > 0;
-    bool has_max_lag = c->cleanup_compact && c->max_compaction_lag_ms > 0 &&
-                       c->max_compaction_lag_ms < INT64_MAX;
     kafka_offset start = p->log_start;
     if (expires && partition_tier_list(p)->count > 0) {
         tier_leader_each_retention_time(p, add, &s);
         kafka_offset uploaded = partition_tiered_end(p);
         start = uploaded.v > start.v ? uploaded : start;
     }
-    size_t n =
-        expires || has_min_lag || has_max_lag ? partition_segment_count(p) : 0;
+    size_t n = expires || has_min_lag ? partition_segment_count(p) : 0;
     for (size_t i = 0; i < n; i++) {
         struct segment segment = partition_segment_at(p, i);
         if (segment.end.v <= start.v || segment.bytes == 0) {
             continue;
         }
-        if (expires || has_min_lag) {
-            add(&s, segment_time(&segment), segment.end);
-        }
-        if (has_max_lag && segment.end.v > segments_compacted(&p->segments).v) {
-            add(&s, segment.first_ms, segment.end);
-        }
+        add(&s, segment_time(&segment), segment.end);
         s.found.is_in_active_segment =
             i == segments_closed_count(&p->segments) &&
             s.found.end.v == segment.end.v;

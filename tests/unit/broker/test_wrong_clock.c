@@ -490,7 +490,7 @@ START_TEST(test_future__is_reported_where_it_holds_something_back)
         {{"retention.ms", "-1"}, false},
         {{"cleanup.policy", "compact"}, false},
         {{"cleanup.policy", "compact", "min.compaction.lag.ms", "1000"}, true},
-        {{"cleanup.policy", "compact", "max.compaction.lag.ms", "1000"}, true},
+        {{"cleanup.policy", "compact", "max.compaction.lag.ms", "1000"}, false},
     };
     begin(3, ANY_FUTURE);
     create_with("f", topics[_i].settings);

@@ -6,6 +6,7 @@
 #define ERASE_S 20
 #define DEADLINE (3 * ERASE_S * SIM_S)
 #define VALUE_BYTES 100
+#define AHEAD_MS 1800000
 
 static void begin(uint64_t seed)
 {
@@ -165,16 +166,21 @@ START_TEST(test_erasure__broker_that_was_down)
 }
 END_TEST
 
-START_TEST(test_erasure__max_compaction_lag_of_idle_partition)
+static void start_compacted(int64_t ahead_ms)
 {
-    begin(4);
     keyed = config.cleanup_compact = true;
     config.cleanup_delete = false;
     config.min_cleanable_dirty_ratio = 1;
     config.delete_retention_ms = 1000;
     config.max_compaction_lag_ms = 30000;
     world_start();
-    producer.later_ms = env_wall_ms(nodes[0].p->env);
+    producer.later_ms = env_wall_ms(nodes[0].p->env) + ahead_ms;
+}
+
+START_TEST(test_erasure__max_compaction_lag_of_idle_partition)
+{
+    begin(4);
+    start_compacted(_i * AHEAD_MS);
     ck_assert(produce_until(100, 60));
     int64_t deleted = key_of(63) - KEYS_OFTEN;
     sim_run_for(sim, 25 * SIM_S);
@@ -192,6 +198,27 @@ START_TEST(test_erasure__max_compaction_lag_of_idle_partition)
 }
 END_TEST
 
+/* No later batch is old enough to close the segment, and the partition always
+ * has batches to flush. */
+START_TEST(test_erasure__max_compaction_lag_after_a_future_timestamp)
+{
+    begin(5);
+    config.segment_bytes = 100 << 20;
+    start_compacted(AHEAD_MS);
+    ck_assert(produce_until(100, 60));
+    producer.later_ms -= AHEAD_MS;
+    uint64_t until_ns = sim_now_ns(sim) + 40 * SIM_S;
+    while (leader()->p->end.v == producer.value) { /* until the marker */
+        ck_assert_uint_lt(sim_now_ns(sim), until_ns);
+        ck_assert(produce_until(producer.n + 1, 60));
+        sim_run_for(sim, 5 * SIM_MS);
+    }
+    sim_run_for(sim, 15 * SIM_S);
+    ck_assert_int_gt(segments_compacted(&leader()->p->segments).v, 0);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("erasure");
@@ -200,7 +227,10 @@ int main(void)
     tcase_add_loop_test(tcase, test_erasure__trimmed_idle_partition, 0, 2);
     tcase_add_test(tcase, test_erasure__producers_make_the_marker_unnecessary);
     tcase_add_loop_test(tcase, test_erasure__broker_that_was_down, 0, 2);
-    tcase_add_test(tcase, test_erasure__max_compaction_lag_of_idle_partition);
+    tcase_add_loop_test(
+        tcase, test_erasure__max_compaction_lag_of_idle_partition, 0, 2);
+    tcase_add_test(tcase,
+                   test_erasure__max_compaction_lag_after_a_future_timestamp);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
