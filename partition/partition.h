@@ -79,6 +79,9 @@ struct partition_shard_options {
     uint64_t lent_bytes_max;    /* of the log buffer, lent to fetches; beyond it
                                  * they get copies. 0: as read_bytes_max */
     size_t compaction_bytes;    /* memory of a compaction's keys; 0: as usual */
+    /* Compaction waits until this is true. Before, the broker's time may be too
+     * early for the deadlines of tombstones. NULL: it does not wait. */
+    const bool *has_started;
     /* The read cache (read/page_cache.h). */
     bool direct_writes;
     uint64_t cache_replay_bytes;

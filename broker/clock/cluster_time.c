@@ -165,8 +165,8 @@ static void estimate_in_minority(struct cluster_time *t,
         t->wall = likeliest != NO_TIME ? likeliest : latest;
         t->is_guess = likeliest == NO_TIME && !clocks_agree(latest, t->expiry);
     } else if (!t->has_read_peer) {
-        /* A broker that waits only flushes and compacts the records of its
-         * previous run, so the time of that run is not too early. */
+        /* A broker that waits only flushes the records of its previous run,
+         * so the time of that run will do. It does not compact. */
         t->wall = r->awaits_peers ? t->trusted.origin : latest;
         t->is_guess = t->trusted.kind == TRUST_NONE ||
                       !clocks_agree(latest, t->trusted.origin);

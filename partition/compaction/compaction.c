@@ -137,8 +137,10 @@ static bool may_begin(struct partition *p)
 
 static bool wants_compaction(const struct partition *p)
 {
+    const bool *has_started = p->shard->options.has_started;
     return p->config.cleanup_compact && !p->config.compaction_off &&
-           partition_tier_list(p)->count == 0;
+           partition_tier_list(p)->count == 0 &&
+           (has_started == NULL || *has_started);
 }
 
 uint64_t partition_compaction_backlog(const struct partition *p)
