@@ -56,6 +56,10 @@ BY_REGISTRY = {  # registry/test_registry_topic.py
     "flotilla_registry_writes_total", "flotilla_registry_failures_total",
     "flotilla_registry_rejected_batches_total",
 }  # fmt: skip
+BY_IO_CLASSES = {  # test_io_classes.py
+    "flotilla_io_bytes_total", "flotilla_io_steps_total", "flotilla_io_wait_seconds_total",
+    "flotilla_io_window_bytes",
+}  # fmt: skip
 TOPIC = "counted"  # of two partitions that broker 1 leads
 
 
@@ -76,7 +80,7 @@ class Metrics(Monitoring):
         self.http_port = free_ports(self.cluster.port + 20, len(NODES))
         self.cluster.defines.append("http.listener=127.0.0.1:%d" % self.http_port)
         self.compared = BY_MONITORING | BY_UNFIT_BROKER | BY_SCHEDULED_JOBS | BY_TIER
-        self.compared |= BY_EXPORTER | BY_REGISTRY
+        self.compared |= BY_EXPORTER | BY_REGISTRY | BY_IO_CLASSES
 
     def all(self):
         self.report.suite("metrics")

@@ -192,7 +192,7 @@ def compaction(cluster):
 
     cluster.evict()
     yield
-    cluster.call("topic alter history -c cleanup.policy=compact --yes")
+    cluster.call("topic alter history -c cleanup.policy=compact")
     until(lambda: compacted() >= 9, lambda: f"{compacted()} of 9 replicas are compacted", 600, 0.5)
 
 

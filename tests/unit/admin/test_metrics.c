@@ -115,6 +115,11 @@ static struct broker_stats *some_numbers(void)
     n->started_ms = 1500;
     n->is_controller = true;
     n->backup_ms = 2500;
+    n->devices = (struct device_stats){
+        .n = 1, .paths = {"/data"}, .io = {{.window_bytes = 5000}}};
+    for (int i = 0; i < IO_CLASSES; i++) {
+        n->devices.io[0].classes[i] = (struct io_class_stats){2, 3000, 4000000};
+    }
     n->clock_offset_ms = n->expiry_delay_ms = 6000;
     n->brokers = 3;
     n->brokers_up = 2;
