@@ -680,7 +680,8 @@ static void begin(uint64_t seed)
     keyed = small_buffer = true;
     bypass_bytes = 8192;
     /* These read many files, and only a file that is open can be restored. */
-    if (first == SWITCH || first == REBUILD || first == REFETCH) {
+    if (first == COMPACTION || first == SWITCH || first == REBUILD ||
+        first == REFETCH) {
         open_files_max = 64;
     }
     bypass_level = LEVEL_RECOVERY;
