@@ -58,7 +58,7 @@ struct io_policy {
     uint32_t released; /* waiting consumers that may begin at any depth */
     uint64_t committed_ns, last_commit_ns; /* its end (0: none), its duration */
     uint64_t baseline_ns, baseline_at_ns;
-    int64_t owed; /* bytes that background I/O lacks of its minimum share */
+    int64_t owed;  /* bytes that background I/O lacks of its minimum share */
     bool draining; /* for a pause that renews the baseline */
     struct io_interval interval;
 };
