@@ -1794,6 +1794,19 @@ enum err sim_file_set_time(struct env_file *base, int64_t wall_ms)
     return ERR_OK;
 }
 
+/* A job's fsyncs take effect when it completes. Those of a directory that it
+ * renames must take effect first, while their names have the old path. */
+static void settle_dir_syncs(struct sim_disk *disk, const char *path)
+{
+    for (struct op *op = disk->first, *next; op != NULL; op = next) {
+        next = op->next;
+        if (op->kind == OP_SYNC_DIR && op->job == disk->node->sim->job &&
+            strcmp(op->path, path) == 0) {
+            sync_settle(disk, op);
+        }
+    }
+}
+
 enum err sim_file_rename(struct env *env, const char *from, const char *to)
 {
     struct sim_disk *disk = disk_of(env);
@@ -1806,6 +1819,9 @@ enum err sim_file_rename(struct env *env, const char *from, const char *to)
     }
     if (dir_exists(disk, clean_to)) {
         return ERR_UNSUPPORTED;
+    }
+    if (name->inode == NULL) {
+        settle_dir_syncs(disk, clean_from);
     }
     /* Unsynced names would keep the directory's old path. */
     for (struct op *o = disk->first; o != NULL && name->inode == NULL;
