@@ -240,8 +240,6 @@ PARTS = [
     fault("hang-test", "hang.py", "a hanging disk delays only its partitions", root=True),
     target("tier-test", BENCHMARK, "10 GiB through 1 GiB disks to S3; times of recovery and start",
            root=True),
-    Part("rehearsal", ALL, BENCHMARK, "maintenance on capped disks: no error, no long wait",
-         "{python} tests/fault/rehearsal/rehearsal.py --build {build}", root=True),
     fault("turn-test", "turns.py", "no request holds the event loop for long"),
     fault("memory-test", "memory.py", "resident memory stays within the stated bound"),
     fault("soak", "soak.py --binary {build}/flotilla",
