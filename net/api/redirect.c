@@ -4,6 +4,10 @@
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 
+/* A new client knows only its bootstrap brokers. If that connection closed at
+ * once, librdkafka could report that all brokers are down. */
+#define BOOTSTRAP_MS 1000
+
 node_id api_shown_controller(const struct request *rq)
 {
     const struct broker_shard *s = rq->shard;
@@ -56,17 +60,36 @@ bool api_avoids_broker(const struct request *rq, node_id node)
     }
     bool may_be_survivor = node == broker_node(s->broker) &&
                            (f.cause == FITNESS_ISOLATED || !f.demoted);
-    /* Keep listing a possible last survivor to the flotilla command. Also keep
-     * listing the broker that is shown as the controller, which happens only if
-     * no other broker is in service. */
+    /* The flotilla command must reach a possible last survivor. This broker is
+     * shown as the controller only if no other broker is in service. */
     if ((may_be_survivor && is_command_line(rq)) ||
         api_shown_controller(rq) == node) {
         return false;
     }
-    /* Keep listing a broker that cannot be replaced: librdkafka drops an
-     * omitted broker, even if that broker leads other topics. */
     return f.cause == FITNESS_DISK_STALLED ||
            !fitness_is_irreplaceable(s, node);
+}
+
+bool api_omits_broker(const struct request *rq, node_id node)
+{
+    return is_command_line(rq) && api_avoids_broker(rq, node);
+}
+
+bool api_reaches_demoted(const struct broker_shard *s, node_id node)
+{
+    return peer_status_is_stale(s->peer_status, node) &&
+           (node == broker_node(s->broker) ||
+            peer_status_is_reached(s->peer_status, node));
+}
+
+void api_end_stale_metadata(struct request *rq)
+{
+    const struct broker_shard *s = rq->shard;
+    if (rq->client->view != VIEW_GATEWAY && !is_command_line(rq) &&
+        env_now_ms(s->env) >= rq->client->opened_ms + BOOTSTRAP_MS &&
+        api_avoids_broker(rq, broker_node(s->broker))) {
+        api_send_client_elsewhere(rq);
+    }
 }
 
 bool api_redirects(const struct request *rq)

@@ -14,10 +14,18 @@ node_id api_shown_controller(const struct request *rq);
  * out of service or stale, the connection is closed after the response, because
  * the client would otherwise retry here. */
 void api_send_client_elsewhere(struct request *rq);
-/* Whether Metadata for named topics should omit the running broker `node`, so
- * that clients get their next metadata from another broker. May scan all
- * partitions. */
+/* Whether clients should get their next metadata from another broker than the
+ * running broker `node`. May scan all partitions. */
 bool api_avoids_broker(const struct request *rq, node_id node);
+/* Whether Metadata for named topics omits such a broker, which it does only for
+ * the flotilla command. librdkafka discards an omitted broker, but keeps it as
+ * a group's coordinator, and then blocks in send_offsets_to_transaction. */
+bool api_omits_broker(const struct request *rq, node_id node);
+/* Whether a demoted broker is running, even if its session has expired. */
+bool api_reaches_demoted(const struct broker_shard *s, node_id node);
+/* Call before a Metadata response for named topics. If clients should avoid
+ * this broker, the connection is closed after the response. */
+void api_end_stale_metadata(struct request *rq);
 /* Whether this broker is out of service, and the client can go to another
  * broker. */
 bool api_redirects(const struct request *rq);

@@ -84,13 +84,13 @@ static bool is_listed(const struct request *rq, node_id node)
     if (call->all || call->n_asked == 0) {
         return shard_broker_is_up(s, node);
     }
-    if (api_avoids_broker(rq, node)) {
+    if (api_omits_broker(rq, node)) {
         return false;
     }
     /* When one response removes a broker and names the new leaders of its
      * partitions, librdkafka forgets these until it asks again, a second later.
      */
-    return shard_broker_is_up(s, node) ||
+    return shard_broker_is_up(s, node) || api_reaches_demoted(s, node) ||
            (node == s->failover.node &&
             env_now_ms(s->env) < s->failover.until_ms);
 }
@@ -165,6 +165,10 @@ static void respond(struct api_walk *walk)
         return;
     }
     answer_brokers(rq, out);
+    if (!call->all && call->n_asked > 0 &&
+        !names_leader(call, broker_node(rq->shard->broker))) {
+        api_end_stale_metadata(rq);
+    }
     uuid_format(image_cluster_id(rq->shard->image), id);
     out->cluster_id = api_copy(rq, id);
     /* Monitoring tools request all topics, and must see that there is none. */
@@ -313,11 +317,8 @@ static int answer_step(struct api_walk *walk)
 
 static void answer(struct topics_call *call)
 {
-    /* While this broker is listed, clients that see no leader only ask it
-     * again. */
-    call->predicts_leaders =
-        !call->all && api_redirects(call->rq) &&
-        !api_avoids_broker(call->rq, broker_node(call->rq->shard->broker));
+    /* Clients that see no leader would only ask this broker again. */
+    call->predicts_leaders = !call->all && api_redirects(call->rq);
     HASH_CLEAR(hh, call->missing);
     call->next = 0;
     call->out.topics =

@@ -132,7 +132,7 @@ START_TEST(test_demotion__leadership_leaves_a_stalled_disk_and_returns)
     sim_run_for(sim, SIM_S);
     for (int at = 0; at < BROKERS; at++) {
         struct shown s = show(at, "t");
-        ck_assert(s.leads[0] == 0 && !s.listed[0] && s.controller > 0);
+        ck_assert(s.leads[0] == 0 && s.listed[0] && s.controller > 0);
     }
     ck_assert_int_eq(create(0, "v", 3), KAFKA_NOT_CONTROLLER);
     sim_run_for(sim, 14 * SIM_S);
@@ -140,6 +140,32 @@ START_TEST(test_demotion__leadership_leaves_a_stalled_disk_and_returns)
     ck_assert(verdict(1, 0).recovering && s.listed[0] && s.leads[0] == 0);
     sim_run_for(sim, 10 * SIM_S);
     ck_assert_int_eq(show(1, "t").leads[0], SHARE);
+    end();
+}
+END_TEST
+
+/* librdkafka can block forever if Metadata omits a group's coordinator. */
+START_TEST(test_demotion__clients_leave_a_stalled_broker_that_stays_listed)
+{
+    static struct unit_client client;
+    struct metadata_request_topic topic = {.name = WIRE_STR("t")};
+    struct metadata_request q = {.topics = &topic, .n_topics = 1};
+    struct metadata_response a;
+    begin("");
+    sim_disk_stall(units[0].node, UINT64_MAX);
+    ck_assert_int_eq(create(1, "u", 3), KAFKA_NONE);
+    for (int i = 0; i < 30; i++) {
+        ck_assert(show(i % BROKERS, "t").listed[0]);
+        sim_run_for(sim, SIM_S);
+    }
+    unit_client_connect(&client, sim, host, "b0:9092", &arena);
+    for (int i = 0; i < 2; i++) { /* a new client first learns its brokers */
+        ck_assert(!client.closed);
+        unit_client_call(&client, API_METADATA, 9, &q, &a);
+        sim_run_for(sim, 2 * SIM_S);
+    }
+    ck_assert(client.closed);
+    buffer_free(&client.in);
     end();
 }
 END_TEST
@@ -458,6 +484,8 @@ int main(void)
     tcase_add_test(c,
                    test_demotion__leadership_leaves_a_stalled_disk_and_returns);
     tcase_add_test(c, test_demotion__the_only_possible_leader_stays);
+    tcase_add_test(
+        c, test_demotion__clients_leave_a_stalled_broker_that_stays_listed);
     tcase_add_test(c, test_demotion__can_be_turned_off);
     tcase_add_test(c,
                    test_demotion__the_controller_moves_away_from_a_broken_link);
