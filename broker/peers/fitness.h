@@ -23,10 +23,23 @@ enum fitness_cause {
     FITNESS_CAUSES
 };
 
+/* What a demotion does, mildest first. From EFFECT_TRANSFER on, each effect
+ * includes the earlier ones. */
+enum fitness_effect {
+    EFFECT_NONE,
+    EFFECT_DIRECTORY,      /* the leaders in its slow directories move */
+    EFFECT_TRANSFER,       /* it transfers all its leaderships */
+    EFFECT_DEGRADE,        /* leaders do not slow down for it */
+    EFFECT_STALE,          /* clients get metadata and records elsewhere */
+    EFFECT_OUT_OF_SERVICE, /* metadata changes do not wait for it */
+    EFFECT_STEP_DOWN,      /* its leaders step down without a transfer */
+};
+
 /* The verdict on one broker. All zero if the broker is fit, or is simply
  * down. */
 struct fitness {
     enum fitness_cause cause;
+    enum fitness_effect effect; /* if it is demoted */
     bool recovering; /* the fault has ended, but the back-off has not */
     /* The broker leads only partitions that no other broker can lead. An unfit
      * broker is not demoted if demotion is disabled, or if the maximum (a
@@ -38,14 +51,9 @@ struct fitness {
     /* The broker is at one end of a broken link, so it would be a poor
      * controller. */
     bool partly_connected;
-    /* Requests wait too long right now, or would, whatever `cause` is. */
-    bool requests_slow;
     uint8_t waits_for; /* the enum wait_cause of slow requests or directories */
     /* A bit for each slow data directory, in the order of log.dirs. */
     uint32_t directories;
-    /* The broker has no other cause, so only the replicas in `directories` are
-     * demoted. */
-    bool only_directories;
 };
 
 /* For logs, metrics and JSON: "ok", "disk-stalled" and so on. */

@@ -1,6 +1,6 @@
 /* Decides which brokers are unfit to lead. Pure. There are three steps:
  *
- * 1. fitness_find compares each broker's WAL and links with its peers'. Each
+ * 1. fitness_find applies fitness_rules.h to each broker's WAL and links. Each
  *    broker also judges the waits of its own requests (fitness_waits.h).
  * 2. fitness_backoff_step keeps a finding for a while after the fault has
  *    ended. The result goes into this broker's report.
@@ -13,9 +13,7 @@
 #define BROKER_PEERS_FITNESS_JUDGE_H
 
 #include "broker/peers/fitness_report.h"
-
-/* A broker whose requests keep waiting this long is out of service. */
-#define SLOW_WAIT_MS 500
+#include "broker/peers/fitness_rules.h"
 
 /* All registered brokers. Results are indexed like `brokers`. */
 struct fitness_cluster {
@@ -32,16 +30,21 @@ void fitness_find(const struct fitness_cluster *c, enum fitness_cause *out);
 void fitness_decide(const struct fitness_cluster *c, bool may_demote,
                     struct fitness *out);
 
-/* Comparisons of the local broker with its peers, for fitness_waits.h: whether
- * a wait is far longer than any of most peers, and whether a rate of writes is
- * at least half of most peers'. Without `disks`, only the peers'
- * broker_peak_ms count. */
-bool fitness_wait_is_outlier(const struct fitness_cluster *c, uint32_t ms,
-                             bool disks);
-bool fitness_keeps_up(const struct fitness_cluster *c, enum write_unit unit,
-                      uint32_t per_s);
-/* The delay that most of the local broker's links have, in either direction. */
-uint32_t fitness_link_delay_ms(const struct fitness_cluster *c);
+/* Sets the measures that the reports give, for every broker. */
+void fitness_measure(const struct fitness_cluster *c,
+                     struct fitness_measures *all);
+/* The entry for broker `about` in the report of broker `by`; all zero if there
+ * is no entry. */
+const struct fitness_entry *fitness_entry_of(const struct fitness_cluster *c,
+                                             int by, int about);
+/* The brokers that broker x is compared with. */
+uint64_t fitness_peers_of(const struct fitness_cluster *c, int x);
+
+_Static_assert(LIMIT_BROKERS <= 64, "a set of brokers is a uint64_t");
+static inline uint64_t broker_bit(int i)
+{
+    return UINT64_C(1) << i;
+}
 
 /* Keeps a broker marked unfit for a while after its fault has ended. Starts
  * zeroed. */
@@ -55,6 +58,17 @@ struct fitness_backoff {
     uint64_t link_down_ms;
 };
 void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,
+                          uint64_t now_ms);
+
+/* Watches the result of the local broker's demotions. Starts zeroed. */
+struct fitness_outcome {
+    bool was_demoted;
+    uint64_t watch_until_ms, futile_until_ms;
+};
+/* Returns true for a while after a demotion has ended the local broker's
+ * trouble, and another broker has then had it instead. That trouble is load. */
+bool fitness_outcome_step(struct fitness_outcome *o,
+                          const struct fitness *verdicts, int n, int self,
                           uint64_t now_ms);
 
 #endif

@@ -89,11 +89,28 @@ void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample)
     }
 }
 
+void device_meter_tick(struct device_meter *m, uint64_t bytes)
+{
+    memmove(m->bytes + 1, m->bytes, sizeof m->bytes - sizeof *m->bytes);
+    m->bytes[0] = bytes;
+}
+
+uint32_t device_meter_kib_per_s(const struct device_meter *m, int n_ticks)
+{
+    uint64_t bytes = 0;
+    for (int i = 0; i < n_ticks; i++) {
+        bytes += m->bytes[i];
+    }
+    return (uint32_t)((bytes >> 10) * (SECOND_MS / FITNESS_TICK_MS) /
+                      (uint64_t)n_ticks);
+}
+
 /* ---- a link -------------------------------------------------------------- */
 void link_meter_add(struct link_meter *m, const struct link_sample *sample)
 {
     m->refused = sample->refused;
     m->bytes += sample->bytes;
+    m->sent += sample->sent;
     m->delay_ms =
         sample->delay_ms > m->delay_ms ? sample->delay_ms : m->delay_ms;
     m->quiet = m->quiet || sample->quiet;
@@ -194,6 +211,8 @@ void link_meter_tick(struct link_meter *m, bool is_witness,
             m->lossy = 0;
         }
     }
+    device_meter_tick(&m->output, m->sent);
+    m->sent = 0;
     out->link = link_quality(m);
     m->previous_lag_ms = m->lag_ms;
     m->lag_ms = 0;

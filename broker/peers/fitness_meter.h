@@ -20,6 +20,15 @@ struct disk_meter {
 };
 void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample);
 
+/* The bytes that a disk or a link has delivered in each recent tick. */
+#define DEVICE_METER_TICKS (DISK_METER_SECONDS * 1000 / FITNESS_TICK_MS)
+struct device_meter {
+    uint64_t bytes[DEVICE_METER_TICKS]; /* the newest first */
+};
+void device_meter_tick(struct device_meter *m, uint64_t bytes);
+/* The rate over the newest ticks. */
+uint32_t device_meter_kib_per_s(const struct device_meter *m, int n_ticks);
+
 struct link_meter {
     bool up, refused;
     uint64_t state_ms; /* time since the link came up or went down */
@@ -30,6 +39,8 @@ struct link_meter {
     uint32_t lag_ms, previous_lag_ms;
     uint32_t stuck_ms;
     uint32_t delay_ms; /* the longest of the current tick */
+    uint64_t sent;     /* bytes, in the current tick */
+    struct device_meter output;
     /* Packet loss: the totals of the current second, and one bit in `lossy` for
      * each earlier second. */
     uint32_t loss_ms;

@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
@@ -48,6 +49,10 @@ struct fitness_monitor {
     struct disk_meter disks[BROKER_SHARDS_MAX];
     struct shard_input *waits; /* one for each shard */
     struct wait_judge wait_judge;
+    struct device_meter device; /* the WAL's */
+    /* For each directory, the counts of its device in the previous tick. */
+    struct io_stats io[LIMIT_DATA_DIRS];
+    struct fitness_outcome outcome;
     struct member *members[LIMIT_BROKERS]; /* in the metadata's order */
     int n;
     /* The local broker's index; -1 if it is not registered, or the feature
@@ -182,16 +187,12 @@ void fitness_lost_leader(struct broker_shard *s, node_id node)
 
 static enum demotion demotion_of(struct fitness f)
 {
-    if (!f.demoted || f.only_directories) {
+    if (!f.demoted || f.effect < EFFECT_TRANSFER) {
         return f.partly_connected ? DEMOTION_CONTROLLER : DEMOTION_NONE;
     }
-    /* A slow directory outranks only the causes that make a broker suspect. */
-    if (f.recovering || f.cause <= FITNESS_DIRECTORY_SLOW) {
-        return DEMOTION_SUSPECT;
-    }
-    /* A transfer of leadership would wait as long as the requests do. */
-    if (f.cause < FITNESS_ISOLATED && !f.requests_slow) {
-        return DEMOTION_DEGRADED;
+    if (f.effect < EFFECT_STEP_DOWN) {
+        return f.effect == EFFECT_TRANSFER ? DEMOTION_SUSPECT
+                                           : DEMOTION_DEGRADED;
     }
     return f.cause == FITNESS_ISOLATED || f.partly_connected ? DEMOTION_ISOLATED
                                                              : DEMOTION_STALLED;
@@ -293,6 +294,58 @@ static void measure(struct fitness_monitor *m, struct fitness_report *own)
     }
 }
 
+/* Adds the background work that directory i's device has completed since the
+ * previous tick to `in`, and returns the bytes of its commits. The shards count
+ * the consumers' reads. The scrub yields to all other work, so it explains no
+ * wait. */
+static uint64_t take_scheduled(struct fitness_monitor *m, int i,
+                               struct wait_input *in)
+{
+    const struct data_dir *dir = data_dir(m->broker->dirs, i);
+    struct io_stats before = m->io[i];
+    if (!dir->owns_io) {
+        return 0;
+    }
+    io_scheduler_stats(dir->io, &m->io[i]);
+    for (enum io_class c = IO_COPY; c < IO_SCRUB; c++) {
+        in->requests.directories[i].bytes +=
+            m->io[i].classes[c].bytes - before.classes[c].bytes;
+    }
+    return m->io[i].classes[IO_COMMIT].bytes - before.classes[IO_COMMIT].bytes;
+}
+
+/* Collects the shards' waits, and measures what disks and links deliver. */
+static void measure_load(struct fitness_monitor *m, struct wait_input *in,
+                         struct load_report *out)
+{
+    struct data_dirs *dirs = m->broker->dirs;
+    uint64_t bytes = 0, flushing_kib_per_s = 0;
+    for (unsigned i = 0; i < m->broker->options.n_shards; i++) {
+        shard_input_take(&m->waits[i], in);
+    }
+    for (int i = 0; i < data_dirs_count(dirs); i++) {
+        bytes += take_scheduled(m, i, in);
+        if (data_dir(dirs, i)->io == data_dir(dirs, 0)->io) {
+            uint32_t ms = DISK_METER_SECONDS * 1000;
+            raise_to(&ms, in->flushes[i].ms);
+            bytes += in->requests.directories[i].bytes;
+            flushing_kib_per_s += (in->flushes[i].bytes >> 10) * 1000 / ms;
+        }
+    }
+    device_meter_tick(&m->device, bytes);
+    in->disk_kib_per_s = device_meter_kib_per_s(&m->device, RATE_TICKS);
+    for (int i = 0; i < m->n; i++) {
+        raise_to(
+            &in->link_kib_per_s,
+            device_meter_kib_per_s(&m->members[i]->link.output, RATE_TICKS));
+    }
+    /* A flush in progress explains slow WAL writes even if its rate is unknown.
+     * It may also hang, so it must not excuse the requests that wait for it. */
+    out->disk_kib_per_s =
+        device_meter_kib_per_s(&m->device, DEVICE_METER_TICKS) +
+        (uint32_t)flushing_kib_per_s;
+}
+
 static void gather(const struct fitness_monitor *m, uint64_t max_age_ms,
                    struct fitness_cluster *out)
 {
@@ -362,22 +415,19 @@ static bool has_older_peer(const struct fitness_monitor *m)
     return false;
 }
 
-static void judge_waits(struct fitness_monitor *m, struct fitness_report *own)
+static void judge_waits(struct fitness_monitor *m, const struct wait_input *in,
+                        struct fitness_report *own)
 {
     const struct fitness_entry *self = &own->entries[m->self];
     uint64_t now = env_now_ms(m->broker->env);
     struct fitness_cluster cluster;
-    struct wait_input sum = {0};
-    for (unsigned i = 0; i < m->broker->options.n_shards; i++) {
-        shard_input_take(&m->waits[i], &sum);
-    }
     /* A stalled or isolated broker has already stepped down for these waits. */
     if (has_older_peer(m) ||
         (self->cause >= FITNESS_ISOLATED && !self->recovering)) {
         m->wait_judge = (struct wait_judge){0};
     }
     gather(m, WAITS_MS, &cluster);
-    wait_judge_tick(&m->wait_judge, &cluster, &sum,
+    wait_judge_tick(&m->wait_judge, &cluster, in,
                     data_dirs_count(m->broker->dirs), now, &own->waits);
     own->waits.sequence = now;
 }
@@ -427,9 +477,8 @@ static bool set_verdict(struct member *b, struct fitness f)
            f.recovering != old.recovering ||
            f.out_of_service != old.out_of_service ||
            f.partly_connected != old.partly_connected ||
-           f.requests_slow != old.requests_slow ||
-           f.only_directories != old.only_directories ||
-           f.waits_for != old.waits_for || f.directories != old.directories;
+           f.effect != old.effect || f.waits_for != old.waits_for ||
+           f.directories != old.directories;
 }
 
 bool fitness_may_demote(const struct broker_shard *s)
@@ -445,11 +494,15 @@ static void judge(struct fitness_monitor *m, struct fitness *out)
     struct fitness_report *own = &m->members[m->self]->report;
     struct fitness_cluster cluster;
     bool enabled = fitness_may_demote(m->broker->shards[0]);
+    struct wait_input waits = {0};
     measure(m, own);
+    measure_load(m, &waits, &own->load);
     add_findings(m, own);
-    judge_waits(m, own);
+    judge_waits(m, &waits, own);
     gather(m, FINDINGS_MS, &cluster);
     fitness_decide(&cluster, enabled, out);
+    own->load.demotion_is_futile = fitness_outcome_step(
+        &m->outcome, out, m->n, m->self, env_now_ms(m->broker->env));
     if (is_fenced(m) && enabled) {
         out[m->self].out_of_service = true;
     }

@@ -64,6 +64,8 @@ void fitness_report_encode(const struct fitness_report *report,
         codec_put_u8(out, 0);
     }
     encode_waits(report, out);
+    codec_put_u32(out, report->load.disk_kib_per_s);
+    codec_put_bool(out, report->load.demotion_is_futile);
 }
 
 static uint8_t get_below(struct reader *r, unsigned limit)
@@ -112,6 +114,11 @@ bool fitness_report_decode(struct reader *r, struct fitness_report *out)
     out->waits = (struct wait_report){0};
     if (codec_ok(r) && !codec_done(r)) {
         decode_waits(r, out);
+    }
+    out->load = (struct load_report){0};
+    if (codec_ok(r) && !codec_done(r)) {
+        out->load.disk_kib_per_s = codec_get_u32(r);
+        out->load.demotion_is_futile = codec_get_bool(r);
     }
     return codec_ok(r);
 }

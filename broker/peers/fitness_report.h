@@ -6,7 +6,8 @@
  * i32 broker, u8 link, u8 lossy seconds, u8 unstable, u8 cause, u8 recovering.
  * u16 n, n bytes of padding. Release 0.4.0 ends here. Then struct wait_report:
  * u64 sequence, two u32 peaks, two u32 rates, u8 cause, u8 recovering, u8 wait
- * cause, u32 directories; and for each entry, u32 delay. Later versions may
+ * cause, u32 directories; and for each entry, u32 delay. Release 0.5.0 ends
+ * here. Then struct load_report: u32 rate, u8 futile. Later versions may
  * append. */
 #ifndef BROKER_PEERS_FITNESS_REPORT_H
 #define BROKER_PEERS_FITNESS_REPORT_H
@@ -42,6 +43,12 @@ struct wait_report {
     uint32_t directories; /* as in struct fitness */
 };
 
+/* What tells a busy broker from a faulty one. Zero from an older release. */
+struct load_report {
+    uint32_t disk_kib_per_s; /* what the WAL's device delivers */
+    bool demotion_is_futile; /* see fitness_outcome_step */
+};
+
 enum link_quality {
     QUALITY_UNKNOWN, /* the link has just come up or gone down */
     QUALITY_WORKS,
@@ -73,6 +80,7 @@ struct fitness_entry {
 struct fitness_report {
     struct disk_timing disk;
     struct wait_report waits;
+    struct load_report load;
     int n;
     struct fitness_entry entries[LIMIT_BROKERS];
 };

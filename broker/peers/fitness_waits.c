@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "broker/peers/fitness_links.h"
 #include "broker/peers/fitness_meter.h"
 
 /* A fault begins when waits of at least SLOW_WAIT_MS fill SLOW_TICKS of the
@@ -12,15 +13,6 @@
 /* It ends when neither requests nor background work have been slow for so
  * long. */
 #define CALM_TICKS 30
-/* Waits are due to load, and not to a fault, if a broker acknowledges this much
- * and keeps up with its peers, or if a directory reads and flushes this much.
- */
-#define BROKER_BUSY_KIB_PER_S 1024
-#define BROKER_BUSY_BATCHES_PER_S 1000
-#define DIRECTORY_BUSY_KIB_PER_S 8192
-#define RATE_TICKS 20
-/* No load explains so long a wait without any progress. */
-#define STUCK_MS 10000
 /* A flush is taken to run at the rate of the previous one, until it has taken
  * this many times as long as that rate predicts. */
 #define FLUSH_OVERDUE_FACTOR 4
@@ -100,6 +92,7 @@ void shard_input_take(struct shard_input *shard, struct wait_input *sum)
         }
         directory->bytes += flushed_in_tick(&in->flushes[i], shard->age_ms);
         sum->flushes[i].ms = larger(sum->flushes[i].ms, in->flushes[i].ms);
+        sum->flushes[i].bytes += in->flushes[i].bytes;
     }
     if (shard->started) {
         shard->age_ms = larger(shard->age_ms, shard->age_ms + FITNESS_TICK_MS);
@@ -157,47 +150,44 @@ static uint32_t per_s(const struct wait_meter *m, enum write_unit unit)
     return (uint32_t)(n * 1000 / RATE_TICKS / FITNESS_TICK_MS);
 }
 
-/* ---- the rule ------------------------------------------------------------ */
-/* The peers' disks can explain almost any wait, but not a slow link. */
-static bool is_slow(const struct wait_meter *m, const struct fitness_cluster *c,
-                    uint32_t ms)
+/* ---- the rules ----------------------------------------------------------- */
+static void measure_waits(const struct wait_meter *m,
+                          const struct wait_sample *requests, uint32_t *of)
 {
-    uint32_t link_ms = smaller(ms, peaks(m, CALM_TICKS).link_ms);
-    return (ms >= SLOW_WAIT_MS && fitness_wait_is_outlier(c, ms, true)) ||
-           (link_ms >= SLOW_WAIT_MS &&
-            fitness_wait_is_outlier(c, link_ms, false));
+    bool frequent = __builtin_popcountll(m->slow) >= SLOW_TICKS;
+    of[MEASURE_WAIT_MS] = frequent ? m->request_ms : 0;
+    of[MEASURE_STUCK_MS] = smaller(requests->stuck_ms, m->request_ms);
+    of[MEASURE_RECENT_MS] = peak_ms(m, CALM_TICKS);
+    of[MEASURE_RECENT_LINK_MS] = peaks(m, CALM_TICKS).link_ms;
+    of[MEASURE_LINK_WAIT_MS] =
+        smaller(of[MEASURE_WAIT_MS], of[MEASURE_RECENT_LINK_MS]);
 }
 
-static bool is_stuck(const struct wait_meter *m, const struct wait_sample *s)
+static uint32_t busy_followers(const struct fitness_subject *s, uint32_t ms)
 {
-    return smaller(s->stuck_ms, m->request_ms) >= STUCK_MS;
+    uint32_t n = 0;
+    for (uint64_t left = s->peers; left != 0; left &= left - 1) {
+        const uint32_t *of = s->all[__builtin_ctzll(left)].of;
+        n += of[MEASURE_DISK_KIB] >= BUSY_DISK_KIB &&
+             of[MEASURE_PEAK_MS] > ms / OUTLIER_FACTOR;
+    }
+    return n;
 }
 
-static bool broker_is_busy(const struct wait_meter *m,
-                           const struct fitness_cluster *c)
-{
-    uint32_t kib = per_s(m, WRITE_KIB), batches = per_s(m, WRITE_BATCHES);
-    return (kib >= BROKER_BUSY_KIB_PER_S &&
-            fitness_keeps_up(c, WRITE_KIB, kib)) ||
-           (batches >= BROKER_BUSY_BATCHES_PER_S &&
-            fitness_keeps_up(c, WRITE_BATCHES, batches));
-}
-
-/* Only requests can begin a fault. Background work merely shows that the fault
- * lasts, because a demoted broker gets no requests. */
-static void judge_scope(struct wait_scope *s, const struct fitness_cluster *c,
-                        bool excused, enum fitness_cause cause, uint64_t now_ms)
+static void judge_scope(struct wait_scope *s,
+                        const struct fitness_subject *subject,
+                        enum fitness_cause cause, uint64_t now_ms)
 {
     struct wait_meter *m = &s->meter;
-    if (!m->faulty) {
-        m->faulty = !excused && __builtin_popcountll(m->slow) >= SLOW_TICKS &&
-                    is_slow(m, c, m->request_ms);
-        s->cause = m->faulty ? m->cause : s->cause;
-    } else if (!is_slow(m, c, peak_ms(m, CALM_TICKS))) {
+    bool faulty = fitness_rule_holds(cause, m->faulty, subject);
+    if (faulty && !m->faulty) {
+        s->cause = m->request_ms > 0 ? m->cause : WAIT_WAL_WRITE;
+    } else if (!faulty && m->faulty) {
         /* Its old waits must not excuse the next broker that fails. */
         *m = (struct wait_meter){0};
     }
-    fitness_backoff_step(&s->backoff, m->faulty ? cause : FITNESS_OK, now_ms);
+    m->faulty = faulty;
+    fitness_backoff_step(&s->backoff, faulty ? cause : FITNESS_OK, now_ms);
 }
 
 /* The whole broker comes first, so that it stays demoted for its backoff. Of
@@ -224,14 +214,29 @@ void wait_judge_tick(struct wait_judge *j, const struct fitness_cluster *c,
     for (int i = 0; i < n_directories; i++) {
         flush_ms = larger(flush_ms, in->flushes[i].ms);
     }
-    meter_tick(m, &in->requests.broker, flush_ms, fitness_link_delay_ms(c));
+    meter_tick(m, &in->requests.broker, flush_ms, fitness_links_delay_ms(c));
     *out = (struct wait_report){
         .known = true,
         .per_s = {[WRITE_KIB] = per_s(m, WRITE_KIB),
                   [WRITE_BATCHES] = per_s(m, WRITE_BATCHES)}};
-    judge_scope(&j->broker, c,
-                broker_is_busy(m, c) && !is_stuck(m, &in->requests.broker),
-                FITNESS_REQUESTS_SLOW, now_ms);
+    struct fitness_measures all[LIMIT_BROKERS];
+    fitness_measure(c, all);
+    struct fitness_measures own = all[c->self];
+    struct fitness_subject subject = {&own, all, fitness_peers_of(c, c->self)};
+    measure_waits(m, &in->requests.broker, own.of);
+    own.of[MEASURE_DISK_KIB] =
+        m->cause != WAIT_EVENT_LOOP ? in->disk_kib_per_s : 0;
+    /* A full link also carries copies, and entries that are sent again. */
+    if (m->cause == WAIT_REPLICATION ||
+        own.of[MEASURE_LINK_WAIT_MS] >= SLOW_WAIT_MS) {
+        own.of[MEASURE_ACKED_KIB] =
+            larger(own.of[MEASURE_ACKED_KIB], in->link_kib_per_s);
+    }
+    if (m->cause == WAIT_REPLICATION) {
+        own.of[MEASURE_BUSY_FOLLOWERS] =
+            busy_followers(&subject, m->request_ms);
+    }
+    judge_scope(&j->broker, &subject, FITNESS_REQUESTS_SLOW, now_ms);
     struct wait_tick peak = peaks(m, WAIT_METER_TICKS);
     out->broker_peak_ms = larger(peak.request_ms, peak.link_ms);
     report_scope(&j->broker, out);
@@ -239,9 +244,9 @@ void wait_judge_tick(struct wait_judge *j, const struct fitness_cluster *c,
         struct wait_scope *s = &j->directories[i];
         const struct wait_sample *requests = &in->requests.directories[i];
         meter_tick(&s->meter, requests, in->flushes[i].ms, 0);
-        bool busy = per_s(&s->meter, WRITE_KIB) >= DIRECTORY_BUSY_KIB_PER_S;
-        judge_scope(s, c, busy && !is_stuck(&s->meter, requests),
-                    FITNESS_DIRECTORY_SLOW, now_ms);
+        measure_waits(&s->meter, requests, own.of);
+        own.of[MEASURE_DIRECTORY_KIB] = per_s(&s->meter, WRITE_KIB);
+        judge_scope(s, &subject, FITNESS_DIRECTORY_SLOW, now_ms);
         report_scope(s, out);
         out->directories |= (uint32_t)(s->backoff.cause != FITNESS_OK) << i;
     }

@@ -1,7 +1,6 @@
-/* The rule that needs no name for a fault: a broker, or one of its data
- * directories, is unfit while requests wait far longer for it than for the
- * other brokers. Each broker judges only itself. Pure, and time is counted in
- * ticks, as in fitness_meter.h. */
+/* Measures how long requests wait for the local broker and for each of its data
+ * directories, and applies the two rules of fitness_rules.h that need no name
+ * for a fault. Pure, and time is counted in ticks, as in fitness_meter.h. */
 #ifndef BROKER_PEERS_FITNESS_WAITS_H
 #define BROKER_PEERS_FITNESS_WAITS_H
 
@@ -10,6 +9,8 @@
 #include "raft/host/stats.h"
 
 #define WAIT_METER_TICKS 50
+/* Load excuses a wait only while it is this recent. */
+#define RATE_TICKS 20
 
 /* The input of one tick. */
 struct wait_input {
@@ -17,6 +18,9 @@ struct wait_input {
     /* Flushes continue after the requests have moved to other brokers, as do
      * the pings that measure the links. */
     struct flush_sample flushes[LIMIT_DATA_DIRS];
+    /* What the WAL's device and the busiest link have delivered over
+     * RATE_TICKS. Not set by the shards. */
+    uint32_t disk_kib_per_s, link_kib_per_s;
 };
 
 /* The newest sample of one shard. Starts zeroed. */

@@ -74,6 +74,10 @@ static struct link_sample sample_peer(struct peer *peer)
     uint64_t bytes = stats.bytes_sent + stats.bytes_received;
     s.bytes = bytes > peer->sample.bytes ? bytes - peer->sample.bytes : 0;
     peer->sample.bytes = bytes;
+    s.sent = stats.bytes_sent > peer->sample.sent
+                 ? stats.bytes_sent - peer->sample.sent
+                 : 0;
+    peer->sample.sent = stats.bytes_sent;
     for (struct incoming *in = peer->t->incoming; in != NULL;
          in = in->hh.next) {
         uint32_t lag =

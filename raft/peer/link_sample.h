@@ -25,6 +25,7 @@ struct link_sample {
     uint32_t delay_ms;
     uint32_t loss_ms; /* the round trip of a ping that TCP resent; 0: none */
     uint64_t bytes;   /* bytes sent and received since the previous sample */
+    uint64_t sent;    /* of these */
 };
 
 /* Fills in at most `max` samples, one for each peer that the metadata names,

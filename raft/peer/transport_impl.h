@@ -104,7 +104,7 @@ struct peer {
         uint64_t count, log_after_ms;
     } corrupt;
     struct { /* link_sample.c */
-        uint64_t bytes;
+        uint64_t bytes, sent;
         uint32_t loss_ms;
     } sample;
 };

@@ -284,22 +284,11 @@ START_TEST(test_fitness__a_disk_is_slow_only_without_a_fast_second)
 }
 END_TEST
 
-/* Otherwise every change of the metadata would wait for that disk. */
-START_TEST(test_fitness__a_very_slow_disk_is_out_of_service)
-{
-    healthy(3);
-    reports[0].disk.best_ms = reports[0].disk.typical_ms = _i == 0 ? 200 : 1000;
-    reports[1].disk.typical_ms = reports[2].disk.typical_ms = 2;
-    judge(1);
-    ck_assert(verdicts[0].cause == FITNESS_DISK_SLOW && verdicts[0].demoted);
-    ck_assert(verdicts[0].out_of_service == (_i == 1));
-}
-END_TEST
-
 START_TEST(test_fitness__a_stall_lasts_while_writes_stay_very_slow)
 {
     healthy(3);
-    reports[2].entries[0].cause = FITNESS_DISK_STALLED;
+    reports[1].entries[0].cause = reports[2].entries[0].cause =
+        FITNESS_DISK_STALLED;
     reports[2].entries[0].recovering = true;
     reports[0].disk.peak_ms = _i == 0 ? 200 : 1500;
     if (_i == 2) { /* slow everywhere */
@@ -320,6 +309,57 @@ START_TEST(test_fitness__an_earlier_stall_excuses_no_later_one)
     reports[0].disk = m.timing;
     stall(1, 2000);
     ck_assert_str_eq(judge(2), ".S.");
+}
+END_TEST
+
+START_TEST(test_fitness__a_disk_that_delivers_more_is_busy)
+{
+    healthy(6);
+    for (int i = 0; i < 3; i++) { /* one topic's replicas */
+        latency(i, _i == 0 ? 200 : 1000);
+        reports[i].load.disk_kib_per_s = 20000;
+    }
+    ck_assert_str_eq(judge(5), "......");
+    for (int i = 3; i < 6; i++) { /* the others do the same work faster */
+        reports[i].load.disk_kib_per_s = 20000;
+    }
+    ck_assert_str_eq(judge(5), "dDD...");
+    healthy(3);
+    latency(0, 200);
+    reports[0].load.disk_kib_per_s = 1000; /* too little for a healthy disk */
+    ck_assert_str_eq(judge(1), "D..");
+    reports[0].load.demotion_is_futile = true;
+    ck_assert_str_eq(judge(1), "...");
+    reports[0].load.disk_kib_per_s = 20000;
+    stall(0, 2000); /* nothing excuses a stall */
+    ck_assert_str_eq(judge(1), "S..");
+}
+END_TEST
+
+/* Broker 0 is demoted for `cause`, and broker 1 has the same trouble after
+ * `later_ms`. */
+static bool is_futile(struct fitness_outcome *o, enum fitness_cause cause,
+                      bool recovers, uint64_t later_ms)
+{
+    struct fitness v[3] = {{.cause = cause, .demoted = true}};
+    *o = (struct fitness_outcome){0};
+    ck_assert(!fitness_outcome_step(o, v, 3, 0, 1000));
+    v[0].recovering = recovers;
+    ck_assert(!fitness_outcome_step(o, v, 3, 0, 2000));
+    v[1].cause = cause;
+    return fitness_outcome_step(o, v, 3, 0, 1000 + later_ms);
+}
+
+START_TEST(test_fitness__a_demotion_that_moves_the_trouble_is_futile)
+{
+    struct fitness_outcome o;
+    struct fitness fit[3] = {0};
+    ck_assert(!is_futile(&o, FITNESS_DISK_STALLED, true, 7000));
+    ck_assert(!is_futile(&o, FITNESS_DISK_SLOW, false, 7000));
+    ck_assert(!is_futile(&o, FITNESS_DISK_SLOW, true, 20000));
+    ck_assert(is_futile(&o, FITNESS_DISK_SLOW, true, 7000));
+    ck_assert(fitness_outcome_step(&o, fit, 3, 0, 600000));
+    ck_assert(!fitness_outcome_step(&o, fit, 3, 0, 610000));
 }
 END_TEST
 
@@ -348,6 +388,54 @@ static const char *wait_for(uint32_t *ms, uint32_t each_ms, int seconds)
     *ms = 0;
     return judge(1);
 }
+
+/* Otherwise every change of the metadata would wait for that disk. */
+START_TEST(test_fitness__a_very_slow_disk_is_out_of_service)
+{
+    begin_waits();
+    latency(0, _i == 0 ? 200 : 1000);
+    ck_assert_str_eq(wait_for(&input.requests.broker.ms, 1, 1), "D..");
+    ck_assert(verdicts[0].out_of_service == (_i == 1));
+}
+END_TEST
+
+START_TEST(test_fitness__busy_disks_explain_the_waits_for_them)
+{
+    struct wait_sample *s = &input.requests.broker;
+    begin_waits();
+    healthy(6);
+    s->cause = WAIT_WAL_WRITE;
+    input.disk_kib_per_s = 10000;
+    ck_assert_str_eq(wait_for(&s->ms, 3000, 20), "......");
+    s->cause = WAIT_REPLICATION;
+    input.disk_kib_per_s = 0;
+    for (int i = 1; i <= 2; i++) {
+        reports[i].load.disk_kib_per_s = 10000;
+        reports[i].disk.peak_ms = 1000;
+    }
+    ck_assert_str_eq(wait_for(&s->ms, 3000, 20), "......");
+    s->cause = WAIT_EVENT_LOOP;
+    input.disk_kib_per_s = 10000;
+    ck_assert_str_eq(wait_for(&s->ms, 3000, 3), "R.....");
+}
+END_TEST
+
+START_TEST(test_fitness__a_link_that_delivers_is_busy)
+{
+    struct wait_sample *s = &input.requests.broker;
+    begin_waits();
+    s->cause = WAIT_REPLICATION;
+    input.link_kib_per_s = 2000;
+    ck_assert_str_eq(wait_for(&s->ms, 3000, 20), "...");
+    if (_i == 0) {
+        s->cause = WAIT_SEGMENT_FLUSH;
+    } else {
+        reports[1].waits.per_s[WRITE_KIB] = 5000;
+        reports[2].waits.per_s[WRITE_KIB] = 5000;
+    }
+    ck_assert_str_eq(wait_for(&s->ms, 3000, 3), "R..");
+}
+END_TEST
 
 START_TEST(test_fitness__waits_demote_whatever_their_cause)
 {
@@ -429,7 +517,7 @@ START_TEST(test_fitness__a_slow_directory_cancels_no_other_demotion)
 {
     begin_waits();
     wait_for(&input.requests.directories[1].ms, 60000, 3);
-    ck_assert(verdicts[0].only_directories);
+    ck_assert_int_eq(verdicts[0].effect, EFFECT_DIRECTORY);
     if (_i == 0) {
         cluster.brokers[0].has_wrong_clock = true;
     } else {
@@ -438,7 +526,8 @@ START_TEST(test_fitness__a_slow_directory_cancels_no_other_demotion)
         reports[2].entries[0].recovering = _i == 2;
     }
     ck_assert_str_eq(judge(1), "Y..");
-    ck_assert(!verdicts[0].only_directories && verdicts[0].directories == 2);
+    ck_assert(verdicts[0].effect == EFFECT_TRANSFER &&
+              verdicts[0].directories == 2);
 }
 END_TEST
 
@@ -638,13 +727,16 @@ START_TEST(test_fitness__reports_are_validated)
         3, QUALITY_STUCK, 4, true, FITNESS_ISOLATED, true, 900};
     reports[0].waits = (struct wait_report){
         true, 1, 2, 3, {4, 5}, FITNESS_DIRECTORY_SLOW, true, WAIT_DISK_READ, 6};
+    reports[0].load = (struct load_report){7, true};
     fitness_report_encode(&reports[0], 5, &b);
     size_t needed = 20 + 3 * 9, older = needed + 2 + 5; /* of release 0.4.0 */
     for (size_t size = 0; size <= b.size; size++) {
         struct reader r = codec_reader(b.data, size);
         bool ok = fitness_report_decode(&r, &out);
-        ck_assert(ok == (size == older || size == b.size));
-        ck_assert(!ok || out.waits.known == (size == b.size));
+        ck_assert(ok == (size == older || size == b.size - 5 /* of 0.5.0 */ ||
+                         size == b.size));
+        ck_assert(!ok || out.waits.known == (size > older));
+        ck_assert(!ok || out.load.demotion_is_futile == (size == b.size));
     }
     fitness_report_encode(&out, 5, &again);
     ck_assert_mem_eq(b.data, again.data, b.size);
@@ -706,6 +798,12 @@ int main(void)
     tcase_add_test(c, test_fitness__many_small_batches_are_load);
     tcase_add_test(c, test_fitness__a_directory_that_flushes_much_is_busy);
     tcase_add_test(c, test_fitness__a_blocked_shard_is_a_wait);
+    tcase_add_loop_test(c, test_fitness__a_disk_that_delivers_more_is_busy, 0,
+                        2);
+    tcase_add_test(c, test_fitness__busy_disks_explain_the_waits_for_them);
+    tcase_add_test(c,
+                   test_fitness__a_demotion_that_moves_the_trouble_is_futile);
+    tcase_add_loop_test(c, test_fitness__a_link_that_delivers_is_busy, 0, 2);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -8,6 +8,7 @@
 #include "tests/sim/whole/liveness/impl.h"
 
 #define RETRY_MS 50
+#define FLOOD_PAUSE_MS 20
 
 static const struct {
     const char *name;
@@ -103,13 +104,25 @@ static void forget(struct canary *c)
     }
 }
 
+bool canary_floods(const struct canary *c)
+{
+    return (c->trial->floods >> c->role & 1) != 0;
+}
+
 static void begin(struct canary *c)
 {
     bool fixed = c->role == ROLE_PRODUCE || c->role == ROLE_FETCH ||
                  c->role == ROLE_BACKLOG;
+    int previous = c->partition;
     c->began_ns = sim_now_ns(c->trial->world.sim);
     c->partition =
         fixed ? c->index : (int)prng_below(&c->client.prng, PARTITIONS);
+    if (canary_floods(c)) {
+        c->partition = 0;
+    }
+    if (fixed && c->partition != previous) {
+        c->producer_id = -1; /* its sequence belongs to one partition */
+    }
     c->produced = false;
     c->fetch_offset = c->trial->acked[c->partition];
     if (c->role == ROLE_BOOTSTRAP) {
@@ -171,7 +184,9 @@ static void on_timer(struct env_timer *timer)
 void canary_finish(struct canary *c)
 {
     bool hot = c->trial->hot && c->role == ROLE_PRODUCE && c->index == 0;
-    uint64_t ms = hot ? 0 : roles[c->role].interval_ms;
+    uint64_t ms = hot                ? 0
+                  : canary_floods(c) ? FLOOD_PAUSE_MS
+                                     : roles[c->role].interval_ms;
     trial_measure(c->trial, c);
     c->began_ns = 0;
     c->n_done++;

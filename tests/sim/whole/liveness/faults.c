@@ -197,16 +197,20 @@ static void thin_links(struct victim *v)
     }
 }
 
-static void thin_all_links(struct victim *v)
+static void throttle_all_links(struct victim *v, uint64_t rate)
 {
     struct world *w = &v->trial->world;
-    uint64_t rate = draw(v, 60, 120) * 1000;
     for (int a = 0; a < w->plan.n_brokers; a++) {
         for (int b = 0; b < w->plan.n_brokers; b++) {
             sim_net_throttle(w->sim, w->brokers[a].node, w->brokers[b].node,
                              rate);
         }
     }
+}
+
+static void thin_all_links(struct victim *v)
+{
+    throttle_all_links(v, draw(v, 60, 120) * 1000);
 }
 
 static void delay(struct victim *v, int i, enum direction direction,
@@ -282,6 +286,52 @@ static void crash_repeatedly(struct victim *v)
     crash_again(v);
 }
 
+/* ---- healthy devices at their limit -------------------------------------- */
+static void limit_all_disks(struct victim *v)
+{
+    struct world *w = &v->trial->world;
+    uint64_t mb = draw(v, 6, 14);
+    trial_describe(v->trial, " (%d MB/s)", (int)mb);
+    for (int i = 0; i < w->plan.n_brokers; i++) {
+        sim_disk_bandwidth(w->brokers[i].node, mb * 1000000);
+    }
+}
+
+static void flood_disks(struct victim *v)
+{
+    limit_all_disks(v);
+    v->trial->floods = 1u << ROLE_PRODUCE;
+}
+
+static void replay(struct victim *v)
+{
+    flood_disks(v); /* until the oldest records have left the log buffer */
+    sim_run_for(v->trial->world.sim, 2 * SIM_S);
+    v->trial->floods = 1u << ROLE_BACKLOG;
+}
+
+static void flood_links(struct victim *v)
+{
+    uint64_t kb = draw(v, 2000, 4000);
+    trial_describe(v->trial, " (%d kB/s)", (int)kb);
+    throttle_all_links(v, kb * 1000);
+    v->trial->floods = 1u << ROLE_PRODUCE;
+}
+
+/* The victim returns, and copies what it has missed. */
+static void catch_up(struct victim *v)
+{
+    struct world *w = &v->trial->world;
+    kill_process(v);
+    flood_disks(v);
+    sim_run_for(w->sim, draw(v, 6, 10) * SIM_S);
+    v->trial->floods = 0;
+    broker_restart_now(v->broker);
+    if (!sim_run_while_not(w->sim, brokers_ready, w, 60 * SIM_S)) {
+        sim_fail(w->sim, "the broker did not start");
+    }
+}
+
 const struct fault faults[FAULTS] = {
     {"disk-hang", hang_disk, .recovery_s = 5, .moves = true},
     {"disk-slow", slow_disk, .recovery_s = 15},
@@ -314,6 +364,13 @@ const struct fault faults[FAULTS] = {
     {"all-links-thin", thin_all_links, .loaded = true, .harmless = true},
     {"hot-partition", heat_partition, .loaded = true, .harmless = true},
     {"far-region", move_far_away, .loaded = true, .harmless = true},
+    {"busy-disks", flood_disks, .loaded = true, .harmless = true,
+     .saturates = true},
+    {"busy-links", flood_links, .loaded = true, .harmless = true,
+     .saturates = true},
+    {"replay", replay, .loaded = true, .harmless = true, .saturates = true},
+    {"catch-up", catch_up, .loaded = true, .harmless = true, .saturates = true,
+     .restarts = true},
 };
 
 void faults_end(struct trial *t)
@@ -325,6 +382,7 @@ void faults_end(struct trial *t)
     sim_net_heal_all(w->sim);
     for (int i = 0; i < w->plan.n_brokers; i++) {
         sim_disk_stall(w->brokers[i].node, 0);
+        sim_disk_bandwidth(w->brokers[i].node, 0);
         sim_disk_latency(w->brokers[i].node, 0, 0, SIM_MS);
         sim_disk_delay(w->brokers[i].node, false, 0, 0);
     }

@@ -12,6 +12,8 @@
 #define VICTIMS_MAX 2
 /* The size of each partition's records in a seed with load. */
 #define LOAD_BYTES 24000
+/* The size of a request that is meant to saturate a disk or a link. */
+#define FLOOD_BYTES 500000
 
 /* ---- faults.c ------------------------------------------------------------ */
 struct victim {
@@ -24,14 +26,16 @@ struct fault {
     void (*inject)(struct victim *v);
     /* For how long operations may be slow after the fault begins. */
     uint64_t recovery_s;
-    bool silent;   /* clients notice the fault only by a timeout */
-    bool harmless; /* no broker is at fault, so no leader may move */
-    bool loaded;   /* it needs load, two data directories and backlogs */
-    bool confined; /* it hits only the second data directory */
-    bool two_ends; /* it hits a link, whose other end may be blamed */
-    bool moves;    /* in some seeds it ends, and then hits another broker */
+    bool silent;    /* clients notice the fault only by a timeout */
+    bool harmless;  /* no broker is at fault, so no leader may move */
+    bool loaded;    /* it needs load, two data directories and backlogs */
+    bool confined;  /* it hits only the second data directory */
+    bool two_ends;  /* it hits a link, whose other end may be blamed */
+    bool moves;     /* in some seeds it ends, and then hits another broker */
+    bool saturates; /* it needs uncached reads, and three or six brokers */
+    bool restarts;  /* a broker restarts, so leaders move in any case */
 };
-#define FAULTS 26
+#define FAULTS 30
 extern const struct fault faults[FAULTS];
 /* Ends the faults of disks and links. */
 void faults_end(struct trial *t);
@@ -91,6 +95,7 @@ bool canary_accept(struct canary *c, const struct answer *a, int16_t error);
 /* Sends the operation's next request. */
 void canary_continue(struct canary *c);
 void canary_finish(struct canary *c);
+bool canary_floods(const struct canary *c);
 
 /* ---- liveness.c ---------------------------------------------------------- */
 struct trial {
@@ -103,7 +108,9 @@ struct trial {
     unsigned suspects; /* a bit for each broker that may be found unfit */
     int64_t acked[PARTITIONS]; /* the highest acknowledged offset */
     bool loaded, healed;
-    bool hot;              /* the producer of partition 0 does not pause */
+    bool hot; /* the producer of partition 0 does not pause */
+    /* A bit for each role whose clients all flood partition 0. */
+    unsigned floods;
     uint64_t recovered_ns; /* operations must be fast from then on */
     uint64_t pause_ns;     /* the longest operation */
     uint64_t slow_ns; /* total time of slow operations since recovered_ns */

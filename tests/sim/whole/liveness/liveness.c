@@ -46,7 +46,7 @@ void trial_describe(struct trial *t, const char *format, ...)
 }
 
 /* ---- setup --------------------------------------------------------------- */
-static void draw_cluster(struct trial *t)
+static void draw_cluster(struct trial *t, const struct fault *f)
 {
     struct plan *p = &t->world.plan;
     struct prng *rng = &t->world.prng;
@@ -54,6 +54,9 @@ static void draw_cluster(struct trial *t)
     int wal_bytes = (t->loaded ? 24 : 4) << 20;
     p->spread = t->loaded;
     p->n_brokers = prng_chance(rng, 3, 4) ? 3 : (int)prng_between(rng, 4, 5);
+    if (f->saturates) { /* of six, most have no part in the load */
+        p->n_brokers = prng_chance(rng, 1, 2) ? 3 : 6;
+    }
     p->n_founders = p->n_first = p->n_brokers;
     p->n_shards = prng_chance(rng, 1, 5) ? 2 : 1;
     p->request_ms = REQUEST_MS;
@@ -62,13 +65,13 @@ static void draw_cluster(struct trial *t)
     t->replication = (int16_t)(2 * t->n_victims + 1);
     snprintf(p->properties, sizeof p->properties,
              "wal.file.bytes=1048576\nwal.bytes.max=%d\n"
-             "log.buffer.bytes=%d\n"
+             "log.buffer.bytes=%d\nread.cache.writes=%s\n"
              "offsets.topic.num.partitions=%d\n"
              "transaction.state.log.num.partitions=%d\n"
              "offsets.topic.replication.factor=%d\n"
              "transaction.state.log.replication.factor=%d\n",
-             wal_bytes, wal_bytes, COORDINATORS, COORDINATORS, t->replication,
-             t->replication);
+             wal_bytes, wal_bytes, f->saturates ? "false" : "true",
+             COORDINATORS, COORDINATORS, t->replication, t->replication);
     snprintf(t->description, sizeof t->description, "%d brokers of %u shards",
              p->n_brokers, p->n_shards);
 }
@@ -133,16 +136,16 @@ static void start(struct trial *t)
 static void inject(struct trial *t, struct victim *v, const struct fault *f)
 {
     struct sim *sim = t->world.sim;
-    uint64_t recovered_ns = sim_now_ns(sim) + f->recovery_s * SIM_S;
     trial_describe(t, ", %s on b%d", f->name, v->broker->at);
     sim_note(sim, "fault: %s on b%d", f->name, v->broker->at);
-    if (recovered_ns > t->recovered_ns) {
-        t->recovered_ns = recovered_ns;
-    }
     if (!f->harmless) {
         t->suspects |= f->loaded && !f->two_ends ? 1u << v->broker->at : ~0u;
     }
     f->inject(v);
+    uint64_t recovered_ns = sim_now_ns(sim) + f->recovery_s * SIM_S;
+    if (recovered_ns > t->recovered_ns) {
+        t->recovered_ns = recovered_ns;
+    }
 }
 
 /* Picks a second fault, or NULL. The first victim gets `first`. The second
@@ -238,7 +241,7 @@ static uint64_t stable_terms(const struct trial *t, const struct fault *f)
     uint64_t sum = 0;
     for (int i = 0, leader; i < PARTITIONS; i++) {
         struct partition_id id = {.topic = topic->id, .partition = i};
-        if (f->harmless ||
+        if ((f->harmless && !f->restarts) ||
             (confined && !is_in_second_directory(&t->victims[0], &id))) {
             sum += probe_leader(&t->world, &topic->id, i, &leader);
         }
@@ -306,7 +309,7 @@ static struct trial *trial_new(uint64_t seed)
     w->sim = sim_new(seed);
     prng_seed(&w->prng, prng_next(sim_prng(w->sim)));
     t->loaded = faults[seed % FAULTS].loaded;
-    draw_cluster(t);
+    draw_cluster(t, &faults[seed % FAULTS]);
     choose_victims(t);
     w->probe = probe_new(w);
     sim_set_verbose(w->sim, getenv("SIM_VERBOSE") != NULL);

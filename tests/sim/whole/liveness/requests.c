@@ -88,10 +88,11 @@ static void on_produced(void *arg, const struct answer *a)
 
 static void produce(struct canary *c)
 {
-    static const uint8_t value[LOAD_BYTES];
-    int32_t bytes = c->trial->loaded && c->role == ROLE_PRODUCE ? LOAD_BYTES
-                    : c->n_done % 4 == 3                        ? VALUE_BYTES
-                                                                : 20;
+    static const uint8_t value[FLOOD_BYTES];
+    int32_t bytes = canary_floods(c)                              ? FLOOD_BYTES
+                    : c->trial->loaded && c->role == ROLE_PRODUCE ? LOAD_BYTES
+                    : c->n_done % 4 == 3                          ? VALUE_BYTES
+                                                                  : 20;
     struct batch_builder builder;
     const uint8_t *batch;
     size_t size;
@@ -165,7 +166,8 @@ static void fetch(struct canary *c)
         .fetch_offset = c->position,
         .last_fetched_epoch = -1,
         .log_start_offset = -1,
-        .partition_max_bytes = c->role == ROLE_BACKLOG ? 1 : 1 << 20};
+        .partition_max_bytes =
+            c->role == ROLE_BACKLOG && !canary_floods(c) ? 1 : 1 << 20};
     struct fetch_request_topic t = {
         .topic = WIRE_STR(TOPIC), .partitions = &p, .n_partitions = 1};
     struct fetch_request q;
