@@ -136,6 +136,11 @@ static void connections(struct page *p, const struct broker_stats *n)
     page_count(p, n->net->connections);
 }
 
+static void stuck_connections(struct page *p, const struct broker_stats *n)
+{
+    page_count(p, n->net->stuck);
+}
+
 static void connections_opened(struct page *p, const struct broker_stats *n)
 {
     page_count(p, n->net->opened);
@@ -740,6 +745,9 @@ const struct metric metrics[] = {
      failed_logins},
     {"flotilla_connections", GAUGE, {0}, EACH, "Connections of clients",
      "Open client connections.", connections},
+    {"flotilla_stuck_connections", GAUGE, {0}, EACH, NULL,
+     "Client connections that have been silent for 10 seconds in the middle "
+     "of a request, or while TCP resent a response.", stuck_connections},
     {"flotilla_connections_opened_total", COUNTER, {0}, EACH,
      "Connections opened", "Client connections accepted.",
      connections_opened},

@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/env/loop/watchdog.h"
+#include "base/env/env_peer.h"
 #include "base/env/env_thread.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -29,6 +30,7 @@
  * below, copying costs less than one more read for the frames behind it. */
 #define DIRECT_MIN ((size_t)16 << 10)
 #define TICK_MS 1000
+#define STUCK_MS 10000
 
 /* ---- memory ------------------------------------------------------------- */
 static void wake_soon(struct connections *all)
@@ -866,6 +868,30 @@ static bool is_idle(const struct connection *c, uint64_t now, bool crowded)
            now - c->active_ms >= most;
 }
 
+/* Whether the connection has long been silent in the middle of a request, or
+ * while TCP kept resending a response. Each silence costs two system calls. */
+static bool is_stuck(struct connection *c, uint64_t now)
+{
+    if (c->stream == NULL || now - c->active_ms < TICK_MS) {
+        return false;
+    }
+    if (c->silence.since_ms != c->active_ms) {
+        c->silence.since_ms = c->active_ms;
+        c->silence.resent = env_stream_resent(c->stream);
+        c->silence.checked = false;
+    }
+    if (now - c->active_ms < STUCK_MS) {
+        return false;
+    }
+    if (!c->silence.checked) {
+        c->silence.checked = true;
+        c->silence.resends =
+            env_stream_resent(c->stream) - c->silence.resent > 1;
+    }
+    return c->silence.resends ||
+           (c->frame != NULL && !c->paused && !c->starved && !c->muted);
+}
+
 /* A bit for each shard that this one's requests have used, and that is stuck.
  */
 static uint64_t stuck_shards(const struct connections *all)
@@ -901,11 +927,13 @@ static void tick(struct env_timer *timer)
         (all->n_short > 0 || (all->options.is_short != NULL &&
                               all->options.is_short(all->options.shard)));
     uint64_t stuck = stuck_shards(all);
+    all->numbers->stuck = 0;
     DL_FOREACH_SAFE(all->list, c, tmp)
     {
         if (c->ended) {
             continue;
         }
+        all->numbers->stuck += is_stuck(c, now);
         /* Only a response that is being written can keep others paused. */
         bool may_block = all->gathering.paused != NULL && c->writing;
         if (has_stalled(c, now)) {

@@ -70,6 +70,11 @@ struct connection {
     struct request_client client;
     char *principal;    /* its bytes; NULL: it is nobody */
     uint64_t active_ms; /* last byte in or out */
+    struct {            /* the silence since active_ms, for is_stuck */
+        uint64_t since_ms;
+        uint32_t resent; /* by TCP, when the silence was noticed */
+        bool checked, resends;
+    } silence;
 
     /* the frame being read */
     uint8_t head[4];

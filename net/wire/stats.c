@@ -42,6 +42,7 @@ static void api_sum(struct api_stats *a, const struct api_stats *more)
 void net_stats_sum(struct net_stats *n, const struct net_stats *more)
 {
     n->connections += more->connections;
+    n->stuck += more->stuck;
     n->opened += more->opened;
     n->bytes_in += more->bytes_in;
     n->bytes_out += more->bytes_out;

@@ -18,6 +18,7 @@ struct api_stats {
 };
 struct net_stats {
     uint64_t connections, opened;
+    uint64_t stuck; /* connections that deliver nothing, as of the last tick */
     uint64_t bytes_in, bytes_out;
     uint64_t memory, memory_max; /* bytes held by requests and responses */
     uint64_t throttled, throttled_ms;

@@ -35,6 +35,7 @@ BY_MONITORING = {
     "flotilla_group_lag_seconds",
 }  # fmt: skip
 BY_UNFIT_BROKER = {"flotilla_broker_unfit", "flotilla_demoted_brokers"}  # test_unfit_broker.py
+BY_STUCK_CLIENTS = {"flotilla_stuck_connections"}  # test_stuck_clients.py
 BY_SCHEDULED_JOBS = {  # queues/test_scheduled_jobs.py
     "flotilla_share_invalid_delivery_times_total",
     "flotilla_share_limit_reached",
@@ -80,6 +81,7 @@ class Metrics(Monitoring):
         self.http_port = free_ports(self.cluster.port + 20, len(NODES))
         self.cluster.defines.append("http.listener=127.0.0.1:%d" % self.http_port)
         self.compared = BY_MONITORING | BY_UNFIT_BROKER | BY_SCHEDULED_JOBS | BY_TIER
+        self.compared |= BY_STUCK_CLIENTS
         self.compared |= BY_EXPORTER | BY_REGISTRY | BY_IO_CLASSES
 
     def all(self):

@@ -13,6 +13,7 @@
 #include "tools/commands/cluster/broker_self.h"
 #include "tools/commands/partition/surviving_replicas.h"
 #include "tools/commands/cluster/cluster_level.h"
+#include "tools/commands/cluster/health_packets.h"
 #include "tools/commands/cluster/health_warnings.h"
 #include "tools/commands/cluster/local_health.h"
 #include "tools/commands/cluster/min_isr.h"
@@ -372,6 +373,12 @@ static void add_ailing(struct findings *f, const json_t *brokers,
     if (!probe_broker(cli, address, timeout_ms, &probe)) {
         add_reason(f->unreachable, f, node, "does not respond (", client_why(),
                    ")");
+        return;
+    }
+    if (large_packets_are_lost(cli, address, timeout_ms)) {
+        add_reason(f->unreachable, f, node,
+                   "responds to small requests, but not to large ones",
+                   ": check the MTU on the path to ", address);
         return;
     }
     if (broker_self_is_misdirected(cli, brokers, broker, timeout_ms, why,
