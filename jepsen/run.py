@@ -47,6 +47,9 @@ BOTH_ENDS = re.compile(r"transactions +[1-9]\d* committed, [1-9]")
 PROCESS = re.compile(r":process (\d+), ")
 CLIENT_BUG = re.compile(r"rdkafka_\w+\.c:\d+: .*Assertion|"
                         r"\*\*\* rdkafka_\w+\.c:\d+:\w+: assert: ")
+# librdkafka issue 4519: rd_kafka_destroy waits for a thread that never exits. A worker
+# that waits anywhere else may be waiting for a broker.
+DESTROY_BUG = re.compile(r"\(thrd_join\+.*\n.*librdkafka\.so")
 
 
 def options():
@@ -128,12 +131,16 @@ class Client:
         if status == expected:
             return
         with open(self.log, errors="replace") as f:
-            bug = CLIENT_BUG.search(f.read())
+            log = f.read()
+        bug = CLIENT_BUG.search(log)
         if status == -signal.SIGABRT and bug:
             self.run.cluster.remark("a librdkafka assertion aborted a worker: " +
                                     bug.group(0)[:200])
+        elif status == -signal.SIGALRM and DESTROY_BUG.search(log):
+            self.run.cluster.remark("a worker hung in rd_kafka_destroy (librdkafka issue 4519)")
         elif status == -signal.SIGALRM:
-            self.run.cluster.remark("a worker hung while librdkafka closed a client")
+            self.run.cluster.problem("worker %d hung while it closed a client; its stack is in %s" %
+                                     (self.base, self.log))
         else:
             self.run.cluster.problem("worker %d exited with status %d" %
                                      (self.base, status))

@@ -2,11 +2,14 @@
  * consumers, by assignment or as members of a group. A send that librdkafka
  * gave up is :info whatever it says, since an attempt before may have worked.
  */
+#include <execinfo.h>
 #include <inttypes.h>
 #include <librdkafka/rdkafka.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -21,8 +24,9 @@
 #define STEADY_SENDS 16
 #define LAST_WAIT_NS 20000000000
 /* rd_kafka_destroy can hang forever if a broker was unreachable. SIGALRM then
- * ends the worker, and run.py starts another. */
+ * ends the worker with its stack, which run.py compares with the known bug. */
 #define DESTROY_LIMIT_S 45
+#define STACK_FRAMES 32
 
 struct sent { /* one record on its way */
     int64_t key;
@@ -202,10 +206,38 @@ static void clients_open(struct rd *x, bool produces, bool consumes)
     x->txn_ready = false;
 }
 
+static void on_hang(int signo)
+{
+    void *frames[STACK_FRAMES];
+
+    backtrace_symbols_fd(frames, backtrace(frames, STACK_FRAMES),
+                         STDERR_FILENO);
+    raise(signo);
+}
+
+/* Signals the calling thread after the limit, so that its stack is printed. */
+static timer_t watch_for_hang(void)
+{
+    struct sigaction action = {.sa_handler = on_hang,
+                               .sa_flags = (int)SA_RESETHAND};
+    struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID,
+                             .sigev_signo = SIGALRM,
+                             ._sigev_un._tid = gettid()};
+    struct itimerspec limit = {.it_value.tv_sec = DESTROY_LIMIT_S};
+    timer_t timer;
+
+    if (sigaction(SIGALRM, &action, NULL) != 0 ||
+        timer_create(CLOCK_MONOTONIC, &event, &timer) != 0 ||
+        timer_settime(timer, 0, &limit, NULL) != 0)
+        abort();
+    return timer;
+}
+
 /* Like a crash when `hard`: a member does not leave its group. */
 static void clients_close(struct rd *x, bool hard)
 {
-    alarm(DESTROY_LIMIT_S);
+    timer_t timer = watch_for_hang();
+
     if (x->producer != NULL) {
         rd_kafka_purge(x->producer, RD_KAFKA_PURGE_F_QUEUE |
                                         RD_KAFKA_PURGE_F_INFLIGHT |
@@ -217,7 +249,7 @@ static void clients_close(struct rd *x, bool hard)
     if (x->consumer != NULL)
         rd_kafka_destroy_flags(x->consumer,
                                hard ? RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE : 0);
-    alarm(0);
+    timer_delete(timer);
     x->producer = x->consumer = NULL;
 }
 
