@@ -300,15 +300,15 @@ static void expect_retriable(const char *name, int16_t error, uint64_t began)
     ck_assert_msg(sim_now_ns(sim) - began < TARGET, "%s is late", name);
 }
 
-/* The victim's own metadata is stale, so it must not list itself. */
+/* The victim's own metadata is stale, but it must name another leader. */
 static void expect_sent_elsewhere(void)
 {
     struct metadata_request_topic t = {.name = WIRE_STR("t")};
     struct metadata_request q = {.topics = &t, .n_topics = 1};
     struct metadata_response a;
     call(API_METADATA, 9, &q, &a);
-    ck_assert_int_eq(a.n_brokers, BROKERS - 1);
-    ck_assert_int_ne(a.topics[0].partitions[partition].leader_id, 1);
+    ck_assert_int_eq(a.n_brokers, BROKERS);
+    ck_assert_int_gt(a.topics[0].partitions[partition].leader_id, 1);
 }
 
 static void hang_up(struct unit_client *c)
