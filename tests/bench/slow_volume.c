@@ -2,12 +2,13 @@
  * device it stands for a network volume: many requests can be in flight, and a
  * flush costs nothing, because there is no volatile cache.
  *
- *   slow_volume FILE BYTES MICROSECONDS
+ *   slow_volume FILE BYTES MICROSECONDS [BANDWIDTH]
  *
  * Mounts itself on the existing FILE with FUSE, which needs root. Prints
  * "ready", and exits when it is unmounted. If MICROSECONDS is "-", each line of
  * standard input sets the times of reads and of writes, also of those in
- * flight. */
+ * flight. With a BANDWIDTH in bytes per second, reads and writes also queue for
+ * it together, in the order of their arrival. */
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -27,9 +28,11 @@
 #define IO_BYTES_MAX (256 << 10)
 #define PAGE_BYTES 4096
 #define STEP_US 50000
+#define NS_PER_S UINT64_C(1000000000)
 
 static int channel, memory;
-static uint64_t volume_bytes;
+static uint64_t volume_bytes, bandwidth;
+static _Atomic uint64_t busy_until_ns;
 static atomic_long read_us, write_us;
 
 static void delay(const atomic_long *us)
@@ -38,6 +41,33 @@ static void delay(const atomic_long *us)
         long step = left < STEP_US ? left : STEP_US;
         nanosleep(&(struct timespec){0, step * 1000}, NULL);
         waited += step;
+    }
+}
+
+static uint64_t now_ns(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (uint64_t)now.tv_sec * NS_PER_S + (uint64_t)now.tv_nsec;
+}
+
+/* Returns when `bytes` that arrive now will have been transferred. */
+static struct timespec reserve_bandwidth(uint64_t bytes)
+{
+    uint64_t end = 0;
+    if (bandwidth > 0) {
+        uint64_t now = now_ns(), before = busy_until_ns;
+        do {
+            end = (before > now ? before : now) + bytes * NS_PER_S / bandwidth;
+        } while (!atomic_compare_exchange_weak(&busy_until_ns, &before, end));
+    }
+    return (struct timespec){(time_t)(end / NS_PER_S), (long)(end % NS_PER_S)};
+}
+
+static void wait_until(struct timespec end)
+{
+    if (bandwidth > 0) {
+        clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &end, NULL);
     }
 }
 
@@ -67,7 +97,9 @@ static void serve_read(const struct fuse_in_header *in,
                        struct fuse_read_in *request)
 {
     void *data = request + 1;
+    struct timespec end = reserve_bandwidth(request->size);
     ssize_t n = pread(memory, data, request->size, (off_t)request->offset);
+    wait_until(end);
     delay(&read_us);
     reply(in, data, n < 0 ? -EIO : n);
 }
@@ -76,8 +108,10 @@ static void serve_write(const struct fuse_in_header *in,
                         const struct fuse_write_in *request)
 {
     struct fuse_write_out out = {.size = request->size};
+    struct timespec end = reserve_bandwidth(request->size);
     ssize_t n =
         pwrite(memory, request + 1, request->size, (off_t)request->offset);
+    wait_until(end);
     delay(&write_us);
     reply(in, &out, n == (ssize_t)out.size ? (ssize_t)sizeof out : -EIO);
 }
@@ -148,9 +182,10 @@ static void *work(void *unused)
 
 int main(int argc, char **argv)
 {
-    if (argc != 4) {
-        errx(2, "usage: slow_volume FILE BYTES MICROSECONDS");
+    if (argc != 4 && argc != 5) {
+        errx(2, "usage: slow_volume FILE BYTES MICROSECONDS [BANDWIDTH]");
     }
+    bandwidth = argc == 5 ? strtoull(argv[4], NULL, 10) : 0;
     read_us = write_us = strtol(argv[3], NULL, 10);
     volume_bytes = strtoull(argv[2], NULL, 10);
     memory = memfd_create("volume", 0);

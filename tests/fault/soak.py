@@ -47,7 +47,7 @@ SETTINGS = [
 
 
 @contextlib.contextmanager
-def memory_cgroup(name):
+def memory_cgroup(name, size=MEMORY_LIMIT):
     """Yields the file to which a process writes 0 to come under the limit."""
     root = Path("/sys/fs/cgroup")
     if own := re.search(r"^\d+:memory:/(.*)", Path("/proc/self/cgroup").read_text(), re.M):
@@ -56,7 +56,7 @@ def memory_cgroup(name):
         group, limit = root / name, "memory.max"
     group.mkdir()
     try:
-        (group / limit).write_text(str(MEMORY_LIMIT))
+        (group / limit).write_text(str(size))
         yield group / "cgroup.procs"
     finally:
         group.rmdir()

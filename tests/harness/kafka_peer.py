@@ -50,12 +50,13 @@ class KafkaPeer:
             run(self.java("kafka.tools.StorageTool", "format", "-t",
                           "MkU3OEVBNTcwNTJENDM2Qg", "-c", self.path(i)))
         self.formatted = time.monotonic()
-        for i in range(self.n):
-            with open(self.path(i) + ".log", "wb") as log:
-                self.processes.append(subprocess.Popen(
-                    self.java("kafka.Kafka", self.path(i)), stdout=log,
-                    stderr=log, stdin=subprocess.DEVNULL,
-                    preexec_fn=die_with_parent))
+        self.processes += map(self.spawn, range(self.n))
+
+    def spawn(self, i, before_exec=die_with_parent):
+        with open(self.path(i) + ".log", "wb") as log:
+            return subprocess.Popen(
+                self.java("kafka.Kafka", self.path(i)), stdout=log, stderr=log,
+                stdin=subprocess.DEVNULL, preexec_fn=before_exec)
 
     def path(self, i):
         return os.path.join(self.dir, "%d.properties" % (i + 1))

@@ -48,6 +48,8 @@ FEATURES = PYTEST + " --ignore tests/integration/console --ignore-glob 'tests/in
 LANGUAGES = "tests/integration/registry/test_registry_languages.py"
 SUITE = "{python} tests/harness/run.py --build {build} --port {port} --set "
 UPGRADE = "{python} tests/operations/upgrade_test.py --build {build} --port {port} --patience 3"
+REHEARSAL = ("make/deps.sh e2fsprogs && {make} {build}/bench/slow_volume &&"
+             " {python} tests/fault/rehearsal/rehearsal.py --build {build} --port {port}")
 CHAOS_SECONDS = os.environ.get("JEPSEN_TIME")
 SKIPPED = 77  # the exit status of a part that cannot run here
 QUICK = ("unit-quick", "sim-quick", "lint-quick", "quick-start")
@@ -157,6 +159,8 @@ PARTS = [
     suite("bad-requests", TEST, "invalid requests of every API get Kafka's error codes"),
     Part("acl-table", CI, CLUSTER, "every API allows and denies the same users as Kafka",
          "{python} tests/protocol/access_table.py --build {build} --port {port}"),
+    Part("rehearsal", CI, CLUSTER, "restarts, moves and a new disk cause no error in a client",
+         REHEARSAL + " --short", root=True),
     Part("chaos-txn", CI, CLUSTER, "faults under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=40 SEED=3 PACE=fast RATE=30"
          " NEMESIS=kill,pause,reset,rolling ARGS='--clients 2'", root=True),
@@ -167,6 +171,8 @@ PARTS = [
          " --build={build}/sanitized tests/integration/test_quick_start.py"
          " tests/integration/links/test_link_settings.py -m 'not slow'"),
 
+    Part("integration-shards", ALL, CLUSTER, "the tests of `integration` with 1 to 16 shards",
+         "VARY_SHARDS=1 " + INTEGRATION + " -m 'not slow'"),
     Part("chaos-gateway", ALL, CLUSTER, "faults while clients use a balancer and gateway listeners",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 180} ARGS=--gateway", root=True),
     Part("chaos-gateway-txn", ALL, CLUSTER, "the same under a transactional workload",
@@ -240,6 +246,8 @@ PARTS = [
     fault("hang-test", "hang.py", "a hanging disk delays only its partitions", root=True),
     target("tier-test", BENCHMARK, "10 GiB through 1 GiB disks to S3; times of recovery and start",
            root=True),
+    Part("rehearsal-timed", ALL, BENCHMARK, "maintenance on half-loaded disks: no long wait",
+         REHEARSAL, root=True),
     fault("turn-test", "turns.py", "no request holds the event loop for long"),
     fault("memory-test", "memory.py", "resident memory stays within the stated bound"),
     fault("soak", "soak.py --binary {build}/flotilla",

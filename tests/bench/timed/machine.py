@@ -81,9 +81,10 @@ def wait_until_idle():
             return
 
 
-def evict(folder):
-    """Drops the files below the folder from the page cache."""
-    os.sync()
+def evict(folder, sync=True):
+    """Drops the files below the folder from the page cache. Without `sync`, dirty pages stay."""
+    if sync:
+        os.sync()
     for parent, _, names in os.walk(folder):
         for path in filter(Path.is_file, (Path(parent, name) for name in names)):
             with contextlib.suppress(FileNotFoundError), path.open("rb") as file:

@@ -14,6 +14,7 @@ from timed import plan
 
 VOLUME_BYTES = 16 << 30  # only the blocks in use take memory
 PROBES = 100
+SECTOR_BYTES = 512
 
 
 def call(*command):
@@ -26,8 +27,8 @@ def stop(server):
 
 
 @contextlib.contextmanager
-def volume(build):
-    """Yields the mount point of an empty file system."""
+def volume(build, bandwidth=0, size=VOLUME_BYTES):
+    """Yields a folder on an empty file system. Reads and writes share `bandwidth`, in bytes/s."""
     harness.expect(os.geteuid() == 0, "a slow volume needs root, to mount it")
     with contextlib.ExitStack() as stack:
         folder = Path(tempfile.mkdtemp(prefix="flotilla-bench-volume-"))
@@ -39,8 +40,8 @@ def volume(build):
         stack.callback(mounted.rmdir)
         # In its own session, the server outlives Ctrl-C and can serve the unmount.
         server = subprocess.Popen(
-            [Path(harness.ROOT, build, "bench", "slow_volume"), file, str(VOLUME_BYTES),
-             str(plan.VOLUME_DELAY_US)],
+            [Path(harness.ROOT, build, "bench", "slow_volume"), file, str(size),
+             str(plan.VOLUME_DELAY_US), str(bandwidth)],
             stdout=subprocess.PIPE, start_new_session=True, preexec_fn=harness.die_with_parent)
         stack.callback(stop, server)
         harness.expect(server.stdout.readline(), "slow_volume did not start")
@@ -48,11 +49,18 @@ def volume(build):
         device = call("losetup", "--find", "--show", "--direct-io=on", file)
         stack.callback(call, "losetup", "--detach", device)
         call("mkfs.ext4", "-q", "-O", "has_journal", "-E",
-             "lazy_itable_init=0,lazy_journal_init=0", device)
+             "assume_storage_prezeroed=1", device)
         call("mount", "-o", "discard", device, mounted)
         stack.callback(call, "umount", mounted)
         (mounted / "data").mkdir()
         yield mounted / "data"
+
+
+def transferred(folder):
+    """The bytes that the folder's device has read and written."""
+    number = os.stat(folder).st_dev
+    fields = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}/stat").read_text().split()
+    return int(fields[2]) * SECTOR_BYTES, int(fields[6]) * SECTOR_BYTES
 
 
 def write_latency_ms(folder):

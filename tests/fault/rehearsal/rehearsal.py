@@ -1,0 +1,303 @@
+#!/usr/bin/env python3
+"""A rehearsal of production: an operator maintains a cluster while its clients keep working.
+
+Three brokers have eight shards, 2 GiB of memory, TLS and capped disks, on which producers use
+half the bandwidth. No client may see an error or a wrong record. Without --short, no request may
+wait over two seconds and no broker may be demoted; that needs an idle machine. The volumes and
+memory limits need root.
+"""
+
+import argparse
+import collections
+import contextlib
+import os
+import re
+import shutil
+import signal
+import statistics
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+HERE = Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE.parents[1] / name)
+                for name in ("harness", "protocol", "fault", "compat", "bench", "tiers")]
+from clusters import Flotilla, Kafka, Machines  # noqa: E402
+from harness import Report, die_with_parent, expect, run, until  # noqa: E402
+from jvm import java  # noqa: E402
+from members import TOLERATE_STALLS  # noqa: E402
+from parts import SKIPPED  # noqa: E402
+from timed import machine, volumes  # noqa: E402
+
+MB = 1_000_000
+WAIT_LIMIT_MS = 2000
+DEVICES = "/dev/fuse", "/dev/loop-control"
+KINDS = {"produce", "consume", "commit", "transact", "light-connect",
+         "java-produce", "java-consume", "java-commit", "java-transact"}
+
+
+class Size(NamedTuple):
+    disk: int  # bytes per second and broker, for reads and writes together
+    load: int  # bytes per second; in small batches, each is written three times
+    connections: int
+    seconds: int  # of undisturbed load, and of a broker's downtime
+    history_mb: int
+
+
+FULL, SHORT = Size(40 * MB, 6 * MB, 2000, 15, 120), Size(250 * MB, MB // 2, 50, 2, 6)
+
+
+class Operation(NamedTuple):
+    kind: str
+    began: float  # ms since 1970
+    ms: float
+    error: str
+
+
+class Clients:
+    """Starts the clients, and collects their operations."""
+
+    def __init__(self, cluster, size):
+        where = ",".join(map(cluster.tls_address, (1, 2, 3))), cluster.authority.file
+        amounts = {"produce": size.load, "consume": 0, "transact": 0, "connect": size.connections}
+        commands = [[sys.executable, HERE / "clients.py", kind, *where, str(amount)]
+                    for kind, amount in amounts.items()] + [java(HERE / "Clients.java", *where)]
+        self.operations, self.latest, self.sent = [], {}, None
+        self.processes = [subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                           text=True, preexec_fn=die_with_parent)
+                          for command in commands]
+        for process in self.processes:
+            threading.Thread(target=self.collect, args=[process], daemon=True).start()
+
+    def collect(self, process):
+        for line in process.stdout:
+            if match := re.fullmatch(r"(\S+) (\d+) (-?[\d.]+) ?(\S*)\n", line):
+                operation = Operation(match[1], float(match[2]), float(match[3]), match[4])
+                self.operations.append(operation)
+                self.latest[operation.kind] = operation.began
+            elif line.startswith("sent "):
+                self.sent = int(line.split()[1])
+
+    def wait_until_current(self):
+        """Until each client has completed an operation that began after this call."""
+        now = time.time() * 1000
+
+        def behind():
+            expect(all(p.poll() is None for p in self.processes), "a client has exited")
+            return sorted(kind for kind in KINDS if kind not in self.latest or
+                          (self.latest[kind] < now and kind != "light-connect"))
+
+        until(lambda: not behind(), lambda: f"these clients make no progress: {behind()}", 180)
+
+    def check_all_read(self):
+        def count(kind):
+            return sum(o.kind == kind and not o.error for o in self.operations)
+
+        self.processes[0].stdin.close()
+        until(lambda: self.sent == count("produce") == count("consume"),
+              lambda: f"{self.sent} sent, {count('produce')} acknowledged, {count('consume')} read",
+              180)
+        return f"{self.sent} records"
+
+    def close(self):
+        for process in self.processes:
+            process.kill()
+            process.wait()
+
+
+class Disks:
+    """Samples what each volume transfers per second."""
+
+    def __init__(self, machines):
+        self.machines, self.samples = machines, collections.defaultdict(list)
+        self.over = threading.Event()
+        self.thread = threading.Thread(target=self.sample)
+        self.thread.start()
+
+    def sample(self):
+        before = {}
+        while not self.over.wait(1):
+            for node, folder in list(self.machines.folders.items()):
+                now, total = time.time(), sum(volumes.transferred(folder))
+                then, earlier = before.get(node, (0, total))
+                self.samples[node].append((now, (total - earlier) / (now - then)))
+                before[node] = now, total
+
+    def busiest(self, began, ended):
+        """The median share of its bandwidth that the busiest volume used."""
+        rates = [[rate for at, rate in samples if began + 1 <= at <= ended]
+                 for samples in list(self.samples.values())]
+        return max(map(statistics.median, filter(None, rates)), default=0) / self.machines.bandwidth
+
+    def close(self):
+        self.over.set()
+        self.thread.join()
+
+
+# ---- the operator's steps. Each may prepare, and then yields when its main work begins.
+
+
+def healthy(cluster):
+    cluster.call("cluster health --until-healthy --wait 600")
+
+
+def evict(cluster):
+    for folder in cluster.machines.folders.values():
+        machine.evict(folder, sync=False)
+
+
+def undisturbed(_, size):
+    yield
+    time.sleep(size.seconds)  # the duration of the sample
+
+
+def restart_after_downtime(cluster, size):
+    cluster.stop_broker(3)
+    time.sleep(size.seconds)  # the downtime
+    evict(cluster)
+    cluster.start_broker(3)
+    yield
+    healthy(cluster)
+
+
+def rolling_restart(cluster, _):
+    yield
+    for node in 1, 2, 3:
+        cluster.stop_broker(node)
+        cluster.start_broker(node)
+        healthy(cluster)
+
+
+def move(cluster, _):
+    evict(cluster)
+    yield
+    cluster.call("partition move archive --to 3")
+
+
+def replay(cluster, size):
+    evict(cluster)
+    yield
+    sizes = run(["kcat", "-C", "-q", "-e", "-t", "archive", "-f", "%S\n", "-b", cluster.bootstrap],
+                timeout=600)
+    expect(sum(map(int, sizes.split())) == size.history_mb * MB, "records are missing")
+
+
+def compaction(cluster, _):
+    evict(cluster)
+    yield
+    cluster.call("topic alter history -c cleanup.policy=compact")
+    until(lambda: cluster.compacted_replicas() == 9,
+          lambda: f"{cluster.compacted_replicas()} of 9 replicas are compacted", 600, 0.5)
+
+
+def replace_disk(cluster, _):
+    cluster.stop_broker(2)
+    shutil.rmtree(cluster.machines.folder(2))
+    cluster.restart(2)
+    cluster.wait_log(2, "replace-disk")
+    yield
+    cluster.call("node replace-disk 2 --yes")
+    cluster.wait_ready(2, timeout=300)
+    healthy(cluster)
+
+
+def add_broker(cluster, _):
+    cluster.join(4)
+    yield
+    cluster.call("cluster balance --yes")
+
+
+def drain_broker(cluster, _):
+    yield
+    cluster.call("node drain 1 --data --yes")
+
+
+COMMON_STEPS = [undisturbed, restart_after_downtime, move, replay, compaction]
+STEPS = [*COMMON_STEPS, rolling_restart, replace_disk, add_broker, drain_broker]
+
+
+def prepare(cluster, size):
+    for topic in "events -p 24", "java -p 6", "payments -p 6":
+        cluster.call(f"topic create {topic} -r 3")
+    cluster.call("topic create history -p 3 -r 3 -c retention.ms=-1"
+                 f" -c segment.bytes={max(size.history_mb * MB // 30, 1 << 20)}")
+    cluster.call("topic create archive -p 1 -r 1 -c retention.ms=-1")
+    cluster.call("partition move archive --to 1")
+    count = size.history_mb * 100
+    lines = b"".join(b"%d:%s\n" % (i // 2, os.urandom(5000).hex().encode()) for i in range(count))
+    for topic in "history", "archive":
+        run(["kcat", "-P", "-K:", "-t", topic, "-b", cluster.bootstrap], 600, stdin=lines)
+    healthy(cluster)
+    os.sync()
+
+
+def measure(step, cluster, size, clients, disks):
+    """Returns the row of the report, and fails if a limit is missed."""
+    began, demotions = time.time(), cluster.demotions()
+    running = step(cluster, size)
+    next(running)
+    working = time.time()
+    next(running, None)
+    ended = time.time()
+    clients.wait_until_current()
+    operations = [o for o in clients.operations if o.began + o.ms >= began * 1000]
+    produced = sorted(o.ms for o in operations if o.kind == "produce" and o.began >= working * 1000)
+    longest = max(operations, key=lambda o: o.ms)
+    errors = collections.Counter(f"{o.kind} {o.error}" for o in operations if o.error)
+    demotions = cluster.demotions() - demotions
+    row = (f"{ended - working:.0f} s; disk {disks.busiest(working, ended):.0%} busy;"
+           f" produce p99 {produced[len(produced) * 99 // 100]:.0f} ms;"
+           f" longest wait {longest.ms:.0f} ms ({longest.kind}); {demotions} demotions;"
+           f" errors: {dict(errors) or 'none'}")
+    expect(not errors, row)
+    expect(size is SHORT or (longest.ms <= WAIT_LIMIT_MS and demotions == 0), row)
+    return row
+
+
+def rehearse(report, cluster, size, steps):
+    prepare(cluster, size)
+    with (contextlib.closing(Clients(cluster, size)) as clients,
+          contextlib.closing(Disks(cluster.machines)) as disks):
+        until(lambda: sum(o.kind == "light-connect" for o in clients.operations)
+              >= size.connections, lambda: "connections are missing", 180)
+        clients.wait_until_current()
+        for step in steps:
+            report.check(step.__name__.replace("_", " "), measure, step, cluster, size, clients,
+                         disks)
+        report.check("every record was read once and in order", clients.check_all_read)
+
+
+def main():
+    names = [step.__name__ for step in STEPS]
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build", default="build")
+    parser.add_argument("--binary", help="the brokers' program, instead of the build's")
+    parser.add_argument("--port", type=int, default=27600)
+    parser.add_argument("--short", action="store_true", help="little data, and no limit on time")
+    parser.add_argument("--step", action="append", choices=names, help="run only these steps")
+    parser.add_argument("--kafka", action="store_true", help="rehearse Kafka, for comparison")
+    parser.add_argument("-D", "--define", action="append", default=[], metavar="KEY=VALUE",
+                        help="a setting for the brokers")
+    args = parser.parse_args()
+    args.define += [TOLERATE_STALLS] if args.short and not args.kafka else []
+    steps = [step for step in (COMMON_STEPS if args.kafka else STEPS)
+             if step.__name__ in (args.step or names)]
+    if missing := [device for device in DEVICES if not os.access(device, os.W_OK)]:
+        print(f"The volumes need {' and '.join(missing)}.")
+        return SKIPPED
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # removes the volumes and cgroups
+    report = Report()
+    report.suite("rehearsal")
+    with contextlib.ExitStack() as stack:
+        system = Kafka if args.kafka else Flotilla
+        size = SHORT if args.short else FULL
+        with system(args, Machines(args.build, stack, size.disk)) as cluster:
+            rehearse(report, cluster, size, steps)
+    return report.finish()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
