@@ -8,6 +8,7 @@ import signal
 import subprocess
 import tempfile
 import time
+import zlib
 from pathlib import Path
 
 import crashes
@@ -33,6 +34,8 @@ class Cluster:
         self.binary = os.path.join(ROOT, build, "flotilla")
         self.tool = self.binary  # the binary that wait_all() uses as a client
         self.n, self.defines, self.uses_dev = n, list(defines), dev
+        if "VARY_SHARDS" in os.environ and not any(d.startswith("shards=") for d in self.defines):
+            self.defines.insert(0, f"shards={varied_shards()}")
         self.keep = data is not None
         self.data = data or tempfile.mkdtemp(prefix="flotilla-test-")
         reused = os.path.exists(self.path(1, ""))  # existing brokers keep their addresses
@@ -284,6 +287,12 @@ class Cluster:
         self.remove()
         crashed = crashes.take()
         expect(not crashed, crashed)
+
+
+def varied_shards():
+    """From 1 to 16, by the running test and the value of VARY_SHARDS, so that a failure repeats."""
+    test = os.environ.get("PYTEST_CURRENT_TEST", "").split(" ")[0]
+    return 1 + zlib.crc32((os.environ["VARY_SHARDS"] + test).encode()) % 16
 
 
 def define_options(defines):
