@@ -416,9 +416,18 @@ uint64_t disk_space_log_headroom(const struct disk_space *space)
     return space == NULL ? UINT64_MAX : logs_headroom(space) / space->n_shards;
 }
 
+/* A start reads each shard's newest WAL files several times. So one file of
+ * each shard makes this much together, unless the files would be too small. */
+#define IDLE_LOG_FILES ((uint64_t)64 << 20)
+#define IDLE_LOG_FILE_LEAST ((uint64_t)8 << 20)
+
 uint64_t disk_space_idle_log_file(const struct disk_space *space)
 {
-    return space == NULL ? UINT64_MAX
-                         : atomic_load(&space->total) /
-                               LIMIT_DISK_IDLE_LOGS_PART / space->n_shards;
+    if (space == NULL) {
+        return UINT64_MAX;
+    }
+    uint64_t fits = atomic_load(&space->total) / LIMIT_DISK_IDLE_LOGS_PART;
+    uint64_t most = (uint64_t)space->n_shards * IDLE_LOG_FILE_LEAST;
+    most = most > IDLE_LOG_FILES ? most : IDLE_LOG_FILES;
+    return (fits < most ? fits : most) / space->n_shards;
 }

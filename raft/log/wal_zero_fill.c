@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/env/disk_space.h"
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/log/log.h"
 #include "raft/limits.h"
 #include "raft/log/wal_internal.h"
@@ -21,8 +22,10 @@
  * waiting writers get to use it first. */
 #define FILL_COOLDOWN_MS 1000
 
-/* The next file may be this many times as large as one that ran full. */
+/* The next file may be this many times as large as one that ran full within
+ * this time. Larger files would only make recovery read more. */
 #define GROWTH 4
+#define GROWTH_MS 1500
 
 /* A file that a worker creates or extends, piece by piece. */
 struct wal_fill {
@@ -293,7 +296,7 @@ static void fill_continue(struct wal *wal)
     fill->running = true;
     fill->work = (struct env_work){
         .run = fill_run, .done = fill_done, .arg = fill, .env = wal->env};
-    env_work_submit(wal->env, ENV_POOL_IO, &fill->work);
+    io_submit(wanted ? NULL : wal->options.io, IO_FLUSH, wal->env, &fill->work);
 }
 
 static void fill_done(struct env_work *work)
@@ -480,6 +483,7 @@ void wal_fill_maybe(struct wal *wal)
 void wal_fill_start(struct wal *wal)
 {
     report_size(wal);
+    wal->zero_fill.file_begun_ms = env_now_ms(wal->env);
     env_timer_start(&wal->zero_fill.timer, FILL_AFTER_MS);
 }
 
@@ -520,10 +524,15 @@ void wal_fill_clear_request(struct wal *wal)
 void wal_fill_file_left(struct wal *wal, bool was_full)
 {
     struct wal_zero_fill *z = &wal->zero_fill;
+    uint64_t now_ms = env_now_ms(wal->env);
+    if (!was_full) {
+        z->load_bytes = 0;
+    } else if (now_ms - z->file_begun_ms < GROWTH_MS) {
+        z->load_bytes =
+            larger(z->load_bytes, GROWTH * wal_file_current(wal)->bytes);
+    }
     z->ran_full = was_full;
-    z->load_bytes =
-        was_full ? larger(z->load_bytes, GROWTH * wal_file_current(wal)->bytes)
-                 : 0;
+    z->file_begun_ms = now_ms;
 }
 
 bool wal_fill_in_progress(const struct wal *wal)

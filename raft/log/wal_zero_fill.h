@@ -6,7 +6,7 @@
  * filling is retried.
  *
  * On a small disk, or with many shards, files start small. They grow when the
- * WAL fills them, or when an entry needs it.
+ * WAL fills them quickly, or when an entry needs it.
  *
  * At most one file is filled at a time, and wal.meta lists a file only after it
  * is durable. The shard's thread decides; a worker writes. */
@@ -31,9 +31,10 @@ struct wal_zero_fill {
     struct wal_fill *job;     /* the fill in progress, or NULL */
     uint64_t requested_bytes; /* a reservation needs a file this large */
     enum wal_fill_pause pause;
-    bool due;            /* the delay after opening the WAL has passed */
-    uint64_t load_bytes; /* the file size that the load has earned */
-    bool ran_full;       /* the previous file was left because it was full */
+    bool due;               /* the delay after opening the WAL has passed */
+    uint64_t load_bytes;    /* the file size that the load has earned */
+    uint64_t file_begun_ms; /* of the current file */
+    bool ran_full;          /* the previous file was left because it was full */
     /* A full device was logged since the last successful fill. */
     bool no_space_logged;
     struct env_timer timer;

@@ -1,4 +1,4 @@
-/* The WAL of one of 32 shards on a disk of 1 GiB (raft/log/wal_zero_fill.h). */
+/* The WAL of one of 32 shards (raft/log/wal_zero_fill.h). */
 #include <check.h>
 
 #include "base/env/disk_space.h"
@@ -32,7 +32,7 @@ static void call_append(struct env *env, void *arg)
 }
 
 /* `others`: the size of the other shards' WALs. */
-static void begin(uint64_t others)
+static void begin_on(uint64_t disk, uint64_t others)
 {
     model_begin(&m, 1);
     m.calm = true;
@@ -41,7 +41,7 @@ static void begin(uint64_t others)
                                      .bytes_max = 1024 * MIB,
                                      .buffer_bytes_max = 16 * MIB,
                                      .erase_ms = 300000};
-    sim_disk_capacity(m.node, DISK);
+    sim_disk_capacity(m.node, disk);
     sim_node_call(m.node, 0, call_measure, &others);
     ck_assert_int_eq(model_open(&m), ERR_OK);
     sim_node_call(m.node, 0, call_create, NULL);
@@ -60,7 +60,7 @@ static void append(int n, uint32_t size)
 
 START_TEST(test_wal_sizes__small_without_load)
 {
-    begin(0);
+    begin_on(DISK, 0);
     append(1, 100);
     model_run_us(&m, 900000000);
     ck_assert_uint_gt(model_files_begun(&m), 0);
@@ -71,7 +71,7 @@ END_TEST
 
 START_TEST(test_wal_sizes__one_busy_shard_exceeds_an_equal_share)
 {
-    begin(DISK / 4 - 32 * MIB);
+    begin_on(DISK, DISK / 4 - 32 * MIB);
     append(400, 200000);
     ck_assert_uint_gt(wal_file_bytes(m.wal), DISK / 4 / SHARDS);
     ck_assert_uint_le(wal_file_bytes(m.wal), 32 * MIB);
@@ -81,11 +81,24 @@ END_TEST
 
 START_TEST(test_wal_sizes__large_entries_fit_when_others_took_all)
 {
-    begin(DISK / 4);
+    begin_on(DISK, DISK / 4);
     append(10, 200000);
     ck_assert_uint_le(wal_file_bytes(m.wal), 5 * MIB);
     append(20, MIB);
     ck_assert_uint_le(wal_file_bytes(m.wal), 8 * MIB);
+    model_end(&m);
+}
+END_TEST
+
+/* A start reads whole files, so their size follows the rate, not the disk. */
+START_TEST(test_wal_sizes__a_light_load_keeps_files_small_on_a_large_disk)
+{
+    begin_on(100 * DISK, 0);
+    append(1500, 20000);
+    ck_assert_uint_gt(model_files_begun(&m), 2);
+    ck_assert_uint_le(wal_file_bytes(m.wal), 3 * 8 * MIB);
+    append(200, 400000);
+    ck_assert_uint_gt(wal_file_bytes(m.wal), 32 * MIB);
     model_end(&m);
 }
 END_TEST
@@ -100,6 +113,8 @@ int main(void)
                    test_wal_sizes__one_busy_shard_exceeds_an_equal_share);
     tcase_add_test(tcase,
                    test_wal_sizes__large_entries_fit_when_others_took_all);
+    tcase_add_test(
+        tcase, test_wal_sizes__a_light_load_keeps_files_small_on_a_large_disk);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
