@@ -897,7 +897,7 @@ const struct metric metrics[] = {
     {"flotilla_io_bytes_total", COUNTER, {"directory", "class"}, EACH,
      "Disk I/O by class",
      "Bytes that each class of work read and wrote on a device: commit, "
-     "consume, copy, compact, upload or scrub.", io_metric_bytes},
+     "flush, consume, copy, compact, upload or scrub.", io_metric_bytes},
     {"flotilla_io_steps_total", COUNTER, {"directory", "class"}, EACH, NULL,
      "Steps in which those bytes were read and written.", io_metric_steps},
     {"flotilla_io_wait_seconds_total", COUNTER, {"directory", "class"}, EACH,

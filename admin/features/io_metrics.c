@@ -3,8 +3,9 @@
 #include "admin/page.h"
 
 static const char *const classes[IO_CLASSES] = {
-    [IO_COMMIT] = "commit",   [IO_CONSUME] = "consume", [IO_COPY] = "copy",
-    [IO_COMPACT] = "compact", [IO_UPLOAD] = "upload",   [IO_SCRUB] = "scrub"};
+    [IO_COMMIT] = "commit", [IO_CONSUME] = "consume", [IO_COPY] = "copy",
+    [IO_FLUSH] = "flush",   [IO_COMPACT] = "compact", [IO_UPLOAD] = "upload",
+    [IO_SCRUB] = "scrub"};
 
 void device_stats_gather(struct data_dirs *dirs, struct device_stats *out)
 {

@@ -254,7 +254,8 @@ static enum err write_slices(struct uv_file *file, struct iovec left,
                               left.iov_len - part.iov_len};
         offset += part.iov_len;
         file->unwritten += part.iov_len;
-        if (e == ERR_OK && file->unwritten >= most) {
+        /* A flush writes a little to each of many files. */
+        if (e == ERR_OK && (file->unwritten >= most || file->cached)) {
             e = write_back(file);
         }
     }

@@ -23,6 +23,7 @@
 
 #include "base/assert.h"
 #include "base/env/disk_space.h"
+#include "base/env/scheduler/io_scheduler.h"
 #include "base/log/log.h"
 #include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
@@ -60,14 +61,11 @@
  * little time, and the log's writes, which clients do wait for, queue behind
  * them. */
 #define ROUND_GENTLE_BYTES ((uint64_t)48 << 20)
-/* Such a round also pauses after each large job, because the WAL's next fsync
- * waits for everything in the disk's cache. The pauses take at most a fraction
- * of the time since the previous round, so they vanish under a heavy load. They
- * also end once a burst has logged PAUSE_BURST_BYTES. */
-#define PAUSE_JOB_BYTES ((uint64_t)256 << 10)
-#define PAUSE_MS_MAX 20
-#define PAUSE_PART 4
-#define PAUSE_BURST_BYTES ((uint64_t)8 << 20)
+/* Jobs also wait for the device's scheduler, so that a commit does not queue
+ * behind a whole round. That ends when the round is this old, or when the WAL
+ * has taken this much since it began, because the log buffer fills. */
+#define SCHEDULED_MS 1500
+#define SCHEDULED_LOGGED_BYTES ((uint64_t)16 << 20)
 
 struct settle_item {
     struct settle_round *round;
@@ -104,11 +102,9 @@ struct settle_round {
     struct settle_item *items;
     uint32_t n, next, running;
     struct settle_batch batches[SETTLE_RUNNING_MAX];
-    uint64_t bytes; /* of its groups' entries */
-    uint32_t width; /* jobs that run side by side */
-    uint64_t pause_ms;
-    uint64_t pause_until; /* in logged_bytes */
-    struct env_timer pause;
+    uint64_t bytes;           /* of its groups' entries */
+    uint32_t width;           /* jobs that run side by side */
+    uint64_t scheduled_until; /* in logged_bytes; 0: the round is urgent */
     enum round_stage stage;
     bool whole_fs;
     struct env_work sync; /* of the file system as a whole */
@@ -575,11 +571,6 @@ static bool may_retry(struct raft_host *host, const struct raft_disk *disk,
     return now < host->flush.missing_until_ms || wal_watch_is_busy(host->wal);
 }
 
-static void pause_ended(struct env_timer *timer)
-{
-    round_next(timer->arg);
-}
-
 static uint64_t logged_bytes(const struct raft_host *host)
 {
     struct wal_stats stats;
@@ -588,15 +579,17 @@ static uint64_t logged_bytes(const struct raft_host *host)
     return stats.bytes_written + stats.bytes_bypassed;
 }
 
-static bool pauses_after(const struct settle_item *item)
+/* The scheduler that the round's next batch waits for, or NULL. */
+static struct io_scheduler *scheduler_of(const struct settle_round *round)
 {
-    const struct settle_round *round = item->round;
+    const struct raft_host *host = round->host;
+    bool has_time = round->stage == ROUND_RUNS && host->life == HOST_RUNNING &&
+                    logged_bytes(host) < round->scheduled_until &&
+                    env_now_ms(host->env) - round->begun_ms < SCHEDULED_MS &&
+                    !round->items[round->next].group->flush.wanted &&
+                    !wal_buffer_is_nearly_full(host->wal);
 
-    return round->pause_ms > 0 && round->stage == ROUND_RUNS &&
-           round->next < round->n && item->job.bytes >= PAUSE_JOB_BYTES &&
-           round->host->life == HOST_RUNNING &&
-           logged_bytes(round->host) < round->pause_until &&
-           !round->items[round->next].group->flush.wanted;
+    return has_time ? host->options.io : NULL;
 }
 
 static void item_check_status(const struct settle_item *item)
@@ -623,10 +616,7 @@ static void batch_done(struct env_work *work)
     for (uint32_t i = 0; i < batch->n; i++)
         item_check_status(&first[i]);
     batch->n = 0;
-    if (pauses_after(first))
-        env_timer_start(&round->pause, round->pause_ms);
-    else
-        round_next(round);
+    round_next(round);
 }
 
 static void transferred_over(struct settle_item *item, bool durable)
@@ -1003,6 +993,7 @@ static uint32_t batch_size(const struct settle_round *round)
 static void batch_submit(struct settle_round *round)
 {
     struct settle_lane *lane = lane_of(round->host, round->disk);
+    struct io_scheduler *io = scheduler_of(round);
     uint32_t slot = 0;
 
     ASSERT(round->running < SETTLE_RUNNING_MAX);
@@ -1019,7 +1010,7 @@ static void batch_submit(struct settle_round *round)
     round->next += batch->n;
     round->running++;
     ASSERT(round->next <= round->n);
-    env_work_submit(round->host->env, ENV_POOL_IO, &batch->work);
+    io_submit(io, IO_FLUSH, round->host->env, &batch->work);
 }
 
 static void round_next(struct settle_round *round)
@@ -1179,6 +1170,8 @@ static void round_take(struct settle_round *round, uint32_t max)
     round->width = waited_for || round->whole_fs || bytes > ROUND_GENTLE_BYTES
                        ? SETTLE_RUNNING_MAX
                        : 1;
+    if (!waited_for && bytes <= ROUND_GENTLE_BYTES && round->disk == NULL)
+        round->scheduled_until = logged_bytes(host) + SCHEDULED_LOGGED_BYTES;
 }
 
 static uint32_t n_due_on(const struct raft_host *host,
@@ -1190,20 +1183,6 @@ static uint32_t n_due_on(const struct raft_host *host,
     for (uint32_t i = 0; i < due->n; i++)
         n += due->groups[i]->disk == disk;
     return n;
-}
-
-static void round_plan_pauses(struct settle_round *round,
-                              const struct settle_lane *lane)
-{
-    uint64_t ms;
-
-    if (round->width > 1 || round->n == 0 || round->disk != NULL ||
-        round->begun_ms <= lane->next_ms)
-        return;
-    ms = (round->begun_ms - lane->next_ms) / PAUSE_PART / round->n;
-    round->pause_ms = ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX;
-    round->pause_until = logged_bytes(round->host) + PAUSE_BURST_BYTES;
-    env_timer_init(round->host->env, &round->pause, pause_ended, round);
 }
 
 /* The log buffer grows until a round ends, so a busy WAL halves the rounds. */
@@ -1242,7 +1221,6 @@ static void round_begin(struct raft_host *host, struct raft_disk *disk)
         return;
     }
     scratch_prepare(lane, round->bytes);
-    round_plan_pauses(round, lane);
     lane->round = round;
     round_next(round);
 }

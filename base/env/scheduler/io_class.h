@@ -6,12 +6,14 @@
 
 enum io_class {
     IO_COMMIT,  /* the WAL's writes, which never wait */
+    IO_FLUSH,   /* flushes to segments, and preparing WAL files */
     IO_CONSUME, /* consumers' reads that miss the page cache */
     IO_COPY,    /* catch-up, moves and the scans of a repair */
     IO_COMPACT,
     IO_UPLOAD,
     IO_SCRUB,
 };
+#define IO_FIRST_SCHEDULED IO_FLUSH
 #define IO_CLASSES (IO_SCRUB + 1)
 
 /* Totals since the start. */

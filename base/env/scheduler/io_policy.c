@@ -26,11 +26,9 @@
 #define HANG_MIN_NS (1000 * MS)
 #define HANG_MAX_NS (10000 * MS)
 
-static const uint64_t weights[IO_CLASSES] = {[IO_CONSUME] = 16,
-                                             [IO_COPY] = 8,
-                                             [IO_COMPACT] = 4,
-                                             [IO_UPLOAD] = 4,
-                                             [IO_SCRUB] = 1};
+static const uint64_t weights[IO_CLASSES] = {
+    [IO_FLUSH] = 64,  [IO_CONSUME] = 16, [IO_COPY] = 8,
+    [IO_COMPACT] = 4, [IO_UPLOAD] = 4,   [IO_SCRUB] = 1};
 
 static uint64_t at_least(uint64_t value, uint64_t low)
 {
@@ -146,7 +144,7 @@ void io_policy_add(struct io_policy *p, enum io_class io_class, uint64_t now_ns)
 static enum io_class next_class(const struct io_policy *p)
 {
     enum io_class best = IO_COMMIT;
-    for (enum io_class c = IO_CONSUME; c < IO_CLASSES; c++) {
+    for (enum io_class c = IO_FIRST_SCHEDULED; c < IO_CLASSES; c++) {
         if (p->waiting[c] > 0 &&
             (best == IO_COMMIT || p->used[c] < p->used[best])) {
             best = c;
@@ -208,7 +206,8 @@ static uint64_t pause_ns(struct io_policy *p, uint64_t now_ns, uint64_t ns)
         p->draining = false;
         return 0;
     }
-    if (p->depth < IO_DEPTH_ONE) {
+    /* A flush that is late no longer waits at all, which is worse. */
+    if (p->depth < IO_DEPTH_ONE && p->waiting[IO_FLUSH] == 0) {
         pause = ns * (IO_DEPTH_ONE - p->depth) / p->depth;
     }
     p->draining |= now_ns >= p->baseline_at_ns + RECENT_NS;

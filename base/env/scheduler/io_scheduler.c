@@ -131,7 +131,7 @@ static bool next_grant(struct io_scheduler *s, uint64_t now_ns,
     if (!s->stopped) {
         return io_policy_next(&s->policy, now_ns, out);
     }
-    for (enum io_class c = IO_CONSUME; c < IO_CLASSES; c++) {
+    for (enum io_class c = IO_FIRST_SCHEDULED; c < IO_CLASSES; c++) {
         if (s->queues[c] != NULL) {
             *out = (struct io_grant){.io_class = c, .slice_bytes = SIZE_MAX};
             return true;

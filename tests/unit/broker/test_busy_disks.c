@@ -193,6 +193,25 @@ START_TEST(test_busy_disks__leadership_returns_after_the_catch_up)
 }
 END_TEST
 
+/* Every two seconds, all shards flush what would occupy the disk for 0.4 s. */
+START_TEST(test_busy_disks__commits_do_not_queue_behind_a_flush)
+{
+    begin(8, "wal.file.bytes=8388608\nwal.apart.bytes=100000000\n");
+    unit_broker_create(sim, &units[0], "t", PARTITIONS);
+    sim_run_for(sim, 10 * SIM_S);
+    for (int at = 0; at < BROKERS; at++) {
+        sim_disk_bandwidth(units[at].node, 25 * MB);
+    }
+    for (int i = 0; i < 160; i++) {
+        produce(i % PARTITIONS);
+        sim_run_for(sim, 50 * SIM_MS);
+    }
+    ck_assert_uint_gt(bytes_of(0, IO_FLUSH), 25 * MB);
+    ck_assert_uint_lt(longest_wait_ns, 80 * SIM_MS);
+    sim_free(sim);
+}
+END_TEST
+
 /* ---- limits do not depend on the shards ---------------------------------- */
 static bool change_done;
 
@@ -330,6 +349,7 @@ int main(void)
     TCase *c = tcase_create("busy_disks");
     tcase_set_timeout(c, 600);
     tcase_add_test(c, test_busy_disks__leadership_returns_after_the_catch_up);
+    tcase_add_test(c, test_busy_disks__commits_do_not_queue_behind_a_flush);
     tcase_add_loop_test(c, test_busy_disks__one_move_gets_the_whole_limit, 0,
                         2);
     tcase_add_test(c, test_busy_disks__a_move_overtakes_producers);

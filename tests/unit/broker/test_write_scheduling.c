@@ -2,6 +2,7 @@
  * partitions. */
 #include <check.h>
 
+#include "base/env/scheduler/io_scheduler.h"
 #include "broker/shard/shard.h"
 #include "raft/group/group_impl.h"
 #include "schema/apis.h"
@@ -166,52 +167,25 @@ static bool is_flushed(void *arg)
     return !is_flushing(arg);
 }
 
-static void begin_flush(int32_t batch_bytes)
+static uint64_t scheduled_bytes(void)
 {
-    produce(8, batch_bytes);
+    struct io_stats stats;
+    io_scheduler_stats(host()->options.io, &stats);
+    return stats.classes[IO_FLUSH].bytes;
+}
+
+/* The flush takes 0.1 s (_i = 0), or 3 s. */
+START_TEST(test_scheduling__a_late_flush_stops_waiting_for_its_turn)
+{
+    begin(8, "wal.apart.bytes=1000000\nwal.file.bytes=8388608");
+    produce(8, 300000);
+    sim_run_for(sim, SIM_S);
+    uint64_t before = scheduled_bytes();
+    sim_disk_bandwidth(broker.node, _i == 0 ? 24000000 : 800000);
     ck_assert(sim_run_while_not(sim, is_flushing, NULL, 10 * SIM_S));
-}
-
-static uint64_t flush_ms(int32_t batch_bytes)
-{
-    begin_flush(batch_bytes);
-    uint64_t start = sim_now_ns(sim);
     ck_assert(sim_run_while_not(sim, is_flushed, NULL, 10 * SIM_S));
-    return (sim_now_ns(sim) - start) / SIM_MS;
-}
-
-START_TEST(test_scheduling__a_flush_pauses_only_if_it_is_large_and_has_time)
-{
-    begin(8, "wal.apart.bytes=1000000\nsettle.bytes=400000");
-    sim_disk_latency(broker.node, SIM_US, SIM_US, SIM_US);
-    ck_assert_uint_lt(flush_ms(1000), 20);
-    ck_assert_uint_ge(flush_ms(300000), 7 * 20);
-    /* This flush is due right after the previous flush, so it does not
-     * pause. */
-    ck_assert_uint_lt(flush_ms(500000), 40);
-}
-END_TEST
-
-START_TEST(test_scheduling__a_stop_ends_the_pauses)
-{
-    begin(8, "wal.apart.bytes=1000000");
-    sim_disk_latency(broker.node, SIM_US, SIM_US, SIM_US);
-    begin_flush(300000);
-    sim_run_for(sim, 10 * SIM_MS);
-    unit_broker_stop(&broker);
-    ck_assert(
-        sim_run_while_not(sim, unit_broker_is_stopped, &broker, 100 * SIM_MS));
-}
-END_TEST
-
-START_TEST(test_scheduling__a_burst_ends_the_pauses)
-{
-    begin(8, "wal.apart.bytes=1000000");
-    sim_disk_latency(broker.node, SIM_US, SIM_US, SIM_US);
-    begin_flush(300000);
-    produce(8, 600000);
-    produce(8, 600000);
-    ck_assert(sim_run_while_not(sim, is_flushed, NULL, 60 * SIM_MS));
+    uint64_t batches = (scheduled_bytes() - before) / 300000;
+    ck_assert(_i == 0 ? batches == 8 : batches > 0 && batches < 6);
 }
 END_TEST
 
@@ -378,10 +352,8 @@ int main(void)
     tcase_add_checked_fixture(c, NULL, end);
     tcase_add_test(c, test_scheduling__many_partitions_need_larger_runs);
     tcase_add_loop_test(c, test_scheduling__the_bypass_follows_the_disk, 0, 2);
-    tcase_add_test(
-        c, test_scheduling__a_flush_pauses_only_if_it_is_large_and_has_time);
-    tcase_add_test(c, test_scheduling__a_stop_ends_the_pauses);
-    tcase_add_test(c, test_scheduling__a_burst_ends_the_pauses);
+    tcase_add_loop_test(
+        c, test_scheduling__a_late_flush_stops_waiting_for_its_turn, 0, 2);
     tcase_add_test(c, test_scheduling__the_gap_is_short_after_a_long_flush);
     tcase_add_loop_test(
         c, test_scheduling__a_round_has_a_limited_number_of_runs, 0, 2);
