@@ -28,7 +28,7 @@ from client_retries import checked  # noqa: E402
 PARTITIONS = 24  # of the topic `events`
 RECORD_BYTES = 50_000
 PING_S = 20
-CONNECTS_PER_S = 100  # this process needs a third of a core for them
+CONNECTS_PER_S = 50  # more would delay this process, which would count as waiting
 LEADER_CHANGES = {
     KafkaError.NOT_COORDINATOR,
     KafkaError.COORDINATOR_LOAD_IN_PROGRESS,

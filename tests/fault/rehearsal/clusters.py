@@ -14,7 +14,7 @@ from timed import volumes
 
 VOLUME_BYTES = 8 << 30
 MEMORY = 2 << 30
-DEFINES = ["log.cleaner.backoff.ms=1000", "log.retention.ms=120000", "log.segment.bytes=16000000",
+DEFINES = ["log.cleaner.backoff.ms=1000", "log.retention.ms=60000", "log.segment.bytes=6000000",
            "log.retention.check.interval.ms=5000"]
 
 
@@ -83,7 +83,8 @@ class Kafka(KafkaPeer):
     """For comparison. It acknowledges records before they are on disk, as by default."""
 
     def __init__(self, args, machines):
-        super().__init__(args.build, 3, args.port, ["min.insync.replicas=2", *DEFINES, *args.define])
+        defines = ["min.insync.replicas=2", *DEFINES, *args.define]
+        super().__init__(args.build, 3, args.port, defines)
         self.tool = os.path.join(ROOT, args.build, "flotilla")
         self.machines, self.authority = machines, Authority(self.dir)
         self.keystore = self.authority.sign("broker")

@@ -34,6 +34,7 @@ from timed import machine, volumes  # noqa: E402
 
 MB = 1_000_000
 WAIT_LIMIT_MS = 2000
+QUIET_SHARE = 0.6
 DEVICES = "/dev/fuse", "/dev/loop-control"
 KINDS = {"produce", "consume", "commit", "transact", "light-connect",
          "java-produce", "java-consume", "java-commit", "java-transact"}
@@ -262,7 +263,9 @@ def rehearse(report, cluster, size, steps):
     with (contextlib.closing(Clients(cluster, size)) as clients,
           contextlib.closing(Disks(cluster.machines)) as disks):
         until(lambda: sum(o.kind == "light-connect" for o in clients.operations)
-              >= size.connections, lambda: "connections are missing", 180)
+              >= size.connections, lambda: "connections are missing", 180, 0.5)
+        until(lambda: disks.busiest(time.time() - 7, time.time()) < QUIET_SHARE,
+              lambda: "the disks are still busy with the history", 180, 1)
         clients.wait_until_current()
         for step in steps:
             report.check(step.__name__.replace("_", " "), measure, step, cluster, size, clients,
