@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "metadata/limits.h"
 
 #define VOTERS_MOST 5
 
@@ -16,6 +17,9 @@ enum voter_setting image_voter_setting(const struct image *image, node_id node)
            : strcmp(value, "never") == 0  ? VOTER_NEVER
                                           : VOTER_AUTO;
 }
+
+static bool survives_rack_loss(const struct voter_candidate *list, int n,
+                               int n_voters);
 
 int voters_count(const struct voter_candidate *list, int n)
 {
@@ -31,6 +35,10 @@ int voters_count(const struct voter_candidate *list, int n)
     }
     int preferred = dedicated > 0 ? dedicated : staying;
     int count = preferred >= VOTERS_MOST ? VOTERS_MOST : members >= 3 ? 3 : 1;
+    if (count == VOTERS_MOST && named <= 3 &&
+        !survives_rack_loss(list, n, count) && survives_rack_loss(list, n, 3)) {
+        count = 3;
+    }
     if (named > count) {
         return named < GROUP_REPLICAS_MAX ? named : GROUP_REPLICAS_MAX;
     }
@@ -95,4 +103,24 @@ void voters_choose(struct voter_candidate *list, int n, int n_voters)
         ASSERT(best >= 0);
         list[best].chosen = true;
     }
+}
+
+/* Whether `n_voters` voters keep a majority without any one rack. Assumes that
+ * all brokers are up. */
+static bool survives_rack_loss(const struct voter_candidate *list, int n,
+                               int n_voters)
+{
+    struct voter_candidate trial[LIMIT_BROKERS];
+    ASSERT(n <= LIMIT_BROKERS);
+    for (int i = 0; i < n; i++) {
+        trial[i] = list[i];
+        trial[i].absent = false;
+    }
+    voters_choose(trial, n, n_voters);
+    for (int i = 0; i < n; i++) {
+        if (2 * chosen_in_rack(trial, n, trial[i].rack) >= n_voters) {
+            return false;
+        }
+    }
+    return true;
 }

@@ -2,7 +2,8 @@
  *
  * There are one, three or five: an even number needs a larger majority without
  * tolerating more failures. The number never depends on which brokers are up.
- * Voters are spread over racks, and ties go to the oldest members. Dedicated
+ * Voters are spread over racks, and ties go to the oldest members. There are
+ * three instead of five if only three survive the loss of a rack. Dedicated
  * controllers come first; brokers then only fill the number up to three. */
 #ifndef METADATA_CONTROLLER_VOTERS_H
 #define METADATA_CONTROLLER_VOTERS_H
