@@ -16,6 +16,9 @@
  * (about 120 KB). Beyond the limit, as just after a restart, the report lists
  * only the lagging brokers. */
 #define LIMIT_PEER_STATUS_LAGS 4096
+/* The most replicas on full disks that one peer report lists (about 320 KB).
+ * Beyond the limit, all of the broker's replicas count as full. */
+#define LIMIT_PEER_STATUS_FULL 16384
 /* The most partitions in one end offsets request, which then takes 280 KB. */
 #define LIMIT_ENDS 10000
 /* The most partitions in all fetch sessions of one shard, at about 400 bytes

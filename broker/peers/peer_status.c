@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/health.h"
+#include "broker/limits.h"
 #include "broker/peers/fitness_monitor.h"
 #include "broker/shard/copy_rate.h"
 #include "broker/shard/shard_stalls.h"
@@ -48,7 +49,11 @@ struct peer_status_exchange {
     struct peer_report *parts; /* the reports of this broker's shards */
     struct peer_report own;
     bool own_changed, changed;
+    bool partly_full; /* when `own` was made, even if its list overflowed */
     uint32_t ticks;
+    int n_seats; /* the members of the metadata group */
+    struct group_seat seats[GROUP_MEMBERS_MAX];
+    log_index seats_index;
 };
 
 struct peer_status_source {
@@ -56,6 +61,7 @@ struct peer_status_source {
     struct broker_shard *shard;
     struct env_timer timer;
     uint64_t version; /* version of the last report */
+    uint64_t full;    /* from shard_full_report, at the last report */
     bool told, recovering;
 };
 
@@ -66,8 +72,16 @@ struct view_post {
     struct peer_status_view *view;
 };
 
+static bool replica_is_full(void *arg, const struct partition_id *id,
+                            node_id node)
+{
+    const struct broker_shard *s = arg;
+    return peer_status_replica_is_full(s->peer_status, id, node);
+}
+
 static void take_view(struct broker_shard *s, struct peer_status_view *view)
 {
+    bool same_full = peer_status_same_full_replicas(s->peer_status, view);
     bool relieves = peer_status_any_full(s->peer_status) ||
                     peer_status_any_full(view) ||
                     peer_status_any_lacks_store(s->peer_status) ||
@@ -76,6 +90,9 @@ static void take_view(struct broker_shard *s, struct peer_status_view *view)
     s->peer_status = view;
     if (relieves && s->host != NULL && !s->closing) {
         shard_relieve(s);
+    }
+    if (!same_full && s->host != NULL && !s->closing) {
+        raft_host_relieve_replicas(s->host, replica_is_full, s);
     }
     if (s->host != NULL) {
         const struct peer_status_nodes *nodes = peer_status_recovering(view);
@@ -125,6 +142,10 @@ static void publish_all(struct peer_status_exchange *desk)
     for (int i = 0; i < n; i++) {
         all[i].fitness =
             fitness_monitor_verdict(desk->broker->fitness, all[i].node);
+        for (int k = 0; k < desk->n_seats; k++) {
+            all[i].votes |=
+                desk->seats[k].node == all[i].node && desk->seats[k].votes;
+        }
     }
     publish(desk->broker, all, n);
     mem_free(all);
@@ -142,6 +163,13 @@ static bool any_disk_is_tight(struct data_dirs *dirs)
     return false;
 }
 
+/* The first directory holds the WAL, which all replicas need. */
+static bool is_partly_full(struct data_dirs *dirs)
+{
+    return data_dirs_any_full(dirs) &&
+           disk_space_level(data_dir(dirs, 0)->space) == DISK_ROOM;
+}
+
 static void own_renew(struct peer_status_exchange *desk)
 {
     struct broker *b = desk->broker;
@@ -150,6 +178,7 @@ static void own_renew(struct peer_status_exchange *desk)
     peer_report_free(&desk->own);
     desk->own.version = version;
     desk->own.full = data_dirs_any_full(b->dirs);
+    desk->own.partly_full = desk->partly_full = is_partly_full(b->dirs);
     desk->own.tight = any_disk_is_tight(b->dirs);
     desk->own.uses_store = atomic_load(&b->store_usable);
     desk->own.lacks_store = health_lacks_store(b);
@@ -169,6 +198,12 @@ static void own_renew(struct peer_status_exchange *desk)
         for (int k = 0; k < part->n_lags; k++) {
             const struct peer_status_lag *lag = &part->lags[k];
             peer_report_add(&desk->own, &lag->id, lag->nodes, lag->n);
+        }
+        for (int k = 0; k < part->n_full_replicas; k++) {
+            peer_report_add_full(&desk->own, &part->full_replicas[k]);
+        }
+        if (part->n_full_replicas == LIMIT_PEER_STATUS_FULL) {
+            desk->own.partly_full = false;
         }
         for (int k = 0; k < part->vague.n; k++) {
             peer_status_nodes_add(&desk->own.vague, part->vague.nodes[k]);
@@ -352,6 +387,19 @@ static void update_neighbours(struct peer_status_exchange *desk)
     }
 }
 
+static void update_seats(struct peer_status_exchange *desk)
+{
+    const struct metadata *m = desk->broker->metadata;
+    log_index before = desk->seats_index;
+    int n_before = desk->n_seats;
+    if (m != NULL && metadata_group(m) != NULL) {
+        desk->n_seats =
+            group_seats(metadata_group(m), &desk->seats_index, desk->seats);
+    }
+    desk->changed |=
+        desk->seats_index.v != before.v || desk->n_seats != n_before;
+}
+
 static void exchange_publish(struct peer_status_exchange *desk)
 {
     if (desk->own_changed) {
@@ -371,11 +419,13 @@ static void exchange_tick(struct peer_status_exchange *desk)
     uint64_t now = env_now_ms(desk->broker->env);
     bool lacks_store = health_lacks_store(desk->broker);
     update_neighbours(desk);
+    update_seats(desk);
     desk->own_changed =
         desk->own_changed ||
         desk->own.uses_store != atomic_load(&desk->broker->store_usable) ||
         desk->own.lacks_store != lacks_store ||
         desk->own.full != data_dirs_any_full(desk->broker->dirs) ||
+        desk->partly_full != is_partly_full(desk->broker->dirs) ||
         desk->own.tight != any_disk_is_tight(desk->broker->dirs) ||
         desk->own.corrupt !=
             (atomic_load(&desk->broker->corrupt_replicas) > 0) ||
@@ -459,6 +509,7 @@ static void send_part(struct peer_status_source *teller)
     news->shard = s;
     news->part.recovering = teller->recovering;
     shard_offline_report(s, &news->part);
+    teller->full = shard_full_report(s, &news->part);
     raft_host_each_lagging(s->host, add_lag, &news->part);
     if (s->index == 0) {
         part_arrived(&news->post);
@@ -475,7 +526,8 @@ static void source_tick(struct env_timer *timer)
         raft_host_lagging_version(s->host) + shard_offline_version(s);
     bool recovering = raft_host_is_recovering(s->host);
     if (!teller->told || teller->version != version ||
-        teller->recovering != recovering) {
+        teller->recovering != recovering ||
+        teller->full != shard_full_report(s, NULL)) {
         teller->recovering = recovering;
         teller->told = true;
         teller->version = version;

@@ -17,8 +17,10 @@
  * brokers). Then come u8 flags: disk full, producers delayed
  * (copy_rate.h), has producers, has corrupt replicas, disk space is tight, uses
  * the object store, lacks the object store, has diverged files, is recovering.
- * Older releases omit all flags but the first. Later releases may append to
- * both messages. */
+ * Older releases omit all flags but the first. A broker whose first data
+ * directory has space while another is full adds u8 1, and a list of the
+ * partitions in full directories (16-byte topic id, i32 partition); any other
+ * broker adds u8 0. Later releases may append to both messages. */
 #ifndef BROKER_PEERS_PEER_STATUS_H
 #define BROKER_PEERS_PEER_STATUS_H
 
@@ -52,9 +54,14 @@ struct peer_report {
     struct peer_status_nodes vague;
     int n_lags; /* at most LIMIT_PEER_STATUS_LAGS */
     struct peer_status_lag *lags;
-    bool full; /* the broker's disk is full, so it rejects clients' records */
-    bool slow; /* produce latency has risen since replicas began to move */
-    bool busy; /* the broker has active producers */
+    bool full; /* one of the broker's disks is full */
+    /* Only the replicas in `full_replicas` reject clients' records. Without
+     * this flag, all replicas of a full broker do. */
+    bool partly_full;
+    int n_full_replicas; /* at most LIMIT_PEER_STATUS_FULL */
+    struct partition_id *full_replicas;
+    bool slow;     /* produce latency has risen since replicas began to move */
+    bool busy;     /* the broker has active producers */
     bool corrupt;  /* the broker has corrupt replicas that cannot be repaired */
     bool tight;    /* disk_space_is_tight for one of its disks */
     bool diverged; /* it has files that were set aside (disk/diverged.h) */
@@ -71,6 +78,10 @@ bool peer_status_nodes_have(const struct peer_status_nodes *nodes,
  * LIMIT_PEER_STATUS_LAGS partitions, only the brokers are recorded. */
 void peer_report_add(struct peer_report *word, const struct partition_id *id,
                      const node_id *nodes, int n);
+/* Lists a replica that is stored on a full disk. Beyond LIMIT_PEER_STATUS_FULL
+ * replicas, clears `partly_full` instead. */
+void peer_report_add_full(struct peer_report *word,
+                          const struct partition_id *id);
 void peer_report_encode(const struct peer_report *word, struct buffer *out);
 /* Returns ERR_INVALID for malformed input, and leaves *out empty. */
 MUST_USE enum err peer_report_decode(const uint8_t *in, size_t size,
@@ -81,6 +92,7 @@ struct peer_status_broker {
     node_id node;
     bool reached; /* the local broker can reach `node` */
     bool silent;  /* the broker runs an older release, which sends no reports */
+    bool votes;   /* in the metadata group */
     /* NULL: the broker has sent no report since it came up */
     const struct peer_report *word;
     struct fitness fitness;
@@ -98,6 +110,8 @@ void peer_status_view_unref(struct peer_status_view *view); /* accepts NULL */
 bool peer_status_is_gone(const struct peer_status_view *view, node_id node);
 /* Whether the given broker is the local broker or is connected to it. */
 bool peer_status_is_reached(const struct peer_status_view *view, node_id node);
+/* Whether the broker is a voter of the metadata group. */
+bool peer_status_votes(const struct peer_status_view *view, node_id node);
 /* Whether the leader reports the replica on `node` as in sync. */
 bool peer_status_is_in_sync(const struct peer_status_view *view,
                             const struct partition_id *id, node_id leader,
@@ -117,6 +131,14 @@ bool peer_status_serves_as_follower(const struct peer_status_view *view,
                                     node_id node);
 /* Whether the broker reported a full disk. */
 bool peer_status_is_full(const struct peer_status_view *view, node_id node);
+/* Whether all of the broker's replicas reject records for lack of space. */
+bool peer_status_is_all_full(const struct peer_status_view *view, node_id node);
+/* Whether the broker's replica of this partition does. */
+bool peer_status_replica_is_full(const struct peer_status_view *view,
+                                 const struct partition_id *id, node_id node);
+/* Whether the views list the same replicas of partly full brokers. */
+bool peer_status_same_full_replicas(const struct peer_status_view *a,
+                                    const struct peer_status_view *b);
 bool peer_status_is_corrupt(const struct peer_status_view *view, node_id node);
 bool peer_status_has_diverged(const struct peer_status_view *view,
                               node_id node);

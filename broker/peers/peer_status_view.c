@@ -11,6 +11,7 @@
 
 #define FORMAT 1
 #define LAG_BYTES_MIN 21
+#define PARTITION_ID_BYTES 20
 
 /* ---- reports ------------------------------------------------------------- */
 bool peer_status_nodes_have(const struct peer_status_nodes *nodes, node_id node)
@@ -38,6 +39,7 @@ void peer_report_free(struct peer_report *word)
     mem_free(word->reaches.nodes);
     mem_free(word->vague.nodes);
     mem_free(word->lags);
+    mem_free(word->full_replicas);
     memset(word, 0, sizeof *word);
 }
 
@@ -66,6 +68,21 @@ void peer_report_add(struct peer_report *word, const struct partition_id *id,
     for (int i = 0; i < n; i++) {
         peer_status_nodes_add(&word->vague, nodes[i]);
     }
+}
+
+void peer_report_add_full(struct peer_report *word,
+                          const struct partition_id *id)
+{
+    int n = word->n_full_replicas;
+    if (n == LIMIT_PEER_STATUS_FULL) {
+        word->partly_full = false;
+        return;
+    }
+    if ((n & (n - 1)) == 0) {
+        word->full_replicas = mem_realloc(
+            word->full_replicas, (n == 0 ? 1 : 2 * (size_t)n) * sizeof *id);
+    }
+    word->full_replicas[word->n_full_replicas++] = *id;
 }
 
 /* ---- encoding ------------------------------------------------------------ */
@@ -102,6 +119,14 @@ void peer_report_encode(const struct peer_report *word, struct buffer *out)
     codec_put_bool(out, word->lacks_store);
     codec_put_bool(out, word->diverged);
     codec_put_bool(out, word->recovering);
+    codec_put_bool(out, word->partly_full);
+    if (word->partly_full) {
+        codec_put_u32(out, (uint32_t)word->n_full_replicas);
+        for (int i = 0; i < word->n_full_replicas; i++) {
+            codec_put_uuid(out, &word->full_replicas[i].topic);
+            codec_put_i32(out, word->full_replicas[i].partition);
+        }
+    }
 }
 
 static void get_nodes(struct reader *r, struct peer_status_nodes *out)
@@ -131,6 +156,17 @@ static void get_lag(struct reader *r, struct peer_report *out)
     }
 }
 
+static void get_full_replicas(struct reader *r, struct peer_report *out)
+{
+    uint32_t n = codec_get_count(r, PARTITION_ID_BYTES, LIMIT_PEER_STATUS_FULL);
+    for (uint32_t i = 0; i < n && codec_ok(r); i++) {
+        struct partition_id id;
+        id.topic = codec_get_uuid(r);
+        id.partition = codec_get_i32(r);
+        peer_report_add_full(out, &id);
+    }
+}
+
 enum err peer_report_decode(const uint8_t *in, size_t size,
                             struct peer_report *out)
 {
@@ -153,6 +189,10 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
     out->lacks_store = r.left > 0 && codec_get_bool(&r);
     out->diverged = r.left > 0 && codec_get_bool(&r);
     out->recovering = r.left > 0 && codec_get_bool(&r);
+    out->partly_full = r.left > 0 && codec_get_bool(&r);
+    if (out->partly_full) {
+        get_full_replicas(&r, out);
+    }
     if (!codec_ok(&r)) {
         peer_report_free(out);
         return ERR_INVALID;
@@ -164,9 +204,14 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
 struct view_broker {
     node_id node;
     bool gone, reached, silent, heard, full, corrupt, tight, diverged;
-    bool uses_store, lacks_store;
+    bool uses_store, lacks_store, partly_full, votes;
     struct fitness fitness;
     struct peer_status_nodes vague;
+};
+
+struct full_replica {
+    struct partition_id id;
+    node_id node;
 };
 
 struct peer_status_view {
@@ -177,6 +222,8 @@ struct peer_status_view {
     struct peer_status_nodes recovering;
     struct view_broker *brokers;
     struct peer_status_lag *lags; /* from all reports, sorted by partition */
+    size_t n_full_replicas;
+    struct full_replica *full_replicas; /* of partly full brokers, sorted */
 };
 
 /* Whether any reachable broker reaches `node`. A broker without a report, such
@@ -213,6 +260,34 @@ static void add_lags(struct peer_status_view *view,
     }
 }
 
+static int compare_full_replicas(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct full_replica));
+}
+
+static void add_full_replicas(struct peer_status_view *view,
+                              const struct peer_status_broker *brokers, int n)
+{
+    struct buffer all = {0};
+    for (int i = 0; i < n; i++) {
+        const struct peer_report *word = brokers[i].word;
+        for (int k = 0;
+             word != NULL && word->partly_full && k < word->n_full_replicas;
+             k++) {
+            const struct full_replica one = {word->full_replicas[k],
+                                             brokers[i].node};
+            buffer_append(&all, &one, sizeof one);
+        }
+    }
+    if (all.size > 0) {
+        view->n_full_replicas = all.size / sizeof *view->full_replicas;
+        view->full_replicas = memcpy(mem_alloc(all.size), all.data, all.size);
+        qsort(view->full_replicas, view->n_full_replicas,
+              sizeof *view->full_replicas, compare_full_replicas);
+    }
+    buffer_free(&all);
+}
+
 static void fill_broker(struct view_broker *out,
                         const struct peer_status_broker *brokers, int n, int i,
                         bool majority)
@@ -221,9 +296,11 @@ static void fill_broker(struct view_broker *out,
     out->node = b->node;
     out->reached = b->reached;
     out->silent = b->silent;
+    out->votes = b->votes;
     out->fitness = b->fitness;
     out->heard = b->word != NULL;
     out->full = b->word != NULL && b->word->full;
+    out->partly_full = b->word != NULL && b->word->partly_full;
     out->corrupt = b->word != NULL && b->word->corrupt;
     out->tight = b->word != NULL && b->word->tight;
     out->diverged = b->word != NULL && b->word->diverged;
@@ -267,6 +344,7 @@ struct peer_status_view *peer_status_view_new(
         qsort(view->lags, (size_t)view->n_lags, sizeof *view->lags,
               compare_lags);
     }
+    add_full_replicas(view, brokers, n);
     return view;
 }
 
@@ -287,6 +365,7 @@ void peer_status_view_unref(struct peer_status_view *view)
     mem_free(view->brokers);
     mem_free(view->recovering.nodes);
     mem_free(view->lags);
+    mem_free(view->full_replicas);
     mem_free(view);
 }
 
@@ -311,6 +390,12 @@ bool peer_status_is_reached(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
     return b != NULL && b->reached;
+}
+
+bool peer_status_votes(const struct peer_status_view *view, node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL && b->votes;
 }
 
 struct fitness peer_status_fitness(const struct peer_status_view *view,
@@ -338,6 +423,34 @@ bool peer_status_is_full(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
     return b != NULL && b->full;
+}
+
+bool peer_status_is_all_full(const struct peer_status_view *view, node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL && b->full && !b->partly_full;
+}
+
+bool peer_status_replica_is_full(const struct peer_status_view *view,
+                                 const struct partition_id *id, node_id node)
+{
+    if (!peer_status_any_full(view)) {
+        return false;
+    }
+    const struct full_replica key = {*id, node};
+    return peer_status_is_all_full(view, node) ||
+           (view->n_full_replicas > 0 &&
+            bsearch(&key, view->full_replicas, view->n_full_replicas,
+                    sizeof key, compare_full_replicas) != NULL);
+}
+
+bool peer_status_same_full_replicas(const struct peer_status_view *a,
+                                    const struct peer_status_view *b)
+{
+    size_t n = a == NULL ? 0 : a->n_full_replicas;
+    return n == b->n_full_replicas &&
+           (n == 0 || memcmp(a->full_replicas, b->full_replicas,
+                             n * sizeof *a->full_replicas) == 0);
 }
 
 bool peer_status_is_corrupt(const struct peer_status_view *view, node_id node)

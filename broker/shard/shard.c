@@ -76,7 +76,7 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id,
     int full = 0, down = 0;
     for (int i = 0; i < p->n_replicas; i++) {
         node_id node = p->replicas[i].node;
-        if (peer_status_is_full(s->peer_status, node)) {
+        if (peer_status_replica_is_full(s->peer_status, id, node)) {
             full++;
         } else if (!shard_broker_is_up(s, node)) {
             down++;

@@ -132,6 +132,29 @@ uint64_t shard_offline_version(const struct broker_shard *s)
     return s->disks->offline_version;
 }
 
+uint64_t shard_full_report(const struct broker_shard *s,
+                           struct peer_report *report)
+{
+    struct data_dirs *dirs = s->broker->dirs;
+    bool full[LIMIT_DATA_DIRS] = {false}, any = false;
+    uint64_t checksum = 0;
+    for (int i = 1; i < data_dirs_count(dirs); i++) {
+        full[i] = !atomic_load(&data_dir(dirs, i)->failed) &&
+                  disk_space_level(data_dir(dirs, i)->space) != DISK_ROOM;
+        any = any || full[i];
+    }
+    for (const struct shard_partition *sp = any ? s->partitions : NULL;
+         sp != NULL; sp = sp->hh.next) {
+        if (full[sp->dir]) {
+            checksum += (uint64_t)sp->hh.hashv + 1;
+            if (report != NULL) {
+                peer_report_add_full(report, &sp->id);
+            }
+        }
+    }
+    return checksum;
+}
+
 bool shard_offline_forget(struct broker_shard *s, const struct partition_id *id)
 {
     struct shard_offline *one = offline_find(s, id);

@@ -49,6 +49,10 @@ bool shard_is_offline(const struct broker_shard *s,
 void shard_offline_report(const struct broker_shard *s,
                           struct peer_report *report);
 uint64_t shard_offline_version(const struct broker_shard *s);
+/* Adds the replicas in full directories other than the first to `report`, which
+ * may be NULL. Returns a checksum of that set. */
+uint64_t shard_full_report(const struct broker_shard *s,
+                           struct peer_report *report);
 /* Marks the replica as offline because it could not be opened. */
 void shard_open_failed(struct broker_shard *s, const struct partition_id *id,
                        enum err why);

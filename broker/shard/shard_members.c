@@ -265,7 +265,7 @@ void shard_relieve(struct broker_shard *s)
     for (int i = 0; i < n; i++) {
         if (image_drain(s->image, brokers[i]->node) != DRAIN_NONE ||
             is_dedicated_controller(brokers[i]) ||
-            peer_status_is_full(s->peer_status, brokers[i]->node) ||
+            peer_status_is_all_full(s->peer_status, brokers[i]->node) ||
             peer_status_lacks_store(s->peer_status, brokers[i]->node)) {
             nodes[n_relieved++] = brokers[i]->node;
         }

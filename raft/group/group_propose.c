@@ -156,7 +156,7 @@ static bool others_could_commit(const struct group *g)
             continue;
         voters++;
         able += !raft_host_is_down(g->host, peer->node) &&
-                !raft_host_is_relieved(g->host, peer->node) &&
+                !group_is_relieved(g, peer->node) &&
                 !catchup_is_behind(&peer->catchup) &&
                 group_demotion(g, peer->node) < DEMOTION_DEGRADED;
     }

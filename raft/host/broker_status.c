@@ -33,6 +33,31 @@ bool raft_host_is_relieved(const struct raft_host *host, node_id node)
     return false;
 }
 
+bool group_is_relieved(const struct group *g, node_id node)
+{
+    const struct broker_status *s = &g->host->brokers;
+
+    return raft_host_is_relieved(g->host, node) ||
+           (s->is_full != NULL &&
+            s->is_full(s->is_full_arg, &g->creation.id, node));
+}
+
+/* The preferred leaders may have changed. */
+static void wake_leaders(struct raft_host *host)
+{
+    for (uint32_t i = 0; i < host->n_groups; i++)
+        if (host->groups[i]->raft.state == RAFT_LEADER)
+            rest_wake(host->groups[i]);
+}
+
+void raft_host_relieve_replicas(struct raft_host *host,
+                                replica_is_full_fn is_full, void *arg)
+{
+    host->brokers.is_full = is_full;
+    host->brokers.is_full_arg = arg;
+    wake_leaders(host);
+}
+
 void raft_host_relieve(struct raft_host *host, const node_id *nodes, int n)
 {
     size_t size = (size_t)n * sizeof *nodes;
@@ -45,9 +70,7 @@ void raft_host_relieve(struct raft_host *host, const node_id *nodes, int n)
     host->brokers.n_drained = n;
     if (n > 0)
         memcpy(host->brokers.drained, nodes, size);
-    for (uint32_t i = 0; i < host->n_groups; i++)
-        if (host->groups[i]->raft.state == RAFT_LEADER)
-            rest_wake(host->groups[i]); /* the preferred leader may differ */
+    wake_leaders(host);
 }
 
 void raft_host_set_recovering(struct raft_host *host, const node_id *nodes,
@@ -143,8 +166,7 @@ unsigned group_leader_penalty(const struct group *g, node_id node)
 
     if (how >= DEMOTION_ISOLATED)
         return 2 * DEMOTION_ISOLATED;
-    return how +
-           (raft_host_is_relieved(g->host, node) ? DEMOTION_ISOLATED : 0u);
+    return how + (group_is_relieved(g, node) ? DEMOTION_ISOLATED : 0u);
 }
 
 /* Whether `node` is demoted to `least` or worse, while a majority of the voters

@@ -26,11 +26,17 @@ struct demoted_broker {
     enum demotion how;
 };
 
+/* Whether the partition's replica on `node` is stored on a full disk. */
+typedef bool (*replica_is_full_fn)(void *arg, const struct partition_id *id,
+                                   node_id node);
+
 struct broker_status {
     node_id *down;
     uint32_t n_down, down_size;
     node_id *drained;
     int n_drained;
+    replica_is_full_fn is_full; /* NULL: no replica is */
+    void *is_full_arg;
     node_id *recovering;
     int n_recovering;
     struct demoted_broker *demoted;
@@ -41,6 +47,12 @@ struct broker_status {
 bool raft_host_is_down(const struct raft_host *host, node_id node);
 /* Whether the broker should lead nothing, for example because it is drained. */
 bool raft_host_is_relieved(const struct raft_host *host, node_id node);
+/* Relieves single replicas, for brokers that have space on other disks. Call it
+ * again whenever the results of `is_full` change. */
+void raft_host_relieve_replicas(struct raft_host *host,
+                                replica_is_full_fn is_full, void *arg);
+/* Whether the broker, or only its replica of this Raft group, is relieved. */
+bool group_is_relieved(const struct group *g, node_id node);
 /* Replaces the list of brokers that are copying what their voters have missed.
  * Leadership returns to such a broker only from a drained or demoted one. */
 void raft_host_set_recovering(struct raft_host *host, const node_id *nodes,

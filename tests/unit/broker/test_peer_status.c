@@ -123,7 +123,7 @@ static void put_through(struct peer_report *word)
     word->busy = word->corrupt = word->lacks_store = true;
     peer_report_encode(word, &b);
     /* An older release omits the fields about producers. */
-    size_t older = b.size - 8;
+    size_t older = b.size - 9;
     for (size_t size = 0; size < older; size++) {
         ck_assert_int_eq(peer_report_decode(b.data, size, &out), ERR_INVALID);
         ck_assert(out.n_lags == 0 && out.lags == NULL);
@@ -171,6 +171,37 @@ START_TEST(too_many_to_be_named)
 }
 END_TEST
 
+static bool replica_is_full(const struct partition_id *id, node_id node)
+{
+    struct peer_status_view *view = peer_status_view_new(brokers, 3);
+    bool is = peer_status_replica_is_full(view, id, node);
+    peer_status_view_unref(view);
+    return is;
+}
+
+START_TEST(a_full_directory_affects_only_its_replicas)
+{
+    words[1].full = true; /* all that an older release reports */
+    ck_assert(replica_is_full(&others, B));
+    words[1].partly_full = true;
+    peer_report_add_full(&words[1], &orders);
+    peer_report_add(&words[1], &orders, &(node_id){C}, 1);
+    struct buffer b = {0};
+    peer_report_encode(&words[1], &b);
+    peer_report_free(&words[1]);
+    ck_assert_int_eq(peer_report_decode(b.data, b.size - 1, &words[1]),
+                     ERR_INVALID);
+    ck_assert_int_eq(peer_report_decode(b.data, b.size, &words[1]), ERR_OK);
+    buffer_free(&b);
+    ck_assert(replica_is_full(&orders, B));
+    ck_assert(!replica_is_full(&others, B) && !replica_is_full(&orders, A));
+    for (int i = 0; i < LIMIT_PEER_STATUS_FULL; i++) {
+        peer_report_add_full(&words[1], &(struct partition_id){{{9}}, i});
+    }
+    ck_assert(replica_is_full(&others, B));
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("standing");
@@ -182,6 +213,7 @@ int main(void)
     tcase_add_test(tc, in_sync_only_if_nobody_objects);
     tcase_add_test(tc, a_leader_that_has_not_spoken);
     tcase_add_test(tc, bytes);
+    tcase_add_test(tc, a_full_directory_affects_only_its_replicas);
     tcase_add_test(tc, too_many_to_be_named);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
