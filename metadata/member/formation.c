@@ -9,6 +9,7 @@
  *   this broker       -> the cluster is that set. Its id, the order of members
  *                        and their replica ids follow from the set alone, so
  *                        each member comes to the same result by itself.
+ *   none has formed, and this broker is not a seed            -> it waits.
  *   one has formed and names this broker, with this directory -> adopt that.
  *   one has formed and does not name this broker so           -> it joins them
  *                                                                (join.c), or
@@ -513,6 +514,21 @@ static bool only_joins(const struct metadata *m)
            strcmp(broker_config_get(config, "process.roles"), "broker") == 0;
 }
 
+/* Whether a seed waits for this broker, because its own seeds name it. */
+static bool is_claimed(const struct formation *f)
+{
+    struct identity_member self = self_of(f->m);
+    for (int i = 0; i < f->n_seeds; i++) {
+        const struct answer *a = &f->seeds[i].answer;
+        for (int k = 0; k < a->n_claim; k++) {
+            if (same_member(&a->claim[k], &self)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* All have answered, none has formed. */
 static void judge_claims(struct formation *f,
                          const struct identity_member *claim, int n)
@@ -532,11 +548,18 @@ static void judge_claims(struct formation *f,
         say(f, "waiting for the controllers to form the cluster");
         return;
     }
+    if (!self && !is_claimed(f)) {
+        say(f,
+            "waiting for the seeds to form the cluster, which this broker "
+            "will join");
+        return;
+    }
     if (!self) {
         metadata_refuse(
             f->m,
-            "this broker (node.id %d at %s) is not among the seeds: list all "
-            "brokers of the new cluster in `seeds`, including this one",
+            "this broker (node.id %d at %s) is not among the seeds in its own "
+            "configuration, but is in another broker's: configure the same "
+            "`seeds` on all brokers",
             f->m->options.node, f->m->options.peer_address);
         return;
     }

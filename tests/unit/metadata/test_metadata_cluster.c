@@ -678,11 +678,24 @@ END_TEST
 START_TEST(test_formation__not_among_its_seeds)
 {
     add(1, "b2:9000");
-    add(2, "b2:9000,b3:9000");
+    add(2, "b1:9000,b2:9000");
     start(&brokers[0]);
     start(&brokers[1]);
     ck_assert(sim_run_while_not(sim, is_refused, &brokers[0], 5 * SIM_S));
     ck_assert_ptr_nonnull(strstr(brokers[0].refused, "is not among the seeds"));
+}
+END_TEST
+
+START_TEST(test_formation__other_brokers_wait_for_the_seeds)
+{
+    add(1, "b2:9000");
+    add(2, "b2:9000,b3:9000");
+    add(3, "b2:9000,b3:9000");
+    start(&brokers[0]);
+    start(&brokers[1]);
+    ck_assert(!sim_run_while_not(sim, is_refused, &brokers[0], 5 * SIM_S));
+    start(&brokers[2]);
+    wait_ready(20 * SIM_S);
 }
 END_TEST
 
@@ -1989,6 +2002,7 @@ int main(void)
         c, test_join__the_first_is_repaired_by_those_that_joined, 0, 4);
     tcase_add_test(c, test_join__a_newcomer_leads_who_was_away);
     tcase_add_test(c, test_formation__not_among_its_seeds);
+    tcase_add_test(c, test_formation__other_brokers_wait_for_the_seeds);
     tcase_add_test(c, test_formation__other_seeds_named);
     tcase_add_test(c, test_removed__has_no_vote_until_it_may_come_back);
     tcase_add_test(c, test_removed__is_heard_by_who_hears_no_leader);
