@@ -427,8 +427,9 @@ const struct config_key config_broker_table[] = {
     DYNAMIC("cluster.upkeep", STRING, "none", INT64_MIN, INT64_MAX,
         "none|repair|auto",
         "Automatic moves. repair recreates the replicas of brokers that have "
-        "been down for broker.dead.after.ms. auto also gives new brokers "
-        "their share."),
+        "been down for broker.dead.after.ms, and moves replicas out of a rack "
+        "that has their majority. auto also gives new brokers their share, "
+        "and relieves disks above disk.high.percent."),
     DYNAMIC("compression.gzip.level", INT, "-1", -1, 9, NULL,
         "Default of the topics' compression.gzip.level."),
     DYNAMIC("compression.lz4.level", INT, "9", 1, 17, NULL,
@@ -541,6 +542,10 @@ const struct config_key config_broker_table[] = {
         "no purgatory to purge."),
     STATIC("delete.topic.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX, NULL,
         "Allow topics to be deleted."),
+    DYNAMIC("disk.high.percent", INT, "85", 20, 100, NULL,
+        "A broker whose disks are fuller than this comes last for new "
+        "replicas. Balancing moves replicas off it until it is ten points "
+        "below."),
     NO_OP("early.start.listeners", LIST, NULL, true, INT64_MIN, INT64_MAX,
         NULL,
         "No effect: brokers reach each other on peer.listener, so no client "

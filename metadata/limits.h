@@ -78,5 +78,11 @@
 /* How long a move's destination may be down, as for a restart, before another
  * broker is chosen. */
 #define LIMIT_DRAIN_AWAY_MS 120000
+/* How long an automatic move waits for disk space before another broker is
+ * chosen. */
+#define LIMIT_SPACE_WAIT_MS 60000
+/* The most replicas whose sizes a broker reports to the controller (112 KiB).
+ * Smaller replicas are planned as if they were empty. */
+#define LIMIT_REPORTED_SIZES 4096
 
 #endif

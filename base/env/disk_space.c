@@ -73,8 +73,7 @@ static uint64_t bounded(uint64_t bytes, uint64_t least, uint64_t most)
     return bytes < least ? least : bytes > most ? most : bytes;
 }
 
-/* Free space that clients' records may not use. */
-static uint64_t margin_of(uint64_t total)
+uint64_t disk_space_margin(uint64_t total)
 {
     return bounded(total / LIMIT_DISK_PART, LIMIT_DISK_MARGIN_MIN,
                    LIMIT_DISK_MARGIN_MAX);
@@ -112,7 +111,7 @@ static void measure_space(struct disk_space *s)
         return;
     }
     look->refuses = look->may_keep && (look->needed || look->refuses) &&
-                    look->available > 2 * margin_of(look->total) &&
+                    look->available > 2 * disk_space_margin(look->total) &&
                     cannot_create_files(s);
     uint64_t want = reserve_of(look->total);
     uint64_t least = look->may_keep ? startup_reserve_of(look->total) : 0;
@@ -120,7 +119,7 @@ static void measure_space(struct disk_space *s)
     if (kept > least && look->needed && look->available < want / 2) {
         look->kept = least;
     } else if (look->may_keep && kept < want &&
-               look->available >= margin_of(look->total) + 2 * want) {
+               look->available >= disk_space_margin(look->total) + 2 * want) {
         look->kept = want;
     } else if (kept == 0 && least > 0 && look->available >= 2 * least) {
         look->kept = least;
@@ -185,7 +184,7 @@ static void apply_check(struct disk_space *s)
     if (look->status != ERR_OK) {
         return;
     }
-    int64_t margin = (int64_t)margin_of(look->total);
+    int64_t margin = (int64_t)disk_space_margin(look->total);
     int64_t left = (int64_t)look->available - look->owed - margin;
     atomic_store(&s->total, look->total);
     atomic_store(&s->available, look->available);
@@ -286,6 +285,22 @@ enum disk_level disk_space_level(const struct disk_space *space)
     }
     bool low = atomic_load_explicit(&space->low, memory_order_relaxed);
     return left <= 0 || low ? DISK_LOW : DISK_ROOM;
+}
+
+uint64_t disk_space_unclaimed(const struct disk_space *space)
+{
+    if (space == NULL) {
+        return UINT64_MAX;
+    }
+    int64_t bytes = left_now(space) + atomic_load(&space->margin);
+    return bytes > 0 ? (uint64_t)bytes : 0;
+}
+
+uint64_t disk_space_writable(const struct disk_space *space)
+{
+    int64_t left = space == NULL ? INT64_MAX : left_now(space);
+    return left > 0 && disk_space_level(space) == DISK_ROOM ? (uint64_t)left
+                                                            : 0;
 }
 
 bool disk_space_runs_low(const struct disk_space *space)

@@ -25,10 +25,16 @@ struct disk_space *disk_space_new(struct env *env, const char *dir,
 /* Call only after the other shards have stopped using `space`. */
 void disk_space_free(struct disk_space *space);
 
+/* The free space that clients' records may not use, on a disk of this size. */
+uint64_t disk_space_margin(uint64_t total);
 /* The disk's size and free space at the last check, about a second ago. False:
  * no check has succeeded. */
 bool disk_space_measured(const struct disk_space *space, uint64_t *total,
                          uint64_t *available);
+/* The free space that will remain once the WAL is flushed and the replica
+ * transfers in progress have ended, and how much of it records may use. */
+uint64_t disk_space_unclaimed(const struct disk_space *space);
+uint64_t disk_space_writable(const struct disk_space *space);
 enum disk_level disk_space_level(const struct disk_space *space);
 /* Whether client writes are being rejected, or soon will be. */
 bool disk_space_runs_low(const struct disk_space *space);

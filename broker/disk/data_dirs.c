@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "metadata/placement/space.h"
 #include "broker/disk/kafka_dir.h"
 #include "partition/storage/relocate.h"
 #include "partition/storage/removal/removal.h"
@@ -694,16 +695,38 @@ bool data_dirs_any_full(const struct data_dirs *dirs)
     return false;
 }
 
-int data_dirs_choose(struct data_dirs *dirs, const char *cordoned)
+static enum space space_in(const struct data_dir *dir, int high_percent)
+{
+    uint64_t total, available;
+    if (!disk_space_measured(dir->space, &total, &available)) {
+        return SPACE_ENOUGH;
+    }
+    return space_for(
+        &(struct placement_disk){
+            .total = (int64_t)total,
+            .free = (int64_t)disk_space_unclaimed(dir->space),
+            .writable = (int64_t)disk_space_writable(dir->space),
+            .high_percent = high_percent},
+        0);
+}
+
+int data_dirs_choose(struct data_dirs *dirs, const char *cordoned,
+                     int high_percent)
 {
     for (;;) {
         int best = 0, least = INT32_MAX;
+        enum space best_space = SPACE_NONE;
         for (int i = 0; i < dirs->n; i++) {
             const struct data_dir *dir = &dirs->all[i];
             int n = atomic_load(&dir->n_replicas);
-            if (n < least && !atomic_load(&dir->failed) &&
-                (cordoned == NULL || !config_lists_dir(cordoned, dir->path))) {
+            if (atomic_load(&dir->failed) ||
+                (cordoned != NULL && config_lists_dir(cordoned, dir->path))) {
+                continue;
+            }
+            enum space space = space_in(dir, high_percent);
+            if (space < best_space || (space == best_space && n < least)) {
                 best = i;
+                best_space = space;
                 least = n;
             }
         }

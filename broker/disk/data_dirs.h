@@ -93,7 +93,9 @@ MUST_USE enum err data_dirs_save_list(struct env *env,
 bool data_dirs_any_full(const struct data_dirs *dirs);
 /* Chooses the directory with the fewest replicas for a new replica, and
  * increments its count. Skips failed directories and those in `cordoned`, which
- * may be NULL. */
-int data_dirs_choose(struct data_dirs *dirs, const char *cordoned);
+ * may be NULL. Directories above `high_percent` come last, and full ones after
+ * them. */
+int data_dirs_choose(struct data_dirs *dirs, const char *cordoned,
+                     int high_percent);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/disk/disk_usage.h"
 #include "broker/disk/diverged.h"
 #include "broker/disk/kept_count.h"
 #include "broker/disk/relocations.h"
@@ -243,9 +244,11 @@ int shard_place(struct broker_shard *s, const struct partition_id *id,
          * because older releases search no other. */
         dir = image_level(s->image) < LEVEL_DIRECTORIES
                   ? 0
-                  : data_dirs_choose(dirs, image_broker_config(
-                                               s->image, broker_node(s->broker),
-                                               CORDON_KEY));
+                  : data_dirs_choose(
+                        dirs,
+                        image_broker_config(s->image, broker_node(s->broker),
+                                            CORDON_KEY),
+                        disk_usage_high_percent(s));
     }
     out->dir = data_dir(dirs, dir)->partitions;
     out->disk = dir == 0 ? NULL : &s->disks->all[dir].raft;

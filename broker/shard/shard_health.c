@@ -78,7 +78,7 @@ static void preview_drain(const struct broker_shard *s, struct drain_preview *d,
     placement_count(d->brokers, d->n_brokers, &target);
     placement_topic(d->brokers, d->n_brokers, &target, 1);
     enum obstacle found =
-        obstacle_to_move(d->brokers, d->n_brokers, &held, &target, d->node, 0);
+        obstacle_to_move(d->brokers, d->n_brokers, &held, &target, d->node, 0, 0);
     partition_examples_add(&d->obstacles[found], t->name, index);
 
     int others = 0, successors = 0;

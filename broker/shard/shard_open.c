@@ -7,6 +7,7 @@
 #include "broker/share/share_host.h"
 #include "broker/share/share_route.h"
 #include "broker/limits.h"
+#include "broker/disk/disk_usage.h"
 #include "broker/peers/end_offsets.h"
 #include "broker/memory.h"
 #include "broker/shard/copy_rate.h"
@@ -303,6 +304,7 @@ enum err shard_open(struct broker_shard *s)
     copy_rate_start(s);
     if (s->index == 0) {
         end_offsets_serve(s);
+        disk_usage_serve(s);
     }
     s->up = true;
     return ERR_OK;

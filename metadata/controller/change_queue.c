@@ -306,6 +306,8 @@ static bool work_decide(struct work *w)
     d.silent = sessions_broker_silent;
     d.shards = sessions_broker_shards;
     d.usable_arg = m;
+    d.founders = &m->identity;
+    d.disks = &m->controller.disk_poll.disks;
     d.sender_level = w->change.kind == CHANGE_REGISTER
                          ? transport_peer_level(m->options.transport,
                                                 w->change.u.broker.node)

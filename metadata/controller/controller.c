@@ -109,6 +109,7 @@ static void deactivate(struct metadata *m)
     c->active = false;
     env_timer_stop(&c->tick);
     maintenance_stop(&c->maintenance);
+    disk_poll_stop(m);
     tier_round_stop(m);
     reports_clear(&c->reports);
     sessions_clear(&c->sessions);
@@ -135,6 +136,7 @@ static void tick(struct env_timer *timer)
     sessions_tick(m);
     env_timer_start(timer, CONTROLLER_TICK_MS);
     auto_finalize_tick(m);
+    disk_poll_tick(m);
     if (maintenance_tick(&m->controller.maintenance, now)) {
         quorum_review(m);
     }

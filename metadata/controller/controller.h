@@ -9,6 +9,7 @@
 #include "metadata/controller/maintenance.h"
 #include "metadata/controller/reports.h"
 #include "metadata/controller/sessions.h"
+#include "metadata/disks/disk_poll.h"
 
 struct metadata;
 
@@ -25,6 +26,7 @@ struct controller {
     struct sessions sessions;
     struct reports reports;
     struct maintenance maintenance;
+    struct disk_poll disk_poll;
     struct tier_round *tier_round; /* NULL without an object store */
 };
 

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/placement/drain.h"
+#include "metadata/placement/move_space.h"
 #include "metadata/image/record.h"
 #include "metadata/image/topic_history.h"
 #include "metadata/registry/registry_decide.h"
@@ -106,6 +107,7 @@ void decide_load_brokers(struct decide *d)
     for (int i = 0; i < n; i++) {
         count_replicas(d, topics[i]);
     }
+    decide_load_disks(d);
 }
 
 void decide_count_deleted(struct decide *d)

@@ -11,6 +11,9 @@
 #include "metadata/controller/feature_update.h"
 #include "metadata/placement/placement.h"
 
+struct cluster_disks;
+struct identity;
+
 struct decide {
     /* in */
     const struct image *image;
@@ -38,6 +41,14 @@ struct decide {
     void *usable_arg; /* of all six */
     bool paused;      /* nothing begins to move by itself */
     bool evens;       /* balance.h, without being asked */
+    bool relieves;    /* as `evens`, but only for disks that fill up */
+    /* The brokers' disk reports; NULL: none. Planning keeps its memory of
+     * filling disks and stalled moves there (move_space.h). */
+    struct cluster_disks *disks;
+    bool sizes_stale;  /* the reports are too old to plan moves from */
+    bool moves_recent; /* the free space may not show the latest moves yet */
+    uint64_t now_ms;   /* monotonic; set only for the automatic work */
+    const struct identity *founders; /* of the cluster; NULL: none */
     /* broker.disk.replace=auto in the controller's own configuration. */
     bool replaces_disks;
     /* This process did not issue the latest producer ids. The metadata may have
@@ -57,6 +68,9 @@ struct decide {
     struct buffer records; /* a batch; empty: nothing changes */
     struct change_answer answer;
     replica_id next_replica;
+    /* Moves were planned while `sizes_stale`, so `records` must be dropped. */
+    bool needs_sizes;
+    bool postponed; /* balancing has work, but waits for `moves_recent` */
 };
 
 /* Zeroes `d` but for what is given; free with decide_free. */

@@ -6,6 +6,7 @@
 #include "metadata/metadata_impl.h"
 #include "metadata/placement/balance.h"
 #include "metadata/placement/drain.h"
+#include "metadata/placement/move_space.h"
 #include "metadata/placement/replace_disk.h"
 #include "metadata/placement/replica_policy.h"
 #include "metadata/placement/leader_racks.h"
@@ -14,9 +15,12 @@
 #define ROUND_MS 250
 /* The time until the balance is checked again after it was found even. */
 #define BALANCE_MS 30000
-/* The time until leader.racks is checked again after no move was needed. The
- * check runs only if the metadata has changed. */
-#define PIN_MS 1000
+/* The time until the racks of all partitions are checked again after no move
+ * was needed. The check runs only if the metadata has changed. */
+#define RACKS_MS 1000
+/* The time until a broker has deleted the replica that a move took away, and
+ * has measured its disk again. */
+#define SETTLE_MS 5000
 
 /* Whether the broker is fenced and has been silent for dead_after_ms. The wait
  * restarts on a new controller, which does not know when the broker went
@@ -57,21 +61,52 @@ static void apply_replica_policy(struct metadata *m, struct decide *d)
      * back when the missing broker returns. */
     d->evens = policy.upkeep == UPKEEP_AUTO && now >= t->balance_ms &&
                sessions_all_usable(m);
+    d->relieves = policy.upkeep == UPKEEP_AUTO && now >= t->relief_ms;
     d->paused = policy.paused;
 }
 
-static void pin_leaders(struct metadata *m, struct decide *d)
+static void apply_disk_reports(struct metadata *m, struct decide *d)
 {
     struct maintenance *t = &m->controller.maintenance;
-    uint64_t now = env_now_ms(m->env);
-    bool changed = image_version(m->image).v != t->pinned_version.v;
-    if (now - t->pinned_ms < (changed ? PIN_MS : BALANCE_MS)) {
+    const struct image_move *const *moves;
+    uint64_t checksum = 0;
+    for (int i = image_moves(m->image, &moves) - 1; i >= 0; i--) {
+        checksum += moves[i]->since;
+    }
+    d->now_ms = env_now_ms(m->env);
+    if (checksum != t->moves_checksum || t->moves_changed_ms == 0) {
+        t->moves_checksum = checksum;
+        t->moves_changed_ms = d->now_ms;
+    }
+    d->moves_recent = d->now_ms - t->moves_changed_ms < SETTLE_MS;
+    d->disks = &m->controller.disk_poll.disks;
+    d->sizes_stale = !disk_poll_take_sizes(&m->controller.disk_poll);
+    decide_watch_space(d);
+}
+
+/* Whether the round has found no work so far. */
+static bool is_idle(const struct decide *d)
+{
+    return d->records.size == 0 && !d->needs_sizes;
+}
+
+/* Restores the spread over racks, and then pinned leaders. */
+static void check_racks(struct metadata *m, struct decide *d)
+{
+    struct maintenance *t = &m->controller.maintenance;
+    bool changed = image_version(m->image).v != t->racks_version.v;
+    if (d->now_ms - t->racks_ms < (changed ? RACKS_MS : BALANCE_MS)) {
         return;
     }
-    decide_leader_racks(d);
-    if (d->records.size == 0) {
-        t->pinned_ms = now;
-        t->pinned_version = image_version(m->image);
+    if (d->dead != NULL) { /* cluster.upkeep is repair or auto */
+        decide_rack_repair(d);
+    }
+    if (is_idle(d)) {
+        decide_leader_racks(d);
+    }
+    if (is_idle(d)) {
+        t->racks_ms = d->now_ms;
+        t->racks_version = image_version(m->image);
     }
 }
 
@@ -95,6 +130,7 @@ static void relocate(struct metadata *m)
     d.wall_ms = env_wall_ms(m->env);
     d.expiry = env_expiry_time(m->env);
     apply_replica_policy(m, &d);
+    apply_disk_reports(m, &d);
     /* Another round follows a purge at once: for the remaining topics, or else
      * for the other work, which constant purges would starve. */
     int purged = t->has_purged ? 0 : decide_due_purges(&d);
@@ -103,22 +139,28 @@ static void relocate(struct metadata *m)
     if (d.records.size == 0) {
         decide_drains(&d);
     }
-    if (d.records.size == 0) {
+    if (is_idle(&d)) {
         decide_restore(&d);
     }
-    if (d.records.size == 0) {
+    if (is_idle(&d)) {
         decide_old_tokens(&d);
     }
-    if (d.records.size == 0) {
-        pin_leaders(m, &d);
+    if (is_idle(&d)) {
+        check_racks(m, &d);
     }
-    if (d.records.size == 0) {
+    if (is_idle(&d)) {
         decide_balance(&d);
-        if (d.evens && d.records.size == 0) {
-            t->balance_ms = env_now_ms(m->env) + BALANCE_MS;
+        if (is_idle(&d) && !d.postponed) {
+            t->balance_ms = d.evens ? d.now_ms + BALANCE_MS : t->balance_ms;
+            t->relief_ms = d.relieves ? d.now_ms + BALANCE_MS : t->relief_ms;
         }
     }
-    if (d.records.size > 0) {
+    if (d.needs_sizes) {
+        disk_poll_request_sizes(m);
+    } else if (d.records.size > 0) {
+        if (purged == 0) { /* a move can start and end between two rounds */
+            t->moves_changed_ms = d.now_ms;
+        }
         decide_audit(&d, NULL);
         /* on failure, the next round retries */
         (void)controller_propose(m, &d.records, &t->proposed);
@@ -164,4 +206,5 @@ bool maintenance_tick(struct maintenance *t, uint64_t now_ms)
 void maintenance_stop(struct maintenance *t)
 {
     t->proposed.v = 0;
+    t->moves_changed_ms = 0;
 }

@@ -18,10 +18,12 @@ struct maintenance {
     log_index proposed;     /* the log entry of the last round */
     uint64_t dead_after_ms; /* silence after which a broker counts as dead */
     uint64_t balance_ms;    /* the balance is not checked before this time */
-    /* The time and image version at which leader.racks last needed no
-     * reassignment. */
-    uint64_t pinned_ms;
-    log_index pinned_version;
+    uint64_t relief_ms;     /* nor are the disks before this one */
+    /* The time and image version at which racks last needed no move. */
+    uint64_t racks_ms;
+    log_index racks_version;
+    /* When a move last started or ended, and a checksum of the moves then. */
+    uint64_t moves_changed_ms, moves_checksum;
 };
 
 /* True if this tick makes a round due. */

@@ -42,12 +42,18 @@ static bool has_too_many_joined(const struct image *image)
     return image_all_joined(image, &all) == LIMIT_JOINED;
 }
 
-static bool is_full(const struct image *image)
+/* Counts the members of the metadata group, as quorum.c lists them. */
+static bool is_full(const struct decide *d)
 {
     const struct image_joined *all;
-    int n = image_all_joined(image, &all), members = LIMIT_SEEDS;
+    int n = image_all_joined(d->image, &all), members = 0;
+    for (int i = 0; d->founders != NULL && i < d->founders->n_members; i++) {
+        node_id node = d->founders->members[i].node;
+        members += image_joined(d->image, node) == NULL &&
+                   !image_is_removed(d->image, node);
+    }
     for (int i = 0; i < n; i++) {
-        members += !image_is_removed(image, all[i].node);
+        members += !image_is_removed(d->image, all[i].node);
     }
     return members >= LIMIT_BROKERS;
 }
@@ -91,7 +97,7 @@ void decide_join(struct decide *d, const struct change *change)
             "the cluster has used the maximum number of node ids: give it the "
             "id of a removed broker, after `flotilla node undrain` with that "
             "id");
-    } else if (is_full(d->image)) {
+    } else if (is_full(d)) {
         reject(d,
                "the cluster has reached the maximum number of brokers: remove "
                "one first with `flotilla node remove`");

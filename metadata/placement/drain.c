@@ -12,6 +12,7 @@
 #include "metadata/limits.h"
 #include "metadata/image/topic_history.h"
 #include "metadata/placement/leader_racks.h"
+#include "metadata/placement/move_space.h"
 
 const char DRAIN_KEY[] = "broker.drain";
 const char DRAIN_UNTIL_KEY[] = "broker.drain.until.ms";
@@ -114,7 +115,7 @@ static int count_active_moves(const struct decide *d)
     for (int i = 0; i < n; i++) {
         const struct image_partition *p = partition_of(d, moves[i]);
         count += any_of_them_leaves(d, p->replicas, p->n_replicas) &&
-                 decide_can_move(d, p);
+                 decide_can_move(d, p) && !decide_move_lacks_space(d, moves[i]);
     }
     return count;
 }
@@ -152,8 +153,9 @@ static bool stays_away(const struct decide *d, const struct image_broker *b)
 }
 
 /* Returns a bit for each replica of `wanted` that is not worth waiting for: its
- * broker is unregistered, or is a move's new destination and stays down. An
- * original replica that is only down gets no bit, because it may return. */
+ * broker is unregistered, or is a move's new destination and stays down or
+ * full. An original replica that is only down gets no bit, because it may
+ * return. */
 static unsigned lost_of(const struct decide *d, const struct image_move *move,
                         const struct image_partition *wanted)
 {
@@ -162,7 +164,9 @@ static unsigned lost_of(const struct decide *d, const struct image_move *move,
         node_id node = wanted->replicas[i].node;
         const struct image_broker *b = image_broker(d->image, node);
         bool is_lost =
-            b == NULL || (move != NULL && stays_away(d, b) && !had(move, node));
+            b == NULL ||
+            (move != NULL && !had(move, node) &&
+             (stays_away(d, b) || decide_waited_for_space(d, move, node)));
         lost |= (unsigned)is_lost << i;
     }
     return lost;
@@ -192,7 +196,8 @@ static void drain_topic(struct decide *d, const struct image_topic *topic,
             !decide_can_move(d, now) || (move == NULL && bounds->room <= 0)) {
             continue;
         }
-        if (placement_replace(d->brokers, d->n_brokers, to, lost) > 0) {
+        if (placement_replace(d->brokers, d->n_brokers, to, lost,
+                              decide_replica_size(d, topic, i)) > 0) {
             decide_move_to(d, topic, i, to);
             bounds->room -= move == NULL;
             bounds->changes--;

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "metadata/controller/decide.h"
 #include "metadata/limits.h"
+#include "metadata/placement/move_space.h"
 
 const char LEADER_RACKS_KEY[] = "leader.racks";
 
@@ -84,7 +85,9 @@ static void pin_topic(struct decide *d, const struct image_topic *topic,
         }
         bool copies =
             *moving < LIMIT_DRAIN_MOVES &&
-            placement_reach_best_rack(d->brokers, d->n_brokers, &wanted[i]);
+            placement_lacks_best_rack(d->brokers, d->n_brokers, &wanted[i]) &&
+            placement_reach_best_rack(d->brokers, d->n_brokers, &wanted[i],
+                                      decide_replica_size(d, topic, i));
         if (placement_sort(d->brokers, d->n_brokers, &wanted[i]) || copies) {
             decide_move_to(d, topic, i, &wanted[i]);
             ++*moving;

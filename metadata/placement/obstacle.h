@@ -14,6 +14,7 @@ enum obstacle {
     OBSTACLE_MAJORITY_DOWN,
     OBSTACLE_TOO_FEW_BROKERS,
     OBSTACLE_NO_DESTINATION,
+    OBSTACLE_NO_SPACE,
     /* These matter if only leadership moves. */
     OBSTACLE_NO_SUCCESSOR,
     OBSTACLE_NEEDED,
@@ -23,11 +24,12 @@ extern const char *const obstacle_texts[OBSTACLES]; /* NULL for OBSTACLE_NONE */
 
 /* Changes `target` so that it excludes broker `off` and has `factor` replicas
  * (0: as many as now). `held` has the replicas from before any move in
- * progress. `target` must be counted in `brokers`. */
+ * progress. `target` must be counted in `brokers`. `bytes` is the size of a
+ * replica. */
 enum obstacle obstacle_to_move(struct placement_broker *brokers, int n_brokers,
                                const struct image_partition *held,
                                struct image_partition *target, node_id off,
-                               int factor);
+                               int factor, int64_t bytes);
 
 /* Whether an in-sync replica on a broker in this state can take over as leader.
  */

@@ -14,6 +14,76 @@ static int broker_at(const struct placement_broker *brokers, int n_brokers,
     return -1;
 }
 
+/* Counts the partition's followers for its leader, `by` times. */
+static void count_partners(struct placement_broker *brokers, int n_brokers,
+                           const struct image_partition *p, int by)
+{
+    int leader = p->n_replicas > 0
+                     ? broker_at(brokers, n_brokers, p->replicas[0].node)
+                     : -1;
+    for (int k = 1; k < p->n_replicas && leader >= 0; k++) {
+        int at = broker_at(brokers, n_brokers, p->replicas[k].node);
+        if (at >= 0 && at < LIMIT_BROKERS) {
+            brokers[leader].followers[at] += by;
+            brokers[leader].successors[at] += k == 1 ? by : 0;
+        }
+    }
+}
+
+static int32_t times_follower(const struct placement_broker *leader, int at)
+{
+    return at >= 0 && at < LIMIT_BROKERS ? leader->followers[at] : 0;
+}
+
+static int32_t times_successor(const struct placement_broker *leader, int at)
+{
+    return at >= 0 && at < LIMIT_BROKERS ? leader->successors[at] : 0;
+}
+
+/* How often the pairs of leader and follower exist already that broker `of`
+ * would form at `place` in the partition. */
+static int64_t shared(const struct placement_broker *brokers, int n_brokers,
+                      const struct image_partition *p, int place, int of)
+{
+    int64_t n = 0;
+    if (place > 0) {
+        int leader = broker_at(brokers, n_brokers, p->replicas[0].node);
+        return leader < 0 ? 0 : times_follower(&brokers[leader], of);
+    }
+    for (int k = 1; k < p->n_replicas; k++) {
+        n += times_follower(&brokers[of],
+                            broker_at(brokers, n_brokers, p->replicas[k].node));
+    }
+    return n;
+}
+
+static void swap_replicas(struct image_partition *p, int a, int b)
+{
+    struct group_replica replica = p->replicas[a];
+    p->replicas[a] = p->replicas[b];
+    p->replicas[b] = replica;
+}
+
+/* The first follower campaigns first when the leader stops. Gives that place to
+ * the follower of the same rank that has it least often, and then counts the
+ * partition's partners, which must not be counted yet. */
+static void choose_successor(struct placement_broker *brokers, int n_brokers,
+                             struct image_partition *p)
+{
+    int leader = broker_at(brokers, n_brokers, p->replicas[0].node);
+    for (int k = 2; k < p->n_replicas && leader >= 0; k++) {
+        int now = broker_at(brokers, n_brokers, p->replicas[1].node);
+        int other = broker_at(brokers, n_brokers, p->replicas[k].node);
+        if (now >= 0 && other >= 0 &&
+            brokers[other].rank == brokers[now].rank &&
+            times_successor(&brokers[leader], other) <
+                times_successor(&brokers[leader], now)) {
+            swap_replicas(p, 1, k);
+        }
+    }
+    count_partners(brokers, n_brokers, p, 1);
+}
+
 void placement_count(struct placement_broker *brokers, int n_brokers,
                      const struct image_partition *partition)
 {
@@ -25,6 +95,7 @@ void placement_count(struct placement_broker *brokers, int n_brokers,
             brokers[at].leaders += k == 0;
         }
     }
+    count_partners(brokers, n_brokers, partition, 1);
 }
 
 static bool same_rack(const char *a, const char *b)
@@ -65,7 +136,7 @@ int placement_candidates(const struct placement_broker *brokers, int n_brokers)
     return n;
 }
 
-#define N_KEYS 6
+#define N_KEYS 8
 
 /* True when `a` comes before `b`: the smaller number in the first key that
  * differs. */
@@ -85,8 +156,9 @@ static int choose_leader(const struct placement_broker *brokers, int n_brokers)
     int64_t best_keys[N_KEYS] = {0};
     for (int i = 0; i < n_brokers; i++) {
         const int64_t keys[N_KEYS] = {
-            brokers[i].rank, brokers[i].topic_leaders, brokers[i].leaders,
-            brokers[i].topic_replicas, brokers[i].replicas};
+            space_for(&brokers[i].disk, 0), brokers[i].rank,
+            brokers[i].topic_leaders,       brokers[i].leaders,
+            brokers[i].topic_replicas,      brokers[i].replicas};
         if (brokers[i].usable && !brokers[i].cordoned &&
             (best < 0 || before(keys, best_keys))) {
             best = i;
@@ -108,9 +180,28 @@ static int64_t ring_place(int n_brokers, int leader, int64_t turn, int of)
     return (distance + others - turn % others) % others;
 }
 
+/* A broker that is down reports no disks. It counts as having as much space as
+ * the fullest usable broker that a partition needs, so that it is never
+ * preferred to that broker for its space. */
+static enum space space_if_down(const struct placement_broker *brokers,
+                                int n_brokers, int n_replicas)
+{
+    enum space worst = SPACE_ENOUGH;
+    for (int space = SPACE_ENOUGH; space <= SPACE_NONE; space++) {
+        for (int i = 0; i < n_brokers && n_replicas > 0; i++) {
+            if (brokers[i].usable && !brokers[i].cordoned &&
+                space_for(&brokers[i].disk, 0) == (enum space)space) {
+                worst = (enum space)space;
+                n_replicas--;
+            }
+        }
+    }
+    return worst;
+}
+
 static int choose_follower(const struct placement_broker *brokers,
                            int n_brokers, const struct image_partition *p,
-                           int leader)
+                           int leader, enum space if_down)
 {
     int best = -1;
     int64_t best_keys[N_KEYS] = {0};
@@ -119,12 +210,15 @@ static int choose_follower(const struct placement_broker *brokers,
         if (brokers[i].cordoned || placement_holds(p, brokers[i].node)) {
             continue;
         }
-        const int64_t keys[N_KEYS] = {rack_load(brokers, n_brokers, p, i),
-                                      brokers[i].usable ? 0 : 1,
-                                      brokers[i].rank,
-                                      brokers[i].topic_replicas,
-                                      brokers[i].replicas,
-                                      ring_place(n_brokers, leader, turn, i)};
+        const int64_t keys[N_KEYS] = {
+            brokers[i].usable ? space_for(&brokers[i].disk, 0) : if_down,
+            rack_load(brokers, n_brokers, p, i),
+            brokers[i].usable ? 0 : 1,
+            brokers[i].rank,
+            brokers[i].topic_replicas,
+            brokers[i].replicas,
+            times_follower(&brokers[leader], i),
+            ring_place(n_brokers, leader, turn, i)};
         if (best < 0 || before(keys, best_keys)) {
             best = i;
             memcpy(best_keys, keys, sizeof keys);
@@ -237,6 +331,7 @@ enum err placement_make(struct placement_broker *brokers, int n_brokers,
         choose_leader(brokers, n_brokers) < 0) {
         return ERR_REFUSED;
     }
+    enum space if_down = space_if_down(brokers, n_brokers, n_replicas);
     for (int32_t i = 0; i < n; i++) {
         struct image_partition *p = &out[i];
         memset(p, 0, sizeof *p);
@@ -245,27 +340,48 @@ enum err placement_make(struct placement_broker *brokers, int n_brokers,
         ASSERT(leader >= 0); /* there was one before the first */
         give(&brokers[leader], p);
         while (p->n_replicas < n_replicas) {
-            int follower = choose_follower(brokers, n_brokers, p, leader);
+            int follower =
+                choose_follower(brokers, n_brokers, p, leader, if_down);
             ASSERT(follower >= 0); /* there are as many candidates */
             give(&brokers[follower], p);
         }
+        choose_successor(brokers, n_brokers, p);
     }
     spread_over_shards(brokers, n_brokers, held, n_held, n, out);
     return ERR_OK;
 }
 
 /* ---- other brokers for replicas that exist ------------------------------- */
+/* As rack_load, without the replica at `place`, which may be past the last. */
+static int64_t others_in_rack(const struct placement_broker *brokers,
+                              int n_brokers, const struct image_partition *p,
+                              int place, int of)
+{
+    int at = place < p->n_replicas
+                 ? broker_at(brokers, n_brokers, p->replicas[place].node)
+                 : -1;
+    return rack_load(brokers, n_brokers, p, of) -
+           (at >= 0 && !brokers[at].leaves &&
+            same_rack(brokers[at].rack, brokers[of].rack));
+}
+
 static int choose_heir(const struct placement_broker *brokers, int n_brokers,
-                       const struct image_partition *p)
+                       const struct image_partition *p, int place,
+                       int64_t bytes)
 {
     int best = -1;
     int64_t best_keys[N_KEYS] = {0};
     for (int i = 0; i < n_brokers; i++) {
+        enum space space = space_for(&brokers[i].disk, bytes);
         const int64_t keys[N_KEYS] = {
-            rack_load(brokers, n_brokers, p, i), brokers[i].rank,
-            brokers[i].topic_replicas, brokers[i].replicas};
+            space,
+            others_in_rack(brokers, n_brokers, p, place, i),
+            brokers[i].rank,
+            brokers[i].topic_replicas,
+            brokers[i].replicas,
+            shared(brokers, n_brokers, p, place, i)};
         bool can = brokers[i].usable && !brokers[i].cordoned &&
-                   !placement_holds(p, brokers[i].node);
+                   space != SPACE_NONE && !placement_holds(p, brokers[i].node);
         if (can && (best < 0 || before(keys, best_keys))) {
             best = i;
             memcpy(best_keys, keys, sizeof keys);
@@ -300,9 +416,7 @@ static void choose_first(struct placement_broker *brokers, int n_brokers,
             memcpy(best_keys, keys, sizeof keys);
         }
     }
-    struct group_replica first = p->replicas[place];
-    p->replicas[place] = p->replicas[0];
-    p->replicas[0] = first;
+    swap_replicas(p, 0, place);
     if (best >= 0) {
         count_leader(&brokers[best], 1);
     }
@@ -316,20 +430,22 @@ static void count_replica(struct placement_broker *broker, int by)
 }
 
 int placement_replace(struct placement_broker *brokers, int n_brokers,
-                      struct image_partition *p, unsigned lost)
+                      struct image_partition *p, unsigned lost, int64_t bytes)
 {
     int n = 0;
     bool first_went = false;
+    count_partners(brokers, n_brokers, p, -1);
     for (int k = 0; k < p->n_replicas; k++) {
         int from = broker_at(brokers, n_brokers, p->replicas[k].node);
         bool goes = (lost >> k & 1) != 0 || (from >= 0 && brokers[from].leaves);
-        int to = goes ? choose_heir(brokers, n_brokers, p) : -1;
+        int to = goes ? choose_heir(brokers, n_brokers, p, k, bytes) : -1;
         if (to < 0) {
             continue;
         }
         ASSERT(to != from && !placement_holds(p, brokers[to].node));
         p->replicas[k].node = brokers[to].node;
         count_replica(&brokers[to], 1);
+        space_take(&brokers[to].disk, bytes);
         if (from >= 0) {
             count_replica(&brokers[from], -1);
         }
@@ -341,6 +457,11 @@ int placement_replace(struct placement_broker *brokers, int n_brokers,
     }
     if (first_went) {
         choose_first(brokers, n_brokers, p);
+    }
+    if (n > 0) {
+        choose_successor(brokers, n_brokers, p);
+    } else {
+        count_partners(brokers, n_brokers, p, 1);
     }
     return n;
 }
@@ -373,9 +494,13 @@ static int choose_spare(const struct placement_broker *brokers, int n_brokers,
 }
 
 bool placement_resize(struct placement_broker *brokers, int n_brokers,
-                      struct image_partition *p, int n_replicas)
+                      struct image_partition *p, int n_replicas, int64_t bytes)
 {
     ASSERT(n_replicas > 0 && n_replicas <= GROUP_REPLICAS_MAX);
+    if (p->n_replicas == n_replicas) {
+        return true;
+    }
+    count_partners(brokers, n_brokers, p, -1);
     while (p->n_replicas > n_replicas) {
         int k = choose_spare(brokers, n_brokers, p);
         int at = broker_at(brokers, n_brokers, p->replicas[k].node);
@@ -391,13 +516,15 @@ bool placement_resize(struct placement_broker *brokers, int n_brokers,
         }
     }
     while (p->n_replicas < n_replicas) {
-        int to = choose_heir(brokers, n_brokers, p);
+        int to = choose_heir(brokers, n_brokers, p, p->n_replicas, bytes);
         if (to < 0) {
-            return false;
+            break;
         }
         give(&brokers[to], p);
+        space_take(&brokers[to].disk, bytes);
     }
-    return true;
+    choose_successor(brokers, n_brokers, p);
+    return p->n_replicas == n_replicas;
 }
 
 /* ---- evenness ------------------------------------------------------------ */
@@ -422,24 +549,17 @@ static bool takes_part(const struct placement_broker *broker)
     return broker->usable && !broker->cordoned;
 }
 
-static int64_t others_in_rack(const struct placement_broker *brokers,
-                              int n_brokers, const struct image_partition *p,
-                              int place, int of)
-{
-    int at = broker_at(brokers, n_brokers, p->replicas[place].node);
-    return rack_load(brokers, n_brokers, p, of) -
-           (at >= 0 && !brokers[at].leaves &&
-            same_rack(brokers[at].rack, brokers[of].rack));
-}
-
 struct better {
     int place, from, to; /* `to` -1: none */
     struct change_of change;
 };
 
+/* Partners only decide between changes that are equally good. They are never a
+ * reason to move a replica. */
 static struct better better_broker(const struct placement_broker *brokers,
                                    int n_brokers,
-                                   const struct image_partition *p)
+                                   const struct image_partition *p,
+                                   int64_t bytes)
 {
     struct better best = {.to = -1};
     for (int k = 0; k < p->n_replicas; k++) {
@@ -457,7 +577,13 @@ static struct better better_broker(const struct placement_broker *brokers,
                  b->topic_replicas - a->topic_replicas + 1,
                  b->replicas - a->replicas + 1}};
             bool unpins = b->rank > a->rank && change.by[0] >= 0;
-            if (!unpins && is_better(change, best.change)) {
+            bool ties = best.to >= 0 && !is_better(best.change, change) &&
+                        shared(brokers, n_brokers, p, k, to) <
+                            shared(brokers, n_brokers, p, best.place, best.to);
+            enum space_mark mark =
+                change.by[0] < 0 ? SPACE_HIGH_MARK : SPACE_LOW_MARK;
+            if (!unpins && (ties || is_better(change, best.change)) &&
+                space_allows_move(&a->disk, &b->disk, mark, bytes)) {
                 best = (struct better){k, from, to, change};
             }
         }
@@ -489,30 +615,160 @@ static struct better better_first(const struct placement_broker *brokers,
     return best;
 }
 
-bool placement_improve(struct placement_broker *brokers, int n_brokers,
-                       struct image_partition *p)
+static void move_replica(struct placement_broker *brokers, int n_brokers,
+                         struct image_partition *p, struct better move,
+                         int64_t bytes)
 {
-    struct better best = better_broker(brokers, n_brokers, p);
+    struct placement_broker *from = &brokers[move.from],
+                            *to = &brokers[move.to];
+    ASSERT(from != to && !placement_holds(p, to->node));
+    count_partners(brokers, n_brokers, p, -1);
+    p->replicas[move.place].node = to->node;
+    count_replica(from, -1);
+    count_replica(to, 1);
+    if (move.place == 0) {
+        count_leader(from, -1);
+        count_leader(to, 1);
+    }
+    space_release(&from->disk, bytes);
+    space_take(&to->disk, bytes);
+    choose_successor(brokers, n_brokers, p);
+}
+
+bool placement_improve(struct placement_broker *brokers, int n_brokers,
+                       struct image_partition *p, int64_t bytes)
+{
+    struct better best = better_broker(brokers, n_brokers, p, bytes);
     if (best.to >= 0) {
-        ASSERT(best.to != best.from &&
-               !placement_holds(p, brokers[best.to].node));
-        p->replicas[best.place].node = brokers[best.to].node;
-        count_replica(&brokers[best.from], -1);
-        count_replica(&brokers[best.to], 1);
-        if (best.place == 0) {
-            count_leader(&brokers[best.from], -1);
-            count_leader(&brokers[best.to], 1);
-        }
+        move_replica(brokers, n_brokers, p, best, bytes);
         return true;
     }
     best = better_first(brokers, n_brokers, p);
     if (best.to >= 0) {
-        struct group_replica first = p->replicas[best.place];
-        p->replicas[best.place] = p->replicas[0];
-        p->replicas[0] = first;
+        count_partners(brokers, n_brokers, p, -1);
+        swap_replicas(p, 0, best.place);
         count_leader(&brokers[best.from], -1);
         count_leader(&brokers[best.to], 1);
+        choose_successor(brokers, n_brokers, p);
         return true;
+    }
+    return false;
+}
+
+bool placement_spread_successors(struct placement_broker *brokers,
+                                 int n_brokers, struct image_partition *p)
+{
+    if (p->n_replicas < 3) {
+        return false;
+    }
+    node_id successor = p->replicas[1].node;
+    int leader = broker_at(brokers, n_brokers, p->replicas[0].node);
+    int at = broker_at(brokers, n_brokers, successor);
+    if (leader < 0 || 2 * (int64_t)times_successor(&brokers[leader], at) <=
+                          brokers[leader].leaders) {
+        return false;
+    }
+    count_partners(brokers, n_brokers, p, -1);
+    choose_successor(brokers, n_brokers, p);
+    return p->replicas[1].node != successor;
+}
+
+/* ---- the loss of a rack -------------------------------------------------- */
+bool placement_needs_one_rack(const struct placement_broker *brokers,
+                              int n_brokers, const struct image_partition *p)
+{
+    for (int k = 0; k < p->n_replicas; k++) {
+        int at = broker_at(brokers, n_brokers, p->replicas[k].node);
+        if (at >= 0 &&
+            2 * rack_load(brokers, n_brokers, p, at) >= p->n_replicas) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool placement_racks_suffice(const struct placement_broker *brokers,
+                             int n_brokers, int n_replicas)
+{
+    int per_rack = (n_replicas - 1) / 2, places = 0;
+    for (int i = 0; i < n_brokers && places < n_replicas; i++) {
+        int earlier = 0;
+        for (int k = 0; k < i && earlier < per_rack; k++) {
+            earlier += !brokers[k].cordoned &&
+                       same_rack(brokers[k].rack, brokers[i].rack);
+        }
+        places += !brokers[i].cordoned && earlier < per_rack;
+    }
+    return places >= n_replicas;
+}
+
+bool placement_spread_racks(struct placement_broker *brokers, int n_brokers,
+                            struct image_partition *p, int64_t bytes)
+{
+    if (!placement_needs_one_rack(brokers, n_brokers, p) ||
+        !placement_racks_suffice(brokers, n_brokers, p->n_replicas)) {
+        return false;
+    }
+    struct better best = better_broker(brokers, n_brokers, p, bytes);
+    if (best.to < 0 || best.change.by[0] >= 0) {
+        return false;
+    }
+    move_replica(brokers, n_brokers, p, best, bytes);
+    return true;
+}
+
+/* ---- disks that fill up -------------------------------------------------- */
+bool placement_mark_filling(struct placement_broker *brokers, int n_brokers)
+{
+    bool any = false;
+    for (int i = 0; i < n_brokers; i++) {
+        struct placement_broker *b = &brokers[i];
+        b->filling =
+            b->usable && !b->leaves &&
+            space_is_above(&b->disk,
+                           b->filling ? SPACE_LOW_MARK : SPACE_HIGH_MARK, 0);
+        any = any || b->filling;
+    }
+    return any;
+}
+
+static int emptiest_in_rack(const struct placement_broker *brokers,
+                            int n_brokers, const struct image_partition *p,
+                            const char *rack, int64_t bytes)
+{
+    int best = -1;
+    for (int i = 0; i < n_brokers; i++) {
+        const struct placement_broker *b = &brokers[i];
+        if (takes_part(b) && same_rack(b->rack, rack) &&
+            !placement_holds(p, b->node) &&
+            space_for(&b->disk, bytes) == SPACE_ENOUGH &&
+            !space_is_above(&b->disk, SPACE_LOW_MARK, bytes) &&
+            (best < 0 || space_used_percent(&b->disk, bytes) <
+                             space_used_percent(&brokers[best].disk, bytes))) {
+            best = i;
+        }
+    }
+    return best;
+}
+
+bool placement_relieve(struct placement_broker *brokers, int n_brokers,
+                       struct image_partition *p, int64_t bytes)
+{
+    for (int k = 0; k < p->n_replicas && bytes > 0; k++) {
+        int from = broker_at(brokers, n_brokers, p->replicas[k].node);
+        int to = from < 0 || !brokers[from].filling
+                     ? -1
+                     : emptiest_in_rack(brokers, n_brokers, p,
+                                        brokers[from].rack, bytes);
+        if (to >= 0) {
+            placement_topic(brokers, n_brokers, p, 1);
+            move_replica(brokers, n_brokers, p,
+                         (struct better){.place = k, .from = from, .to = to},
+                         bytes);
+            brokers[from].filling =
+                space_is_above(&brokers[from].disk, SPACE_LOW_MARK, 0);
+            return true;
+        }
     }
     return false;
 }
@@ -535,6 +791,7 @@ static void count_partition(struct placement_broker *brokers, int n_brokers,
             count_leader(&brokers[at], k == 0 ? by : 0);
         }
     }
+    count_partners(brokers, n_brokers, p, by);
 }
 
 bool placement_sort(struct placement_broker *brokers, int n_brokers,
@@ -558,26 +815,42 @@ bool placement_sort(struct placement_broker *brokers, int n_brokers,
     return changed;
 }
 
-bool placement_reach_best_rack(struct placement_broker *brokers, int n_brokers,
-                               struct image_partition *p)
+bool placement_lacks_best_rack(const struct placement_broker *brokers,
+                               int n_brokers, const struct image_partition *p)
 {
-    int to = choose_leader(brokers, n_brokers), spare = 0;
-    int64_t spare_keys[N_KEYS] = {0};
+    int to = choose_leader(brokers, n_brokers);
     for (int k = 0; k < p->n_replicas; k++) {
         int at = broker_at(brokers, n_brokers, p->replicas[k].node);
         if (to < 0 || at < 0 || brokers[at].rank <= brokers[to].rank) {
             return false;
         }
+    }
+    return true;
+}
+
+bool placement_reach_best_rack(struct placement_broker *brokers, int n_brokers,
+                               struct image_partition *p, int64_t bytes)
+{
+    if (!placement_lacks_best_rack(brokers, n_brokers, p)) {
+        return false;
+    }
+    struct better move = {.to = choose_leader(brokers, n_brokers)};
+    int64_t spare_keys[N_KEYS] = {0};
+    for (int k = 0; k < p->n_replicas; k++) {
+        int at = broker_at(brokers, n_brokers, p->replicas[k].node);
         const int64_t keys[N_KEYS] = {-rack_load(brokers, n_brokers, p, at),
                                       -brokers[at].rank,
                                       -brokers[at].topic_replicas};
         if (k == 0 || before(keys, spare_keys)) {
-            spare = k;
+            move.place = k;
+            move.from = at;
             memcpy(spare_keys, keys, sizeof keys);
         }
     }
-    count_partition(brokers, n_brokers, p, -1);
-    p->replicas[spare].node = brokers[to].node;
-    count_partition(brokers, n_brokers, p, 1);
+    if (!space_allows_move(&brokers[move.from].disk, &brokers[move.to].disk,
+                           SPACE_HIGH_MARK, bytes)) {
+        return false;
+    }
+    move_replica(brokers, n_brokers, p, move, bytes);
     return true;
 }

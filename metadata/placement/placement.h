@@ -8,11 +8,18 @@
  * (fenced, or cannot be reached) is never chosen to lead, and only chosen at
  * all where its rack has no usable one left. A cordoned one is never chosen.
  * New partitions are numbered so that each broker's leaders of a topic are
- * spread over its shards. */
+ * spread over its shards.
+ *
+ * Disk space comes before racks (space.h). Ties go to the broker
+ * that follows the leader in the fewest partitions, and followers are ordered
+ * so that a stopped broker's leaderships go to many others. `bytes` is always
+ * the size of one replica of the partition, or 0 if that is unknown. */
 #ifndef METADATA_PLACEMENT_PLACEMENT_H
 #define METADATA_PLACEMENT_PLACEMENT_H
 
 #include "metadata/image/image.h"
+#include "metadata/limits.h"
+#include "metadata/placement/space.h"
 
 struct placement_broker {
     node_id node;
@@ -24,8 +31,14 @@ struct placement_broker {
     unsigned n_shards; /* 0: not known */
     /* What it holds already; kept up by placement_make and placement_count. */
     int64_t leaders, replicas;
+    struct placement_disk disk; /* after all planned moves */
+    /* The disk has been above its high mark, and not yet below its low mark. */
+    bool filling;
     /* private */
     int64_t topic_leaders, topic_replicas;
+    /* For each other broker, by its index: in how many of this broker's
+     * partitions it is a follower, and the first follower. */
+    int32_t followers[LIMIT_BROKERS], successors[LIMIT_BROKERS];
 };
 
 /* Whether the partition has a replica on the broker. */
@@ -53,25 +66,53 @@ void placement_topic(struct placement_broker *brokers, int n_brokers,
  * that are `lost` (a bit for each); how many. A replica that nobody can take
  * stays. The replica ids are left as they are. */
 int placement_replace(struct placement_broker *brokers, int n_brokers,
-                      struct image_partition *partition, unsigned lost);
+                      struct image_partition *partition, unsigned lost,
+                      int64_t bytes);
 /* Adds replicas on usable brokers, or takes some away, until there are
  * `n_replicas`. False: too few brokers can take one. */
 bool placement_resize(struct placement_broker *brokers, int n_brokers,
-                      struct image_partition *partition, int n_replicas);
+                      struct image_partition *partition, int n_replicas,
+                      int64_t bytes);
 /* Makes one partition better, if any change of it makes the cluster more even:
  * a replica goes to a broker with fewer, or another one is preferred as leader.
  * Never fewer racks; and each change makes a sum smaller that has an end, so
  * that repeating it over all partitions comes to one. Brokers that are down or
  * cordoned neither give nor get. False: it is as good as it can be. */
 bool placement_improve(struct placement_broker *brokers, int n_brokers,
-                       struct image_partition *partition);
+                       struct image_partition *partition, int64_t bytes);
+/* Puts another follower first, if the first would inherit more than half of the
+ * leader's partitions. Copies no data. */
+bool placement_spread_successors(struct placement_broker *brokers,
+                                 int n_brokers, struct image_partition *p);
+
+/* Whether the partition has no majority without one of the racks. */
+bool placement_needs_one_rack(const struct placement_broker *brokers,
+                              int n_brokers, const struct image_partition *p);
+/* Whether the brokers that are not cordoned can hold `n_replicas` replicas so
+ * that a majority remains without any one rack. */
+bool placement_racks_suffice(const struct placement_broker *brokers,
+                             int n_brokers, int n_replicas);
+/* Moves one replica to a rack that has fewer, if placement_needs_one_rack and
+ * placement_racks_suffice. False: nothing was moved. */
+bool placement_spread_racks(struct placement_broker *brokers, int n_brokers,
+                            struct image_partition *p, int64_t bytes);
+
+/* Updates `filling` from the disks. Returns whether any broker is filling. */
+bool placement_mark_filling(struct placement_broker *brokers, int n_brokers);
+/* Moves one replica from a filling broker to the emptiest broker of its rack.
+ * Call it for the largest partitions first. It discards the counts of
+ * placement_topic. False: nothing was moved. */
+bool placement_relieve(struct placement_broker *brokers, int n_brokers,
+                       struct image_partition *p, int64_t bytes);
 
 /* Orders the replicas by rank. False: they were in order. */
 bool placement_sort(struct placement_broker *brokers, int n_brokers,
                     struct image_partition *p);
-/* Moves one replica to a usable broker that ranks before all of them. False:
- * there is no such broker. */
+/* Whether a usable broker ranks before all of the replicas. */
+bool placement_lacks_best_rack(const struct placement_broker *brokers,
+                               int n_brokers, const struct image_partition *p);
+/* Moves one replica to such a broker. False: there is none with space. */
 bool placement_reach_best_rack(struct placement_broker *brokers, int n_brokers,
-                               struct image_partition *p);
+                               struct image_partition *p, int64_t bytes);
 
 #endif

@@ -11,8 +11,10 @@ extern const char UPKEEP_KEY[], DEAD_AFTER_KEY[], PAUSED_KEY[];
 struct replica_policy {
     enum {
         UPKEEP_NONE,
-        UPKEEP_REPAIR, /* a dead broker's replicas are recreated elsewhere */
-        UPKEEP_AUTO    /* as UPKEEP_REPAIR, and new brokers get replicas */
+        /* A dead broker's replicas are recreated elsewhere, and replicas leave
+         * a rack that has their majority. */
+        UPKEEP_REPAIR,
+        UPKEEP_AUTO /* as UPKEEP_REPAIR, and the cluster is balanced */
     } upkeep;
     uint64_t dead_after_ms; /* silence after which a broker is dead */
     bool paused;            /* no move begins, and nothing is copied */

@@ -110,6 +110,7 @@ static const char *const keeping_broker_keys[] = {
     "delegation.token.max.lifetime.ms",
     "delegation.token.secret.key",
     "delete.topic.enable",
+    "disk.high.percent",
     "errors.deadletterqueue.auto.create.topics.enable",
     "errors.deadletterqueue.topic.name.prefix",
     "fetch.max.bytes",

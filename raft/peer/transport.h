@@ -191,6 +191,7 @@ enum rpc_kind {
     RPC_SHARE,   /* broker: share groups (share_wire.h); on the bulk lane, and
                   * served by the shard of its partition */
     RPC_CLOCK,   /* broker: the machine's clock (clock_monitor.h) */
+    RPC_DISKS,   /* metadata: free space and replica sizes (disk_report.h) */
     RPC_KIND_COUNT
 };
 #define RPC_SIZE_MAX (64u << 20)

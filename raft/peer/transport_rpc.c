@@ -105,6 +105,7 @@ static enum peer_lane lane_of(enum rpc_kind kind)
         case RPC_JOIN:
         case RPC_HISTORY:
         case RPC_CLOCK:
+        case RPC_DISKS:
         case RPC_KIND_COUNT:
             break;
     }

@@ -210,6 +210,7 @@ bool security_is_metadata(unsigned code, const uint8_t *body, size_t size)
         case RPC_JOIN:
         case RPC_HISTORY:
         case RPC_CLOCK:
+        case RPC_DISKS:
             return true;
         case RPC_CATCHUP:
             return names_metadata(body, size);

@@ -132,13 +132,14 @@ bool nodes_query_settings(const struct cli *cli, const char *address,
                           int32_t id, int timeout_ms, struct node_settings *out)
 {
     struct wire_str keys[] = {wire_str_of(DRAIN_KEY), wire_str_of(CORDON_KEY),
-                              wire_str_of(SENDS_KEY),
-                              wire_str_of(RECEIVES_KEY)};
+                              wire_str_of(SENDS_KEY), wire_str_of(RECEIVES_KEY),
+                              wire_str_of(DISK_HIGH_KEY)};
     const struct describe_configs_response_result *r =
-        query_configs(cli, address, id, timeout_ms, keys, 4);
+        query_configs(cli, address, id, timeout_ms, keys, 5);
     *out = (struct node_settings){
         .silent = r == NULL,
         .told = r != NULL && r->error_code == KAFKA_NONE,
+        .disk_high_percent = (int)number_in(configs_value(r, DISK_HIGH_KEY)),
         .sends = number_in(configs_value(r, SENDS_KEY)),
         .receives = number_in(configs_value(r, RECEIVES_KEY))};
     for (enum drain d = DRAIN_NONE; d <= DRAIN_REMOVE; d++) {
@@ -530,6 +531,7 @@ void nodes_free(struct nodes *nodes)
 {
     json_decref(nodes->moves);
     json_decref(nodes->before);
+    json_decref(nodes->sizes);
     mem_free(nodes->list);
     arena_free(&nodes->arena);
     *nodes = (struct nodes){0};

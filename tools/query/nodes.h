@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "broker/peers/fitness_text.h"
 #include "metadata/placement/drain.h"
+#include "metadata/placement/space.h"
 #include "schema/describe_cluster.h"
 #include "schema/metadata.h"
 #include "tools/client/address.h"
@@ -25,6 +26,7 @@ struct node_settings {
     bool silent;             /* the queried broker did not respond */
     int64_t sends, receives; /* Kafka's throttles, bytes a second; 0: none */
     enum drain drain;
+    int disk_high_percent; /* 0: the broker's release has no such key */
     /* The broker gets no new replicas. nodes_query_settings on its own sets
      * this flag even if only some of the broker's directories are cordoned. */
     bool cordoned;
@@ -48,7 +50,8 @@ struct node {
     struct node_settings settings;
     int leaders, replicas;
     int64_t bytes; /* the size of the broker's replicas; -1: unknown */
-    int votes;     /* 1 for a metadata voter, else 0; -1: unknown */
+    struct placement_disk disk; /* set only by node_disks_query */
+    int votes; /* 1 for a metadata voter, else 0; -1: unknown */
 };
 
 struct nodes {
@@ -62,6 +65,7 @@ struct nodes {
     json_t *before; /* the moves as read before the metadata */
     bool paused;
     int64_t limit; /* bytes per second; 0: auto */
+    json_t *sizes; /* see node_disks_size; NULL: unknown */
 };
 
 /* Tries the bootstrap brokers until one responds, for up to `timeout_ms`, with

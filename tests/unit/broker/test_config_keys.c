@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "broker/peers/fitness_monitor.h"
 #include "broker/broker_impl.h"
+#include "broker/disk/disk_usage.h"
 #include "broker/disk/relocations.h"
 #include "metadata/placement/balance.h"
 #include "metadata/controller/decide.h"
@@ -592,6 +593,15 @@ static bool limits_relocations(const struct config_key *key)
     return relocation_rate(s) == before && before > 2097152;
 }
 
+static bool sets_the_high_mark(const struct config_key *key)
+{
+    const struct broker_shard *s = broker_shard(unit.broker, 0);
+    set(key, "60");
+    ck_assert_int_eq(disk_usage_high_percent(s), 60);
+    set(key, NULL);
+    return disk_usage_high_percent(s) == 85;
+}
+
 static bool cordons_the_broker(const struct config_key *key)
 {
     const struct image *image = metadata_image(broker_metadata(unit.broker));
@@ -718,6 +728,7 @@ static const struct {
     {"cluster.finalize.after.ms", raises_feature_level},
     {"cluster.upkeep", keeps_up},
     {"cordoned.log.dirs", cordons_the_broker},
+    {"disk.high.percent", sets_the_high_mark},
     {"follower.replication.throttled.rate", throttles_only},
     {"leader.replication.throttled.rate", throttles_only},
     {"log.format", reaches_the_log},

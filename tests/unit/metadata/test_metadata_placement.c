@@ -64,13 +64,13 @@ START_TEST(test_resize__keeps_racks_and_drops_the_dead_first)
     b[3].rack = "other";
     placement_count(b, 4, &p);
     placement_topic(b, 4, &p, 1);
-    ck_assert(!placement_resize(b, 4, &p, 5));
+    ck_assert(!placement_resize(b, 4, &p, 5, 0));
     ck_assert_int_eq(p.replicas[1].node, 4);
     assert_distinct(&p);
-    ck_assert(placement_resize(b, 4, &p, 2));
+    ck_assert(placement_resize(b, 4, &p, 2, 0));
     ck_assert(p.replicas[0].node == 1 && p.replicas[1].node == 4);
     b[0].usable = false;
-    ck_assert(placement_resize(b, 4, &p, 1));
+    ck_assert(placement_resize(b, 4, &p, 1, 0));
     ck_assert(p.n_replicas == 1 && p.replicas[0].node == 4);
 }
 END_TEST
@@ -248,7 +248,7 @@ static int improve_all(struct spread *s)
             spread_begin(s, t);
             for (int i = 0; i < s->sizes[t]; i++) {
                 struct image_partition before = s->p[t][i];
-                while (placement_improve(s->b, s->n, &s->p[t][i])) {
+                while (placement_improve(s->b, s->n, &s->p[t][i], 0)) {
                     any = true;
                     ck_assert_int_lt(++steps, 100000);
                 }

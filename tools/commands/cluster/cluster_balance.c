@@ -8,6 +8,7 @@
 #include "tools/client/loop.h"
 #include "tools/commands/config/broker_config_set.h"
 #include "tools/commands/partition/move_watch.h"
+#include "tools/commands/node/node_disks.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/cli/status_line.h"
@@ -26,16 +27,18 @@ const struct cli_option cluster_balance_options[] = {
     CLI_OUTPUT_OPTION,
     {0}};
 const char cluster_balance_more[] =
-    "Evens out replicas and leaders, within each topic first, with as few\n"
-    "moves as possible. Use it after adding or undraining brokers. Clients\n"
-    "keep working. Ctrl-C stops only the progress display. To cancel the\n"
-    "balance:\n"
+    "Moves replicas off brokers above disk.high.percent, and spreads them\n"
+    "over racks. Then evens out replicas and leaders, within each topic\n"
+    "first, with as few moves as possible. Use it after adding or undraining\n"
+    "brokers. Clients keep working. Ctrl-C stops only the progress display.\n"
+    "To cancel the balance:\n"
     "  flotilla plan cancel balance\n";
 
 /* Returns the planned moves. Once balancing has `begun`, adds the moves in
  * progress, because balancing also waits for them. */
-static json_t *rows_of(const struct nodes *nodes, bool begun)
+static json_t *rows_of(const struct cli *cli, struct nodes *nodes, bool begun)
 {
+    node_disks_query(cli, nodes);
     json_t *rows = node_plan_balance(nodes);
     if (begun) {
         json_array_extend(rows, nodes->moves);
@@ -54,7 +57,7 @@ static bool poll_progress(const struct cli *cli, struct status_line *line,
     }
     bool heard = nodes_query_balancing(cli, CALL_MS, goes_on);
     if (heard && *goes_on) {
-        json_t *rows = rows_of(&nodes, true);
+        json_t *rows = rows_of(cli, &nodes, true);
         int left = (int)json_array_size(rows);
         total = left > total ? left : total;
         move_watch_poll(moves, cli, &nodes, rows);
@@ -113,6 +116,29 @@ static bool has_controller(const struct cli *cli, int *status)
     return false;
 }
 
+/* Explains why an empty plan leaves a disk full, if others are much emptier. */
+static void warn_of_full_brokers(const struct cli *cli,
+                                 const struct nodes *nodes)
+{
+    bool any_has_space = false;
+    for (int i = 0; i < nodes->n; i++) {
+        const struct placement_disk *disk = &nodes->list[i].disk;
+        any_has_space |=
+            disk->total > 0 && !space_is_above(disk, SPACE_LOW_MARK, 0);
+    }
+    for (int i = 0; i < nodes->n && any_has_space; i++) {
+        const struct node *n = &nodes->list[i];
+        if (space_is_above(&n->disk, SPACE_HIGH_MARK, 0)) {
+            cli_fail(
+                cli, EXIT_DONE,
+                "Warning: Broker %d is %.0f%% full, but no other broker in "
+                "its rack can take any of its replicas. Add a broker there, "
+                "or free disk space.",
+                (int)n->id, space_used_percent(&n->disk, 0));
+        }
+    }
+}
+
 int cluster_balance_run(struct cli *cli)
 {
     const struct broker_setting once = {BALANCE_KEY, "once"};
@@ -125,7 +151,10 @@ int cluster_balance_run(struct cli *cli)
     }
     bool begun = false;
     (void)nodes_query_balancing(cli, client_timeout_ms(cli), &begun);
-    json_t *rows = rows_of(&nodes, begun);
+    json_t *rows = rows_of(cli, &nodes, begun);
+    if (json_array_size(rows) == 0) {
+        warn_of_full_brokers(cli, &nodes);
+    }
     nodes_free(&nodes);
     bool dry = cli_has(cli, "dry-run");
     if (json_array_size(rows) > 0) {

@@ -11,6 +11,7 @@
 #include "tools/cli/row.h"
 #include "tools/client/request.h"
 #include "tools/commands/config/broker_config_set.h"
+#include "tools/commands/node/node_disks.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_watch.h"
 #include "tools/query/nodes.h"
@@ -359,12 +360,16 @@ int node_drain_run(struct cli *cli)
         !node_query_broker(cli, id, &nodes, &status)) {
         return status;
     }
+    if (drain != DRAIN_LEADERS) {
+        node_disks_query(cli, &nodes);
+    }
     json_t *rows = drain == DRAIN_LEADERS ? node_plan_leaders(&nodes, id)
                                           : node_plan(&nodes, id);
     if (cli_has(cli, "dry-run")) {
         node_plan_print(cli, rows);
     }
     if (drain != DRAIN_LEADERS) {
+        node_plan_warn_of_racks(cli, &nodes, id, rows);
         status = check_plan(cli, id, rows);
     } else {
         warn_of_kept_leaders(cli, id, rows);
@@ -499,11 +504,13 @@ static int remove_broker(struct cli *cli, int32_t id, int32_t with)
         nodes_free(&nodes);
         return status;
     }
+    node_disks_query(cli, &nodes);
     json_t *rows = node_plan(&nodes, id);
     json_t *first = with < 0 ? NULL : node_plan_substitute(rows, id, with);
     if (cli_has(cli, "dry-run")) {
         node_plan_print(cli, rows);
     }
+    node_plan_warn_of_racks(cli, &nodes, id, rows);
     status = nodes.n == 1 ? cli_fail(cli, EXIT_REFUSED,
                                      "Broker %d cannot be removed: it is the "
                                      "only broker in the cluster.",

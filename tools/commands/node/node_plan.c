@@ -1,12 +1,16 @@
 #include "tools/commands/node/node_plan.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/buffer.h"
 #include "base/mem.h"
+#include "broker/cluster_health.h"
 #include "metadata/placement/obstacle.h"
 #include "tools/cli/output.h"
 #include "tools/cli/row.h"
+#include "tools/commands/node/node_disks.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/commands/partition/move_state.h"
 
@@ -74,7 +78,8 @@ static struct placement_broker *brokers_of(const struct nodes *nodes,
             .rack = n->rack[0] == '\0' ? NULL : n->rack,
             .usable = n->up,
             .cordoned = leaves || n->settings.cordoned,
-            .leaves = leaves};
+            .leaves = leaves,
+            .disk = n->disk};
     }
     return brokers;
 }
@@ -104,7 +109,8 @@ static void plan_partition(struct planning *plan, const char *topic,
     json_t *row = plan->named ? partition_find(plan->rows, new) : new;
     if (row != NULL) {
         const char *why = obstacle_texts[obstacle_to_move(
-            plan->brokers, plan->nodes->n, &held, &to, plan->id, plan->factor)];
+            plan->brokers, plan->nodes->n, &held, &to, plan->id, plan->factor,
+            node_disks_size(plan->nodes, topic, index))];
         json_object_set_new(row, "to",
                             why != NULL ? json_null() : nodes_json(&to));
         json_object_set_new(row, "why",
@@ -216,6 +222,7 @@ struct spread_topic {
     char name[TOPIC_NAME_MAX + 1];
     const struct metadata_response_topic *told;
     struct image_partition *now, *better;
+    int64_t *bytes;
 };
 
 static void spread_begin(struct spread_topic *t, const struct nodes *nodes,
@@ -226,9 +233,58 @@ static void spread_begin(struct spread_topic *t, const struct nodes *nodes,
     topic_text(told, t->name);
     t->now = mem_zalloc((n + 1) * sizeof *t->now);
     t->better = mem_zalloc((n + 1) * sizeof *t->better);
+    t->bytes = mem_zalloc((n + 1) * sizeof *t->bytes);
     for (size_t i = 0; i < n; i++) {
+        t->bytes[i] = node_disks_size(nodes, t->name,
+                                      told->partitions[i].partition_index);
         t->now[i] = t->better[i] = target_replicas(nodes, told, (int32_t)i);
     }
+}
+
+struct sized_partition {
+    int64_t bytes;
+    struct image_partition *replicas;
+};
+
+static int largest_first(const void *a, const void *b)
+{
+    const struct sized_partition *x = a, *y = b;
+    return (x->bytes < y->bytes) - (x->bytes > y->bytes);
+}
+
+/* Moves replicas off disks that fill up. Returns whether any was moved. */
+static bool relieve_pass(struct placement_broker *brokers,
+                         const struct nodes *nodes, struct spread_topic *topics,
+                         int n)
+{
+    struct buffer all = {0};
+    bool any = false;
+    if (!placement_mark_filling(brokers, nodes->n)) {
+        return false;
+    }
+    for (int t = 0; t < n; t++) {
+        for (int32_t i = 0; i < topics[t].told->n_partitions; i++) {
+            const struct sized_partition one = {topics[t].bytes[i],
+                                                &topics[t].better[i]};
+            if (one.bytes > 0 && move_of(nodes, topics[t].told, i) == NULL) {
+                buffer_append(&all, &one, sizeof one);
+            }
+        }
+    }
+    struct sized_partition *list = (void *)all.data;
+    size_t count = all.size / sizeof *list;
+    if (count > 0) {
+        qsort(list, count, sizeof *list, largest_first);
+    }
+    for (size_t i = 0; i < count; i++) {
+        any |= placement_relieve(brokers, nodes->n, list[i].replicas,
+                                 list[i].bytes);
+    }
+    for (int i = 0; i < nodes->n && !any; i++) {
+        brokers[i].filling = false;
+    }
+    buffer_free(&all);
+    return any;
 }
 
 /* One pass over all partitions. Returns whether it improved the balance. */
@@ -242,7 +298,10 @@ static bool spread_pass(struct placement_broker *brokers,
                         topics[t].told->n_partitions);
         for (int32_t i = 0; i < topics[t].told->n_partitions; i++) {
             while (move_of(nodes, topics[t].told, i) == NULL &&
-                   placement_improve(brokers, nodes->n, &topics[t].better[i])) {
+                   (placement_improve(brokers, nodes->n, &topics[t].better[i],
+                                      topics[t].bytes[i]) ||
+                    placement_spread_successors(brokers, nodes->n,
+                                                &topics[t].better[i]))) {
                 any = true;
             }
         }
@@ -265,6 +324,7 @@ static void spread_end(struct spread_topic *t, json_t *rows)
     }
     mem_free(t->now);
     mem_free(t->better);
+    mem_free(t->bytes);
 }
 
 json_t *node_plan_balance(const struct nodes *nodes)
@@ -280,7 +340,8 @@ json_t *node_plan_balance(const struct nodes *nodes)
             placement_count(brokers, nodes->n, &topics[t].now[i]);
         }
     }
-    while (spread_pass(brokers, nodes, topics, m->n_topics)) {
+    while (relieve_pass(brokers, nodes, topics, m->n_topics) ||
+           spread_pass(brokers, nodes, topics, m->n_topics)) {
     }
     for (int t = 0; t < m->n_topics; t++) {
         spread_end(&topics[t], rows);
@@ -352,7 +413,10 @@ void node_plan_remedy(const json_t *row, char *out, size_t size)
     const char *topic = row_text(row, "topic");
     const char *why = json_string_value(json_object_get(row, "why"));
     size_t n = json_array_size(json_object_get(row, "from"));
-    if (strcmp(why, NO_PLACE) == 0 && n == 1) {
+    if (strcmp(why, obstacle_texts[OBSTACLE_NO_SPACE]) == 0) {
+        snprintf(out, size,
+                 "Add a broker, free disk space, or raise disk.high.percent.");
+    } else if (strcmp(why, NO_PLACE) == 0 && n == 1) {
         snprintf(out, size, "Start or undrain another broker.");
     } else if (strcmp(why, NO_PLACE) == 0) {
         snprintf(out, size,
@@ -373,6 +437,49 @@ void node_plan_remedy(const json_t *row, char *out, size_t size)
                  "partition force-recover %s`.",
                  topic);
     }
+}
+
+/* The replicas in `list` depend on one of the brokers' racks. */
+static bool needs_one_rack(const struct placement_broker *brokers, int n,
+                           const json_t *list)
+{
+    struct image_partition p = listed(list, -1);
+    return placement_needs_one_rack(brokers, n, &p);
+}
+
+void node_plan_warn_of_racks(const struct cli *cli, const struct nodes *nodes,
+                             int32_t id, const json_t *rows)
+{
+    struct placement_broker *brokers = brokers_of(nodes, id);
+    bool suffice = placement_racks_suffice(brokers, nodes->n, 3);
+    for (int i = 0; i < nodes->n; i++) {
+        brokers[i].leaves = false;
+        brokers[i].cordoned = brokers[i].cordoned && brokers[i].node != id;
+    }
+    if (!suffice && placement_racks_suffice(brokers, nodes->n, 3)) {
+        cli_fail(cli, EXIT_DONE,
+                 "Warning: Without broker %d, fewer than three racks accept "
+                 "replicas, so the cluster will not survive the loss of a "
+                 "rack. Add a broker to its rack first.",
+                 (int)id);
+    }
+    struct partition_examples found = {0};
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        if (needs_one_rack(brokers, nodes->n, json_object_get(row, "to")) &&
+            !needs_one_rack(brokers, nodes->n, json_object_get(row, "from"))) {
+            partition_examples_add(&found, row_text(row, "topic"),
+                                   (int32_t)row_integer(row, "partition"));
+        }
+    }
+    if (found.n > 0) {
+        cli_fail(cli, EXIT_DONE,
+                 "Warning: %d partition%s will no longer survive the loss of a "
+                 "rack%s. Run `flotilla cluster balance` once three racks have "
+                 "brokers with free space.",
+                 found.n, found.n == 1 ? "" : "s", found.names);
+    }
+    mem_free(brokers);
 }
 
 void node_plan_print(const struct cli *cli, json_t *rows)

@@ -25,6 +25,10 @@ void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
 json_t *node_plan_balance(const struct nodes *nodes);
 /* Prints the rows of a plan. A dry run also shows the bytes to copy. */
 void node_plan_print(const struct cli *cli, json_t *rows);
+/* Warns if the plan that empties broker `id` (-1: none) makes partitions or the
+ * cluster depend on one rack. */
+void node_plan_warn_of_racks(const struct cli *cli, const struct nodes *nodes,
+                             int32_t id, const json_t *rows);
 /* The broker that would lead the partition instead of `id`, or -1. */
 int32_t node_plan_successor(const struct nodes *nodes,
                             const struct metadata_response_partition *p,

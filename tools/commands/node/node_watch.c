@@ -6,6 +6,7 @@
 #include "tools/client/client.h"
 #include "tools/client/loop.h"
 #include "tools/commands/partition/move_watch.h"
+#include "tools/commands/node/node_disks.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/cli/status_line.h"
 
@@ -141,6 +142,9 @@ static enum look poll_progress(struct watch *w)
     if (found == LOOK_GOES_ON) {
         w->bytes =
             w->node->up ? nodes_query_bytes(w->cli, w->node, CALL_MS) : -1;
+        if (w->until != DRAIN_LEADERS) {
+            node_disks_query(w->cli, &nodes);
+        }
         json_t *rows =
             w->until == DRAIN_LEADERS ? json_array() : node_plan(&nodes, w->id);
         move_watch_poll(&w->moves, w->cli, &nodes, rows);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "tools/cli/row.h"
+#include "tools/commands/node/node_disks.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_command.h"
 
@@ -45,6 +46,7 @@ int partition_target_place(const struct cli *cli, json_t *rows, int32_t off,
     if (!query(cli, off, &nodes, &status)) {
         return status;
     }
+    node_disks_query(cli, &nodes);
     node_plan_named(&nodes, rows, off, factor);
     if (node_plan_stuck(rows, &stuck) > 0) {
         status = reject(cli, stuck,

@@ -7,6 +7,7 @@
 #include "tools/client/client.h"
 #include "tools/client/loop.h"
 #include "tools/commands/partition/move_watch.h"
+#include "tools/commands/node/node_disks.h"
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/cli/output.h"
@@ -214,6 +215,7 @@ static json_t *poll_plans(const struct cli *cli, struct move_watch *watch,
     }
     json_t *plans = json_array(), *plan, *moving = json_copy(nodes.moves);
     (void)nodes_query_balancing(cli, client_timeout_ms(cli), &balancing);
+    node_disks_query(cli, &nodes);
     add_drains(plans, &nodes, moving);
     if (balancing) {
         /* Balancing waits for all moves, so its plan includes the moves that it

@@ -1,0 +1,27 @@
+/* Connects the controller's decisions to the brokers' disk reports: the sizes
+ * of replicas, the space that moves in progress will use, and the moves that
+ * wait for space. */
+#ifndef METADATA_PLACEMENT_MOVE_SPACE_H
+#define METADATA_PLACEMENT_MOVE_SPACE_H
+
+#include "metadata/image/image.h"
+
+struct decide;
+
+/* Sets the disks of d->brokers, as they will be when all moves have ended. */
+void decide_load_disks(struct decide *d);
+/* The size of the partition's largest replica, for planning a move. Sets
+ * d->needs_sizes if the reports are stale. */
+int64_t decide_replica_size(struct decide *d, const struct image_topic *topic,
+                            int32_t partition);
+/* Whether a new replica of the move does not fit on its broker. */
+bool decide_move_lacks_space(const struct decide *d,
+                             const struct image_move *move);
+/* Notes since when moves have waited for space. Call it in every round. */
+void decide_watch_space(struct decide *d);
+/* Whether the move's new replica on `node` has waited for LIMIT_SPACE_WAIT_MS.
+ */
+bool decide_waited_for_space(const struct decide *d,
+                             const struct image_move *move, node_id node);
+
+#endif
