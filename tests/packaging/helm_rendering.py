@@ -176,6 +176,18 @@ def monitoring():
         expect('{namespace="shop", service="flotilla"' in rule["expr"], rule["expr"])
 
 
+def follower_fetching():
+    def selectors(*options):
+        pod = render(*options)["StatefulSet"]["spec"]["template"]["spec"]
+        env = pod["containers"][0]["env"]
+        return [e["value"] for e in env if e["name"] == "FLOTILLA_REPLICA_SELECTOR_CLASS"]
+
+    zones = "--set=zones.enabled=true"
+    expect(selectors() == [], "follower fetching is on without zones")
+    expect("RackAwareReplicaSelector" in "".join(selectors(zones)), "zones leave it off")
+    expect(selectors(zones, r"--set=config.replica\.selector\.class=own") == ["own"], "config lost")
+
+
 CHECKS = (
     ("the chart passes lint and renders the same every time", repeatable),
     ("bad values are rejected with a reason", bad_values),
@@ -186,5 +198,6 @@ CHECKS = (
     ("on OpenShift no pod has a fixed user or group", openshift),
     ("the network policy opens the peer port only to brokers", network_policy),
     ("brokers and backups get the identity and the CA for S3", web_identity),
+    ("zones turn on follower fetching", follower_fetching),
     ("the alerts are valid and limited to the release", monitoring),
 )

@@ -56,6 +56,7 @@ users: []
 
 zones:
   # Requires an even spread over zones, and sets broker.rack to each broker's zone.
+  # Consumers that set client.rack then fetch from a replica in their own zone.
   # Creates a ClusterRole that can read nodes. If false, the spread is only preferred.
   enabled: false
   label: topology.kubernetes.io/zone

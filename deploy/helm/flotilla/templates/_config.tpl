@@ -70,6 +70,9 @@ of the pod template, so a bad setting cannot reach pods that the rollout has not
 {{- if .Values.tls.enabled -}}
   {{- $config = merge $config (dict "peer.tls" "required") -}}
 {{- end -}}
+{{- if .Values.zones.enabled -}}
+  {{- $config = merge $config (dict "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector") -}}
+{{- end -}}
 {{- if .Values.auth.enabled -}}
   {{- $config = merge $config (dict "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256") -}}
   {{- $_ := set $config "super.users" (list "User:admin" (get $config "super.users") | compact | join ";") -}}
