@@ -72,6 +72,11 @@ const struct alert alerts[] = {
      "{{ $value }} partitions are below min.insync.replicas",
      "They reject writes with acks=all. `flotilla cluster health` names them. "
      "Start the brokers that are down."},
+    {"FlotillaNotFaultTolerant",
+     "max by (of) (flotilla_cluster_survives_loss) == 0", "30m", "warning",
+     "The cluster would not survive the loss of one {{ $labels.of }}",
+     "Partitions or the controller would have no majority. `flotilla cluster "
+     "health` names them, and the command that corrects this."},
     {"FlotillaIsrFlaps",
      "changes(flotilla_isr_changes_total{change=\"shrink\"}[30m]) > 4 and "
      "increase(flotilla_isr_changes_total{change=\"shrink\"}[10m]) > 0", "15m",

@@ -4,6 +4,7 @@
 
 #include "admin/page.h"
 #include "admin/features/queue_metrics.h"
+#include "broker/fault_tolerance.h"
 #include "base/kafka_error.h"
 
 #define SECONDS(ms) ((double)(ms) / 1e3)
@@ -457,6 +458,17 @@ static void cluster_problems(struct page *p, const struct broker_stats *n)
     }
 }
 
+static void survives_loss(struct page *p, const struct broker_stats *n)
+{
+    const struct fault_tolerance *t = n->cluster.tolerance;
+    if (t != NULL && t->n_brokers >= 3) {
+        page_count(p, t->survives_broker, "broker");
+    }
+    if (t != NULL && t->n_brokers >= 3 && t->n_racks > 1) {
+        page_count(p, t->survives_rack, "rack");
+    }
+}
+
 /* ---- groups -------------------------------------------------------------- */
 /* NOLINTBEGIN(bugprone-macro-parentheses): it declares a name */
 #define EACH_LAG(row, n)                                          \
@@ -663,6 +675,10 @@ const struct metric metrics[] = {
      "1 for each kind of problem that makes the cluster unhealthy, as this "
      "broker sees it. `flotilla cluster health` has the details.",
      cluster_problems},
+    {"flotilla_cluster_survives_loss", GAUGE, {"of"}, "min", NULL,
+     "1 if every partition and the controller would keep a majority without "
+     "any one broker, or any one rack. Absent with fewer than three brokers, "
+     "and for racks if there is only one.", survives_loss},
     {"flotilla_broker_unfit", GAUGE, {"broker", "cause"}, "max", NULL,
      "1 for each broker that is unfit to lead, until its backoff ends. Absent "
      "for the others.", unfit},

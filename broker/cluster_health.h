@@ -93,9 +93,11 @@ struct drain_preview {
     int n_brokers;
     struct placement_broker brokers[LIMIT_BROKERS];
 };
+struct fault_tolerance;
 struct health_walk {
     struct cluster_health health;
-    struct drain_preview *drain; /* optional */
+    struct fault_tolerance *tolerance; /* set by the first step */
+    struct drain_preview *drain;       /* optional */
     /* Selects the topics to check. NULL selects all topics. */
     bool (*visible)(void *arg, const struct image_topic *topic);
     /* Gets each partition that is checked; optional. */

@@ -5,6 +5,7 @@
 
 #include "broker/broker_impl.h"
 #include "broker/cluster_health.h"
+#include "broker/fault_tolerance.h"
 #include "broker/peers/fitness_text.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
@@ -77,8 +78,8 @@ static void preview_drain(const struct broker_shard *s, struct drain_preview *d,
     }
     placement_count(d->brokers, d->n_brokers, &target);
     placement_topic(d->brokers, d->n_brokers, &target, 1);
-    enum obstacle found =
-        obstacle_to_move(d->brokers, d->n_brokers, &held, &target, d->node, 0, 0);
+    enum obstacle found = obstacle_to_move(d->brokers, d->n_brokers, &held,
+                                           &target, d->node, 0, 0);
     partition_examples_add(&d->obstacles[found], t->name, index);
 
     int others = 0, successors = 0;
@@ -134,6 +135,8 @@ static void add_partition(struct broker_shard *s, struct health_walk *w,
             config_key_find(CONFIG_TOPIC, "min.insync.replicas"), &(int){0}));
     }
     cluster_health_add_partition(&w->health, t->name, id.partition, f, min_isr);
+    fault_tolerance_add_partition(w->tolerance, t->name, t->internal,
+                                  id.partition, &f);
     if (w->visit != NULL) {
         w->visit(w->arg, t, id.partition, &f);
     }
@@ -163,8 +166,31 @@ static void add_broker(struct broker_shard *s, struct health_walk *w,
     cluster_health_add_broker(&w->health, &f);
 }
 
+static void begin_tolerance(const struct broker_shard *s, struct health_walk *w)
+{
+    const struct image_broker *const *brokers = NULL;
+    struct tolerance_broker list[LIMIT_BROKERS];
+    int n = image_brokers(s->image, &brokers);
+    n = n < LIMIT_BROKERS ? n : LIMIT_BROKERS;
+    for (int i = 0; i < n; i++) {
+        node_id node = brokers[i]->node;
+        list[i] = (struct tolerance_broker){
+            .node = node,
+            .rack = brokers[i]->rack,
+            .up = shard_health_is_up(s, node),
+            .votes = peer_status_votes(s->peer_status, node),
+            .dedicated = is_dedicated_controller(brokers[i]),
+            .cordoned = image_is_cordoned(s->image, node)};
+    }
+    w->tolerance = arena_zalloc(w->health.arena, sizeof *w->tolerance);
+    fault_tolerance_begin(w->tolerance, list, n);
+}
+
 int shard_health_step(struct broker_shard *s, struct health_walk *w)
 {
+    if (w->tolerance == NULL) {
+        begin_tolerance(s, w);
+    }
     const struct image_topic *const *topics = NULL;
     int at = image_topics_place(s->image, w->topic), work = 1;
     if (at == image_topics(s->image, &topics)) {
@@ -176,6 +202,7 @@ int shard_health_step(struct broker_shard *s, struct health_walk *w)
         }
         cluster_health_finish(&w->health,
                               !atomic_load(&s->broker->controller_lost));
+        fault_tolerance_finish(w->tolerance, w->health.arena);
         return 0;
     }
     const struct image_topic *t = topics[at];

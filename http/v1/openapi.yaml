@@ -399,6 +399,15 @@ paths:
                       type: object
                       required: [kind, reason]
                       properties: {kind: {type: string}, reason: {type: string}}
+                  survives_broker_loss: {type: boolean}
+                  survives_rack_loss: {type: boolean, description: Absent without several racks}
+                  warnings:
+                    type: array
+                    description: Placements that would not survive such a loss
+                    items:
+                      type: object
+                      required: [kind, reason]
+                      properties: {kind: {type: string}, reason: {type: string}}
         default: {$ref: "#/components/responses/Error"}
 
   /v1/session:

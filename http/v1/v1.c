@@ -35,6 +35,20 @@ static void on_health(struct rest_call *call, const void *response)
         json_out_str(o, "reason", r->problems[i].reason);
         json_out_end(o);
     }
+    json_out_end(o);
+    json_out_bool(o, "survives_broker_loss",
+                  wire_str_is(r->survives_broker_loss, "yes"));
+    if (r->survives_rack_loss.n > 0) {
+        json_out_bool(o, "survives_rack_loss",
+                      wire_str_is(r->survives_rack_loss, "yes"));
+    }
+    json_out_array(o, "warnings");
+    for (int i = 0; i < r->n_warnings; i++) {
+        json_out_object(o, NULL);
+        json_out_str(o, "kind", r->warnings[i].kind);
+        json_out_str(o, "reason", r->warnings[i].reason);
+        json_out_end(o);
+    }
     rest_respond_ok(call);
 }
 

@@ -8,11 +8,25 @@ import type { Broker } from "./cluster";
 export const DISK_WARNING = 0.9;
 
 async function loadHealth() {
-  const { brokers, brokers_up, problems } = await admin("describe_cluster", {
+  const cluster = await admin("describe_cluster", {
     include_fenced_brokers: true,
     include_health: true,
   });
-  return { up: brokers_up, down: brokers.length - brokers_up, problems };
+  const { brokers, brokers_up, problems } = cluster;
+  return {
+    up: brokers_up,
+    down: brokers.length - brokers_up,
+    problems,
+    placementWarnings: cluster.warnings,
+    tolerance: tolerance(cluster.survives_broker_loss, cluster.survives_rack_loss),
+  };
+}
+
+/** The verdicts are "yes", "no", or empty if there is none. */
+function tolerance(broker: string, rack: string): string {
+  if (broker !== "yes") return broker ? "The loss of one broker can stop partitions." : "";
+  const racks = rack === "yes" ? " or rack" : rack ? ", but not of any one rack" : "";
+  return `It would survive the loss of any one broker${racks}.`;
 }
 export type Health = Awaited<ReturnType<typeof loadHealth>>;
 export const useHealth = () => useQuery(["health"], loadHealth, 3000);

@@ -1,4 +1,5 @@
 #include "broker/cluster_health.h"
+#include "broker/fault_tolerance.h"
 #include "broker/peers/fitness_text.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
@@ -61,6 +62,26 @@ static void add_drain(struct health_call *call, const struct drain_preview *d)
     }
 }
 
+static void add_tolerance(struct health_call *call)
+{
+    const struct fault_tolerance *t = call->check.tolerance;
+    struct describe_cluster_response *out = &call->out;
+    out->survives_broker_loss = wire_str_of(t->survives_broker ? "yes" : "no");
+    if (t->n_racks > 1) {
+        out->survives_rack_loss = wire_str_of(t->survives_rack ? "yes" : "no");
+    }
+    out->warnings =
+        api_alloc(call->walk.rq, TOLERANCE_WARNINGS, sizeof *out->warnings);
+    for (int i = 0; i < TOLERANCE_WARNINGS; i++) {
+        if (t->warnings[i] != NULL) {
+            out->warnings[out->n_warnings++] =
+                (struct describe_cluster_response_warning){
+                    wire_str_of(tolerance_warning_names[i]),
+                    wire_str_of(t->warnings[i])};
+        }
+    }
+}
+
 static void health_done(struct api_walk *walk)
 {
     struct health_call *call = (struct health_call *)walk;
@@ -75,6 +96,7 @@ static void health_done(struct api_walk *walk)
                 wire_str_of(problem_kind_names[p->kind]), p->broker,
                 wire_str_of(p->reason)};
     }
+    add_tolerance(call);
     if (call->check.drain != NULL) {
         add_drain(call, call->check.drain);
     }

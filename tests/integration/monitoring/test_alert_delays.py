@@ -23,6 +23,7 @@ CASES = [
     ("PartitionsWithoutLeader", {"leaderless_partitions": "0 0 1 1 1 0"}, 3, 5),
     ("PartitionsUnderReplicated", {"under_replicated_partitions": "0 1x14 0"}, 11, 16),
     ("PartitionsUnderMinIsr", {"under_min_isr_partitions": "0 0 1 1 1 0"}, 3, 5),
+    ("NotFaultTolerant", {'cluster_survives_loss{of="rack"}': "1 0x34 1"}, 31, 36),
     ("IsrFlaps", {'isr_changes_total{change="shrink"}': "0+1x30 30x15"}, 20, 41),
     ("DiskFull", {"disk_available_bytes": "50 9x9 50", "disk_bytes": "100x12"}, 6, 11),
     ("DiskSlow", {FLUSHES % 0.1: "0x20 1e4+1e4x3", FLUSHES % 1: "0+9x20 10180+1e4x3",

@@ -8,6 +8,7 @@
 
 #include "admin/alerts.h"
 #include "admin/page.h"
+#include "broker/fault_tolerance.h"
 #include "base/codec/codec.h"
 #include "base/env/store/object_store.h"
 #include "base/kafka_error.h"
@@ -131,6 +132,11 @@ static struct broker_stats *some_numbers(void)
                             .next = n->cluster.health.problems};
         n->cluster.health.problems = arena_copy(&n->arena, &p, sizeof p);
     }
+    static struct fault_tolerance tolerance = {.survives_broker = true,
+                                               .survives_rack = true,
+                                               .n_brokers = 3,
+                                               .n_racks = 3};
+    n->cluster.tolerance = &tolerance;
     n->disk_bytes = 200;
     n->disk_available = 100;
     n->process = (struct env_usage){1, 2, 3, 4};

@@ -14,6 +14,7 @@
 #include "tools/commands/partition/surviving_replicas.h"
 #include "tools/commands/cluster/cluster_level.h"
 #include "tools/commands/cluster/health_packets.h"
+#include "tools/commands/cluster/health_tolerance.h"
 #include "tools/commands/cluster/health_warnings.h"
 #include "tools/commands/cluster/local_health.h"
 #include "tools/commands/cluster/min_isr.h"
@@ -294,6 +295,8 @@ const char cluster_health_more[] =
     "no broker has a disk or network fault that makes it unfit to lead;\n"
     "and every partition has a leader and all replicas in sync. The exit\n"
     "status is 0 if healthy, 1 if not, and 124 if --until-healthy times out.\n"
+    "It also shows whether the cluster would survive the loss of any one\n"
+    "broker or rack, which does not affect the exit status.\n"
     "--until-healthy also waits until every broker passes --ready. Use it\n"
     "between restarts:\n"
     "  flotilla cluster health --until-healthy --wait 120\n"
@@ -524,6 +527,7 @@ static void print_health(const struct cli *cli, json_t *all)
             "healthy: %d broker%s up, %d partition%s, all replicas in "
             "sync\n",
             n, n == 1 ? "" : "s", parts, parts == 1 ? "" : "s");
+        tolerance_print(all);
     }
     json_array_foreach(reasons, i, reason)
     {
@@ -564,6 +568,7 @@ static json_t *health(const struct cli *cli, int *status)
     json_object_set_new(all, "reasons", reasons);
     if (healthy || !cli_has(cli, "until-healthy")) {
         health_warnings_find(&check);
+        tolerance_check_health(&check, all);
     }
     json_object_set_new(all, "warnings", check.warnings);
     *status = healthy ? EXIT_DONE : EXIT_FAILED;

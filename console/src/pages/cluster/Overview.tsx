@@ -25,7 +25,7 @@ interface Props {
   health: Health;
 }
 
-function Problems({ brokers, health: { problems } }: Props) {
+function Problems({ brokers, health: { problems, placementWarnings, tolerance } }: Props) {
   const warned = brokers.flatMap((b) =>
     warnings(b).map((reason) => ({ kind: "warning", broker_id: b.id, reason })),
   );
@@ -39,7 +39,7 @@ function Problems({ brokers, health: { problems } }: Props) {
     <section class="stack" aria-label="Health">
       {problems.length === 0 && (
         <Notice tone="good" title="The cluster is healthy.">
-          Every partition has a leader, and all replicas are in sync.
+          Every partition has a leader, and all replicas are in sync. {tolerance}
         </Notice>
       )}
       {[...problems, ...warned].map(({ kind, broker_id, reason }) => (
@@ -49,6 +49,11 @@ function Problems({ brokers, health: { problems } }: Props) {
           title={sentence(reason)}
           action={<a href={target(kind, broker_id)}>View</a>}
         />
+      ))}
+      {placementWarnings.map(({ kind, reason }) => (
+        <Notice key={kind} tone="warn" title="The cluster is not fault tolerant.">
+          {reason}
+        </Notice>
       ))}
     </section>
   );

@@ -82,6 +82,14 @@ groups:
     annotations:
       summary: '{{ $value }} partitions are below min.insync.replicas'
       description: 'They reject writes with acks=all. `flotilla cluster health` names them. Start the brokers that are down.'
+  - alert: FlotillaNotFaultTolerant
+    expr: 'max by (of) (flotilla_cluster_survives_loss) == 0'
+    for: 30m
+    labels:
+      severity: warning
+    annotations:
+      summary: 'The cluster would not survive the loss of one {{ $labels.of }}'
+      description: 'Partitions or the controller would have no majority. `flotilla cluster health` names them, and the command that corrects this.'
   - alert: FlotillaIsrFlaps
     expr: 'changes(flotilla_isr_changes_total{change="shrink"}[30m]) > 4 and increase(flotilla_isr_changes_total{change="shrink"}[10m]) > 0'
     for: 15m

@@ -1,0 +1,75 @@
+/* Whether a cluster would survive the loss of a broker or a rack. */
+#include <check.h>
+#include <string.h>
+
+#include "broker/fault_tolerance.h"
+
+/* The first three strings have a character for each broker. Voters: v, or x if
+ * down. Replicas of one partition: r, or x if out of sync. */
+static const struct {
+    const char *racks, *voters, *replicas;
+    bool broker, rack;
+    int warning; /* -1: none */
+} cases[] = {
+    {"abc", "vvv", "rrr", true, true, -1},
+    {"abc", "vvv", "rrx", false, false, -1},
+    {"abc", "vvx", "rrr", false, false, -1},
+    {"aaa", "vvv", "rrr", true, false, -1},
+    {"a", "v", "r", false, false, -1},
+    {"abc", "vvv", "r..", false, false, TOLERANCE_ONE_REPLICA},
+    {"abc", "vvv", "rr.", false, false, TOLERANCE_TWO_REPLICAS},
+    {"abc", "v..", "rrr", false, false, TOLERANCE_VOTERS},
+    {"aabc", "v.vv", "rrr.", true, false, TOLERANCE_CROWDED},
+    {"aabc", "v.vv", "rrrr", true, false, TOLERANCE_FEW_RACKS},
+    {"aaabc", "vvvvv", "r..rr", true, false, TOLERANCE_VOTERS},
+    {"aabbc", "vvvvv", "rrrrr", true, true, -1},
+    {"aabbc", "vvvvv", "rrrrx", true, false, -1},
+};
+
+START_TEST(test_fault_tolerance__table)
+{
+    static const char *const racks[] = {"a", "b", "c"};
+    struct tolerance_broker brokers[8];
+    node_id replicas[8], isr[8];
+    struct partition_facts p = {.replicas = replicas, .isr = isr};
+    struct fault_tolerance t;
+    struct arena arena = {0};
+    int n = (int)strlen(cases[_i].racks);
+    for (int i = 0; i < n; i++) {
+        brokers[i] =
+            (struct tolerance_broker){.node = i,
+                                      .rack = racks[cases[_i].racks[i] - 'a'],
+                                      .up = cases[_i].voters[i] != 'x',
+                                      .votes = cases[_i].voters[i] != '.'};
+        if (cases[_i].replicas[i] != '.') {
+            replicas[p.n_replicas++] = i;
+        }
+        if (cases[_i].replicas[i] == 'r') {
+            isr[p.n_isr++] = i;
+        }
+    }
+    fault_tolerance_begin(&t, brokers, n);
+    fault_tolerance_add_partition(&t, "orders", false, 0, &p);
+    fault_tolerance_finish(&t, &arena);
+    ck_assert_int_eq(t.survives_broker, cases[_i].broker);
+    ck_assert_int_eq(t.survives_rack, cases[_i].rack);
+    for (int i = 0; i < TOLERANCE_WARNINGS; i++) {
+        ck_assert_int_eq(t.warnings[i] != NULL, i == cases[_i].warning);
+    }
+    arena_free(&arena);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("fault_tolerance");
+    TCase *c = tcase_create("fault_tolerance");
+    tcase_add_loop_test(c, test_fault_tolerance__table, 0,
+                        sizeof cases / sizeof *cases);
+    suite_add_tcase(s, c);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? 0 : 1;
+}
