@@ -147,6 +147,7 @@ static struct broker_stats *some_numbers(void)
         a->n_errors = 7;
     }
     n->net->connections = n->net->opened = n->net->bytes_in = 11;
+    n->net->stuck = 1;
     n->net->bytes_out = n->net->memory = n->net->memory_max = 12;
     n->net->throttled = n->net->throttled_ms = n->net->faults = 13;
     n->certificates[0] = (struct certificate_stats){"SSL", 5000};
