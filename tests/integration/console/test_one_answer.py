@@ -219,6 +219,8 @@ def test_health(console, cluster, dead, kinds):
             ]
 
         becomes(unshown, [])
+        expect(console.region("Health")).to_contain_text("partition move TOPIC --factor 3")
+        assert cluster.http("/v1/cluster/health").body["survives_broker_loss"] is False
         expect(console.stat("Brokers")).to_have_text(f"{3 - len(dead)} of 3")
         sidebar = console.page.get_by_role("navigation", name="Main").get_by_role(
             "link", name="Brokers"
