@@ -7,6 +7,8 @@
 /* A new client knows only its bootstrap brokers. If that connection closed at
  * once, librdkafka could report that all brokers are down. */
 #define BOOTSTRAP_MS 1000
+/* Long enough to restart a broker, or its machine. */
+#define RESTART_MS 600000
 
 node_id api_shown_controller(const struct request *rq)
 {
@@ -73,6 +75,17 @@ bool api_avoids_broker(const struct request *rq, node_id node)
 bool api_omits_broker(const struct request *rq, node_id node)
 {
     return is_command_line(rq) && api_avoids_broker(rq, node);
+}
+
+/* When one response removes a broker and names the new leaders of its
+ * partitions, librdkafka forgets these until it asks again, a second later. */
+bool api_awaits_broker(const struct request *rq, node_id node)
+{
+    const struct broker_shard *s = rq->shard;
+    uint64_t longer_ms =
+        rq->client->librdkafka && !is_command_line(rq) ? RESTART_MS : 0;
+    return node == s->failover.node && s->failover.until_ms != 0 &&
+           env_now_ms(s->env) < s->failover.until_ms + longer_ms;
 }
 
 bool api_reaches_demoted(const struct broker_shard *s, node_id node)

@@ -21,6 +21,9 @@ bool api_avoids_broker(const struct request *rq, node_id node);
  * the flotilla command. librdkafka discards an omitted broker, but keeps it as
  * a group's coordinator, and then blocks in send_offsets_to_transaction. */
 bool api_omits_broker(const struct request *rq, node_id node);
+/* Whether such a response still lists the broker that went down last. For the
+ * same reason, librdkafka is shown it for as long as a restart may take. */
+bool api_awaits_broker(const struct request *rq, node_id node);
 /* Whether a demoted broker is running, even if its session has expired. */
 bool api_reaches_demoted(const struct broker_shard *s, node_id node);
 /* Call before a Metadata response for named topics. If clients should avoid

@@ -80,7 +80,7 @@ void connections_close(struct connections *c, uint32_t ms,
                        void (*closed)(void *arg), void *arg);
 void connections_free(struct connections *c);
 
-/* The client of a request, for the router to change. */
+/* The client of a request, for the router and ApiVersions to change. */
 struct request_client *connection_client(struct request *rq);
 /* Counts memory that requests hold outside their frames and arenas. */
 void connections_take_memory(struct connections *all, size_t size);

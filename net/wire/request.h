@@ -37,7 +37,8 @@ struct request_client {
     bool forwarded;
     bool internal; /* a broker's own session, which needs no ACLs */
     bool paged;    /* its fetched bytes are counted by throttle_page instead */
-    node_id entry; /* the broker of that router */
+    bool librdkafka; /* by the software name in its ApiVersions request */
+    node_id entry;   /* the broker of that router */
     struct route_client *route; /* the router's state, or NULL */
 };
 /* Who has not proved to be anybody. */

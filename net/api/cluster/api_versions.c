@@ -2,6 +2,7 @@
  * this: the connection answers it in the form of version 0. */
 #include "metadata/image/features.h"
 #include "net/api/api.h"
+#include "net/wire/connection.h"
 #include "schema/api_versions.h"
 #include "schema/apis.h"
 
@@ -22,6 +23,15 @@ static bool software_valid(struct wire_str s)
         }
     }
     return s.n > 0;
+}
+
+/* Confluent's bindings replace librdkafka's name with their own. */
+static bool is_librdkafka(struct wire_str name)
+{
+    static const char prefix[] = "confluent-kafka-";
+    struct wire_str start = {.p = name.p, .n = sizeof prefix - 1};
+    return wire_str_is(name, "librdkafka") ||
+           (name.n >= start.n && wire_str_is(start, prefix));
 }
 
 /* The client believes that it talks to another broker or cluster. */
@@ -124,6 +134,10 @@ void api_api_versions(struct request *rq)
         out.error_code = KAFKA_INVALID_REQUEST;
         request_respond(rq, &api_versions_response_message, &out);
         return;
+    }
+    if (rq->api_version >= 3) {
+        connection_client(rq)->librdkafka =
+            is_librdkafka(in.client_software_name);
     }
     tell_features(rq, &out);
     out.api_keys = api_alloc(rq, (size_t)codec_n_apis, sizeof *out.api_keys);

@@ -87,12 +87,8 @@ static bool is_listed(const struct request *rq, node_id node)
     if (api_omits_broker(rq, node)) {
         return false;
     }
-    /* When one response removes a broker and names the new leaders of its
-     * partitions, librdkafka forgets these until it asks again, a second later.
-     */
     return shard_broker_is_up(s, node) || api_reaches_demoted(s, node) ||
-           (node == s->failover.node &&
-            env_now_ms(s->env) < s->failover.until_ms);
+           api_awaits_broker(rq, node);
 }
 
 /* kafka-reassign-partitions.sh sends a throttle to each broker of a partition,

@@ -3,6 +3,7 @@
 #include <check.h>
 #include <stdio.h>
 
+#include "schema/api_versions.h"
 #include "schema/apis.h"
 #include "schema/metadata.h"
 #include "tests/unit/support/unit_broker.h"
@@ -126,6 +127,27 @@ START_TEST(test_failover__listed_to_who_names_topics)
 }
 END_TEST
 
+/* librdkafka can block forever if Metadata omits a group's coordinator. */
+START_TEST(test_failover__librdkafka_keeps_a_broker_that_may_restart)
+{
+    struct api_versions_request q = {
+        .client_software_name =
+            wire_str_of(_i == 0 ? "librdkafka" : "confluent-kafka-go"),
+        .client_software_version = WIRE_STR("2.16.0")};
+    struct api_versions_response a;
+    begin(1);
+    unit_client_call(&clients[0], API_API_VERSIONS, 3, &q, &a);
+    sim_node_crash(units[DEAD - 1].node, SIM_KILL);
+    sim_run_for(sim, 10 * LISTED_FOR);
+    struct told named = send_request(&clients[0], NAMED);
+    ck_assert(named.listed && named.leads == 0 && named.in_sync == 0);
+    ck_assert(!send_request(&clients[0], ALL).listed);
+    ck_assert(!send_request(&clients[0], NONE).listed);
+    ck_assert(!send_request(&clients[1], NAMED).listed);
+    end();
+}
+END_TEST
+
 /* How many partitions one response shows without a leader. */
 static int leaderless(struct unit_client *c)
 {
@@ -178,6 +200,8 @@ int main(void)
     tcase_add_loop_test(c, test_failover__a_short_election_is_never_shown, 1,
                         5);
     tcase_add_test(c, test_failover__a_lost_majority_is_shown_at_once);
+    tcase_add_loop_test(
+        c, test_failover__librdkafka_keeps_a_broker_that_may_restart, 0, 2);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
