@@ -83,7 +83,7 @@ def fault(name: str, script: str, what: str, root: bool = False) -> Part:
 PARTS = [
     # These use one core, so they run while the parts with real brokers can use the others.
     Part("sim-liveness", TEST, COMPUTE, "clients are served while a minority stays faulty",
-         "{make} sim-liveness N=90", "{make} sim-liveness N=1000"),
+         "{make} sim-liveness N=93", "{make} sim-liveness N=1000"),
     Part("sim-raft", TEST, COMPUTE, "100 seeds of Raft groups without brokers",
          "{make} sim-seeds"),
     Part("libraft-asserts", TEST, COMPUTE, "the tests link libraft with its own asserts",

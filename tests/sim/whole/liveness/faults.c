@@ -17,9 +17,16 @@ static void hang_disk(struct victim *v)
     sim_disk_stall(v->broker->node, FOREVER_NS);
 }
 
+/* With a constant delay, no request waits for half a second. */
 static void slow_disk(struct victim *v)
 {
-    sim_disk_latency(v->broker->node, 0, 0, draw(v, 200, 400) * SIM_MS);
+    if (draw(v, 0, 1)) {
+        sim_disk_latency(v->broker->node, 0, 0, draw(v, 200, 400) * SIM_MS);
+    } else {
+        trial_describe(v->trial, " (constant)");
+        sim_disk_delay(v->broker->node, false, SIM_DISK_SYNC,
+                       draw(v, 110, 160) * SIM_MS);
+    }
 }
 
 static void slow_all_disks(struct victim *v)
@@ -318,6 +325,14 @@ static void flood_links(struct victim *v)
     v->trial->floods = 1u << ROLE_PRODUCE;
 }
 
+/* Load must not excuse a hang, and the victim may get no requests at all. */
+static void hang_under_load(struct victim *v)
+{
+    flood_disks(v);
+    sim_run_for(v->trial->world.sim, 3 * SIM_S);
+    hang_disk(v);
+}
+
 /* The victim returns, and copies what it has missed. */
 static void catch_up(struct victim *v)
 {
@@ -371,6 +386,8 @@ const struct fault faults[FAULTS] = {
     {"replay", replay, .loaded = true, .harmless = true, .saturates = true},
     {"catch-up", catch_up, .loaded = true, .harmless = true, .saturates = true,
      .restarts = true},
+    {"busy-disk-hangs", hang_under_load, .recovery_s = 5, .loaded = true,
+     .saturates = true},
 };
 
 void faults_end(struct trial *t)

@@ -35,7 +35,7 @@ struct fault {
     bool saturates; /* it needs uncached reads, and three or six brokers */
     bool restarts;  /* a broker restarts, so leaders move in any case */
 };
-#define FAULTS 30
+#define FAULTS 31
 extern const struct fault faults[FAULTS];
 /* Ends the faults of disks and links. */
 void faults_end(struct trial *t);

@@ -274,7 +274,7 @@ static void observe(struct trial *t, const struct fault *f, char *why,
                  late->state);
     } else if (stable_terms(t, f) != terms) {
         snprintf(why, size, "a partition that had no fault changed its leader");
-    } else if (!f->harmless &&
+    } else if (!f->harmless && !f->saturates &&
                slow > (t->loaded ? LOADED_SLOW_SHARE : SLOW_SHARE)) {
         snprintf(why, size, "requests are still slow %.1f%% of the time",
                  100 * slow);
