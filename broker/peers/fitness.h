@@ -29,7 +29,8 @@ enum fitness_effect {
     EFFECT_NONE,
     EFFECT_DIRECTORY,      /* the leaders in its slow directories move */
     EFFECT_TRANSFER,       /* it transfers all its leaderships */
-    EFFECT_DEGRADE,        /* leaders do not slow down for it */
+    EFFECT_SPARE,          /* leaders do not slow down for it */
+    EFFECT_DEGRADE,        /* it leads only after the other demoted brokers */
     EFFECT_STALE,          /* clients get metadata and records elsewhere */
     EFFECT_OUT_OF_SERVICE, /* metadata changes do not wait for it */
     EFFECT_STEP_DOWN,      /* its leaders step down without a transfer */

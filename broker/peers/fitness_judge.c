@@ -85,7 +85,8 @@ static enum fitness_cause find_fault(const struct fitness_cluster *c,
         FITNESS_DISK_STALLED, FITNESS_ISOLATED,  FITNESS_PACKET_LOSS,
         FITNESS_LINK_DOWN,    FITNESS_DISK_SLOW, FITNESS_UNSTABLE};
     struct fitness_subject s = {&all[x], all, fitness_peers_of(c, x)};
-    enum fitness_cause known = fitness_entry_of(c, c->self, x)->cause;
+    const struct fitness_entry *e = fitness_entry_of(c, c->self, x);
+    enum fitness_cause known = e->recovering ? FITNESS_OK : e->cause;
     for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
         if (fitness_rule_holds(causes[i], causes[i] == known, &s)) {
             return causes[i];
@@ -168,8 +169,9 @@ static void add_finding(struct fitness *f, enum fitness_cause cause,
                         bool recovering)
 {
     enum fitness_effect effect = fitness_rule_effect(cause);
-    if (recovering && effect > EFFECT_TRANSFER) {
-        effect = EFFECT_TRANSFER;
+    /* The fault may only seem to have ended, for example after a restart. */
+    if (recovering && effect > EFFECT_SPARE) {
+        effect = EFFECT_SPARE;
     }
     f->effect = effect > f->effect ? effect : f->effect;
     if (severity(cause, recovering) > severity(f->cause, f->recovering)) {

@@ -192,6 +192,7 @@ static enum demotion demotion_of(struct fitness f)
     }
     if (f.effect < EFFECT_STEP_DOWN) {
         return f.effect == EFFECT_TRANSFER ? DEMOTION_SUSPECT
+               : f.effect == EFFECT_SPARE  ? DEMOTION_SPARED
                                            : DEMOTION_DEGRADED;
     }
     return f.cause == FITNESS_ISOLATED || f.partly_connected ? DEMOTION_ISOLATED
@@ -286,8 +287,10 @@ static void measure(struct fitness_monitor *m, struct fitness_report *own)
     own->n = m->n;
     for (int i = 0; i < m->n; i++) {
         struct member *peer = m->members[i];
-        own->entries[i] = (struct fitness_entry){.node = peer->node,
-                                                 .cause = peer->backoff.cause};
+        own->entries[i] =
+            (struct fitness_entry){.node = peer->node,
+                                   .cause = peer->backoff.cause,
+                                   .recovering = peer->backoff.recovering};
         if (i != m->self) {
             link_meter_tick(&peer->link, is_witness, &own->entries[i]);
         }

@@ -48,7 +48,7 @@ static const struct rule {
     [FITNESS_CLOCK] = {"clock", EFFECT_TRANSFER, {
         {MEASURE_WRONG_CLOCK,        1,            MEASURE_NONE,           NULL,           false}}},
     /* A single witness's own network may be at fault. */
-    [FITNESS_UNSTABLE] = {"unstable", EFFECT_TRANSFER, {
+    [FITNESS_UNSTABLE] = {"unstable", EFFECT_SPARE, {
         {MEASURE_WITNESSES,          2,            MEASURE_NONE,           NULL,           false}}},
     [FITNESS_DIRECTORY_SLOW] = {"directory-slow", EFFECT_DIRECTORY, {
         {MEASURE_WAIT_MS,            SLOW_WAIT_MS, MEASURE_PEAK_MS,        directory_load, false},

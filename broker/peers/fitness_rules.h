@@ -60,7 +60,8 @@ struct fitness_subject {
     uint64_t peers; /* a bit for each index of `all` */
 };
 
-/* Whether the subject has this fault. `known`: it had the fault before. */
+/* Whether the subject has this fault. `known`: it had the fault in the last
+ * tick. */
 bool fitness_rule_holds(enum fitness_cause cause, bool known,
                         const struct fitness_subject *s);
 enum fitness_effect fitness_rule_effect(enum fitness_cause cause);

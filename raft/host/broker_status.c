@@ -196,7 +196,8 @@ static bool is_outnumbered(const struct group *g, node_id node,
 
 bool group_can_spare(const struct group *g, node_id node)
 {
-    return is_outnumbered(g, node, DEMOTION_DEGRADED);
+    return is_outnumbered(g, node, DEMOTION_DEGRADED) ||
+           is_outnumbered(g, node, DEMOTION_SPARED);
 }
 
 bool group_should_depose(const struct group *g, node_id node)

@@ -13,8 +13,8 @@ enum demotion {
     DEMOTION_NONE,
     DEMOTION_CONTROLLER, /* the broker gives up only metadata leadership */
     DEMOTION_SUSPECT,    /* the broker transfers all its leaderships */
-    /* Like DEMOTION_SUSPECT, and leaders do not slow down for the broker. */
-    DEMOTION_DEGRADED,
+    DEMOTION_SPARED,     /* also, leaders do not slow down for the broker */
+    DEMOTION_DEGRADED,   /* also, its fault lasts, so others lead first */
     /* A broker in the following states cannot commit, so its leaders step down
      * without a transfer. */
     DEMOTION_ISOLATED, /* the broker sees peers as down that may be up */
@@ -73,7 +73,7 @@ enum demotion group_demotion(const struct group *g, node_id node);
 /* Of two replicas, the one with the lower penalty should lead. It is 0 unless
  * the broker is drained or demoted. */
 unsigned group_leader_penalty(const struct group *g, node_id node);
-/* Whether the Raft group can do without the broker: the broker is degraded or
+/* Whether the Raft group can do without the broker: the broker is spared or
  * worse, and the healthier voters form a majority. */
 bool group_can_spare(const struct group *g, node_id node);
 /* Whether the broker cannot commit, and the other voters are a majority. */
