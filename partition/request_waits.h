@@ -1,7 +1,8 @@
 /* Measures how long clients wait for this broker, so that brokers can compare
- * themselves (broker/peers/fitness_waits.h). Only the time without progress
- * counts, not the time in a queue, which depends on the load. Long polls,
- * quotas and the object store never count. Runs on the shard's thread. */
+ * themselves (broker/peers/fitness/fitness_waits.h). Only the time without
+ * progress counts, not the time in a queue, which depends on the load. Long
+ * polls, quotas and the object store never count. Runs on the shard's thread.
+ */
 #ifndef PARTITION_REQUEST_WAITS_H
 #define PARTITION_REQUEST_WAITS_H
 

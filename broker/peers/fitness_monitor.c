@@ -9,7 +9,7 @@
 #include "broker/clock/clock_monitor.h"
 #include "broker/disk/data_dirs.h"
 #include "broker/peers/fitness_text.h"
-#include "broker/peers/fitness_waits.h"
+#include "broker/peers/fitness/fitness_waits.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/image/config_effective.h"

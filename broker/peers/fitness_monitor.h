@@ -6,7 +6,7 @@
 #ifndef BROKER_PEERS_FITNESS_MONITOR_H
 #define BROKER_PEERS_FITNESS_MONITOR_H
 
-#include "broker/peers/fitness_meter.h"
+#include "broker/peers/fitness/fitness_meter.h"
 
 struct broker;
 struct broker_shard;

@@ -3,9 +3,9 @@
 #include <check.h>
 #include <string.h>
 
-#include "broker/peers/fitness_judge.h"
-#include "broker/peers/fitness_meter.h"
-#include "broker/peers/fitness_waits.h"
+#include "broker/peers/fitness/fitness_judge.h"
+#include "broker/peers/fitness/fitness_meter.h"
+#include "broker/peers/fitness/fitness_waits.h"
 #include "jepsen/support/random.h"
 
 #define BROKERS_MAX 7

@@ -1,4 +1,4 @@
-#include "broker/peers/fitness_links.h"
+#include "broker/peers/fitness/fitness_links.h"
 
 static uint32_t loss(const struct fitness_cluster *c, int a, int b)
 {

@@ -1,4 +1,4 @@
-#include "broker/peers/fitness_report.h"
+#include "broker/peers/fitness/fitness_report.h"
 
 #include "base/assert.h"
 

@@ -1,4 +1,4 @@
-#include "broker/peers/fitness_meter.h"
+#include "broker/peers/fitness/fitness_meter.h"
 
 #include <string.h>
 

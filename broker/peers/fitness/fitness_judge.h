@@ -9,11 +9,11 @@
  *
  * A report never repeats another broker's finding, so findings cannot keep each
  * other alive. */
-#ifndef BROKER_PEERS_FITNESS_JUDGE_H
-#define BROKER_PEERS_FITNESS_JUDGE_H
+#ifndef BROKER_PEERS_FITNESS_FITNESS_JUDGE_H
+#define BROKER_PEERS_FITNESS_FITNESS_JUDGE_H
 
-#include "broker/peers/fitness_report.h"
-#include "broker/peers/fitness_rules.h"
+#include "broker/peers/fitness/fitness_report.h"
+#include "broker/peers/fitness/fitness_rules.h"
 
 /* All registered brokers. Results are indexed like `brokers`. */
 struct fitness_cluster {

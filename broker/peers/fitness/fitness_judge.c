@@ -1,7 +1,7 @@
-#include "broker/peers/fitness_judge.h"
+#include "broker/peers/fitness/fitness_judge.h"
 
 #include "base/assert.h"
-#include "broker/peers/fitness_links.h"
+#include "broker/peers/fitness/fitness_links.h"
 
 /* The delay before a broker is blamed for a broken link. When all links of a
  * broker fail, one failure is seen first, and the healthy end of that link

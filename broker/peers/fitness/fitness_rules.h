@@ -4,8 +4,8 @@
  *
  * Only a broker's own disks and its links to other brokers are measured. So a
  * client's network or behavior cannot demote a broker. */
-#ifndef BROKER_PEERS_FITNESS_RULES_H
-#define BROKER_PEERS_FITNESS_RULES_H
+#ifndef BROKER_PEERS_FITNESS_FITNESS_RULES_H
+#define BROKER_PEERS_FITNESS_FITNESS_RULES_H
 
 #include "broker/peers/fitness.h"
 

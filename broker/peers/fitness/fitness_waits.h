@@ -1,10 +1,10 @@
 /* Measures how long requests wait for the local broker and for each of its data
  * directories, and applies the two rules of fitness_rules.h that need no name
  * for a fault. Pure, and time is counted in ticks, as in fitness_meter.h. */
-#ifndef BROKER_PEERS_FITNESS_WAITS_H
-#define BROKER_PEERS_FITNESS_WAITS_H
+#ifndef BROKER_PEERS_FITNESS_FITNESS_WAITS_H
+#define BROKER_PEERS_FITNESS_FITNESS_WAITS_H
 
-#include "broker/peers/fitness_judge.h"
+#include "broker/peers/fitness/fitness_judge.h"
 #include "partition/request_waits.h"
 #include "raft/host/stats.h"
 

@@ -1,7 +1,7 @@
-#include "broker/peers/fitness_rules.h"
+#include "broker/peers/fitness/fitness_rules.h"
 
 #include "base/assert.h"
-#include "broker/peers/fitness_report.h"
+#include "broker/peers/fitness/fitness_report.h"
 
 /* No load explains so long a wait without any progress. */
 #define STUCK_MS 10000

@@ -1,10 +1,10 @@
-#include "broker/peers/fitness_waits.h"
+#include "broker/peers/fitness/fitness_waits.h"
 
 #include <string.h>
 
 #include "base/assert.h"
-#include "broker/peers/fitness_links.h"
-#include "broker/peers/fitness_meter.h"
+#include "broker/peers/fitness/fitness_links.h"
+#include "broker/peers/fitness/fitness_meter.h"
 
 /* A fault begins when waits of at least SLOW_WAIT_MS fill SLOW_TICKS of the
  * meter's ticks. That is a little longer than a stalled disk or a stuck link

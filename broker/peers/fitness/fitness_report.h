@@ -9,8 +9,8 @@
  * cause, u32 directories; and for each entry, u32 delay. Release 0.5.0 ends
  * here. Then struct load_report: u32 rate, u8 futile. Later versions may
  * append. */
-#ifndef BROKER_PEERS_FITNESS_REPORT_H
-#define BROKER_PEERS_FITNESS_REPORT_H
+#ifndef BROKER_PEERS_FITNESS_FITNESS_REPORT_H
+#define BROKER_PEERS_FITNESS_FITNESS_REPORT_H
 
 #include "base/codec/fields.h"
 #include "base/types.h"

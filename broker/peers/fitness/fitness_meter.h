@@ -1,10 +1,10 @@
 /* Turns periodic samples of a WAL and of a link into the measurements of a
  * fitness report. Pure. Time is counted in ticks, so a pause of this process is
  * not mistaken for a fault of its disk or of a peer. Meters start zeroed. */
-#ifndef BROKER_PEERS_FITNESS_METER_H
-#define BROKER_PEERS_FITNESS_METER_H
+#ifndef BROKER_PEERS_FITNESS_FITNESS_METER_H
+#define BROKER_PEERS_FITNESS_FITNESS_METER_H
 
-#include "broker/peers/fitness_report.h"
+#include "broker/peers/fitness/fitness_report.h"
 #include "raft/host/stats.h"
 #include "raft/peer/link_sample.h"
 

@@ -1,9 +1,9 @@
 /* Derives each broker's link measures (fitness_rules.h) from the links in all
  * reports, and chooses the end of a broken link to blame. Pure. */
-#ifndef BROKER_PEERS_FITNESS_LINKS_H
-#define BROKER_PEERS_FITNESS_LINKS_H
+#ifndef BROKER_PEERS_FITNESS_FITNESS_LINKS_H
+#define BROKER_PEERS_FITNESS_FITNESS_LINKS_H
 
-#include "broker/peers/fitness_judge.h"
+#include "broker/peers/fitness/fitness_judge.h"
 
 /* Sets broken[x], which starts zeroed, to the running brokers whose link with x
  * is broken in either direction. */
