@@ -166,7 +166,7 @@ def test_no_broker_inherits_most_of_anothers_leaders(build: str, port: int) -> N
         def led_by_preferred() -> bool:
             return all(p.leader == p.replicas[0] for p in cluster.layout())
 
-        until(led_by_preferred, "leaders are not the preferred ones", seconds=180, pause=1)
+        until(led_by_preferred, lambda: "leaders are not the preferred ones", seconds=180, pause=1)
         cluster.end(5)
         heirs = comes_to(
             lambda: Counter(p.leader for p in cluster.layout() if p.replicas[0] == 5),
@@ -260,7 +260,11 @@ def test_placement_avoids_and_relieves_a_full_broker(build: str, port: int, tmp_
             cluster.call(f"topic delete {name} --yes")
             return found
 
-        until(lambda: not new_topic_on_full_broker(), "new topics use the full broker", seconds=30)
+        until(
+            lambda: not new_topic_on_full_broker(),
+            lambda: "new topics use the full broker",
+            seconds=30,
+        )
         before = holders("old")[5]
         cluster.end(4)
         cluster.call("config set cluster.upkeep=repair broker.dead.after.ms=5000")
@@ -289,11 +293,11 @@ def test_a_full_directory_stops_only_its_partitions(build: str, port: int, tmp_p
         comes_to(
             lambda: cluster.partitions("two")[0]["leader"], lambda now: now not in (leader, -1)
         )
-        until(lambda: accepts("two"), "a majority has space, but writes fail")
+        until(lambda: accepts("two"), lambda: "a majority has space, but writes fail")
         for node in {1, 2, 3} - {leader}:
             fill_to(disk[node], 99)
         comes_to(lambda: tool(cluster, "cluster health").stdout.count("is full"), (3).__eq__)
-        until(lambda: not accepts("two"), "full disks accept writes")
-        until(lambda: accepts("one"), "the first disks reject writes")
+        until(lambda: not accepts("two"), lambda: "full disks accept writes")
+        until(lambda: accepts("one"), lambda: "the first disks reject writes")
         cluster.call("topic create three -p 2 -r 3")
         assert not list(tmp_path.glob("*/data/partitions/three-*"))
