@@ -45,6 +45,9 @@ enum level {
     LEVEL_RECOVERY, /* durable records of faults and of uncertain writes */
     /* The schema registry, and share groups that keep the order of keys. */
     LEVEL_SCHEMAS,
+    /* The transaction log records only the partitions that are added to a large
+     * transaction (coordinator/txn/transaction_record.h). */
+    LEVEL_TXN_ADDITIONS,
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

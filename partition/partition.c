@@ -538,7 +538,10 @@ int64_t partition_size_bytes(const struct partition *p)
 
 uint32_t partition_batch_bytes_max(const struct partition *p)
 {
-    return (uint32_t)p->config.max_message_bytes;
+    const struct partition_config *c = &p->config;
+    return (uint32_t)(c->max_message_bytes < c->segment_bytes
+                          ? c->max_message_bytes
+                          : c->segment_bytes);
 }
 
 void partition_each_producer(const struct partition *p,

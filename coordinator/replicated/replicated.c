@@ -90,6 +90,11 @@ uint32_t replicated_batch_bytes_max(const struct replicated *r)
     return partition_batch_bytes_max(r->partition);
 }
 
+unsigned replicated_level(const struct replicated *r)
+{
+    return group_level(partition_group(r->partition));
+}
+
 /* ---- replaying ----------------------------------------------------------- */
 static void before_add(struct replicated *r, struct replicated_tail *tail,
                        const struct batch_record *record, void *was)

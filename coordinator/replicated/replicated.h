@@ -95,6 +95,8 @@ int32_t replicated_epoch(const struct replicated *r);
 kafka_offset replicated_end_offset(const struct replicated *r);
 /* The topic's current maximum batch size. */
 uint32_t replicated_batch_bytes_max(const struct replicated *r);
+/* The cluster's feature level. */
+unsigned replicated_level(const struct replicated *r);
 /* Whether every replayed record is committed. */
 bool replicated_is_settled(const struct replicated *r);
 /* The key's committed value: `now` if no uncommitted record changes it, or else

@@ -10,6 +10,11 @@
 /* The transaction version of clients that get a new epoch after each
  * transaction. */
 #define VERSION_BUMPS 2
+/* Upper bounds on the bytes of a record's framing and key without the id, of a
+ * value without topics, and of a topic without its name and partitions. */
+#define RECORD_BYTES 32
+#define VALUE_BYTES 96
+#define TOPIC_BYTES 8
 
 static bool text_same(struct wire_str a, struct wire_str b)
 {
@@ -59,6 +64,31 @@ struct wire_bytes transaction_record_key(struct arena *a, struct wire_str id)
     return written(a, &w);
 }
 
+static struct wire_bytes addition_key(struct arena *a,
+                                      const struct transaction_record *r)
+{
+    const struct transaction_addition_key k = {.transactional_id = r->id,
+                                               .number = r->addition};
+    struct wire_writer w;
+    wire_writer_init(&w, 0);
+    wire_write_i16(&w, TRANSACTION_ADDITION_KEY_TYPE);
+    transaction_addition_key_encode(&w, &k, 0);
+    return written(a, &w);
+}
+
+size_t transaction_tombstone_bytes(struct wire_str id)
+{
+    return RECORD_BYTES + (size_t)id.n;
+}
+
+size_t transaction_record_bytes(struct wire_str id,
+                                const struct partition_set *partitions)
+{
+    return BATCH_HEADER_SIZE + RECORD_BYTES + (size_t)id.n + VALUE_BYTES +
+           (size_t)partitions->n_topics * TOPIC_BYTES + partitions->name_bytes +
+           (size_t)partitions->n * sizeof(int32_t);
+}
+
 void transaction_record_add(struct batch_builder *b, int64_t now_ms,
                             const struct transaction_record *r)
 {
@@ -67,7 +97,8 @@ void transaction_record_add(struct batch_builder *b, int64_t now_ms,
     struct arena a;
     struct transaction_log_value v;
     arena_init(&a, 0);
-    struct wire_bytes key = transaction_record_key(&a, r->id);
+    struct wire_bytes key = r->addition > 0 ? addition_key(&a, r)
+                                            : transaction_record_key(&a, r->id);
     struct wire_bytes value = {.n = -1};
     ASSERT(r->id.n > 0);
     if (!r->tombstone) { /* assert what read_value will require of the record */
@@ -174,24 +205,42 @@ static enum err read_value(const struct batch_record *from, struct arena *a,
     return get_partitions(a, &v, out);
 }
 
+static enum err read_key(const struct batch_record *from, struct arena *a,
+                         struct transaction_record *out)
+{
+    struct wire_reader r;
+    wire_reader_init(&r, from->key, (size_t)from->key_size);
+    int16_t type = wire_read_i16(&r);
+    if (type == TRANSACTION_LOG_KEY_TYPE) {
+        struct transaction_log_key k;
+        transaction_log_key_decode(&r, 0, a, &k);
+        out->id = k.transactional_id;
+        return r.err == ERR_OK ? ERR_OK : ERR_CORRUPT;
+    }
+    if (type == TRANSACTION_ADDITION_KEY_TYPE) {
+        struct transaction_addition_key k;
+        transaction_addition_key_decode(&r, 0, a, &k);
+        out->id = k.transactional_id;
+        out->addition = k.number;
+        return r.err == ERR_OK && k.number > 0 &&
+                       k.number <= LIMIT_TRANSACTION_PARTITIONS
+                   ? ERR_OK
+                   : ERR_CORRUPT;
+    }
+    return r.err == ERR_OK ? ERR_NOT_FOUND : ERR_CORRUPT;
+}
+
 enum err transaction_record_read(const struct batch_record *from,
                                  struct arena *a,
                                  struct transaction_record *out)
 {
-    struct wire_reader r;
-    struct transaction_log_key k;
     if (from->key == NULL) {
         return ERR_NOT_FOUND;
     }
-    wire_reader_init(&r, from->key, (size_t)from->key_size);
-    if (wire_read_i16(&r) != TRANSACTION_LOG_KEY_TYPE) {
-        return r.err == ERR_OK ? ERR_NOT_FOUND : ERR_CORRUPT;
+    *out = (struct transaction_record){.tombstone = from->value == NULL};
+    enum err status = read_key(from, a, out);
+    if (status != ERR_OK) {
+        return status;
     }
-    transaction_log_key_decode(&r, 0, a, &k);
-    if (r.err != ERR_OK) {
-        return ERR_CORRUPT;
-    }
-    *out = (struct transaction_record){.id = k.transactional_id,
-                                       .tombstone = from->value == NULL};
     return out->tombstone ? ERR_OK : read_value(from, a, out);
 }

@@ -1,11 +1,11 @@
 #include "coordinator/txn/transactions.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
 
 #include "base/assert.h"
 #include "base/env/env_clock.h"
+#include "base/feature_level.h"
 #include "base/hash.h"
 #include "base/log/log.h"
 #include "coordinator/txn/copied_commit.h"
@@ -24,11 +24,20 @@
  * handling all their results, would stall the event loop. */
 #define MARKERS_IN_FLIGHT_MAX 500
 
+/* The mergeable requests of this event loop iteration. It is freed at the end
+ * of the iteration, so it may outlive the coordinator. */
+struct gathering {
+    struct env_deferred end;
+    struct transactions *ts; /* NULL: the requests were submitted early */
+    struct transaction_request *requests;
+};
+
 struct transactions {
     struct transactions_options options;
     struct replicated_topic *log;
     struct env_timer tick;
-    uint64_t forget_ms; /* time of the next scan for unused ids */
+    uint64_t forget_ms;          /* time of the next scan for unused ids */
+    struct gathering *gathering; /* or NULL */
 };
 
 struct transaction {
@@ -39,8 +48,8 @@ struct transaction {
     struct end_guard guard; /* valid while the transaction is ongoing */
     /* When this broker saw the transaction begin (env_now_ms). */
     uint64_t ongoing_ms;
-    struct transaction_partition *partitions; /* owns the topic names */
-    int n_partitions;
+    struct partition_set partitions;
+    int32_t n_additions;               /* records since the last state record */
     struct transaction_ending *ending; /* set while markers are written */
     /* Requests that wait for the transaction to complete. */
     struct transaction_request *waiting;
@@ -113,34 +122,6 @@ static struct wire_str id_text(const struct transaction *t)
     return (struct wire_str){.p = t->id, .n = t->id_size};
 }
 
-static void partitions_free(struct transaction *t)
-{
-    for (int i = 0; i < t->n_partitions; i++) {
-        mem_free((void *)(uintptr_t)t->partitions[i].topic.p);
-    }
-    mem_free(t->partitions);
-    t->partitions = NULL;
-    t->n_partitions = 0;
-}
-
-/* Copies the partitions, with NUL-terminated topic names. */
-static void partitions_set(struct transaction *t,
-                           const struct transaction_partition *from, int n)
-{
-    struct transaction_partition *to = mem_alloc((size_t)(n + 1) * sizeof *to);
-    for (int i = 0; i < n; i++) {
-        char *topic = mem_zalloc((size_t)from[i].topic.n + 1);
-        if (from[i].topic.n > 0) {
-            memcpy(topic, from[i].topic.p, (size_t)from[i].topic.n);
-        }
-        to[i].topic = (struct wire_str){.p = topic, .n = from[i].topic.n};
-        to[i].partition = from[i].partition;
-    }
-    partitions_free(t);
-    t->partitions = to;
-    t->n_partitions = n;
-}
-
 static void set_active(struct transaction *t)
 {
     bool active = !transaction_is_over(&t->state);
@@ -188,7 +169,7 @@ static void id_free(struct transaction *t)
         t->owner->forget_next = t->hh.next;
     }
     HASH_DEL(t->owner->ids, t);
-    partitions_free(t);
+    partition_set_free(&t->partitions);
     mem_free(t->id);
     mem_free(t);
 }
@@ -222,6 +203,22 @@ static void note_ongoing(struct transaction *t, enum transaction_phase before)
     t->guard = (struct end_guard){.since_ms = first ? 0 : t->ongoing_ms};
 }
 
+/* Ignores an addition whose state record is gone or not ongoing. Compaction has
+ * then removed that record, and a newer one follows. */
+static void replay_addition(struct id_partition *ip,
+                            const struct transaction_record *r)
+{
+    struct transaction *t = id_find(ip, r->id);
+    if (r->tombstone || t == NULL || t->state.phase != TRANSACTION_ONGOING ||
+        t->partitions.n + r->n_partitions > LIMIT_TRANSACTION_PARTITIONS) {
+        return;
+    }
+    partition_set_add(&t->partitions, r->partitions, r->n_partitions);
+    if (r->addition > t->n_additions) {
+        t->n_additions = r->addition;
+    }
+}
+
 static enum err replay(void *state, const struct batch_record *record,
                        void **before)
 {
@@ -231,7 +228,9 @@ static enum err replay(void *state, const struct batch_record *record,
     (void)before; /* no read needs a key's previous value */
     arena_init(&a, LIMIT_REQUEST_DECODED);
     enum err status = transaction_record_read(record, &a, &r);
-    if (status == ERR_OK && r.tombstone) {
+    if (status == ERR_OK && r.addition > 0) {
+        replay_addition(ip, &r);
+    } else if (status == ERR_OK && r.tombstone) {
         struct transaction *t = id_find(ip, r.id);
         if (t != NULL) {
             id_free(t);
@@ -250,7 +249,9 @@ static enum err replay(void *state, const struct batch_record *record,
             was.phase != TRANSACTION_ONGOING) {
             note_ongoing(t, was.phase);
         }
-        partitions_set(t, r.partitions, r.n_partitions);
+        partition_set_free(&t->partitions);
+        partition_set_add(&t->partitions, r.partitions, r.n_partitions);
+        t->n_additions = 0;
         set_active(t);
     }
     arena_free(&a);
@@ -312,7 +313,8 @@ static void check(const void *state)
         ASSERT(t->owner == ip && id_find(ip, id_text(t)) == t);
         ASSERT(t->active == !transaction_is_over(s));
         ASSERT(s->phase < TRANSACTION_PHASES);
-        ASSERT(t->n_partitions >= 0);
+        ASSERT(t->partitions.n <= LIMIT_TRANSACTION_PARTITIONS);
+        ASSERT(IMPLIES(t->n_additions > 0, s->phase == TRANSACTION_ONGOING));
         ASSERT(IMPLIES(t->ending != NULL, ip->live));
         for (const struct transaction_request *req = t->waiting; req != NULL;
              req = req->next_waiting) {
@@ -331,6 +333,7 @@ static const struct replicated_ops ops = {.begin = begin,
                                           .end = end,
                                           .check = check};
 
+/* Writes a state record, and deletes the additions that it replaces. */
 static void put_record(struct replicated_write *w, const struct transaction *t,
                        struct wire_str id, const struct transaction_state *next,
                        const struct transaction_partition *partitions, int n,
@@ -343,22 +346,21 @@ static void put_record(struct replicated_write *w, const struct transaction *t,
         .partitions = partitions,
     };
     transaction_record_add(replicated_records(w), now_ms, &r);
+    r.tombstone = true;
+    for (r.addition = 1; t != NULL && r.addition <= t->n_additions;
+         r.addition++) {
+        transaction_record_add(replicated_records(w), now_ms, &r);
+    }
 }
 
 /* ---- the end of a transaction -------------------------------------------- */
-static void request_submit(struct transactions *ts,
-                           struct transaction_request *req);
+static void submit_all(struct transaction_request *list);
 
 static void resume_waiting(struct transaction *t)
 {
-    struct transactions *ts = t->owner->ts;
-    struct transaction_request *list = t->waiting, *req, *next;
+    struct transaction_request *list = t->waiting;
     t->waiting = NULL;
-    DL_FOREACH_SAFE2(list, req, next, next_waiting)
-    {
-        req->prev_waiting = req->next_waiting = NULL;
-        request_submit(ts, req);
-    }
+    submit_all(list);
 }
 
 static enum kafka_error complete_decide(struct replicated_write *w,
@@ -446,7 +448,7 @@ static void mark_more(struct transaction_ending *e)
  * the retry time of the completion record. */
 static void end_begin(struct transaction *t)
 {
-    int n = t->n_partitions;
+    int n = t->partitions.n;
     struct transactions *ts = t->owner->ts;
     ASSERT(transaction_is_ending(&t->state));
     if (t->ending != NULL) {
@@ -461,8 +463,8 @@ static void end_begin(struct transaction *t)
     arena_init(&e->names, 0);
     for (int i = 0; i < n; i++) {
         e->markers[i] = (struct transaction_marker){
-            .topic = arena_strdup(&e->names, t->partitions[i].topic.p),
-            .partition = t->partitions[i].partition,
+            .topic = arena_strdup(&e->names, t->partitions.at[i].topic.p),
+            .partition = t->partitions.at[i].partition,
             .producer = t->state.producer,
             .coordinator_epoch = replicated_epoch(t->owner->log),
             .commits = t->state.phase == TRANSACTION_PREPARE_COMMIT,
@@ -528,10 +530,21 @@ static void end_retry(struct transaction_ending *e, uint64_t now_ms)
 }
 
 /* ---- requests ------------------------------------------------------------ */
+/* Completes the request, and those merged into it, with req->error. */
+static void request_complete(struct transaction_request *req)
+{
+    enum kafka_error error = req->error;
+    while (req != NULL) {
+        struct transaction_request *next = req->merged;
+        req->error = error;
+        req->cb(req);
+        req = next;
+    }
+}
+
 static void respond_now(struct env_deferred *d)
 {
-    struct transaction_request *req = d->arg;
-    req->cb(req);
+    request_complete(d->arg);
 }
 
 static void respond(struct transaction_request *req, enum kafka_error error)
@@ -541,61 +554,73 @@ static void respond(struct transaction_request *req, enum kafka_error error)
     env_defer(req->owner->options.env, &req->deferred);
 }
 
-static int by_topic(const void *a, const void *b)
+/* Whether `more` may be written as an addition instead of a state record.
+ *
+ * The additions' tombstones never exceed the size of the state record. So the
+ * intervals between state records grow with the transaction, and the bytes
+ * written are linear in its partitions. The batch that ends the transaction
+ * must also be sure to fit, or the transaction could never end. */
+static bool may_put_addition(const struct transaction *t,
+                             const struct partition_set *more)
 {
-    const struct transaction_partition *x = a, *y = b;
-    int32_t n = x->topic.n < y->topic.n ? x->topic.n : y->topic.n;
-    int order = n > 0 ? memcmp(x->topic.p, y->topic.p, (size_t)n) : 0;
-    if (order == 0) {
-        order = (x->topic.n > y->topic.n) - (x->topic.n < y->topic.n);
-    }
-    return order != 0
-               ? order
-               : (x->partition > y->partition) - (x->partition < y->partition);
+    const struct replicated *log = t->owner->log;
+    size_t state = transaction_record_bytes(id_text(t), &t->partitions);
+    size_t tombstones =
+        ((size_t)t->n_additions + 1) * transaction_tombstone_bytes(id_text(t));
+    return replicated_level(log) >= LEVEL_TXN_ADDITIONS &&
+           state >= LIMIT_TRANSACTION_SMALL_BYTES && tombstones <= state &&
+           state + transaction_record_bytes(id_text(t), more) + tombstones <=
+               replicated_batch_bytes_max(log);
 }
 
-static bool has_partition(const struct transaction *t,
-                          const struct transaction_partition *p)
+/* Collects the partitions of the request, and of those merged into it, that
+ * `have` lacks. */
+static void collect_missing(const struct transaction_request *req,
+                            const struct partition_set *have,
+                            struct partition_set *out)
 {
-    return t->n_partitions > 0 &&
-           bsearch(p, t->partitions, (size_t)t->n_partitions,
-                   sizeof *t->partitions, by_topic) != NULL;
-}
-
-/* Writes the sorted union of the transaction's and the request's partitions. */
-static enum kafka_error put_union(struct replicated_write *w,
-                                  const struct transaction *t,
-                                  const struct transaction_state *next,
-                                  const struct transaction_request *req,
-                                  int64_t now_ms)
-{
-    bool fresh = t->state.phase != TRANSACTION_ONGOING;
-    size_t have = fresh ? 0 : (size_t)t->n_partitions, n = have, kept = 0;
-    struct transaction_partition *all =
-        mem_alloc((have + (size_t)req->n_partitions + 1) * sizeof *all);
-    if (have > 0) {
-        memcpy(all, t->partitions, have * sizeof *all);
-    }
-    for (int i = 0; i < req->n_partitions; i++) {
-        if (fresh || !has_partition(t, &req->partitions[i])) {
-            all[n++] = req->partitions[i];
-        }
-    }
-    if (n > LIMIT_TRANSACTION_PARTITIONS) {
-        mem_free(all);
-        return KAFKA_INVALID_REQUEST;
-    }
-    if (fresh || n > have) {
-        qsort(all, n, sizeof *all, by_topic);
-        for (size_t i = 0; i < n; i++) {
-            if (kept == 0 || by_topic(&all[kept - 1], &all[i]) != 0) {
-                all[kept++] = all[i];
+    struct buffer list = {0};
+    for (; req != NULL; req = req->merged) {
+        for (int i = 0; i < req->n_partitions; i++) {
+            if (!partition_set_has(have, &req->partitions[i])) {
+                buffer_append(&list, &req->partitions[i],
+                              sizeof *req->partitions);
             }
         }
-        put_record(w, t, id_text(t), next, all, (int)kept, now_ms);
     }
-    mem_free(all);
-    return KAFKA_NONE;
+    partition_set_add(out, (const void *)list.data,
+                      (int)(list.size / sizeof *req->partitions));
+    buffer_free(&list);
+}
+
+/* Adds the request's partitions to the transaction. */
+static enum kafka_error put_partitions(struct replicated_write *w,
+                                       const struct transaction *t,
+                                       const struct transaction_state *next,
+                                       const struct transaction_request *req,
+                                       int64_t now_ms)
+{
+    static const struct partition_set none;
+    bool begins = t->state.phase != TRANSACTION_ONGOING;
+    const struct partition_set *have = begins ? &none : &t->partitions;
+    struct partition_set more = {0};
+    enum kafka_error error = KAFKA_NONE;
+    collect_missing(req, have, &more);
+    if (have->n + more.n > LIMIT_TRANSACTION_PARTITIONS) {
+        error = KAFKA_INVALID_REQUEST;
+    } else if (!begins && more.n > 0 && may_put_addition(t, &more)) {
+        struct transaction_record r = {.id = id_text(t),
+                                       .addition = t->n_additions + 1,
+                                       .state = *next,
+                                       .n_partitions = more.n,
+                                       .partitions = more.at};
+        transaction_record_add(replicated_records(w), now_ms, &r);
+    } else if (begins || more.n > 0) {
+        partition_set_add(&more, have->at, have->n);
+        put_record(w, t, id_text(t), next, more.at, more.n, now_ms);
+    }
+    partition_set_free(&more);
+    return error;
 }
 
 /* Whether the transaction's newest record is in the log, but not committed. */
@@ -635,8 +660,8 @@ static enum kafka_error decide_begin(struct replicated_write *w,
     if (error == KAFKA_CONCURRENT_TRANSACTIONS &&
         s->phase == TRANSACTION_ONGOING) {
         req->fenced = req->ends = true;
-        put_record(w, t, req->transactional_id, &next, t->partitions,
-                   t->n_partitions, now_ms);
+        put_record(w, t, req->transactional_id, &next, t->partitions.at,
+                   t->partitions.n, now_ms);
         return KAFKA_NONE;
     }
     if (error == KAFKA_PRODUCER_FENCED && t != NULL &&
@@ -662,7 +687,7 @@ static enum kafka_error decide_verify(const struct transaction *t,
     }
     for (int i = 0; i < req->n_partitions; i++) {
         bool missing = t->state.phase != TRANSACTION_ONGOING ||
-                       !has_partition(t, &req->partitions[i]);
+                       !partition_set_has(&t->partitions, &req->partitions[i]);
         if (req->missing != NULL) {
             req->missing[i] = missing;
         }
@@ -690,8 +715,8 @@ static enum kafka_error decide_end(struct replicated_write *w,
             return KAFKA_CONCURRENT_TRANSACTIONS;
         }
         req->ends = true;
-        put_record(w, t, id_text(t), &next, wrote ? t->partitions : NULL,
-                   wrote ? t->n_partitions : 0, now_ms);
+        put_record(w, t, id_text(t), &next, wrote ? t->partitions.at : NULL,
+                   wrote ? t->partitions.n : 0, now_ms);
     }
     return error;
 }
@@ -731,8 +756,12 @@ static enum kafka_error decide(struct replicated_write *w, const void *state)
     }
     enum kafka_error error =
         transaction_add(&t->state, req->producer, req->bumps, now_ms, &next);
-    return error == KAFKA_NONE ? put_union(w, t, &next, req, now_ms) : error;
+    return error == KAFKA_NONE ? put_partitions(w, t, &next, req, now_ms)
+                               : error;
 }
+
+static void request_submit(struct transactions *ts,
+                           struct transaction_request *req);
 
 static void decided(struct replicated_write *w, void *state)
 {
@@ -772,7 +801,7 @@ static void decided(struct replicated_write *w, void *state)
         return;
     }
     req->error = error;
-    req->cb(req);
+    request_complete(req);
 }
 
 static void request_submit(struct transactions *ts,
@@ -783,13 +812,94 @@ static void request_submit(struct transactions *ts,
     replicated_write(ts->log, req->index, &req->write);
 }
 
+/* Such a request may also be delayed behind others: if its transaction has
+ * ended meanwhile, its epoch is outdated. */
+static bool is_mergeable(const struct transaction_request *req)
+{
+    return req->kind == TRANSACTION_ADD && req->bumps &&
+           req->transactional_id.n > 0;
+}
+
+static int compare_numbers(int64_t a, int64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+/* Returns 0 for mergeable requests of the same transaction. */
+static int by_transaction(const struct transaction_request *a,
+                          const struct transaction_request *b)
+{
+    const struct wire_str *x = &a->transactional_id, *y = &b->transactional_id;
+    int order = compare_numbers(a->producer.id, b->producer.id);
+    order = order != 0 ? order : a->producer.epoch - b->producer.epoch;
+    order = order != 0 ? order : compare_numbers(a->index, b->index);
+    order = order != 0 ? order : compare_numbers(x->n, y->n);
+    return order != 0 ? order : memcmp(x->p, y->p, (size_t)x->n);
+}
+
+/* Submits the requests in order, and merges adjacent ones where possible. */
+static void submit_all(struct transaction_request *list)
+{
+    while (list != NULL) {
+        struct transaction_request *req = list, *last = req;
+        list = list->next_waiting;
+        while (list != NULL && is_mergeable(req) && is_mergeable(list) &&
+               by_transaction(req, list) == 0) {
+            while (last->merged != NULL) {
+                last = last->merged;
+            }
+            last->merged = list;
+            list = list->next_waiting;
+        }
+        req->prev_waiting = req->next_waiting = NULL;
+        request_submit(req->owner, req);
+    }
+}
+
+static void submit_gathered(struct transactions *ts)
+{
+    struct gathering *g = ts->gathering;
+    if (g != NULL) {
+        ts->gathering = NULL;
+        g->ts = NULL;
+        DL_SORT2(g->requests, by_transaction, prev_waiting, next_waiting);
+        submit_all(g->requests);
+    }
+}
+
+static void gathering_ended(struct env_deferred *d)
+{
+    struct gathering *g = d->arg;
+    if (g->ts != NULL) {
+        submit_gathered(g->ts);
+    }
+    mem_free(g);
+}
+
+static void gather(struct transactions *ts, struct transaction_request *req)
+{
+    struct gathering *g = ts->gathering;
+    if (g == NULL) {
+        g = ts->gathering = mem_zalloc(sizeof *g);
+        g->ts = ts;
+        g->end = (struct env_deferred){.cb = gathering_ended, .arg = g};
+        env_defer(ts->options.env, &g->end);
+    }
+    DL_APPEND2(g->requests, req, prev_waiting, next_waiting);
+}
+
 void transactions_request(struct transactions *ts,
                           struct transaction_request *req)
 {
     req->owner = ts;
     req->next = (struct producer_identity){-1, -1};
     req->deadline_ms = env_now_ms(ts->options.env) + LIMIT_TRANSACTION_WAIT_MS;
-    request_submit(ts, req);
+    req->merged = NULL;
+    if (is_mergeable(req)) {
+        gather(ts, req);
+    } else {
+        request_submit(ts, req);
+    }
 }
 
 static enum kafka_error decide_copy(struct replicated_write *w,
@@ -939,7 +1049,7 @@ static enum kafka_error timeout_decide(struct replicated_write *w,
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
     if (t != NULL && is_expired(t, env_expiry_time(ip->ts->options.env))) {
         struct transaction_state next = transaction_fence(&t->state, now_ms);
-        put_record(w, t, own->id, &next, t->partitions, t->n_partitions,
+        put_record(w, t, own->id, &next, t->partitions.at, t->partitions.n,
                    now_ms);
     }
     return KAFKA_NONE;
@@ -1120,8 +1230,8 @@ struct viewing {
 
 static void view_one(const struct viewing *v, const struct transaction *t)
 {
-    struct transaction_view view = {id_text(t), &t->state, t->n_partitions,
-                                    t->partitions};
+    struct transaction_view view = {id_text(t), &t->state, t->partitions.n,
+                                    t->partitions.at};
     v->each(v->arg, &view);
 }
 
@@ -1182,6 +1292,7 @@ void transactions_stop(struct transactions *ts)
 {
     env_timer_stop(&ts->tick);
     replicated_topic_stop(ts->log);
+    submit_gathered(ts); /* they fail with NOT_COORDINATOR */
 }
 
 void transactions_free(struct transactions *ts)

@@ -7,7 +7,10 @@
  * transaction_state.h has the transitions. A request that must wait for the
  * previous transaction's markers (CONCURRENT_TRANSACTIONS) is held for up to
  * LIMIT_TRANSACTION_WAIT_MS and retried when they are written, which is sooner
- * than the client would retry. */
+ * than the client would retry.
+ *
+ * With KIP-890, each partition's leader adds its partition in a request of its
+ * own. A producer's requests of one event loop iteration share one record. */
 #ifndef COORDINATOR_TXN_TRANSACTIONS_H
 #define COORDINATOR_TXN_TRANSACTIONS_H
 
@@ -109,6 +112,8 @@ struct transaction_request {
     /* private */
     struct transactions *owner;
     struct transaction_request *prev_waiting, *next_waiting;
+    /* Further ADD requests that share this request's write and result. */
+    struct transaction_request *merged;
     uint64_t deadline_ms;
     /* The request wrote a PrepareCommit or PrepareAbort. */
     bool ends;

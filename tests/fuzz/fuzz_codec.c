@@ -69,6 +69,7 @@ static const struct codec_message *const others[] = {
     &share_update_value_message,
     &transaction_log_key_message,
     &transaction_log_value_message,
+    &transaction_addition_key_message,
     &default_principal_data_message,
     &leader_change_message_message,
     &snapshot_header_record_message,

@@ -41,7 +41,8 @@ static bool is_own(const struct codec_message *m)
             return true;
         }
     }
-    return strcmp(m->name, "backup_manifest") == 0;
+    return strcmp(m->name, "backup_manifest") == 0 ||
+           strcmp(m->name, "transaction_addition_key") == 0;
 }
 
 int main(int argc, char **argv)

@@ -183,8 +183,8 @@ def main():
         if u.offer and u.offer[0] < 0:
             continue  # an API of our own
         for m in u.messages:
-            if m.name == "backup_manifest":
-                continue  # a file format of our own
+            if m.name in ("backup_manifest", "transaction_addition_key"):
+                continue  # a stored format of our own
             ours.add(m.name)
             if m.name not in theirs:
                 print(f"FAIL {m.name}: not in the artifacts")

@@ -8,6 +8,8 @@
 
 #include "coordinator/limits.h"
 #include "coordinator/txn/transaction_record.h"
+#include "jepsen/support/random.h"
+#include "partition/partition_impl.h"
 #include "tests/sim/sim_env.h"
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wunused-function"
@@ -17,6 +19,7 @@
 #define INDEX 3
 #define MARKERS_MAX 500 /* in flight */
 #define TIMEOUT_MS 20000
+#define WIDE 4000 /* partitions of the topic "wide" */
 
 static struct {
     struct sim *sim;
@@ -32,6 +35,12 @@ static struct {
     int n_markers;
     int n_commits, n_aborts; /* markers so far */
     struct env_deferred turn;
+    bool is_wide; /* the topic "wide" is in use */
+    int wide_markers[WIDE];
+    uint64_t log_bytes;
+    int n_additions;
+    bool has_addition[WIDE]; /* by number: the key's last record has a value */
+    int32_t segment_bytes, batch_bytes_max; /* 0: 1 MiB */
 } w;
 
 static void marked(enum kafka_error error)
@@ -51,7 +60,11 @@ static void on_mark(void *arg, struct transaction_marker *m)
 {
     (void)arg;
     ck_assert_int_lt(w.n_markers, MARKERS_MAX);
-    ck_assert_int_eq(m->partition, (int32_t)strlen(m->topic));
+    if (strcmp(m->topic, "wide") == 0) {
+        w.wide_markers[m->partition]++;
+    } else {
+        ck_assert_int_eq(m->partition, (int32_t)strlen(m->topic));
+    }
     w.markers[w.n_markers++] = m;
     w.n_commits += m->commits;
     w.n_aborts += !m->commits;
@@ -67,10 +80,33 @@ static void told_role(void *arg, struct partition *p,
     replicated_role_changed(transactions_log(w.ts), p, INDEX, role);
 }
 
+static void count_additions(const uint8_t *batch, uint32_t size)
+{
+    struct batch_records records;
+    struct batch_record record;
+    struct transaction_record r;
+    struct arena a;
+    arena_init(&a, 0);
+    enum err status = batch_records_open(&records, batch, size, 1 << 24);
+    while (status == ERR_OK && batch_records_next(&records, &record)) {
+        if (transaction_record_read(&record, &a, &r) == ERR_OK &&
+            r.addition > 0) {
+            w.n_additions += !r.tombstone;
+            w.has_addition[r.addition] = !r.tombstone;
+        }
+    }
+    batch_records_close(&records);
+    arena_free(&a);
+}
+
 static void told_appended(void *arg, struct partition *p, kafka_offset base,
                           const uint8_t *batch, uint32_t size)
 {
     (void)arg, (void)p;
+    w.log_bytes += size;
+    if (w.is_wide) {
+        count_additions(batch, size);
+    }
     replicated_appended(transactions_log(w.ts), INDEX, base, batch, size);
 }
 
@@ -97,9 +133,10 @@ static void boot(struct env *env, void *arg)
         .cleanup_compact = true,
         .retention_ms = -1,
         .retention_bytes = -1,
-        .segment_bytes = 1 << 20,
+        .segment_bytes = w.segment_bytes > 0 ? w.segment_bytes : 1 << 20,
         .segment_ms = INT64_MAX,
-        .max_message_bytes = 1 << 20,
+        .max_message_bytes =
+            w.batch_bytes_max > 0 ? w.batch_bytes_max : 1 << 20,
         .timestamp_before_max_ms = INT64_MAX,
         .timestamp_after_max_ms = INT64_MAX,
         .min_insync_replicas = 1,
@@ -1075,6 +1112,246 @@ START_TEST(test_transactions__a_short_expiration_time_is_checked_as_often)
 }
 END_TEST
 
+/* ---- wide transactions --------------------------------------------------- */
+struct additions {
+    struct asked *each;
+    int n;
+};
+
+static void call_additions(struct env *env, void *arg)
+{
+    const struct additions *all = arg;
+    for (int i = 0; i < all->n; i++) {
+        call_request(env, &all->each[i]);
+    }
+}
+
+static bool are_done(void *arg)
+{
+    const struct additions *all = arg;
+    return all->each[all->n - 1].done > 0;
+}
+
+/* The i-th partition that a wide transaction uses; not in ascending order. */
+static int32_t wide_partition(int i)
+{
+    return i * 1237 % WIDE;
+}
+
+static void prepare_addition(struct asked *a, struct producer_identity me,
+                             int i)
+{
+    w.is_wide = true;
+    a->partitions[0] =
+        (struct transaction_partition){WIRE_STR("wide"), wide_partition(i)};
+    a->req = (struct transaction_request){.kind = TRANSACTION_ADD,
+                                          .index = INDEX,
+                                          .transactional_id = WIRE_STR("pays"),
+                                          .producer = me,
+                                          .bumps = true,
+                                          .n_partitions = 1,
+                                          .partitions = a->partitions,
+                                          .cb = request_cb,
+                                          .arg = a};
+}
+
+/* Adds `n` partitions in one event loop iteration, with a request for each, as
+ * their leaders do. */
+static enum kafka_error add_wide(struct producer_identity me, int from, int n)
+{
+    struct additions all = {calloc((size_t)n, sizeof *all.each), n};
+    for (int i = 0; i < n; i++) {
+        prepare_addition(&all.each[i], me, from + i);
+    }
+    sim_node_call(w.node, 0, call_additions, &all);
+    ck_assert(sim_run_while_not(w.sim, are_done, &all, 10 * SIM_S));
+    enum kafka_error error = all.each[0].req.error;
+    for (int i = 0; i < n; i++) {
+        ck_assert(all.each[i].done == 1 && all.each[i].req.error == error);
+    }
+    free(all.each);
+    return error;
+}
+
+static void add_slowly(struct producer_identity me, int from, int n)
+{
+    for (int i = from; i < from + n; i++) {
+        ck_assert_int_eq(add_wide(me, i, 1), KAFKA_NONE);
+    }
+}
+
+/* Checks that exactly these partitions have got a marker since the last
+ * check. */
+static void expect_markers(int from, int n)
+{
+    for (int i = 0; i < WIDE; i++) {
+        ck_assert_int_eq(w.wide_markers[wide_partition(i)],
+                         i >= from && i < from + n);
+        ck_assert(!w.has_addition[i]);
+    }
+    memset(w.wide_markers, 0, sizeof w.wide_markers);
+}
+
+static struct producer_identity commit_wide(struct producer_identity me,
+                                            int from, int n)
+{
+    me = told(send_request(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
+    expect_markers(from, n);
+    return me;
+}
+
+/* A new coordinator's producer, whose transactions may last long. */
+static struct producer_identity begun_patiently(void)
+{
+    struct asked *a = send_request(TRANSACTION_VERIFY, transaction_new.producer,
+                                   false, false);
+    a->done = 0;
+    a->req.kind = TRANSACTION_BEGIN;
+    a->req.timeout_ms = 900000;
+    sim_node_call(w.node, 0, call_request, a);
+    run_ms(20);
+    return told(a, KAFKA_NONE);
+}
+
+/* The first list and the list at the end take 4 bytes per partition each. */
+START_TEST(test_transactions__simultaneous_additions_share_a_record)
+{
+    world_begin(1);
+    fake_level = _i == 0 ? LEVEL_TXN_ADDITIONS - 1 : LEVEL_NEWEST;
+    struct producer_identity me = begun();
+    ck_assert_int_eq(add_wide(me, 0, 1000), KAFKA_NONE);
+    struct producer_identity next = commit_wide(me, 0, 1000);
+    ck_assert_uint_lt(w.log_bytes, 9000);
+    ck_assert_int_eq(add_wide(me, 0, 10), KAFKA_PRODUCER_FENCED);
+    /* These wait for the markers of the transaction before them. */
+    ck_assert_int_eq(add_wide(next, 0, 1), KAFKA_NONE);
+    w.hold_markers = true;
+    next = told(send_request(TRANSACTION_END, next, true, true), KAFKA_NONE);
+    ck_assert_int_eq(add_wide(next, 1, 10), KAFKA_CONCURRENT_TRANSACTIONS);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__an_outdated_epoch_shares_no_result)
+{
+    static struct asked each[6];
+    struct additions all = {each, 6};
+    world_begin(1);
+    struct producer_identity old = begun(), me = begun();
+    for (int i = 0; i < all.n; i++) {
+        prepare_addition(&each[i], i % 2 == 0 ? me : old,
+                         i % 2 == 0 ? i / 2 : 100 + i);
+    }
+    sim_node_call(w.node, 0, call_additions, &all);
+    run_ms(20);
+    for (int i = 0; i < all.n; i++) {
+        ck_assert_int_eq(each[i].done, 1);
+        ck_assert_int_eq(each[i].req.error,
+                         i % 2 == 0 ? KAFKA_NONE : KAFKA_PRODUCER_FENCED);
+    }
+    commit_wide(me, 0, 3);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__slow_additions_cost_linear_bytes)
+{
+    world_begin(1);
+    struct producer_identity me = begun_patiently();
+    for (int n = WIDE / 10; n <= WIDE; n *= 10) {
+        uint64_t bytes = w.log_bytes,
+                 allocations = sim_node_allocations(w.node);
+        add_slowly(me, 0, n);
+        me = commit_wide(me, 0, n);
+        ck_assert_uint_lt((w.log_bytes - bytes) / (uint64_t)n, 220);
+        ck_assert_uint_lt(
+            (sim_node_allocations(w.node) - allocations) / (uint64_t)n, 80);
+    }
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__no_additions_if_small_or_not_finalized)
+{
+    int n = _i == 0 ? 50 : 300;
+    world_begin(1);
+    fake_level = _i == 0 ? LEVEL_NEWEST : LEVEL_TXN_ADDITIONS - 1;
+    struct producer_identity me = begun();
+    add_slowly(me, 0, n);
+    commit_wide(me, 0, n);
+    ck_assert_int_eq(w.n_additions, 0);
+    world_end();
+}
+END_TEST
+
+static void call_flush(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    (void)fake_settle(w.host);
+}
+
+/* Each transaction uses other partitions, and ends by a commit, a timeout or a
+ * new producer. */
+START_TEST(test_transactions__additions_survive_compaction_and_restarts)
+{
+    world_begin(20 + (uint64_t)_i);
+    w.segment_bytes = 2500;
+    restart();
+    struct prng *prng = sim_prng(w.sim);
+    for (int round = 0, from = 0; round < 3; round++) {
+        struct producer_identity me = begun_patiently();
+        int n = 100;
+        ck_assert_int_eq(add_wide(me, from, n), KAFKA_NONE);
+        for (int step = 0; step < 4; step++) {
+            int more = 1 + (int)prng_below(prng, 20);
+            add_slowly(me, from + n, more);
+            n += more;
+            if (step == 0 || prng_chance(prng, 1, 2)) {
+                sim_node_call(w.node, 0, call_flush, NULL);
+                run_ms(6000);
+            }
+            sim_node_crash(w.node, SIM_DROP_ALL);
+            sim_node_restart(w.node);
+            run_ms(500);
+            ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+            ck_assert_int_eq(n_partitions, n);
+        }
+        if ((round + _i) % 3 == 0) {
+            commit_wide(me, from, n);
+        } else if ((round + _i) % 3 == 1) {
+            run_ms(900000);
+            expect_markers(from, n);
+        } else {
+            begun();
+            expect_markers(from, n);
+        }
+        from += n;
+    }
+    ck_assert_int_gt(w.n_additions, 50);
+    ck_assert_int_gt(segments_compacted(&w.p->segments).v, 50);
+    world_end();
+}
+END_TEST
+
+/* Small additions must not build up a list that is too large to write. */
+START_TEST(test_transactions__the_widest_transaction_can_end)
+{
+    int n = 0;
+    world_begin(1);
+    *(_i == 0 ? &w.batch_bytes_max : &w.segment_bytes) = 1500;
+    restart();
+    struct producer_identity me = begun();
+    while (add_wide(me, n, 20) == KAFKA_NONE) {
+        n += 20;
+        ck_assert_int_lt(n, WIDE);
+    }
+    ck_assert_int_gt(w.n_additions, 0);
+    commit_wide(me, 0, n);
+    world_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("transactions");
@@ -1120,6 +1397,16 @@ int main(void)
                    test_transactions__epochs_after_a_restart_are_unpredictable);
     tcase_add_test(
         tc, test_transactions__any_number_of_unused_ids_expires_in_one_check);
+    tcase_add_loop_test(
+        tc, test_transactions__simultaneous_additions_share_a_record, 0, 2);
+    tcase_add_test(tc, test_transactions__an_outdated_epoch_shares_no_result);
+    tcase_add_test(tc, test_transactions__slow_additions_cost_linear_bytes);
+    tcase_add_loop_test(
+        tc, test_transactions__no_additions_if_small_or_not_finalized, 0, 2);
+    tcase_add_loop_test(
+        tc, test_transactions__additions_survive_compaction_and_restarts, 0, 3);
+    tcase_add_loop_test(tc, test_transactions__the_widest_transaction_can_end,
+                        0, 2);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);
