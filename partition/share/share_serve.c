@@ -4,7 +4,12 @@
  * of its own. An acquisition therefore extracts its records from one window
  * after another, for a short time. If records become due faster than they are
  * read, the lowest offsets would starve the others. So in a group with a time
- * header, every second acquisition continues a sweep over all offsets. */
+ * header, every second acquisition continues a sweep over all offsets.
+ *
+ * In a group that orders keys, a busy key has one more record available after
+ * each acknowledgement, and would keep the tail from ever being read. So an
+ * acquisition that stays short without reaching the tail is followed by one
+ * that starts there. */
 #include <utlist.h>
 
 #include "base/mem.h"
@@ -125,6 +130,7 @@ static bool finish_read(struct share_queue *q)
     }
     q->reading = NULL;
     if (w->error == KAFKA_KAFKA_STORAGE_ERROR) {
+        q->sweeps = false; /* the lowest offsets may still be readable */
         share_complete_all(q->partition, &q->acquiring, w->error);
     } else if (w->extent.n_batches == 0) {
         share_queue_wake_at(q, q->delivery.now_ms + SHARE_RETRY_MS);
@@ -154,6 +160,10 @@ static void take_grant(struct share_queue *q, struct share_window *w,
                   next_from(q, g->from) < d->map.tail;
     if (r->sweeps) {
         q->sweep_offset = from_tail ? 0 : g->from;
+    }
+    if (d->order.is_on) {
+        q->sweeps = !from_tail && g->n_records < op->demand.max_records;
+        q->sweep_offset = SHARE_NEVER;
     }
     if (r->has_more || g->n_records < g->n_offsets) {
         start_extraction(q, op);
@@ -244,8 +254,9 @@ static int64_t next_offset(const struct share_queue *q)
         int64_t next = next_from(q, r->grant.from);
         return next < q->delivery.map.tail ? next : SHARE_NEVER;
     }
+    const struct share_policy *policy = &q->delivery.policy;
     int64_t next =
-        q->sweeps
+        q->sweeps && (policy->orders_keys || policy->time_header[0] != '\0')
             ? next_from(q, share_min(q->sweep_offset, q->delivery.map.tail))
             : SHARE_NEVER;
     return next < share_queue_end(q) ? next : next_from(q, 0);
@@ -256,7 +267,8 @@ static void serve_acquires(struct share_queue *q)
     int steps = 0;
     while ((q->reading == NULL || finish_read(q)) && q->acquiring != NULL) {
         int64_t next = next_offset(q);
-        if (next >= share_queue_end(q) || declines(q, q->acquiring, next)) {
+        if (next >= share_queue_end(q) ||
+            declines(q, q->acquiring, next_from(q, 0))) {
             finish_acquire(q, KAFKA_NONE);
         } else if (steps++ < TURN_STEPS) {
             acquire_step(q, next);

@@ -1,4 +1,6 @@
 /* share.ordering=key on whole brokers. test_delivery_model has the rules. */
+#include <stdio.h>
+
 #include "base/feature_level.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
@@ -102,6 +104,32 @@ START_TEST(test_order__the_commit_wakes_a_waiting_fetch)
     member_ack(m, 0, 0, SHARE_ACK_ACCEPT);
     ck_assert_str_eq(member_receive(other), "2-2:1");
     ck_assert_uint_lt(sim_now_ns(world.sim) - before, 200 * SIM_MS);
+}
+END_TEST
+
+/* The burst is longer than one read. In variant 1 a single record exceeds what
+ * an acquisition gathers from several reads. */
+START_TEST(test_order__other_keys_overtake_a_busy_key)
+{
+    struct share_member *m = member_new("a");
+    int burst = _i == 0 ? 60 : 12, accepted = 0;
+    char others[32], busy[32];
+    world.value_bytes = _i == 0 ? 40000 : 200000;
+    for (int i = 0; i < burst; i++) {
+        produce_keys(1);
+    }
+    world.value_bytes = 10;
+    world_produce(0, 1, 50);
+    snprintf(others, sizeof others, "%d-%d:1", burst, burst + 49);
+    for (const char *got; strcmp(got = await_records(m), others) != 0;
+         accepted++) {
+        snprintf(busy, sizeof busy, "%d-%d:1", accepted, accepted);
+        ck_assert_str_eq(got, busy);
+        ck_assert_int_lt(accepted, 2);
+        member_ack(m, accepted, accepted, SHARE_ACK_ACCEPT);
+    }
+    snprintf(busy, sizeof busy, "%d-%d:1", accepted, accepted);
+    ck_assert_str_eq(await_records(m), busy);
 }
 END_TEST
 
@@ -409,6 +437,7 @@ int main(void)
     tcase_add_test(c, test_order__move);
     tcase_add_test(c, test_order__a_key_is_not_freed_before_the_commit);
     tcase_add_test(c, test_order__the_commit_wakes_a_waiting_fetch);
+    tcase_add_loop_test(c, test_order__other_keys_overtake_a_busy_key, 0, 2);
     tcase_add_test(c, test_order__backoff);
     tcase_add_test(c, test_order__a_dead_letter_blocks_until_it_is_written);
     tcase_add_test(c, test_order__compaction);
