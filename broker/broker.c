@@ -625,6 +625,7 @@ struct broker *broker_start(const struct broker_options *options)
     struct broker *b = mem_zalloc(sizeof *b);
     b->options = *options;
     b->config = options->config;
+    b->compaction_memory.n_shards = options->n_shards;
     b->front_shared = options->front->new_shared(b->config);
     b->env = options->envs[0];
     atomic_init(&b->controller, -1);

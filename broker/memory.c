@@ -91,6 +91,13 @@ uint64_t memory_registry(const struct broker_config *c)
     return has_registry(c) ? bytes_of(c, "schema.registry.max.bytes") : 0;
 }
 
+uint64_t memory_compaction(int64_t configured)
+{
+    return (uint64_t)(configured > LIMIT_COMPACTION_MEMORY_MIN
+                          ? configured
+                          : LIMIT_COMPACTION_MEMORY_MIN);
+}
+
 static bool serves_http(const struct broker_config *c)
 {
     return broker_config_get(c, "http.listener")[0] != '\0' || has_registry(c);
@@ -138,6 +145,8 @@ uint64_t memory_bound(const struct broker_config *c, unsigned n_shards,
                         ? n_shards * MEMORY_HTTP_SHARD + MEMORY_HTTP_INSTANCES
                         : 0;
     return memory_buffers(c, n_shards, n_peers) + http + memory_registry(c) +
+           memory_compaction(
+               broker_config_int(c, "log.cleaner.dedupe.buffer.size")) +
            n_shards * bytes_of(c, "request.memory.bytes") +
            bytes_of(c, "response.memory.bytes") +
            n_connections * memory_connection(c) +

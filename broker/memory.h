@@ -14,6 +14,7 @@
  *   HTTP       request bodies in three forms (JSON, records, batches), and
  *              responses in two; rarely MEMORY_HTTP_SHARD as well
  *   registry   schema.registry.max.bytes, for the whole broker
+ *   compaction log.cleaner.dedupe.buffer.size, for the whole broker
  *   log        log.buffer.bytes: what is not settled, and the cache at the
  *              tail; chunks that fetched answers or peers hold count as long as
  *              they do. Answers hold at most as much as `memory_lent_max` says
@@ -56,6 +57,8 @@ size_t memory_http_max(const struct broker_config *c);
 size_t memory_http_bodies_max(const struct broker_config *c);
 /* Of the schemas; 0 without the registry. */
 uint64_t memory_registry(const struct broker_config *c);
+/* Of all compactions, for a value of log.cleaner.dedupe.buffer.size. */
+uint64_t memory_compaction(int64_t configured);
 /* Of a connection, with the listeners that there are. */
 uint64_t memory_connection(const struct broker_config *c);
 /* Other brokers that the configuration names. */

@@ -34,6 +34,10 @@
 /* ---- memory -------------------------------------------------------------- */
 /* The part of the memory for the registry's schemas. */
 #define REGISTRY_PART 16
+/* The part for the key maps of compaction. Below 1 GiB, the other limits need
+ * nearly all memory even at their minimums. */
+#define COMPACTION_PART 32
+#define COMPACTION_SMALL (8 * MIB)
 
 /* The keys that limit memory, each with its useful minimum, and the number of
  * maximum-size batches that it must hold. */
@@ -143,6 +147,17 @@ static void registry_fit(const struct machine *m, struct broker_config *c)
     }
 }
 
+void resources_fit_dynamic(const struct machine *m, struct broker_config *c)
+{
+    static const char key[] = "log.cleaner.dedupe.buffer.size";
+    int64_t most = m->memory < (uint64_t)1 << 30
+                       ? COMPACTION_SMALL
+                       : (int64_t)(m->memory / COMPACTION_PART);
+    if (!broker_config_is_set(c, key) && broker_config_int(c, key) > most) {
+        set_fitted(c, key, most);
+    }
+}
+
 typedef bool (*fit_rule)(const struct machine *m, const struct broker_config *c,
                          unsigned n_shards);
 
@@ -211,6 +226,7 @@ static unsigned shards_with_client_limits(const struct machine *m,
 {
     struct broker_config *trial = broker_config_copy(c);
     registry_fit(m, trial);
+    resources_fit_dynamic(m, trial);
     client_limits_fit(m, trial);
     unsigned n = memory_shards(m, trial, most, bound_fits);
     broker_config_free(trial);
@@ -222,6 +238,7 @@ static void memory_fit(const struct machine *m, struct broker_config *c,
 {
     read_cache_fit(m, c);
     registry_fit(m, c);
+    resources_fit_dynamic(m, c);
     if (bound_fits(m, c, n_shards)) {
         return;
     }

@@ -23,6 +23,9 @@ unsigned resources_shards(const struct machine *m,
 void resources_fit(const struct machine *m, struct broker_config *c,
                    unsigned n_shards);
 
+/* The part of resources_fit for the keys that a reload replaces. */
+void resources_fit_dynamic(const struct machine *m, struct broker_config *c);
+
 /* The maximum number of connections, including peers. */
 uint64_t resources_streams(const struct machine *m,
                            const struct broker_config *c, unsigned n_shards,

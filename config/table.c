@@ -807,11 +807,13 @@ const struct config_key config_broker_table[] = {
     NO_OP("log.cleaner.backoff.ms", LONG, "15000", false, INT64_MIN, INT64_MAX,
         NULL,
         "No effect: each shard compacts one partition at a time in the "
-        "background, with a fixed amount of memory."),
-    NO_OP("log.cleaner.dedupe.buffer.size", LONG, "134217728", false, INT64_MIN,
+        "background."),
+    DYNAMIC("log.cleaner.dedupe.buffer.size", LONG, "134217728", INT64_MIN,
         INT64_MAX, NULL,
-        "No effect: each shard compacts one partition at a time in the "
-        "background, with a fixed amount of memory."),
+        "Memory for the keys of all compactions on the broker; about 38 bytes "
+        "per key. With more keys, a compaction reads the log several times. "
+        "The default is lower on a broker with less than 4 GiB. A value below "
+        "1 MiB counts as 1 MiB."),
     DYNAMIC("log.cleaner.delete.retention.ms", LONG, "86400000", 0, INT64_MAX,
         NULL, "Default of the topics' delete.retention.ms."),
     STATIC("log.cleaner.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX, NULL,
@@ -819,11 +821,11 @@ const struct config_key config_broker_table[] = {
     NO_OP("log.cleaner.io.buffer.load.factor", DOUBLE, "0.9", false, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: each shard compacts one partition at a time in the "
-        "background, with a fixed amount of memory."),
+        "background."),
     NO_OP("log.cleaner.io.buffer.size", INT, "524288", false, INT64_MIN,
         INT32_MAX, NULL,
         "No effect: each shard compacts one partition at a time in the "
-        "background, with a fixed amount of memory."),
+        "background."),
     NO_OP("log.cleaner.io.max.bytes.per.second", DOUBLE,
         "1.7976931348623157E308", false, INT64_MIN, INT64_MAX, NULL,
         "No effect: compaction uses the bandwidth that commits and consumers "
@@ -836,7 +838,7 @@ const struct config_key config_broker_table[] = {
         "Default of the topics' min.compaction.lag.ms."),
     NO_OP("log.cleaner.threads", INT, "1", false, INT64_MIN, INT32_MAX, NULL,
         "No effect: each shard compacts one partition at a time in the "
-        "background, with a fixed amount of memory."),
+        "background."),
     DYNAMIC("log.cleanup.policy", LIST, "delete", INT64_MIN, INT64_MAX,
         "compact|delete", "Default of the topics' cleanup.policy."),
     STATIC("log.dir", LIST, "flotilla-data/broker/data", INT64_MIN, INT64_MAX,

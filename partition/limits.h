@@ -39,9 +39,9 @@
 /* Rejected records listed in one Produce response, 100 bytes each. This covers
  * a full batch at a client's default settings. */
 #define LIMIT_RECORD_ERRORS 10000
-/* Batches per partition in a fetch response served from memory. Each is one
- * buffer of a vectored write. */
-#define LIMIT_FETCH_PIECES 512
+/* Batches per partition in a fetch response. The clients' default of 1 MiB
+ * holds fewer, even of the smallest batches. */
+#define LIMIT_FETCH_BATCHES 16384
 /* The most bytes that one fetch reads from a partition's file. Larger reads are
  * no faster. */
 #define LIMIT_FETCH_READ ((int32_t)4 << 20)
@@ -61,9 +61,14 @@
  * request timeout. */
 #define LIMIT_READ_STALL_MS 3000
 #define LIMIT_READ_STALL_MAX_MS 30000
-/* Size of the compaction key map (one per shard): 1.4 million keys. A log with
- * more keys needs several passes. */
-#define LIMIT_COMPACTION_MAP ((size_t)32 << 20)
+/* A lower log.cleaner.dedupe.buffer.size counts as this. */
+#define LIMIT_COMPACTION_MEMORY_MIN ((int64_t)1 << 20)
+/* How often one compaction may fill its key map before it copies the segments.
+ * This bounds the time for which other partitions of the shard wait. */
+#define LIMIT_COMPACTION_PASSES 16
+/* A segment with nothing to remove is copied only to merge it with a neighbor,
+ * and only if it is smaller than this and than half of segment.bytes. */
+#define LIMIT_COMPACTION_SMALL_SEGMENT ((uint64_t)16 << 20)
 /* Segments merged into one compacted segment. This bounds the data that is on
  * disk twice during compaction. */
 #define LIMIT_COMPACTION_SEGMENTS 64

@@ -48,7 +48,8 @@ struct partition_config {
     int32_t min_insync_replicas;
     int64_t producer_id_expiration_ms;
     /* compaction, where cleanup_compact */
-    bool compaction_off; /* this broker does not compact */
+    bool compaction_off;       /* this broker does not compact */
+    uint64_t compaction_bytes; /* memory for all compactions of the broker */
     double min_cleanable_dirty_ratio;
     int64_t delete_retention_ms;
     bool keeps_markers; /* of transactions, as long as tombstones */
@@ -68,6 +69,7 @@ struct replay_budget {
     _Atomic uint64_t replayed;    /* bytes */
     _Atomic uint64_t refilled_ms; /* when `replayed` was last lowered */
 };
+struct compaction_memory; /* compaction/compaction_memory.h */
 struct partition_shard_options {
     struct env *env;
     atomic_int *corrupt_replicas; /* counts those of all shards; may be NULL */
@@ -78,7 +80,8 @@ struct partition_shard_options {
     uint64_t scrub_interval_ms; /* between two scrubs of one replica */
     uint64_t lent_bytes_max;    /* of the log buffer, lent to fetches; beyond it
                                  * they get copies. 0: as read_bytes_max */
-    size_t compaction_bytes;    /* memory of a compaction's keys; 0: as usual */
+    struct compaction_memory
+        *compaction_memory; /* of all shards; may be NULL */
     /* Compaction waits until this is true. Before, the broker's time may be too
      * early for the deadlines of tombstones. NULL: it does not wait. */
     const bool *has_started;

@@ -229,6 +229,7 @@ enum err shard_open(struct broker_shard *s)
         .cache_replay_bytes =
             (uint64_t)broker_config_int(c, "read.cache.replay.bytes"),
         .replay_budget = &b->replay_budget,
+        .compaction_memory = &b->compaction_memory,
         .has_started = &s->caught_up,
         .erase_ms = ho.erase_ms,
         .recycle_ms = (uint64_t)broker_config_int(c, "log.segment.recycle.ms"),

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/limits.h"
+#include "broker/memory.h"
 #include "metadata/image/config_effective.h"
 #include "metadata/image/topic_history.h"
 #include "metadata/tier/tier_state.h"
@@ -150,6 +151,9 @@ struct partition_config shard_topic_settings(struct broker_shard *s,
             "producer.id.expiration.ms"),
         .compaction_off =
             !broker_config_bool(s->broker->config, "log.cleaner.enable"),
+        .compaction_bytes = memory_compaction(config_broker_effective_int(
+            s->image, broker_current_config(s->broker), broker_node(s->broker),
+            "log.cleaner.dedupe.buffer.size")),
         .min_cleanable_dirty_ratio =
             effective_double(s, t, "min.cleanable.dirty.ratio"),
         .delete_retention_ms = effective_int(s, t, "delete.retention.ms"),

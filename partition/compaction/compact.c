@@ -13,6 +13,9 @@
 /* Read at once, and written at once. */
 #define READ_BYTES ((size_t)1 << 20)
 #define WRITE_BYTES ((size_t)1 << 20)
+/* Entries that are no batches are worth a copy once their slots take this part
+ * of a segment's size. */
+#define OTHER_ENTRIES_PART 16
 
 struct compact_output {
     struct segment segment; /* as it will be */
@@ -26,6 +29,7 @@ struct compact_output {
     struct side_entry gap; /* gone > 0: not yet written */
     struct batch_rewriter rewriter;
     bool changed;
+    bool dry; /* it has no files, and only tracks `changed` */
 };
 
 /* ---- reading ------------------------------------------------------------- */
@@ -115,40 +119,39 @@ static enum standing peer_status_of(const struct compact *c,
                                                                     : COUNTS;
 }
 
-/* False: the map is full. */
-static bool scan_batch(struct compact *c, const struct side_entry *e,
-                       const uint8_t *batch, enum err *status)
-{
-    struct batch_records r;
-    struct batch_record record;
-    bool fits = true;
-    if (peer_status_of(c, e) != COUNTS || e->record_count == 0) {
-        return true;
-    }
-    *status = batch_records_open(&r, batch, e->size, LIMIT_BATCH_PLAIN);
-    while (*status == ERR_OK && fits && batch_records_next(&r, &record)) {
-        kafka_offset offset = {e->base_offset.v + record.offset_delta};
-        if (record.key != NULL && offset.v >= c->from.v) {
-            fits = offset_map_put(c->map, record.key, (size_t)record.key_size,
-                                  offset);
-        }
-    }
-    batch_records_close(&r);
-    /* Bytes that a client compressed wrongly: nobody can read them, so they
-     * take nothing out and stay as they are. */
-    *status = ERR_OK;
-    return fits;
-}
-
-/* Everything is in the map up to this batch. A first batch that alone is too
- * much for it is passed over: of its keys some records stay that need not. */
-static void scan_full(struct compact *c, const struct side_entry *e)
+/* The map has every record before `offset`, which is in this batch. The map
+ * ends before the batch, unless it would then cover nothing. */
+static void scan_full(struct compact *c, const struct side_entry *e,
+                      kafka_offset offset)
 {
     c->full = true;
     c->to = e->base_offset;
     if (c->to.v <= c->from.v) {
-        c->to.v = side_last_offset(e).v + 1;
+        int64_t end = side_last_offset(e).v + 1;
+        c->to.v = offset.v < end ? offset.v : end;
     }
+}
+
+/* Nobody can read bytes that a client compressed wrongly, so they supersede
+ * nothing and stay as they are. */
+static void scan_batch(struct compact *c, const struct side_entry *e,
+                       const uint8_t *batch)
+{
+    struct batch_records r;
+    struct batch_record record;
+    if (peer_status_of(c, e) != COUNTS || e->record_count == 0) {
+        return;
+    }
+    enum err status = batch_records_open(&r, batch, e->size, LIMIT_BATCH_PLAIN);
+    while (status == ERR_OK && !c->full && batch_records_next(&r, &record)) {
+        kafka_offset offset = {e->base_offset.v + record.offset_delta};
+        if (record.key != NULL && offset.v >= c->from.v &&
+            !offset_map_put(c->map, record.key, (size_t)record.key_size,
+                            offset)) {
+            scan_full(c, e, offset);
+        }
+    }
+    batch_records_close(&r);
 }
 
 enum err compact_scan(struct compact *c, bool *done)
@@ -164,9 +167,8 @@ enum err compact_scan(struct compact *c, bool *done)
     }
     while (status == ERR_OK && s.bytes < COMPACT_STEP_BYTES && !c->full) {
         status = source_next(&s, &e, &batch);
-        if (status == ERR_OK && batch != NULL &&
-            !scan_batch(c, &e, batch, &status)) {
-            scan_full(c, &e);
+        if (status == ERR_OK && batch != NULL) {
+            scan_batch(c, &e, batch);
         }
     }
     c->slot = s.cursor.next;
@@ -174,6 +176,71 @@ enum err compact_scan(struct compact *c, bool *done)
     source_close(&s);
     *done = status == ERR_NOT_FOUND || c->full;
     return status == ERR_NOT_FOUND ? ERR_OK : status;
+}
+
+/* ---- superseded records -------------------------------------------------- */
+static bool is_superseded(const struct compact *c,
+                          const struct batch_record *record,
+                          kafka_offset offset)
+{
+    return (c->superseded != NULL && offset_set_has(c->superseded, offset)) ||
+           offset_map_get(c->map, record->key, (size_t)record->key_size).v >
+               offset.v;
+}
+
+/* Returns false if the set is full. */
+static bool collect_batch(struct compact *c, const struct side_entry *e,
+                          const uint8_t *batch)
+{
+    struct batch_records r;
+    struct batch_record record;
+    bool fits = true;
+    if (peer_status_of(c, e) != COUNTS || e->record_count == 0) {
+        return true;
+    }
+    enum err status = batch_records_open(&r, batch, e->size, LIMIT_BATCH_PLAIN);
+    while (status == ERR_OK && fits && batch_records_next(&r, &record)) {
+        kafka_offset offset = {e->base_offset.v + record.offset_delta};
+        if (record.key != NULL && is_superseded(c, &record, offset)) {
+            fits = offset_set_add(c->superseded, offset);
+        }
+    }
+    batch_records_close(&r);
+    return fits;
+}
+
+enum err compact_collect(struct compact *c, bool *fits, bool *done)
+{
+    struct source s = {.view = &c->view, .cursor = {.next = c->slot}};
+    struct side_entry e;
+    const uint8_t *batch;
+    enum err status = segment_view_open(&c->view, true);
+    if (c->superseded == NULL) {
+        c->superseded = offset_set_new(c->superseded_bytes);
+    }
+    *fits = true;
+    *done = false;
+    while (status == ERR_OK && !*done && s.bytes < COMPACT_STEP_BYTES) {
+        status = source_next(&s, &e, &batch);
+        if (status == ERR_OK && batch != NULL) {
+            *fits = collect_batch(c, &e, batch);
+            *done = !*fits || side_last_offset(&e).v + 1 >= c->to.v;
+        }
+    }
+    c->slot = s.cursor.next;
+    c->bytes_read += s.bytes;
+    source_close(&s);
+    *done = *done || status == ERR_NOT_FOUND;
+    return status == ERR_NOT_FOUND ? ERR_OK : status;
+}
+
+void compact_next_pass(struct compact *c)
+{
+    ASSERT(c->full && c->from.v < c->to.v);
+    offset_map_clear(c->map);
+    c->full = false;
+    c->from = c->to;
+    c->to = c->end;
 }
 
 /* ---- frames -------------------------------------------------------------- */
@@ -316,6 +383,9 @@ static void output_skip(struct compact_output *o, const struct side_entry *e)
 static enum err output_batch(struct compact_output *o, struct side_entry *e,
                              const uint8_t *batch)
 {
+    if (o->dry) {
+        return ERR_OK;
+    }
     output_gap(o);
     if (e->max_timestamp > o->segment.max_timestamp) {
         o->segment.max_timestamp = e->max_timestamp;
@@ -351,8 +421,7 @@ static bool record_stays(const struct compact *c, const struct batch_header *h,
     if (record->key == NULL) {
         return false; /* as Kafka: what has no key has no place here */
     }
-    if (offset_map_get(c->map, record->key, (size_t)record->key_size).v >
-        offset.v) {
+    if (is_superseded(c, record, offset)) {
         return false;
     }
     return record->value != NULL || offset.v >= c->to.v || !has_horizon(h) ||
@@ -659,6 +728,36 @@ static enum err copy_entry(struct compact *c, struct side_entry *e,
     return status;
 }
 
+enum err compact_find_change(struct compact *c, bool *found, bool *done)
+{
+    struct source s = {.view = &c->view, .cursor = {.next = c->slot}};
+    struct compact_output dry = {.dry = true};
+    struct side_entry e;
+    const uint8_t *batch;
+    enum err status = segment_view_open(&c->view, true);
+    ASSERT(c->out == NULL);
+    c->out = &dry;
+    c->other_slots = c->slot == 0 ? 0 : c->other_slots;
+    while (status == ERR_OK && !dry.changed && s.bytes < COMPACT_STEP_BYTES) {
+        status = source_next(&s, &e, &batch);
+        if (status == ERR_OK && batch != NULL) {
+            status = copy_batch(c, &e, batch);
+        } else if (status == ERR_OK && e.gone == 0) {
+            c->other_slots += side_slots(e.type, e.size);
+            dry.changed = c->other_slots * SIDE_SLOT * OTHER_ENTRIES_PART >
+                          c->view.segment.bytes;
+        }
+    }
+    c->out = NULL;
+    batch_rewriter_free(&dry.rewriter);
+    c->slot = s.cursor.next;
+    c->bytes_read += s.bytes;
+    source_close(&s);
+    *found = dry.changed;
+    *done = *found || status == ERR_NOT_FOUND;
+    return status == ERR_NOT_FOUND ? ERR_OK : status;
+}
+
 /* All that is wanted of what a peer has is copied. */
 static bool copied_all(const struct compact *c)
 {
@@ -800,9 +899,11 @@ void compact_free(struct compact *c)
 {
     ASSERT(c->out == NULL);
     offset_map_free(c->map);
+    offset_set_free(c->superseded);
     mem_free(c->producers);
     aborted_free(&c->aborted);
     c->map = NULL;
+    c->superseded = NULL;
     c->producers = NULL;
     c->n_producers = 0;
 }

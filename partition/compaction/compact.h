@@ -3,9 +3,14 @@
  * compaction.c plans and switches.
  *
  * As Kafka's cleaner, and each replica by itself: first the keys of what is not
- * compacted yet are put into a map (of bounded memory: if it is full, the rest
- * waits for the next run), then all segments up to there are copied without the
- * records that the map knows a newer one of. Offsets, batches' headers and
+ * compacted yet are put into a map, then all segments up to there are copied
+ * without the records that the map knows a newer one of.
+ *
+ * If the map fills up, the offsets of the records that it supersedes are
+ * collected in a set, and the map is used again for the following keys. So more
+ * keys cost more reads, but the segments are still copied only once.
+ *
+ * Offsets, batches' headers and
  * sequences stay; a batch without records goes, unless it is the last one of a
  * living producer. What is gone leaves gaps in the side file (side.h), so
  * index, offset and chain at a segment's end are what they were.
@@ -36,6 +41,7 @@
 #include "base/env/env_clock.h"
 #include "partition/txn/aborted.h"
 #include "partition/compaction/offset_map.h"
+#include "partition/compaction/offset_set.h"
 #include "partition/storage/segment.h"
 
 struct compact_producer {
@@ -54,12 +60,16 @@ struct compact {
     int64_t now_ms, delete_retention_ms; /* for new delete horizons */
     struct expiry_time expiry; /* decides whether a horizon has passed */
     bool keeps_markers;
-    kafka_offset from; /* compacted up to here before */
+    kafka_offset from; /* the map's start; earlier keys are dealt with */
     kafka_offset to;   /* the map's end: moved back when it is full */
     kafka_offset end;  /* of the run's last segment */
     struct compact_producer *producers; /* by id */
     size_t n_producers;
     struct offset_map *map;
+    /* Records that earlier contents of the map have superseded; NULL until the
+     * map has been full. */
+    struct offset_set *superseded;
+    size_t superseded_bytes; /* its memory */
     bool decided; /* `aborted` is known: by producer, then where they began */
     struct aborted_list aborted;
     /* Copies what a peer has (refetch.c): nothing is taken out, of its entries
@@ -80,6 +90,7 @@ struct compact {
     bool full;     /* the scan ended before its end */
     struct compact_output *out;
     uint64_t bytes_read;
+    uint64_t other_slots; /* seen by compact_find_change in this segment */
 };
 
 /* One step reads about this much, then other work has its turn. */
@@ -88,6 +99,18 @@ struct compact {
 /* Puts the keys of the segment's next batches into the map. *done: at its end,
  * or nothing more fits. ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err compact_scan(struct compact *c, bool *done);
+/* Adds the segment's next records that the map supersedes to `superseded`.
+ * *done: at its end, or at `to`. *fits is false if the set is full.
+ * ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err compact_collect(struct compact *c, bool *fits, bool *done);
+/* Empties the map, so that the scan continues where the map was full. Every
+ * segment below `to` must have passed compact_collect. */
+void compact_next_pass(struct compact *c);
+/* Looks for a batch that compact_copy would change, without writing. Entries
+ * that are no batches count only if they take much space. *done: there is a
+ * change (*found), or none up to the end. ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err compact_find_change(struct compact *c, bool *found,
+                                      bool *done);
 /* Looks for lz4 frames with linked blocks among the segment's next batches.
  * *done: there is one (*found), or none up to the end. ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err compact_find_linked(struct compact *c, bool *found,

@@ -7,7 +7,10 @@
  *           log start. It is copied without them
  *   decide  which transactions were aborted among what is to be compacted
  *   scan    the segments not compacted yet, into the map of keys
- *   copy    all segments up to the map's end, oldest first; some become one
+ *   collect if the map is full: the records that it supersedes, into a set
+ *   reuse   the map is emptied; then on with scan
+ *   check   which segments up to the map's end have something to remove
+ *   copy    those segments, and small ones, oldest first; some become one
  *   finish  the new files are durable (or discarded, if nothing was taken out)
  *   ready   waits until the list of closed segments may be replaced
  *   switch  the new list is written: from here on the new files count
@@ -27,6 +30,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/compaction/compact.h"
+#include "partition/compaction/compaction_memory.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 
@@ -34,11 +38,19 @@
 #define AGAIN_MS 60000
 /* Above any result of need(), because erasure has a deadline. */
 #define ERASURE_NEED 4
+/* The part of a run's memory for the set of superseded records. The map has the
+ * rest, and borrows this part while it grows, before there is a set. */
+#define SUPERSEDED_PART 4
+/* Far more keys than any memory holds. */
+#define KEYS_MAX ((int64_t)1 << 40)
 
 enum phase {
     FIND,
     DECIDE,
     SCAN,
+    COLLECT,
+    REUSE,
+    CHECK,
     COPY,
     DISCARD,
     FINISH,
@@ -58,10 +70,13 @@ struct compaction {
     struct compact c;
     struct segment *inputs; /* closed ones, as they were at the beginning */
     size_t n_inputs, at;    /* at: being read */
-    size_t first;           /* of those the output is made of, up to `at` */
-    uint32_t generation;    /* of the output */
+    bool *changes; /* for each input: a copy would differ; NULL: not checked */
+    struct compaction_grant memory;
+    int n_passes;        /* how often the map was reused */
+    size_t first;        /* of those the output is made of, up to `at` */
+    uint32_t generation; /* of the output */
     struct aborted_search search;
-    bool step_done, found;
+    bool step_done, found, fits;
     enum err status;
     /* the switch */
     struct segment output;
@@ -71,7 +86,7 @@ struct compaction {
     kafka_offset compacted;
     bool frames_good;
     /* for people */
-    uint64_t bytes_before, bytes_after;
+    uint64_t bytes_before, bytes_after, n_keys;
     bool changed;
 };
 
@@ -234,23 +249,37 @@ static struct compaction *compaction_new(struct partition *p, size_t n)
     return k;
 }
 
+/* Takes memory for as many keys as the new records can have, if it is free. */
+static void create_map(struct compaction *k)
+{
+    struct partition *p = k->partition;
+    struct compact *c = &k->c;
+    uint64_t secret[2] = {env_random(p->env), env_random(p->env)};
+    int64_t keys = c->to.v - c->from.v;
+    uint64_t map =
+        offset_map_bytes_for((uint64_t)(keys < KEYS_MAX ? keys : KEYS_MAX));
+    k->memory = compaction_memory_take(p->shard->options.compaction_memory,
+                                       p->config.compaction_bytes,
+                                       map + map / (SUPERSEDED_PART - 1));
+    c->superseded_bytes = k->memory.bytes / SUPERSEDED_PART;
+    c->map = offset_map_new(k->memory.bytes - c->superseded_bytes, secret);
+}
+
 static void compaction_begin(struct partition *p, struct expiry_time now)
 {
     struct compaction *k = compaction_new(p, compactable(p, now));
     struct compact *c = &k->c;
-    uint64_t secret[2] = {env_random(p->env), env_random(p->env)};
-    size_t memory = p->shard->options.compaction_bytes;
     c->delete_retention_ms = p->config.delete_retention_ms;
     c->keeps_markers = p->config.keeps_markers;
     c->from = segments_compacted(&p->segments).v > partition_local_start(p).v
                   ? segments_compacted(&p->segments)
                   : partition_local_start(p);
-    c->map =
-        offset_map_new(memory == 0 ? LIMIT_COMPACTION_MAP : memory, secret);
     take_producers(p, c);
     if (c->from.v > c->to.v) {
         c->from = c->to;
     }
+    create_map(k);
+    k->changes = mem_zalloc(k->n_inputs * sizeof *k->changes);
     k->phase = DECIDE;
     next(k);
 }
@@ -283,6 +312,7 @@ struct leaving {
     struct env_work work;
     struct partition *partition;
     struct compact c;
+    struct compaction_grant memory;
 };
 
 static void leaving_run(struct env_work *work)
@@ -295,6 +325,8 @@ static void leaving_run(struct env_work *work)
 static void leaving_done(struct env_work *work)
 {
     struct leaving *l = work->arg;
+    compaction_memory_give(l->partition->shard->options.compaction_memory,
+                           &l->memory);
     partition_unref(l->partition);
     mem_free(l);
 }
@@ -310,6 +342,7 @@ static void compaction_end(struct compaction *k)
     }
     l->partition = p;
     l->c = k->c;
+    l->memory = k->memory;
     bool further = k->phase == END && k->c.to.v > k->c.from.v;
     if (k->status != ERR_OK || (!k->changed && !further && !k->c.frames_only)) {
         p->compaction.not_before_ms = env_now_ms(p->env) + AGAIN_MS;
@@ -321,6 +354,7 @@ static void compaction_end(struct compaction *k)
     p->shard->compaction.current = NULL;
     retention_soon(p->shard); /* which finds the next one */
     mem_free(k->inputs);
+    mem_free(k->changes);
     mem_free(k->list);
     mem_free(k);
     partition_work(p->env, &l->work, leaving_run, leaving_done, l);
@@ -403,6 +437,15 @@ static void work_run(struct env_work *work)
         case SCAN:
             k->status = compact_scan(c, &k->step_done);
             break;
+        case COLLECT:
+            k->status = compact_collect(c, &k->fits, &k->step_done);
+            break;
+        case REUSE:
+            compact_next_pass(c);
+            break;
+        case CHECK:
+            k->status = compact_find_change(c, &k->found, &k->step_done);
+            break;
         case COPY:
             k->status = compact_copy(c, k->inputs[k->first].base, k->generation,
                                      &k->step_done);
@@ -435,7 +478,8 @@ static void submit(struct compaction *k)
     ASSERT(!k->working);
     k->working = true;
     partition_ref(k->partition);
-    if (k->phase == FIND || k->phase == SCAN || k->phase == COPY) {
+    if (k->phase == FIND || k->phase == SCAN || k->phase == COLLECT ||
+        k->phase == CHECK || k->phase == COPY) {
         partition_step(k->partition, IO_COMPACT, &k->work, work_run, work_done,
                        k);
     } else {
@@ -503,17 +547,34 @@ static void find_next(struct compaction *k)
     next(k);
 }
 
+/* Continues with the next input. */
+static void advance(struct compaction *k)
+{
+    k->at++;
+    k->c.slot = 0;
+}
+
+/* Begins a phase that reads the inputs from the first on. */
+static void rewind_to(struct compaction *k, enum phase phase)
+{
+    k->phase = phase;
+    k->at = 0;
+    k->c.slot = 0;
+    next(k);
+}
+
 static void scan_next(struct compaction *k)
 {
-    while (k->at < k->n_inputs && !k->c.full) {
-        if (k->inputs[k->at].end.v > k->c.from.v && read_step(k)) {
+    const struct compact *c = &k->c;
+    for (; k->at < k->n_inputs && !c->full; advance(k)) {
+        if (k->inputs[k->at].end.v > c->from.v && read_step(k)) {
             return;
         }
-        k->at++;
-        k->c.slot = 0;
     }
-    k->at = 0;
-    copy_begin(k);
+    k->n_keys += offset_map_count(c->map);
+    bool reuses = c->full && c->from.v < c->to.v &&
+                  k->n_passes + 1 < LIMIT_COMPACTION_PASSES;
+    rewind_to(k, reuses ? COLLECT : CHECK);
 }
 
 static bool copy_wanted(const struct compaction *k, size_t i)
@@ -521,8 +582,73 @@ static bool copy_wanted(const struct compaction *k, size_t i)
     return i < k->n_inputs && k->inputs[i].base.v < k->c.to.v;
 }
 
+/* Whether retention has removed all records of the input. */
+static bool is_deleted(const struct compaction *k, size_t i)
+{
+    const struct partition *p = k->partition;
+    return k->inputs[i].end.v <= partition_local_start(p).v &&
+           segments_listed_at(p, &k->inputs[i]) ==
+               segments_closed_count(&p->segments);
+}
+
+/* Reads on in the inputs below the map's end. Returns false after the last. */
+static bool read_on(struct compaction *k)
+{
+    while (copy_wanted(k, k->at) && is_deleted(k, k->at)) {
+        advance(k);
+    }
+    if (!copy_wanted(k, k->at)) {
+        return false;
+    }
+    if (!read_step(k)) {
+        give_up(k, ERR_OK); /* it was replaced: the next run starts again */
+    }
+    return true;
+}
+
+static void collect_next(struct compaction *k)
+{
+    if (!read_on(k)) {
+        k->phase = REUSE;
+        submit(k);
+    }
+}
+
+static void check_next(struct compaction *k)
+{
+    if (!read_on(k)) {
+        k->at = 0;
+        copy_begin(k);
+    }
+}
+
+/* Whether input `i` is copied into an output that has `bytes` so far. */
+static bool joins(const struct compaction *k, size_t i, uint64_t bytes)
+{
+    uint64_t most = (uint64_t)k->partition->config.segment_bytes;
+    if (k->changes == NULL || !copy_wanted(k, i)) {
+        return false;
+    }
+    uint64_t size = k->inputs[i].bytes;
+    bool small = size < LIMIT_COMPACTION_SMALL_SEGMENT && size <= most / 2;
+    return (k->changes[i] || small) && bytes + size <= most;
+}
+
+/* Whether input `i` has nothing to remove, and is not merged with the next. */
+static bool stays(const struct compaction *k, size_t i)
+{
+    return k->changes != NULL && !k->changes[i] &&
+           !(joins(k, i, 0) && joins(k, i + 1, k->inputs[i].bytes));
+}
+
 static void copy_next(struct compaction *k)
 {
+    bool has_output = k->c.out != NULL;
+    while (!has_output && k->changes != NULL && copy_wanted(k, k->at) &&
+           (is_deleted(k, k->at) || stays(k, k->at))) {
+        k->bytes_after += k->inputs[k->at].bytes;
+        k->first = ++k->at;
+    }
     if (!copy_wanted(k, k->at)) {
         k->phase = MARK;
         next(k);
@@ -535,14 +661,10 @@ static void copy_next(struct compaction *k)
  * else the file is finished. */
 static void copied(struct compaction *k)
 {
-    const struct partition *p = k->partition;
     struct segment out = compact_result(&k->c);
-    k->at++;
-    k->c.slot = 0;
-    if (copy_wanted(k, k->at) && !k->c.frames_only &&
-        k->at - k->first < LIMIT_COMPACTION_SEGMENTS &&
-        out.bytes + k->inputs[k->at].bytes <=
-            (uint64_t)p->config.segment_bytes) {
+    advance(k);
+    if (k->at - k->first < LIMIT_COMPACTION_SEGMENTS &&
+        joins(k, k->at, out.bytes)) {
         next(k);
         return;
     }
@@ -659,7 +781,7 @@ static void marked(struct compaction *k)
                  p->name, (long long)segments_compacted(&p->segments).v,
                  (unsigned long long)k->bytes_before,
                  (unsigned long long)k->bytes_after,
-                 (unsigned long long)offset_map_count(k->c.map));
+                 (unsigned long long)k->n_keys);
     }
     k->phase = END;
     next(k);
@@ -707,6 +829,12 @@ static void next(struct compaction *k)
         case SCAN:
             scan_next(k);
             break;
+        case COLLECT:
+            collect_next(k);
+            break;
+        case CHECK:
+            check_next(k);
+            break;
         case COPY:
             copy_next(k);
             break;
@@ -717,8 +845,9 @@ static void next(struct compaction *k)
         case READY:
             switch_next(k);
             break;
+        case REUSE:
         case SWITCH:
-            UNREACHABLE("the segment switch runs on a worker thread");
+            UNREACHABLE("this step is started by the step before it");
         case RETIRE:
             if (files_request(p, JOB_COMPACTION_OUTPUT, resume)) {
                 go_on(k);
@@ -733,6 +862,28 @@ static void next(struct compaction *k)
     }
 }
 
+/* If the set is full, the run ends with the map that it has. */
+static void collected(struct compaction *k)
+{
+    if (!k->fits) {
+        rewind_to(k, CHECK);
+        return;
+    }
+    if (k->step_done) {
+        advance(k);
+    }
+    next(k);
+}
+
+static void checked(struct compaction *k)
+{
+    if (k->step_done) {
+        k->changes[k->at] = k->found;
+        advance(k);
+    }
+    next(k);
+}
+
 static void step_done(struct compaction *k)
 {
     switch (k->phase) {
@@ -741,10 +892,19 @@ static void step_done(struct compaction *k)
             break;
         case SCAN:
             if (k->step_done) {
-                k->at++;
-                k->c.slot = 0;
+                advance(k);
             }
             next(k);
+            break;
+        case COLLECT:
+            collected(k);
+            break;
+        case REUSE:
+            k->n_passes++;
+            rewind_to(k, SCAN);
+            break;
+        case CHECK:
+            checked(k);
             break;
         case COPY:
             if (k->step_done) {

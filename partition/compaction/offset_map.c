@@ -79,7 +79,7 @@ static bool make_room(struct offset_map *map)
     }
     struct slot *old = map->slots;
     uint64_t n = map->n_slots, n_moved = 0;
-    map->n_slots = n * 2 < map->slots_max ? n * 2 : map->slots_max;
+    map->n_slots = n * 2 <= map->slots_max / 3 ? n * 2 : map->slots_max;
     map->slots = slots_new(map->n_slots);
     for (uint64_t i = 0; i < n; i++) {
         if (old[i].offset >= 0) {
@@ -120,6 +120,19 @@ kafka_offset offset_map_get(const struct offset_map *map, const void *key,
     uint64_t hash[2];
     key_hash(map->secret, key, size, hash);
     return (kafka_offset){find(map, hash)->offset};
+}
+
+void offset_map_clear(struct offset_map *map)
+{
+    for (uint64_t i = 0; i < map->n_slots; i++) {
+        map->slots[i].offset = -1;
+    }
+    map->count = 0;
+}
+
+uint64_t offset_map_bytes_for(uint64_t keys)
+{
+    return (keys / LOAD_PERCENT + 1) * 100 * sizeof(struct slot);
 }
 
 uint64_t offset_map_count(const struct offset_map *map)

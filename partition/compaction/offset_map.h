@@ -16,7 +16,8 @@ struct offset_map;
 /* Memory of one key. */
 #define OFFSET_MAP_SLOT 24
 
-/* Grows with its keys up to `bytes_max` (while it grows, half of that more). */
+/* Grows with its keys up to `bytes_max` (while it grows, a third of that more).
+ */
 struct offset_map *offset_map_new(size_t bytes_max, const uint64_t secret[2]);
 void offset_map_free(struct offset_map *map); /* NULL is fine */
 /* `offset` is at least as large as any put before. False: full, not put (a key
@@ -26,6 +27,10 @@ bool offset_map_put(struct offset_map *map, const void *key, size_t size,
 /* -1: not there. */
 kafka_offset offset_map_get(const struct offset_map *map, const void *key,
                             size_t size);
+/* Removes all keys, and keeps the memory. */
+void offset_map_clear(struct offset_map *map);
+/* The `bytes_max` with which a map holds this many keys. */
+uint64_t offset_map_bytes_for(uint64_t keys);
 uint64_t offset_map_count(const struct offset_map *map);
 
 #endif

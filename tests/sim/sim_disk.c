@@ -97,7 +97,7 @@ struct sim_disk {
     bool full;
     uint64_t reserved;  /* held by a file for nothing */
     uint64_t counts[4]; /* operations by kind */
-    uint64_t bytes_read;
+    uint64_t bytes_read, bytes_written;
     int fail_kinds;
     const char *no_space_at_sync;    /* part of a path; NULL: none */
     uint64_t fail_in;                /* 0: not */
@@ -1091,6 +1091,11 @@ uint64_t sim_disk_ops(const struct sim_node *node, int kinds)
     return n;
 }
 
+uint64_t sim_disk_bytes_written(const struct sim_node *node)
+{
+    return node->disk->bytes_written;
+}
+
 uint64_t sim_disk_bytes_read(const struct sim_node *node)
 {
     return node->disk->bytes_read;
@@ -1681,6 +1686,7 @@ enum err sim_file_pwritev(struct env_file *base, const struct iovec *iov,
         return ERR_IO;
     }
     use_bandwidth(disk, file->inode->mounted, size);
+    disk->bytes_written += file->is_wal ? 0 : size;
     struct op *op = op_new(disk, OP_WRITE, file->inode);
     op->offset = offset;
     op->size = size;

@@ -210,8 +210,10 @@ void sim_disk_short_files(struct sim_node *node, uint64_t one_in);
 uint64_t sim_disk_n_short(const struct sim_node *node);
 /* Operations of these kinds so far. */
 uint64_t sim_disk_ops(const struct sim_node *node, int kinds);
-/* Bytes read so far from files other than WALs, and files that are open now. */
+/* Bytes read and written so far, apart from WALs, and files that are open
+ * now. */
 uint64_t sim_disk_bytes_read(const struct sim_node *node);
+uint64_t sim_disk_bytes_written(const struct sim_node *node);
 uint64_t sim_disk_open_files(const struct sim_node *node);
 /* Un-synced operations now. */
 uint64_t sim_disk_unsynced(const struct sim_node *node);

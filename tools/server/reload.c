@@ -5,9 +5,11 @@
 #include <time.h>
 
 #include "base/env/env.h"
+#include "base/env/env_uv.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/config_validate.h"
+#include "broker/resources.h"
 #include "broker/shard/shard.h"
 #include "tools/server/config_load.h"
 #include "tools/server/notify.h"
@@ -108,6 +110,10 @@ static void read_config(struct env_work *work)
 {
     struct reload *r = work->arg;
     config_load(r->cli, true, &r->fresh);
+    if (r->fresh.config != NULL) {
+        struct machine m = {.memory = env_uv_machine("").memory};
+        resources_fit_dynamic(&m, r->fresh.config);
+    }
 }
 
 static bool file_sets_any(const struct reload *r, const struct broker_config *c)

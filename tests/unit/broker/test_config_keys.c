@@ -158,6 +158,7 @@ static void begin(void)
     X(timestamp_after_max_ms)     \
     X(min_insync_replicas)        \
     X(producer_id_expiration_ms)  \
+    X(compaction_bytes)           \
     X(min_cleanable_dirty_ratio)  \
     X(delete_retention_ms)        \
     X(min_compaction_lag_ms)      \

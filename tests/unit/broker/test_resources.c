@@ -542,6 +542,24 @@ START_TEST(test_fit__bounds_follow_the_memory)
 }
 END_TEST
 
+START_TEST(test_fit__compaction_counts_once_for_all_shards)
+{
+    static const char key[] = "log.cleaner.dedupe.buffer.size";
+    struct machine m = {8, (uint64_t)2 << 30, 1 << 20, 4096};
+    struct broker_config *c = config_with(key, "1073741824");
+    struct broker_config *unset = config_with("shards", "3");
+    ck_assert_uint_eq(
+        memory_bound(c, 3, 0, 0, 0) - memory_bound(unset, 3, 0, 0, 0),
+        (1024 - 128) << 20);
+    resources_fit(&m, unset, 3);
+    ck_assert_int_eq(broker_config_int(unset, key), 64 << 20);
+    resources_fit_dynamic(&m, c);
+    ck_assert_int_eq(broker_config_int(c, key), 1 << 30);
+    broker_config_free(c);
+    broker_config_free(unset);
+}
+END_TEST
+
 START_TEST(test_fit__descriptors_are_for_files_first)
 {
     struct machine m = {
@@ -756,6 +774,7 @@ int main(void)
     tcase_add_test(tc, test_machine__without_bounds_it_is_the_machine);
     tcase_add_test(tc, test_machine__threads_that_it_may_have);
     tcase_add_test(tc, test_fit__bounds_follow_the_memory);
+    tcase_add_test(tc, test_fit__compaction_counts_once_for_all_shards);
     tcase_add_test(tc, test_fit__descriptors_are_for_files_first);
     tcase_add_test(tc, test_fit__shards);
     tcase_add_loop_test(tc, test_fit__client_limits_do_not_depend_on_the_cores,

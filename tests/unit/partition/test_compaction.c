@@ -13,15 +13,18 @@
 #include "base/limits.h"
 #include "jepsen/support/random.h"
 #include "partition/compaction/compact.h"
+#include "partition/compaction/compaction_memory.h"
 #include "partition/storage/dump.h"
 #include "partition/partition_impl.h"
 #include "tests/sim/sim_env.h"
 #include "tests/unit/support/fake_group.h"
 
 #define DATA "/data"
-#define KEYS_MAX 3000
+#define KEYS_MAX 16000
+/* With the least memory the map holds 870 keys. */
+#define KEYS_MANY 3000
 #define KEYS 40
-#define RECORDS 20000
+#define RECORDS 40000
 
 struct world {
     struct sim *sim;
@@ -43,6 +46,7 @@ struct model_record {
 static struct {
     struct model_record records[RECORDS];
     int64_t end;
+    int n_keys;          /* above every key */
     int32_t sequence[4]; /* of producers 1..3 */
     int64_t last_base[4];
     int32_t last_n[4];
@@ -61,8 +65,7 @@ static void boot(struct env *env, void *arg)
     struct partition_shard_options options = {.env = env,
                                               .dir = DATA "/topics",
                                               .open_files_max = 8,
-                                              .read_bytes_max = 1 << 20,
-                                              .compaction_bytes = 1};
+                                              .read_bytes_max = 1 << 20};
     struct group_creation creation = {.id = {{{7}}, 3}, .self = 5};
     struct partition_ops ops = {.closed = on_partition_closed};
     (void)arg;
@@ -81,6 +84,7 @@ static void world_begin(uint64_t seed)
 {
     memset(&w, 0, sizeof w);
     memset(&model, 0, sizeof model);
+    model.n_keys = KEYS;
     w.sim = sim_new(seed);
     w.node = sim_node_add(w.sim, "a", 1);
     w.config = (struct partition_config){
@@ -203,6 +207,7 @@ static void produce(int n, int keys, int pid, enum batch_codec codec,
     struct batch_builder b;
     ASSERT(pid < (int)(sizeof model.sequence / sizeof *model.sequence));
     ck_assert_int_lt(model.end + n, RECORDS);
+    model.n_keys = keys > model.n_keys ? keys : model.n_keys;
     for (int i = 0; i < n; i++) {
         model.records[model.end + i] = (struct model_record){
             .key = keys_in_order ? (int)((model.end + i) % keys)
@@ -258,11 +263,11 @@ static struct {
     struct partition_fetch req;
     bool done;
     int64_t next;
-    int64_t seen[KEYS_MAX]; /* newest offset of each key; -1 none */
-    int64_t producer[4];    /* last offset of its newest batch */
+    int64_t producer[4]; /* last offset of its newest batch */
     int records, batches, empty, tombstones;
     int twice;  /* records below `compacted` whose key came before */
     int linked; /* batches that Kafka's own client does not read */
+    int64_t seen[KEYS_MAX]; /* newest offset of each key; -1 none */
 } reading;
 
 static void read_batch(const uint8_t *at, size_t size)
@@ -360,8 +365,8 @@ static void call_fetch(struct env *env, void *arg)
 static void check_table(void)
 {
     static int64_t newest[KEYS_MAX];
-    memset(&reading, 0, sizeof reading);
-    for (int i = 0; i < KEYS_MAX; i++) {
+    memset(&reading.req, 0, sizeof reading - sizeof reading.seen);
+    for (int i = 0; i < model.n_keys; i++) {
         reading.seen[i] = newest[i] = -1;
     }
     reading.next = partition_log_start(w.p).v;
@@ -384,7 +389,7 @@ static void check_table(void)
             ck_assert_int_eq(reading.producer[pid], last);
         }
     }
-    for (int i = 0; i < KEYS_MAX; i++) {
+    for (int i = 0; i < model.n_keys; i++) {
         if (newest[i] < 0) {
             ck_assert_int_eq(reading.seen[i], -1);
         } else if (reading.seen[i] != newest[i]) {
@@ -728,10 +733,10 @@ START_TEST(test_compaction__several_runs)
     w.config.delete_retention_ms = 0;
     partition_configure(w.p, &w.config);
     for (int i = 0; i < 400; i++) {
-        produce(6, KEYS_MAX, 0, CODEC_NONE, 0);
+        produce(40, KEYS_MANY, 0, CODEC_NONE, 0);
     }
     for (int i = 0; i < 400; i++) {
-        produce(6, KEYS_MAX, 0, CODEC_NONE, 70);
+        produce(40, KEYS_MANY, 0, CODEC_NONE, 70);
     }
     for (int i = 0; i < 40; i++) {
         produce(6, 1, 0, CODEC_NONE, 0);
@@ -766,11 +771,12 @@ START_TEST(test_compaction__one_run_follows_the_other)
     w.config.min_cleanable_dirty_ratio = 0;
     partition_configure(w.p, &w.config);
     keys_in_order = _i == 1;
-    for (int i = 0; i < KEYS_MAX / 6; i++) {
-        produce(6, KEYS_MAX, 0, CODEC_NONE, 0);
+    for (int i = 0; i < KEYS_MAX / 40; i++) {
+        produce(40, KEYS_MAX, 0, CODEC_NONE, 0);
     }
     keys_in_order = false;
     settle();
+    sim_run_for(w.sim, 10 * SIM_S); /* the flush closes 400 segments */
     w.config.compaction_off = false;
     partition_configure(w.p, &w.config);
     int64_t end = w.p->segments.closed[w.p->segments.n_closed - 1].end.v;
@@ -784,6 +790,167 @@ START_TEST(test_compaction__one_run_follows_the_other)
     check_table();
     ck_assert_int_eq(reading.twice, 0);
     world_end();
+}
+END_TEST
+
+static void set_compacting(bool on)
+{
+    w.config.compaction_off = !on;
+    w.config.min_cleanable_dirty_ratio = 0;
+    partition_configure(w.p, &w.config);
+}
+
+static int64_t closed_end(void)
+{
+    return w.p->segments.closed[w.p->segments.n_closed - 1].end.v;
+}
+
+static uint64_t log_bytes(void)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < w.p->segments.n_closed; i++) {
+        bytes += w.p->segments.closed[i].bytes;
+    }
+    return bytes;
+}
+
+/* Compacts all closed segments, and returns the bytes that this wrote. */
+static uint64_t compact_counting(void)
+{
+    settle();
+    uint64_t before = sim_disk_bytes_written(w.node);
+    set_compacting(true);
+    while (w.p->segments.compacted.v < closed_end()) {
+        compact_once();
+    }
+    uint64_t written = sim_disk_bytes_written(w.node) - before;
+    check_table();
+    ck_assert_int_eq(reading.twice, 0);
+    verify();
+    return written;
+}
+
+/* The map holds a tenth of the keys. */
+START_TEST(test_compaction__many_keys_are_copied_once)
+{
+    world_begin(6);
+    w.config.segment_bytes = 200000;
+    w.config.compaction_bytes = 32 << 10;
+    set_compacting(false);
+    for (int i = 0; i < 130; i++) {
+        produce(100, 9000, 0, CODEC_NONE, 10);
+    }
+    settle();
+    uint64_t size = log_bytes(), read = sim_disk_bytes_read(w.node);
+    ck_assert_uint_lt(compact_counting(), size);
+    ck_assert_uint_lt(sim_disk_bytes_read(w.node) - read, 20 * size);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_compaction__more_memory_saves_reads)
+{
+    world_begin(6);
+    w.config.segment_bytes = 200000;
+    w.config.compaction_bytes = 1 << 20;
+    set_compacting(false);
+    for (int i = 0; i < 130; i++) {
+        produce(100, 9000, 0, CODEC_NONE, 10);
+    }
+    settle();
+    uint64_t size = log_bytes(), read = sim_disk_bytes_read(w.node);
+    set_compacting(true);
+    compact_once();
+    ck_assert_int_eq(w.p->segments.compacted.v, closed_end());
+    ck_assert_uint_lt(sim_disk_bytes_read(w.node) - read, 4 * size);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_compaction__a_segment_with_nothing_to_remove_is_not_copied)
+{
+    world_begin(7);
+    w.config.segment_bytes = 100000;
+    set_compacting(false);
+    keys_in_order = true;
+    for (int i = 0; i < 100; i++) {
+        produce(100, KEYS_MAX, 0, CODEC_NONE, 0);
+    }
+    ck_assert_uint_lt(compact_counting(), 2000); /* the segment list */
+    ck_assert_uint_gt(w.p->segments.n_closed, 3);
+    /* Key 0 changes again, which affects the first segment and the new ones. */
+    set_compacting(false);
+    for (int i = 0; i < 30; i++) {
+        produce(100, 1, 0, CODEC_NONE, 0);
+    }
+    keys_in_order = false;
+    ck_assert_uint_lt(compact_counting(), 2 * (uint64_t)w.config.segment_bytes);
+    ck_assert_uint_gt(w.p->segments.closed[0].generation, 0);
+    ck_assert_uint_eq(w.p->segments.closed[1].generation, 0);
+    world_end();
+}
+END_TEST
+
+/* Otherwise the tombstones would expire while the old values stay. */
+START_TEST(test_compaction__a_batch_with_more_keys_than_the_map_counts_in_full)
+{
+    world_begin(8);
+    w.config.segment_bytes = 200000;
+    set_compacting(false);
+    keys_in_order = true;
+    produce(KEYS_MANY, KEYS_MANY, 0, CODEC_NONE, 0);
+    produce(KEYS_MANY, KEYS_MANY, 0, CODEC_NONE, 100);
+    produce(KEYS_MANY, 1, 0, CODEC_NONE, 0);
+    produce(KEYS_MANY, 1, 0, CODEC_NONE, 0);
+    keys_in_order = false;
+    (void)compact_counting();
+    sim_run_for(w.sim, 100 * SIM_S);
+    check_table();
+    for (int key = 1; key < KEYS_MANY; key++) {
+        ck_assert_int_eq(reading.seen[key], -1);
+    }
+    world_end();
+}
+END_TEST
+
+START_TEST(test_offset_set__holds_what_fits)
+{
+    struct offset_set *set = offset_set_new(1 << 16);
+    int64_t end = 0;
+    while (offset_set_add(set, (kafka_offset){end})) {
+        end += 3;
+    }
+    ck_assert_int_gt(end, 3 << 16); /* under 3 bits per offset */
+    for (int64_t i = 0; i < end + 1000; i++) {
+        ck_assert(offset_set_has(set, (kafka_offset){i}) ==
+                  (i < end && i % 3 == 0));
+    }
+    ck_assert(offset_set_add(set, (kafka_offset){1}));
+    offset_set_free(set);
+}
+END_TEST
+
+START_TEST(test_compaction_memory__shards_share_one_limit)
+{
+    enum { SHARDS = 8, LIMIT = 64 << 20 };
+    struct compaction_memory m = {.n_shards = SHARDS};
+    struct compaction_grant grants[SHARDS];
+    for (int round = 0; round < 2; round++) {
+        uint64_t sum = 0;
+        for (int i = 0; i < SHARDS; i++) {
+            grants[i] =
+                compaction_memory_take(&m, LIMIT, i == 0 ? 1000 : UINT64_MAX);
+            ck_assert_uint_ge(grants[i].bytes,
+                              i == 0 ? 1000 : LIMIT / 4 / SHARDS);
+            sum += grants[i].bytes;
+        }
+        ck_assert_uint_le(sum, LIMIT);
+        ck_assert_uint_eq(grants[0].bytes, 1000);
+        ck_assert_uint_gt(grants[1].bytes, LIMIT / 4 * 3);
+        for (int i = 0; i < SHARDS; i++) {
+            compaction_memory_give(&m, &grants[i]);
+        }
+    }
 }
 END_TEST
 
@@ -839,7 +1006,15 @@ START_TEST(test_compaction__crash_after_every_step)
     bool ended = false;
     for (int steps = 1; !ended; steps++) {
         world_begin(100 + (uint64_t)_i);
-        produce_some(60, 10);
+        if (_i < 5) {
+            produce_some(60, 10);
+        } else { /* the map is filled twice */
+            w.config.segment_bytes = 20000;
+            partition_configure(w.p, &w.config);
+            for (int i = 0; i < 8; i++) {
+                produce(250, KEYS_MANY, 0, CODEC_NONE, 30);
+            }
+        }
         settle();
         ck_assert(w.shard->compaction.current == NULL);
         while (w.shard->compaction.current == NULL) {
@@ -930,8 +1105,17 @@ int main(void)
     tcase_add_test(tc, test_offset_map__grows_up_to_its_bound);
     tcase_add_test(tc, test_compaction__several_runs);
     tcase_add_loop_test(tc, test_compaction__one_run_follows_the_other, 0, 2);
+    tcase_add_test(tc, test_compaction__many_keys_are_copied_once);
+    tcase_add_test(tc, test_compaction__more_memory_saves_reads);
+    tcase_add_test(
+        tc, test_compaction__a_segment_with_nothing_to_remove_is_not_copied);
+    tcase_add_test(
+        tc,
+        test_compaction__a_batch_with_more_keys_than_the_map_counts_in_full);
+    tcase_add_test(tc, test_offset_set__holds_what_fits);
+    tcase_add_test(tc, test_compaction_memory__shards_share_one_limit);
     tcase_add_test(tc, test_compaction__reader_under_way);
-    tcase_add_loop_test(tc, test_compaction__crash_after_every_step, 0, 5);
+    tcase_add_loop_test(tc, test_compaction__crash_after_every_step, 0, 6);
     tcase_add_loop_test(tc, test_compaction__random, 0, 40);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
