@@ -95,7 +95,7 @@ static uint32_t memory_extent(const struct partition *p,
     int64_t limit = partition_limit(p, req->isolation).v, bytes = 0;
     uint32_t at = from;
     *batches = 0;
-    for (; at < ring_count(&p->ring) && *batches < LIMIT_FETCH_PIECES; at++) {
+    for (; at < ring_count(&p->ring) && *batches < LIMIT_FETCH_BATCHES; at++) {
         const struct log_entry *e = ring_at(&p->ring, at);
         if (e->type != ENTRY_DATA) {
             continue;
@@ -410,6 +410,7 @@ static bool read_aborted(struct fetch_read *r)
     r->aborted = (struct aborted_search){.partition = r->partition,
                                          .from = r->io.offset,
                                          .upto = r->io.end,
+                                         .may_omit_unused = true,
                                          .cb = aborted_done,
                                          .arg = r};
     if (!aborted_search(&r->aborted)) {

@@ -707,10 +707,8 @@ void side_cursor_free(struct side_cursor *c)
     c->count = 0;
 }
 
-/* Batches that one read checks; more are read by the next fetch. */
-#define READ_BATCHES 4096
-/* Other entries that it passes over in search of more batches. A share group
- * that drains a backlog can append millions in a row. */
+/* Other entries that a read passes over in search of more batches. A share
+ * group that drains a backlog can append millions in a row. */
 #define READ_OTHER_ENTRIES 4096
 
 struct read_plan {
@@ -739,7 +737,7 @@ static enum err plan_make(struct segment_view *v, uint64_t slot,
     struct side_entry e;
     enum err status = ERR_OK;
     uint32_t n_others = 0;
-    while (plan->n < READ_BATCHES && n_others < READ_OTHER_ENTRIES) {
+    while (plan->n < LIMIT_FETCH_BATCHES && n_others < READ_OTHER_ENTRIES) {
         status = side_cursor_next(v, &c, &e);
         if (status != ERR_OK || (e.dropped && plan->n > 0)) {
             break;

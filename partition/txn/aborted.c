@@ -93,32 +93,139 @@ void aborted_sort(struct aborted_list *list)
 }
 
 /* ---- in files ------------------------------------------------------------ */
-/* Follows a segment's chain of abort markers back to the start of the
- * search. */
+/* The chain is followed this far before the forward scan joins in, and the scan
+ * then takes this many entries, about one read, for each link of the chain. */
+#define CHAIN_HEAD_START 8
+#define SCAN_STEP_ENTRIES 256
+
+static void add_marker(const struct aborted_search *s,
+                       const struct side_entry *e, struct aborted_list *list)
+{
+    if (side_tells_aborted(e) && e->aborted_from.v < s->upto.v) {
+        aborted_add(list, &(struct aborted_transaction){
+                              e->producer_id, e->aborted_from, e->base_offset});
+    }
+}
+
+/* A scan forward from the start of the search, until every transaction with a
+ * batch in the range has ended. */
+struct forward_scan {
+    struct side_cursor cursor;
+    struct buffer open; /* those transactions' producer ids, ascending */
+    struct aborted_list found;
+    enum { SCAN_NEW, SCAN_RUNNING, SCAN_AT_END, SCAN_COMPLETE, SCAN_OFF } state;
+};
+
+static void set_open(struct forward_scan *f, int64_t producer_id, bool open)
+{
+    const size_t size = sizeof producer_id;
+    (void)buffer_reserve(&f->open, size);
+    int64_t *ids = (void *)f->open.data;
+    size_t n = f->open.size / size, low = 0, high = n;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (ids[middle] < producer_id) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    bool was_open = low < n && ids[low] == producer_id;
+    if (open && !was_open) {
+        memmove(ids + low + 1, ids + low, (n - low) * size);
+        ids[low] = producer_id;
+        f->open.size += size;
+    } else if (!open && was_open) {
+        memmove(ids + low, ids + low + 1, (n - low - 1) * size);
+        f->open.size -= size;
+    }
+}
+
+static void scan_entry(const struct aborted_search *s, struct forward_scan *f,
+                       const struct side_entry *e)
+{
+    bool in_range = e->base_offset.v < s->upto.v;
+    if (!in_range && f->open.size == 0) {
+        f->state = SCAN_COMPLETE;
+    } else if (e->control != CONTROL_NONE) {
+        add_marker(s, e, &f->found);
+        set_open(f, e->producer_id, false);
+    } else if (in_range && e->type == ENTRY_DATA &&
+               (e->attributes & BATCH_TRANSACTIONAL) != 0) {
+        set_open(f, e->producer_id, true);
+    }
+}
+
+/* After an error the result is left to the chain, which may not need the slot
+ * that failed. */
+static void scan_step(struct aborted_search *s, struct forward_scan *f)
+{
+    struct side_entry e;
+    enum err status = ERR_OK;
+    if (f->state == SCAN_NEW) {
+        f->state = SCAN_RUNNING;
+        status = segment_find_offset(&s->view, s->from, &f->cursor.next, &e);
+    }
+    for (int i = 0;
+         i < SCAN_STEP_ENTRIES && status == ERR_OK && f->state == SCAN_RUNNING;
+         i++) {
+        status = side_cursor_next(&s->view, &f->cursor, &e);
+        if (status == ERR_OK) {
+            scan_entry(s, f, &e);
+        }
+    }
+    if (status == ERR_NOT_FOUND) {
+        bool ended = f->open.size == 0 && s->upto.v <= s->view.segment.end.v;
+        f->state = ended ? SCAN_COMPLETE : SCAN_AT_END;
+    } else if (status != ERR_OK) {
+        f->state = SCAN_OFF;
+    }
+}
+
+/* Moves from the entry `e` at `slot` to the abort marker before it. */
+static enum err follow_link(struct aborted_search *s, uint64_t *slot,
+                            struct side_entry *e)
+{
+    if (e->aborted_back >= *slot) {
+        return ERR_CORRUPT;
+    }
+    *slot -= e->aborted_back;
+    enum err status = segment_read_entry(&s->view, slot, e);
+    return status == ERR_OK && !side_tells_aborted(e) ? ERR_CORRUPT : status;
+}
+
+/* Follows a segment's chain of abort markers back to the start of the search.
+ * That is slow if many aborts follow, and the forward scan is slow if a
+ * transaction is long. So they take turns, and the first to finish counts. */
 static enum err scan_segment(struct aborted_search *s)
 {
     ASSERT(s->view.segment.slots > 1);
+    bool scans = s->may_omit_unused && s->looked.v == s->from.v;
+    struct forward_scan f = {.state = scans ? SCAN_NEW : SCAN_OFF};
     struct side_entry e;
     uint64_t slot = s->view.segment.slots - 1;
     enum err status = segment_read_entry(&s->view, &slot, &e);
-    while (status == ERR_OK && side_last_offset(&e).v >= s->looked.v) {
-        if (side_tells_aborted(&e) && e.aborted_from.v < s->upto.v) {
-            aborted_add(&s->found,
-                        &(struct aborted_transaction){
-                            e.producer_id, e.aborted_from, e.base_offset});
-        }
+    for (uint64_t links = 0;
+         status == ERR_OK && side_last_offset(&e).v >= s->looked.v; links++) {
+        add_marker(s, &e, &s->found);
         if (e.aborted_back == 0) {
             break;
         }
-        if (e.aborted_back >= slot) {
-            return ERR_CORRUPT;
+        if (links >= CHAIN_HEAD_START && f.state != SCAN_OFF) {
+            scan_step(s, &f);
         }
-        slot -= e.aborted_back;
-        status = segment_read_entry(&s->view, &slot, &e);
-        if (status == ERR_OK && !side_tells_aborted(&e)) {
-            status = ERR_CORRUPT;
+        if (f.state == SCAN_COMPLETE || f.state == SCAN_AT_END) {
+            aborted_free(&s->found); /* no earlier segment has added to it */
+            s->found = f.found;
+            f.found = (struct aborted_list){0};
+            s->over = f.state == SCAN_COMPLETE;
+            break;
         }
+        status = follow_link(s, &slot, &e);
     }
+    aborted_free(&f.found);
+    buffer_free(&f.open);
+    side_cursor_free(&f.cursor);
     return status;
 }
 

@@ -44,6 +44,8 @@ void aborted_sort(struct aborted_list *list);
 struct aborted_search {
     struct partition *partition;
     kafka_offset from, upto;
+    /* Transactions that have no batch or marker in the range may be omitted. */
+    bool may_omit_unused;
     void (*cb)(struct aborted_search *search); /* Never called synchronously. */
     void *arg;
     /* out */

@@ -269,6 +269,65 @@ START_TEST(test_transaction__marker_is_found_segments_later)
 }
 END_TEST
 
+/* Producers 1 to 3 overlap, and abort two transactions in three. Producer 9 has
+ * one long transaction, which it aborts in the middle of the segment (variant
+ * 0) or in the next one. */
+START_TEST(test_transaction__later_aborts_cost_a_fetch_nothing)
+{
+    enum { ROUNDS = 400, MAX_BYTES = 4000 };
+    static struct seen seen, expected;
+    txn_world_begin(4);
+    expected.n = 0;
+    write(9, 0, 0, 1);
+    for (int round = 0; round < ROUNDS; round++) {
+        for (int pid = 1; pid <= 3; pid++) {
+            int64_t offset = write(pid, 0, round, 1);
+            if ((round + pid) % 3 == 0) {
+                expected.offsets[expected.n++] = offset;
+            }
+        }
+        for (int pid = 3; pid >= 1; pid--) {
+            end(pid, 0, (round + pid) % 3 == 0);
+        }
+        if (_i == 0 && round == ROUNDS / 2) {
+            end(9, 0, false);
+        }
+    }
+    settle_and_evict();
+    if (_i == 1) {
+        w.config.segment_bytes = 1000;
+        partition_configure(w.p, &w.config);
+        end(9, 0, false);
+        settle_and_evict();
+    }
+    uint64_t start = sim_disk_ops(w.node, SIM_DISK_READ);
+    (void)read_all(0, partition_high_watermark(w.p).v, MAX_BYTES);
+    uint64_t plain = sim_disk_ops(w.node, SIM_DISK_READ) - start;
+    read_committed(0, MAX_BYTES, &seen);
+    uint64_t committed = sim_disk_ops(w.node, SIM_DISK_READ) - start - plain;
+    ck_assert_int_eq(seen.n, expected.n);
+    ck_assert_mem_eq(seen.offsets, expected.offsets,
+                     (size_t)seen.n * sizeof *seen.offsets);
+    ck_assert_uint_lt(committed, 3 * plain);
+    world_end();
+}
+END_TEST
+
+/* From memory, and from a segment. */
+START_TEST(test_fetch__small_batches_fill_one_response)
+{
+    enum { N = 5000 };
+    txn_world_begin(5);
+    for (int i = 0; i < N; i++) {
+        produce_plain(1, 1000, 10);
+    }
+    ck_assert_int_eq(fetch(0, 1 << 20).n_batches, N);
+    settle_and_evict();
+    ck_assert_int_eq(fetch(0, 1 << 20).n_batches, N);
+    world_end();
+}
+END_TEST
+
 /* ---- markers ------------------------------------------------------------- */
 START_TEST(test_transaction__marker_sent_again_is_done_kafka_19999)
 {
@@ -1126,6 +1185,9 @@ int main(void)
     tcase_add_test(seen, test_transaction__open_one_holds_readers_back);
     tcase_add_test(seen, test_transaction__aborted_one_is_named_redpanda_6630);
     tcase_add_test(seen, test_transaction__marker_is_found_segments_later);
+    tcase_add_loop_test(
+        seen, test_transaction__later_aborts_cost_a_fetch_nothing, 0, 2);
+    tcase_add_test(seen, test_fetch__small_batches_fill_one_response);
     tcase_add_test(seen,
                    test_transaction__marker_sent_again_is_done_kafka_19999);
     tcase_add_test(seen, test_transaction__older_release_gets_none_kafka_16692);
