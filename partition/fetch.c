@@ -17,6 +17,7 @@
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 #include "partition/read/read_source.h"
+#include "partition/read/read_state.h"
 #include "partition/read/segment_reads.h"
 #include "partition/tier/read/tier_find.h"
 
@@ -34,22 +35,21 @@ struct fetch_pins {
     struct iovec iov[];
 };
 
-/* A read of a file, waiting or under way; or read ahead, p->read_ahead.next. */
+/* A read from a segment or the tier. In READ_AHEAD and READ_READY, it is
+ * p->read_ahead.next. */
 struct fetch_read {
+    enum read_state state;
     struct source_read io;
     struct partition_link
         link; /* in shard->fetch.reads, or shard->fetch.aheads */
     struct partition *partition;
-    struct partition_fetch *req; /* NULL: read ahead, nobody asked for it yet */
-    struct env_timer unwanted;   /* read ahead */
+    struct partition_fetch *req; /* NULL if it is read ahead or abandoned */
+    struct env_timer unwanted;   /* runs in READ_READY */
     struct read_waiter wait;     /* of `req` */
-    bool abandoned;              /* `req` has failed, and is NULL */
-    bool searching;              /* the batches are read, and belong to `req` */
     uint64_t budget;
     uint64_t since_ms; /* when the request began its current wait */
     size_t limit;      /* of the answer */
     bool follows;      /* its reader comes back at once for what comes next */
-    bool ready;        /* read ahead and waiting */
     bool tiered;       /* it is read from the tier */
     size_t held;       /* of what was read */
     uint32_t era;      /* of the segments that it was read from */
@@ -414,7 +414,7 @@ static bool read_aborted(struct fetch_read *r)
                                          .cb = aborted_done,
                                          .arg = r};
     if (!aborted_search(&r->aborted)) {
-        r->searching = true;
+        read_state_search_started(&r->state);
         return false;
     }
     r->req->pins->aborted = r->aborted.found;
@@ -426,7 +426,7 @@ static bool read_aborted(struct fetch_read *r)
 static void read_discard(struct fetch_read *r)
 {
     struct partition *p = r->partition;
-    ASSERT(r->abandoned && r->req == NULL);
+    ASSERT(r->state == READ_ABANDONED && r->req == NULL);
     mem_free(r);
     partition_unref(p);
 }
@@ -437,7 +437,7 @@ static void aborted_done(struct aborted_search *s)
     struct partition *p = r->partition;
     struct partition_fetch *req = r->req;
     enum kafka_error error = KAFKA_NONE;
-    if (r->abandoned) {
+    if (r->state == READ_ABANDONED) {
         aborted_free(&s->found);
         read_discard(r);
         return;
@@ -489,13 +489,14 @@ static void read_abandon(struct read_waiter *wait, enum kafka_error error)
     struct fetch_read *r = wait->arg;
     struct partition_fetch *req = r->req;
     struct partition *p = r->partition;
-    bool queued = r->link.next != NULL;
+    bool queued = r->state == READ_QUEUED;
+    bool searching = r->state == READ_SEARCHING;
     (void)slow_request_check(
         p, "Fetch", queued ? WAIT_READ_MEMORY : WAIT_DISK_READ, r->since_ms);
     r->req = NULL;
-    r->abandoned = true;
+    read_state_abandoned(&r->state);
     link_remove(&r->link);
-    if (r->searching) {
+    if (searching) {
         partition_fetch_release(req);
         req->bytes = 0;
     } else {
@@ -574,7 +575,7 @@ void fetch_closed(struct partition *p)
 {
     struct partition_shard *shard = p->shard;
     tier_reads_closed(p);
-    if (p->read_ahead.next != NULL && p->read_ahead.next->ready) {
+    if (p->read_ahead.next != NULL && p->read_ahead.next->state == READ_READY) {
         ahead_drop(p->read_ahead.next);
         fetch_next_waiting(shard);
     }
@@ -605,6 +606,7 @@ static void ahead_begin(const struct fetch_read *r)
     env_timer_init(p->env, &a->unwanted, ahead_unwanted, a);
     shard->fetch.read_bytes += a->budget;
     p->read_ahead.next = a;
+    read_state_ahead_started(&a->state);
     partition_ref(p);
     read_segment(a);
 }
@@ -622,7 +624,7 @@ static void ahead_done(struct fetch_read *a)
     }
     shard->fetch.read_bytes = shard->fetch.read_bytes - a->budget + a->held;
     a->budget = a->held;
-    a->ready = true;
+    read_state_ahead_finished(&a->state);
     link_add(&shard->fetch.aheads, &a->link);
     env_timer_start(&a->unwanted, LIMIT_FETCH_AHEAD_MS);
 }
@@ -631,7 +633,7 @@ static bool ahead_has_for(const struct fetch_read *a,
                           const struct partition_fetch *req)
 {
     struct batch_header head;
-    return req->at_least_one || !a->ready ||
+    return req->at_least_one || a->state == READ_AHEAD ||
            (batch_header_read(a->io.data, a->io.size, &head) == ERR_OK &&
             (int64_t)batch_size(&head) <= req->max_bytes);
 }
@@ -651,8 +653,9 @@ static bool ahead_take(struct partition *p, struct partition_fetch *req,
     a->since_ms = env_now_ms(p->env);
     a->limit = req->max_bytes > 0 ? (size_t)req->max_bytes : 0;
     a->follows = true;
-    *at_once = a->ready;
-    if (a->ready) {
+    *at_once = a->state == READ_READY;
+    read_state_claimed(&a->state);
+    if (*at_once) {
         env_timer_stop(&a->unwanted);
         link_remove(&a->link);
         read_answer(a);
@@ -743,13 +746,13 @@ static void read_done(struct source_read *io)
     bool gap = r->io.status == ERR_NOT_FOUND && !partition_is_closed(p) &&
                r->io.offset.v >= p->log_start.v && !read_went_cold(r);
     r->held = r->io.size;
-    if (r->abandoned) {
+    if (r->state == READ_ABANDONED) {
         aborted_free(&r->io.aborted);
         read_drop(r);
         read_discard(r);
         return;
     }
-    if (req == NULL) {
+    if (r->state == READ_AHEAD) {
         ahead_done(r);
         partition_unref(p);
         return;
@@ -814,6 +817,7 @@ static bool read_begin(struct fetch_read *r)
     }
     (void)slow_request_check(r->partition, "Fetch", WAIT_READ_MEMORY,
                              r->since_ms);
+    read_state_started(&r->state);
     read_segment(r);
     return true;
 }
@@ -867,6 +871,7 @@ static bool fetch_file(struct partition *p, struct partition_fetch *req)
         return true;
     }
     if (!begun) {
+        read_state_queued(&r->state);
         link_add(&p->shard->fetch.reads, &r->link);
     }
     read_waiter_begin(p, &r->wait, read_abandon, r);
