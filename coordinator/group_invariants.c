@@ -76,6 +76,7 @@ static void check_offsets(const struct classic_group *g)
         size_t n = o->topic.n < 0 ? 0 : (size_t)o->topic.n;
         ASSERT((size_t)o->key.n == n + 1 + sizeof o->partition);
         ASSERT(o->value.metadata.p != NULL);
+        ASSERT(o->group == g && o->prev_of_topic != NULL);
     }
 }
 

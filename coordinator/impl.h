@@ -81,7 +81,16 @@ struct offset_value {
     struct uuid topic_id;                             /* zero: not recorded */
 };
 
+/* The offsets that all groups of a partition have under one topic name. */
+struct topic_offsets {
+    struct committed_offset *list; /* never empty */
+    UT_hash_handle hh;
+    char name[]; /* hash key */
+};
+
 struct committed_offset {
+    struct classic_group *group;
+    struct committed_offset *prev_of_topic, *next_of_topic;
     struct bytes topic;
     int32_t partition;
     struct offset_value value;
@@ -130,6 +139,7 @@ struct group_partition {
     int32_t index;
     bool live;
     struct classic_group *groups; /* uthash */
+    struct topic_offsets *topics; /* uthash */
     struct share_job *share_jobs; /* oldest first */
     int n_share_jobs;             /* those that are running */
     struct offset_moves moves;
@@ -156,6 +166,7 @@ struct coordinator {
     struct env_timer expiry_step;
     struct deleted_topics *deleted; /* of this turn; NULL: none */
     struct env_timer forget_deleted;
+    uint64_t n_deletion_checks; /* offsets examined for deleted topics */
     /* Members of consumer groups in all partitions led here, and those of them
      * that wait for what others are to give up. */
     uint32_t n_consumers, n_waiting;

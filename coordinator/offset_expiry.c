@@ -20,21 +20,24 @@ struct expiry_step {
     struct wire_str groups[STEP_RECORDS];
 };
 
-/* One pass over a partition's groups. It is not split into steps, so that a new
- * topic never inherits the offsets of a deleted one. */
+/* The deletion of some topics' offsets in one partition. It is not split into
+ * steps, so that a new topic never inherits the offsets of a deleted one. */
 struct forgetting {
     struct replicated_write write;
     struct deleted_topics *topics;
+    struct arena names;
+    struct buffer groups; /* deleted ones that lose offsets; wire_str */
+    uint64_t n_checks;
 };
 
-/* Names of deleted topics, collected so that one pass over the groups handles
- * many. */
+/* Names of deleted topics, collected so that one write handles many. */
 struct deleted_topics {
     struct deleted_topic {
         size_t size;
         UT_hash_handle hh;
         char name[]; /* hash key */
     } * names;
+    bool has_purged; /* a name is a parked one, which stands for a topic id */
     unsigned refs;
 };
 
@@ -58,13 +61,18 @@ static void deletion_done(struct replicated_write *w, void *state)
 {
     struct forgetting *f = w->arg;
     struct group_partition *gp = state;
-    struct classic_group *groups = gp == NULL ? NULL : gp->groups;
-    struct classic_group *g = NULL;
-    struct classic_group *next = NULL;
-    HASH_ITER(hh, groups, g, next)
-    {
-        classic_group_forget_deleted(g);
+    const struct wire_str *ids = (const void *)f->groups.data;
+    for (size_t i = 0; gp != NULL && i < f->groups.size / sizeof *ids; i++) {
+        struct classic_group *g = classic_group_find(gp, ids[i]);
+        if (g != NULL) {
+            classic_group_forget_deleted(g);
+        }
     }
+    if (gp != NULL) {
+        gp->c->n_deletion_checks += f->n_checks;
+    }
+    buffer_free(&f->groups);
+    arena_free(&f->names);
     deleted_topics_unref(f->topics);
     mem_free(f);
 }
@@ -280,19 +288,45 @@ static bool is_of_deleted(const struct coordinator *c,
     return t != NULL;
 }
 
+/* Deletes those of the listed offsets that belong to a deleted topic. */
+static void forget_offsets(struct forgetting *f,
+                           const struct group_partition *gp,
+                           const struct committed_offset *o)
+{
+    int64_t now = env_wall_ms(gp->c->options.env);
+    for (; o != NULL; o = o->next_of_topic) {
+        const struct classic_group *g = o->group;
+        f->n_checks++;
+        if (!is_of_deleted(gp->c, f->topics, o)) {
+            continue;
+        }
+        offset_put_tombstone(&f->write, g, o, now);
+        if (g->log == GROUP_LOG_TOMBSTONE) {
+            struct wire_str id = {
+                arena_copy(&f->names, g->id.p, (size_t)g->id.n), g->id.n};
+            buffer_append(&f->groups, &id, sizeof id);
+        }
+    }
+}
+
+/* The offsets of a purged topic may be under any of its former names, so all
+ * offsets are checked for them. */
 static enum kafka_error topic_deleted_decide(struct replicated_write *w,
                                              const void *state)
 {
     const struct group_partition *gp = state;
-    const struct forgetting *f = w->arg;
-    int64_t now = env_wall_ms(gp->c->options.env);
-    for (struct classic_group *g = gp->groups; g != NULL; g = g->hh.next) {
-        for (struct committed_offset *o = g->offsets; o != NULL;
-             o = o->hh.next) {
-            if (is_of_deleted(gp->c, f->topics, o)) {
-                offset_put_tombstone(w, g, o, now);
-            }
+    struct forgetting *f = w->arg;
+    if (f->topics->has_purged) {
+        for (const struct topic_offsets *t = gp->topics; t != NULL;
+             t = t->hh.next) {
+            forget_offsets(f, gp, t->list);
         }
+        return KAFKA_NONE;
+    }
+    for (const struct deleted_topic *t = f->topics->names; t != NULL;
+         t = t->hh.next) {
+        struct wire_str name = {t->name, (int32_t)t->size};
+        forget_offsets(f, gp, offsets_of_topic(gp, name));
     }
     return KAFKA_NONE;
 }
@@ -303,6 +337,7 @@ static void forget_topics(void *arg, void *state)
     struct forgetting *f = mem_zalloc(sizeof *f);
     f->topics = arg;
     f->topics->refs++;
+    arena_init(&f->names, 0);
     f->write = (struct replicated_write){
         .decide = topic_deleted_decide, .done = deletion_done, .arg = f};
     replicated_write(gp->c->log, gp->index, &f->write);
@@ -349,4 +384,5 @@ void coordinator_topic_purged(struct coordinator *c, const struct uuid *topic)
 {
     const struct parked_name parked = offset_parked_name(topic);
     coordinator_topic_deleted(c, parked.text);
+    c->deleted->has_purged = true;
 }

@@ -1,5 +1,7 @@
 #include "coordinator/offsets.h"
 
+#include <utlist.h>
+
 #include "base/assert.h"
 #include "base/codec/fields.h"
 #include "coordinator/consumer/consumer.h"
@@ -32,8 +34,50 @@ struct committed_offset *offset_find(const struct classic_group *g,
     return o;
 }
 
+static struct topic_offsets *topic_find(const struct group_partition *gp,
+                                        struct wire_str topic)
+{
+    struct topic_offsets *t = NULL;
+    size_t size = topic.n > 0 ? (size_t)topic.n : 0;
+    HASH_FIND(hh, gp->topics, size > 0 ? topic.p : "", size, t);
+    return t;
+}
+
+const struct committed_offset *offsets_of_topic(
+    const struct group_partition *gp, struct wire_str topic)
+{
+    const struct topic_offsets *t = topic_find(gp, topic);
+    return t != NULL ? t->list : NULL;
+}
+
+static void topic_link(struct committed_offset *o)
+{
+    struct group_partition *gp = o->group->owner;
+    struct topic_offsets *t = topic_find(gp, bytes_text(&o->topic));
+    if (t == NULL) {
+        size_t size = o->topic.n > 0 ? (size_t)o->topic.n : 0;
+        t = mem_zalloc(sizeof *t + size + 1);
+        memcpy(t->name, o->key.p, size); /* the key starts with the name */
+        HASH_ADD_KEYPTR(hh, gp->topics, t->name, size, t);
+    }
+    DL_APPEND2(t->list, o, prev_of_topic, next_of_topic);
+}
+
+static void topic_unlink(struct committed_offset *o)
+{
+    struct group_partition *gp = o->group->owner;
+    struct topic_offsets *t = topic_find(gp, bytes_text(&o->topic));
+    ASSERT(t != NULL);
+    DL_DELETE2(t->list, o, prev_of_topic, next_of_topic);
+    if (t->list == NULL) {
+        HASH_DEL(gp->topics, t);
+        mem_free(t);
+    }
+}
+
 static void offset_free(struct classic_group *g, struct committed_offset *o)
 {
+    topic_unlink(o);
     HASH_DEL(g->offsets, o);
     bytes_free(&o->topic);
     bytes_free(&o->value.metadata);
@@ -65,6 +109,8 @@ static struct committed_offset *offset_add(struct classic_group *g,
     o->partition = r->partition;
     offset_key(&o->key, r->topic, r->partition);
     HASH_ADD_KEYPTR(hh, g->offsets, o->key.p, (size_t)o->key.n, o);
+    o->group = g;
+    topic_link(o);
     return o;
 }
 

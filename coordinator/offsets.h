@@ -9,6 +9,10 @@
 /* Returns the committed offset, or NULL. `g` may be NULL. */
 struct committed_offset *offset_find(const struct classic_group *g,
                                      struct wire_str topic, int32_t partition);
+/* The first of all groups' offsets under this topic name, or NULL. The others
+ * follow through next_of_topic. */
+const struct committed_offset *offsets_of_topic(
+    const struct group_partition *gp, struct wire_str topic);
 /* Whether an open transaction has a new value for this offset. */
 bool offset_is_unstable(const struct group_partition *gp, struct wire_str group,
                         struct wire_str topic, int32_t partition);

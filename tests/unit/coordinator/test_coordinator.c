@@ -1619,6 +1619,29 @@ START_TEST(test_coordinator__topic_deleted)
 }
 END_TEST
 
+START_TEST(test_coordinator__topic_deletion_ignores_other_offsets)
+{
+    static char topic[] = "t";
+    world_begin(54, 100);
+    for (int i = 0; i < 100; i++) {
+        char group[16];
+        snprintf(group, sizeof group, "s%d", i);
+        ck_assert_int_eq(outcome(commit(group, "", -1, "u", 0, 1)), OK);
+        if (i % 10 == 0) {
+            ck_assert_int_eq(outcome(commit(group, "", -1, "t", 0, 1)), OK);
+        }
+    }
+    for (int round = 0; round < 2; round++) { /* the second finds nothing */
+        sim_node_call(w.node, 0, call_topic_deleted, topic);
+        run_ms(50);
+        ck_assert_uint_eq(w.c->n_deletion_checks, 10);
+    }
+    ck_assert_int_eq(committed("s90", "t", 0), -1);
+    ck_assert_int_eq(committed("s90", "u", 0), 1);
+    world_end();
+}
+END_TEST
+
 /* ---- listing
  * ------------------------------------------------------------------------------
  */
@@ -2030,6 +2053,7 @@ int main(void)
     tcase_add_test(tc, test_coordinator__under_way);
     tcase_add_test(tc, test_coordinator__expiry);
     tcase_add_test(tc, test_coordinator__topic_deleted);
+    tcase_add_test(tc, test_coordinator__topic_deletion_ignores_other_offsets);
     tcase_add_test(tc, test_coordinator__list);
     tcase_add_test(tc, test_offsets__in_a_transaction_kafka_17507);
     tcase_add_loop_test(tc, test_offsets__a_wide_transaction_commits_in_slices,
