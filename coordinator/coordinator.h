@@ -288,7 +288,7 @@ struct coordinator_describe {
 void coordinator_describe(struct coordinator *c,
                           struct coordinator_describe *req);
 /* Calls `each` for every group coordinated by this shard now (in the order
- * in which they came).
+ * in which they came). The views' `state` and `type` are static strings.
  * COORDINATOR_LOAD_IN_PROGRESS when a partition led here is still loading. */
 enum kafka_error coordinator_list(
     struct coordinator *c,

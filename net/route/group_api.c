@@ -183,6 +183,11 @@ static bool may_copy(struct group_step *step, size_t size)
     return false;
 }
 
+void *group_api_copy(struct group_step *step, const void *data, size_t size)
+{
+    return may_copy(step, size) ? arena_copy(&step->arena, data, size) : NULL;
+}
+
 struct wire_str group_api_keep(struct group_step *step, struct wire_str t)
 {
     if (t.n < 0) {

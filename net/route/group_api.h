@@ -69,6 +69,8 @@ bool group_pieces_next(struct group_pieces *pieces, bool failed);
 /* For the coordinator's shard: zeroed memory that lives as long as the request,
  * and copies of what the coordinator shows during its callback. */
 void *group_api_alloc(struct group_step *step, size_t count, size_t size);
+/* Returns NULL if the copy exceeds the reservation of a group_api_read. */
+void *group_api_copy(struct group_step *step, const void *data, size_t size);
 struct wire_str group_api_keep(struct group_step *step, struct wire_str t);
 struct wire_bytes group_api_keep_bytes(struct group_step *step,
                                        struct wire_bytes b);

@@ -5,15 +5,18 @@
 #include "net/route/group_api.h"
 #include "schema/list_groups.h"
 
-#define FIRST_ROOM 64
-
 struct list_call;
+
+struct listed_group {
+    struct list_groups_response_group entry;
+    struct listed_group *next;
+};
 
 struct list_lane {
     struct group_step step;
     struct list_call *call;
-    struct list_groups_response_group *groups;
-    int n, room;
+    struct listed_group *groups, **end;
+    int n;
     enum kafka_error error;
 };
 
@@ -46,28 +49,25 @@ static void list_one(void *arg, const struct coordinator_group_view *v)
         filtered(call->in.types_filter, call->in.n_types_filter, v->type)) {
         return;
     }
-    if (lane->n == lane->room) {
-        lane->room = lane->room == 0 ? FIRST_ROOM : lane->room * 2;
-        struct list_groups_response_group *more =
-            group_api_alloc(&lane->step, (size_t)lane->room, sizeof *more);
-        if (lane->n > 0) {
-            memcpy(more, lane->groups, (size_t)lane->n * sizeof *more);
-        }
-        lane->groups = more;
-    }
     struct group_step *step = &lane->step;
-    lane->groups[lane->n++] = (struct list_groups_response_group){
-        .group_id = group_api_keep(step, v->group_id),
-        .protocol_type = group_api_keep(step, v->protocol_type),
-        .group_state = group_api_keep(step, v->state),
-        .group_type = group_api_keep(step, v->type),
-    };
+    struct listed_group group = {
+        .entry = {.group_id = group_api_keep(step, v->group_id),
+                  .protocol_type = group_api_keep(step, v->protocol_type),
+                  .group_state = v->state,
+                  .group_type = v->type}};
+    *lane->end = group_api_copy(step, &group, sizeof group);
+    if (*lane->end != NULL) {
+        lane->end = &(*lane->end)->next;
+        lane->n++;
+    }
 }
 
 static void list_start(struct group_step *step, struct coordinator *c)
 {
     struct list_lane *lane = (struct list_lane *)step;
-    lane->n = lane->room = 0;
+    lane->n = 0;
+    lane->groups = NULL;
+    lane->end = &lane->groups;
     lane->error = coordinator_list(c, list_one, lane);
     group_api_read_done(step);
 }
@@ -87,12 +87,11 @@ static void respond(struct list_call *call)
     }
     out.groups = api_alloc(rq, (size_t)n, sizeof *out.groups);
     for (unsigned i = 0; i < call->n_lanes; i++) {
-        for (int k = 0; k < call->lanes[i].n; k++) {
-            const struct list_groups_response_group *g =
-                &call->lanes[i].groups[k];
-            if (all ||
-                access_group(rq, ACCESS_DESCRIBE, g->group_id) == KAFKA_NONE) {
-                out.groups[out.n_groups++] = *g;
+        for (const struct listed_group *g = call->lanes[i].groups; g != NULL;
+             g = g->next) {
+            if (all || access_group(rq, ACCESS_DESCRIBE, g->entry.group_id) ==
+                           KAFKA_NONE) {
+                out.groups[out.n_groups++] = g->entry;
             }
         }
     }
