@@ -79,7 +79,8 @@ struct repair {
     struct segment_view view;
     struct env_work work;
     bool working, stopped, scrubs, taken;
-    bool closed; /* the segment was closed when the repair began */
+    bool closed;  /* the segment was closed when the repair began */
+    bool created; /* a file of the segment was missing, and was created */
     struct scan scan;
     enum err status;
     struct damage items[ITEMS_MAX];
@@ -154,6 +155,7 @@ static enum err open_files(struct repair *r)
                           ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE,
                           &file);
         if (e == ERR_OK) {
+            r->created = true;
             env_file_close(file);
             e = env_dir_sync(v->env, v->dir);
         }
@@ -414,10 +416,24 @@ static void note_outcome(struct repair *r)
     }
 }
 
+/* Whether the segment has left the log, because all its records are deleted. */
+static bool is_dropped(const struct partition *p, const struct segment *s)
+{
+    kafka_offset first = partition_segment_count(p) > 0
+                             ? partition_segment_at(p, 0).base
+                             : flush_state(&p->flush)->base;
+    return s->base.v < first.v && s->end.v <= first.v &&
+           s->end.v <= p->log_start.v;
+}
+
 static void repair_end(struct repair *r)
 {
     struct partition *p = r->partition;
     bool continues = r->status == ERR_OK;
+    if (r->created && is_dropped(p, &r->view.segment)) {
+        /* The files were missing because the segment had just been deleted. */
+        segments_remove(p, &r->view.segment, 1);
+    }
     if (r->failed > 0 && r->status == ERR_OK && rebuild_begin(r)) {
         return;
     }
