@@ -82,6 +82,8 @@ class Flotilla(Members):
 class Kafka(KafkaPeer):
     """For comparison. It acknowledges records before they are on disk, as by default."""
 
+    machine = "-Xmx1g", "-Xms1g", "-XX:+UseG1GC"  # with the optimizing compiler, which TLS needs
+
     def __init__(self, args, machines):
         defines = ["min.insync.replicas=2", *DEFINES, *args.define]
         super().__init__(args.build, 3, args.port, defines)

@@ -49,6 +49,7 @@ class Size(NamedTuple):
 
 
 FULL, SHORT = Size(40 * MB, 6 * MB, 2000, 15, 120), Size(250 * MB, MB // 2, 50, 2, 6)
+KAFKA = FULL._replace(connections=50)  # their handshakes would overload a small machine
 
 
 class Operation(NamedTuple):
@@ -226,6 +227,8 @@ def prepare(cluster, size):
     cluster.call("topic create history -p 3 -r 3 -c retention.ms=-1"
                  f" -c segment.bytes={max(size.history_mb * MB // 30, 1 << 20)}")
     cluster.call("topic create archive -p 1 -r 1 -c retention.ms=-1")
+    for address in cluster.bootstrap.split(","):  # Kafka's brokers learn of a topic later
+        until(lambda a=address: b'"archive"' in run(["kcat", "-L", "-b", a]), lambda: "no archive")
     cluster.call("partition move archive --to 1")
     count = size.history_mb * 100
     lines = b"".join(b"%d:%s\n" % (i // 2, os.urandom(5000).hex().encode()) for i in range(count))
@@ -237,6 +240,7 @@ def prepare(cluster, size):
 
 def measure(step, cluster, size, clients, disks):
     """Returns the row of the report, and fails if a limit is missed."""
+    clients.wait_until_current()
     began, demotions = time.time(), cluster.demotions()
     running = step(cluster, size)
     next(running)
@@ -266,7 +270,8 @@ def rehearse(report, cluster, size, steps):
               >= size.connections, lambda: "connections are missing", 180, 0.5)
         until(lambda: disks.busiest(time.time() - 7, time.time()) < QUIET_SHARE,
               lambda: "the disks are still busy with the history", 180, 1)
-        clients.wait_until_current()
+        until(lambda: size is SHORT or max(o.ms for o in clients.operations[-2000:]) < 1000,
+              lambda: "the brokers do not keep up with the load", 300, 1)  # a JVM starts slowly
         for step in steps:
             report.check(step.__name__.replace("_", " "), measure, step, cluster, size, clients,
                          disks)
@@ -296,7 +301,7 @@ def main():
     report.suite("rehearsal")
     with contextlib.ExitStack() as stack:
         system = Kafka if args.kafka else Flotilla
-        size = SHORT if args.short else FULL
+        size = SHORT if args.short else KAFKA if args.kafka else FULL
         with system(args, Machines(args.build, stack, size.disk)) as cluster:
             rehearse(report, cluster, size, steps)
     return report.finish()
