@@ -70,6 +70,7 @@ static void add_members(struct fault_tolerance *t,
             (struct tolerance_member){brokers[i].node, rack};
         if (!brokers[i].dedicated) {
             t->n_brokers++;
+            t->lacks_rack |= brokers[i].rack == NULL;
             t->n_racks += !counted[rack];
             counted[rack] = true;
         }
@@ -170,6 +171,11 @@ static const char *voters_warning(const struct fault_tolerance *t)
     if (!t->voters_crowded) {
         return NULL;
     }
+    if (t->n_racks < 3 && t->lacks_rack) {
+        return "The loss of one rack can stop the controller, because brokers "
+               "without a rack count as one rack. Set broker.rack on every "
+               "broker.";
+    }
     return t->n_racks < 3
                ? "The loss of one rack can stop the controller, because the "
                  "metadata voters are in two racks. Add a broker in a third "
@@ -203,6 +209,9 @@ void fault_tolerance_finish(struct fault_tolerance *t, struct arena *arena)
          t->racks_suffice[3]
              ? "The racks do not allow that replication factor. Run `flotilla "
                "partition move TOPIC --factor 3`."
+         : t->lacks_rack
+             ? "Set broker.rack on every broker, then run `flotilla cluster "
+               "balance`."
              : "Add or undrain a broker in a third rack, then run `flotilla "
                "cluster balance`.");
     t->warnings[TOLERANCE_VOTERS] = voters_warning(t);

@@ -40,6 +40,7 @@ struct fault_tolerance {
     } members[LIMIT_BROKERS];
     bool racks_suffice[GROUP_REPLICAS_MAX + 1]; /* by replication factor */
     bool voters_crowded;
+    bool lacks_rack; /* some broker has no broker.rack */
     struct partition_examples found[TOLERANCE_WARNINGS];
     char internal_topic[TOPIC_NAME_MAX + 1]; /* the first with one replica */
 };

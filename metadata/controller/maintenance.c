@@ -1,7 +1,11 @@
 #include "metadata/controller/maintenance.h"
 
+#include <stdio.h>
+
 #include "base/env/env_clock.h"
+#include "base/log/log.h"
 #include "metadata/controller/decide.h"
+#include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/metadata_impl.h"
 #include "metadata/placement/balance.h"
@@ -84,6 +88,37 @@ static void apply_disk_reports(struct metadata *m, struct decide *d)
     decide_watch_space(d);
 }
 
+static void log_move(const struct image *image, const struct image_move *move)
+{
+    const struct image_topic *topic =
+        image_stored_topic(image, &move->id.topic);
+    char brokers[GROUP_REPLICAS_MAX * 12] = "";
+    for (int i = 0, used = 0; i < move->n_target; i++) {
+        used += snprintf(brokers + used, sizeof brokers - (size_t)used, "%s%d",
+                         i == 0 ? "" : ",", move->target[i].node);
+    }
+    if (topic != NULL) {
+        log_info("metadata",
+                 "the controller reassigns a partition topic=%s partition=%d "
+                 "replicas=%s",
+                 topic->name, move->id.partition, brokers);
+    }
+}
+
+/* The audit log has only the moves that users request. */
+static void log_moves(const struct decide *d)
+{
+    struct reader r;
+    struct record record;
+    enum err e = record_batch_open(&r, d->records.data, d->records.size);
+    while (e == ERR_OK && r.left > 0 && record_next(&r, &record) == ERR_OK) {
+        if (record.type == RECORD_MOVE) {
+            log_move(d->image, &record.u.move);
+        }
+        record_free(&record);
+    }
+}
+
 /* Whether the round has found no work so far. */
 static bool is_idle(const struct decide *d)
 {
@@ -161,6 +196,7 @@ static void relocate(struct metadata *m)
         if (purged == 0) { /* a move can start and end between two rounds */
             t->moves_changed_ms = d.now_ms;
         }
+        log_moves(&d);
         decide_audit(&d, NULL);
         /* on failure, the next round retries */
         (void)controller_propose(m, &d.records, &t->proposed);

@@ -63,6 +63,8 @@ static void look(const struct describe_log_dirs_response *told,
             worst = dir;
         }
     }
+    snprintf(out->dir, sizeof out->dir, "%.*s", (int)worst->log_dir.n,
+             worst->log_dir.p);
     out->cordoned = worst->is_cordoned;
     out->bytes = worst->total_bytes;
     out->available = worst->usable_bytes;

@@ -27,6 +27,7 @@ struct probe_disk {
                     * new replicas */
     bool all_cordoned;        /* and so are the others */
     int64_t bytes, available; /* -1: not known */
+    char dir[256];            /* the directory that these describe */
     char offline[400];        /* directories that have failed, with commas */
 };
 /* False: no answer, or it does not say. */

@@ -51,7 +51,8 @@ struct node {
     int leaders, replicas;
     int64_t bytes; /* the size of the broker's replicas; -1: unknown */
     struct placement_disk disk; /* set only by node_disks_query */
-    int votes; /* 1 for a metadata voter, else 0; -1: unknown */
+    char full_dir[256]; /* likewise: one of several that is too full, or "" */
+    int votes;          /* 1 for a metadata voter, else 0; -1: unknown */
 };
 
 struct nodes {

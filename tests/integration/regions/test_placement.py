@@ -188,7 +188,9 @@ def test_health_and_dry_runs_warn_before_a_loss_would_hurt(build: str, port: int
             assert "2 partitions will no longer survive the loss of a rack" in done.stderr
         assert "Warning" not in tool(cluster, "node remove 4 --dry-run").stderr
 
-        cluster.call("partition move orders --to 1,4,2")
+        done = tool(cluster, "partition move orders --to 1,4,2")
+        assert done.returncode == 0
+        assert "2 partitions will no longer survive the loss of a rack" in done.stderr
         comes_to(cluster.survives, (True, False).__eq__)
         done = tool(cluster, "cluster health")
         assert done.returncode == 0
@@ -198,6 +200,7 @@ def test_health_and_dry_runs_warn_before_a_loss_would_hurt(build: str, port: int
         assert 'flotilla_cluster_survives_loss{of="rack"} 0' in str(metrics)
         cluster.call("config set cluster.upkeep=repair")
         cluster.await_survival()
+        assert "reassigns a partition" in cluster.whole_log()
 
 
 @pytest.mark.slow
@@ -294,6 +297,9 @@ def test_a_full_directory_stops_only_its_partitions(build: str, port: int, tmp_p
             lambda: cluster.partitions("two")[0]["leader"], lambda now: now not in (leader, -1)
         )
         until(lambda: accepts("two"), lambda: "a majority has space, but writes fail")
+        assert f"free in {disk[leader]}/data" in tool(cluster, "cluster health").stdout
+        cluster.call("cluster balance --yes")
+        assert f"{disk[leader]}/data of broker" in tool(cluster, "cluster balance").stderr
         for node in {1, 2, 3} - {leader}:
             fill_to(disk[node], 99)
         comes_to(lambda: tool(cluster, "cluster health").stdout.count("is full"), (3).__eq__)

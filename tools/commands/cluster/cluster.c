@@ -408,9 +408,10 @@ static void add_ailing(struct findings *f, const json_t *brokers,
         facts->disk_full = arena_printf(
             f->health.arena,
             ": %lld of %lld "
-            "MiB are free (free some space, for example with `flotilla topic "
-            "trim`)%s",
+            "MiB are free in %s (free some space, for example with `flotilla "
+            "topic trim`)%s",
             (long long)disk.available >> 20, (long long)disk.bytes >> 20,
+            disk.dir,
             disk.available > disk.bytes / 8
                 ? "; also check its inodes (`df -i`) and disk quota (`quota`)"
                 : "");

@@ -135,6 +135,13 @@ static void warn_of_full_brokers(const struct cli *cli,
                 "its rack can take any of its replicas. Add a broker there, "
                 "or free disk space.",
                 (int)n->id, space_used_percent(&n->disk, 0));
+        } else if (n->full_dir[0] != '\0') {
+            cli_fail(cli, EXIT_DONE,
+                     "Warning: The data directory %s of broker %d is above "
+                     "disk.high.percent, but its other directories have space. "
+                     "Move replicas to them with kafka-reassign-partitions.sh "
+                     "(log_dirs).",
+                     n->full_dir, (int)n->id);
         }
     }
 }

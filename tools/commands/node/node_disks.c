@@ -74,6 +74,15 @@ static json_t *query_broker(const struct cli *cli, struct node *node,
             int64_t writable =
                 dir->usable_bytes -
                 (int64_t)disk_space_margin((uint64_t)dir->total_bytes);
+            const struct placement_disk one = {
+                .total = dir->total_bytes,
+                .free = dir->usable_bytes,
+                .high_percent = node->disk.high_percent};
+            if (out.n_results > 1 && space_is_above(&one, SPACE_HIGH_MARK, 0)) {
+                snprintf(node->full_dir, sizeof node->full_dir, "%.*s",
+                         dir->log_dir.n > 0 ? (int)dir->log_dir.n : 0,
+                         dir->log_dir.n > 0 ? dir->log_dir.p : "");
+            }
             node->disk.total += dir->total_bytes;
             node->disk.free += dir->usable_bytes;
             if (writable > node->disk.writable) {

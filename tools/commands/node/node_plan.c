@@ -473,11 +473,14 @@ void node_plan_warn_of_racks(const struct cli *cli, const struct nodes *nodes,
         }
     }
     if (found.n > 0) {
-        cli_fail(cli, EXIT_DONE,
-                 "Warning: %d partition%s will no longer survive the loss of a "
-                 "rack%s. Run `flotilla cluster balance` once three racks have "
-                 "brokers with free space.",
-                 found.n, found.n == 1 ? "" : "s", found.names);
+        cli_fail(
+            cli, EXIT_DONE,
+            "Warning: %d partition%s will no longer survive the loss of a "
+            "rack%s%s `flotilla cluster balance` restores that while three "
+            "racks have brokers with free space, and so does "
+            "cluster.upkeep=repair or auto.",
+            found.n, found.n == 1 ? "" : "s", found.names,
+            found.n > PARTITION_EXAMPLES_MAX ? "" : ".");
     }
     mem_free(brokers);
 }

@@ -554,6 +554,9 @@ int partition_move_run(struct cli *cli)
     if (placed && status == EXIT_DONE) {
         status = partition_target_place(cli, rows, off, factor);
     }
+    if (status == EXIT_DONE && !back) {
+        partition_target_warn_of_racks(cli, rows);
+    }
     if (status == EXIT_DONE) {
         two_replicas_warn_moves(cli, rows);
         status = execute_moves(cli, rows, back, poll_moves);

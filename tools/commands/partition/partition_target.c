@@ -56,6 +56,15 @@ int partition_target_place(const struct cli *cli, json_t *rows, int32_t off,
     return status;
 }
 
+void partition_target_warn_of_racks(const struct cli *cli, const json_t *rows)
+{
+    struct nodes nodes;
+    if (nodes_query_brokers(cli, NODE_CALL_MS, &nodes)) {
+        node_plan_warn_of_racks(cli, &nodes, -1, rows);
+        nodes_free(&nodes);
+    }
+}
+
 static int put_first(const struct cli *cli, const struct nodes *nodes,
                      json_t *row, int32_t id)
 {

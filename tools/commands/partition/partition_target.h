@@ -24,5 +24,7 @@ int partition_target_check(const struct cli *cli, const json_t *rows);
 /* The metadata of a row's partition, or NULL if it no longer exists. */
 const struct metadata_response_partition *partition_of_row(
     const struct nodes *nodes, const json_t *row);
+/* Warns if the rows make partitions depend on one rack. */
+void partition_target_warn_of_racks(const struct cli *cli, const json_t *rows);
 
 #endif
