@@ -177,6 +177,7 @@ static const char *const keeping_broker_keys[] = {
     "listener.security.protocol.map",
     "listeners",
     "log.buffer.bytes",
+    "log.cleaner.dedupe.buffer.size",
     "log.cleaner.max.compaction.lag.ms",
     "log.cleaner.min.cleanable.ratio",
     "log.erase.interval.ms",

@@ -20,7 +20,8 @@ bool group_is_held(const struct group *g, uint64_t upto)
         uint64_t following = catchup_following_since_ms(&peer->catchup);
         uint64_t since = caught_up > following ? caught_up : following;
 
-        if (peer->match >= upto || group_can_spare(g, peer->node))
+        if (peer->match >= upto || group_can_spare(g, peer->node) ||
+            raft_host_is_down(g->host, peer->node))
             continue;
         if (catchup_holds(&peer->catchup, upto, now))
             return true;
