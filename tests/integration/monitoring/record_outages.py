@@ -142,6 +142,13 @@ def test_broker_down(r):
     )
 
 
+def test_single_replica(r):
+    cluster = r.start(3)
+    r.healthy(nonzero('survives_loss.*"broker"'))
+    cluster.call("topic create single -p 1 -r 1")
+    r.outage("NotFaultTolerant", r'survives_loss\S*"broker"\S* 0')
+
+
 def test_majority_down(r):
     cluster = r.start(3)
     r.healthy()
