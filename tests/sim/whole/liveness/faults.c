@@ -350,8 +350,8 @@ static void catch_up(struct victim *v)
 const struct fault faults[FAULTS] = {
     {"disk-hang", hang_disk, .recovery_s = 5, .moves = true},
     {"disk-slow", slow_disk, .recovery_s = 15},
-    {"cut-link", cut_link, .recovery_s = 5},
-    {"cut-one-way", cut_one_way, .recovery_s = 5},
+    {"cut-link", cut_link, .recovery_s = 5, .one_link = true},
+    {"cut-one-way", cut_one_way, .recovery_s = 5, .one_link = true},
     {"isolated", isolate, .recovery_s = 5},
     {"no-inbound", cut_inbound, .recovery_s = 5},
     {"no-outbound", cut_outbound, .recovery_s = 5},
@@ -359,8 +359,10 @@ const struct fault faults[FAULTS] = {
     {"packet-loss", lose_packets, .recovery_s = 20},
     {"killed", kill_process, .recovery_s = 5},
     {"power-loss", cut_power, .recovery_s = 5, .silent = true},
-    {"pause-loop", pause_repeatedly, .recovery_s = 19, .silent = true},
-    {"crash-loop", crash_repeatedly, .recovery_s = 19, .silent = true},
+    {"pause-loop", pause_repeatedly, .recovery_s = 19, .silent = true,
+     .repeats = true},
+    {"crash-loop", crash_repeatedly, .recovery_s = 19, .silent = true,
+     .repeats = true},
     {"all-disks-slow", slow_all_disks, .recovery_s = 15, .harmless = true},
     {"all-links-long", delay_all_links, .recovery_s = 15, .harmless = true},
     /* The brokers have no name for most of these. */

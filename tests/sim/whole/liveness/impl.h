@@ -27,6 +27,8 @@ struct fault {
     /* For how long operations may be slow after the fault begins. */
     uint64_t recovery_s;
     bool silent;    /* clients notice the fault only by a timeout */
+    bool repeats;   /* the broker fails again and again */
+    bool one_link;  /* it hides the broker from one peer */
     bool harmless;  /* no broker is at fault, so no leader may move */
     bool loaded;    /* it needs load, two data directories and backlogs */
     bool confined;  /* it hits only the second data directory */
@@ -108,7 +110,8 @@ struct trial {
     unsigned suspects; /* a bit for each broker that may be found unfit */
     int64_t acked[PARTITIONS]; /* the highest acknowledged offset */
     bool loaded, healed;
-    bool hot; /* the producer of partition 0 does not pause */
+    bool one_witness; /* too few peers see the failures to demote the broker */
+    bool hot;         /* the producer of partition 0 does not pause */
     /* A bit for each role whose clients all flood partition 0. */
     unsigned floods;
     uint64_t recovered_ns; /* operations must be fast from then on */

@@ -275,7 +275,8 @@ static void observe(struct trial *t, const struct fault *f, char *why,
     } else if (stable_terms(t, f) != terms) {
         snprintf(why, size, "a partition that had no fault changed its leader");
     } else if (!f->harmless && !f->saturates &&
-               slow > (t->loaded ? LOADED_SLOW_SHARE : SLOW_SHARE)) {
+               slow > (t->loaded || t->one_witness ? LOADED_SLOW_SHARE
+                                                   : SLOW_SHARE)) {
         snprintf(why, size, "requests are still slow %.1f%% of the time",
                  100 * slow);
     }
@@ -336,6 +337,9 @@ static void run_seed(uint64_t seed, struct totals *totals)
     if (first->silent || (second != NULL && second->silent)) {
         t->world.plan.request_ms = SILENT_REQUEST_MS;
     }
+    t->one_witness = second != NULL && t->world.plan.n_brokers == 3 &&
+                     (first->repeats || second->repeats) &&
+                     (first->one_link || second->one_link);
     start(t);
     inject(t, &t->victims[0], first);
     if (second != NULL) {
