@@ -136,6 +136,10 @@ void decide_move(struct decide *d, const struct image_topic *topic,
  * have got it already, keeps its id; `now` may be NULL. */
 replica_id decide_replica_on(struct decide *d, const struct image_partition *p,
                              const struct image_move *now, node_id node);
+/* Remembers in `next` the replicas that were targets of `now` (which may be
+ * NULL) and no longer are. The oldest are dropped if there are too many. */
+void move_keep_former_targets(struct image_move *next,
+                              const struct image_move *now);
 /* What the cluster moves by itself. Can the partition's group take steps? Most
  * of its replicas must be there. */
 bool decide_can_move(const struct decide *d, const struct image_partition *p);

@@ -106,6 +106,11 @@ static bool is_recovering(const struct decide *d,
             return !image_is_lost(d->image, &now->target[i]);
         }
     }
+    for (int i = 0; now->alone != 0 && i < now->n_given; i++) {
+        if (now->given[i].id == now->alone) {
+            return !image_is_lost(d->image, &now->given[i]);
+        }
+    }
     return now->alone != 0;
 }
 
@@ -225,6 +230,9 @@ void decide_recover(struct decide *d, const struct image_topic *topic,
         next.target[i].node = p->replicas[i].node;
         next.target[i].id = decide_replica_on(d, p, now, p->replicas[i].node);
     }
+    /* The chosen replica may be one of these. Its broker would delete it if the
+     * metadata no longer listed it. */
+    move_keep_former_targets(&next, now);
     decide_registry_loss(d, topic);
     record_put_move(decide_records(d), &next);
 }

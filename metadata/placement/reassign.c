@@ -117,10 +117,8 @@ replica_id decide_replica_on(struct decide *d, const struct image_partition *p,
     return id != 0 ? id : d->next_replica++;
 }
 
-/* Remembers the replicas that were targets and no longer are. The oldest are
- * dropped if there are too many. */
-static void keep_former_targets(struct image_move *next,
-                                const struct image_move *now)
+void move_keep_former_targets(struct image_move *next,
+                              const struct image_move *now)
 {
     struct group_replica all[2 * GROUP_REPLICAS_MAX];
     int n = 0;
@@ -177,7 +175,7 @@ static void cancel_move(struct decide *d, const struct image_partition *p,
         back.target[i].node = now->origin[i].node;
         back.target[i].id = decide_replica_on(d, p, now, now->origin[i].node);
     }
-    keep_former_targets(&back, now);
+    move_keep_former_targets(&back, now);
     record_put_move(decide_records(d), &back);
 }
 
@@ -226,7 +224,7 @@ void decide_move(struct decide *d, const struct image_topic *topic,
            sizeof next.origin);
     next.alone = now != NULL ? now->alone : 0;
     next.alone_term = now != NULL ? now->alone_term : 0;
-    keep_former_targets(&next, now);
+    move_keep_former_targets(&next, now);
     record_put_move(decide_records(d), &next);
 }
 
