@@ -488,6 +488,31 @@ START_TEST(test_recover__of_several)
 }
 END_TEST
 
+/* Its broker deletes a replica that the metadata does not list. */
+START_TEST(test_recover__keeps_a_survivor_that_a_move_was_adding)
+{
+    const node_id target[] = {1, 3, 4}, survivors[] = {4, 2};
+    const struct metadata_move move = {
+        .topic = "a", .n_nodes = 3, .nodes = target};
+    const struct image_move *const *moves;
+    create("a", 1, 3);
+    put_broker(4, 4, true);
+    run(&(struct change){.kind = CHANGE_MOVE, .n = 1, .u.moves = &move});
+    lose_disk(1);
+    lose_disk(3);
+    ck_assert_int_eq(recover_from("a", survivors, 2), KAFKA_NONE);
+    ck_assert_int_eq(image_moves(image, &moves), 1);
+    ck_assert_int_eq(moves[0]->n_given, 1);
+    ck_assert_int_eq(moves[0]->given[0].node, 4);
+    ck_assert_uint_eq(moves[0]->given[0].id, moves[0]->alone);
+
+    lose_disk(4);
+    ck_assert_int_eq(recover_from("a", (node_id[]){2, 1, 3}, 3), KAFKA_NONE);
+    ck_assert_int_eq(image_moves(image, &moves), 1);
+    ck_assert_uint_ne(moves[0]->given[0].id, moves[0]->alone);
+}
+END_TEST
+
 START_TEST(test_recover__of_none)
 {
     create("one", 3, 1);
@@ -608,6 +633,7 @@ int main(void)
     tcase_add_test(t, test_recover__is_refused_while_others_may_come_back);
     tcase_add_test(t, test_recover__of_none);
     tcase_add_test(t, test_recover__of_several);
+    tcase_add_test(t, test_recover__keeps_a_survivor_that_a_move_was_adding);
     tcase_add_test(t, test_recover__replicas_know_who_votes);
     tcase_add_test(t, test_recover__once_more);
     tcase_add_test(t, test_replace__is_in_the_dump);
