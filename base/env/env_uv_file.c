@@ -30,9 +30,9 @@ struct uv_file {
     bool no_dsync; /* the file system does not know RWF_DSYNC */
     /* Bytes that scheduled steps have left in the page cache (io_slice.h). */
     size_t unwritten;
-    /* Writing them back failed. The kernel reports that only once, so every
-     * later write and fsync fails too. */
-    atomic_bool failed;
+    /* The error of writing them back. The kernel reports it only once, so it
+     * is kept for the next fsync. Only a full disk is forgotten then. */
+    _Atomic enum err write_back_error;
 };
 
 static struct uv_file *uv_file_of(struct env_file *file)
@@ -236,8 +236,19 @@ static enum err write_back(struct uv_file *file)
         errno == EOPNOTSUPP) {
         return ERR_OK;
     }
-    file->failed = true;
-    return ERR_IO;
+    enum err e = err_from_errno(errno) == ERR_NOSPACE ? ERR_NOSPACE : ERR_IO;
+    if (file->write_back_error != ERR_IO) {
+        file->write_back_error = e;
+    }
+    return e;
+}
+
+/* Call before making the file's data durable. */
+static enum err take_write_back_error(struct uv_file *file)
+{
+    enum err e = ERR_NOSPACE;
+    (void)atomic_compare_exchange_strong(&file->write_back_error, &e, ERR_OK);
+    return e;
 }
 
 static enum err write_slices(struct uv_file *file, struct iovec left,
@@ -266,13 +277,16 @@ enum err uv_file_pwritev(struct env_file *base, const struct iovec *iov,
                          int n_iov, uint64_t offset, bool durable)
 {
     struct uv_file *file = uv_file_of(base);
-    if (file->failed) {
+    if (file->write_back_error == ERR_IO) {
         return ERR_IO;
     }
     if (io_slice_bytes() != SIZE_MAX && n_iov == 1 && !durable) {
         return write_slices(file, *iov, offset, io_slice_bytes());
     }
-    enum err e = write_all(file, iov, n_iov, offset, durable);
+    enum err e = durable ? take_write_back_error(file) : ERR_OK;
+    if (e == ERR_OK) {
+        e = write_all(file, iov, n_iov, offset, durable);
+    }
     if (e == ERR_OK && durable && file->no_dsync) {
         e = uv_file_sync(base);
     }
@@ -287,8 +301,9 @@ enum err uv_file_pwritev(struct env_file *base, const struct iovec *iov,
 enum err uv_file_sync(struct env_file *base)
 {
     int status;
-    if (uv_file_of(base)->failed) {
-        return ERR_IO;
+    enum err earlier = take_write_back_error(uv_file_of(base));
+    if (earlier != ERR_OK) {
+        return earlier;
     }
     do {
         status = fdatasync(uv_file_of(base)->fd);
