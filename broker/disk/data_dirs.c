@@ -452,10 +452,19 @@ static void remove_copy(struct env *env, const struct data_dirs *dirs, int dir,
     struct removal_cause cause = {.reason = REMOVAL_COPY,
                                   .facts = replaced ? 0 : REMOVAL_LAST_COPY};
     enum err e = removal_apply(env, path, cause);
-    log_info("disk",
-             "removing %s, left over from a replica's move between data "
-             "directories: %s",
-             path, e == ERR_OK ? "done" : err_text(e));
+    const char *result = e == ERR_OK ? "done" : err_text(e);
+    if (replaced) {
+        log_info("disk",
+                 "removing %s, left over from a replica's move between data "
+                 "directories: %s",
+                 path, result);
+    } else {
+        log_warn("disk",
+                 "renaming %s to *" REMOVAL_SAVED_SUFFIX
+                 ", because it is an older or incomplete copy of a replica "
+                 "(see `flotilla log kept`): %s",
+                 path, result);
+    }
 }
 
 /* A killed broker can leave name changes that are not durable. If startup
