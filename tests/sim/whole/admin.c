@@ -1160,6 +1160,12 @@ static void check_path(void *arg, const char *path, uint64_t size)
     struct admin *a = arg;
     char id[UUID_TEXT_SIZE];
     (void)size;
+    /* A replica that was recreated while its directory was missing exists
+     * twice. The broker leaves the older copy to the operator. */
+    if (a->client.world->brokers[a->left_at].started_without_disk &&
+        strstr(path, ".saved/") != NULL) {
+        return;
+    }
     for (size_t i = 0; i < a->n_ids; i++) {
         uuid_format(&a->ids[i].id, id);
         if (a->ids[i].dead && strstr(path, id) != NULL) {

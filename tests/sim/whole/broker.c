@@ -167,6 +167,7 @@ void broker_restart_now(struct whole_broker *b)
     b->may_fail = sim_node_starts(b->node) + 1 == b->doubted;
     b->lacks_disk = b->second_fails ||
                     (b->lacks_disk && sim_now_ns(b->world->sim) < b->hangs_ns);
+    b->started_without_disk |= b->lacks_disk;
     sim_node_set_shards(b->node, b->n_shards);
     sim_node_start(b->node, boot, b);
 }

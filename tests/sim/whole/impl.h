@@ -142,6 +142,7 @@ struct whole_broker {
     uint64_t hangs_ns; /* it hangs until then */
     uint64_t start_ns; /* of the running incarnation */
     bool lacks_disk;   /* or did since its start */
+    bool started_without_disk; /* at any time */
     unsigned doubted; /* the newest start that may read a rotten log; 0: none */
 };
 #define SECOND_DISK "/second"
