@@ -123,6 +123,8 @@ void wal_bypass_note(struct wal *wal, const struct wal_frame *frame);
 void wal_bypass_forget(struct wal *wal, const struct partition_id *group);
 /* Plans a round that starts with the first queued flush, if one pays off. */
 void wal_bypass_plan(struct wal *wal, const struct wal_flush *first);
+/* Whether the device makes it worth an additional wait to write fewer bytes. */
+bool wal_bypass_saves_bytes(const struct wal_bypass *bypass);
 /* Records a completed write, by which later rounds are planned. */
 void wal_bypass_observe(struct wal_bypass *bypass,
                         const struct bypass_sample *sample);

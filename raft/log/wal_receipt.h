@@ -78,8 +78,9 @@ static inline uint64_t wal_receipts_write_ns(const struct wal_receipts *r)
 /* ---- writing ------------------------------------------------------------- */
 /* Creates wal.receipts if it is missing. Call once recovery has succeeded. */
 MUST_USE enum err wal_receipts_prepare(struct wal *wal);
-/* Whether a receipt can hold a copy of a flush of this length. */
-bool wal_receipt_fits_copy(uint32_t length);
+/* Whether a flush of this length is written in parallel with a copy. That saves
+ * one wait for the device, at twice the bytes. */
+bool wal_receipt_goes_with_flush(uint32_t length, bool saves_bytes);
 /* Writes a sealed flush and, in parallel, a receipt that holds a copy of it. */
 MUST_USE enum err wal_receipt_write_with(struct wal *wal,
                                          const struct wal_file *file,

@@ -240,8 +240,10 @@ static void flush_submit(struct wal *wal)
         wal_bypass_plan(wal, flush);
     }
     /* Restoring a flush that failed must not need free space. */
-    flush->with_copy = wal_receipt_fits_copy(flush->length) &&
-                       flush->file_offset + flush->length <= flush->file->made;
+    flush->with_copy =
+        wal_receipt_goes_with_flush(flush->length,
+                                    wal_bypass_saves_bytes(&wal->bypass)) &&
+        flush->file_offset + flush->length <= flush->file->made;
     wal->writer.work_header = flush_header(wal, flush);
     env_timer_stop(&wal->writer.attest_timer);
     wal->writer.work = (struct env_work){

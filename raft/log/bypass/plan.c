@@ -328,6 +328,11 @@ void wal_adapt_bypass(struct wal *wal)
     wal->bypass.is_adaptive = true;
 }
 
+bool wal_bypass_saves_bytes(const struct wal_bypass *bypass)
+{
+    return bypass->is_adaptive && bypass_rule_allows(&bypass->rule, 1);
+}
+
 void wal_bypass_observe(struct wal_bypass *bypass,
                         const struct bypass_sample *sample)
 {

@@ -40,9 +40,14 @@ static uint32_t length_without_padding(const uint8_t *flush)
     return bytes;
 }
 
-bool wal_receipt_fits_copy(uint32_t length)
+static bool fits_copy(uint32_t length)
 {
     return length <= WAL_RECEIPT_SLOT_BYTES - AT_FLUSH;
+}
+
+bool wal_receipt_goes_with_flush(uint32_t length, bool saves_bytes)
+{
+    return saves_bytes ? length <= OPTIONAL_COPY_MAX : fits_copy(length);
 }
 
 /* Encodes a receipt, and returns the file operation that writes it to the next
@@ -87,8 +92,7 @@ static bool decode(const uint8_t *slot, struct wal_receipt *out)
 {
     uint32_t bytes = le_get32(slot + AT_BYTES);
     if (le_get32(slot) != MAGIC || bytes < WAL_FLUSH_HEADER ||
-        !wal_receipt_fits_copy(bytes) ||
-        le_get32(slot + AT_CRC) != slot_crc(slot, bytes)) {
+        !fits_copy(bytes) || le_get32(slot + AT_CRC) != slot_crc(slot, bytes)) {
         return false;
     }
     *out = (struct wal_receipt){
@@ -99,7 +103,7 @@ static bool decode(const uint8_t *slot, struct wal_receipt *out)
     return wal_flush_read(slot + AT_FLUSH, &out->header) &&
            header_is_plausible(&out->header) && bytes <= out->header.length &&
            out->file_number > 0 && out->offset % WAL_BLOCK == 0 &&
-           (out->copy == NULL || wal_receipt_fits_copy(out->header.length));
+           (out->copy == NULL || fits_copy(out->header.length));
 }
 
 /* ---- the file ------------------------------------------------------------ */

@@ -156,6 +156,23 @@ START_TEST(test_scheduling__the_bypass_follows_the_disk)
 }
 END_TEST
 
+static bool receipt_has_copy_of(int32_t bytes)
+{
+    enum { AT_BYTES = 12 }; /* wal_receipt.h */
+    produce(1, bytes);
+    return le_get32(host()->wal->receipts.slots + AT_BYTES) > WAL_FLUSH_HEADER;
+}
+
+START_TEST(test_scheduling__only_a_slow_disk_gets_large_copies_in_receipts)
+{
+    begin(1, "");
+    change_latency(20 * SIM_MS);
+    ck_assert(receipt_has_copy_of(10000) && receipt_has_copy_of(30000));
+    change_latency(50 * SIM_US);
+    ck_assert(receipt_has_copy_of(10000) && !receipt_has_copy_of(30000));
+}
+END_TEST
+
 static bool is_flushing(void *arg)
 {
     (void)arg;
@@ -365,6 +382,8 @@ int main(void)
     tcase_add_loop_test(c, test_scheduling__a_filling_log_buffer_starts_a_flush,
                         0, 2);
     tcase_add_test(c, test_scheduling__a_busy_event_loop_does_not_slow_a_flush);
+    tcase_add_test(
+        c, test_scheduling__only_a_slow_disk_gets_large_copies_in_receipts);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -133,7 +133,7 @@ END_TEST
 START_TEST(test_receipt__a_large_flush_is_salvaged)
 {
     struct written w = write_and_crash(LARGE, _i == 1);
-    ck_assert(!wal_receipt_fits_copy((uint32_t)(w.to - w.from)));
+    ck_assert(!wal_receipt_goes_with_flush((uint32_t)(w.to - w.from), false));
     for (uint64_t at = w.from; at < w.from + 400; at += 17) {
         ck_assert_int_ne(verdict_after(w.path, at, 0), MODEL_WRONG);
     }
