@@ -2,12 +2,13 @@
 #   make check       before each commit
 #   make test        before a pull request
 #   make test-ci     the rest of what CI runs
-#   make test-all    everything, at full size
+#   make test-all    everything, at full size; resumes after an interruption
+#   make test-status the parts of test-all that have not passed on this commit
 #   make test-list   the parts; PART=name,name runs only those, PART=kind one kind
 #   make unit [ONLY=wal] [CASE=name]      one unit test program, or one of its cases
 #   make integration [ONLY=expression]    pytest's -k
-.PHONY: check test test-ci test-all test-list check-programs test-programs all-programs \
-  test-packages all-packages unit unit-quick unit-slow integration
+.PHONY: check test test-ci test-all test-list test-status check-programs test-programs \
+  all-programs test-packages all-packages unit unit-quick unit-slow integration
 SUBMAKE := $(MAKE) --no-print-directory -s -j$$(nproc)
 TEST_PYTHON := $(B)/venv/bin/python
 RUN_TIER = exec $(TEST_PYTHON) tests/tiers/run_tier.py $@ --build $(B) --parts "$(PART)"
@@ -30,6 +31,8 @@ test-ci test-all: deps
 	@$(RUN_TIER)
 test-list:
 	@python3 tests/tiers/run_tier.py list
+test-status:
+	@python3 tests/tiers/run_tier.py status --build $(B)
 
 UNIT_BIN := $(patsubst %.c,$(B)/unit/%,$(notdir $(UNIT_SRC)))
 # The programs that take more than three seconds, the slowest first.

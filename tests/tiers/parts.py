@@ -2,7 +2,7 @@
 
 `make test` runs the parts of TEST, and `make test-ci` those of CI. `make test-all` runs both and
 those of ALL, each at its full size. `make check` runs QUICK. Within one kind, parts start in the
-order of this table, so the long ones come first.
+order of this table, so the long ones come first. `make test-all` starts with the stalest.
 
 In a command, {make} and {python} are the programs to call, {build} is the build folder and
 {port} is the first of 1,500 ports that no other running part uses.

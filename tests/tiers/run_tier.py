@@ -4,6 +4,9 @@
 Parts that compute run beside parts that wait for real brokers. The output of each part goes
 to BUILD/test-logs/NAME.log, and is printed if the part fails. The last line is
 "N passed, N failed". If the variable CI is set, a test that pytest skips counts as failed.
+
+`test-all` resumes: it leaves out the parts that have passed on the same sources (progress.py),
+unless they are named. `status` prints which parts have not.
 """
 
 import argparse
@@ -17,7 +20,8 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from parts import PARTS, SKIPPED, Kind, Part, Tier, select
+from parts import PARTS, SKIPPED, Kind, Part, Tier, parts_of, select
+from progress import Attempt, Progress, duration
 
 ROOT = Path(__file__).resolve().parents[2]
 CORES = len(os.sched_getaffinity(0))
@@ -27,6 +31,7 @@ PORTS_PER_LANE = 1500
 # These limits only end a part that hangs.
 HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 2700, Tier.CI: 2700, Tier.ALL: 4 * 3600}
 STOP_SECONDS = 10
+EXCLUSIVE = (Kind.ALONE, Kind.BENCHMARK)
 # Simulated disks and brokers allocate and free much memory. These settings avoid most of the
 # page faults. Real brokers keep the defaults.
 FAST_MALLOC = ":".join(
@@ -148,19 +153,24 @@ class Job:
 
 
 def can_start(part: Part, running: list[Part]) -> bool:
-    exclusive = (Kind.ALONE, Kind.BENCHMARK)
-    if part.kind in exclusive or any(p.kind in exclusive for p in running):
+    if part.kind in EXCLUSIVE or any(p.kind in EXCLUSIVE for p in running):
         return not running
     lanes = 1 if part.kind is Kind.COMPUTE else CLUSTER_LANES
     return sum(p.kind is part.kind for p in running) < lanes
 
 
+def progress_of(build: str) -> Progress:
+    return Progress(ROOT / build / "test-logs/test-all", ROOT)
+
+
 class Run:
     def __init__(self, tier: Tier, build: str) -> None:
         self.tier, self.build = tier, build
+        self.progress = progress_of(build) if tier is Tier.ALL else None
         self.logs = ROOT / build / "test-logs"
         self.jobs: list[Job] = []
         self.results: list[Result] = []
+        self.started = time.monotonic()
 
     def log(self, part: Part) -> Path:
         return self.logs / f"{part.name}.log"
@@ -189,7 +199,34 @@ class Run:
         note = f"{result.seconds:.0f} s" if result.seconds else "needs root"
         if result.seconds and result.skipped:
             note += f"; {result.skipped} skipped, see {self.log(result.part)}"
+        if self.progress and self.progress.revision:
+            if self.progress.sources_changed():
+                note += "; not recorded, because the sources have changed during the run"
+            else:
+                started = time.time() - result.seconds
+                counts = result.passed, result.failed, result.skipped
+                attempt = Attempt(self.progress.revision, started, result.seconds, *counts)
+                self.progress.record(result.part, attempt)
         print(f"{word} {result.part.name}: {result.part.what} ({note})", flush=True)
+
+    def resume(self, parts: list[Part], named: list[str]) -> list[Part]:
+        """The parts that must still run, in order. The others keep their recorded results."""
+        if not self.progress:
+            return parts
+        remaining = []
+        for part in parts:
+            if part.name not in named and (done := self.progress.success(part)):
+                self.results.append(Result(part, done.passed, 0, done.skipped, done.seconds))
+            else:
+                remaining.append(part)
+        if self.results:
+            print(f"Resuming: {len(self.results)} of {len(parts)} parts have passed.", flush=True)
+        return self.progress.stalest_first(remaining)
+
+    def show_progress(self) -> None:
+        if self.progress:
+            print("\n".join(self.progress.summary(parts_of(Tier.ALL))))
+            print(f"This run took {duration(time.monotonic() - self.started)}.")
 
     def run(self, parts: list[Part]) -> None:
         self.logs.mkdir(parents=True, exist_ok=True)
@@ -200,6 +237,8 @@ class Run:
                     if can_start(part, [job.part for job in self.jobs]):
                         waiting.remove(part)
                         self.start(part)
+                    elif part.kind in EXCLUSIVE:
+                        break  # otherwise it would wait for all later parts
                 time.sleep(0.1)
                 for job in list(self.jobs):
                     if result := job.result(HANG_SECONDS[self.tier]):
@@ -240,6 +279,7 @@ class Run:
         print("\n" + row.format("PART", "PASSED", "FAILED", "SECONDS", "CPU"))
         for r in self.results:
             print(row.format(r.part.name, r.passed, r.failed, int(r.seconds), int(r.cpu_seconds)))
+        self.show_progress()
         for result in self.results:
             if result.failed:
                 self.name_failures(result.part)
@@ -255,7 +295,7 @@ class Run:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("tier", choices=[tier.value for tier in Tier] + ["list"])
+    parser.add_argument("tier", choices=[tier.value for tier in Tier] + ["list", "status"])
     parser.add_argument("--parts", default="", help="names or kinds of parts, with commas")
     parser.add_argument("--build", default="build")
     args = parser.parse_args()
@@ -263,9 +303,14 @@ def main() -> int:
         for part in PARTS:
             print(f"{part.name:<20} {part.tier.value:<9} {part.kind.value:<10} {part.what}")
         return 0
+    if args.tier == "status":
+        progress = progress_of(args.build)
+        print("\n".join(progress.summary(parts_of(Tier.ALL))))
+        return int(not all(map(progress.success, parts_of(Tier.ALL))))
     tier = Tier(args.tier)
+    named = args.parts.replace(",", " ").split()
     try:
-        parts = select(tier, args.parts.replace(",", " ").split())
+        parts = select(tier, named)
     except KeyError as unknown:
         parser.error(f"there is no part {unknown}; `make test-list` shows them")
 
@@ -274,8 +319,9 @@ def main() -> int:
             signal.signal(number, signal.default_int_handler)
     run = Run(tier, args.build)
     try:
-        run.run(parts)
+        run.run(run.resume(parts, named))
     except KeyboardInterrupt:
+        run.show_progress()
         print("interrupted", file=sys.stderr)
         return 130
     return run.report()
