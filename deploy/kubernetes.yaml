@@ -4,7 +4,7 @@
 #     kubectl apply -f deploy/kubernetes.yaml
 #
 # Clients in the cluster connect to flotilla:9092. Any key of server.properties
-# can be set below, as described in deploy/README.md. For details, see
+# can be set below, as described in docs/containers.md. For details, see
 # docs/kubernetes-manifest.md.
 apiVersion: v1
 kind: Service

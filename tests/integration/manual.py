@@ -42,10 +42,19 @@ def files(*suffixes: str) -> Iterator[Path]:
         yield from (Path(folder, name) for name in sorted(names) if name.endswith(suffixes))
 
 
+def is_generated(page: Path) -> bool:
+    return page.read_text().startswith("<!-- Generated")
+
+
+def manual_pages() -> list[Path]:
+    """The pages in docs/, except those for contributors."""
+    pages = sorted((REPOSITORY / "docs").rglob("*.md"))
+    return [page for page in pages if page.name not in ("source.md", "testing.md")]
+
+
 def user_pages() -> list[Path]:
     """The README and the handwritten pages of the manual."""
-    pages = sorted((REPOSITORY / "docs").glob("*.md"))
-    return [REPOSITORY / "README.md", *(page for page in pages if page.name != "testing.md")]
+    return [REPOSITORY / "README.md", *(page for page in manual_pages() if not is_generated(page))]
 
 
 def blocks(page: Path) -> list[Block]:

@@ -1,8 +1,8 @@
-"""The architecture page and the folders' READMEs match the source tree."""
+"""The page on the source layout and the folders' READMEs match the source tree."""
 
 import re
 
-from manual import REPOSITORY, files
+from manual import REPOSITORY, blocks, files, prose
 
 LAYERS = (
     "tools admin http registry net link broker coordinator partition metadata raft auth config base"
@@ -11,8 +11,8 @@ LAYERS = (
 
 def diagram():
     """The folders in the first diagram of "Source layout", such as {"raft", "raft/log"}."""
-    page = (REPOSITORY / "docs/design.md").read_text()
-    text = page.partition("## Source layout")[2].split("```")[1]
+    page = (REPOSITORY / "docs/source.md").read_text()
+    text = page.split("```")[1]
     found, layer_of_column = set(), {}
     for line in text.splitlines():
         for cell in re.finditer(r"\| ( *)([^|+]*)", line):
@@ -42,3 +42,24 @@ def test_source_files_named_in_pages_exist():
         if not (REPOSITORY / name).exists() and not (page.parent / name).exists()
     ]
     assert missing == []
+
+
+def broken_tables(text):
+    """The first lines of the tables that lack a header, or whose rows differ in width."""
+    for table in re.findall(r"(?:^ *\|.*\n)+", text, re.MULTILINE):
+        rows = table.splitlines()
+        rules = [i for i, row in enumerate(rows) if re.fullmatch(r"[ |:-]*---[ |:-]*", row)]
+        if rules != [1] or len({len(re.findall(r"(?<!\\)\|", row)) for row in rows}) > 1:
+            yield rows[0]
+
+
+def test_tables_are_well_formed():
+    examples = "| a\\|b |\n| --- |\n\n| c |\n| d |\n| --- |\n\n| e | f |\n| --- |\n"
+    assert list(broken_tables(examples)) == ["| c |", "| e | f |"]
+    assert [(str(page), row) for page in files(".md") for row in broken_tables(prose(page))] == []
+
+
+def test_contributing_shows_a_real_test():
+    page = REPOSITORY / "CONTRIBUTING.md"
+    (example,) = (block.code for block in blocks(page) if block.language == "python")
+    assert example == (REPOSITORY / "tests/integration/test_quick_start.py").read_text()

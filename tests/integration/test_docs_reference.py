@@ -4,7 +4,7 @@ import re
 import subprocess
 import sys
 
-from manual import REPOSITORY, blocks, user_pages
+from manual import REPOSITORY, blocks, is_generated, user_pages
 
 REFERENCE = REPOSITORY / "docs/reference"
 
@@ -16,7 +16,8 @@ def names(page):
 def test_reference_is_current(build, tmp_path):
     subprocess.run([sys.executable, REFERENCE / "generate.py", build, tmp_path], check=True)
     generated = {page.name: page.read_text() for page in tmp_path.iterdir()}
-    committed = {page.name: page.read_text() for page in REFERENCE.glob("*.md")}
+    pages = filter(is_generated, REFERENCE.glob("*.md"))
+    committed = {page.name: page.read_text() for page in pages}
     stale = [name for name in generated | committed if generated.get(name) != committed.get(name)]
     assert stale == [], "docs/reference is out of date: run `make docs`"
 
@@ -65,3 +66,10 @@ def test_broker_keys_in_examples_exist():
     }
     assert "seeds" in used
     assert used - names("configuration.md") == set()
+
+
+def test_backup_format_has_the_layout_of_the_manifest():
+    schema = (REPOSITORY / "net/schema/backup_manifest.schema").read_text()
+    fields = [line[4:] for line in schema.splitlines() if line.startswith("    ")]
+    (layout,) = blocks(REFERENCE / "backup-format.md")
+    assert layout.code.splitlines() == fields

@@ -1,5 +1,6 @@
-/* The bytes of a manifest (FORMAT.md). A decoded manifest has valid
- * topic names, and files in offset order within their partition. Pure. */
+/* The bytes of a manifest (docs/reference/backup-format.md). A decoded manifest
+ * has valid topic names, and files in offset order within their partition.
+ * Pure. */
 #ifndef TOOLS_COMMANDS_BACKUP_MANIFEST_H
 #define TOOLS_COMMANDS_BACKUP_MANIFEST_H
 
