@@ -8,6 +8,7 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 from c_tables import Row, tables
@@ -20,6 +21,18 @@ UNBOUNDED = (2**31 - 1, 2**63 - 1, -(2**63))
 
 # An option is described once, at the top of the page, if this many subcommands share it.
 COMMON_OPTION_USES = 12
+
+# Broker keys that an operator has no reason to set: the tuning of Raft and of the write-ahead
+# log, and the state that subcommands store.
+INTERNAL_KEYS = (
+    "broker.drain*",
+    "cluster.balance",
+    "log.segment.recycle.min.bytes",
+    "peer.ping.interval.ms",
+    "raft.*",
+    "settle.*",
+    "tier.adopt*",
+)
 
 
 def header(title: str, source: str, introduction: str) -> str:
@@ -94,11 +107,22 @@ def bounded_by_broker(key: Row, broker: list[Row]) -> Row:
     return key | {end: int(defaults[name]) for end, name in names.items() if name in defaults}
 
 
+def internal_keys(broker: list[Row]) -> list[Row]:
+    found = []
+    for pattern in INTERNAL_KEYS:
+        keys = [key for key in broker if fnmatchcase(key["name"], pattern)]
+        if not keys:
+            raise ValueError(f"no broker key matches {pattern} of INTERNAL_KEYS")
+        found += keys
+    return found
+
+
 def configuration(build: Path) -> str:
     found = tables(ROOT, build, "config/table.c")
     broker, topic, group, client = (
         found[f"config_{scope}_table"] for scope in ("broker", "topic", "group", "client")
     )
+    internal = internal_keys(broker)
     introduction = (
         "Keys of [brokers](#broker-keys), [topics](#topic-keys), [groups](#group-keys) and\n"
         "[quotas](#quotas), and Kafka's keys that are [accepted but have no effect]"
@@ -107,8 +131,9 @@ def configuration(build: Path) -> str:
     return "\n".join([
         header("Configuration keys", "config/table.c", introduction),
         "## Broker keys\n",
-        "A dynamic key can be changed with `flotilla config set`. The others need a restart.\n",
-        key_table(broker, "Dynamic"),
+        "A dynamic key can be changed with `flotilla config set`. The others need a restart.\n"
+        "[Internal keys](#internal-broker-keys) are listed separately.\n",
+        key_table([key for key in broker if key not in internal], "Dynamic"),
         "## Topic keys\n",
         "All are dynamic. A topic that does not set a key uses the value of the broker key.\n",
         key_table(topic, "Broker key"),
@@ -120,6 +145,10 @@ def configuration(build: Path) -> str:
         "## Quotas\n",
         "All are dynamic. Set them with `flotilla quota set`.\n",
         key_table(client),
+        "## Internal broker keys\n",
+        "Leave these at their defaults. They tune Raft and the write-ahead log, mainly for tests,\n"
+        "or hold state that a subcommand sets. To tolerate pauses, raise `peer.silence.ms`.\n",
+        key_table(internal, "Dynamic"),
         "## Accepted, no effect\n",
         "These keys are accepted so that existing configuration files and tools keep working.\n",
         "### Broker\n",
