@@ -56,7 +56,9 @@ def test_parsing_printing_and_verdicts_equal_apache_avros(shell, count):
     verdicts = collections.Counter()
     for pair, (*texts, verdict) in zip(pairs, apache_avro(pairs), strict=True):
         for text, expected in zip(pair, texts, strict=True):
-            assert printed(shell, text) == expected, text
+            # Confluent's registry accepts a type's name in an object, unlike this Apache Avro.
+            if expected is not None or '{"type": "T0"}' not in text:
+                assert printed(shell, text) == expected, text
         verdicts[verdict] += 1
         if verdict is not None:
             compatible, findings = shell.check(*(schema("AVRO", text) for text in pair))
