@@ -7,11 +7,11 @@ GEN_C := $(GEN_NAMES:%=$(GEN_DIR)/%.c)
 GEN_OBJ := $(GEN_C:%.c=%.o)
 # What must be there before anything is compiled. The generator leaves files
 # alone that stay the same, so the stamp carries the time.
-GEN_HEADERS := $(GEN_DIR)/.stamp $(B)/gen/tools/release.h
+GEN_HEADERS := $(GEN_DIR)/.stamp $(B)/gen/base/release.h
 
 # The version of the binary, the image, the Debian package and the Helm chart.
 RELEASE := $(file <VERSION)
-$(B)/gen/tools/release.h: VERSION
+$(B)/gen/base/release.h: VERSION
 	@mkdir -p $(@D)
 	@echo '#define FLOTILLA_RELEASE "$(RELEASE)"' >$@
 

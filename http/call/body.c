@@ -230,13 +230,26 @@ static bool is_json(const struct http_request *request)
              strncasecmp(subtype.p + subtype.n - 5, "+json", 5) == 0));
 }
 
+/* A page of another site can send such a body, but its browser then adds an
+ * Origin header. */
+static bool is_untyped_without_browser(const struct http_request *request)
+{
+    struct http_text type = http_request_field(request, "content-type");
+    return (type.n == 0 ||
+            http_text_is_word(type, "application/octet-stream")) &&
+           http_request_field(request, "origin").p == NULL &&
+           http_request_field(request, "sec-fetch-site").p == NULL;
+}
+
 void call_body_then_route(struct rest_call *call)
 {
     struct call *c = call_of(call);
     const struct http_request *request = &call->request;
     struct http_text coding = http_request_field(request, "content-encoding");
     bool has_body = request->chunked || request->content_length > 0;
-    if (has_body && !is_json(request)) {
+    if (has_body && !is_json(request) &&
+        !(c->api->accepts_untyped_body &&
+          is_untyped_without_browser(request))) {
         rest_fail(
             call, HTTP_UNSUPPORTED_MEDIA_TYPE,
             "The request body must be JSON. Send the header "

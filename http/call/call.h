@@ -49,6 +49,8 @@ struct rest_api {
     /* The Content-Type that a 415 response recommends; NULL:
      * application/json. */
     const char *request_type;
+    /* A client that is no browser may leave out the Content-Type. */
+    bool accepts_untyped_body;
     /* A prefix that the API's paths may have, or NULL. */
     const char *optional_prefix;
     /* Writes an error's body to call->out, and may change its status. NULL:

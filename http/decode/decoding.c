@@ -117,7 +117,9 @@ void rest_decoding_add(struct rest_call *call,
     raw->headers = copy(page, raw->headers, (int64_t)raw->headers_size);
     for (enum record_side side = 0; side < RECORD_SIDES; side++) {
         struct schema_id id;
-        if (framing_of_record(raw, side, &id, &r->payloads[side])) {
+        struct framed_payload payload;
+        if (framing_of_record(raw, side, &id, &payload)) {
+            r->payloads[side] = framing_join(payload, &page->arena);
             r->schemas[side] = decoding_want(page, &id, side);
         }
     }

@@ -8,6 +8,7 @@
 #include "broker/shard/shard.h"
 #include "http/call/call_impl.h"
 #include "http/registry/request.h"
+#include "metadata/security/acl_names.h"
 #include "net/api/authorizer.h"
 #include "net/front.h"
 #include "registry/store/schema.h"
@@ -55,24 +56,56 @@ static bool uses_some_topic(struct rest_call *call)
     return r->has_topic_access;
 }
 
+struct wire_str registry_topic_of(struct rest_call *call,
+                                  struct wire_str subject)
+{
+    const struct image *image = call->shard->image;
+    struct wire_str certain = subject_topic(subject);
+    struct wire_str topics[SUBJECT_TOPICS_MAX];
+    int n = certain.n > 0 ? 0 : subject_possible_topics(subject, topics);
+    for (int i = 0; i < n; i++) {
+        if (image_topic(image, topics[i].p, (size_t)topics[i].n) != NULL) {
+            return topics[i];
+        }
+    }
+    /* Subjects are registered before their topic exists, and outlive it. */
+    for (int i = 0; i < n; i++) {
+        struct acl_question q = topic_question(call, ACL_DESCRIBE, topics[i]);
+        if (acls_name_resource(image_acls(image), &q)) {
+            return topics[i];
+        }
+    }
+    return certain;
+}
+
+static bool is_denied(const struct rest_call *call,
+                      const struct acl_question *q)
+{
+    const struct acl *by = acls_decide(image_acls(call->shard->image), q).by;
+    return by != NULL && by->permission == ACL_DENY;
+}
+
+/* A subject that only possibly names a topic keeps the denials of its own name.
+ */
 static struct acl_question subject_question(struct rest_call *call,
                                             enum acl_operation operation,
                                             struct wire_str subject)
 {
-    struct wire_str topic = subject_topic(subject);
-    return topic_question(call, operation,
-                          topic.n > 0 ? topic : subject_name(subject));
+    struct wire_str topic = registry_topic_of(call, subject);
+    struct acl_question own =
+        topic_question(call, operation, subject_name(subject));
+    return topic.n <= 0 ||
+                   (subject_topic(subject).n <= 0 && is_denied(call, &own))
+               ? own
+               : topic_question(call, operation, topic);
 }
 
 /* Whether the subject is shared, and no ACL denies the operation on it. */
 static bool is_open(const struct rest_call *call, struct wire_str subject,
                     const struct acl_question *q)
 {
-    if (subject_topic(subject).n > 0) {
-        return false;
-    }
-    const struct acl *by = acls_decide(image_acls(call->shard->image), q).by;
-    return by == NULL || by->permission != ACL_DENY;
+    return wire_str_equal(q->name, subject_name(subject)) &&
+           !is_denied(call, q);
 }
 
 static bool deny(struct rest_call *call, struct acl_question q)

@@ -176,9 +176,10 @@ void registry_get_id_subjects(struct rest_call *call)
     search(call, REGISTRY_CURRENT, list_subjects);
 }
 
-static void write_version(struct json_out *out,
+static void write_version(struct rest_call *call,
                           const struct registry_version *v)
 {
+    struct json_out *out = &call->out;
     json_out_object(out, NULL);
     json_out_str(out, "subject", v->subject);
     json_out_int(out, "version", v->version);
@@ -214,8 +215,9 @@ static bool wants_id(struct rest_call *call, const struct registry_version *v)
     return previous == NULL || previous->schema != v->schema;
 }
 
-static void write_id(struct json_out *out, const struct registry_version *v)
+static void write_id(struct rest_call *call, const struct registry_version *v)
 {
+    struct json_out *out = &call->out;
     struct wire_str context = subject_context(v->subject);
     json_out_object(out, NULL);
     json_out_str(out, "context", context.n > 0 ? context : WIRE_STR("."));

@@ -21,17 +21,23 @@ static bool add_item(struct rest_call *call, const struct registry_version *v)
         list->offset--;
         return true;
     }
-    list->write(&call->out, v);
+    list->write(call, v);
     return --list->limit > 0;
+}
+
+static bool read_page(struct rest_call *call, struct registry_list *list)
+{
+    bool valid = rest_query_int(call, "offset", 0, INT32_MAX, &list->offset) &&
+                 rest_query_int(call, "limit", -1, INT32_MAX, &list->limit);
+    list->limit = list->limit > 0 ? list->limit : INT64_MAX;
+    return valid;
 }
 
 void registry_list_run(struct rest_call *call, struct registry_list list)
 {
-    if (!rest_query_int(call, "offset", 0, INT32_MAX, &list.offset) ||
-        !rest_query_int(call, "limit", -1, INT32_MAX, &list.limit)) {
+    if (!read_page(call, &list)) {
         return;
     }
-    list.limit = list.limit > 0 ? list.limit : INT64_MAX;
     list.scan.visit = add_item;
     json_out_array(&call->out, NULL);
     registry_scan_run(call, arena_copy(&call->arena, &list, sizeof list));
@@ -99,10 +105,10 @@ static bool wants_subject(struct rest_call *call,
                                               REGISTRY_LATEST, false) == NULL);
 }
 
-void registry_list_write_subject(struct json_out *out,
+void registry_list_write_subject(struct rest_call *call,
                                  const struct registry_version *v)
 {
-    json_out_str(out, NULL, v->subject);
+    json_out_str(&call->out, NULL, v->subject);
 }
 
 static void list_subjects(struct rest_call *call)
@@ -147,8 +153,10 @@ static bool wants_schema(struct rest_call *call,
            wants_version(call, v);
 }
 
-static void write_schema(struct json_out *out, const struct registry_version *v)
+static void write_schema(struct rest_call *call,
+                         const struct registry_version *v)
 {
+    struct json_out *out = &call->out;
     json_out_object(out, NULL);
     registry_version_write(out, v, v->schema);
     json_out_end(out);
@@ -186,21 +194,23 @@ static bool wants_summary(struct rest_call *call,
 {
     const struct registry_list *list = list_of(call);
     return (list->topic.n <= 0 ||
-            wire_str_equal(subject_topic(v->subject), list->topic)) &&
+            wire_str_equal(registry_topic_of(call, v->subject), list->topic)) &&
            (list->search.n <= 0 ||
             contains_ignoring_case(v->subject, list->search));
 }
 
-static void write_summary(struct json_out *out,
+static void write_summary(struct rest_call *call,
                           const struct registry_version *v)
 {
+    struct json_out *out = &call->out;
     json_out_object(out, NULL);
     json_out_str(out, "subject", v->subject);
     json_out_int(out, "version", v->version);
     json_out_int(out, "id", v->id);
     json_out_str(out, "schemaType", v->schema->type);
-    if (subject_topic(v->subject).n > 0) {
-        json_out_str(out, "topic", subject_topic(v->subject));
+    struct wire_str topic = registry_topic_of(call, v->subject);
+    if (topic.n > 0) {
+        json_out_str(out, "topic", topic);
     }
     json_out_end(out);
 }
@@ -235,9 +245,10 @@ static const struct registry_version *next_version(
                                     at != NULL ? at->version : 0, r->deleted);
 }
 
-static void write_number(struct json_out *out, const struct registry_version *v)
+static void write_number(struct rest_call *call,
+                         const struct registry_version *v)
 {
-    json_out_int(out, NULL, v->version);
+    json_out_int(&call->out, NULL, v->version);
 }
 
 /* Runs a list about a version of the request's subject, which must exist. */
@@ -290,9 +301,9 @@ static bool wants_referrer(struct rest_call *call,
            name_table_add(&list->seen, key, list, &call->arena) == NULL;
 }
 
-static void write_id(struct json_out *out, const struct registry_version *v)
+static void write_id(struct rest_call *call, const struct registry_version *v)
 {
-    json_out_int(out, NULL, v->id);
+    json_out_int(&call->out, NULL, v->id);
 }
 
 static void list_referrers(struct rest_call *call)
@@ -322,32 +333,81 @@ static const struct registry_version *next_in_contexts(
     return v != NULL && starts_with(v->subject, WIRE_STR(":.")) ? v : NULL;
 }
 
-static bool add_context(struct rest_call *call,
-                        const struct registry_version *v)
+/* Returns false once the list is full. */
+static bool add_context(struct rest_call *call, struct wire_str context)
+{
+    struct registry_list *list = list_of(call);
+    if (list->search.n > 0 && !starts_with(context, list->search)) {
+        return true;
+    }
+    if (list->offset > 0) {
+        list->offset--;
+        return true;
+    }
+    json_out_str(&call->out, NULL, context);
+    return --list->limit > 0;
+}
+
+static bool visit_context(struct rest_call *call,
+                          const struct registry_version *v)
 {
     struct registry_list *list = list_of(call);
     struct wire_str context = subject_context(v->subject);
-    if (context.n > 0 && !wire_str_equal(context, list->prefix) &&
-        registry_may_read(call, v->subject)) {
-        list->prefix = context;
-        json_out_str(&call->out, NULL, context);
+    if (context.n == 0 || wire_str_equal(context, list->prefix) ||
+        !registry_may_read(call, v->subject)) {
+        return true;
     }
-    return true;
+    list->prefix = context;
+    return add_context(call, context);
 }
 
 static void list_contexts(struct rest_call *call)
 {
-    struct registry_list *list = REST_NEW(call, struct registry_list, 1);
-    list->scan =
-        (struct registry_scan){.next = next_in_contexts, .visit = add_context};
+    struct registry_list *list = request_of(call)->route =
+        REST_NEW(call, struct registry_list, 1);
+    list->scan = (struct registry_scan){.next = next_in_contexts,
+                                        .visit = visit_context};
+    list->search = rest_query(call, "contextPrefix");
+    if (!read_page(call, list)) {
+        return;
+    }
     json_out_array(&call->out, NULL);
-    json_out_text(&call->out, NULL, ".");
-    registry_scan_run(call, &list->scan);
+    if (add_context(call, WIRE_STR("."))) {
+        registry_scan_run(call, &list->scan);
+    } else {
+        rest_respond_ok(call);
+    }
 }
 
 void registry_get_contexts(struct rest_call *call)
 {
     if (registry_request_begin(call)) {
         registry_request_read(call, REGISTRY_CURRENT, list_contexts);
+    }
+}
+
+/* ---- DELETE /contexts/C -------------------------------------------------- */
+/* A context exists only through its subjects, so an empty one needs no write.
+ */
+static void delete_context(struct rest_call *call)
+{
+    struct wire_str context =
+        registry_context_named(rest_path(call, "context").p, &call->arena);
+    struct wire_str scope =
+        subject_qualify(context, WIRE_STR(""), &call->arena);
+    if (registry_scope_has_versions(request_of(call)->state, scope, true)) {
+        (void)REGISTRY_FAIL(call, REGISTRY_CONTEXT_NOT_EMPTY,
+                            "The context is not empty. Delete its subjects "
+                            "permanently first.");
+    } else {
+        rest_respond(call, HTTP_NO_CONTENT);
+    }
+}
+
+void registry_delete_context(struct rest_call *call)
+{
+    if (registry_request_begin(call) &&
+        registry_check_cluster(call, ACL_ALTER_CONFIGS)) {
+        registry_request_read(call, REGISTRY_CURRENT, delete_context);
     }
 }

@@ -97,8 +97,14 @@ static bool read_version(struct rest_call *call, struct registry_request *r)
     return true;
 }
 
-/* The context of a prefix "/contexts/NAME", where NAME may lack the dot or be
- * written as ":.name:". */
+struct wire_str registry_context_named(const char *name, struct arena *arena)
+{
+    name += *name == ':';
+    name += *name == '.';
+    return subject_context(wire_str_of(arena_printf(arena, ":.%s:", name)));
+}
+
+/* The context of a prefix "/contexts/NAME". */
 static struct wire_str read_context(struct rest_call *call)
 {
     static const char marker[] = "/contexts/";
@@ -109,10 +115,7 @@ static struct wire_str read_context(struct rest_call *call)
     at += sizeof marker - 1;
     char *name = arena_zalloc(&call->arena, strlen(at) + 1);
     (void)http_text_decode((struct http_text){at, strlen(at)}, false, name);
-    name += *name == ':';
-    name += *name == '.';
-    return subject_context(
-        wire_str_of(arena_printf(&call->arena, ":.%s:", name)));
+    return registry_context_named(name, &call->arena);
 }
 
 static bool header_starts_with(const struct rest_call *call, const char *name,

@@ -49,6 +49,9 @@ static inline struct registry_request *request_of(const struct rest_call *call)
 /* Every route calls this first. */
 bool registry_request_begin(struct rest_call *call);
 
+/* The context that a segment of a path names: NAME, .NAME or :.NAME:. */
+struct wire_str registry_context_named(const char *name, struct arena *arena);
+
 enum registry_freshness {
     REGISTRY_CURRENT, /* catch up first */
     /* Use the state that this broker has, which needs no leader. */
@@ -67,6 +70,9 @@ void registry_request_fail(struct rest_call *call);
      registry_request_fail(call), false)
 
 /* ---- access.c ------------------------------------------------------------ */
+/* The topic whose permissions the subject has, or null if it is shared. */
+struct wire_str registry_topic_of(struct rest_call *call,
+                                  struct wire_str subject);
 bool registry_may_read(struct rest_call *call, struct wire_str subject);
 /* Likewise, for a call of the REST API that has read a topic's records. */
 bool registry_consumer_may_read(struct rest_call *call,
@@ -116,6 +122,7 @@ void registry_get_schemas(struct rest_call *call);
 void registry_get_summaries(struct rest_call *call);
 void registry_get_referrers(struct rest_call *call);
 void registry_get_contexts(struct rest_call *call);
+void registry_delete_context(struct rest_call *call);
 /* versions.c */
 void registry_get_version(struct rest_call *call);
 void registry_get_version_text(struct rest_call *call);
@@ -136,7 +143,7 @@ void registry_post_skip(struct rest_call *call);
 struct registry_list {
     struct registry_scan scan; /* the caller sets `next` */
     bool (*wants)(struct rest_call *call, const struct registry_version *v);
-    void (*write)(struct json_out *out, const struct registry_version *v);
+    void (*write)(struct rest_call *call, const struct registry_version *v);
     const struct registry_version *previous; /* the last wanted version */
     struct name_table seen;                  /* for `wants` */
     int64_t offset, limit;
@@ -145,7 +152,7 @@ struct registry_list {
     const struct registry_version *target;
 };
 void registry_list_run(struct rest_call *call, struct registry_list list);
-void registry_list_write_subject(struct json_out *out,
+void registry_list_write_subject(struct rest_call *call,
                                  const struct registry_version *v);
 
 /* versions.c */

@@ -1,6 +1,8 @@
 /* The table of routes, the shape of errors, and the smallest routes. */
 #include "http/registry/routes.h"
 
+#include "base/release.h"
+#include "broker/shard/shard.h"
 #include "http/call/call_impl.h"
 #include "http/registry/request.h"
 #include "registry/store/settings.h"
@@ -54,6 +56,33 @@ static void get_types(struct rest_call *call)
         for (int i = 0; schema_formats[i] != NULL; i++) {
             json_out_text(&call->out, NULL, schema_formats[i]->name);
         }
+        rest_respond_ok(call);
+    }
+}
+
+static void get_cluster_id(struct rest_call *call)
+{
+    if (registry_request_begin(call)) {
+        struct json_out *out = &call->out;
+        json_out_object(out, NULL);
+        json_out_text(out, "id", "");
+        json_out_object(out, "scope");
+        json_out_array(out, "path");
+        json_out_end(out);
+        json_out_object(out, "clusters");
+        json_out_uuid(out, "kafka-cluster",
+                      image_cluster_id(call->shard->image));
+        json_out_text(out, "schema-registry-cluster", "schema-registry");
+        rest_respond_ok(call);
+    }
+}
+
+static void get_release(struct rest_call *call)
+{
+    if (registry_request_begin(call)) {
+        json_out_object(&call->out, NULL);
+        json_out_text(&call->out, "version", FLOTILLA_RELEASE);
+        json_out_text(&call->out, "commitId", "unknown");
         rest_respond_ok(call);
     }
 }
@@ -154,6 +183,9 @@ static const struct rest_route routes[] = {
     {"DELETE", "/mode/{subject}", registry_delete_mode, 0},
     {"GET", "/associations/resources/{namespace}/{topic}", get_associations, 0},
     {"GET", "/contexts", registry_get_contexts, 0},
+    {"DELETE", "/contexts/{context}", registry_delete_context, REST_NO_QUERY},
+    {"GET", "/v1/metadata/id", get_cluster_id, 0},
+    {"GET", "/v1/metadata/version", get_release, 0},
     {"GET", "/summaries", registry_get_summaries, 0},
     {"POST", "/unreadable/skip", registry_post_skip, REST_NO_QUERY},
     {"GET", "/", get_root, 0},
@@ -174,4 +206,5 @@ static void write_error(struct rest_call *call, struct rest_error *error)
 const struct rest_api registry_api = {
     .routes = routes,
     .content_type = "application/vnd.schemaregistry.v1+json",
+    .accepts_untyped_body = true,
     .write_error = write_error};

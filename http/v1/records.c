@@ -50,7 +50,8 @@ static void write_results(struct rest_call *call)
 
 static bool lacks_schema_id(const struct rest_record *r)
 {
-    struct wire_bytes header = {NULL, -1}, payload;
+    struct wire_bytes header = {NULL, -1};
+    struct framed_payload payload;
     struct schema_id id;
     for (const struct record_header *h = r->headers;
          h < r->headers + r->n_headers; h++) {

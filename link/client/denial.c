@@ -91,6 +91,7 @@ static const char *operations_of(int16_t api, int16_t code)
         case API_REMOVE_RAFT_VOTER:
         case API_WRITE_TXN_MARKERS:
         case API_FREE_TIER:
+        case API_ALTER_REGISTRY:
         case API_RESTORE_TOPICS:
         case API_RESTORE_RECORDS:
             return "`alter`";

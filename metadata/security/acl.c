@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "metadata/security/acl_names.h"
 #include "config/networks.h"
 #include "metadata/limits.h"
 
@@ -431,6 +432,17 @@ struct acl_decision acls_decide(const struct acls *acls,
     a.out.allowed =
         a.out.by != NULL ? !a.denied : !a.out.about && q->allow_without;
     return a.out;
+}
+
+bool acls_name_resource(const struct acls *acls, const struct acl_question *q)
+{
+    struct asking a = check_begin(acls, q);
+    ASSERT(q->name.n > 0);
+    if (acls->n > 0) {
+        weigh_literal(&a, q->name);
+        weigh_prefixed(&a);
+    }
+    return a.out.about;
 }
 
 /* ---- any resource of a type ---------------------------------------------- */

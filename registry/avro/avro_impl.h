@@ -160,9 +160,10 @@ bool avro_time_parse(const struct avro_type *type, struct wire_str text,
                      int64_t *out);
 
 /* ---- validate.c ---------------------------------------------------------- */
-/* Checks the nesting, and sets the schema's flags. With `strict`, also checks
- * unions and defaults. Returns NULL, or an error in `arena`. */
-const char *avro_validate(struct avro_schema *schema, bool strict,
+/* Checks the nesting, and sets the schema's flags. For a strict source, also
+ * checks unions and defaults. Returns NULL, or an error in `arena`. */
+const char *avro_validate(struct avro_schema *schema,
+                          const struct schema_source *source,
                           struct arena *arena);
 
 /* ---- print.c ------------------------------------------------------------- */

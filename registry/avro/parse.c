@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/assert.h"
 #include "registry/avro/avro_impl.h"
 
 #define ERROR_SIZE (3 * LIMIT_AVRO_NAME_BYTES)
@@ -26,6 +27,7 @@ struct parser {
     struct arena *arena;
     struct arena scratch; /* freed when parsing ends */
     bool strict;
+    bool checks_names;
     struct name_table types; /* by full name, including the references' */
     int32_t n_types;
     struct forward_use *forward_uses;
@@ -40,6 +42,7 @@ __attribute__((format(printf, 3, 4))) static bool fail(
     va_start(arguments, format);
     vsnprintf(why, sizeof why, format, arguments);
     va_end(arguments);
+    ASSERT(p->error == NULL); /* the first error ends the parsing */
     p->error = arena_printf(p->arena, "Line %d: %s.", at->line, why);
     return false;
 }
@@ -114,6 +117,7 @@ static struct wire_str join_name(struct avro_name name,
                                  char out[LIMIT_AVRO_NAME_BYTES + 1])
 {
     int32_t n = 0;
+    ASSERT(fits(name) && name.simple.n >= 0);
     if (name.space.n > 0) {
         memcpy(out, name.space.p, (size_t)name.space.n);
         n = name.space.n;
@@ -136,7 +140,7 @@ static bool check_name(struct parser *p, const struct json_node *at,
                        const char *what, struct wire_str name)
 {
     return check_length(p, at, (struct avro_name){.simple = name}) &&
-           (!p->strict || is_identifier(name) ||
+           (!p->checks_names || is_identifier(name) ||
             fail(p, at,
                  "\"%.*s\" is not a valid %s. Use letters, digits and "
                  "underscores, and do not start with a digit",
@@ -196,7 +200,7 @@ static bool parse_type_name(struct parser *p, struct avro_type *type,
         !check_name(p, name, "type name", type->name.simple)) {
         return false;
     }
-    if (p->strict && space.n > 0 && !is_namespace(space)) {
+    if (p->checks_names && space.n > 0 && !is_namespace(space)) {
         return fail(p, name,
                     "\"%.*s\" is not a valid namespace. Use names of letters, "
                     "digits and underscores, separated by dots",
@@ -245,6 +249,7 @@ static bool resolve_forward_uses(struct parser *p)
 {
     const struct json_node *first_unknown = NULL;
     for (struct forward_use *u = p->forward_uses; u != NULL; u = u->next) {
+        ASSERT(*u->slot == NULL);
         *u->slot = find_type(p, u->name->text, u->space, true);
         first_unknown = *u->slot == NULL ? u->name : first_unknown;
     }
@@ -322,6 +327,7 @@ static bool parse_symbol(struct parser *p, struct avro_type *type,
     if (!is_string(json)) {
         return fail(p, json, "a symbol must be a string");
     }
+    ASSERT(type->kind == AVRO_ENUM);
     struct wire_str *symbol = &type->symbols[type->n++];
     *symbol = json->text;
     return check_name(p, json, "symbol", *symbol) &&
@@ -374,6 +380,7 @@ static bool parse_fixed(struct parser *p, struct avro_type *type)
 static bool parse_named(struct parser *p, struct avro_type *type,
                         struct wire_str space, const struct avro_type **slot)
 {
+    ASSERT(avro_is_named(type) && type->owner == NULL);
     if (!parse_type_name(p, type, space)) {
         return false;
     }
@@ -398,6 +405,7 @@ static bool parse_named(struct parser *p, struct avro_type *type,
 static bool parse_union(struct parser *p, struct avro_type *type,
                         struct wire_str space)
 {
+    ASSERT(type->kind == AVRO_UNION && type->json->type == JSON_IN_ARRAY);
     type->n = type->json->n;
     type->branches = (const struct avro_type **)arena_array(
         p->arena, (size_t)type->n, sizeof *type->branches);
@@ -435,12 +443,13 @@ static bool parse_object(struct parser *p, const struct json_node *json,
                           : is_string(name)           ? avro_kind_of(name->text)
                                                       : AVRO_KINDS;
     if (kind == AVRO_KINDS || kind == AVRO_UNION) {
-        /* Some libraries allow any schema in place of the kind. */
-        return p->strict
+        /* Confluent's registry allows a type's name in place of the kind, and
+         * some libraries allow any schema. */
+        return p->strict && (kind == AVRO_UNION || !is_string(name))
                    ? fail(p, name,
                           "\"type\" must be a primitive type, record, enum, "
-                          "array, map or fixed. Write a union or the name of a "
-                          "type without the enclosing object")
+                          "array, map, fixed or the name of a type. Write a "
+                          "union without the enclosing object")
                    : parse_type(p, name, space, slot);
     }
     struct avro_type *type = new_type(p, kind, json);
@@ -487,6 +496,7 @@ static bool import_types(struct parser *p, const struct avro_schema *from)
 {
     for (struct avro_type *type = from->named; type != NULL;
          type = type->next) {
+        ASSERT(type->owner == from && type->complete);
         if (++p->n_types > LIMIT_AVRO_NAMED_TYPES) {
             p->error = arena_printf(p->arena,
                                     "The references define more than %d types.",
@@ -540,6 +550,7 @@ static bool check_redefinitions(struct parser *p)
          type = type->next) {
         const struct avro_type *first =
             name_table_get(&p->types, type->full_name);
+        ASSERT(first != NULL);
         if (first != type && !avro_same_definition(first, type)) {
             return fail(p, type->json,
                         "a reference defines the type %s differently. Rename "
@@ -559,6 +570,7 @@ static struct avro_schema *new_schema(const struct schema_source *source,
     schema->imports = (const struct avro_schema **)arena_array(
         arena, (size_t)source->n_imports, sizeof *schema->imports);
     for (int32_t i = 0; i < source->n_imports; i++) {
+        ASSERT(source->imports[i].schema->format == &avro_format);
         schema->imports[i] = avro_schema_of(source->imports[i].schema);
     }
     return schema;
@@ -574,18 +586,20 @@ const struct parsed_schema *avro_parse(const struct schema_source *source,
     }
     struct parser p = {.schema = new_schema(source, arena),
                        .arena = arena,
-                       .strict = source->strict};
+                       .strict = source->strict,
+                       .checks_names = source->strict && !source->lax};
     const struct json_node *json =
         json_tree_parse(source->text, arena, &p.error);
     if (json != NULL && import_references(&p) &&
         parse_type(&p, json, WIRE_STR(""), &p.schema->root) &&
         resolve_forward_uses(&p) && (!p.strict || check_redefinitions(&p))) {
-        p.error = avro_validate(p.schema, p.strict, arena);
+        p.error = avro_validate(p.schema, source, arena);
     }
     arena_free(&p.scratch);
     if (p.error != NULL) {
         *error = p.error;
         return NULL;
     }
+    ASSERT(p.schema->root != NULL);
     return &p.schema->base;
 }

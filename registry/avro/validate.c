@@ -1,10 +1,11 @@
 /* The checks of a schema that need its names resolved: nesting, the branches of
  * unions, and defaults. */
+#include "base/assert.h"
 #include "registry/avro/avro_impl.h"
 
 struct walk {
     struct avro_schema *schema;
-    bool strict;
+    bool strict, checks_defaults;
     struct arena *arena;
     struct arena scratch;
     /* Maps a type's name to a bool: whether the walk is inside it. Like the
@@ -127,7 +128,7 @@ static bool visit_record(struct walk *w, const struct avro_type *type,
         const struct avro_field *field = &type->fields[i];
         w->schema->has_field_aliases |= field->n_aliases > 0;
         if (!visit(w, field->type, depth + 1, strict) ||
-            (strict && !check_default(w, type, field))) {
+            (strict && w->checks_defaults && !check_default(w, type, field))) {
             return false;
         }
     }
@@ -140,6 +141,7 @@ static bool visit_union(struct walk *w, const struct avro_type *type, int depth,
 {
     struct name_table seen = {0};
     for (int32_t i = 0; i < type->n; i++) {
+        ASSERT(type->branches[i]->kind != AVRO_UNION);
         const char *name = avro_type_name(type->branches[i]);
         if (strict &&
             name_table_add(&seen, wire_str_of(name), w, &w->scratch) != NULL) {
@@ -158,6 +160,7 @@ static bool visit_union(struct walk *w, const struct avro_type *type, int depth,
 static bool visit(struct walk *w, const struct avro_type *type, int depth,
                   bool strict)
 {
+    ASSERT(type != NULL && depth <= LIMIT_SCHEMA_DEPTH);
     if (type->kind == AVRO_UNION) {
         return visit_union(w, type, depth, strict);
     }
@@ -205,10 +208,15 @@ static const char *check_printed(const struct avro_schema *schema,
                                LIMIT_SCHEMA_BYTES, LIMIT_SCHEMA_JSON_DEPTH);
 }
 
-const char *avro_validate(struct avro_schema *schema, bool strict,
+const char *avro_validate(struct avro_schema *schema,
+                          const struct schema_source *source,
                           struct arena *arena)
 {
-    struct walk w = {.schema = schema, .strict = strict, .arena = arena};
+    bool strict = source->strict;
+    struct walk w = {.schema = schema,
+                     .strict = strict,
+                     .checks_defaults = !source->lax,
+                     .arena = arena};
     if (visit(&w, schema->root, 0, strict) && strict) {
         w.error = check_printed(schema, arena);
     }

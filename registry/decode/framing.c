@@ -30,24 +30,40 @@ static int32_t read_id(struct wire_bytes bytes, struct schema_id *id)
 }
 
 bool framing_read(struct wire_bytes data, struct wire_bytes header,
-                  struct schema_id *id, struct wire_bytes *payload)
+                  struct schema_id *id, struct framed_payload *payload)
 {
-    *payload = data;
+    *payload = (struct framed_payload){.in_data = data};
     if (data.n < 0) {
         return false;
     }
-    if (read_id(header, id) > 0) {
+    int32_t size = read_id(header, id);
+    if (size > 0) {
+        payload->in_header =
+            (struct wire_bytes){header.p + size, header.n - size};
         return true;
     }
-    int32_t size = read_id(data, id);
+    size = read_id(data, id);
     if (size > 0) {
-        *payload = (struct wire_bytes){data.p + size, data.n - size};
+        payload->in_data = (struct wire_bytes){data.p + size, data.n - size};
     }
     return size > 0;
 }
 
+struct wire_bytes framing_join(struct framed_payload payload,
+                               struct arena *arena)
+{
+    struct wire_bytes first = payload.in_header, second = payload.in_data;
+    if (first.n <= 0 || second.n <= 0) {
+        return first.n > 0 ? first : second;
+    }
+    uint8_t *whole = arena_alloc(arena, (size_t)first.n + (size_t)second.n);
+    memcpy(whole, first.p, (size_t)first.n);
+    memcpy(whole + first.n, second.p, (size_t)second.n);
+    return (struct wire_bytes){whole, first.n + second.n};
+}
+
 bool framing_of_record(const struct batch_record *record, enum record_side side,
-                       struct schema_id *id, struct wire_bytes *payload)
+                       struct schema_id *id, struct framed_payload *payload)
 {
     struct wire_bytes header = {NULL, -1};
     struct record_header h;

@@ -1,7 +1,8 @@
 /* How a key or a value names its schema, in Confluent's wire format. Pure.
  *
  * A schema id is byte 0 and a big-endian 32-bit number, or byte 1 and a GUID.
- * It is in a header of the record, or else it precedes the payload. */
+ * It is in a header of the record, or else it precedes the payload. Protobuf's
+ * message path follows the id in either place. */
 #ifndef REGISTRY_DECODE_FRAMING_H
 #define REGISTRY_DECODE_FRAMING_H
 
@@ -21,13 +22,21 @@ struct schema_id {
     struct uuid guid; /* zero for a number */
 };
 
+/* What follows the id, in two parts. */
+struct framed_payload {
+    struct wire_bytes in_header, in_data;
+};
+/* The payload as a format reads it. It is copied only if it has both parts. */
+struct wire_bytes framing_join(struct framed_payload payload,
+                               struct arena *arena);
+
 /* Returns false if the data is null or names no schema. `header` is the value
  * of the side's header, or null. */
 bool framing_read(struct wire_bytes data, struct wire_bytes header,
-                  struct schema_id *id, struct wire_bytes *payload);
+                  struct schema_id *id, struct framed_payload *payload);
 /* Likewise, for a side of a record in a batch. */
 bool framing_of_record(const struct batch_record *record, enum record_side side,
-                       struct schema_id *id, struct wire_bytes *payload);
+                       struct schema_id *id, struct framed_payload *payload);
 /* Appends the prefix of a payload. */
 void framing_write(int32_t id, struct buffer *out);
 void framing_write_id(const struct schema_id *id, struct buffer *out);

@@ -17,6 +17,9 @@ struct schema_format;
 /* The first member of each format's own model of a schema. */
 struct parsed_schema {
     const struct schema_format *format;
+    /* The schema or an import has Protobuf names that release 0.5.0 cannot
+     * parse. */
+    bool has_lax_names;
 };
 
 /* A resolved reference. `name` is an Avro full name, an import path or a $ref.
@@ -36,6 +39,9 @@ struct schema_source {
     /* Set for a new schema. A stored schema may have invalid names or defaults
      * that another registry accepted, and must still load. */
     bool strict;
+    /* With `strict`: checks only what Confluent's registry checks with
+     * validateNewSchemas=false, and that the schema can be stored. */
+    bool lax;
 };
 
 enum schema_style {
@@ -152,11 +158,21 @@ struct schema_format {
     const char *(*record_name)(const struct parsed_schema *schema,
                                struct wire_bytes payload, struct arena *arena);
     const struct schema_paths *paths; /* NULL: a schema has only one type */
+    /* Confluent's registry never applies the format's strict rules. */
+    bool always_lax;
 };
 
 /* The supported formats, ended by NULL. */
 extern const struct schema_format *const schema_formats[];
 /* Returns NULL if no format has this name. A null or empty name means Avro. */
 const struct schema_format *schema_format_find(struct wire_str name);
+/* Parses a schema that is about to be registered. `validates` is the setting
+ * validateNewSchemas. On success, `*why` is NULL, or a warning that the schema
+ * breaks a strict rule. */
+const struct parsed_schema *schema_parse_new(const struct schema_format *format,
+                                             struct schema_source source,
+                                             bool validates,
+                                             struct arena *arena,
+                                             const char **why);
 
 #endif

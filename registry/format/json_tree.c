@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "registry/limits.h"
 
 int json_name_compare(struct wire_str a, struct wire_str b)
@@ -49,8 +50,9 @@ static struct wire_str read_string(struct builder *b)
     struct wire_str text = {0};
     const char *first = b->p;
     b->p = after_string(first, b->end);
-    (void)json_in_string((struct json_in){first, (size_t)(b->p - first)},
-                         b->arena, &text);
+    bool valid = json_in_string((struct json_in){first, (size_t)(b->p - first)},
+                                b->arena, &text);
+    ASSERT(valid);
     return text;
 }
 
@@ -112,6 +114,7 @@ static void index_members(struct json_node *object, struct json_node *members,
         arena, (size_t)written, sizeof *sorted);
     sort_by_name(sorted, members, written);
     object->n = merge_duplicates(sorted, members, written);
+    ASSERT(object->n > 0 && object->n <= written);
     if (object->n < written) {
         sort_by_name(sorted, members, object->n);
     }
@@ -133,6 +136,7 @@ static void build_items(struct builder *b, struct json_node *parent)
         buffer_append(&b->pending, &item, sizeof item);
         parent->n++;
     }
+    ASSERT(*b->p == (parent->type == JSON_IN_OBJECT ? '}' : ']'));
     b->p++;
     if (parent->n == 0) {
         return;
@@ -149,6 +153,7 @@ static void build_items(struct builder *b, struct json_node *parent)
 static void build(struct builder *b, struct json_node *node)
 {
     skip_separators(b);
+    ASSERT(b->p < b->end);
     node->line = b->line;
     node->type = json_in_type((struct json_in){b->p, 1});
     if (node->type == JSON_IN_ARRAY || node->type == JSON_IN_OBJECT) {
@@ -164,6 +169,7 @@ const struct json_node *json_tree_of(struct json_in value, struct arena *arena)
     struct builder b = {value.p, value.p + value.n, 1, arena, {0}};
     struct json_node *root = arena_zalloc(arena, sizeof *root);
     build(&b, root);
+    ASSERT(b.pending.size == 0 && b.p <= b.end);
     buffer_free(&b.pending);
     return root;
 }

@@ -9,6 +9,14 @@ struct schema_level schema_level_of(const char *name)
         .transitive = strstr(name, "TRANSITIVE") != NULL};
 }
 
+const char *schema_level_name(struct schema_level level)
+{
+    static const char *const names[2][2][2] = {
+        {{"NONE", "NONE"}, {"FORWARD", "FORWARD_TRANSITIVE"}},
+        {{"BACKWARD", "BACKWARD_TRANSITIVE"}, {"FULL", "FULL_TRANSITIVE"}}};
+    return names[level.backward][level.forward][level.transitive];
+}
+
 const struct schema_finding schema_type_changed = {
     .rule = "SCHEMA_TYPE_CHANGED",
     .message = "The schema type differs.",

@@ -12,6 +12,7 @@ struct schema_level {
 };
 /* `name` is a level such as FULL_TRANSITIVE. */
 struct schema_level schema_level_of(const char *name);
+const char *schema_level_name(struct schema_level level);
 
 extern const struct schema_finding schema_type_changed;
 /* One line with the path, the message, the remedy, the rule, and the version

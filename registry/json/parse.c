@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "registry/json/parse_impl.h"
 #include "registry/json/uri.h"
 
@@ -30,6 +31,7 @@ void json_parse_invalid(struct json_parser *p, const struct json_node *at,
 
 void json_parse_expanded(struct json_parser *p, size_t used)
 {
+    ASSERT(used <= p->arena->used);
     p->expanded += p->arena->used - used;
     if (p->expanded > LIMIT_SCHEMA_JSON_EXPANSION && p->error == NULL) {
         p->error = arena_printf(p->arena,
@@ -141,6 +143,7 @@ static void forbid_everything(struct json_parser *p,
                               struct json_subschema *schema)
 {
     static const struct json_node keyword = {.name = {"false", 5}};
+    ASSERT(schema->n_rules == 0);
     schema->rules = arena_alloc(p->arena, sizeof *schema->rules);
     schema->rules[schema->n_rules++] =
         (struct json_rule){.kind = JSON_RULE_TYPE,
@@ -178,6 +181,7 @@ const struct json_subschema *json_parse_subschema(
                    p->arena);
     buffer_append(&p->subschemas, (const void *)&schema, sizeof schema);
     identify(p, source);
+    ASSERT(p->resource != NULL && p->schema->resource != NULL);
     if (source->type == JSON_IN_OBJECT) {
         json_parse_keywords(p, schema);
         collect_references(p, schema);
@@ -254,6 +258,7 @@ static void resolve(struct json_parser *p, struct reference reference)
 {
     struct json_rule *rule = reference.rule;
     struct wire_str name, fragment;
+    ASSERT(p->resolving && rule->source->type == JSON_IN_STRING);
     json_uri_split(rule->source->text, &name, &fragment);
     const struct json_resource *in = find_resource(p, reference.from, name);
     const struct json_subschema *target =
@@ -307,6 +312,7 @@ static void visit(struct json_parser *p, const struct json_subschema *visited,
         return;
     }
     struct json_subschema *schema = (struct json_subschema *)(uintptr_t)visited;
+    ASSERT(p->strict && schema->visit == JSON_UNVISITED);
     schema->visit = JSON_VISITING;
     for (int32_t i = 0; i < schema->n_rules; i++) {
         const struct json_rule *rule = &schema->rules[i];
@@ -344,8 +350,9 @@ struct json_schema *json_schema_parse(const struct schema_source *source,
     }
     struct json_parser p = {.schema = arena_zalloc(arena, sizeof *p.schema),
                             .arena = arena,
-                            .strict = source->strict};
+                            .strict = source->strict && !source->lax};
     p.schema->root = json_parse_subschema(&p, root);
+    ASSERT(p.resource == NULL); /* each subschema has left its resource */
     add_imports(&p, source);
     resolve_all(&p);
     reject_cycles(&p);

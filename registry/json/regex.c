@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "base/assert.h"
+#include "registry/json/regex_dialect.h"
 
 /* The limits of an attempt at one position of the text. */
 #define MATCH_STEPS_MAX 100000
@@ -54,7 +55,7 @@ static void release(void *block, void *arena)
 }
 
 /* Other errors concern patterns that Java or ECMAScript may accept, such as
- * [\w-.] and \p{javaLowerCase}. */
+ * \p{javaLowerCase}. */
 static bool is_invalid_everywhere(int error)
 {
     return error == PCRE2_ERROR_END_BACKSLASH ||
@@ -73,8 +74,12 @@ const struct json_regex *json_regex_compile(struct wire_str pattern,
     PCRE2_SIZE at;
     pcre2_compile_context *context = pcre2_compile_context_create(
         pcre2_general_context_create(allocate, release, arena));
-    const pcre2_code *compiled = pcre2_compile(
-        (PCRE2_SPTR)pattern.p, (size_t)pattern.n, OPTIONS, &code, &at, context);
+    struct buffer translated = {0};
+    (void)buffer_reserve(&translated, 1); /* PCRE2 rejects a null pointer */
+    json_regex_translate(pattern, &translated);
+    const pcre2_code *compiled = pcre2_compile(translated.data, translated.size,
+                                               OPTIONS, &code, &at, context);
+    buffer_free(&translated);
     if (compiled == NULL && is_invalid_everywhere(code)) {
         PCRE2_UCHAR text[128] = "";
         (void)pcre2_get_error_message(code, text, sizeof text);

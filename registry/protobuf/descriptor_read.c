@@ -1,5 +1,6 @@
 /* Reads a FileDescriptorProto into the model. The caller checks that the result
  * can be written as text, so this file checks only what the model relies on. */
+#include "base/assert.h"
 #include "registry/protobuf/descriptor.h"
 #include "registry/protobuf/lexer.h"
 #include "registry/protobuf/schema.h"
@@ -33,7 +34,9 @@ static void invalid(struct loader *d, const char *why)
 static bool next(struct loader *d, struct pb_reader *r, int32_t number,
                  struct pb_item *item)
 {
+    ASSERT(number > 0); /* 0 marks an absent item */
     while (pb_ok(d->c) && pb_read_item(r, item)) {
+        ASSERT(r->p <= r->end);
         if (item->number == number) {
             return true;
         }

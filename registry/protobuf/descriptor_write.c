@@ -264,20 +264,30 @@ static void put_service(struct writer *w, const struct pb_service *service)
 }
 
 /* ---- the file ------------------------------------------------------------ */
+/* A client cannot load a descriptor with an import that has no reference. */
+static struct pb_decls imports_of(struct writer *w, const struct pb_file *file)
+{
+    struct pb_decls imports = {0};
+    for (int32_t i = 0; i < file->imports.n; i++) {
+        if (w->identity || file->imports.at[i]->file != NULL) {
+            PB_ADD(w->scratch, imports, &file->imports.at[i]->decl);
+        }
+    }
+    if (w->identity && imports.n > 1) {
+        imports.at = pb_sorted(w->scratch, imports.at, imports.n, pb_by_name);
+    }
+    return imports;
+}
+
 static void put_file(struct writer *w, const struct pb_file *file)
 {
     const struct pb_scope *scope = &file->scope;
-    struct pb_import **imports = w->identity
-                                     ? pb_sorted(w->scratch, file->imports.at,
-                                                 file->imports.n, pb_by_name)
-                                     : file->imports.at;
+    struct pb_decls imports = imports_of(w, file);
     put_text(w, PB_D_NAME, FILE_NAME);
     if (file->decl.name[0] != '\0') {
         put_text(w, PB_D_FILE_PACKAGE, file->decl.name);
     }
-    for (int32_t i = 0; i < file->imports.n; i++) {
-        put_text(w, PB_D_FILE_IMPORT, imports[i]->decl.name);
-    }
+    put_names(w, PB_D_FILE_IMPORT, imports);
     for (int32_t i = 0; i < scope->messages.n; i++) {
         put_message(w, PB_D_FILE_MESSAGE, scope->messages.at[i]);
     }
@@ -289,10 +299,11 @@ static void put_file(struct writer *w, const struct pb_file *file)
     }
     put_field_list(w, PB_D_FILE_EXTENSION, scope->extensions, -1);
     put_options(w, PB_D_FILE_OPTIONS, &file->decl);
-    for (int32_t i = 0; i < file->imports.n; i++) {
-        if (imports[i]->kind != PB_IMPORT_PLAIN) {
+    for (int32_t i = 0; i < imports.n; i++) {
+        const struct pb_import *import = (struct pb_import *)imports.at[i];
+        if (import->kind != PB_IMPORT_PLAIN) {
             pb_put_int(w->out,
-                       imports[i]->kind == PB_IMPORT_PUBLIC
+                       import->kind == PB_IMPORT_PUBLIC
                            ? PB_D_FILE_PUBLIC_IMPORT
                            : PB_D_FILE_WEAK_IMPORT,
                        i);

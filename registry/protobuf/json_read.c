@@ -224,7 +224,9 @@ static const struct pb_field *find_member(struct reader *r,
                                           struct wire_str name)
 {
     const struct pb_field *field = pb_field_by_json_name(type, name);
-    field = field != NULL ? field : pb_field_by_name(type, name);
+    if (field == NULL || field->shares_json_name) {
+        field = pb_field_by_name(type, name);
+    }
     if (field != NULL || name.n < 2 || name.p[0] != '[' ||
         name.p[name.n - 1] != ']') {
         return field;

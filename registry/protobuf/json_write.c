@@ -145,7 +145,9 @@ static void write_members(struct writer *w, const struct pb_value *message,
             put(w, field->decl.full_name);
             put(w, "]\"");
         } else {
-            json_out_text(&w->json, NULL, field->json_name);
+            json_out_text(
+                &w->json, NULL,
+                field->shares_json_name ? field->decl.name : field->json_name);
         }
         put(w, ":");
         write_field(w, field, message, i, end);

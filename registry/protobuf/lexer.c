@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/utf8.h"
 #include "registry/format/json_tree.h"
 
@@ -53,6 +54,7 @@ static bool starts_comment(const char *p, const char *end)
 /* Returns NULL for a block comment that is not closed. */
 static const char *comment_end(const char *p, const char *end)
 {
+    ASSERT(starts_comment(p, end));
     size_t left = (size_t)(end - p - 2);
     if (p[1] == '/') {
         const char *line_end = memchr(p + 2, '\n', left);
@@ -102,10 +104,13 @@ static enum pb_token_kind scan_number(struct pb_lexer *l)
             valid = real = eat_all(l, isdigit);
         }
     }
-    if (!valid || is_name_character(peek(l, 0)) || peek(l, 0) == '.') {
+    if (valid && !is_name_character(peek(l, 0)) && peek(l, 0) != '.') {
+        return real ? PB_TOKEN_REAL : PB_TOKEN_INTEGER;
+    }
+    if (l->c->strict) {
         pb_fail(l->c, l->line, "Invalid number.");
     }
-    return real ? PB_TOKEN_REAL : PB_TOKEN_INTEGER;
+    return PB_TOKEN_BAD_NUMBER;
 }
 
 /* Reads from `min` to `max` digits. */
@@ -201,6 +206,7 @@ void pb_next(struct pb_lexer *l)
                 "Unexpected byte 0x%02x outside a string or comment.", c);
     }
     l->text = (struct wire_str){first, (int32_t)(l->p - first)};
+    ASSERT(l->p <= l->end && (l->kind == PB_TOKEN_END || l->text.n > 0));
 }
 
 static void open_text(struct pb_lexer *l, struct wire_str text)
@@ -230,10 +236,18 @@ bool pb_at_kind(const struct pb_lexer *l, enum pb_token_kind kind)
     return kind == (pb_ok(l->c) ? l->kind : PB_TOKEN_END);
 }
 
+/* In a name such as message-bus, the first word is no keyword. */
+static bool starts_lax_name(const struct pb_lexer *l)
+{
+    return !l->c->strict && l->kind == PB_TOKEN_NAME && peek(l, 0) == '-' &&
+           isalpha(peek(l, 1));
+}
+
 bool pb_at(const struct pb_lexer *l, const char *text)
 {
     return pb_ok(l->c) && l->kind != PB_TOKEN_STRING && l->text.n > 0 &&
-           l->text.p[0] == text[0] && wire_str_is(l->text, text);
+           l->text.p[0] == text[0] && wire_str_is(l->text, text) &&
+           !starts_lax_name(l);
 }
 
 bool pb_eat(struct pb_lexer *l, const char *text)
@@ -274,17 +288,44 @@ static void take(struct pb_lexer *l, enum pb_token_kind kind, const char *what,
     }
 }
 
+/* Moves a name to `out` if it is only valid as a lax one. Such a name spans any
+ * tokens, so it is scanned again from the start of the current one. */
+static bool take_lax_name(struct pb_lexer *l, bool dotted, struct buffer *out)
+{
+    const char *first = l->gap.p + l->gap.n, *p = first;
+    bool is_lax = false;
+    if (l->c->strict || !pb_ok(l->c)) {
+        return false;
+    }
+    for (; p < l->end &&
+           (pb_is_lax_name_character((uint8_t)*p) || (dotted && *p == '.'));
+         p++) {
+        is_lax |=
+            *p == '-' || (isdigit((uint8_t)*p) && (p == first || p[-1] == '.'));
+    }
+    if (is_lax) {
+        ASSERT(p > first);
+        buffer_append(out, first, (size_t)(p - first));
+        l->c->has_lax_names = true;
+        l->p = p;
+        pb_next(l);
+    }
+    return is_lax;
+}
+
 const char *pb_take_name(struct pb_lexer *l, const char *what)
 {
     struct buffer name = {0};
-    take(l, PB_TOKEN_NAME, what, &name);
+    if (!take_lax_name(l, false, &name)) {
+        take(l, PB_TOKEN_NAME, what, &name);
+    }
     return pb_take_buffer(l->c->arena, &name).p;
 }
 
 const char *pb_take_dotted_name(struct pb_lexer *l, const char *what)
 {
     struct buffer name = {0};
-    if (!pb_at(l, ".")) {
+    if (!take_lax_name(l, true, &name) && !pb_at(l, ".")) {
         take(l, PB_TOKEN_NAME, what, &name);
     }
     while (pb_eat(l, ".")) {
@@ -377,6 +418,8 @@ static void keep_comments(struct pb_lexer *l, struct pb_decl *decl,
             continue;
         }
         const char *next = comment_end(p, end);
+        ASSERT(next !=
+               NULL); /* skip_gap rejects a comment that is not closed */
         if (same_line == trailing && p[1] == '/') {
             put_comment_line(&lines, p + 2, next);
         } else if (same_line == trailing) {

@@ -14,6 +14,7 @@ enum pb_token_kind {
     PB_TOKEN_REAL,
     PB_TOKEN_STRING,
     PB_TOKEN_SYMBOL,
+    PB_TOKEN_BAD_NUMBER, /* unless strict; it may start a lax name */
 };
 
 struct pb_lexer {
@@ -46,7 +47,8 @@ bool pb_expected(struct pb_lexer *l, const char *what);
 void pb_expect(struct pb_lexer *l, const char *text);
 
 /* These fail on any other token, and then return an empty text or 0. `what`
- * describes the expected token. Names are in the context's arena. */
+ * describes the expected token. Names are in the context's arena.
+ * Unless the context is strict, they may be lax, such as eu-db or 2fa. */
 const char *pb_take_name(struct pb_lexer *l, const char *what);
 /* Names joined by dots, perhaps after a leading dot. */
 const char *pb_take_dotted_name(struct pb_lexer *l, const char *what);

@@ -38,6 +38,19 @@ static void declare_packages(struct linker *k)
     }
 }
 
+static bool check_name(struct linker *k, const char *name)
+{
+    if (pb_is_identifier(wire_str_of(name))) {
+        return true;
+    }
+    const char *end = name;
+    while (pb_is_lax_name_character((uint8_t)*end)) {
+        end++;
+    }
+    k->c->has_lax_names = true;
+    return !k->c->strict && end > name && *end == '\0';
+}
+
 static void set_full_name(struct linker *k, struct pb_decl *decl)
 {
     if (decl->kind > PB_METHOD) {
@@ -55,10 +68,20 @@ static void set_full_name(struct linker *k, struct pb_decl *decl)
     if (strlen(decl->full_name) > LIMIT_PROTOBUF_NAME) {
         pb_fail(k->c, decl->line, "The name %.60s... is longer than %d bytes.",
                 decl->full_name, LIMIT_PROTOBUF_NAME);
-    } else if (!pb_is_identifier(wire_str_of(decl->name))) {
+    } else if (!check_name(k, decl->name)) {
         pb_fail(k->c, decl->line, "\"%s\" is not a valid name.",
                 decl->full_name);
     }
+}
+
+/* In Java, the values of two enums in one scope do not collide. */
+static bool may_share_name(const struct pb_context *c, const struct pb_decl *a,
+                           const struct pb_decl *b)
+{
+    if (c->strict || a->kind == PB_MESSAGE || b->kind == PB_MESSAGE) {
+        return false;
+    }
+    return !c->is_new || a->parent != b->parent;
 }
 
 static void define(struct linker *k, struct pb_decl *decl)
@@ -67,8 +90,7 @@ static void define(struct linker *k, struct pb_decl *decl)
     if (old == NULL && pb_is_exported(decl)) {
         (void)pb_add_symbol(&k->file->symbols, k->c->arena, decl);
         PB_ADD(k->c->arena, k->file->exports, decl);
-    } else if (old != NULL && (k->c->strict || decl->kind == PB_MESSAGE ||
-                               old->kind == PB_MESSAGE)) {
+    } else if (old != NULL && !may_share_name(k->c, old, decl)) {
         pb_fail(k->c, decl->line, "%s is already defined.%s", decl->full_name,
                 decl->kind == PB_ENUM_VALUE
                     ? " Enum values must be unique in the scope that contains "
@@ -78,6 +100,20 @@ static void define(struct linker *k, struct pb_decl *decl)
 }
 
 /* ---- types --------------------------------------------------------------- */
+/* A type that is not defined is probably in an import without a reference. */
+static void blame_import(struct linker *k, const char *type)
+{
+    for (int32_t i = 0; i < k->file->imports.n; i++) {
+        const struct pb_import *import = k->file->imports.at[i];
+        if (import->file == NULL) {
+            pb_fail(k->c, import->decl.line,
+                    "Import \"%s\" is unknown, and type %s is not defined. "
+                    "Register that file, and add a reference with this name.",
+                    import->decl.name, type);
+        }
+    }
+}
+
 static const struct pb_decl *find_type(struct linker *k,
                                        const struct pb_decl *from,
                                        const char *name, bool may_be_enum)
@@ -94,6 +130,7 @@ static const struct pb_decl *find_type(struct linker *k,
     }
     type = type != NULL ? type : indirect;
     if (type == NULL) {
+        blame_import(k, name);
         pb_fail(k->c, from->line,
                 "Type %s of %s is not defined. Check its name, the imports and "
                 "the references.",
@@ -151,6 +188,7 @@ static void link_field(struct linker *k, struct pb_field *field)
             field->message = (const struct pb_message *)type;
         }
     }
+    ASSERT(!pb_ok(k->c) || field->type != PB_TYPE_NAMED);
     field->packed = k->file->proto3 && pb_is_packable(field);
     if (field->extendee_name != NULL) {
         link_extension(k, field);
@@ -163,6 +201,19 @@ static struct pb_decls sorted(struct linker *k, const void *items, int32_t n,
 {
     return (struct pb_decls){.at = pb_sorted(k->c->arena, items, n, compare),
                              .n = n};
+}
+
+static void mark_shared_json_names(struct linker *k,
+                                   const struct pb_message *message)
+{
+    for (int32_t i = 1; i < message->by_json_name.n; i++) {
+        struct pb_field *a = (struct pb_field *)message->by_json_name.at[i - 1];
+        struct pb_field *b = (struct pb_field *)message->by_json_name.at[i];
+        ASSERT(a->decl.kind == PB_FIELD && a->decl.file == k->file);
+        if (strcmp(a->json_name, b->json_name) == 0) {
+            a->shares_json_name = b->shares_json_name = true;
+        }
+    }
 }
 
 static void index_message(struct linker *k, struct pb_message *message)
@@ -185,6 +236,7 @@ static void index_message(struct linker *k, struct pb_message *message)
             PB_ADD(k->c->arena, message->required, *at);
         }
     }
+    mark_shared_json_names(k, message);
     message->well_known = pb_well_known_kind(message);
 }
 
@@ -284,7 +336,10 @@ static void run(struct linker *k,
                 void (*pass)(struct linker *, struct pb_decl *))
 {
     for (int32_t i = 0; i < k->file->decls.n && pb_ok(k->c); i++) {
-        pass(k, k->file->decls.at[i]);
+        struct pb_decl *decl = k->file->decls.at[i];
+        ASSERT(decl->position == i && decl->file == k->file);
+        ASSERT(decl->kind == PB_FILE || decl->parent->position < i);
+        pass(k, decl);
     }
 }
 
@@ -304,4 +359,9 @@ void pb_link(struct pb_context *c, struct pb_file *file,
     struct pb_interpreter *options = pb_read_options(c, file, &k.visible);
     run(&k, owner_pass);
     pb_store_options(options, file);
+    file->base.has_lax_names = c->has_lax_names;
+    for (int32_t i = 0; i < source->n_imports; i++) {
+        ASSERT(source->imports[i].schema->format == file->base.format);
+        file->base.has_lax_names |= source->imports[i].schema->has_lax_names;
+    }
 }

@@ -54,6 +54,7 @@ void pb_set_type(struct pb_field *field, const char *name)
 void *pb_list_grow(struct arena *arena, void *items, int32_t n,
                    int32_t *capacity)
 {
+    ASSERT(n >= 0 && n <= *capacity);
     if (n < *capacity) {
         return items;
     }
@@ -231,6 +232,11 @@ bool pb_is_identifier(struct wire_str text)
         }
     }
     return text.n > 0 && !isdigit((uint8_t)text.p[0]);
+}
+
+int pb_is_lax_name_character(int c)
+{
+    return isalnum(c) || c == '_' || c == '-';
 }
 
 char *pb_lower_case(struct arena *arena, const char *name)

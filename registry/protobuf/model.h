@@ -160,6 +160,7 @@ struct pb_field {
     const struct pb_message *extendee;
     struct wire_str default_value; /* as in a descriptor; p is NULL if none */
     bool has_json_name;            /* it is not the default one */
+    bool shares_json_name;         /* so JSON has its name as it is declared */
     bool is_map;
     bool packed;
     bool source_only; /* an option that descriptors leave out */
@@ -241,7 +242,7 @@ enum pb_import_kind { PB_IMPORT_PLAIN, PB_IMPORT_PUBLIC, PB_IMPORT_WEAK };
 struct pb_import {
     struct pb_decl decl; /* its name is the path */
     enum pb_import_kind kind;
-    /* Linked. NULL if a stored schema has no such reference. */
+    /* Linked. NULL if the schema has no such reference. */
     const struct pb_file *file;
 };
 
@@ -268,6 +269,9 @@ struct pb_context {
     bool strict;
     int32_t values_left;
     const char *error; /* in `arena` */
+    /* Not strict, but new: it also rejects what no client can use. */
+    bool is_new;
+    bool has_lax_names; /* one that only Confluent's parser accepts was read */
 };
 static inline bool pb_ok(const struct pb_context *c)
 {
@@ -297,6 +301,8 @@ struct pb_message *pb_declare_map_entry(struct pb_context *c,
 
 char *pb_strdup(struct arena *arena, struct wire_str text);
 bool pb_is_identifier(struct wire_str text);
+/* Confluent's parser also allows hyphens and a leading digit in a name. */
+int pb_is_lax_name_character(int c);
 char *pb_lower_case(struct arena *arena, const char *name);
 /* "order_id" becomes "orderId". */
 char *pb_json_name(struct arena *arena, const char *name);

@@ -2,6 +2,7 @@
  * text until their types are known. */
 #include <ctype.h>
 
+#include "base/assert.h"
 #include "registry/format/json_tree.h"
 #include "registry/protobuf/lexer.h"
 #include "registry/protobuf/schema.h"
@@ -103,7 +104,7 @@ static const char *parse_option_value(struct parser *p)
     enum pb_token_kind previous = PB_TOKEN_END;
     json_put(&text, pb_eat(l, "-") ? "-" : "");
     for (int32_t depth = 0; previous == PB_TOKEN_END || depth > 0;) {
-        if (pb_at_kind(l, PB_TOKEN_END) ||
+        if (pb_at_kind(l, PB_TOKEN_END) || l->kind == PB_TOKEN_BAD_NUMBER ||
             (depth == 0 && l->kind == PB_TOKEN_SYMBOL && !pb_at(l, "{"))) {
             pb_expected(l, depth > 0 ? "\"}\"" : "a value");
             break;
@@ -210,6 +211,7 @@ static void parse_map(struct parser *p, struct pb_field *field)
     parse_field_tail(p, field);
     end_head(p, ";", &field->decl);
     struct pb_message *entry = pb_declare_map_entry(p->c, p->file, field);
+    ASSERT(entry->map_entry && entry->fields.n == 2);
     pb_set_type(entry->fields.at[0], key);
     pb_set_type(entry->fields.at[1], value);
 }
@@ -239,11 +241,14 @@ static void check_label(struct parser *p, struct pb_field *field)
         pb_fail(p->c, field->decl.line,
                 "A field in a oneof cannot have a label.");
     }
+    if (p->c->is_new && p->file->proto3 && field->label == PB_REQUIRED) {
+        pb_fail(p->c, field->decl.line, "A proto3 field cannot be required.");
+    }
     if (field->oneof != NULL || field->label != PB_NO_LABEL ||
         p->file->proto3) {
         return;
     }
-    if (p->c->strict) {
+    if (p->c->strict || p->c->is_new) {
         pb_fail(p->c, field->decl.line,
                 "A proto2 field must be optional, required or repeated. Add a "
                 "label, or start the file with syntax = \"proto3\";.");
@@ -327,6 +332,7 @@ static void parse_extension_ranges(struct parser *p, struct pb_message *message)
     struct pb_decls *ranges = &message->extension_ranges;
     int32_t first = ranges->n;
     parse_ranges(p, PB_EXTENSION_RANGE, &message->decl, ranges);
+    ASSERT(ranges->n > first);
     parse_bracketed_options(p, ranges->at[first]);
     pb_expect(p->l, ";");
     for (int32_t i = first + 1; i < ranges->n; i++) {
@@ -503,5 +509,6 @@ struct pb_file *pb_parse(struct pb_context *c, struct wire_str text)
             pb_expected(&lexer, "a declaration such as \"message\"");
         }
     }
+    ASSERT(!pb_ok(c) || lexer.p == lexer.end);
     return p.file;
 }

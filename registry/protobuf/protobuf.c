@@ -59,6 +59,8 @@ static void link_and_validate(struct pb_context *c, struct pb_file *file,
     }
     if (pb_ok(c) && c->strict) {
         pb_validate(c, file);
+    } else if (pb_ok(c) && c->is_new) {
+        pb_validate_maps(c, file);
     }
 }
 
@@ -75,15 +77,17 @@ static struct wire_str identity_of(struct pb_context *c,
 static void check_printable(struct pb_context *c, const struct pb_file *file,
                             const struct schema_source *source)
 {
-    struct pb_context again = {c->scratch, c->scratch, c->strict,
-                               LIMIT_PROTOBUF_OPTION_VALUES, NULL};
+    struct pb_context again = {.arena = c->scratch,
+                               .scratch = c->scratch,
+                               .strict = c->strict,
+                               .values_left = LIMIT_PROTOBUF_OPTION_VALUES};
     struct buffer text = {0};
     pb_print(file, false, SCHEMA_ENTRIES_AS_SENT, &text);
     struct pb_file *copy = pb_parse(&again, pb_take_buffer(c->scratch, &text));
     link_and_validate(&again, copy, source);
     if (!pb_ok(&again) ||
         !wire_str_equal(identity_of(c, file), identity_of(c, copy))) {
-        pb_fail(c, 0, "The descriptor cannot be written as a .proto file.%s%s",
+        pb_fail(c, 0, "The schema cannot be written as a .proto file.%s%s",
                 pb_ok(&again) ? "" : " ", pb_ok(&again) ? "" : again.error);
     }
 }
@@ -106,8 +110,11 @@ static const struct parsed_schema *parse(const struct schema_source *source,
                                          const char **error)
 {
     struct arena scratch = {0};
-    struct pb_context c = {arena, &scratch, source->strict,
-                           LIMIT_PROTOBUF_OPTION_VALUES, NULL};
+    struct pb_context c = {.arena = arena,
+                           .scratch = &scratch,
+                           .strict = source->strict && !source->lax,
+                           .is_new = source->strict && source->lax,
+                           .values_left = LIMIT_PROTOBUF_OPTION_VALUES};
     struct wire_str text = source->text.n > 0 ? source->text : WIRE_STR(""),
                     bytes;
     if (text.n > LIMIT_SCHEMA_BYTES) {
@@ -121,11 +128,11 @@ static const struct parsed_schema *parse(const struct schema_source *source,
     struct pb_file *file =
         is_descriptor ? pb_read_descriptor(&c, bytes) : pb_parse(&c, text);
     link_and_validate(&c, file, source);
-    if (c.strict && pb_ok(&c)) {
+    if (source->strict && pb_ok(&c)) {
         check_printed_size(&c, file, false);
         check_printed_size(&c, file, true);
     }
-    if (is_descriptor && pb_ok(&c)) {
+    if ((is_descriptor || c.is_new) && pb_ok(&c)) {
         check_printable(&c, file, source);
     }
     return finish(&c, error) ? &file->base : NULL;
@@ -261,8 +268,9 @@ static bool decode(const struct parsed_schema *schema,
         return false;
     }
     struct arena scratch = {0};
-    struct pb_context c = {arena, &scratch, false, LIMIT_PROTOBUF_RECORD_VALUES,
-                           NULL};
+    struct pb_context c = {.arena = arena,
+                           .scratch = &scratch,
+                           .values_left = LIMIT_PROTOBUF_RECORD_VALUES};
     /* A value that is shown takes at least one byte. */
     if (max_size < LIMIT_PROTOBUF_RECORD_VALUES - HIDDEN_VALUES) {
         c.values_left = (int32_t)max_size + HIDDEN_VALUES;
@@ -313,8 +321,9 @@ static bool encode(const struct parsed_schema *schema, const char *name,
 {
     const struct pb_file *file = file_of(schema);
     struct arena scratch = {0};
-    struct pb_context c = {arena, &scratch, false, LIMIT_PROTOBUF_RECORD_VALUES,
-                           NULL};
+    struct pb_context c = {.arena = arena,
+                           .scratch = &scratch,
+                           .values_left = LIMIT_PROTOBUF_RECORD_VALUES};
     struct pb_value message = {0};
     const struct pb_message *type = find_message(&c, file, name);
     if (type != NULL) {
@@ -373,4 +382,5 @@ const struct schema_format protobuf_format = {
     .encode = encode,
     .record_name = record_name,
     .paths = &paths,
+    .always_lax = true,
 };

@@ -42,6 +42,8 @@ bool pb_find_option(const struct pb_decl *decl, int32_t number,
 
 /* validate.c: the remaining rules of protoc, for new schemas. */
 void pb_validate(struct pb_context *c, const struct pb_file *file);
+/* The one of them that Confluent's registry applies too. */
+void pb_validate_maps(struct pb_context *c, const struct pb_file *file);
 
 /* print.c and descriptor_write.c */
 void pb_print(const struct pb_file *file, bool normalize,

@@ -1,5 +1,5 @@
-/* The rules of protoc that linking does not need. They apply to new schemas
- * only, so that a registered schema compiles in every language. */
+/* The rules of protoc that linking does not need. Confluent's registry does
+ * not apply them, so a new schema that breaks one only gets a warning. */
 #include <ctype.h>
 
 #include "registry/protobuf/descriptor.h"
@@ -324,6 +324,21 @@ void pb_validate(struct pb_context *c, const struct pb_file *file)
             check_message(c, (const struct pb_message *)decl);
         } else if (decl->kind == PB_ENUM) {
             check_enum(c, (const struct pb_enum *)decl);
+        }
+    }
+}
+
+void pb_validate_maps(struct pb_context *c, const struct pb_file *file)
+{
+    for (int32_t i = 0; i < file->decls.n; i++) {
+        const struct pb_decl *decl = file->decls.at[i];
+        const struct pb_field *field =
+            decl->kind == PB_FIELD ? (const struct pb_field *)decl : NULL;
+        if (field != NULL && field->message != NULL &&
+            field->message->map_entry && field->message->implied &&
+            !field->is_map) {
+            pb_fail(c, decl->line, "Field %s %s.", decl->full_name,
+                    map_fault(field));
         }
     }
 }

@@ -70,6 +70,7 @@ struct writer {
     struct uuid lineage;
     uint64_t reloads;
     int64_t offset;
+    bool may_have_0_5;
     /* The decision as a batch. */
     int64_t wall_ms;
     struct batch_builder builder;

@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
+#include "base/json/out.h"
 #include "registry/format/json_tree.h"
+#include "registry/format/name_table.h"
 #include "registry/store/limits.h"
 
 /* ---- checking ------------------------------------------------------------ */
@@ -58,15 +60,19 @@ const char *annotations_check(const struct registry_schema *schema)
         return "`metadata` may have only `tags`, `properties` and `sensitive`, "
                "whose values are strings";
     }
+    struct json_in place = json_in_get(schema->rule_set, "enableAt");
     bool valid =
-        has_only(schema->rule_set, "migrationRules|domainRules|encodingRules");
+        has_only(schema->rule_set,
+                 "migrationRules|domainRules|encodingRules|enableAt") &&
+        (!json_in_is_set(place) || json_in_type(place) == JSON_IN_STRING);
     for (const char *const *list = rule_lists; *list != NULL; list++) {
         valid &= holds(json_in_get(schema->rule_set, *list), JSON_IN_ARRAY,
                        JSON_IN_OBJECT);
     }
-    return valid ? NULL
-                 : "`ruleSet` may have only the lists `migrationRules`, "
-                   "`domainRules` and `encodingRules`";
+    return valid
+               ? NULL
+               : "`ruleSet` may have only the lists `migrationRules`, "
+                 "`domainRules` and `encodingRules`, and the string `enableAt`";
 }
 
 /* ---- identity ------------------------------------------------------------ */
@@ -145,6 +151,7 @@ static void list_rules(struct listing *l, const struct json_node *rule_set)
         }
         list_text(l, WIRE_STR(""));
     }
+    list_value(l, json_tree_get(rule_set, "enableAt"));
 }
 
 static void list_all(struct listing l, const struct registry_schema *schema)
@@ -178,6 +185,88 @@ bool annotations_equal(const struct registry_schema *a,
     buffer_free(&x);
     buffer_free(&y);
     return equal;
+}
+
+/* ---- merging ------------------------------------------------------------- */
+/* What identifies an item: a member's name, a rule's name, or a string. */
+static struct wire_str key_of(struct json_in name, struct json_in item,
+                              struct arena *arena)
+{
+    struct wire_str key = WIRE_STR("");
+    (void)json_in_string(name.p != NULL ? name
+                         : json_in_type(item) == JSON_IN_OBJECT
+                             ? json_in_get(item, "name")
+                             : item,
+                         arena, &key);
+    return key;
+}
+
+static void copy_items(struct json_out *out, struct json_in parent,
+                       const struct name_table *except, struct arena *arena)
+{
+    struct json_in name = {0}, item = {0};
+    bool is_object = json_in_type(parent) == JSON_IN_OBJECT;
+    while (json_in_next(parent, is_object ? &name : NULL, &item)) {
+        struct wire_str key = key_of(name, item, arena);
+        if (name_table_get(except, key) != NULL) {
+            continue;
+        }
+        if (is_object) {
+            json_out_name(out, key);
+        }
+        json_out_value(out, NULL, item);
+    }
+}
+
+/* Writes the items of `under` that `over` lacks, and then those of `over`. */
+static void merge_member(struct json_out *out, const char *member,
+                         struct json_in under, struct json_in over,
+                         struct arena *arena)
+{
+    enum json_in_type type = json_in_type(over);
+    if (type != json_in_type(under) ||
+        (type != JSON_IN_OBJECT && type != JSON_IN_ARRAY)) {
+        struct json_in only = json_in_is_set(over) ? over : under;
+        if (json_in_is_set(only)) {
+            json_out_value(out, member, only);
+        }
+        return;
+    }
+    struct name_table replaced = {0};
+    struct json_in name = {0}, item = {0};
+    while (json_in_next(over, type == JSON_IN_OBJECT ? &name : NULL, &item)) {
+        (void)name_table_add(&replaced, key_of(name, item, arena), out, arena);
+    }
+    (type == JSON_IN_OBJECT ? json_out_object : json_out_array)(out, member);
+    copy_items(out, under, &replaced, arena);
+    copy_items(out, over, &(struct name_table){0}, arena);
+    json_out_end(out);
+}
+
+struct json_in annotations_merge(struct json_in under, struct json_in over,
+                                 struct arena *arena)
+{
+    static const char *const members[] = {
+        "tags",        "properties",    "sensitive", "migrationRules",
+        "domainRules", "encodingRules", "enableAt"};
+    if (json_in_type(under) != JSON_IN_OBJECT) {
+        return json_in_type(over) == JSON_IN_OBJECT ? over
+                                                    : (struct json_in){0};
+    }
+    if (json_in_type(over) != JSON_IN_OBJECT) {
+        return under;
+    }
+    struct json_out out = {0};
+    json_out_object(&out, NULL);
+    for (size_t i = 0; i < sizeof members / sizeof *members; i++) {
+        merge_member(&out, members[i], json_in_get(under, members[i]),
+                     json_in_get(over, members[i]), arena);
+    }
+    json_out_end(&out);
+    struct json_in merged = {arena_copy(arena, out.text.data, out.text.size),
+                             out.text.size};
+    json_out_reset(&out);
+    return merged;
 }
 
 /* ---- properties ---------------------------------------------------------- */

@@ -14,6 +14,10 @@ void annotations_hash_input(const struct registry_schema *schema,
                             struct arena *arena, struct buffer *out);
 bool annotations_equal(const struct registry_schema *a,
                        const struct registry_schema *b, struct arena *arena);
+/* Merges two metadata objects or two rule sets, which may be absent. Of a
+ * property, a path's tags or a rule that both have, `over` wins. */
+struct json_in annotations_merge(struct json_in under, struct json_in over,
+                                 struct arena *arena);
 
 /* The property in which a schema names its own version. */
 #define METADATA_VERSION "confluent:version"

@@ -35,7 +35,9 @@ struct registry_write {
     /* The body of the API's request, such as {"schema": "..."}. */
     struct json_in body;
     int32_t version; /* to delete; may be REGISTRY_LATEST */
-    bool normalize, permanent, force;
+    bool normalize, permanent;
+    /* Enter IMPORT mode beside versions, or import what cannot be parsed. */
+    bool force;
     bool skips_entries; /* see struct registry_proposal */
     /* If not NULL, the user who registers without an ACL for the subject. The
      * subject must be new, or this user must have created it. */
@@ -45,6 +47,9 @@ struct registry_write {
     /* The memory of all versions and settings beyond which none is added; 0 for
      * no limit. The service sets it. */
     int64_t bytes_max;
+    /* The cluster's feature level admits brokers of release 0.5.0. The service
+     * sets it. */
+    bool may_have_0_5;
 };
 
 struct registry_record {

@@ -119,22 +119,34 @@ static bool has_references(const struct registry_proposal *p,
 
 /* What the proposal leaves out matches anything: serializers send no metadata
  * or rules, and may inline references. */
-static bool same_other_parts(const struct registry_proposal *p,
+static bool same_annotations(const struct registry_proposal *p,
+                             struct registry_schema sent,
                              const struct registry_version *v)
 {
     const struct registry_schema *stored = v->schema;
-    struct registry_schema sent = p->schema;
     struct arena scratch = {0};
     sent.metadata =
-        sent.metadata.p == NULL
+        p->schema.metadata.p == NULL
             ? stored->metadata
             : metadata_with_version(sent.metadata, v->version, &scratch);
-    sent.rule_set = sent.rule_set.p == NULL ? stored->rule_set : sent.rule_set;
-    bool same = annotations_equal(&sent, stored, &scratch) &&
-                (sent.n_references == 0 || (has_references(p, stored, &sent) &&
-                                            has_references(p, &sent, stored)));
+    sent.rule_set =
+        p->schema.rule_set.p == NULL ? stored->rule_set : sent.rule_set;
+    bool same = annotations_equal(&sent, stored, &scratch);
     arena_free(&scratch);
     return same;
+}
+
+/* The version may be older than the configured metadata and rules. */
+static bool same_other_parts(const struct registry_proposal *p,
+                             const struct registry_version *v)
+{
+    const struct registry_schema *sent = &p->schema;
+    bool is_annotated = p->annotated.metadata.p != sent->metadata.p ||
+                        p->annotated.rule_set.p != sent->rule_set.p;
+    return (same_annotations(p, *sent, v) ||
+            (is_annotated && same_annotations(p, p->annotated, v))) &&
+           (sent->n_references == 0 || (has_references(p, v->schema, sent) &&
+                                        has_references(p, sent, v->schema)));
 }
 
 static enum schema_match compare(const struct search *s,

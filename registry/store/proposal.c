@@ -82,6 +82,20 @@ static const char *unsupported_member(struct json_in body, struct arena *arena)
     return NULL;
 }
 
+/* Merges the configured metadata and rules into the schema's. */
+static void annotate(const struct registry_proposal *p,
+                     struct registry_schema *schema)
+{
+    struct arena *arena = p->arena;
+    const struct registry_config *c = &p->config;
+    schema->metadata = annotations_merge(
+        annotations_merge(c->default_metadata, schema->metadata, arena),
+        c->override_metadata, arena);
+    schema->rule_set = annotations_merge(
+        annotations_merge(c->default_rules, schema->rule_set, arena),
+        c->override_rules, arena);
+}
+
 bool proposal_read(struct registry_proposal *p, struct json_in body)
 {
     struct version_fields fields;
@@ -116,10 +130,12 @@ bool proposal_read(struct registry_proposal *p, struct json_in body)
     (void)json_in_bool(fields.deleted, &p->deleted);
     p->config = registry_config_of(p->state, p->subject, p->arena);
     p->normalize |= p->config.normalize;
+    p->annotated = p->schema;
+    annotate(p, &p->annotated);
     return read_numbers(p, &fields);
 }
 
-bool proposal_parse(struct registry_proposal *p, bool strict)
+bool proposal_parse(struct registry_proposal *p, bool is_new)
 {
     const struct schema_format *format = schema_format_find(p->schema.type);
     if (format == NULL) {
@@ -130,24 +146,25 @@ bool proposal_parse(struct registry_proposal *p, bool strict)
     p->parsed = NULL;
     if (registry_cache_source(p->cache, p->state, subject_context(p->subject),
                               &p->schema, p->arena, &source, &why)) {
-        source.strict = strict;
-        p->parsed = format->parse(&source, p->arena, &why);
+        p->parsed = is_new
+                        ? schema_parse_new(format, source, p->config.validates,
+                                           p->arena, &why)
+                        : format->parse(&source, p->arena, &why);
     }
+    p->warning = is_new && p->parsed != NULL ? why : NULL;
     return p->parsed != NULL ||
            registry_fail(p->error, p->arena, REGISTRY_INVALID_SCHEMA,
                          "Invalid schema. %s", why);
 }
 
+static bool config_has_annotations(const struct registry_config *c)
+{
+    return c->default_metadata.p != NULL || c->override_metadata.p != NULL ||
+           c->default_rules.p != NULL || c->override_rules.p != NULL;
+}
+
 bool proposal_prepare(struct registry_proposal *p)
 {
-    if (p->config.unsupported.n >= 0) {
-        return registry_fail(
-            p->error, p->arena, REGISTRY_NOT_PERMITTED,
-            "Subject '%.*s' has or inherits the setting `%.*s`, which is not "
-            "supported. Delete that configuration, and set it again without "
-            "this setting.",
-            REGISTRY_STR(p->subject), REGISTRY_STR(p->config.unsupported));
-    }
     const struct registry_version *latest =
         registry_find(p->state, p->subject, REGISTRY_LATEST, false);
     if (latest != NULL && p->schema.metadata.p == NULL) {
@@ -156,7 +173,11 @@ bool proposal_prepare(struct registry_proposal *p)
     if (latest != NULL && p->schema.rule_set.p == NULL) {
         p->schema.rule_set = latest->schema->rule_set;
     }
-    return proposal_parse(p, true);
+    annotate(p, &p->schema);
+    const char *why = config_has_annotations(&p->config)
+                          ? annotations_check(&p->schema)
+                          : NULL;
+    return why != NULL ? invalid(p, why) : proposal_parse(p, true);
 }
 
 struct wire_str registry_print(const struct parsed_schema *schema,

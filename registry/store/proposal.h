@@ -24,10 +24,13 @@ struct registry_proposal {
     /* Set by proposal_read: */
     struct registry_schema schema; /* as sent, with `latest` resolved */
     struct registry_config config;
+    /* `schema` with the configured metadata and rules. */
+    struct registry_schema annotated;
     int32_t id, version; /* 0 unless the client has named them */
     bool deleted;        /* to be imported as a soft-deleted version */
     /* Set by proposal_parse: */
     const struct parsed_schema *parsed;
+    const char *warning; /* see schema_parse_new */
     /* Set by proposal_find, if it finds no live version: the newest live one
      * that is SCHEMA_SIMILAR, or NULL. */
     const struct registry_version *similar;
@@ -35,10 +38,11 @@ struct registry_proposal {
 
 /* Reads a request's body, without parsing the schema. */
 bool proposal_read(struct registry_proposal *p, struct json_in body);
-/* `strict` is for a schema that is about to be stored. */
-bool proposal_parse(struct registry_proposal *p, bool strict);
+/* `is_new` is for a schema that is about to be registered. */
+bool proposal_parse(struct registry_proposal *p, bool is_new);
 /* Parses the proposal as the subject's next version, which keeps the latest
- * version's metadata and rules unless it has its own. */
+ * version's metadata and rules unless it has its own, and gets the
+ * configured ones. */
 bool proposal_prepare(struct registry_proposal *p);
 /* Returns the schema as it would be stored. Call proposal_parse first. */
 struct registry_schema proposal_print(const struct registry_proposal *p);

@@ -154,6 +154,23 @@ const struct registry_version *registry_next_namesake(
                         after != NULL ? stored_version_of(after) : &first);
 }
 
+bool registry_scope_has_versions(const struct registry_state *state,
+                                 struct wire_str scope, bool deleted)
+{
+    if (subject_name(scope).n > 0) {
+        return registry_find(state, scope, REGISTRY_LATEST, deleted) != NULL;
+    }
+    if (wire_str_equal(scope, GLOBAL_CONTEXT)) {
+        return registry_next(state, WIRE_STR(""), 0, deleted) != NULL;
+    }
+    const struct registry_version *v = registry_next(state, scope, 0, deleted);
+    if (scope.n == 0 && v != NULL && subject_context(v->subject).n > 0) {
+        v = registry_next(state, WIRE_STR(":/"), 0, deleted); /* after ":." */
+    }
+    return v != NULL &&
+           wire_str_equal(subject_context(v->subject), subject_context(scope));
+}
+
 bool registry_uses_contexts(const struct registry_state *state)
 {
     struct stored_version first = version_key(WIRE_STR(""), 0);

@@ -73,6 +73,10 @@ const struct registry_version *registry_find_id(
 const struct registry_version *registry_next_namesake(
     const struct registry_state *state, struct wire_str name,
     const struct registry_version *after);
+/* Whether a subject has a version; or a context ":.name:", of which "" is the
+ * default one; or, for GLOBAL_CONTEXT, the registry. */
+bool registry_scope_has_versions(const struct registry_state *state,
+                                 struct wire_str scope, bool deleted);
 /* Whether any context but the default one has a version. */
 bool registry_uses_contexts(const struct registry_state *state);
 /* Whether a version of the subject that is not deleted has this id, or GUID. */

@@ -193,12 +193,9 @@ bool registry_schema_equal(const struct registry_schema *a,
 }
 
 /* ---- writing ------------------------------------------------------------- */
-void registry_schema_write(struct json_out *out,
+static void write_contents(struct json_out *out,
                            const struct registry_schema *schema)
 {
-    if (!wire_str_is(schema->type, "AVRO")) {
-        json_out_str(out, "schemaType", schema->type);
-    }
     if (schema->n_references > 0) {
         json_out_array(out, "references");
         for (int32_t i = 0; i < schema->n_references; i++) {
@@ -217,6 +214,22 @@ void registry_schema_write(struct json_out *out,
         json_out_value(out, "ruleSet", schema->rule_set);
     }
     json_out_str(out, "schema", schema->text);
+}
+
+void registry_schema_write(struct json_out *out,
+                           const struct registry_schema *schema)
+{
+    json_out_str(out, "schemaType", schema->type);
+    write_contents(out, schema);
+}
+
+void registry_schema_write_stored(struct json_out *out,
+                                  const struct registry_schema *schema)
+{
+    if (!wire_str_is(schema->type, "AVRO")) {
+        json_out_str(out, "schemaType", schema->type);
+    }
+    write_contents(out, schema);
 }
 
 void registry_version_write(struct json_out *out,

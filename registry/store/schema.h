@@ -25,9 +25,12 @@ const char *registry_schema_read(const struct version_fields *fields,
                                  struct arena *arena,
                                  struct registry_schema *out);
 /* Writes the members schemaType, references, metadata, ruleSet and schema,
- * except those that have their default. */
+ * except those that are empty. */
 void registry_schema_write(struct json_out *out,
                            const struct registry_schema *schema);
+/* Likewise for a record of the topic, which has no schemaType for Avro. */
+void registry_schema_write_stored(struct json_out *out,
+                                  const struct registry_schema *schema);
 /* Writes a version's members as the API returns them. `schema` is the version's
  * schema, perhaps with its text in another format. */
 void registry_version_write(struct json_out *out,

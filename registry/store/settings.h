@@ -1,7 +1,15 @@
 /* The configuration and the mode of a subject. Pure.
  *
- * A scope is a subject, a context such as ":.name:", or "" for the whole
- * registry. Each setting comes from the narrowest scope that has it. */
+ * A scope is a subject, a context such as ":.name:", "" for the top level, or
+ * GLOBAL_CONTEXT. There are two ways to inherit a setting:
+ *
+ * - Nested: from the first of these four scopes that has the setting.
+ * - Confluent's: from the first scope that has any setting. The top level
+ *   counts only for the default context.
+ *
+ * Invariant: a new version passes the compatibility checks of both ways, so
+ * neither an upgrade from 0.5.0, which knew only the nested way, nor a
+ * migration lets a breaking change in. */
 #ifndef REGISTRY_STORE_SETTINGS_H
 #define REGISTRY_STORE_SETTINGS_H
 
@@ -20,6 +28,18 @@ enum registry_mode {
     REGISTRY_IMPORT,
 };
 
+extern const char *const registry_mode_names[];
+
+/* The settings besides the level. */
+#define SETTINGS_OF_ALL_RELEASES "normalize|alias|compatibilityGroup"
+#define SETTINGS_OF_ANNOTATIONS \
+    "defaultMetadata|overrideMetadata|defaultRuleSet|overrideRuleSet"
+/* Release 0.5.0 rejects registrations under these. */
+#define SETTINGS_SINCE_0_6 "validateNewSchemas|" SETTINGS_OF_ANNOTATIONS
+/* Marks the record of GLOBAL_CONTEXT once its level was set through Flotilla.
+ * Release 0.5.0 ignored that scope, so an adopted record can only tighten. */
+#define SETTING_CONFIRMED "flotillaConfirmed"
+
 struct registry_config {
     struct wire_str level; /* one of REGISTRY_LEVELS */
     bool backward, forward, transitive;
@@ -27,8 +47,10 @@ struct registry_config {
     /* Only versions that agree in this metadata property are compared. May be
      * null. */
     struct wire_str group;
-    /* The name of an adopted setting that we do not implement, or null. */
-    struct wire_str unsupported;
+    bool validates; /* validateNewSchemas */
+    /* What is merged into each new version. Each may be absent. */
+    struct json_in default_metadata, override_metadata;
+    struct json_in default_rules, override_rules;
 };
 
 struct registry_config registry_config_of(const struct registry_state *state,
@@ -36,6 +58,12 @@ struct registry_config registry_config_of(const struct registry_state *state,
                                           struct arena *arena);
 enum registry_mode registry_mode_of(const struct registry_state *state,
                                     struct wire_str scope);
+/* What Confluent's registry makes of the same records. */
+struct registry_config confluent_config_of(const struct registry_state *state,
+                                           struct wire_str scope,
+                                           struct arena *arena);
+enum registry_mode confluent_mode_of(const struct registry_state *state,
+                                     struct wire_str scope);
 /* Returns the subject that `subject` is an alias of, or else `subject`. */
 struct wire_str registry_resolve_alias(const struct registry_state *state,
                                        struct wire_str subject,

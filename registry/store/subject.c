@@ -69,6 +69,7 @@ bool subject_check(struct wire_str subject, bool allow_context,
                              LIMIT_REGISTRY_SUBJECT);
     }
     return !is_reserved(subject) ||
+           (allow_context && wire_str_equal(subject, GLOBAL_CONTEXT)) ||
            registry_fail(error, arena, REGISTRY_INVALID_SUBJECT,
                          "The subject name '%.*s' is reserved.",
                          REGISTRY_STR(subject));
@@ -107,11 +108,16 @@ static struct wire_str after(struct wire_str text, int32_t index)
 }
 
 /* Serializers name the subject of an import after its file. */
-static bool is_full_record_name(struct wire_str text)
+static bool is_file_name(struct wire_str text)
 {
     int32_t dot = last_index(text, '.');
-    return dot > 0 && is_made_of(text, "._") &&
-           choice_index(after(text, dot), "proto|json|avsc") < 0;
+    return dot > 0 && choice_index(after(text, dot), "proto|json|avsc") >= 0;
+}
+
+static bool is_full_record_name(struct wire_str text)
+{
+    return last_index(text, '.') > 0 && is_made_of(text, "._") &&
+           !is_file_name(text);
 }
 
 struct wire_str subject_topic(struct wire_str subject)
@@ -123,4 +129,20 @@ struct wire_str subject_topic(struct wire_str subject)
                      (choice_index(after(name, dash), "key|value") >= 0 ||
                       is_full_record_name(after(name, dash)));
     return has_topic ? topic : WIRE_NULL_STR;
+}
+
+int subject_possible_topics(struct wire_str subject,
+                            struct wire_str topics[SUBJECT_TOPICS_MAX])
+{
+    struct wire_str name = subject_name(subject), topic = {name.p, 0};
+    int n = 0;
+    while (topic.n < name.n &&
+           is_made_of((struct wire_str){name.p + topic.n, 1}, "._-")) {
+        topic.n++;
+    }
+    while (!is_file_name(name) && n < SUBJECT_TOPICS_MAX &&
+           (topic.n = last_index(topic, '-')) > 0) {
+        topics[n++] = topic;
+    }
+    return n;
 }

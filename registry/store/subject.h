@@ -11,6 +11,9 @@
 /* The arguments of "%.*s" for a string that is not null. */
 #define REGISTRY_STR(s) (int)(s).n, (s).p
 
+/* The scope of the settings that all contexts inherit. It has no subjects. */
+#define GLOBAL_CONTEXT WIRE_STR(":.__GLOBAL:")
+
 struct wire_str subject_context(struct wire_str subject);
 /* The subject without its context. It is empty for ":.name:". */
 struct wire_str subject_name(struct wire_str subject);
@@ -23,6 +26,12 @@ bool subject_check(struct wire_str subject, bool allow_context,
 /* The topic T of a subject "T-key", "T-value" or "T-full.RecordName", or null.
  */
 struct wire_str subject_topic(struct wire_str subject);
+/* A record name need not have a dot, so any other subject with a hyphen may be
+ * "T-Name". Lists the possible topics T, longest first, and returns their
+ * number. The name of a file has none. */
+#define SUBJECT_TOPICS_MAX 8
+int subject_possible_topics(struct wire_str subject,
+                            struct wire_str topics[SUBJECT_TOPICS_MAX]);
 /* Whether a new reference may have this subject. Qualifying such a subject does
  * not change its name, by which it was authorized. */
 bool subject_is_referable(struct wire_str subject);

@@ -155,7 +155,7 @@ static struct finding find(struct scan *s, const struct batch_record *record,
         side == SIDE_KEY ? s->ids->rules.key : s->ids->rules.value;
     int32_t size = side == SIDE_KEY ? record->key_size : record->value_size;
     struct finding f = {.side = side, .subject = WIRE_NULL_STR};
-    struct wire_bytes payload;
+    struct framed_payload payload;
     if (strategy == SUBJECT_UNCHECKED || size < 0) {
         return f;
     }
@@ -165,7 +165,8 @@ static struct finding find(struct scan *s, const struct batch_record *record,
     }
     return strategy == SUBJECT_OF_TOPIC
                ? find_by_topic(s, f)
-               : find_by_record(s, f, strategy, payload);
+               : find_by_record(s, f, strategy,
+                                framing_join(payload, &s->arena));
 }
 
 /* ---- the verdict --------------------------------------------------------- */

@@ -29,10 +29,14 @@ static const struct parsed_schema *parse(struct input *in, struct wire_str text,
                                          bool strict)
 {
     struct schema_source source = {text, &in->reference,
-                                   in->reference.schema != NULL, strict};
+                                   in->reference.schema != NULL, strict, false};
     const char *error = NULL;
     const struct parsed_schema *schema =
         in->format->parse(&source, &in->arena, &error);
+    if (schema == NULL && strict) {
+        source.lax = true;
+        schema = in->format->parse(&source, &in->arena, &error);
+    }
     FUZZ_CHECK(schema != NULL || error != NULL);
     /* cppcheck-suppress returnDanglingLifetime ; it is in the arena */
     return schema;
@@ -119,11 +123,12 @@ static void check_decoder(struct input *in, struct json_in response,
                           struct wire_bytes data)
 {
     struct schema_lookup lookup = {.arena = &in->arena};
-    struct wire_bytes payload;
+    struct framed_payload framed;
     if (!framing_read(data, (struct wire_bytes){NULL, -1}, &lookup.id,
-                      &payload)) {
+                      &framed)) {
         return;
     }
+    struct wire_bytes payload = framing_join(framed, &in->arena);
     struct fetched_schemas *fetched = fetched_schemas_new();
     struct record_decoder *decoder = record_decoder_new();
     struct buffer out = {0};

@@ -53,7 +53,7 @@ static const struct parsed_schema *parse(struct call *c,
         return NULL;
     }
     struct schema_source source = {text_of(schema, "text"), imports, n,
-                                   is_true(schema, "strict")};
+                                   is_true(schema, "strict"), false};
     /* cppcheck-suppress returnDanglingLifetime ; it is in the arena */
     return format->parse(&source, &c->arena, &c->error);
 }

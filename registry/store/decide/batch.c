@@ -69,11 +69,13 @@ void batch_put_version(struct decider *d,
     json_out_int(&value, "version", version->version);
     json_out_int(&value, "id", version->id);
     struct uuid computed = registry_guid(schema, d->arena);
-    if (!uuid_equal(&computed, &schema->guid)) {
+    /* Release 0.5.0 computes a GUID without `enableAt`. */
+    if (!uuid_equal(&computed, &schema->guid) ||
+        json_in_is_set(json_in_get(schema->rule_set, "enableAt"))) {
         json_out_base64(&value, "md5",
                         (struct wire_bytes){schema->guid.b, sizeof computed});
     }
-    registry_schema_write(&value, schema);
+    registry_schema_write_stored(&value, schema);
     buffer_append(&value.text, unknown, strlen(unknown));
     json_out_bool(&value, "deleted", version->deleted);
     put(d,

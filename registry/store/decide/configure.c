@@ -1,6 +1,7 @@
 /* Decides changes of configurations and modes. */
 #include <ctype.h>
 
+#include "registry/store/annotations.h"
 #include "registry/store/decide/decide_impl.h"
 #include "registry/store/settings.h"
 
@@ -30,10 +31,26 @@ static void begin_value(const struct decider *d, struct json_out *value)
 
 static bool check_scope(struct decider *d)
 {
-    return subject_check(d->write->subject, true, d->arena, &d->out->error);
+    struct wire_str scope = d->write->subject;
+    return subject_check(scope, true, d->arena, &d->out->error) &&
+           (!wire_str_equal(scope, GLOBAL_CONTEXT) ||
+            decide_check_upgraded(d, "A setting of :.__GLOBAL:"));
 }
 
 /* ---- configurations ------------------------------------------------------ */
+static bool check_annotation(struct decider *d, const char *name,
+                             struct json_in value)
+{
+    struct registry_schema schema = {0};
+    *(strstr(name, "Metadata") != NULL ? &schema.metadata : &schema.rule_set) =
+        value;
+    const char *why = json_in_type(value) == JSON_IN_OBJECT
+                          ? annotations_check(&schema)
+                          : "it must be an object";
+    return why == NULL || DECIDE_FAIL(d, REGISTRY_INVALID_CONFIG,
+                                      "Invalid `%s`: %s.", name, why);
+}
+
 static bool check_setting(struct decider *d, struct json_in name,
                           struct json_in value)
 {
@@ -43,17 +60,25 @@ static bool check_setting(struct decider *d, struct json_in name,
         return DECIDE_FAIL(
             d, REGISTRY_INVALID_CONFIG,
             "The setting `%.100s` is not supported. The settings "
-            "are compatibility, normalize, alias and "
-            "compatibilityGroup.",
-            text.p);
+            "are compatibility|%s|%s.",
+            text.p, SETTINGS_OF_ALL_RELEASES, SETTINGS_SINCE_0_6);
     }
     enum json_in_type type = json_in_type(value);
     if (type == JSON_IN_NULL) {
         return true;
     }
-    if (wire_str_is(text, "normalize") && type != JSON_IN_BOOL) {
+    if (choice_index(text, SETTINGS_SINCE_0_6) >= 0 &&
+        !decide_check_upgraded(
+            d, arena_printf(d->arena, "The setting `%s`", text.p))) {
+        return false;
+    }
+    if (choice_index(text, SETTINGS_OF_ANNOTATIONS) >= 0) {
+        return check_annotation(d, text.p, value);
+    }
+    if (choice_index(text, "normalize|validateNewSchemas") >= 0 &&
+        type != JSON_IN_BOOL) {
         return DECIDE_FAIL(d, REGISTRY_INVALID_CONFIG,
-                           "`normalize` must be true or false.");
+                           "`%s` must be true or false.", text.p);
     }
     if (choice_index(text, "alias|compatibilityGroup") >= 0 &&
         (type != JSON_IN_STRING || value.n > LIMIT_REGISTRY_SUBJECT)) {
@@ -91,66 +116,74 @@ static bool check_config(struct decider *d, struct wire_str *level)
     return true;
 }
 
-/* Copies the old settings that the request leaves alone, even unknown ones. */
-static void keep_others(struct decider *d, bool has_level, struct json_out *to)
+/* Copies the old settings that the request leaves alone, even unknown ones. A
+ * null removes a setting. Returns their number. */
+static int keep_others(struct decider *d, struct json_out *to)
 {
     struct json_in old = state_setting(d->state, KEY_CONFIG, d->write->subject);
-    struct json_in name, value = {0};
+    struct json_in body = d->write->body, name, value = {0};
     struct wire_str text;
+    int n = 0;
     while (json_in_next(old, &name, &value) &&
            json_in_string(name, d->arena, &text)) {
+        bool is_level =
+            choice_index(text, "compatibilityLevel|" SETTING_CONFIRMED) >= 0;
         bool replaced =
-            wire_str_is(text, "compatibilityLevel")
-                ? has_level
-                : wire_str_is(text, "subject") ||
-                      json_in_is_set(json_in_get(d->write->body, text.p));
+            is_level ? json_in_get(body, "compatibility").p != NULL ||
+                           json_in_get(body, "compatibilityLevel").p != NULL
+                     : wire_str_is(text, "subject") ||
+                           json_in_get(body, text.p).p != NULL;
         if (!replaced) {
             json_out_name(to, text);
             json_out_value(to, NULL, value);
+            n++;
         }
     }
+    return n;
 }
 
 bool decide_set_config(struct decider *d)
 {
-    static const char *const names[] = {"normalize", "alias",
-                                        "compatibilityGroup"};
-    struct wire_str level = WIRE_NULL_STR;
+    static const char *const names[] = {
+        "normalize",          "alias",           "compatibilityGroup",
+        "validateNewSchemas", "defaultMetadata", "overrideMetadata",
+        "defaultRuleSet",     "overrideRuleSet"};
+    struct wire_str scope = d->write->subject, level = WIRE_NULL_STR;
     if (!check_scope(d) || !check_config(d, &level) || !decide_check_mode(d)) {
         return false;
     }
     struct json_out value = {0};
+    int n = level.n > 0;
     begin_value(d, &value);
     json_out_object(&d->response, NULL);
     if (level.n > 0) {
         json_out_str(&value, "compatibilityLevel", level);
         json_out_str(&d->response, "compatibility", level);
     }
+    if (level.n > 0 && wire_str_equal(scope, GLOBAL_CONTEXT)) {
+        json_out_bool(&value, SETTING_CONFIRMED, true);
+    }
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         struct json_in setting = json_in_get(d->write->body, names[i]);
         if (json_in_is_set(setting)) {
             json_out_value(&value, names[i], setting);
             json_out_value(&d->response, names[i], setting);
+            n++;
         }
     }
-    keep_others(d, level.n > 0, &value);
-    batch_put(d, KEY_CONFIG, d->write->subject, &value);
+    if (n + keep_others(d, &value) > 0) {
+        batch_put(d, KEY_CONFIG, scope, &value);
+        return true;
+    }
+    /* An empty configuration would still end the inheritance of a level. */
+    json_out_reset(&value);
+    if (state_setting(d->state, KEY_CONFIG, scope).p != NULL) {
+        batch_delete(d, KEY_CONFIG, scope, 0);
+    }
     return true;
 }
 
 /* ---- modes --------------------------------------------------------------- */
-static bool has_live_versions(const struct registry_state *state,
-                              struct wire_str scope)
-{
-    if (subject_name(scope).n > 0) {
-        return registry_find(state, scope, REGISTRY_LATEST, false) != NULL;
-    }
-    const struct registry_version *v = registry_next(state, scope, 0, false);
-    return v != NULL &&
-           (scope.n == 0 || wire_str_equal(subject_context(v->subject),
-                                           subject_context(scope)));
-}
-
 bool decide_set_mode(struct decider *d)
 {
     const struct registry_write *w = d->write;
@@ -165,7 +198,8 @@ bool decide_set_mode(struct decider *d)
     }
     if (wire_str_is(mode, "IMPORT") && !w->force &&
         registry_mode_of(d->state, w->subject) != REGISTRY_IMPORT &&
-        has_live_versions(d->state, w->subject)) {
+        registry_scope_has_versions(
+            d->state, w->subject.n > 0 ? w->subject : GLOBAL_CONTEXT, false)) {
         return DECIDE_FAIL(d, REGISTRY_NOT_PERMITTED,
                            "Cannot enter IMPORT mode, because versions exist. "
                            "To import beside them, set force=true.");

@@ -21,6 +21,15 @@ bool decide_check_mode(struct decider *d)
             : arena_printf(d->arena, "Subject '%.*s'", REGISTRY_STR(scope)));
 }
 
+bool decide_check_upgraded(struct decider *d, const char *what)
+{
+    return !d->write->may_have_0_5 ||
+           DECIDE_FAIL(d, REGISTRY_NOT_PERMITTED,
+                       "%s needs feature level 19. Upgrade all brokers, then "
+                       "run `flotilla cluster finalize`.",
+                       what);
+}
+
 static bool decide_skip(struct decider *d)
 {
     json_out_object(&d->response, NULL);

@@ -26,6 +26,9 @@ struct decider {
 /* decide.c */
 /* Rejects the write if its subject is read-only. */
 bool decide_check_mode(struct decider *d);
+/* Rejects the write while brokers of release 0.5.0 may be running, which would
+ * mishandle `what`. */
+bool decide_check_upgraded(struct decider *d, const char *what);
 
 /* batch.c */
 /* Closes and takes `value`. */

@@ -62,6 +62,15 @@ static bool find_by_guid(struct decider *d,
     return true;
 }
 
+static bool check_readable_by_all(struct decider *d,
+                                  const struct registry_proposal *p)
+{
+    return p->parsed == NULL || !p->parsed->has_lax_names ||
+           decide_check_upgraded(d,
+                                 "A Protobuf name with a hyphen or a leading "
+                                 "digit");
+}
+
 /* ---- imports ------------------------------------------------------------- */
 /* An import keeps the text, and so the GUID, unless clients could not read it:
  * it is a Protobuf descriptor, or JSON with comments or a byte-order mark. */
@@ -107,19 +116,24 @@ static bool import(struct decider *d, struct registry_proposal *p)
                                  .version = p->version,
                                  .id = p->id,
                                  .deleted = p->deleted};
-    if (!proposal_parse(p, false) ||
+    if (!proposal_parse(p, false) && !d->write->force) {
+        return false;
+    }
+    *p->error = (struct registry_error){0};
+    if (!check_readable_by_all(d, p) ||
         (v.version == 0 && !next_version(d, &v.version))) {
         return false;
     }
     struct registry_schema schema =
-        is_plain_text(&p->schema) && !d->write->normalize ? p->schema
-                                                          : proposal_print(p);
+        p->parsed == NULL || (is_plain_text(&p->schema) && !d->write->normalize)
+            ? p->schema
+            : proposal_print(p);
     const struct registry_version *same,
         *owner = registry_next_of_id(d->state, subject_context(p->subject),
                                      p->id, NULL);
     if (owner != NULL &&
         !registry_schema_equal(owner->schema, &schema, d->arena) &&
-        !proposal_matches(p, owner)) {
+        (p->parsed == NULL || !proposal_matches(p, owner))) {
         return DECIDE_FAIL(d, REGISTRY_NOT_PERMITTED,
                            "Id %d already names a different schema, in subject "
                            "'%.*s'. Import into another context.",
@@ -207,7 +221,7 @@ static bool check_compatibility(struct decider *d, struct registry_proposal *p)
 {
     struct registry_verdict verdict;
     proposal_check(p, NULL, &verdict);
-    d->out->warning = verdict.warning;
+    d->out->warning = verdict.warning != NULL ? verdict.warning : p->warning;
     const char *reasons = "";
     for (int i = 0; i < verdict.n_messages; i++) {
         reasons = arena_printf(d->arena, "%s%s%s", reasons, i > 0 ? "; " : "",
@@ -262,7 +276,7 @@ static bool add_version(struct decider *d, struct registry_proposal *p,
     struct registry_version v = {.subject = p->subject};
     if (!check_creator(d) || !next_version(d, &v.version) ||
         !check_request(d, p, v.version) || !check_subject_size(d) ||
-        !proposal_prepare(p)) {
+        !proposal_prepare(p) || !check_readable_by_all(d, p)) {
         return false;
     }
     p->schema.metadata =
@@ -319,8 +333,11 @@ bool decide_registration(struct decider *d)
                                   .skips_entries = d->write->skips_entries};
     const struct registry_version *found;
     if (!subject_check(p.subject, false, d->arena, p.error) ||
-        !proposal_read(&p, d->write->body) ||
-        !proposal_find(&p, true, &found)) {
+        !proposal_read(&p, d->write->body)) {
+        return false;
+    }
+    bool importing = registry_mode_of(d->state, p.subject) == REGISTRY_IMPORT;
+    if (!proposal_find(&p, true, &found) && !(importing && d->write->force)) {
         return false;
     }
     if (found != NULL && found->deleted == p.deleted &&
@@ -333,7 +350,6 @@ bool decide_registration(struct decider *d)
     if (!decide_check_mode(d)) {
         return false;
     }
-    bool importing = registry_mode_of(d->state, p.subject) == REGISTRY_IMPORT;
     if (importing && d->write->deny_import) {
         return DECIDE_FAIL(d, REGISTRY_DENIED,
                            "An import needs Alter on the cluster.");

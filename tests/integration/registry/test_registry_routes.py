@@ -5,8 +5,9 @@ import hashlib
 import json
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
-from harness import comes_to
+from harness import ROOT, comes_to
 from registry_cluster import code, record, register
 from rest_cluster import ok
 
@@ -15,7 +16,7 @@ def test_versions_and_ids(registry):
     first, second = record("Plain", "a"), record("Plain", "a", "b")
     one = ok(register(registry, "plain-value", json.dumps(json.loads(first), indent=2)))
     guid = str(uuid.UUID(bytes=hashlib.md5(first.encode()).digest()))
-    stored = {"guid": guid, "schema": first}
+    stored = {"guid": guid, "schemaType": "AVRO", "schema": first}
     assert one == {"subject": "plain-value", "version": 1, "id": one["id"], **stored}
     two = ok(register(registry, "plain-value", second))
     assert ok(register(registry, "plain/copy", first))["id"] == one["id"]
@@ -139,6 +140,38 @@ def test_import_into_a_context(cluster, registry):
     with cluster.client() as rest:
         assert ok(rest.get("/registry/contexts/.old/schemas/ids/2"))["schema"] == '"double"'
         assert code(rest.get("/registry/associations")) == 404
+
+
+def test_contexts_are_filtered_and_deleted(registry):
+    for name in "lab-a", "lab-b":
+        ok(register(registry, f":.{name}:s", '"int"'))
+    assert ok(registry.get("/contexts?contextPrefix=.lab-")) == [".lab-a", ".lab-b"]
+    assert ok(registry.get("/contexts?contextPrefix=.lab-&offset=1")) == [".lab-b"]
+    assert ok(registry.get("/contexts?limit=1")) == ["."]
+    for query in "", "?permanent=true":
+        assert code(registry.delete("/contexts/:.lab-a:")) == 42211
+        ok(registry.delete(f"/subjects/:.lab-a:s{query}"))
+    assert code(registry.delete("/contexts/.lab-a")) == 204
+
+
+def test_server_metadata(cluster, registry):
+    with cluster.client() as rest:
+        [described] = rest.get(rest.base_url.join("/v3/clusters")).json()["data"]
+    clusters = ok(registry.get("/v1/metadata/id"))["scope"]["clusters"]
+    assert clusters["kafka-cluster"] == described["cluster_id"]
+    release = Path(ROOT, "VERSION").read_text().strip()
+    assert ok(registry.get("/v1/metadata/version"))["version"] == release
+
+
+def test_only_a_browser_needs_a_content_type(registry):
+    def post(**headers):
+        body = json.dumps({"schema": '"int"'})
+        return code(registry.post("/subjects/untyped/versions", content=body, headers=headers))
+
+    assert post(**{"sec-fetch-site": "same-origin"}) == 415
+    assert post(**{"content-type": "text/plain"}) == 415
+    assert post(origin="http://pages.invalid") == 403
+    assert post() == 200
 
 
 def test_a_long_list_is_sent_in_pieces(registry):

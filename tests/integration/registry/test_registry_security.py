@@ -16,6 +16,7 @@ DENIED = 40301
 USERS = ["root", "ann", "bob", "reader", "nobody"]
 ACLS = ["allow ann write topic:a", "allow bob write topic:b", "allow reader read topic:a"]
 ACLS += ["allow ann alter-configs topic:a", "deny bob all topic:hidden"]
+ACLS += ["allow monitor describe topic:*", "deny reader all topic:a-Secret"]
 
 
 @pytest.fixture(scope="module")
@@ -75,7 +76,7 @@ def test_a_topics_subjects_have_its_permissions(users):
 
     references = [{"name": "A", "subject": "a-value", "version": 1}]
     assert code(register(users["bob"], "b-value", '["A"]', references=references)) == DENIED
-    for own, other in ("b-value", ":.::.x:a-key"), (":.x:b-value", "a-key\0-"):
+    for own, other in ("b-value", ":.::.x:a-key"), (":.x:b-value", "a-key\0.proto"):
         references[0]["subject"] = other
         assert code(register(users["bob"], own, '["A"]', references=references)) == 42201
     ok(users["root"].put("/config/b-key", json={"alias": "a-value"}))
@@ -88,10 +89,26 @@ def test_a_topics_subjects_have_its_permissions(users):
     assert codes(users, "ann root", "DELETE", "/subjects/a-value") == [DENIED, 200]
 
 
+def test_a_record_name_needs_no_dot(secured, users):
+    body = {"schema": record("Tip")}
+    secured.call("topic create till -p 1")
+    # Only an ACL names the topic `a`, and no ACL names `till`.
+    for subject in "a-Tip", "a-Tip jar", "a-tip-paid", ":.x:a-Tip":
+        path = f"/subjects/{subject}/versions"
+        assert codes(users, "bob ann", "POST", path, body) == [DENIED, 200]
+        assert codes(users, "bob reader", "GET", path) == [DENIED, 200]
+    assert codes(users, "bob root", "POST", "/subjects/till-Tip/versions", body) == [DENIED, 200]
+    assert [s["subject"] for s in ok(users["root"].get("/summaries?topic=till"))] == ["till-Tip"]
+    assert code(users["reader"].get("/subjects/a-Secret/versions")) == DENIED
+    for shared in "common-types", "a-types.proto":
+        ok(register(users["bob"], shared, record("Types")))
+        ok(users["reader"].get(f"/subjects/{shared}/versions"))
+
+
 def test_only_an_administrator_imports(users):
     for request in [
         ("PUT", "/mode/:.import:a-value", {"mode": "IMPORT"}),
-        ("POST", "/subjects/:.import:a-value/versions", {"schema": '"int"', "id": 7}),
+        ("POST", "/subjects/:.import:a-value/versions", {"schema": '"int"', "id": 7000}),
         ("POST", "/unreadable/skip"),
     ]:
         assert codes(users, "ann root", *request) == [DENIED, 200]
@@ -142,4 +159,5 @@ def test_the_command_line_uses_its_kafka_login(secured, users, build, tmp_path):
     cli.run("schema register cli-value a.avsc -X sasl.username=root")
     command = "schema register b-com.acme.Cli a.avsc -X sasl.username=bob"
     assert "--registry" in cli.error(command, 1)
+    assert "needs `alter` on the cluster" in cli.error("schema adopt -X sasl.username=bob", 1)
     cli.run(f"{command} --registry {secured.url(scheme='https')}")

@@ -6,13 +6,17 @@ from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.schema_registry import (
     SchemaRegistryClient,
     header_schema_id_serializer,
+    record_subject_name_strategy,
     topic_record_subject_name_strategy,
 )
 from confluent_kafka.schema_registry.avro import AvroSerializer
+from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from gateway_cluster import GatewayCluster
+from google.protobuf.wrappers_pb2 import UInt32Value
+from harness import capture
 from registry_cluster import record, register
-from rest_cluster import b64, ok, wait_for_topic
+from rest_cluster import b64, ok, read_all, wait_for_topic
 
 VALIDATED = "--config confluent.value.schema.validation=true"
 STRATEGY = "confluent.value.subject.name.strategy=io.confluent.kafka.serializers.subject."
@@ -97,6 +101,30 @@ def test_transactions_with_compression_and_ids_in_headers(cluster):
     assert send(producer, "named", *misplaced) == KafkaError.INVALID_RECORD
     producer.abort_transaction(120)
     assert read(cluster, "named", 0, 2) == [right[0], None]
+
+
+def test_protobuf_has_its_message_path_in_the_header(cluster):
+    create(cluster, "timed", 1, f"--config {STRATEGY}RecordNameStrategy")
+    settings = {
+        "schema.id.serializer": header_schema_id_serializer,
+        "subject.name.strategy": record_subject_name_strategy,
+    }
+    producer = Producer({"bootstrap.servers": cluster.bootstrap})
+    client = SchemaRegistryClient({"url": cluster.url()})
+    for message in UInt32Value(value=7), UInt32Value():
+        context = SerializationContext("timed", MessageField.VALUE, [])
+        value = ProtobufSerializer(UInt32Value, client, settings)(message, context)
+        assert send(producer, "timed", value, context.headers) is None
+    assert cluster.call("consume timed -e --decode") == b"7\n0\n"
+    with cluster.client() as http:
+        records = read_all(http, "/topics/timed/records", decode="true")
+    assert [r["value_decoded"] for r in records] == [7, 0]
+
+
+def test_produce_names_the_validation(cluster):
+    create(cluster, "typed", 1)
+    error = capture(cluster.command("produce typed"), input=b"plain\n").stderr.decode()
+    assert "validates schemas" in error and "requires a key" not in error
 
 
 def test_rest_names_the_wrong_record(cluster):

@@ -98,6 +98,12 @@ def test_local_imports_become_references(cli, registry):
     assert "import path" in cli.error("schema check :.cli:other q/other.proto", 3)
 
 
+def test_an_import_for_options_needs_no_file(cli):
+    cli.write("age.proto", proto("Age { int32 years = 1 [(limits.max) = 150]; }", "limits.proto"))
+    assert "gets no reference" in cli.error("schema register age-value age.proto", 0)
+    assert "[(limits.max) = 150]" in cli.run("schema show age-value").stdout
+
+
 def test_references_by_option(cli):
     cli.write("money.json", CLOSED)
     cli.write("order.json", {"properties": {"total": {"$ref": "money.json"}}})

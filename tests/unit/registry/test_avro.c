@@ -54,7 +54,7 @@ static const struct parsed_schema *parse_with(
 {
     struct schema_import list[4];
     struct schema_source source = {wire_str_of(swap_quotes(text)), list, 0,
-                                   strict};
+                                   strict, false};
     while (imports != NULL && *imports != NULL) {
         list[source.n_imports++] = (struct schema_import){.schema = *imports++};
     }
@@ -157,7 +157,7 @@ START_TEST(test_avro__loads_stored_schemas_that_are_invalid)
     static const char *const texts[] = {
         RECORD("a-b", FIELD("1", "'int'")),
         RECORD("R", FIELD("a", "'int','default':null")),
-        RECORD("R", FIELD("a", "{'type':'R'}")),
+        RECORD("R", FIELD("a", "{'type':{'type':'R'}}")),
         RECORD("R", FIELD("a", "{'type':['int','int']},'order':1")),
         "{'type':'enum','name':'E','symbols':['A','A'],'default':'B'}",
     };

@@ -43,7 +43,7 @@ static const struct parsed_schema *try_parse(const char *text, bool strict,
                                              const struct schema_import *import)
 {
     const struct schema_source source = {wire_str_of(quoted(text)), import,
-                                         import != NULL, strict};
+                                         import != NULL, strict, false};
     /* cppcheck-suppress returnDanglingLifetime ; it is in the arena */
     return json->parse(&source, &arena, &error);
 }
@@ -515,6 +515,38 @@ START_TEST(test_json_schema__encodes_only_valid_documents)
 }
 END_TEST
 
+/* The pattern and the text are written as in JSON. */
+static const struct {
+    const char *pattern, *text;
+    bool matches;
+} ecma_patterns[] = {
+    {"^\\\\s+$", "\\u00a0\\ufeff\\u2003\\u000b", true},
+    {"\\\\s", "\\u0085\\u180e", false},
+    {"\\\\S", "\\u3000 ", false},
+    {"^[\\\\s,]+$", "\\u00a0,", true},
+    {"[\\\\S]", "\\u2028\\u00a0", false},
+    {"^[\\\\S]+$", "a\\u0085\\ud83d\\ude00", true},
+    {".", "\\r\\n\\u2028\\u2029", false},
+    {"^..$", "\\u0085\\u000b", true},
+    {"^[.]\\\\.$", "ab", false},
+    {"^[\\\\w-.]+$", "a-b.c", true},
+    {"^[\\\\w-.]+$", "a b", false},
+    {"^[+-\\\\d]+$", ",", false},
+    {"\\\\v", "\\n", false},
+    {"^[[:x:]]$", ":]", true},
+    {"^[[:x:]]$", "a]", false},
+};
+
+START_TEST(test_json_schema__patterns_follow_ecma_262)
+{
+    const char *result = encode(
+        arena_printf(&arena, "{'pattern':'%s'}", ecma_patterns[_i].pattern),
+        arena_printf(&arena, "'%s'", ecma_patterns[_i].text));
+    ck_assert_msg((result[0] == '"') == ecma_patterns[_i].matches, "%s",
+                  result);
+}
+END_TEST
+
 START_TEST(test_json_schema__decodes_any_json)
 {
     ck_assert_str_eq(decode("[1,\n 2]", 5), "[1,2]");
@@ -553,6 +585,8 @@ int main(void)
     tcase_add_test(tc, test_json_schema__failed_repeats_are_counted);
     tcase_add_test(tc, test_json_schema__encodes_only_valid_documents);
     tcase_add_test(tc, test_json_schema__references_into_values_are_bounded);
+    tcase_add_loop_test(tc, test_json_schema__patterns_follow_ecma_262, 0,
+                        COUNT(ecma_patterns));
     tcase_add_test(tc, test_json_schema__decodes_any_json);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);

@@ -40,7 +40,7 @@ static schema try_parse(const char *text, schema import, bool strict)
     struct schema_import twice[] = {{WIRE_STR("lib.proto"), import},
                                     {WIRE_STR("lib.proto"), import}};
     struct schema_source source = {wire_str_of(text), twice,
-                                   import != NULL ? 2 : 0, strict};
+                                   import != NULL ? 2 : 0, strict, false};
     error = "no error";
     /* cppcheck-suppress returnDanglingLifetime ; it is in the arena */
     return protobuf_format.parse(&source, &arena, &error);

@@ -335,7 +335,7 @@ START_TEST(test_config__rejects_what_is_not_implemented)
 {
     static const char *const invalid[] = {"{'compatibility':'SOME'}",
                                           "{'validateFields':true}",
-                                          "{'defaultRuleSet':{}}",
+                                          "{'defaultRuleSet':{'rules':[]}}",
                                           "{'compatibilityPolicy':'LENIENT'}",
                                           "{'normalize':'yes'}",
                                           "{'alias':'b'}",
@@ -345,13 +345,10 @@ START_TEST(test_config__rejects_what_is_not_implemented)
                REGISTRY_INVALID_CONFIG);
     }
     append("{'keytype':'CONFIG','subject':null,'magic':0}",
-           "{'compatibilityLevel':'NONE','defaultMetadata':{}}");
+           "{'compatibilityLevel':'NONE','validateRules':true}");
     configure("", "{'normalize':true,'validateFields':false}");
     ck_assert(
         !registry_config_of(world.state, WIRE_STR("a"), &world.arena).backward);
-    EXPECT(post("a", body(1)), -42205);
-    EXPECT(send_body(REGISTRY_DELETE_CONFIG, "", NULL), REGISTRY_OK);
-    compact();
     EXPECT(post("a", body(1)), 1);
 }
 END_TEST

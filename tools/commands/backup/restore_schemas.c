@@ -219,7 +219,7 @@ static void check_batches(struct schema_scan *s, const struct buffer *batches)
         while (ok && batch_records_next(&records, &record)) {
             for (enum record_side side = 0; side < RECORD_SIDES; side++) {
                 struct schema_id id;
-                struct wire_bytes payload;
+                struct framed_payload payload;
                 if (h.base_offset.v + record.offset_delta >= s->start_offset &&
                     framing_of_record(&record, side, &id, &payload)) {
                     check_id(s, side, &id);

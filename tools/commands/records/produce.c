@@ -18,6 +18,7 @@
 #include "tools/client/registry/registry_client.h"
 #include "tools/commands/records/zero_timestamp.h"
 #include "tools/cli/progress.h"
+#include "tools/query/configs.h"
 #include "tools/query/where.h"
 
 const struct cli_option produce_options[] = {
@@ -217,7 +218,7 @@ static bool encode_side(struct producing *p, enum record_side side,
 /* Only for a person at a terminal, because it takes further requests. */
 static void check_subject(struct producing *p, const struct line_record *r)
 {
-    struct wire_bytes payload;
+    struct framed_payload payload;
     struct schema_id id;
     if (p->checked_subject || r->value == NULL) {
         return;
@@ -550,6 +551,34 @@ static bool send_inputs(struct producing *p)
     return ok;
 }
 
+static bool topic_key_is(const struct producing *p, const char *key,
+                         const char *value)
+{
+    return configs_key_is(p->cli, RESOURCE_TOPIC, cli_argument(p->cli, 0), key,
+                          value);
+}
+
+/* librdkafka drops the broker's reason. The topic's settings suggest it, if the
+ * user may read them. */
+static const char *invalid_record_detail(const struct producing *p)
+{
+    static const char *const sides[] = {"confluent.key.schema.validation",
+                                        "confluent.value.schema.validation"};
+    if (topic_key_is(p, sides[0], "false") &&
+        topic_key_is(p, sides[1], "false")) {
+        return "the broker rejected them as invalid; a compacted topic "
+               "requires a key in every record (-k, -K)";
+    }
+    if (topic_key_is(p, "cleanup.policy", "delete")) {
+        return "the topic validates schemas, so each record needs the id of a "
+               "schema of its subject (--subject, --key-subject)";
+    }
+    return "the broker rejected them as invalid; a topic that validates "
+           "schemas requires a registered schema id (--subject, "
+           "--key-subject), and a compacted topic requires a key in every "
+           "record (-k, -K)";
+}
+
 /* What mostly lies behind the first error; NULL: its own text says it. */
 static const char *error_detail(const struct producing *p)
 {
@@ -562,8 +591,7 @@ static const char *error_detail(const struct producing *p)
                    : "the topic has no such partition; check --partition";
     }
     if (p->error == RD_KAFKA_RESP_ERR_INVALID_RECORD) {
-        return "the broker rejected them as invalid; a compacted topic "
-               "requires a key in every record (-k, -K)";
+        return invalid_record_detail(p);
     }
     if (client_cause(p->rk, p->error) ==
         RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) {

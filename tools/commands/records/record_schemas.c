@@ -133,13 +133,14 @@ bool record_schemas_decode(struct record_schemas *s, const char *topic,
                            struct wire_bytes header, struct decoded_side *out)
 {
     struct side *side = &s->sides[which];
-    struct wire_bytes payload;
+    struct framed_payload framed;
     *out = (struct decoded_side){0};
-    if (!framing_read(data, header, &out->id, &payload)) {
+    if (!framing_read(data, header, &out->id, &framed)) {
         return false;
     }
     arena_free(&side->arena);
     buffer_clear(&side->bytes);
+    struct wire_bytes payload = framing_join(framed, &side->arena);
     struct found_schema schema =
         find_id(s, side, &out->id,
                 side_subject(wire_str_of(topic), which, &side->arena));

@@ -13,6 +13,7 @@ struct import_item {
     bool needs_copy;   /* the destination lacks it */
     bool needs_delete; /* after the copy, the destination has it live */
     bool raises_ids;   /* the destination's new ids would follow its id */
+    bool left_out;     /* the destination has rejected it */
     bool referenced, ordered;
 };
 

@@ -263,7 +263,8 @@ static int read_topics(struct planner *p, const char *topic)
                           own, kafka_error_name(error));
 }
 
-int import_plan_from_topic(struct import_plan *plan, const char *topic)
+int import_plan_from_topic(struct import_plan *plan, const char *topic,
+                           struct migration_report *report)
 {
     struct planner p = {.plan = plan,
                         .arena = &plan->to->arena,
@@ -271,6 +272,7 @@ int import_plan_from_topic(struct import_plan *plan, const char *topic)
                         .target = registry_state_new()};
     int status = read_topics(&p, topic);
     if (status == EXIT_DONE) {
+        migration_report_check(report, p.source, false);
         p.comparison = id_comparison_new(p.source, p.target);
         status = plan_versions(&p);
         id_comparison_free(p.comparison);

@@ -9,6 +9,7 @@ struct parser {
     struct name_table versions; /* the parsed ones, by "VERSION SUBJECT" */
     int depth;
     int status;
+    bool quiet; /* about an invalid draft */
 };
 
 static const struct parsed_schema *parse_draft(struct parser *p,
@@ -16,6 +17,25 @@ static const struct parsed_schema *parse_draft(struct parser *p,
 static const struct parsed_schema *parse_registered(struct parser *p,
                                                     const char *subject,
                                                     int32_t version);
+
+static const struct parsed_schema *parse_new(struct parser *p,
+                                             const char *subject,
+                                             const struct schema_format *format,
+                                             struct schema_source source,
+                                             const char **why)
+{
+    struct schema_session *s = p->s;
+    const struct parsed_schema *parsed =
+        schema_parse_new(format, source, true, &s->arena, why);
+    bool validates = true;
+    if (parsed == NULL && session_send(s, "GET", "/config", subject,
+                                       "?defaultToGlobal=true", NULL)) {
+        (void)json_in_bool(json_in_get(s->response.body, "validateNewSchemas"),
+                           &validates);
+    }
+    return validates ? parsed
+                     : schema_parse_new(format, source, false, &s->arena, why);
+}
 
 /* `label` names a new schema in errors, and is NULL for a registered one. */
 static const struct parsed_schema *parse(struct parser *p,
@@ -51,11 +71,16 @@ static const struct parsed_schema *parse(struct parser *p,
     if (p->status != EXIT_DONE) {
         return NULL;
     }
-    const struct schema_source source = {wire_str_of(v->text), imports,
-                                         v->n_references, label != NULL};
+    const struct schema_source source = {.text = wire_str_of(v->text),
+                                         .imports = imports,
+                                         .n_imports = v->n_references};
     const struct parsed_schema *parsed =
-        why == NULL ? format->parse(&source, arena, &why) : NULL;
-    if (parsed == NULL) {
+        why != NULL     ? NULL
+        : label != NULL ? parse_new(p, v->subject, format, source, &why)
+                        : format->parse(&source, arena, &why);
+    if (parsed == NULL && label != NULL && p->quiet) {
+        p->status = EXIT_USAGE;
+    } else if (parsed == NULL) {
         p->status = label != NULL
                         ? cli_fail(p->s->cli, EXIT_USAGE, "%s: %s", label, why)
                         : cli_fail(p->s->cli, EXIT_FAILED,
@@ -113,6 +138,11 @@ int local_parse(struct schema_session *s, struct schema_draft *d)
     struct parser p = {.s = s};
     parse_draft(&p, d);
     return p.status;
+}
+
+bool local_is_valid(struct schema_session *s, struct schema_draft *d)
+{
+    return parse_draft(&(struct parser){.s = s, .quiet = true}, d) != NULL;
 }
 
 /* ---- comparing ----------------------------------------------------------- */

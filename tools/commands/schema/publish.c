@@ -71,25 +71,53 @@ static bool look_up(struct schema_session *s, struct schema_draft *d)
 }
 
 /* ---- checking ------------------------------------------------------------ */
-static int pin_reference(struct schema_session *s, const struct schema_draft *d,
-                         struct schema_reference *r)
+static bool pin_reference(struct schema_session *s,
+                          const struct schema_draft *d,
+                          struct schema_reference *r)
 {
     struct schema_version found;
-    if (session_version(s, schema_subject_in(&s->arena, d->subject, r->subject),
-                        r->version, false, &found)) {
-        r->version = found.version;
-        return EXIT_DONE;
+    if (!session_version(s,
+                         schema_subject_in(&s->arena, d->subject, r->subject),
+                         r->version, false, &found)) {
+        return false;
     }
-    if (session_not_found(s) && strcmp(r->name, r->subject) == 0 &&
-        strcmp(d->type, "PROTOBUF") == 0 && r->version == SCHEMA_LATEST) {
-        return cli_fail(s->cli, EXIT_NOT_FOUND,
-                        "%s imports \"%s\", which is neither a file nor a "
-                        "subject. Add its directory as an import path.",
-                        label_of(d), r->name);
+    r->version = found.version;
+    return true;
+}
+
+/* An import that only defines options needs no reference. */
+static int check_without(struct schema_session *s, struct schema_draft *d,
+                         const char *import)
+{
+    bool needed = !local_is_valid(s, d);
+    return cli_fail(s->cli, needed ? EXIT_NOT_FOUND : EXIT_DONE,
+                    "%s imports \"%s\", which is neither a file nor a subject. "
+                    "%s",
+                    label_of(d), import,
+                    needed ? "Add its directory as an import path."
+                           : "No type needs it, so it gets no reference.");
+}
+
+static int pin_references(struct schema_session *s, struct schema_draft *d)
+{
+    const char *missing = NULL;
+    int kept = 0;
+    for (int i = 0; i < d->n_references; i++) {
+        struct schema_reference r = d->references[i];
+        if (r.draft != NULL || pin_reference(s, d, &r)) {
+            d->references[kept++] = r;
+        } else if (session_not_found(s) && strcmp(r.name, r.subject) == 0 &&
+                   strcmp(d->type, "PROTOBUF") == 0 &&
+                   r.version == SCHEMA_LATEST) {
+            missing = missing != NULL ? missing : r.name;
+        } else {
+            return registry_report(s->cli, &s->response,
+                                   "Cannot read the reference %s of %s", r.name,
+                                   label_of(d));
+        }
     }
-    return registry_report(s->cli, &s->response,
-                           "Cannot read the reference %s of %s", r->name,
-                           label_of(d));
+    d->n_references = kept;
+    return missing != NULL ? check_without(s, d, missing) : EXIT_DONE;
 }
 
 static bool refers_to_new(const struct schema_draft *d)
@@ -122,12 +150,8 @@ static void read_verdict(struct schema_session *s, struct schema_draft *d)
 
 int draft_check(struct schema_session *s, struct schema_draft *d)
 {
-    int status = EXIT_DONE;
+    int status = pin_references(s, d);
     d->n_problems = 0;
-    for (int i = 0; i < d->n_references && status == EXIT_DONE; i++) {
-        struct schema_reference *r = &d->references[i];
-        status = r->draft == NULL ? pin_reference(s, d, r) : EXIT_DONE;
-    }
     if (status != EXIT_DONE || refers_to_new(d)) {
         return status != EXIT_DONE ? status : local_check(s, d);
     }

@@ -1,14 +1,19 @@
 /* `flotilla schema import`: copies another registry through its API. */
+#include <sys/param.h>
+
+#include "registry/limits.h"
 #include "tools/cli/output.h"
 #include "tools/cli/progress.h"
 #include "tools/client/client.h"
 #include "tools/client/command_config.h"
 #include "tools/client/properties.h"
+#include "tools/commands/schema/import_settings.h"
 #include "tools/commands/schema/import_topic.h"
 #include "tools/commands/schema/schema_command.h"
 
 #define PLACEHOLDER "flotilla-import-placeholder"
 #define ID_IS_TAKEN 42205
+enum { INVALID_SCHEMA = 42201, INVALID_SUBJECT = 42208, TOO_LARGE = 42209 };
 
 const struct cli_option schema_import_options[] = {
     SCHEMA_CLIENT_OPTIONS,
@@ -21,9 +26,12 @@ const struct cli_option schema_import_options[] = {
     {0}};
 const char schema_import_more[] =
     "Copies every version with its id, also the soft-deleted ones, and the\n"
-    "compatibility levels. Meanwhile this registry is in IMPORT mode, and\n"
+    "configurations. Meanwhile this registry is in IMPORT mode, and\n"
     "rejects other registrations. Run the command again to resume or catch "
     "up.\n"
+    "The command lists the schemas and settings that behave differently here;\n"
+    "--dry-run only lists them. If it leaves out a version or a setting, it\n"
+    "copies the rest, and exits with 5.\n"
     "Two writable registries give one id to different schemas, so stop writes\n"
     "to the source first, or use --keep-import-mode until you have.\n"
     "--from-topic adds the ids that this registry lacks, and no levels. The\n"
@@ -39,6 +47,8 @@ struct import {
     struct import_plan plan;
     const struct cli *cli;
     bool dry_run;
+    struct import_setting *settings;
+    struct migration_report report;
     size_t n_levels;
     int status; /* EXIT_PARTLY once something is left out */
 };
@@ -55,15 +65,35 @@ static int soft_delete(struct import *m, struct import_item *item)
                                  (int)v->version, v->subject);
 }
 
+/* Whether the version itself is the reason, so that no retry would help. */
+static bool rejects_version(const struct schema_session *to,
+                            const struct import_item *item)
+{
+    const struct registry_response *r = &to->response;
+    return r->error == INVALID_SCHEMA || r->error == INVALID_SUBJECT ||
+           r->status == 413 ||
+           (r->error == TOO_LARGE &&
+            item->source.body.n > (size_t)LIMIT_SCHEMA_BYTES);
+}
+
 static int copy(struct import *m, struct import_item *item)
 {
     struct schema_session *to = m->plan.to;
     const struct schema_version *v = &item->source;
-    if (!session_send(to, "POST", "/subjects", v->subject, "/versions",
+    if (!session_send(to, "POST", "/subjects", v->subject,
+                      "/versions?force=true",
                       import_item_body(to, item, true))) {
-        return registry_report(m->cli, &to->response,
-                               "Cannot import version %d of subject %s",
-                               (int)v->version, v->subject);
+        int status = registry_report(m->cli, &to->response,
+                                     "Cannot import version %d of subject %s",
+                                     (int)v->version, v->subject);
+        if (!rejects_version(to, item)) {
+            return status;
+        }
+        item->left_out = true;
+        item->needs_delete = false;
+        m->plan.n_copies--;
+        m->status = EXIT_PARTLY;
+        return EXIT_DONE;
     }
     int32_t id = session_number(to->response.body, "id");
     int32_t version = session_number(to->response.body, "version");
@@ -111,18 +141,20 @@ static int copy_versions(struct import *m)
 }
 
 /* ---- erased ids ---------------------------------------------------------- */
-static bool has_id(const struct import_plan *plan, const char *context,
-                   int32_t id)
+/* Among the context's versions that were left out, or among the others. */
+static int32_t highest_id(const struct import_plan *plan, const char *context,
+                          bool left_out)
 {
+    int32_t highest = 0;
     for (size_t i = 0; i < plan->n_items; i++) {
         const struct schema_version *v = &plan->items[i]->source;
-        if (v->id == id &&
+        if (plan->items[i]->left_out == left_out && v->id > highest &&
             strcmp(schema_subject_in(&plan->to->arena, v->subject, ""),
                    context) == 0) {
-            return true;
+            highest = v->id;
         }
     }
-    return false;
+    return highest;
 }
 
 /* Importing and erasing a placeholder makes new ids start above its id. */
@@ -140,7 +172,7 @@ static int reserve_up_to(struct schema_session *to, const char *context,
 }
 
 /* Records and clients' caches may still have an id that the source has deleted
- * permanently. */
+ * permanently, or that was left out. */
 static int reserve_ids(struct import *m, const struct import_item *item,
                        const char *context)
 {
@@ -153,10 +185,10 @@ static int reserve_ids(struct import *m, const struct import_item *item,
         return session_fail(from, "read the source's highest id", NULL);
     }
     int32_t highest = session_number(from->response.body, "maxId");
-    if (highest == 0 || has_id(&m->plan, context, highest)) {
-        return EXIT_DONE;
-    }
-    return reserve_up_to(m->plan.to, context, highest);
+    highest = MAX(highest, highest_id(&m->plan, context, true));
+    return highest > highest_id(&m->plan, context, false)
+               ? reserve_up_to(m->plan.to, context, highest)
+               : EXIT_DONE;
 }
 
 /* Each context has its own ids. */
@@ -182,105 +214,14 @@ static int reserve_all_ids(struct import *m)
     return status;
 }
 
-/* ---- configurations ------------------------------------------------------ */
-/* The source's configuration as the body of a PUT, or NULL if it is empty. */
-static const char *config_body(struct schema_session *to, struct json_in config)
-{
-    struct json_out body = {0};
-    bool any = false;
-    json_out_object(&body, NULL);
-    for (struct json_in name, value = {0};
-         json_in_type(config) == JSON_IN_OBJECT &&
-         json_in_next(config, &name, &value);) {
-        struct wire_str text = WIRE_STR("compatibility");
-        if (!json_in_is(name, "compatibilityLevel")) {
-            json_in_string(name, &to->arena, &text);
-        }
-        if (json_in_is_set(value)) {
-            json_out_name(&body, text);
-            json_out_value(&body, NULL, value);
-            any = true;
-        }
-    }
-    const char *text = session_body(to, &body);
-    return any ? text : NULL;
-}
-
-/* If the registry rejects a setting that it lacks, the level alone is copied.
- */
-static int write_config(struct import *m, const char *subject, const char *body,
-                        const char *level)
-{
-    struct schema_session *to = m->plan.to;
-    if (session_send(to, "PUT", "/config", subject, "", body)) {
-        return EXIT_DONE;
-    }
-    bool rejected = to->response.status / 100 == 4;
-    int status = registry_report(m->cli, &to->response,
-                                 "Cannot copy the whole configuration of %s",
-                                 subject != NULL ? subject : "the registry");
-    m->status = EXIT_PARTLY;
-    return rejected &&
-                   (level[0] == '\0' || session_set_level(to, subject, level))
-               ? EXIT_DONE
-               : status;
-}
-
-static int copy_config(struct import *m, const char *subject)
-{
-    struct schema_session *from = m->plan.from, *to = m->plan.to;
-    if (!session_send(from, "GET", "/config", subject, "", NULL)) {
-        return session_not_found(from)
-                   ? EXIT_DONE
-                   : session_fail(from, "read the source's configuration",
-                                  NULL);
-    }
-    const char *level =
-        session_text(to, from->response.body, "compatibilityLevel");
-    const char *body = config_body(to, from->response.body);
-    const char *current = session_send(to, "GET", "/config", subject, "", NULL)
-                              ? config_body(to, to->response.body)
-                              : NULL;
-    if (body == NULL || (current != NULL && strcmp(current, body) == 0)) {
-        return EXIT_DONE;
-    }
-    m->n_levels++;
-    return m->dry_run ? EXIT_DONE : write_config(m, subject, body, level);
-}
-
-/* The global configuration also governs subjects that the source lacks. */
-static int copy_global_config(struct import *m)
-{
-    const char **own, **copied = m->plan.subjects;
-    if (!session_subjects(m->plan.to, false, &own)) {
-        return session_fail(m->plan.to, "list the subjects", NULL);
-    }
-    for (; *own != NULL; own++) {
-        while (*copied != NULL && strcmp(*copied, *own) < 0) {
-            copied++;
-        }
-        if (*copied == NULL || strcmp(*copied, *own) != 0) {
-            return cli_fail(m->cli, EXIT_DONE,
-                            "Warning: The global compatibility level is not "
-                            "copied, because this registry has subjects of its "
-                            "own, such as %s.",
-                            *own);
-        }
-    }
-    return copy_config(m, NULL);
-}
-
-static int copy_configs(struct import *m)
-{
-    int status = copy_global_config(m);
-    for (const char **subject = m->plan.subjects;
-         *subject != NULL && status == EXIT_DONE; subject++) {
-        status = copy_config(m, *subject);
-    }
-    return status;
-}
-
 /* ---- the command --------------------------------------------------------- */
+static int copy_settings(struct import *m)
+{
+    int status = import_settings_copy(&m->plan, m->settings, &m->n_levels);
+    m->status = status == EXIT_PARTLY ? status : m->status;
+    return status == EXIT_PARTLY ? EXIT_DONE : status;
+}
+
 /* The whole registry enters IMPORT mode, so that no client takes an id that is
  * still to be copied. After a failure it stays there, for the same reason. */
 static int copy_all(struct import *m)
@@ -303,7 +244,7 @@ static int copy_all(struct import *m)
         status = copy_versions(m);
     }
     if (status == EXIT_DONE && m->plan.from != NULL) {
-        status = copy_configs(m);
+        status = copy_settings(m);
     }
     if (status == EXIT_DONE && m->plan.from != NULL && !keep) {
         status = reserve_all_ids(m);
@@ -321,17 +262,20 @@ static int copy_all(struct import *m)
     return status;
 }
 
-static void summarize(const struct import *m)
+static void summarize(struct import *m)
 {
     const struct import_plan *plan = &m->plan;
     if (cli_output(m->cli) == OUTPUT_JSON) {
-        output_json_new(json_pack(
+        json_t *result = json_pack(
             "{s:I, s:I, s:I, s:I, s:b}", "versions", (json_int_t)plan->n_items,
             "copied", (json_int_t)plan->n_copies, "deleted",
             (json_int_t)plan->n_deletes, "configurations",
-            (json_int_t)m->n_levels, "applied", !m->dry_run));
+            (json_int_t)m->n_levels, "applied", !m->dry_run);
+        migration_report_end(&m->report, result);
+        output_json_new(result);
         return;
     }
+    migration_report_end(&m->report, NULL);
     printf("%s %zu of the source's %zu version%s, and %zu configuration%s.\n",
            m->dry_run ? "Would copy" : "Copied", plan->n_copies, plan->n_items,
            plan->n_items == 1 ? "" : "s", m->n_levels,
@@ -346,10 +290,12 @@ static void summarize(const struct import *m)
 static int import_topic(struct schema_session *to)
 {
     const struct cli *cli = to->cli;
-    struct import m = {
-        .plan = {.to = to}, .cli = cli, .dry_run = cli_has(cli, "dry-run")};
-    m.status =
-        import_plan_from_topic(&m.plan, cli_value(cli, "from-topic", ""));
+    struct import m = {.plan = {.to = to},
+                       .cli = cli,
+                       .report.cli = cli,
+                       .dry_run = cli_has(cli, "dry-run")};
+    m.status = import_plan_from_topic(&m.plan, cli_value(cli, "from-topic", ""),
+                                      &m.report);
     if (m.status != EXIT_DONE && m.status != EXIT_PARTLY) {
         return m.status;
     }
@@ -359,6 +305,7 @@ static int import_topic(struct schema_session *to)
     if (status == EXIT_DONE) {
         summarize(&m);
     }
+    migration_report_end(&m.report, NULL);
     return status != EXIT_DONE ? status : m.status;
 }
 
@@ -387,16 +334,23 @@ int schema_import_run(struct cli *cli)
                                 .registry = registry_open(cli, &status)};
     struct import m = {.plan = {.from = &from, .to = &to},
                        .cli = cli,
+                       .report.cli = cli,
                        .dry_run = cli_has(cli, "dry-run")};
     if (status == EXIT_DONE) {
         status = import_plan_make(&m.plan);
     }
     if (status == EXIT_DONE) {
-        status = m.dry_run ? copy_configs(&m) : copy_all(&m);
+        status = import_settings_read(&m.plan, &m.settings);
+    }
+    if (status == EXIT_DONE) {
+        import_check(&m.plan, m.settings, &m.report);
+        m.status = m.report.ignores_settings ? EXIT_PARTLY : EXIT_DONE;
+        status = m.dry_run ? copy_settings(&m) : copy_all(&m);
     }
     if (status == EXIT_DONE) {
         summarize(&m);
     }
+    migration_report_end(&m.report, NULL);
     session_close(&from);
     session_close(&to);
     cli_free(settings);

@@ -5,6 +5,8 @@
 #include "tools/cli/output.h"
 #include "tools/client/registry/registry_client.h"
 #include "tools/client/request.h"
+#include "tools/commands/schema/migration_report.h"
+#include "tools/query/schemas_topic.h"
 
 const struct cli_option schema_adopt_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -20,6 +22,10 @@ const char schema_adopt_more[] =
     "compacted and rejects clients' writes. Its schemas keep their ids, and "
     "new\n"
     "ids skip a large range, because the newest schemas may have been lost.\n"
+    "The command lists the schemas and settings that behave differently here,\n"
+    "and exits with 5 if a setting is ignored. --dry-run only lists them, "
+    "also\n"
+    "while the topic is a mirror or the other registry is running.\n"
     "Use --skip-ids after restoring all brokers from volume snapshots.\n";
 
 const struct cli_option schema_release_options[] = {CLI_CLIENT_OPTIONS,
@@ -48,19 +54,64 @@ const char schema_skip_more[] =
     "range.\n";
 
 static void print_owner(const struct cli *cli, bool adopted,
-                        struct wire_str topic)
+                        struct wire_str topic, struct migration_report *report)
 {
     bool dry = cli_has(cli, "dry-run");
     const char *done = adopted ? "adopted" : "released";
     if (cli_output(cli) == OUTPUT_JSON) {
-        output_json_new(json_pack("{s:o, s:b}", "topic",
-                                  output_bytes(topic.p, (size_t)topic.n), done,
-                                  !dry));
+        json_t *result =
+            json_pack("{s:o, s:b}", "topic",
+                      output_bytes(topic.p, (size_t)topic.n), done, !dry);
+        migration_report_end(report, result);
+        output_json_new(result);
     } else {
+        migration_report_end(report, NULL);
         cli_print(stdout, "%.*s %s%s", (int)topic.n, topic.p,
                   dry ? "would be " : "", done);
         putchar('\n');
     }
+}
+
+static void check_topic(struct migration_report *report, struct wire_str topic)
+{
+    struct registry_state *state = registry_state_new();
+    int16_t error = schemas_topic_read(report->cli, topic, state);
+    if (error == KAFKA_NONE) {
+        migration_report_check(report, state, true);
+    } else {
+        cli_fail(report->cli, EXIT_DONE,
+                 "Warning: The schemas and settings were not checked, because "
+                 "topic %.*s cannot be read (%s). That needs `read` on the "
+                 "topic, and a leader.",
+                 (int)topic.n, topic.p, kafka_error_name(error));
+    }
+    registry_state_release(state);
+}
+
+/* A dry run also checks a topic that cannot be adopted yet. */
+static int conclude(const struct cli *cli, bool adopt, const char *failed,
+                    const struct alter_registry_response *response)
+{
+    struct arena arena = {0};
+    struct migration_report report = {.cli = cli};
+    int16_t error = response->error_code;
+    /* The next request overwrites the response. */
+    struct wire_str topic = wire_str_of(client_text(&arena, response->topic));
+    int status = error == KAFKA_NONE ? EXIT_DONE
+                                     : admin_rejected(cli, failed, error,
+                                                      response->error_message);
+    if (adopt && (error == KAFKA_NONE || (error == KAFKA_POLICY_VIOLATION &&
+                                          cli_has(cli, "dry-run")))) {
+        check_topic(&report, topic);
+    }
+    if (error == KAFKA_NONE) {
+        print_owner(cli, adopt, topic, &report);
+        status = report.ignores_settings ? EXIT_PARTLY : EXIT_DONE;
+    } else {
+        migration_report_end(&report, NULL);
+    }
+    arena_free(&arena);
+    return status;
 }
 
 static int alter_registry(const struct cli *cli, bool adopt)
@@ -88,12 +139,7 @@ static int alter_registry(const struct cli *cli, bool adopt)
                     &response, &status)) {
         return status;
     }
-    if (response.error_code != KAFKA_NONE) {
-        return admin_rejected(cli, failed, response.error_code,
-                              response.error_message);
-    }
-    print_owner(cli, adopt, response.topic);
-    return EXIT_DONE;
+    return conclude(cli, adopt, failed, &response);
 }
 
 int schema_adopt_run(struct cli *cli)
