@@ -1,9 +1,11 @@
-// Jumps to a page, topic, group or broker by a part of its name.
+// Jumps to a page, topic, group, subject or broker by a part of its name.
 
 import { useState } from "preact/hooks";
+import { useQuery } from "../lib/query";
 import { link, navigate } from "../lib/router";
 import { useCluster } from "../model/cluster";
 import { useListing } from "../model/groups";
+import { searchSubjects } from "../model/schemas";
 import { useTopics } from "../model/topics";
 import { closeDialog, Modal } from "../ui/Dialog";
 import { Icon, type IconName } from "../ui/Icon";
@@ -12,7 +14,13 @@ import { SECTIONS } from "./sections";
 
 const SHOWN = 11;
 
-function useDestinations() {
+/** The broker searches the subjects. There are none if its registry is off. */
+function useSubjects(needle: string) {
+  const load = async () => (needle ? searchSubjects(needle, SHOWN) : []);
+  return useQuery(["subject search", needle], load, 0).data ?? [];
+}
+
+function useDestinations(needle: string) {
   const item = (kind: string, icon: IconName, name: string | number, title = String(name)) => ({
     kind,
     icon,
@@ -23,6 +31,7 @@ function useDestinations() {
     ...SECTIONS.map(({ title, icon, path }) => ({ kind: "Page", icon, title, path: [path] })),
     ...(useTopics().data ?? []).map(({ name }) => item("Topic", "topics", name)),
     ...(useListing().data?.groups ?? []).map(({ name }) => item("Group", "groups", name)),
+    ...useSubjects(needle).map(({ subject }) => item("Subject", "schemas", subject)),
     ...(useCluster().data?.brokers ?? []).map(({ broker_id: id }) =>
       item("Broker", "brokers", id, `Broker ${id}`),
     ),
@@ -32,7 +41,7 @@ function useDestinations() {
 export function Palette() {
   const [{ text, selected }, setState] = useState({ text: "", selected: 0 });
   const needle = text.trim().toLowerCase();
-  const found = useDestinations()
+  const found = useDestinations(needle)
     .filter(({ title }) => title.toLowerCase().includes(needle))
     .sort((a, b) => (needle ? a.title.length - b.title.length : 0))
     .slice(0, SHOWN);
@@ -55,7 +64,7 @@ export function Palette() {
         aria-expanded
         aria-controls="destinations"
         aria-activedescendant={`destination-${selected}`}
-        placeholder="Jump to a topic, group, broker or page"
+        placeholder="Jump to a topic, group, subject, broker or page"
         spellcheck={false}
         value={text}
         onInput={(event) => setState({ text: event.currentTarget.value, selected: 0 })}

@@ -44,6 +44,7 @@ const FORMAT_NAMES: Record<string, string> = {
   JSON: "JSON Schema",
 };
 
+export const FORMATS = Object.entries(FORMAT_NAMES);
 export const formatName = (type = "AVRO") => FORMAT_NAMES[type] ?? type;
 export const isRegistryOff = (error: unknown) => hasCode(error, "404");
 export const isUnknownSubject = (error: unknown) => hasCode(error, "40401");
@@ -62,6 +63,9 @@ export async function loadSummaries(page: number, search: string, topic?: string
   return { rows: found.slice(0, SUBJECTS_PER_PAGE), hasNext: found.length > SUBJECTS_PER_PAGE };
 }
 
+export const searchSubjects = (search: string, limit: number) =>
+  get<Summary[]>(["summaries"], { search, limit });
+
 export async function loadSubject(name: string): Promise<Subject> {
   const inherited = { defaultToGlobal: "true" };
   const [versions, config, mode] = await Promise.all([
@@ -76,6 +80,44 @@ export async function loadSubject(name: string): Promise<Subject> {
     mode: mode?.mode,
   };
 }
+
+/** A schema that is not registered yet. */
+export interface Draft {
+  schemaType: string;
+  schema: string;
+  references: Reference[];
+}
+
+export type Verdict =
+  | { kind: "registered"; version: number }
+  | { kind: "compatible"; level?: string; first: boolean }
+  | { kind: "incompatible"; level?: string; messages: string[] };
+
+const post = <T>(path: string[], body: Draft, query?: Record<string, string>) =>
+  request<T>("POST", ["registry", ...path], { body, query });
+
+/** What registering the draft would do. An invalid schema is an error. */
+export async function checkDraft(subject: string, draft: Draft): Promise<Verdict> {
+  const [found, versions, config] = await Promise.all([
+    optional(post<Version>(["subjects", subject], draft)),
+    optional(get<number[]>(["subjects", subject, "versions"])),
+    optional(get<{ compatibilityLevel: string }>(["config", subject], { defaultToGlobal: "true" })),
+  ]);
+  // A lookup also searches the subjects of this name in other contexts.
+  if (found?.subject === subject) return { kind: "registered", version: found.version };
+  const { is_compatible, messages } = await post<{ is_compatible: boolean; messages: string[] }>(
+    ["compatibility", "subjects", subject, "versions"],
+    draft,
+    { verbose: "true" },
+  );
+  const level = config?.compatibilityLevel;
+  return is_compatible
+    ? { kind: "compatible", level, first: !versions }
+    : { kind: "incompatible", level, messages };
+}
+
+export const registerDraft = (subject: string, draft: Draft) =>
+  post<Version>(["subjects", subject, "versions"], draft);
 
 /** Also finds a soft-deleted version, to which a reference or a shared link may point. */
 export const loadVersion = (subject: string, version: number) =>

@@ -1,5 +1,7 @@
 """The pages of the schema registry."""
 
+import json
+
 import pytest
 from console_cluster import ConsoleCluster
 from console_page import Console
@@ -43,6 +45,36 @@ def test_a_topic_leads_to_its_subjects_versions_and_changes(visitor, cluster):
     for subject, text in ("carts-eu-value", "Permission denied"), ("carts-key", "does not exist"):
         visitor.open(f"schemas/{subject}")
         visitor.shows(text)
+
+
+def test_a_schema_is_registered_after_its_verdict_and_found(console):
+    def check(schema, verdict):
+        console.fill({"Schema": json.dumps(schema)})
+        expect(console.button("Register", console.dialog)).to_be_disabled()
+        console.click("Check compatibility", console.dialog)
+        expect(console.dialog).to_contain_text(verdict)
+
+    console.open("schemas")
+    console.click("Register schema")
+    console.fill({"Subject": "tickets-value"})
+    check({"type": "record"}, "Invalid schema")
+    check(record("Ticket", "seat"), "first version")
+    console.confirm()
+    expect(console.region("Version 1")).to_contain_text("seat")
+
+    console.click("Register version")
+    check(record("Ticket") | {"fields": [{"name": "row", "type": "int"}]}, "Ticket.row")
+    expect(console.button("Register", console.dialog)).to_be_disabled()
+    check(record("Ticket", "seat"), "already version 1")
+    check(record("Ticket", "seat", "row"), "Compatible.")
+    console.confirm()
+    expect(console.region("Version 2")).to_contain_text("row")
+
+    console.open("topics")
+    console.page.keyboard.press("Control+k")
+    console.page.get_by_role("combobox", name="Jump to").fill("TICKETS-v")
+    console.page.get_by_role("option", name="tickets-value").click()
+    expect(console.region("Version 2")).to_be_visible()
 
 
 @pytest.mark.slow

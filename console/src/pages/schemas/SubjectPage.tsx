@@ -17,6 +17,7 @@ import {
 import { Card, Page, Stat, Stats } from "../../ui/layout";
 import { Empty, Loaded } from "../../ui/status";
 import { type Column, Pager, Table } from "../../ui/Table";
+import { RegisterVersion } from "./Register";
 import { RegistryOff } from "./Subjects";
 import { VersionPanel } from "./VersionPanel";
 
@@ -141,8 +142,13 @@ export function SubjectPage({ name }: { name: string }) {
       );
     return <Loaded query={query}>{(subject) => <Details subject={subject} />}</Loaded>;
   };
+  const latest = query.data?.versions[0];
   return (
-    <Page title={name} parent="Schemas">
+    <Page
+      title={name}
+      parent="Schemas"
+      actions={latest !== undefined && <RegisterVersion name={name} latest={latest} />}
+    >
       {content()}
     </Page>
   );

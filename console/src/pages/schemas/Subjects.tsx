@@ -15,6 +15,7 @@ import { Button, Search } from "../../ui/controls";
 import { Card, Name, Page } from "../../ui/layout";
 import { Empty, Loaded } from "../../ui/status";
 import { type Column, Pager, Table } from "../../ui/Table";
+import { RegisterSchema } from "./Register";
 
 const REFRESH_MS = 15_000;
 
@@ -55,7 +56,7 @@ function NoSubjects({ topic, narrowed }: { topic?: string; narrowed: boolean }) 
     );
   return (
     <Empty icon="schemas" title="No subjects">
-      Register a schema with a serializer, or with{" "}
+      Register a schema here, with a serializer, or with{" "}
       <code>flotilla schema register {topic ?? "TOPIC"}-value FILE</code>. You see only the subjects
       of topics that you may describe.
     </Empty>
@@ -87,6 +88,7 @@ export function Subjects({ topic }: { topic?: string }) {
           value={filter}
           onChange={(q) => setParams({ q, page: undefined })}
         />
+        <RegisterSchema topic={topic} />
       </div>
       <Loaded query={query}>
         {({ rows, hasNext }) => (
