@@ -2,7 +2,7 @@
 
 import re
 
-from manual import REPOSITORY, anchors, files, prose
+from manual import REPOSITORY, anchors, files, manual_pages, prose
 
 
 def fault(folder, target):
@@ -57,3 +57,31 @@ def test_pages_named_in_code_exist():
 def test_readme_links_to_every_page():
     linked = {REPOSITORY / link.partition("#")[0] for link in links(REPOSITORY / "README.md")}
     assert set((REPOSITORY / "docs").rglob("*.md")) - linked == set()
+
+
+def source_links(page, targets):
+    """The links that lead into a source folder. An operator uses the files in deploy/ as they
+    are, so only its READMEs count as source."""
+    for target in targets:
+        file = (page.parent / target.partition("#")[0]).resolve()
+        folder = file.relative_to(REPOSITORY.resolve()).parts[0]
+        is_deployed = folder == "deploy" and file.is_file() and file.suffix != ".md"
+        is_top_level = file.is_file() and file.name == folder
+        if folder != "docs" and not is_deployed and not is_top_level:
+            yield target
+
+
+def test_links_into_source_folders_are_detected():
+    allowed = ["sizing.md#disk", "examples/worker.py", "../CHANGELOG.md", "../deploy/compose.yaml"]
+    source = ["../base/README.md#kernel-tls", "../base/err.h", "../base", "../deploy/README.md"]
+    assert list(source_links(REPOSITORY / "docs/install.md", allowed + source)) == source
+
+
+def test_operators_need_no_source_folder():
+    pages = [REPOSITORY / name for name in ("README.md", "CHANGELOG.md", "SECURITY.md")]
+    found = [
+        (page.name, target)
+        for page in pages + manual_pages()
+        for target in source_links(page, links(page))
+    ]
+    assert found == [], "move what an operator needs into docs/"
