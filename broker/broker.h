@@ -12,6 +12,14 @@ struct object_store;
 
 #define BROKER_SHARDS_MAX 64
 
+/* Lowers limits, so that the simulator's small workloads reach the code for
+ * large ones. A zeroed struct changes nothing. */
+struct broker_small_limits {
+    /* Replaces log.cleaner.dedupe.buffer.size, and has no minimum. */
+    uint32_t compaction_bytes;
+    bool no_small_transactions; /* as in transactions_options */
+};
+
 struct broker_options {
     unsigned n_shards;
     struct env
@@ -21,6 +29,7 @@ struct broker_options {
     /* What it says it supports; NULL: what this release does. A simulator runs
      * what stands for older releases. */
     const struct levels *levels;
+    struct broker_small_limits small_limits;
     uint32_t strangers_max; /* resources_strangers; 0: descriptors abound */
     /* The store of tiered topics, or NULL. It must outlive the broker. */
     struct object_store *store;

@@ -296,6 +296,7 @@ enum err shard_open(struct broker_shard *s)
         .timeout_max_ms = broker_config_int(c, "transaction.max.timeout.ms"),
         .id_expiration_ms =
             broker_config_int(c, "transactional.id.expiration.ms"),
+        .no_small_transactions = b->options.small_limits.no_small_transactions,
     };
     s->transactions = transactions_new(&to_end);
     transaction_calls_open(s);

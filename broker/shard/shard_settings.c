@@ -122,6 +122,17 @@ static void set_tier(struct broker_shard *s, const struct image_topic *t,
     ASSERT(!(c->cleanup_compact && t->tiered));
 }
 
+static uint64_t compaction_bytes(const struct broker_shard *s)
+{
+    uint32_t small = s->broker->options.small_limits.compaction_bytes;
+    if (small > 0) {
+        return small;
+    }
+    return memory_compaction(config_broker_effective_int(
+        s->image, broker_current_config(s->broker), broker_node(s->broker),
+        "log.cleaner.dedupe.buffer.size"));
+}
+
 struct partition_config shard_topic_settings(struct broker_shard *s,
                                              const struct image_topic *t)
 {
@@ -151,9 +162,7 @@ struct partition_config shard_topic_settings(struct broker_shard *s,
             "producer.id.expiration.ms"),
         .compaction_off =
             !broker_config_bool(s->broker->config, "log.cleaner.enable"),
-        .compaction_bytes = memory_compaction(config_broker_effective_int(
-            s->image, broker_current_config(s->broker), broker_node(s->broker),
-            "log.cleaner.dedupe.buffer.size")),
+        .compaction_bytes = compaction_bytes(s),
         .min_cleanable_dirty_ratio =
             effective_double(s, t, "min.cleanable.dirty.ratio"),
         .delete_retention_ms = effective_int(s, t, "delete.retention.ms"),

@@ -567,8 +567,10 @@ static bool may_put_addition(const struct transaction *t,
     size_t state = transaction_record_bytes(id_text(t), &t->partitions);
     size_t tombstones =
         ((size_t)t->n_additions + 1) * transaction_tombstone_bytes(id_text(t));
-    return replicated_level(log) >= LEVEL_TXN_ADDITIONS &&
-           state >= LIMIT_TRANSACTION_SMALL_BYTES && tombstones <= state &&
+    bool small = state < LIMIT_TRANSACTION_SMALL_BYTES &&
+                 !t->owner->ts->options.no_small_transactions;
+    return replicated_level(log) >= LEVEL_TXN_ADDITIONS && !small &&
+           tombstones <= state &&
            state + transaction_record_bytes(id_text(t), more) + tombstones <=
                replicated_batch_bytes_max(log);
 }

@@ -57,6 +57,8 @@ struct transactions_options {
     void *arg;
     int64_t timeout_max_ms;   /* transaction.max.timeout.ms */
     int64_t id_expiration_ms; /* transactional.id.expiration.ms */
+    /* Ignores LIMIT_TRANSACTION_SMALL_BYTES; for the simulator. */
+    bool no_small_transactions;
 };
 struct transactions *transactions_new(
     const struct transactions_options *options);

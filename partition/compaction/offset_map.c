@@ -8,7 +8,8 @@
 
 /* Open addressing: beyond this share of the slots searching becomes slow. */
 #define LOAD_PERCENT 85
-#define SLOTS_MIN 1024
+#define SLOTS_MIN 4
+#define SLOTS_FIRST 1024
 
 struct slot {
     uint64_t hash[2];
@@ -35,11 +36,12 @@ static struct slot *slots_new(uint64_t n)
 struct offset_map *offset_map_new(size_t bytes_max, const uint64_t secret[2])
 {
     struct offset_map *map = mem_zalloc(sizeof *map);
-    map->slots_max = bytes_max / sizeof(struct slot);
+    map->slots_max =
+        bytes_max > 0 ? bytes_max / sizeof(struct slot) : SLOTS_FIRST;
     if (map->slots_max < SLOTS_MIN) {
         map->slots_max = SLOTS_MIN;
     }
-    map->n_slots = SLOTS_MIN;
+    map->n_slots = map->slots_max < SLOTS_FIRST ? map->slots_max : SLOTS_FIRST;
     map->secret[0] = secret[0];
     map->secret[1] = secret[1];
     map->slots = slots_new(map->n_slots);

@@ -17,7 +17,7 @@ struct offset_map;
 #define OFFSET_MAP_SLOT 24
 
 /* Grows with its keys up to `bytes_max` (while it grows, a third of that more).
- */
+ * With 0, it holds 870 keys. */
 struct offset_map *offset_map_new(size_t bytes_max, const uint64_t secret[2]);
 void offset_map_free(struct offset_map *map); /* NULL is fine */
 /* `offset` is at least as large as any put before. False: full, not put (a key

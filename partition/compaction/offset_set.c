@@ -6,7 +6,8 @@
 #define BLOCK_OFFSETS 64
 /* Open addressing: beyond this share of the slots, searching becomes slow. */
 #define LOAD_PERCENT 85
-#define SLOTS_MIN 64
+#define SLOTS_MIN 2
+#define SLOTS_DEFAULT 64
 /* 2^64 divided by the golden ratio, which spreads consecutive numbers. */
 #define SPREAD UINT64_C(0x9e3779b97f4a7c15)
 
@@ -23,7 +24,7 @@ struct offset_set {
 
 struct offset_set *offset_set_new(size_t bytes)
 {
-    size_t n = bytes / sizeof(struct block);
+    size_t n = bytes > 0 ? bytes / sizeof(struct block) : SLOTS_DEFAULT;
     n = n > SLOTS_MIN ? n : SLOTS_MIN;
     struct offset_set *set = mem_zalloc(sizeof *set + n * sizeof *set->slots);
     set->n_slots = n;

@@ -10,6 +10,7 @@
 
 struct offset_set;
 
+/* With 0 bytes, the set takes 1 KiB. */
 struct offset_set *offset_set_new(size_t bytes);
 void offset_set_free(struct offset_set *set); /* accepts NULL */
 /* Returns false if the set is full, and the offset was not added. */

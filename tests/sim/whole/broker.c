@@ -89,6 +89,8 @@ static void boot(struct env *env, void *arg)
     struct broker_options options = {
         .front = &net_front,
         .n_shards = b->n_shards,
+        .small_limits = {b->world->plan.compaction_bytes,
+                         b->world->plan.no_small_transactions},
         .store = tier_world_store(b->world),
         .ready = on_ready,
         .failed = on_failed,

@@ -94,6 +94,8 @@ struct plan {
     int n_id_partitions; /* of __transaction_state */
     bool txn_compacted;  /* the topic that transactions write to */
     struct keyed_plan keyed;
+    uint32_t compaction_bytes; /* this and the next: broker_small_limits */
+    bool no_small_transactions;
     int rotten; /* the one broker whose disk may rot, with FAULT_ROT */
     /* With FAULT_CLOCK, the only broker whose clock jumps, by up to years. -1:
      * any number of clocks jump by up to an hour. */

@@ -346,6 +346,17 @@ static void draw_coordinators(struct plan *p, uint64_t seed)
     }
 }
 
+/* In half of the seeds, a compaction's map holds 3 to 55 keys, so it fills up,
+ * and so does the set of superseded offsets. In half, every transaction logs
+ * its partitions as additions. */
+static void draw_small_limits(struct plan *p, uint64_t seed)
+{
+    struct prng rng;
+    prng_seed(&rng, seed * 8219 + 79);
+    p->compaction_bytes = (uint32_t)ONE_OF(&rng, 0, 0, 0, 128, 512, 2048);
+    p->no_small_transactions = prng_chance(&rng, 1, 2);
+}
+
 /* Two in three of the seeds with clock jumps have them on one broker only. */
 static void draw_clocks(struct plan *p, uint64_t seed)
 {
@@ -427,6 +438,7 @@ void plan_make(struct plan *p, const struct whole_options *o)
     draw_actors(p, o->seed);
     draw_protocols(p, o->seed);
     draw_coordinators(p, o->seed);
+    draw_small_limits(p, o->seed);
     draw_files(p, o->seed);
     draw_bypass(p, o->seed);
     draw_clocks(p, o->seed);
@@ -514,6 +526,12 @@ void plan_print(const struct plan *p)
         printf(" %dx%d", p->n_partitions[i], p->replication[i]);
     }
     keyed_print(&p->keyed);
+    if (p->compaction_bytes > 0) {
+        printf(", a key map of %u B", p->compaction_bytes);
+    }
+    if (p->no_small_transactions && p->n_transactors > 0) {
+        printf(", transaction additions");
+    }
     for (int i = 0; i < p->n_groups; i++) {
         printf(", a %s group",
                p->protocols[i] == PROTOCOL_CONSUMER ? "consumer" : "classic");
