@@ -85,7 +85,8 @@ def test_what_the_last_release_cannot_use_waits_for_finalization(build, flotilla
         upgrade(1)
         upgraded, old = mixed.registry(1), mixed.registry(2)
         assert codes(upgraded) == [42205] * 3
-        text = 'syntax = "proto3"; import "x.proto"; message M { bool a1 = 1 [(x) = 1]; bool a_1 = 2; }'
+        text = 'syntax = "proto3"; import "x.proto"; '
+        text += "message M { bool a1 = 1 [(x) = 1]; bool a_1 = 2; }"
         rules = {"enableAt": "CLIENT"}
         added = ok(register(upgraded, "lax", text, schemaType="PROTOBUF", ruleSet=rules))
         assert (
