@@ -10,6 +10,7 @@ from registry_site import TOPIC
 from release import release
 from rest_cluster import ok
 from schema_cli import columns
+from test_registry_topic import join_registry_group
 
 PARTLY = 5
 ROW = 'syntax = "proto3"; package pg-west.rows; message Row { string a = 1; %s}'
@@ -47,6 +48,9 @@ def test_a_dry_run_lists_the_differences_and_the_rest_works(new_site):
         columns(old.json("schema adopt --dry-run", PARTLY)["differences"], "kind", "subject")
         == found
     )
+    leave = join_registry_group(old)
+    assert "edition, version 1" in old.run("schema adopt --dry-run", 1).stdout
+    leave()
     assert code(register(old.http, "other", record("Other"))) == 42205
 
     command = f"schema import --from {old.http.base_url}"

@@ -189,8 +189,7 @@ static const char *const lax_protobuf[] = {
     "package message-bus; message Row { message-bus.Row next = 1; }",
     "message Row { string 2fa = 1; map<string, Row> by-name = 2; }",
     "message Row { string zip4 = 1; string zip_4 = 2; }",
-    "import `check/rules.proto`; message Row { int32 n = 1 [(check.min) = 1]; "
-    "}",
+    "import `check.proto`; message Row { int32 n = 1 [(check.min) = 1]; }",
     "message Row { enum A { NONE = 1; } enum B { NONE = 1; } }",
 };
 
