@@ -68,6 +68,12 @@ def test_a_dry_run_lists_the_differences_and_the_rest_works(new_site):
         added = ok(register(site.http, "rows", ROW % "string b = 2; ", schemaType="PROTOBUF"))
         assert added["id"] > 5 and added["metadata"] == {"properties": {"team": "db"}}
 
+    # An adopted global level reaches a subject with other settings once it is set again.
+    ok(old.http.put("/config/plain", json={"validateNewSchemas": False}))
+    assert old.json("schema compatibility plain")["compatibility"] == "BACKWARD"
+    old.run("schema compatibility :.__GLOBAL: --set FULL")
+    assert code(register(old.http, "plain", BREAKING)) == 409
+
 
 @pytest.mark.slow
 def test_what_the_last_release_cannot_use_waits_for_finalization(build, flotilla, port):
