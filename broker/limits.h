@@ -35,5 +35,8 @@
  * clients; further share-partitions are polled. This limit plus
  * LIMIT_SHARE_CALLS is well below LIMIT_RPC_PENDING. */
 #define LIMIT_SHARE_REMOTE_WATCHES 256
+/* The most partitions of share sessions that a shard keeps watching between
+ * fetches, 72 bytes each. Further fetches visit all of their partitions. */
+#define LIMIT_SHARE_WATCH_SLOTS 50000
 
 #endif

@@ -15,6 +15,9 @@ struct shard_shares {
     struct share_transit *remote; /* operations sent to other brokers */
     struct share_watch *watches;  /* uthash */
     unsigned n_remote_watches;
+    struct share_watch_set *kept_sets; /* uthash */
+    size_t n_watch_slots;              /* of all sets outside of arenas */
+    uint64_t n_visits;                 /* of fetches to partitions */
     struct share_attempt *queued_calls;
     unsigned n_sent_calls;
     bool creating_topic;

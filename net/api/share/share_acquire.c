@@ -1,8 +1,10 @@
 /* The acquiring half of a ShareFetch. A round tries the session's partitions
  * one after another, so that max_records holds for the whole response. Each
  * fetch starts one partition further on, and skips partitions known to have no
- * records. After an empty round, the fetch waits until a partition's watch
- * reports records. */
+ * records (share_watch_set.h). After an empty round, the fetch waits until a
+ * partition's watch reports records. */
+#include <stdlib.h>
+
 #include "broker/share/share_route.h"
 #include "net/api/share/share_request.h"
 #include "net/front.h"
@@ -18,11 +20,16 @@
  * larger. */
 #define REMOTE_BYTES (1 << 20)
 
-static struct share_watch_key key_of(const struct share_request *r,
-                                     const struct share_part *part)
+static struct share_watch_key key_of(const struct share_request *r, uint32_t at)
 {
-    return (struct share_watch_key){r->session.group, part->id,
-                                    r->rq->client->routed};
+    return (struct share_watch_key){
+        r->session.group, r->acquire.set->slots[at].id, r->rq->client->routed};
+}
+
+/* The first round has not begun, and will visit the partition. */
+static void ignore_wake(void *arg)
+{
+    (void)arg;
 }
 
 static void woken(void *request)
@@ -32,12 +39,59 @@ static void woken(void *request)
     share_request_schedule(r);
 }
 
-static bool join_watch(struct share_request *r, struct share_part *part)
+void share_acquire_prepare(struct share_request *r)
 {
-    struct share_watch_key key = key_of(r, part);
-    part->watcher.wake = woken;
-    part->watcher.arg = r;
-    return share_watch_join(r->rq->shard, &key, &part->watcher);
+    struct share_watch_set *set =
+        share_watch_set_take(r->rq->shard, r->rq->client->connection);
+    r->acquire.set = set;
+    if (set != NULL) {
+        set->wake = ignore_wake;
+        r->session.known_version = set->version;
+    }
+}
+
+void share_acquire_begin(struct share_request *r)
+{
+    struct share_acquire *a = &r->acquire;
+    const struct share_session_step *s = &r->session;
+    if (a->set == NULL || a->set->version != s->version) {
+        share_watch_set_free(a->set);
+        a->set = share_watch_set_new(r->rq->shard, r->rq->client->connection,
+                                     s->partitions.ids, s->partitions.n,
+                                     &r->rq->arena);
+        a->set->version = s->version;
+    }
+    a->set->wake = woken;
+    a->set->arg = r;
+    /* Respond to an error at once, except at the session limit, where the
+     * client would retry in a tight loop. */
+    a->failed =
+        r->error != KAFKA_NONE && r->error != KAFKA_SHARE_SESSION_LIMIT_REACHED;
+}
+
+static bool join_watch(struct share_request *r, uint32_t at)
+{
+    struct share_watch_key key = key_of(r, at);
+    return share_watch_set_join(r->acquire.set, at, &key);
+}
+
+/* A partition has at most one result, because any result makes its round the
+ * last. */
+static void put_result(struct share_request *r, uint32_t at,
+                       struct share_records *records, enum kafka_error error)
+{
+    struct share_part result = {.id = r->acquire.set->slots[at].id,
+                                .records = records,
+                                .fetch_error = error};
+    struct share_part *named = bsearch(&result, r->parts, r->n_parts,
+                                       sizeof result, share_partition_compare);
+    r->acquire.failed |= error != KAFKA_NONE;
+    if (named != NULL) {
+        named->records = records;
+        named->fetch_error = error;
+    } else if (records != NULL || error != KAFKA_NONE) {
+        buffer_append(&r->acquire.unnamed, &result, sizeof result);
+    }
 }
 
 static void count_grant(struct share_demand *demand,
@@ -56,11 +110,11 @@ static struct router *router_of(const struct share_request *r)
 /* Reserves memory before acquiring from another broker. The records arrive
  * already locked, so dropping them would waste a delivery attempt. */
 static bool reserve_memory(struct share_request *r,
-                           const struct share_part *part)
+                           const struct partition_id *id)
 {
     const struct broker_shard *s = r->rq->shard;
     bool remote = r->rq->client->routed &&
-                  share_leader_node(s, &part->id) != broker_node(s->broker);
+                  share_leader_node(s, id) != broker_node(s->broker);
     if (remote && !router_reserve(router_of(r), REMOTE_BYTES)) {
         return false;
     }
@@ -82,11 +136,9 @@ static void acquired(struct share_op *op)
 {
     struct share_request *r = op->arg;
     struct share_acquire *a = &r->acquire;
-    struct share_part *part = a->asking;
-    struct share_watch_key key = key_of(r, part);
-    a->asking = NULL;
+    struct share_watch_key key = key_of(r, a->asked_at);
+    a->asking = false;
     a->declined_bytes += op->declined_bytes;
-    part->records = op->records;
     charge_memory(r, op->records);
     if (op->records != NULL) {
         count_grant(&a->demand, &op->records->grant);
@@ -96,39 +148,42 @@ static void acquired(struct share_op *op)
     }
     /* Hide NOT_LEADER_OR_FOLLOWER from a gateway's client, which has no other
      * broker to try. */
-    if (op->error != KAFKA_NONE &&
-        !(key.forward && op->error == KAFKA_NOT_LEADER_OR_FOLLOWER)) {
-        part->fetch_error = op->error;
-        a->failed = true;
-    } else if (op->records == NULL && !join_watch(r, part)) {
+    bool hidden = key.forward && op->error == KAFKA_NOT_LEADER_OR_FOLLOWER;
+    enum kafka_error error = hidden ? KAFKA_NONE : op->error;
+    put_result(r, a->asked_at, op->records, error);
+    if (error == KAFKA_NONE && op->records == NULL &&
+        !join_watch(r, a->asked_at)) {
         a->polls = true;
     }
     share_request_schedule(r);
 }
 
-static void visit(struct share_request *r, struct share_part *part)
+static void visit(struct share_request *r, uint32_t at)
 {
     struct share_acquire *a = &r->acquire;
-    if (!part->in_session || part->watcher.watch != NULL) {
-        return;
-    }
+    const struct partition_id *id = &a->set->slots[at].id;
+    r->rq->shard->shares->n_visits++;
     /* Authorize at every visit: permissions can change while the fetch
      * waits. */
-    part->fetch_error = share_part_authorize(r, part);
-    a->failed |= part->fetch_error != KAFKA_NONE;
-    if (part->fetch_error != KAFKA_NONE || (a->waits && join_watch(r, part))) {
+    enum kafka_error error = share_part_authorize(r, id);
+    if (error != KAFKA_NONE) {
+        put_result(r, at, NULL, error);
         return;
     }
-    if (!reserve_memory(r, part)) {
+    if (a->waits && join_watch(r, at)) {
+        return;
+    }
+    if (!reserve_memory(r, id)) {
         a->polls = true;
         return;
     }
     bool takes_any = a->last_round || a->failed || a->demand.has_records;
     a->n_extra += a->demand.has_records;
-    a->asking = part;
+    a->asking = true;
+    a->asked_at = at;
     a->op = (struct share_op){
         .kind = SHARE_OP_ACQUIRE,
-        .partition = part->id,
+        .partition = *id,
         .group = r->session.group,
         .member = r->member,
         .demand = a->demand,
@@ -149,7 +204,7 @@ static bool has_enough(const struct share_request *r)
     }
     /* Keep going until every partition was visited, unless slow leaders have
      * delayed the fetch well past its deadline. */
-    if (a->n_visited < r->n_parts) {
+    if (a->n_visited < a->set->n) {
         return env_now_ms(r->rq->env) >= a->deadline_ms + SHARE_WAIT_MS;
     }
     return a->demand.has_records || a->failed || a->last_round;
@@ -183,7 +238,8 @@ static bool next_round(struct share_request *r)
 static bool advance(struct share_request *r)
 {
     struct share_acquire *a = &r->acquire;
-    if (a->n_visited == r->n_parts) {
+    uint32_t n = a->set->n;
+    if (a->n_visited == n) {
         return next_round(r);
     }
     if (a->n_turn_visits++ == VISITS_PER_TURN) {
@@ -191,15 +247,23 @@ static bool advance(struct share_request *r)
         env_timer_start(&r->timer, 0);
         return false;
     }
-    uint64_t at = (uint64_t)r->session.rotation + a->n_visited++;
-    visit(r, &r->parts[at % r->n_parts]);
-    return a->asking == NULL;
+    uint32_t at = (r->session.rotation % n + a->n_visited) % n;
+    /* A fetch that does not wait asks the leader, because a watch may be about
+     * to complete. */
+    uint32_t skipped = a->waits ? share_watch_set_next(a->set, at) - at : 0;
+    if (skipped > 0) {
+        a->n_visited = (uint32_t)share_min(a->n_visited + skipped, n);
+        return true;
+    }
+    a->n_visited++;
+    visit(r, at);
+    return !a->asking;
 }
 
 bool share_acquire_continue(struct share_request *r)
 {
     struct share_acquire *a = &r->acquire;
-    if (a->done || a->asking != NULL) {
+    if (a->done || a->asking) {
         return a->done;
     }
     a->last_round |= !a->waits;
@@ -208,11 +272,25 @@ bool share_acquire_continue(struct share_request *r)
             return false;
         }
     }
-    for (uint32_t i = 0; i < r->n_parts; i++) {
-        share_watch_leave(&r->parts[i].watcher);
-    }
+    share_watch_set_give(a->set);
+    a->set = NULL;
     a->done = true;
     return true;
+}
+
+void share_acquire_collect(struct share_request *r)
+{
+    struct buffer *all = &r->acquire.unnamed;
+    if (all->size == 0) {
+        return;
+    }
+    if (r->n_parts > 0) {
+        buffer_append(all, r->parts, r->n_parts * sizeof *r->parts);
+    }
+    r->n_parts = (uint32_t)(all->size / sizeof *r->parts);
+    r->parts = arena_copy(&r->rq->arena, all->data, all->size);
+    qsort(r->parts, r->n_parts, sizeof *r->parts, share_partition_compare);
+    buffer_free(all);
 }
 
 void share_acquire_release(struct request *rq)

@@ -117,14 +117,14 @@ static void sort_parts(struct share_request *r)
 
 /* ---- parts --------------------------------------------------------------- */
 enum kafka_error share_part_authorize(const struct share_request *r,
-                                      const struct share_part *part)
+                                      const struct partition_id *id)
 {
     const struct image_topic *topic;
-    if (uuid_is_zero(&part->id.topic)) {
+    if (uuid_is_zero(&id->topic)) {
         return KAFKA_UNKNOWN_TOPIC_ID;
     }
-    return access_partition(r->rq, ACCESS_READ, WIRE_NULL_STR, &part->id.topic,
-                            part->id.partition, &topic);
+    return access_partition(r->rq, ACCESS_READ, WIRE_NULL_STR, &id->topic,
+                            id->partition, &topic);
 }
 
 bool share_part_redirect(const struct share_request *r,
@@ -195,12 +195,12 @@ static void send_changes(struct share_request *r)
     while (r->n_sent < r->n_parts && r->n_pending < PENDING_MAX) {
         struct share_part *part = &r->parts[r->n_sent++];
         if (part->has_acks && part->ack_error == KAFKA_NONE) {
-            part->ack_error = share_part_authorize(r, part);
+            part->ack_error = share_part_authorize(r, &part->id);
             if (part->ack_error == KAFKA_NONE) {
                 send_change(r, part, SHARE_OP_ACKNOWLEDGE);
             }
         }
-        if (part->in_session && r->session.epoch == SHARE_EPOCH_CLOSE) {
+        if (part->releases) {
             send_change(r, part, SHARE_OP_RELEASE);
         }
     }
@@ -214,6 +214,7 @@ static void step(struct env_deferred *deferred)
     if (share_acquire_continue(r) && r->n_pending == 0) {
         env_timer_stop(&r->timer);
         r->rq->abandoned = NULL;
+        share_acquire_collect(r);
         r->respond(r);
     }
 }
@@ -221,7 +222,8 @@ static void step(struct env_deferred *deferred)
 static void timer_fired(struct env_timer *timer)
 {
     struct share_request *r = timer->arg;
-    r->acquire.again |= r->acquire.n_visited == r->n_parts;
+    struct share_acquire *a = &r->acquire;
+    a->again |= a->set != NULL && a->n_visited == a->set->n;
     share_request_schedule(r);
 }
 
@@ -230,7 +232,7 @@ static void abandoned(struct request *rq)
     share_request_schedule(rq->handler_data);
 }
 
-/* Merges the session's partitions into those that the request names. */
+/* Merges a closing session's partitions into those that the request names. */
 static void add_session_parts(struct share_request *r)
 {
     const struct share_partitions *list = &r->session.partitions;
@@ -248,7 +250,7 @@ static void add_session_parts(struct share_request *r)
         }
         if (order >= 0) {
             part->id = list->ids[i++];
-            part->in_session = true;
+            part->releases = true;
         }
     }
 }
@@ -259,12 +261,14 @@ static void session_used(struct request *rq)
     share_request_fail(r, r->session.error, r->session.message);
     if (r->error == KAFKA_NONE) {
         r->lock_ms = share_lock_ms(rq->shard, r->session.group);
-        add_session_parts(r);
+        if (r->session.epoch == SHARE_EPOCH_CLOSE) {
+            add_session_parts(r);
+        }
     } else {
-        /* Respond to an error at once, except at the session limit, where the
-         * client would retry in a tight loop. */
-        r->acquire.done |= r->error != KAFKA_SHARE_SESSION_LIMIT_REACHED;
         r->n_parts = 0;
+    }
+    if (!r->acquire.done) {
+        share_acquire_begin(r);
     }
     r->step = (struct env_deferred){.cb = step, .arg = r};
     env_timer_init(rq->env, &r->timer, timer_fired, r);
@@ -323,5 +327,8 @@ void share_request_run(struct share_request *r)
     s->lists = r->is_fetch || s->epoch == SHARE_EPOCH_CLOSE;
     s->rq = r->rq;
     s->done = session_used;
+    if (!r->acquire.done) {
+        share_acquire_prepare(r);
+    }
     share_session_use(s);
 }

@@ -1,7 +1,7 @@
 /* What ShareFetch and ShareAcknowledge have in common. A handler describes its
  * request here, and builds the response from the parts. In between:
  *
- *   1. The session checks the epoch, and lists its partitions.
+ *   1. The session checks the epoch, and lists its partitions if they changed.
  *   2. Acknowledgements go to their partitions, as do releases if it closes.
  *   3. While those commit, a fetch acquires records (share_acquire.c).
  *
@@ -10,7 +10,7 @@
 #ifndef NET_API_SHARE_SHARE_REQUEST_H
 #define NET_API_SHARE_SHARE_REQUEST_H
 
-#include "broker/share/share_watch.h"
+#include "broker/share/share_watch_set.h"
 #include "net/api/api.h"
 #include "net/api/share/share_session.h"
 #include "partition/share/share_op.h"
@@ -18,12 +18,12 @@
 struct share_part {
     struct partition_id id; /* must be first, for share_partition_compare */
     bool named;             /* the request names this partition */
-    bool in_session, has_acks;
+    bool releases;          /* it belongs to a session that closes */
+    bool has_acks;
     struct share_ack *acks;
     uint32_t n_acks;
     enum kafka_error ack_error, fetch_error;
     struct share_records *records;
-    struct share_watcher watcher;
 };
 
 /* The progress of a fetch through the partitions of its session. */
@@ -31,8 +31,12 @@ struct share_acquire {
     struct share_demand demand; /* how much the fetch still wants to acquire */
     int32_t min_bytes;
     uint64_t deadline_ms;
-    bool waits;             /* max_wait_ms is not zero */
-    uint32_t n_visited;     /* partitions visited in this round */
+    bool waits; /* max_wait_ms is not zero */
+    /* The session's partitions; NULL once the fetch is done. */
+    struct share_watch_set *set;
+    /* Parts with a result that the request does not name; struct share_part. */
+    struct buffer unnamed;
+    uint32_t n_visited;     /* partitions visited or skipped in this round */
     uint32_t n_extra;       /* partitions tried after records were found */
     uint32_t n_turn_visits; /* visits in this event loop iteration */
     /* Bytes that were available in this round, but below min_bytes. */
@@ -41,7 +45,8 @@ struct share_acquire {
      * short pause (`polls`). */
     bool again, polls;
     bool last_round, failed, done;
-    struct share_part *asking; /* the partition with `op` in flight, or NULL */
+    bool asking;       /* `op` is in flight */
+    uint32_t asked_at; /* its slot in `set` */
     struct share_op op;
     size_t reserved, charged; /* bytes of the router's memory budget */
 };
@@ -89,7 +94,7 @@ void share_request_run(struct share_request *r);
 
 void share_request_schedule(struct share_request *r);
 enum kafka_error share_part_authorize(const struct share_request *r,
-                                      const struct share_part *part);
+                                      const struct partition_id *id);
 /* Whether the client should go to another leader, which is stored in *to.
  * Otherwise the node and epoch in *to are -1. */
 bool share_part_redirect(const struct share_request *r,
@@ -97,8 +102,15 @@ bool share_part_redirect(const struct share_request *r,
 /* Explains an acknowledgement's error; null if there is nothing to add. */
 struct wire_str share_ack_message(enum kafka_error error);
 
-/* Continues acquiring records (share_acquire.c). Returns true when finished. */
+/* ---- share_acquire.c ----------------------------------------------------- */
+/* Call before and after share_session_use, unless acquire.done is set. */
+void share_acquire_prepare(struct share_request *r);
+void share_acquire_begin(struct share_request *r);
+/* Continues acquiring records. Returns true when finished. */
 bool share_acquire_continue(struct share_request *r);
+/* Adds the unnamed partitions that have a result to `parts`. No operation may
+ * be in flight. */
+void share_acquire_collect(struct share_request *r);
 /* A request's `release`: frees the records once the response is written. */
 void share_acquire_release(struct request *rq);
 

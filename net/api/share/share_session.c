@@ -16,6 +16,7 @@ struct share_session {
     UT_hash_handle hh;
     struct broker_shard *shard;
     uint64_t connection, member;
+    uint64_t version; /* of `partitions` */
     bool forward;
     int32_t epoch; /* the epoch that the next request must have */
     uint32_t rotation;
@@ -28,6 +29,7 @@ struct share_session {
 struct share_sessions {
     struct share_session *by_key;
     size_t n_partitions;
+    uint64_t n_versions;
     atomic_int n_broker; /* sessions of all shards; used only in shard 0 */
 };
 
@@ -63,6 +65,12 @@ static unsigned key_write(const struct share_session_step *step, char *to)
     return (unsigned)(sizeof member + (size_t)step->group.n);
 }
 
+static uint64_t new_version(const struct broker_shard *s)
+{
+    return ++s->clients->share_sessions->n_versions * BROKER_SHARDS_MAX +
+           s->index;
+}
+
 /* Returns NULL if the broker has too many share sessions. */
 static struct share_session *session_new(struct broker_shard *s,
                                          const struct share_session_step *step)
@@ -77,6 +85,7 @@ static struct share_session *session_new(struct broker_shard *s,
         mem_zalloc(sizeof *n + sizeof n->member + (size_t)step->group.n);
     unsigned size = key_write(step, n->key);
     n->shard = s;
+    n->version = new_version(s);
     n->connection = step->rq->client->connection;
     n->forward = step->rq->client->routed;
     n->member = share_owner_of(step->member_id);
@@ -124,6 +133,19 @@ static bool contains(const struct share_partitions *set,
                                  share_partition_compare) != NULL;
 }
 
+/* A client names a partition with each acknowledgement, so most requests add
+ * only partitions that the session has. */
+static bool changes_partitions(const struct share_session *session,
+                               const struct share_session_step *step)
+{
+    for (uint32_t i = 0; i < step->added.n; i++) {
+        if (!contains(&session->partitions, &step->added.ids[i])) {
+            return true;
+        }
+    }
+    return step->forgotten.n > 0;
+}
+
 /* Adds and removes the request's partitions. Returns false if the session would
  * exceed a limit. */
 static bool update_partitions(struct share_session *session,
@@ -132,7 +154,7 @@ static bool update_partitions(struct share_session *session,
     struct share_sessions *all = session->shard->clients->share_sessions;
     const struct share_partitions *old = &session->partitions,
                                   *add = &step->added;
-    if (add->n == 0 && step->forgotten.n == 0) {
+    if (!changes_partitions(session, step)) {
         return true;
     }
     struct share_partitions merged = {
@@ -160,6 +182,7 @@ static bool update_partitions(struct share_session *session,
     all->n_partitions = total;
     mem_free(old->ids);
     session->partitions = merged;
+    session->version = new_version(session->shard);
     return true;
 }
 
@@ -177,11 +200,15 @@ static enum kafka_error advance(struct share_session *session,
         return KAFKA_SHARE_SESSION_LIMIT_REACHED;
     }
     session->epoch = session->epoch == INT32_MAX ? 1 : session->epoch + 1;
-    if (step->lists && session->partitions.n > 0) {
+    step->version = session->version;
+    if (step->lists && session->partitions.n > 0 &&
+        step->known_version != session->version) {
         size_t size = session->partitions.n * sizeof(struct partition_id);
         step->partitions.ids =
             memcpy(mem_alloc(size), session->partitions.ids, size);
         step->partitions.n = session->partitions.n;
+    }
+    if (step->lists) {
         step->rotation = session->rotation++;
     }
     if (closes) {

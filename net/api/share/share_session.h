@@ -25,13 +25,18 @@ struct share_session_step {
     struct wire_str group, member_id; /* already validated */
     int32_t epoch;
     struct share_partitions added, forgotten;
-    bool lists; /* the caller wants `partitions` filled in */
+    /* The caller wants `partitions` filled in, unless they have the version
+     * that it knows (0: none). */
+    bool lists;
+    uint64_t known_version;
     /* Called on the request's shard, possibly synchronously. */
     void (*done)(struct request *rq);
     /* Output */
     enum kafka_error error;
     const char *message;
     struct share_partitions partitions; /* in the request's arena */
+    /* Differs for each set of partitions that a session of the broker had. */
+    uint64_t version;
     /* Counts the session's fetches, so that each fetch starts at a different
      * partition. */
     uint32_t rotation;

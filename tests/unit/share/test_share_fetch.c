@@ -1,5 +1,6 @@
 /* ShareFetch, ShareAcknowledge and share sessions on simulated brokers. A KAFKA
  * or franz-go number names a bug that was found there. */
+#include "broker/share/share_route.h"
 #include "schema/alter_client_quotas.h"
 #include "schema/create_acls.h"
 #include "schema/describe_share_state.h"
@@ -126,6 +127,56 @@ START_TEST(test_fetch__max_records_spans_partitions_which_take_turns)
         m->request.n_topics = 0;
     }
     ck_assert_str_eq(member_fetch(m, 14), "4-9:1 4-9:1 4-5:1");
+}
+END_TEST
+
+static uint64_t count_visits(void)
+{
+    const struct broker *b = world.brokers[0].broker;
+    uint64_t n = 0;
+    for (unsigned i = 0; i < broker_n_shards(b); i++) {
+        n += broker_shard(b, i)->shares->n_visits;
+    }
+    return n;
+}
+
+/* Opens a session on all partitions, and lets their watches start. */
+static struct share_member *member_of_all_partitions(void)
+{
+    struct share_member *m = member_new("a");
+    m->topic.n_partitions = WORLD_PARTITIONS;
+    for (int32_t i = 0; i < WORLD_PARTITIONS; i++) {
+        world_call(SHARE_CALL_INITIALIZE, "g", i, 1, 0);
+    }
+    ck_assert_str_eq(member_fetch(m, 1), "");
+    m->topic.n_partitions = 1;
+    return m;
+}
+
+START_TEST(test_fetch__skips_idle_partitions)
+{
+    struct share_member *m = member_of_all_partitions();
+    world_produce(0, 1, 10);
+    uint64_t before = count_visits();
+    for (int i = 0; i < WORLD_PARTITIONS; i++) {
+        ck_assert_str_eq(member_fetch(m, 1),
+                         arena_printf(&world.arena, "%d-%d:1", i, i));
+    }
+    ck_assert_uint_eq(count_visits() - before, WORLD_PARTITIONS);
+    /* These records arrive between two fetches, in an unnamed partition. */
+    world_produce(2, 1, 3);
+    ck_assert_str_eq(member_fetch(m, 100), "4-9:1 0-2:1");
+}
+END_TEST
+
+START_TEST(test_fetch__reports_a_deleted_idle_partition_at_once)
+{
+    struct share_member *m = member_of_all_partitions();
+    world_set_cluster("topic.delete.grace.ms", "3600000");
+    ck_assert_str_eq(member_fetch(m, 1), "");
+    world_delete_topic("t");
+    member_send(m, 1, LONG_WAIT_MS);
+    ck_assert_str_eq(receive_within(m, 20), "UNKNOWN_TOPIC_ID");
 }
 END_TEST
 
@@ -441,6 +492,8 @@ int main(void)
     tcase_add_test(c,
                    test_fetch__max_records_spans_partitions_which_take_turns);
     tcase_add_test(c, test_fetch__wakes_for_records_and_for_free_locks);
+    tcase_add_test(c, test_fetch__skips_idle_partitions);
+    tcase_add_test(c, test_fetch__reports_a_deleted_idle_partition_at_once);
     tcase_add_test(c, test_fetch__min_bytes);
     tcase_add_test(c, test_locks__expire_on_an_idle_partition_unless_renewed);
     tcase_add_test(c, test_fetch__ends_when_leadership_moves);
