@@ -2,6 +2,9 @@
 #include "net/route/group_api.h"
 #include "schema/delete_groups.h"
 
+/* Groups that are deleted at once, so that they share commits. */
+#define BATCH_GROUPS 128
+
 struct delete_call;
 
 struct delete_one {
@@ -17,6 +20,7 @@ struct delete_call {
     struct delete_groups_response out;
     struct request_audit audit;
     int next; /* group to be asked */
+    int n_in_flight;
 };
 
 static void call_go_on(struct delete_call *call);
@@ -41,14 +45,34 @@ static void delete_back(struct group_step *step)
         audit_event_add(step->rq, &one->call->audit, AUDIT_DELETE_GROUP,
                         ACL_GROUP, one->out->group_id, "%s", "");
     }
-    call_go_on(one->call);
+    if (--one->call->n_in_flight == 0) {
+        call_go_on(one->call);
+    }
 }
 
-/* One group after the other. */
+/* A repeated name waits for the next batch, and then finds no group. */
+static bool joins_batch(const struct delete_call *call, int first)
+{
+    const struct wire_str *names = call->in.groups_names;
+    for (int i = first; i < call->next; i++) {
+        if (wire_str_equal(names[i], names[call->next])) {
+            return false;
+        }
+    }
+    return call->next - first < BATCH_GROUPS;
+}
+
+/* Starts the next batch, or responds. */
 static void call_go_on(struct delete_call *call)
 {
     struct request *rq = call->rq;
+    int first = call->next;
     while (call->next < call->in.n_groups_names) {
+        if (call->n_in_flight == 0) {
+            first = call->next;
+        } else if (!joins_batch(call, first)) {
+            return;
+        }
         struct wire_str group = call->in.groups_names[call->next];
         struct delete_one *one = api_alloc(rq, 1, sizeof *one);
         struct broker_shard *owner = NULL;
@@ -67,7 +91,10 @@ static void call_go_on(struct delete_call *call)
         }
         one->step.start = delete_start;
         one->step.back = delete_back;
+        call->n_in_flight++;
         group_api_begin(rq, &one->step, owner);
+    }
+    if (call->n_in_flight > 0) {
         return;
     }
     audit_event_respond(rq, &call->audit, &delete_groups_response_message,
