@@ -10,7 +10,9 @@ enum kafka_error group_member_check(const struct classic_group *g,
                                     struct group_member **out)
 {
     struct group_member *m = g == NULL ? NULL : group_member_find(g, id);
-    if (g != NULL && instance.n >= 0) {
+    /* Only a mismatch needs the search through all members. */
+    if (g != NULL && instance.n >= 0 &&
+        (m == NULL || !bytes_is(&m->instance_id, instance))) {
         struct group_member *by_instance =
             group_member_by_instance(g, instance);
         if (by_instance != NULL && by_instance != m) {

@@ -303,10 +303,25 @@ const struct bytes *classic_group_vote(struct classic_group *g)
     return n > 0 ? all[best].name : NULL;
 }
 
+static bool keeps_protocols(const struct group_member *m,
+                            const struct coordinator_join *req)
+{
+    bool same = m->n_protocols == req->n_protocols;
+    for (int i = 0; same && i < m->n_protocols; i++) {
+        same = bytes_is(&m->protocols[i].name, req->protocols[i].name);
+    }
+    return same;
+}
+
 bool classic_group_supports(struct classic_group *g,
                             const struct coordinator_join *req,
                             const struct group_member *except)
 {
+    /* The members always have a protocol in common. Checking all of them for
+     * each one that rejoins would make a rebalance quadratic. */
+    if (except != NULL && keeps_protocols(except, req)) {
+        return true;
+    }
     for (int i = 0; i < req->n_protocols; i++) {
         if (all_know(g, req->protocols[i].name, except)) {
             return true;
