@@ -84,6 +84,10 @@ struct offset_value {
 /* The offsets that all groups of a partition have under one topic name. */
 struct topic_offsets {
     struct committed_offset *list; /* never empty */
+    /* A topic id that an offset in the list has had; zero if none had one. If
+     * !several_ids, no offset in the list has another id. */
+    struct uuid id;
+    bool several_ids;
     UT_hash_handle hh;
     char name[]; /* hash key */
 };
@@ -166,7 +170,9 @@ struct coordinator {
     struct env_timer expiry_step;
     struct deleted_topics *deleted; /* of this turn; NULL: none */
     struct env_timer forget_deleted;
-    uint64_t n_deletion_checks; /* offsets examined for deleted topics */
+    /* Offsets examined for deleted or renamed topics. */
+    uint64_t n_deletion_checks;
+    uint64_t n_listed; /* groups that coordinator_list has visited */
     /* Members of consumer groups in all partitions led here, and those of them
      * that wait for what others are to give up. */
     uint32_t n_consumers, n_waiting;

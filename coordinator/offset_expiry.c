@@ -267,25 +267,31 @@ void offsets_expire(struct group_partition *gp)
     }
 }
 
+static bool has_name(const struct deleted_topics *topics, struct wire_str name)
+{
+    struct deleted_topic *t = NULL;
+    HASH_FIND(hh, topics->names, name.p, (size_t)name.n, t);
+    return t != NULL;
+}
+
+static bool has_purged_id(const struct deleted_topics *topics,
+                          const struct uuid *id)
+{
+    const struct parked_name parked = offset_parked_name(id);
+    return !uuid_is_zero(id) && has_name(topics, wire_str_of(parked.text));
+}
+
 static bool is_of_deleted(const struct coordinator *c,
                           const struct deleted_topics *topics,
                           const struct committed_offset *o)
 {
     const struct uuid *id = &o->value.topic_id;
-    struct deleted_topic *t = NULL;
-    if (!uuid_is_zero(id)) {
-        if (image_stored_topic(c->options.image, id) != NULL) {
-            /* Keep the offset: its topic still exists, even if another topic of
-             * that name was deleted. */
-            return false;
-        }
-        const struct parked_name parked = offset_parked_name(id);
-        HASH_FIND(hh, topics->names, parked.text, strlen(parked.text), t);
+    /* Keep the offset if its topic still exists, even if another topic of that
+     * name was deleted. */
+    if (!uuid_is_zero(id) && image_stored_topic(c->options.image, id) != NULL) {
+        return false;
     }
-    if (t == NULL) {
-        HASH_FIND(hh, topics->names, o->topic.p, (size_t)o->topic.n, t);
-    }
-    return t != NULL;
+    return has_name(topics, bytes_text(&o->topic)) || has_purged_id(topics, id);
 }
 
 /* Deletes those of the listed offsets that belong to a deleted topic. */
@@ -309,8 +315,8 @@ static void forget_offsets(struct forgetting *f,
     }
 }
 
-/* The offsets of a purged topic may be under any of its former names, so all
- * offsets are checked for them. */
+/* The offsets of a purged topic may be under any of its former names, so every
+ * name is checked for its id. */
 static enum kafka_error topic_deleted_decide(struct replicated_write *w,
                                              const void *state)
 {
@@ -319,7 +325,10 @@ static enum kafka_error topic_deleted_decide(struct replicated_write *w,
     if (f->topics->has_purged) {
         for (const struct topic_offsets *t = gp->topics; t != NULL;
              t = t->hh.next) {
-            forget_offsets(f, gp, t->list);
+            if (t->several_ids || has_purged_id(f->topics, &t->id) ||
+                has_name(f->topics, wire_str_of(t->name))) {
+                forget_offsets(f, gp, t->list);
+            }
         }
         return KAFKA_NONE;
     }

@@ -1,5 +1,6 @@
 #include "coordinator/offset_moves.h"
 
+#include <stdlib.h>
 #include <utlist.h>
 
 #include "coordinator/offsets.h"
@@ -21,6 +22,7 @@ struct move_step {
     struct replicated_write write;
     struct group_partition *gp; /* NULL: the leadership was lost */
     int n_moved;
+    uint64_t n_checks;
     bool held_back; /* an open transaction delays moving some offset */
 };
 
@@ -177,6 +179,7 @@ static void move_group(struct move_step *step, const struct classic_group *g,
 {
     for (const struct committed_offset *o = g->offsets;
          o != NULL && step->n_moved < STEP_OFFSETS; o = o->hh.next) {
+        step->n_checks++;
         if (offset_is_parked(bytes_text(&o->topic)) == parked) {
             const struct image_topic *owner =
                 owner_of(g->owner->c->options.image, o);
@@ -186,21 +189,67 @@ static void move_group(struct move_step *step, const struct classic_group *g,
     }
 }
 
+static bool may_have_misplaced(const struct image *image,
+                               const struct topic_offsets *t)
+{
+    const struct former_holder *holders;
+    return t->several_ids ||
+           is_misplaced(t->list, image_stored_topic(image, &t->id)) ||
+           image_former_holders(image, t->name, &holders) > 0;
+}
+
+static int by_group_id(const void *a, const void *b)
+{
+    const struct classic_group *const *x = a, *const *y = b;
+    struct wire_str first = bytes_text(&(*x)->id);
+    struct wire_str second = bytes_text(&(*y)->id);
+    return text_compare(&first, &second);
+}
+
+/* Appends the group of each misplaced offset to `groups`. */
+static void find_groups(struct move_step *step,
+                        const struct group_partition *gp, struct buffer *groups)
+{
+    const struct image *image = gp->c->options.image;
+    for (const struct topic_offsets *t = gp->topics; t != NULL;
+         t = t->hh.next) {
+        if (!may_have_misplaced(image, t)) {
+            continue;
+        }
+        for (const struct committed_offset *o = t->list; o != NULL;
+             o = o->next_of_topic) {
+            step->n_checks++;
+            if (is_misplaced(o, owner_of(image, o))) {
+                buffer_append(groups, &o->group, sizeof(void *));
+            }
+        }
+    }
+}
+
 /* In each group, first moves offsets away from outdated topic names (parks
  * them). That frees the names for parked offsets that must move to them. */
 static enum kafka_error step_decide(struct replicated_write *w,
                                     const void *state)
 {
-    const struct group_partition *gp = state;
     struct move_step *step = w->arg;
-    for (const struct classic_group *g = gp->groups; g != NULL;
-         g = g->hh.next) {
+    struct buffer found = {0};
+    find_groups(step, state, &found);
+    const struct classic_group **groups = (void *)found.data;
+    size_t n = found.size / sizeof(void *);
+    if (n > 0) {
+        qsort(groups, n, sizeof(void *), by_group_id);
+    }
+    for (size_t i = 0; i < n; i++) {
         int before = step->n_moved;
-        move_group(step, g, false);
+        if (i > 0 && groups[i] == groups[i - 1]) {
+            continue;
+        }
+        move_group(step, groups[i], false);
         if (step->n_moved == before) {
-            move_group(step, g, true);
+            move_group(step, groups[i], true);
         }
     }
+    buffer_free(&found);
     return KAFKA_NONE;
 }
 
@@ -249,11 +298,13 @@ static void step_done(struct replicated_write *w, void *state)
     struct group_partition *gp = step->gp;
     bool failed = w->error != KAFKA_NONE, moved = step->n_moved > 0;
     bool held_back = step->held_back;
+    uint64_t n_checks = step->n_checks;
     (void)state;
     mem_free(step);
     if (gp == NULL) {
         return;
     }
+    gp->c->n_deletion_checks += n_checks;
     gp->moves.step = NULL;
     gp->moves.due = gp->moves.due || failed || moved;
     if (gp->moves.due || held_back) {

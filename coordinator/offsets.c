@@ -63,6 +63,17 @@ static void topic_link(struct committed_offset *o)
     DL_APPEND2(t->list, o, prev_of_topic, next_of_topic);
 }
 
+static void set_topic_id(struct committed_offset *o, const struct uuid *id)
+{
+    if (!uuid_is_zero(id) && !uuid_equal(id, &o->value.topic_id)) {
+        struct topic_offsets *t =
+            topic_find(o->group->owner, bytes_text(&o->topic));
+        t->several_ids |= !uuid_is_zero(&t->id) && !uuid_equal(&t->id, id);
+        t->id = *id;
+    }
+    o->value.topic_id = *id;
+}
+
 static void topic_unlink(struct committed_offset *o)
 {
     struct group_partition *gp = o->group->owner;
@@ -147,7 +158,7 @@ void offset_replay(struct group_partition *gp, const struct offset_record *r,
               r->metadata.n < 0 ? 0 : r->metadata.n);
     o->value.commit_timestamp_ms = r->commit_timestamp_ms;
     o->value.expire_timestamp_ms = r->expire_timestamp_ms;
-    o->value.topic_id = r->topic_id;
+    set_topic_id(o, &r->topic_id);
     offset_moves_replayed(gp, o);
 }
 

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "broker/disk/data_dirs.h"
 #include "broker/shard/shard.h"
+#include "coordinator/impl.h"
 #include "metadata/image/topic_history.h"
 #include "metadata/limits.h"
 #include "metadata/placement/drain.h"
@@ -85,12 +86,13 @@ static uint64_t bytes_on_disk(const char *part)
 }
 
 /* With a retention time, the offset is stored without a topic id. */
-static void commit(int64_t offset, bool with_retention)
+static void commit_to(const char *group, const char *topic, int64_t offset,
+                      bool with_retention)
 {
     struct offset_commit_request_partition p = {0, offset, -1, WIRE_STR("")};
     struct offset_commit_request_topic t = {
-        .name = WIRE_STR("t"), .partitions = &p, .n_partitions = 1};
-    struct offset_commit_request q = {WIRE_STR("c"),
+        .name = wire_str_of(topic), .partitions = &p, .n_partitions = 1};
+    struct offset_commit_request q = {wire_str_of(group),
                                       -1,
                                       WIRE_STR(""),
                                       WIRE_NULL_STR,
@@ -100,6 +102,11 @@ static void commit(int64_t offset, bool with_retention)
     struct offset_commit_response a;
     world_request(world_leader(OFFSETS_TOPIC, 0), API_OFFSET_COMMIT, 4, &q, &a);
     ck_assert_int_eq(a.topics[0].partitions[0].error_code, KAFKA_NONE);
+}
+
+static void commit(int64_t offset, bool with_retention)
+{
+    commit_to("c", "t", offset, with_retention);
 }
 
 /* All of the group's offsets, as "topic=offset ". */
@@ -174,6 +181,34 @@ START_TEST(test_undelete__the_grace_period_ends)
     WORLD_AWAIT(bytes_on_disk("/t-0.") == 0);
     ck_assert_int_eq(world_undelete_topic(old, "u"), KAFKA_UNKNOWN_TOPIC_ID);
     ck_assert_str_eq(offsets(), "t=0 ");
+}
+END_TEST
+
+static uint64_t count_offset_checks(void)
+{
+    struct broker *b = world.brokers[world_leader(OFFSETS_TOPIC, 0)].broker;
+    uint64_t n = 0;
+    for (unsigned i = 0; i < broker_n_shards(b); i++) {
+        n += broker_shard(b, i)->coordinator->n_deletion_checks;
+    }
+    return n;
+}
+
+START_TEST(test_undelete__ignores_the_offsets_of_other_topics)
+{
+    enum { OTHERS = 30 };
+    world_create("other", 1);
+    for (int i = 0; i < OTHERS; i++) {
+        commit_to(arena_printf(&world.arena, "o%d", i), "other", 1, i % 2 == 0);
+    }
+    commit(7, _i == 1);
+    struct uuid old = world_delete_topic("t");
+    ck_assert_int_eq(world_undelete_topic(old, "u"), KAFKA_NONE);
+    ck_assert_str_eq(offsets(), "u=7 ");
+    ck_assert_int_eq(purge(old, false), KAFKA_NONE);
+    ck_assert_str_eq(offsets(), "");
+    ck_assert_uint_gt(count_offset_checks(), 0);
+    ck_assert_uint_lt(count_offset_checks(), OTHERS);
 }
 END_TEST
 
@@ -478,6 +513,8 @@ int main(void)
         c, test_undelete__beside_a_new_topic_and_across_restarts, 0, 2);
     tcase_add_test(c, test_undelete__offsets_follow_a_swap_during_a_failover);
     tcase_add_test(c, test_undelete__the_grace_period_ends);
+    tcase_add_loop_test(c, test_undelete__ignores_the_offsets_of_other_topics,
+                        0, 2);
     tcase_add_test(c,
                    test_undelete__constant_purges_delay_no_other_maintenance);
     tcase_add_test(c,
