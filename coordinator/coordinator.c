@@ -389,7 +389,7 @@ struct listing {
     void *arg;
 };
 
-static void list_partition(void *arg, void *state)
+static size_t list_partition(void *arg, void *state)
 {
     struct listing *l = arg;
     struct group_partition *gp = state;
@@ -410,13 +410,15 @@ static void list_partition(void *arg, void *state)
         }
         l->each(l->arg, &v);
     }
+    gp->c->n_listed += HASH_COUNT(gp->groups);
+    return HASH_COUNT(gp->groups);
 }
 
 enum kafka_error coordinator_list(
-    struct coordinator *c,
+    struct coordinator *c, int32_t *cursor,
     void (*each)(void *arg, const struct coordinator_group_view *view),
     void *arg)
 {
     struct listing l = {each, arg};
-    return replicated_each(c->log, list_partition, &l);
+    return replicated_each_piece(c->log, cursor, list_partition, &l);
 }

@@ -287,11 +287,11 @@ struct coordinator_describe {
 };
 void coordinator_describe(struct coordinator *c,
                           struct coordinator_describe *req);
-/* Calls `each` for every group coordinated by this shard now (in the order
- * in which they came). The views' `state` and `type` are static strings.
+/* Calls `each` for the next groups that this shard coordinates; `cursor` is as
+ * in replicated_each_piece. The views' `state` and `type` are static strings.
  * COORDINATOR_LOAD_IN_PROGRESS when a partition led here is still loading. */
 enum kafka_error coordinator_list(
-    struct coordinator *c,
+    struct coordinator *c, int32_t *cursor,
     void (*each)(void *arg, const struct coordinator_group_view *view),
     void *arg);
 /* Deletes an Empty group and its offsets: NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND.

@@ -10,6 +10,9 @@
  * loop iteration (about 5 ms). A batch is always replayed whole, even beyond
  * the limit. */
 #define LIMIT_TURN_REPLAYED 2000
+/* A listing reads further partitions in one event loop iteration until it has
+ * this many groups or transactional ids. */
+#define LIMIT_TURN_LISTED 1000
 /* The most queued writes of a partition that are decided in one event loop
  * iteration. Request memory bounds the queue itself. */
 #define LIMIT_TURN_WRITES 256

@@ -70,6 +70,30 @@ enum kafka_error replicated_each(struct replicated_topic *t,
     return e;
 }
 
+enum kafka_error replicated_each_piece(struct replicated_topic *t,
+                                       int32_t *cursor,
+                                       size_t (*each)(void *arg, void *state),
+                                       void *arg)
+{
+    enum kafka_error e = KAFKA_NONE;
+    int32_t last = -1, at = *cursor;
+    for (const struct replicated *r = t->partitions; r != NULL;
+         r = r->hh.next) {
+        last = r->index > last ? r->index : last;
+    }
+    for (size_t n = 0; at <= last && n < LIMIT_TURN_LISTED; at++) {
+        void *state;
+        enum kafka_error status = replicated_state(t, at, &state);
+        if (status == KAFKA_NONE) {
+            n += each(arg, state);
+        } else if (status == KAFKA_COORDINATOR_LOAD_IN_PROGRESS) {
+            e = status;
+        }
+    }
+    *cursor = at <= last ? at : 0;
+    return e;
+}
+
 int32_t replicated_index(const struct replicated *r)
 {
     return r->index;

@@ -88,6 +88,13 @@ enum kafka_error replicated_state(struct replicated_topic *t, int32_t index,
 enum kafka_error replicated_each(struct replicated_topic *t,
                                  void (*each)(void *arg, void *state),
                                  void *arg);
+/* Like replicated_each, for the partitions from number *cursor on, until the
+ * counts that `each` returns reach LIMIT_TURN_LISTED. Sets *cursor to the next
+ * partition, or to 0 at the end. */
+enum kafka_error replicated_each_piece(struct replicated_topic *t,
+                                       int32_t *cursor,
+                                       size_t (*each)(void *arg, void *state),
+                                       void *arg);
 int32_t replicated_index(const struct replicated *r);
 /* The leader term in which the state was loaded. */
 int32_t replicated_epoch(const struct replicated *r);

@@ -1237,20 +1237,21 @@ static void view_one(const struct viewing *v, const struct transaction *t)
     v->each(v->arg, &view);
 }
 
-static void view_all(void *arg, void *state)
+static size_t view_all(void *arg, void *state)
 {
     const struct id_partition *ip = state;
     for (const struct transaction *t = ip->ids; t != NULL; t = t->hh.next) {
         view_one(arg, t);
     }
+    return HASH_COUNT(ip->ids);
 }
 
 enum kafka_error transactions_each(
-    struct transactions *ts,
+    struct transactions *ts, int32_t *cursor,
     void (*each)(void *arg, const struct transaction_view *view), void *arg)
 {
     struct viewing v = {each, arg};
-    return replicated_each(ts->log, view_all, &v);
+    return replicated_each_piece(ts->log, cursor, view_all, &v);
 }
 
 enum kafka_error transactions_describe(

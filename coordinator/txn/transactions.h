@@ -162,10 +162,11 @@ struct transaction_view {
     int n_partitions;
     const struct transaction_partition *partitions;
 };
-/* Calls `each` for every transactional id that this shard coordinates.
+/* Calls `each` for the next transactional ids that this shard coordinates;
+ * `cursor` is as in replicated_each_piece.
  * COORDINATOR_LOAD_IN_PROGRESS means that the list is incomplete. */
 enum kafka_error transactions_each(
-    struct transactions *ts,
+    struct transactions *ts, int32_t *cursor,
     void (*each)(void *arg, const struct transaction_view *view), void *arg);
 /* Like transactions_each, for one id. Returns TRANSACTIONAL_ID_NOT_FOUND, or an
  * error as in struct transaction_request. */

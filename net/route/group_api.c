@@ -86,6 +86,12 @@ void group_api_read(struct request *rq, struct group_step *step,
     read_when_reserved(step);
 }
 
+void group_api_read_more(struct group_step *step)
+{
+    ASSERT(step->reserved > 0);
+    env_timer_start(&step->retry, 0);
+}
+
 void group_api_read_done(struct group_step *step)
 {
     ASSERT(step->reserved > 0);

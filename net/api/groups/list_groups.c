@@ -2,30 +2,13 @@
 #include <strings.h>
 
 #include "net/api/groups/list_lags.h"
-#include "net/route/group_api.h"
+#include "net/route/listing.h"
 #include "schema/list_groups.h"
 
-struct list_call;
-
-struct listed_group {
-    struct list_groups_response_group entry;
-    struct listed_group *next;
-};
-
-struct list_lane {
-    struct group_step step;
-    struct list_call *call;
-    struct listed_group *groups, **end;
-    int n;
-    enum kafka_error error;
-};
-
 struct list_call {
-    struct request *rq;
+    struct api_listing listing; /* must be first */
     struct list_groups_request in;
-    struct list_lane *lanes;
-    unsigned n_lanes;
-    int outstanding;
+    bool sees_all;
 };
 
 static bool filtered(const struct wire_str *filter, int n, struct wire_str v)
@@ -39,83 +22,55 @@ static bool filtered(const struct wire_str *filter, int n, struct wire_str v)
     return n > 0;
 }
 
-/* Runs on the lane's shard. */
+/* Runs on the coordinator's shard. */
 static void list_one(void *arg, const struct coordinator_group_view *v)
 {
-    struct list_lane *lane = arg;
-    struct list_call *call = lane->call;
+    struct list_call *call = arg;
     if (filtered(call->in.states_filter, call->in.n_states_filter,
                  api_wire(v->state)) ||
         filtered(call->in.types_filter, call->in.n_types_filter, v->type)) {
         return;
     }
-    struct group_step *step = &lane->step;
-    struct listed_group group = {
-        .entry = {.group_id = group_api_keep(step, v->group_id),
-                  .protocol_type = group_api_keep(step, v->protocol_type),
-                  .group_state = v->state,
-                  .group_type = v->type}};
-    *lane->end = group_api_copy(step, &group, sizeof group);
-    if (*lane->end != NULL) {
-        lane->end = &(*lane->end)->next;
-        lane->n++;
-    }
+    struct group_step *step = &call->listing.step;
+    struct list_groups_response_group entry = {
+        .group_id = group_api_keep(step, v->group_id),
+        .protocol_type = group_api_keep(step, v->protocol_type),
+        .group_state = v->state,
+        .group_type = v->type};
+    api_listing_add(&call->listing, &entry);
 }
 
-static void list_start(struct group_step *step, struct coordinator *c)
+static enum kafka_error read_piece(struct api_listing *l, struct coordinator *c,
+                                   int32_t *cursor)
 {
-    struct list_lane *lane = (struct list_lane *)step;
-    lane->n = 0;
-    lane->groups = NULL;
-    lane->end = &lane->groups;
-    lane->error = coordinator_list(c, list_one, lane);
-    group_api_read_done(step);
+    return coordinator_list(c, cursor, list_one, l);
 }
 
-static void respond(struct list_call *call)
+static bool may_see(const struct api_listing *l, const void *entry)
 {
-    struct request *rq = call->rq;
+    const struct list_groups_response_group *g = entry;
+    return ((const struct list_call *)l)->sees_all ||
+           access_group(l->step.rq, ACCESS_DESCRIBE, g->group_id) == KAFKA_NONE;
+}
+
+static void respond(struct api_listing *l)
+{
     struct list_groups_response out;
     list_groups_response_init(&out);
-    int n = 0;
-    bool all = access_cluster(rq, ACCESS_DESCRIBE) == KAFKA_NONE;
-    for (unsigned i = 0; i < call->n_lanes; i++) {
-        n += call->lanes[i].n;
-        if (call->lanes[i].error != KAFKA_NONE) {
-            out.error_code = (int16_t)call->lanes[i].error;
-        }
-    }
-    out.groups = api_alloc(rq, (size_t)n, sizeof *out.groups);
-    for (unsigned i = 0; i < call->n_lanes; i++) {
-        for (const struct listed_group *g = call->lanes[i].groups; g != NULL;
-             g = g->next) {
-            if (all || access_group(rq, ACCESS_DESCRIBE, g->entry.group_id) ==
-                           KAFKA_NONE) {
-                out.groups[out.n_groups++] = g->entry;
-            }
-        }
-    }
-    request_respond(rq, &list_groups_response_message, &out);
-}
-
-/* One shard after the other. */
-static void list_back(struct group_step *step)
-{
-    struct list_lane *lane = (struct list_lane *)step;
-    struct list_call *call = lane->call;
-    unsigned next = (unsigned)(lane - call->lanes) + 1;
-    if (next == call->n_lanes) {
-        respond(call);
-        return;
-    }
-    group_api_read(call->rq, &call->lanes[next].step,
-                   broker_shard(call->rq->shard->broker, next));
+    out.error_code = (int16_t)l->error;
+    out.groups = l->entries;
+    out.n_groups = l->n_entries;
+    request_respond(l->step.rq, &list_groups_response_message, &out);
 }
 
 void api_list_groups(struct request *rq)
 {
+    static const struct api_listing_ops ops = {
+        .entry_size = sizeof(struct list_groups_response_group),
+        .read = read_piece,
+        .may_see = may_see,
+        .done = respond};
     struct list_call *call = api_alloc(rq, 1, sizeof *call);
-    call->rq = rq;
     if (!request_decode(rq, &list_groups_request_message, &call->in)) {
         return;
     }
@@ -123,13 +78,6 @@ void api_list_groups(struct request *rq)
         list_lags_begin(rq, call->in.lag_query);
         return;
     }
-    call->n_lanes = broker_n_shards(rq->shard->broker);
-    call->lanes = api_alloc(rq, call->n_lanes, sizeof *call->lanes);
-    for (unsigned i = 0; i < call->n_lanes; i++) {
-        call->lanes[i].call = call;
-        call->lanes[i].step.start = list_start;
-        call->lanes[i].step.back = list_back;
-    }
-    group_api_read(rq, &call->lanes[0].step,
-                   broker_shard(rq->shard->broker, 0));
+    call->sees_all = access_cluster(rq, ACCESS_DESCRIBE) == KAFKA_NONE;
+    api_listing_begin(&call->listing, rq, &ops);
 }

@@ -4,28 +4,23 @@
 
 #include "coordinator/consumer/topic_pattern.h"
 #include "coordinator/limits.h"
-#include "net/route/group_api.h"
+#include "net/route/listing.h"
 #include "schema/list_transactions.h"
 
-#define FIRST_ROOM 64
 /* Steps that a pattern may take for each byte of the ids, on top of
  * LIMIT_PATTERN_WORK: an ordinary pattern works on any number of ids. */
 #define PATTERN_WORK_PER_BYTE 32
 
 struct list_call {
-    struct group_step step;
+    struct api_listing listing; /* must be first */
     struct list_transactions_request in;
     struct list_transactions_response out;
-    int room;
-    unsigned shard;
     struct topic_pattern *pattern; /* NULL: every id */
-    uint64_t work, work_max;
-    /* The state before the current shard was read, in case the read is
-     * repeated. */
-    struct {
-        struct list_transactions_response out;
+    /* `before` is as of the current piece's start, in case it is repeated. */
+    struct matching {
         uint64_t work, work_max;
-    } before;
+        bool failed;
+    } matching, before;
 };
 
 static bool is_state(struct wire_str name)
@@ -50,7 +45,7 @@ static bool wanted(const struct list_call *call,
                    const struct transaction_view *v)
 {
     const struct list_transactions_request *in = &call->in;
-    int64_t now_ms = env_wall_ms(call->step.task.to->env);
+    int64_t now_ms = env_wall_ms(call->listing.step.task.to->env);
     bool state = in->n_state_filters <= 0;
     bool id = in->n_producer_id_filters <= 0 ||
               bsearch(&v->state->producer.id, in->producer_id_filters,
@@ -71,15 +66,15 @@ static bool id_matches(struct list_call *call, struct wire_str id)
     if (call->pattern == NULL) {
         return true;
     }
-    if (call->out.error_code == KAFKA_INVALID_REGULAR_EXPRESSION) {
+    struct matching *m = &call->matching;
+    if (m->failed) {
         return false;
     }
-    call->work_max += PATTERN_WORK_PER_BYTE * (uint64_t)id.n;
+    m->work_max += PATTERN_WORK_PER_BYTE * (uint64_t)id.n;
     enum pattern_verdict verdict = topic_pattern_test(
-        call->pattern, id.p, (size_t)id.n, &call->work, call->work_max);
-    if (verdict == PATTERN_TOO_COSTLY || verdict == PATTERN_NEEDS_UNICODE) {
-        call->out.error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
-    }
+        call->pattern, id.p, (size_t)id.n, &m->work, m->work_max);
+    m->failed =
+        verdict == PATTERN_TOO_COSTLY || verdict == PATTERN_NEEDS_UNICODE;
     return verdict == PATTERN_MATCHES;
 }
 
@@ -87,44 +82,37 @@ static bool id_matches(struct list_call *call, struct wire_str id)
 static void list_one(void *arg, const struct transaction_view *v)
 {
     struct list_call *call = arg;
-    struct list_transactions_response *out = &call->out;
     if (!wanted(call, v) || !id_matches(call, v->transactional_id)) {
         return;
     }
-    if (out->n_transaction_states == call->room) {
-        call->room = call->room == 0 ? FIRST_ROOM : call->room * 2;
-        struct list_transactions_response_transaction_state *more =
-            group_api_alloc(&call->step, (size_t)call->room, sizeof *more);
-        if (out->n_transaction_states > 0) {
-            memcpy(more, out->transaction_states,
-                   (size_t)out->n_transaction_states * sizeof *more);
-        }
-        out->transaction_states = more;
-    }
-    out->transaction_states[out->n_transaction_states++] =
-        (struct list_transactions_response_transaction_state){
-            .transactional_id =
-                group_api_keep(&call->step, v->transactional_id),
-            .producer_id = v->state->producer.id,
-            .transaction_state =
-                wire_str_of(transaction_phase_name(v->state->phase)),
-        };
+    struct list_transactions_response_transaction_state entry = {
+        .transactional_id =
+            group_api_keep(&call->listing.step, v->transactional_id),
+        .producer_id = v->state->producer.id,
+        .transaction_state =
+            wire_str_of(transaction_phase_name(v->state->phase)),
+    };
+    api_listing_add(&call->listing, &entry);
 }
 
-static void start(struct group_step *step, struct coordinator *c)
+static enum kafka_error read_piece(struct api_listing *l, struct coordinator *c,
+                                   int32_t *cursor)
 {
-    struct list_call *call = (struct list_call *)step;
+    struct list_call *call = (struct list_call *)l;
     (void)c;
-    call->out = call->before.out;
-    call->room = call->out.n_transaction_states;
-    call->work = call->before.work;
-    call->work_max = call->before.work_max;
-    enum kafka_error e =
-        transactions_each(step->task.to->transactions, list_one, call);
-    if (e != KAFKA_NONE) {
-        call->out.error_code = (int16_t)e;
+    if (l->repeats) {
+        call->matching = call->before;
     }
-    group_api_read_done(step);
+    call->before = call->matching;
+    return transactions_each(l->step.task.to->transactions, cursor, list_one,
+                             call);
+}
+
+static bool may_see(const struct api_listing *l, const void *entry)
+{
+    const struct list_transactions_response_transaction_state *t = entry;
+    return access_transactional_id(l->step.rq, ACCESS_DESCRIBE,
+                                   t->transactional_id) == KAFKA_NONE;
 }
 
 static void release(struct request *rq)
@@ -134,41 +122,29 @@ static void release(struct request *rq)
     rq->release = NULL;
 }
 
-static void next(struct list_call *call, struct request *rq)
+static void respond(struct api_listing *l)
 {
-    if (call->out.error_code == KAFKA_INVALID_REGULAR_EXPRESSION) {
-        call->out.n_transaction_states = 0;
-    } else if (call->shard < broker_n_shards(rq->shard->broker)) {
-        call->before.out = call->out;
-        call->before.work = call->work;
-        call->before.work_max = call->work_max;
-        group_api_read(rq, &call->step,
-                       broker_shard(rq->shard->broker, call->shard));
-        return;
-    }
+    struct list_call *call = (struct list_call *)l;
     struct list_transactions_response *out = &call->out;
-    int n = 0;
-    for (int i = 0; i < out->n_transaction_states; i++) {
-        if (access_transactional_id(
-                rq, ACCESS_DESCRIBE,
-                out->transaction_states[i].transactional_id) == KAFKA_NONE) {
-            out->transaction_states[n++] = out->transaction_states[i];
-        }
+    if (call->matching.failed) {
+        out->error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
+    } else {
+        out->error_code = (int16_t)l->error;
+        out->transaction_states = l->entries;
+        out->n_transaction_states = l->n_entries;
     }
-    out->n_transaction_states = n;
-    release(rq);
-    request_respond(rq, &list_transactions_response_message, out);
-}
-
-static void back(struct group_step *step)
-{
-    struct list_call *call = (struct list_call *)step;
-    call->shard++;
-    next(call, step->rq);
+    release(l->step.rq);
+    request_respond(l->step.rq, &list_transactions_response_message, out);
 }
 
 void api_list_transactions(struct request *rq)
 {
+    static const struct api_listing_ops ops = {
+        .entry_size =
+            sizeof(struct list_transactions_response_transaction_state),
+        .read = read_piece,
+        .may_see = may_see,
+        .done = respond};
     struct list_call *call = api_alloc(rq, 1, sizeof *call);
     if (!request_decode(rq, &list_transactions_request_message, &call->in)) {
         return;
@@ -192,15 +168,15 @@ void api_list_transactions(struct request *rq)
     }
     if (call->in.transactional_id_pattern.n > 0) {
         call->pattern = topic_pattern_new(call->in.transactional_id_pattern);
-        call->work_max = LIMIT_PATTERN_WORK;
+        call->matching.work_max = LIMIT_PATTERN_WORK;
         if (call->pattern == NULL) {
             out->error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
+            request_respond(rq, &list_transactions_response_message, out);
+            return;
         }
     }
     rq->handler_data = call;
     /* Free the call's resources even if a read closes the request. */
     rq->release = release;
-    call->step.start = start;
-    call->step.back = back;
-    next(call, rq);
+    api_listing_begin(&call->listing, rq, &ops);
 }

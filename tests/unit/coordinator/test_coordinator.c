@@ -1297,7 +1297,8 @@ static void count_group(void *count, const struct coordinator_group_view *view)
 static int count_groups(void)
 {
     int count = 0;
-    ck_assert_int_eq(coordinator_list(w.c, count_group, &count), KAFKA_NONE);
+    ck_assert_int_eq(coordinator_list(w.c, &(int32_t){0}, count_group, &count),
+                     KAFKA_NONE);
     return count;
 }
 
@@ -1656,7 +1657,7 @@ static void list_add(void *arg, const struct coordinator_group_view *v)
 static void call_list(struct env *env, void *arg)
 {
     (void)env;
-    ck_assert_int_eq(coordinator_list(w.c, list_add, arg), OK);
+    ck_assert_int_eq(coordinator_list(w.c, &(int32_t){0}, list_add, arg), OK);
 }
 
 START_TEST(test_coordinator__list)

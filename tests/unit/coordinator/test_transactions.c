@@ -1074,7 +1074,8 @@ static void count_id(void *count, const struct transaction_view *v)
 static int count_ids(void)
 {
     int count = 0;
-    ck_assert_int_eq(transactions_each(w.ts, count_id, &count), KAFKA_NONE);
+    ck_assert_int_eq(transactions_each(w.ts, &(int32_t){0}, count_id, &count),
+                     KAFKA_NONE);
     return count;
 }
 
