@@ -10,7 +10,6 @@ memory limits need root.
 import argparse
 import collections
 import contextlib
-import math
 import os
 import re
 import shutil
@@ -34,7 +33,7 @@ from parts import SKIPPED  # noqa: E402
 from timed import machine, volumes  # noqa: E402
 
 MB = 1_000_000
-WAIT_LIMIT_MS, WARM_WAIT_MS = 2000, 500
+WAIT_LIMIT_MS = 2000
 QUIET_SHARE = 0.6
 DEVICES = "/dev/fuse", "/dev/loop-control"
 KINDS = {"produce", "consume", "commit", "transact", "light-connect",
@@ -47,12 +46,12 @@ class Size(NamedTuple):
     connections: int
     seconds: int  # of undisturbed load, and of a broker's downtime
     history_mb: int
-    warm_seconds: int = 3  # without a long wait, before the first step
+    warm_up_seconds: int = 0
 
 
 FULL, SHORT = Size(40 * MB, 6 * MB, 2000, 15, 120), Size(250 * MB, MB // 2, 50, 2, 6)
 # Kafka's handshakes would overload a small machine, and its JVMs compile for minutes.
-KAFKA = FULL._replace(connections=50, warm_seconds=60)
+KAFKA = FULL._replace(connections=50, warm_up_seconds=180)
 
 
 class Operation(NamedTuple):
@@ -96,12 +95,6 @@ class Clients:
                           (self.latest[kind] < now and kind != "light-connect"))
 
         until(lambda: not behind(), lambda: f"these clients make no progress: {behind()}", 180)
-
-    def longest_wait_ms(self, seconds):
-        """Of the producers, within the last seconds."""
-        since = (time.time() - seconds) * 1000
-        return max((o.ms for o in self.operations if o.kind == "produce" and o.began + o.ms > since),
-                   default=math.inf)
 
     def check_all_read(self):
         def count(kind):
@@ -277,10 +270,11 @@ def rehearse(report, cluster, size, steps):
           contextlib.closing(Disks(cluster.machines)) as disks):
         until(lambda: sum(o.kind == "light-connect" for o in clients.operations)
               >= size.connections, lambda: "connections are missing", 180, 0.5)
+        time.sleep(size.warm_up_seconds)
         until(lambda: disks.busiest(time.time() - 7, time.time()) < QUIET_SHARE,
               lambda: "the disks are still busy with the history", 180, 1)
-        until(lambda: size is SHORT or clients.longest_wait_ms(size.warm_seconds) < WARM_WAIT_MS,
-              lambda: "the brokers do not keep up with the load", 600, 1)
+        until(lambda: size is SHORT or max(o.ms for o in clients.operations[-2000:]) < 1000,
+              lambda: "the brokers do not keep up with the load", 300, 1)  # a JVM starts slowly
         for step in steps:
             report.check(step.__name__.replace("_", " "), measure, step, cluster, size, clients,
                          disks)
