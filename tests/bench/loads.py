@@ -23,9 +23,14 @@ def fetch_kafka(folder, *artifacts):
                 env=dict(os.environ, KAFKA_JARS_VERSION=KAFKA_VERSION))
 
 
+def client_file(cluster):
+    """The properties file of its clients, or None without TLS."""
+    return getattr(cluster, "client", None)
+
+
 def logs_in(cluster):
     """How its clients do, for Kafka's tools and ours alike."""
-    client = getattr(cluster, "client", None)
+    client = client_file(cluster)
     return ["--command-config", client] if client else []
 
 

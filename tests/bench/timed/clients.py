@@ -19,10 +19,18 @@ def latencies(result):
     return {"p50": result["p50_ms"], "p99": result["p99_ms"], "p99.9": result["p99_9_ms"]}
 
 
-def figures(result):
-    return {"mb": result["records_per_second"] * RECORD_BYTES / 1e6,
-            "gb": result["records"] * RECORD_BYTES / 1e9, "records": result["records"],
-            **latencies(result), **({"max": result["max_ms"]} if "max_ms" in result else {})}
+def throughput(result, record_bytes=RECORD_BYTES):
+    return {"mb": result["records_per_second"] * record_bytes / 1e6,
+            "gb": result["records"] * record_bytes / 1e9, "records": result["records"]}
+
+
+def figures(result, record_bytes=RECORD_BYTES):
+    return {**throughput(result, record_bytes), **latencies(result),
+            **({"max": result["max_ms"]} if "max_ms" in result else {})}
+
+
+def connects_to(cluster):
+    return f"{cluster.bootstrap} {loads.client_file(cluster) or os.devnull}"
 
 
 def run_json(command, seconds):
@@ -62,17 +70,20 @@ class Clients:
         self.driver = driver
         self.producer = JavaProgram(driver.jars, "TimedProducer.java")
         self.consumers = JavaProgram(driver.jars, "TailingConsumers.java")
+        self.backlog = JavaProgram(driver.jars, "BacklogConsumer.java")
+        self.transactions = JavaProgram(driver.jars, "Transactions.java")
 
     def close(self):
-        self.producer.close()
-        self.consumers.close()
+        for program in self.producer, self.consumers, self.backlog, self.transactions:
+            program.close()
 
     def command(self, verb, cluster, topic, *options):
         return [self.driver.flotilla, "bench", verb, topic, "-b", cluster.bootstrap, "-o", "json",
                 *loads.logs_in(cluster), *options]
 
     def load_command(self, verb, cluster, topic, row, *options):
-        command = self.command(verb, cluster, topic, "-s", RECORD_BYTES, "-r", row.rate, *options)
+        command = self.command(verb, cluster, topic, "-s", row.record_bytes, "-r", row.rate,
+                               *options)
         if row.batch:
             command += ["--pre-encoded", "--batch-size", row.batch, "--connections", CONNECTIONS,
                         "--in-flight", IN_FLIGHT]
@@ -90,16 +101,19 @@ class Clients:
         if row.java:
             return self.java(cluster, topic, seconds)
         command = self.load_command("produce", cluster, topic, row, "--duration", seconds)
-        return figures(run_json(command, seconds))
+        return figures(run_json(command, seconds), row.record_bytes)
 
     def latency(self, cluster, topic, row, seconds):
         command = self.load_command("latency", cluster, topic, row, "-n", row.rate * seconds)
         return latencies(run_json(command, seconds)["consumed"])
 
-    def java(self, cluster, topic, seconds):
+    def java(self, cluster, topic, seconds, codec="none"):
         records = min(JAVA_RECORDS_MAX, seconds * 1_000_000)
-        request = f"{cluster.bootstrap} {topic} {RECORD_BYTES} {seconds} {records}"
+        request = f"{connects_to(cluster)} {codec} {topic} {RECORD_BYTES} {seconds} {records}"
         return figures(self.producer.request(request, seconds + GRACE_S))
+
+    def java_backlog(self, cluster, topic):
+        return throughput(self.backlog.request(f"{connects_to(cluster)} {topic}", 2 * GRACE_S))
 
     @contextlib.contextmanager
     def tailing(self, cluster, topic):

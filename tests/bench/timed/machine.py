@@ -36,6 +36,16 @@ def usage(pids):
                  read=sum(proc_number(f"{pid}/io", "read_bytes") for pid in pids))
 
 
+def compiler_seconds(pids):
+    """The CPU time of the JVMs' compiler threads."""
+    ticks = 0
+    for thread in (path for pid in pids for path in Path(f"/proc/{pid}/task").glob("*/stat")):
+        with contextlib.suppress(OSError):  # the thread has ended
+            name, fields = thread.read_text().rsplit(")", 1)
+            ticks += sum(map(int, fields.split()[11:13])) if "CompilerThre" in name else 0
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
 def description():
     cpus = Path("/proc/cpuinfo").read_text()
     model = re.search(r"^model name\s*: (.*)", cpus, re.M)

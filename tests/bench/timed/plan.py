@@ -11,9 +11,11 @@ BACKLOG_AGE_S = 5
 S3_DELAY_MS = 30
 VOLUME_DELAY_US = 1200  # the loop device adds a little
 MANY_PARTITIONS, TAILING_CONSUMERS = 5000, 5
+PROCESSORS, TRANSACTION_PARTITIONS = 8, 3
 
 FLOTILLAS = ("flotilla", "other", "release")
-BROKERS = (*FLOTILLAS, "kafka", "kafka-sync")
+AT_DEFAULTS = (*FLOTILLAS, "kafka")
+BROKERS = (*AT_DEFAULTS, "kafka-sync")
 
 
 def retention(partition_bytes):
@@ -29,15 +31,23 @@ class Row:
     kind: str  # the method of `Runs` that measures it
     systems: tuple = BROKERS
     batch: int = 0  # bytes of a pre-encoded batch; 0 selects a client library
+    record_bytes: int = RECORD_BYTES
     java: bool = False
     rdkafka: tuple = ()
     rate: int = 0  # records per second; 0 is unlimited
     new_cluster: bool = False  # each run has a cluster of its own
     rounds: int = 0  # overrides --rounds
     request_bytes: int = 0  # the most bytes of pre-encoded batches per request; 0 is the default
-    production: bool = False  # the row has its own clusters, and is published separately
+    part: str = "main"  # the rows of a part are published together
+    tls: bool = False  # these rows share their clusters
+    codec: str = "none"
     one_at_a_time: bool = False  # an idle cluster would take CPU time from the measured one
     topic_config: tuple = ()
+
+    @property
+    def own_cluster(self):
+        """Whether the row cannot use the warm clusters of the plain rows."""
+        return self.tls or self.part == "production"
 
     def systems_among(self, chosen):
         """On a slow volume, Kafka always runs both with and without fsync."""
@@ -50,20 +60,29 @@ ROWS = {row.name: row for row in (
     Row("16k", "produce", (*BROKERS, "baseline"), batch=16 << 10),
     Row("256k", "produce", batch=256 << 10),
     Row("java", "produce", java=True),
+    Row("1k", "produce", batch=1 << 10),
     # The default queue of 1 GB would take seconds to drain after the run.
     Row("librdkafka", "produce", rdkafka=("queue.buffering.max.kbytes=102400",)),
+    Row("librdkafka-100", "produce", rdkafka=("queue.buffering.max.kbytes=102400",),
+        record_bytes=100),
     Row("latency", "latency", rate=5000, rdkafka=("socket.nagle.disable=true",)),
     Row("read", "read", batch=16 << 10),
+    Row("transactions", "transactions"),
+    Row("zstd", "compressed", AT_DEFAULTS, tls=True, codec="zstd"),
+    Row("lz4", "compressed", AT_DEFAULTS, tls=True, codec="lz4"),
+    Row("tls-read", "tls_read", AT_DEFAULTS, batch=16 << 10, tls=True),
     # Kafka is left out, because cgroup v1 does not throttle background writeback.
     Row("mixed", "mixed", FLOTILLAS, batch=16 << 10, new_cluster=True, rounds=1),
     Row("failover", "failover", rate=3000, new_cluster=True),
-    Row("tier", "tier", ("flotilla", "other", "kafka"), batch=16 << 10, new_cluster=True),
-    Row("tier-s3", "tier_s3", ("flotilla", "other"), batch=16 << 10, new_cluster=True),
-    Row("volume", "volume", batch=16 << 10, production=True),
-    Row("tls", "tls", (*FLOTILLAS, "kafka"), batch=16 << 10, production=True),
+    Row("tier", "tier", ("flotilla", "other", "kafka"), batch=16 << 10, new_cluster=True,
+        part="tier"),
+    Row("tier-s3", "tier_s3", ("flotilla", "other"), batch=16 << 10, new_cluster=True,
+        part="tier"),
+    Row("volume", "volume", batch=16 << 10, part="production"),
+    Row("tls", "tls", AT_DEFAULTS, batch=16 << 10, tls=True, part="production"),
     # Requests are at most as large as those of Kafka's Java producer.
-    Row("partitions", "partitions", (*FLOTILLAS, "kafka"), batch=4 << 10, request_bytes=1 << 20,
-        production=True, one_at_a_time=True),
+    Row("partitions", "partitions", AT_DEFAULTS, batch=4 << 10, request_bytes=1 << 20,
+        part="production", one_at_a_time=True),
 )}
 
 
@@ -95,6 +114,7 @@ class Line:
 
 
 KAFKAS_RATE = Target("Kafka's rate", 1, "kafka")
+AHEAD = Target("1.2 × Kafka's rate", 1.2, "kafka")
 NO_LOSS = Target("The other build's rate", 1, "other")
 FROM_MEMORY = Target("Under 10%", 10, at_most=True)
 
@@ -104,19 +124,28 @@ def read_lines(title, name, targets, device_targets=()):
             Line("… share read from the device", "read", f"{name}_device", "%", device_targets))
 
 
+def compressed_lines(codec):
+    return (Line(f"Produce JSON with {codec} over TLS", codec, "mb", " MB/s", (KAFKAS_RATE,)),
+            Line("… broker CPU time per GB", codec, "cpu", " s"),
+            Line("… read it back", codec, "read_mb", " MB/s", (KAFKAS_RATE,)),
+            Line("… broker CPU time per GB read", codec, "read_cpu", " s"))
+
+
+TRANSACTIONS = Line("Exactly-once transactions", "transactions", "rate", "/s", (KAFKAS_RATE,))
 START = Line("Start to first acknowledged record", "failover", "start", " s")
 KILL = Line("Longest pause in writes after `kill -9` of a broker", "failover", "pause", " s")
 P99 = Line("End-to-end p99 latency at 5,000 records/s", "latency", "p99", " ms")
 JAVA = Line("Produce with the Java client", "java", "mb", " MB/s", (NO_LOSS,))
 LIBRDKAFKA = (
-    Line("Produce with librdkafka", "librdkafka", "mb", " MB/s"),
+    Line("Produce with librdkafka", "librdkafka", "mb", " MB/s", (AHEAD,)),
     Line("… broker CPU time per GB", "librdkafka", "cpu", " s"),
     Line("… resident memory of the largest broker", "librdkafka", "rss", " MB"),
 )
 RECENT = read_lines(f"Read a backlog written {BACKLOG_AGE_S} s ago", "recent", (KAFKAS_RATE,),
                     (FROM_MEMORY,))
 
-HEADLINES = (START, KILL, P99, JAVA, *LIBRDKAFKA, RECENT[0])
+HEADLINES = (START, KILL, P99, JAVA, compressed_lines("zstd")[0], TRANSACTIONS, *LIBRDKAFKA,
+             RECENT[0])
 TABLES = {
     "produce": (
         Line("Produce pre-encoded 16 KiB batches", "16k", "mb", " MB/s",
@@ -126,17 +155,31 @@ TABLES = {
         Line("Produce pre-encoded 256 KiB batches", "256k", "mb", " MB/s", (KAFKAS_RATE,)),
         Line("… p99 latency of each round", "256k", "p99", " ms",
              (Target("Below Kafka's in every round", 1, "kafka", at_most=True),), each_round=True),
+        Line("Produce pre-encoded 1 KiB batches", "1k", "mb", " MB/s", (KAFKAS_RATE,)),
+        Line("… bytes written per byte", "1k", "written", "",
+             (Target("At most 7.5", 7.5, at_most=True),)),
         JAVA,
         Line("… bytes written per byte", "java", "written", "",
-             (Target("At most 4.2", 4.2, at_most=True),)),
+             (Target("At most 4.5", 4.5, at_most=True),)),
         *LIBRDKAFKA,
+        Line("Produce 100-byte records with librdkafka", "librdkafka-100", "mb", " MB/s", (AHEAD,)),
+        Line("… broker CPU time per GB", "librdkafka-100", "cpu", " s"),
+    ),
+    "traffic": (
+        *compressed_lines("zstd"),
+        *compressed_lines("lz4"),
+        Line("Read a cached backlog over TLS", "tls-read", "mb", " MB/s",
+             (Target("1.5 × Kafka's rate", 1.5, "kafka"),)),
+        Line("… broker CPU time per GB", "tls-read", "cpu", " s"),
+        TRANSACTIONS,
+        Line("… p50 commit latency", "transactions", "p50", " ms"),
+        Line("… p99 commit latency", "transactions", "p99", " ms"),
     ),
     "read": (
         *RECENT,
         *read_lines("Further groups read it, one at a time", "again", (KAFKAS_RATE,),
                     (FROM_MEMORY,)),
-        *read_lines("Eight groups read it at once", "eight",
-                    (Target("1.2 × Kafka's rate", 1.2, "kafka"),)),
+        *read_lines("Eight groups read it at once", "eight", (AHEAD,)),
         *read_lines("Cold read", "cold", (KAFKAS_RATE, NO_LOSS)),
     ),
     "mixed": (

@@ -7,7 +7,7 @@ import time
 
 import harness
 import loads
-from timed import machine, plan, volumes
+from timed import machine, plan, traffic, volumes
 
 COMMIT_BYTES, COMMITS_PER_S = 64 << 10, 40
 QUOTA = "producer_byte_rate"
@@ -16,7 +16,7 @@ QUOTA_BYTES_PER_S = 10**10
 
 def prepare(stack, cluster, row, build):
     """Changes a cluster that has not started. It must stop before the ExitStack ends."""
-    if row.kind == "tls":
+    if row.tls:
         cluster.use_tls()
     if row.kind == "volume":
         for folder in cluster.data_folders():
@@ -35,12 +35,6 @@ def quota(runs, cluster):
     change("--unset", QUOTA)
 
 
-def produce(runs, cluster, topic, row, seconds):
-    before = machine.usage(cluster.pids())
-    figures = runs.clients.produce(cluster, topic, row, seconds)
-    return figures | {"cpu": (machine.usage(cluster.pids()).cpu - before.cpu) / figures["gb"]}
-
-
 def on_volume(runs, cluster, row, seconds):
     device_ms = volumes.write_latency_ms(os.path.realpath(cluster.data_folders()[0]))
     rate = COMMITS_PER_S * COMMIT_BYTES // plan.RECORD_BYTES
@@ -55,7 +49,8 @@ def with_tls(runs, cluster, row, seconds):
     def measure():
         with runs.temporary_topic(cluster, plan.RETAINED) as topic:
             machine.wait_until_idle()
-            return produce(runs, cluster, topic, row, seconds)
+            return traffic.with_cpu(
+                cluster, lambda: runs.clients.produce(cluster, topic, row, seconds))
 
     unlimited = measure()
     with quota(runs, cluster):

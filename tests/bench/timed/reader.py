@@ -5,12 +5,16 @@ It uses Kafka's default fetch sizes. It joins no consumer group and commits no o
 
 import collections
 import contextlib
+import re
 import socket
+import ssl
 import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import harness
+import loads
 import messages
 from timed.plan import PARTITIONS
 
@@ -28,13 +32,34 @@ BATCH_PREFIX_BYTES = 12  # not included in the length
 
 
 class Connection(messages.Connection):
-    def __init__(self, host, port):
+    def __init__(self, host, port, client_file=None):
         super().__init__(host, int(port), APIS, "bench")
         # A blocking socket receives a whole response in one system call.
         self.socket.settimeout(None)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO,
                                struct.pack("ll", TIMEOUT_S, 0))
         self.buffer = memoryview(b"")
+        self.flags = 0 if client_file else socket.MSG_WAITALL
+        if client_file:
+            self.secure(host, Path(client_file).read_text())
+
+    def secure(self, host, properties):
+        authority = re.search(r"ssl.truststore.location=(.*)", properties)[1]
+        self.socket.settimeout(TIMEOUT_S)
+        self.socket = ssl.create_default_context(cafile=authority).wrap_socket(
+            self.socket, server_hostname=host)
+        if login := re.search(r'username="(.*)" password="(.*)"', properties):
+            self.ask("sasl_handshake", 1, {"mechanism": "PLAIN"})
+            token = "\0".join(["", *login.groups()]).encode()
+            error = self.ask("sasl_authenticate", 1, {"auth_bytes": token})["error_code"]
+            harness.expect(not error, f"the login failed with Kafka error {error}")
+
+    def receive_into_buffer(self, size):
+        at = 0
+        while at < size:
+            received = self.socket.recv_into(self.buffer[at:size], size - at, self.flags)
+            harness.expect(received > 0, "a fetch response is incomplete")
+            at += received
 
     def fetch(self, topic, offsets):
         """Yields each partition with its error code and a view of its records."""
@@ -46,8 +71,7 @@ class Connection(messages.Connection):
         size = int.from_bytes(self.read(4), "big")
         if size > len(self.buffer):
             self.buffer = memoryview(bytearray(size))
-        received = self.socket.recv_into(self.buffer, size, socket.MSG_WAITALL)
-        harness.expect(received == size, "a fetch response is incomplete")
+        self.receive_into_buffer(size)
         at = struct.calcsize(f">iiih{len(topic)}si")  # the fields before the first partition
         while at < size:
             partition, error, length = PARTITION_HEADER.unpack_from(self.buffer, at)
@@ -61,6 +85,7 @@ class Reader(contextlib.AbstractContextManager):
 
     def __init__(self, cluster, topic, partitions=range(PARTITIONS)):
         self.seed = tuple(cluster.bootstrap.split(",")[0].split(":"))
+        self.client_file = loads.client_file(cluster)
         self.topic = topic
         self.positions = dict.fromkeys(partitions, 0)
         self.bytes = 0
@@ -73,7 +98,7 @@ class Reader(contextlib.AbstractContextManager):
 
     def connection(self, address):
         if address not in self.connections:
-            self.connections[address] = Connection(*address)
+            self.connections[address] = Connection(*address, self.client_file)
         return self.connections[address]
 
     def find_leaders(self):

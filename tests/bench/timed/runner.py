@@ -34,9 +34,19 @@ def slow_requests(cluster):
     return counts
 
 
+@contextlib.contextmanager
+def compiling(cluster):
+    """Yields figures that will have the CPU seconds which running JVMs spent on compiling."""
+    pids, figures = cluster.pids() if isinstance(cluster, systems.Kafka) else [], {}
+    before = machine.compiler_seconds(pids)
+    yield figures
+    if pids:
+        figures["jit_s"] = machine.compiler_seconds(pids) - before
+
+
 def placement(name, row):
-    """The cluster and the row of a system. In a production row, both Kafkas share one cluster."""
-    if row.production and name == "kafka-sync":
+    """The cluster and the row of a system. On a slow volume, both Kafkas share one cluster."""
+    if row.own_cluster and name == "kafka-sync":
         return "kafka", dataclasses.replace(row, topic_config=("flush.messages=1",))
     return name, row
 
@@ -71,7 +81,7 @@ class Runner:
         cluster = systems.ALL[name](self.options)
         conditions = stack.enter_context(contextlib.ExitStack())
         stack.callback(cluster.stop)
-        if row.production:
+        if row.own_cluster:
             production.prepare(conditions, cluster, row, self.options.build)
         return cluster
 
@@ -81,8 +91,9 @@ class Runner:
         for row in itertools.cycle(rows) if isinstance(cluster, systems.Kafka) else rows:
             if time.monotonic() >= deadline:
                 break
-            self.log(f"warm-up of {cluster.name}, {row.name}:",
-                     self.runs.warm_up(cluster, row, WARM_UP_RUN_S))
+            with compiling(cluster) as jit:
+                figures = self.runs.warm_up(cluster, row, WARM_UP_RUN_S)
+            self.log(f"warm-up of {cluster.name}, {row.name}:", figures | jit)
         self.runs.finish_warm_up(cluster)
 
     def run_row(self, row, clusters):
@@ -97,7 +108,9 @@ class Runner:
                     cluster = self.cluster(stack, name, row) if row.new_cluster else clusters[host]
                     machine.wait_until_idle()
                     before = slow_requests(cluster)
-                    figures = getattr(self.runs, row.kind)(cluster, own_row)
+                    with compiling(cluster) as jit:
+                        figures = getattr(self.runs, row.kind)(cluster, own_row)
+                    figures |= jit
                     self.log(what + ":", figures)
                     if slow := slow_requests(cluster) - before:
                         self.log("  flotilla_slow_requests_total rose:", slow)
@@ -126,14 +139,15 @@ class Runner:
     def run(self):
         """Returns a description of each failure."""
         rows = [row for row in plan.ROWS.values() if row.name in self.options.rows]
-        self.run_on_warm_clusters([row for row in rows if not (row.new_cluster or row.production)])
+        self.run_on_warm_clusters([r for r in rows if not (r.new_cluster or r.own_cluster)])
+        self.run_on_warm_clusters([row for row in rows if row.tls])
         for row in rows:
             if row.new_cluster:
                 self.run_row(row, {})
             elif row.one_at_a_time:
                 for name in row.systems_among(self.options.systems):
                     self.run_on_warm_clusters([dataclasses.replace(row, systems=(name,))])
-            elif row.production:
+            elif row.own_cluster and not row.tls:
                 self.run_on_warm_clusters([row])
         self.log("finished")
         return self.failures

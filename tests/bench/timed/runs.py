@@ -11,7 +11,7 @@ import harness
 import loads
 import rows as counted
 import systems
-from timed import clients, machine, plan, production, reader, tiered
+from timed import clients, machine, plan, production, reader, tiered, traffic
 
 RETENTION_CHECK_S = 5  # in both Flotilla and the benchmark's Kafka
 REPEATED_PASSES = 3  # of the reads whose starting state can be repeated
@@ -104,7 +104,7 @@ class Runs:
         return self.wide_topics[cluster]
 
     def warm_up(self, cluster, row, seconds):
-        if row.production:
+        if row.own_cluster or row.kind == "transactions":
             return getattr(self, row.kind)(cluster, row, seconds // 2)
         if cluster.wire == "baseline":
             return self.clients.baseline(cluster, row, 1)
@@ -185,6 +185,17 @@ class Runs:
 
     def tls(self, cluster, row, seconds=0):
         return production.with_tls(self, cluster, row, self.production_seconds(seconds))
+
+    def compressed(self, cluster, row, seconds=0):
+        return traffic.compressed(self, cluster, row, self.production_seconds(seconds))
+
+    def tls_read(self, cluster, row, warm_up_seconds=0):
+        size = self.options.backlog * 1_000_000 // (16 if warm_up_seconds else 2)
+        return traffic.backlog_over_tls(self, cluster, row, size,
+                                        0 if warm_up_seconds else plan.BACKLOG_AGE_S)
+
+    def transactions(self, cluster, _, seconds=0):
+        return traffic.transactions(self, cluster, self.production_seconds(seconds))
 
     def failover(self, cluster, row):
         """Times the start of a new cluster, and then kills one of its brokers under load."""

@@ -7,12 +7,14 @@ import textwrap
 from pathlib import Path
 
 import harness
-from timed import plan
+from timed import chart, plan
 
 TITLES = {"flotilla": "Flotilla", "other": "Other build", "release": "Earlier release",
           "kafka": "Apache Kafka", "kafka-sync": "Kafka with fsync", "baseline": "Baseline"}
 PUBLISHED = ("flotilla", "kafka", "baseline")
 PUBLISHED_IN_PRODUCTION = ("flotilla", "kafka", "kafka-sync")
+PARTS = ("main", "tier", "production")
+CHART = "docs/images/benchmark.svg"
 
 
 def number(value, unit):
@@ -73,8 +75,8 @@ def table(results, lines, systems, targets=True):
                      for cells in (head, ["---"] * len(head), *body))
 
 
-def row_names(production):
-    return [row.name for row in plan.ROWS.values() if row.production == production]
+def row_names(part):
+    return [row.name for row in plan.ROWS.values() if row.part == part]
 
 
 def method(results, names):
@@ -87,7 +89,8 @@ def method(results, names):
         return text.format(**{key: " or ".join(dict.fromkeys(str(setup[key]) for setup in setups))
                               for key in re.findall(r"{(\w+)}", text)})
 
-    warm = ("produce", "latency", "read", "volume", "partitions", "tls")
+    short = ("volume", "partitions", "tls", "compressed", "transactions")
+    warm = ("produce", "latency", "read", "tls_read", "tier", *short)
     order = "." if any(plan.ROWS[name].one_at_a_time for name in names) else " in turns."
     return textwrap.fill(" ".join(filter(None, (
         sentence("Measured on {machine}."),
@@ -97,14 +100,14 @@ def method(results, names):
         sentence("A produce run lasts {seconds} s.", "produce", "mixed"),
         sentence("A latency run lasts {latency_seconds} s.", "latency"),
         sentence("The backlog is {backlog} MB.", "read"),
-        sentence("A run at the highest rate lasts {latency_seconds} s.",
-                 "volume", "partitions", "tls"),
+        sentence("A run at the highest rate lasts {latency_seconds} s.", *short[:3]),
+        sentence("A run with JSON or transactions lasts {latency_seconds} s.", *short[3:]),
     ))), 110)
 
 
 def summary(results):
     parts = [table(results, lines, TITLES) for lines in plan.TABLES.values()]
-    methods = [method(results, row_names(production)) for production in (False, True)]
+    methods = [method(results, row_names(part)) for part in PARTS]
     return "\n\n".join(filter(None, (*parts, *methods)))
 
 
@@ -131,30 +134,44 @@ def with_blocks(path, blocks):
     return text
 
 
-def missing_rows(results, production):
-    return [f"{row.name} on {system}" for row in plan.ROWS.values() if row.production == production
+def missing_rows(results, part):
+    return [f"{row.name} on {system}" for row in plan.ROWS.values() if row.part == part
             for system in row.systems_among(PUBLISHED) if not results.setups([row.name], [system])]
 
 
+def headline_chart(results):
+    systems = ("flotilla", "kafka")
+    pairs = []
+    for line in plan.HEADLINES:
+        name = line.title.replace("`", "").removeprefix("… ").removeprefix("Longest ")
+        better = "higher" if line.unit.endswith("/s") else "lower"
+        pairs.append(chart.Pair(f"{name[0].upper()}{name[1:]} ({better} is better)",
+                                tuple(shown(results, line, system)[0] for system in systems),
+                                tuple(cell(results, line, system) for system in systems)))
+    return chart.draw([title(results, plan.HEADLINES, system) for system in systems], pairs)
+
+
 def publish(results):
-    """Writes the production table, the other tables, or both: each only if it is complete."""
-    missing, missing_production = missing_rows(results, False), missing_rows(results, True)
-    absent = ", ".join(missing + missing_production)
-    harness.expect(not missing or not missing_production,
-                   f"measure these rows before publishing: {absent}")
-    readme, page, other = {}, {}, {}
-    if not missing:
+    """Writes the tables of each part whose results are complete."""
+    missing = {part: missing_rows(results, part) for part in PARTS}
+    absent = ", ".join(row for rows in missing.values() for row in rows)
+    harness.expect(not all(missing.values()), f"measure these rows before publishing: {absent}")
+    readme, page, other, texts = {}, {}, {}, {}
+    if not missing["main"]:
         page = {name: table(results, lines, PUBLISHED, targets=False)
-                for name, lines in plan.TABLES.items() if name != "production"}
+                for name, lines in plan.TABLES.items() if name not in PARTS}
         readme["headlines"] = table(results, plan.HEADLINES, PUBLISHED, targets=False)
-        readme["method"] = page["method"] = method(results, row_names(False))
-        other["tier"] = f"{page.pop('tier')}\n\n{page['method']}"
-    if not missing_production:
+        readme["method"] = page["method"] = method(results, row_names("main"))
+        texts[Path(harness.ROOT, CHART)] = headline_chart(results)
+    if not missing["tier"]:
+        other["tier"] = "\n\n".join([table(results, plan.TABLES["tier"], PUBLISHED, targets=False),
+                                     method(results, row_names("tier"))])
+    if not missing["production"]:
         other["production"] = production_tables(results)
     pages = {Path(harness.ROOT, "README.md"): readme,
              Path(harness.ROOT, "docs", "performance.md"): page,
              Path(harness.ROOT, "tests", "bench", "results.md"): other}
-    texts = {path: with_blocks(path, blocks) for path, blocks in pages.items() if blocks}
+    texts |= {path: with_blocks(path, blocks) for path, blocks in pages.items() if blocks}
     for path, text in texts.items():
         path.write_text(text)
         print(f"Updated {path}.")
