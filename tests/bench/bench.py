@@ -70,7 +70,7 @@ def parse_options():
     add("--rounds", type=positive, default=3)
     add("--seconds", type=positive, default=20,
         help="length of a produce run; the other lengths are in proportion")
-    add("--warm-up", type=int, default=90, metavar="SECONDS", help="load on Kafka before its runs")
+    add("--warm-up", type=int, default=240, metavar="SECONDS", help="load on Kafka before its runs")
     add("--backlog", type=positive, default=600, metavar="MB", help="size of the row `read`")
     add("--cap", type=positive, default=125, metavar="MB/S",
         help="each broker's disk bandwidth in the row `mixed`")

@@ -170,7 +170,7 @@ def publish(results):
         other["production"] = production_tables(results)
     pages = {Path(harness.ROOT, "README.md"): readme,
              Path(harness.ROOT, "docs", "performance.md"): page,
-             Path(harness.ROOT, "tests", "bench", "results.md"): other}
+             Path(harness.ROOT, "docs", "reference", "measurements.md"): other}
     texts |= {path: with_blocks(path, blocks) for path, blocks in pages.items() if blocks}
     for path, text in texts.items():
         path.write_text(text)
