@@ -30,7 +30,7 @@
 #define ROUNDS_MAX 8 /* manifests of one transfer before it switches anyway */
 #define FETCHES 4    /* ranges of one transfer under way, at most */
 #define FETCHES_URGENT 2   /* of a shard's are for urgent transfers only */
-#define RECOVERING_MS 3000 /* after a voter's last range */
+#define RECOVERING_MS 3000 /* after a voter's last write */
 /* A transfer may copy this many times as fast as the leader's log grows. */
 #define GROWTH_FACTOR 2
 #define ALLOWANCE_SAVED_MAX ((uint64_t)64 << 20) /* from earlier offers */
@@ -77,6 +77,7 @@ struct transfer {
 };
 
 static void transfer_step(struct transfer *t);
+static void yield_to_smaller(const struct transfer *t);
 
 static const struct catchup_ops *ops_of(const struct transfer *t)
 {
@@ -311,6 +312,15 @@ bool raft_host_is_recovering(const struct raft_host *host)
     return env_now_ms(host->env) < host->catchup.recovering_until_ms;
 }
 
+static void note_progress(const struct transfer *t)
+{
+    struct raft_host *host = t->g->host;
+
+    if (!is_newcomer(t->g))
+        host->catchup.recovering_until_ms =
+            env_now_ms(host->env) + RECOVERING_MS;
+}
+
 static void fetch_again(struct fetch *f, bool have_bytes)
 {
     f->state = F_AGAIN;
@@ -348,9 +358,8 @@ static void fetch_written(struct env_work *work)
             raft_host_want_turn(host);
         return;
     }
-    if (!is_newcomer(g))
-        g->host->catchup.recovering_until_ms =
-            env_now_ms(g->host->env) + RECOVERING_MS;
+    note_progress(t);
+    yield_to_smaller(t);
     transfer_step(t);
 }
 
@@ -703,6 +712,34 @@ static void transfer_step(struct transfer *t)
         transfer_ask(t);
 }
 
+/* Offers the fetch that `t` has finished to the waiting transfer with the least
+ * to copy. Otherwise large transfers would keep all fetches until they end. */
+static void yield_to_smaller(const struct transfer *t)
+{
+    struct transfer *other, *smallest = NULL;
+    uint64_t least = t->given_out ? UINT64_MAX : bytes_left(t);
+
+    DL_FOREACH(t->g->host->catchup.receiving, other)
+    {
+        if (other != t && other->state == T_FETCH && !other->given_out &&
+            is_idle(other) && bytes_left(other) < least &&
+            may_fetch(other->g)) {
+            smallest = other;
+            least = bytes_left(other);
+        }
+    }
+    if (smallest != NULL)
+        transfer_step(smallest);
+}
+
+/* Whether the transfer waits for the local disk, and not for its leader. */
+static bool is_writing(const struct transfer *t)
+{
+    return t->state == T_READY
+               ? flush_in_progress(&t->g->flush) || catchup_ready(t->g)
+               : t->state != T_END && is_working(t);
+}
+
 /* It would wait for room, and its group with it, which could make some. */
 static bool is_stuck(const struct transfer *t)
 {
@@ -749,6 +786,8 @@ void catchup_tick(struct raft_host *host)
         struct group *g = t->g;
 
         drop_failed(t);
+        if (is_writing(t))
+            note_progress(t);
         if (is_stuck(t))
             transfer_end(t, "the disk is full");
         else

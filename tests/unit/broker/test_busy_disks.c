@@ -193,6 +193,42 @@ START_TEST(test_busy_disks__leadership_returns_after_the_catch_up)
 }
 END_TEST
 
+static bool small_ones_have_caught_up(void *arg)
+{
+    (void)arg;
+    for (int32_t i = PARTITIONS / 2; i < PARTITIONS; i++) {
+        unsigned shard;
+        struct partition *p = replica(2, i, &shard);
+        if (p == NULL || partition_high_watermark(p).v == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+START_TEST(test_busy_disks__a_small_backlog_does_not_wait_for_large_ones)
+{
+    begin(1, "log.buffer.bytes=8388608\n");
+    unit_broker_create(sim, &units[0], "t", PARTITIONS);
+    sim_run_for(sim, 5 * SIM_S);
+    sim_node_crash(units[2].node, SIM_KILL);
+    units[2].ready = false;
+    sim_run_for(sim, 5 * SIM_S);
+    for (int32_t i = PARTITIONS / 2; i < PARTITIONS; i++) {
+        produce(i);
+    }
+    fill(PARTITIONS / 2, 120 * MB);
+    sim_run_for(sim, 10 * SIM_S);
+    sim_disk_bandwidth(units[2].node, 10 * MB);
+    sim_node_restart(units[2].node);
+    ck_assert(
+        sim_run_while_not(sim, small_ones_have_caught_up, NULL, 60 * SIM_S));
+    /* Each byte is counted when it is written, and when it is verified. */
+    ck_assert_uint_lt(bytes_of(2, IO_COPY) / 2, 50 * MB);
+    sim_free(sim);
+}
+END_TEST
+
 /* Every two seconds, all shards flush what would occupy the disk for 0.4 s. */
 START_TEST(test_busy_disks__commits_do_not_queue_behind_a_flush)
 {
@@ -349,6 +385,8 @@ int main(void)
     TCase *c = tcase_create("busy_disks");
     tcase_set_timeout(c, 600);
     tcase_add_test(c, test_busy_disks__leadership_returns_after_the_catch_up);
+    tcase_add_test(
+        c, test_busy_disks__a_small_backlog_does_not_wait_for_large_ones);
     tcase_add_test(c, test_busy_disks__commits_do_not_queue_behind_a_flush);
     tcase_add_loop_test(c, test_busy_disks__one_move_gets_the_whole_limit, 0,
                         2);

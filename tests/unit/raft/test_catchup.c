@@ -723,6 +723,22 @@ static bool is_finishing(void *arg)
     return ((struct node *)arg)->finishing;
 }
 
+START_TEST(test_catchup__a_slow_flush_is_part_of_the_recovery)
+{
+    start(9);
+    sim_node_crash(nodes[2].sim_node, SIM_KILL);
+    write_entries(3 * WINDOW);
+    restart(&nodes[2]);
+    ck_assert(sim_run_while_not(sim, is_finishing, &nodes[2], 60 * SIM_S));
+    sim_disk_stall(nodes[2].sim_node, sim_now_ns(sim) + 6 * SIM_S);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert(nodes[2].switches == 0 && raft_host_is_recovering(nodes[2].host));
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert(nodes[2].switches > 0 && !raft_host_is_recovering(nodes[2].host));
+    finish();
+}
+END_TEST
+
 /* The group goes while a worker looks at what came for it. */
 START_TEST(test_catchup__deleted_at_the_switch)
 {
@@ -990,6 +1006,7 @@ int main(void)
     tcase_add_test(tc,
                    test_catchup__a_follower_far_behind_gets_the_settled_state);
     tcase_add_test(tc, test_catchup__deleted_at_the_switch);
+    tcase_add_test(tc, test_catchup__a_slow_flush_is_part_of_the_recovery);
     tcase_add_loop_test(tc, test_catchup__while_it_settles, 0, 3);
     tcase_add_loop_test(tc, test_catchup__what_is_urgent_goes_first, 0, 4);
     tcase_add_test(tc, test_catchup__under_load);
