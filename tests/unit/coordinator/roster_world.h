@@ -137,7 +137,8 @@ static inline const char *listed(void)
 {
     static char text[NAME_MAX_BYTES];
     text[0] = '\0';
-    ck_assert_int_eq(coordinator_list(w.c, note_listed, text), KAFKA_NONE);
+    ck_assert_int_eq(coordinator_list(w.c, &(int32_t){0}, note_listed, text),
+                     KAFKA_NONE);
     return text;
 }
 
