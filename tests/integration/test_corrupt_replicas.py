@@ -289,7 +289,7 @@ def test_share_group_state_is_given_up_only_on_request(build, port):
 
 
 def test_the_wal_survives_the_loss_of_the_shards_file(build, port):
-    with Brokers(build, 1, port) as c:
+    with Brokers(build, 1, port, "shards=2") as c:
         c.topic("t", VALUES)
         c.shut_down()
         c.start_up("shards=3")
