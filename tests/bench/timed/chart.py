@@ -4,7 +4,7 @@ from typing import NamedTuple
 from xml.sax.saxutils import escape
 
 COLORS = ("#0b7285", "#adb5bd")
-COLUMNS, COLUMN_WIDTH, BAR_WIDTH, MARGIN = 2, 410, 300, 20
+COLUMNS, COLUMN_WIDTH, BAR_WIDTH, MARGIN = 2, 470, 360, 20
 LEGEND_HEIGHT, PAIR_HEIGHT, BAR_HEIGHT = 50, 76, 18
 
 
