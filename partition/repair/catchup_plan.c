@@ -203,9 +203,11 @@ static void plan_parts(struct partition_transfer *t)
                  s->bytes, slots);
     }
     /* A local snapshot at the same index is equivalent. It must not be
-     * overwritten, because a restart before the switch needs it. */
+     * overwritten, because a restart before the switch needs it. A corrupt one
+     * is replaced: without new entries, the replica cannot write another. */
     const struct log_state *ours = flush_state(&t->partition->flush);
-    bool have = t->state.snapshot_index.v == ours->snapshot_index.v;
+    bool have = t->state.snapshot_index.v == ours->snapshot_index.v &&
+                t->partition->flush.bad_snapshot.v != ours->snapshot_index.v;
     if (t->state.snapshot_index.v != 0 && !have) {
         add_part(t,
                  transfer_file_number((int64_t)t->state.snapshot_index.v,
