@@ -457,6 +457,9 @@ def main():
     out, paths = sys.argv[1], sorted(sys.argv[2:])
     units = [parse_file(p) for p in paths]
     apis = sorted((u for u in units if u.api), key=lambda u: u.api[0])
+    for a, b in zip(apis, apis[1:], strict=False):
+        if a.api[0] == b.api[0]:
+            sys.exit(f"{a.name} and {b.name} both have API key {a.api[0]}")
     os.makedirs(out, exist_ok=True)
     for u in units:
         put(os.path.join(out, u.name + ".h"), header_of(u))

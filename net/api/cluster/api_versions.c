@@ -118,6 +118,23 @@ static int16_t newest_offered(const struct image *image,
     }
 }
 
+static void add_private_apis(struct request *rq,
+                             struct api_versions_response *out)
+{
+    out->private_apis =
+        api_alloc(rq, (size_t)codec_n_apis, sizeof *out->private_apis);
+    for (int i = 0; i < codec_n_apis; i++) {
+        const struct codec_api *api = &codec_apis[i];
+        if (api->offer_min < 0 && api->now && request_has_handler(api->key)) {
+            out->private_apis[out->n_private_apis++] =
+                (struct api_versions_response_private_api){
+                    .api_key = api->key,
+                    .min_version = api->serve_min,
+                    .max_version = api->offer_max};
+        }
+    }
+}
+
 void api_api_versions(struct request *rq)
 {
     struct api_versions_request in;
@@ -140,6 +157,9 @@ void api_api_versions(struct request *rq)
             is_librdkafka(in.client_software_name);
     }
     tell_features(rq, &out);
+    if (in.include_private_apis) {
+        add_private_apis(rq, &out);
+    }
     out.api_keys = api_alloc(rq, (size_t)codec_n_apis, sizeof *out.api_keys);
     for (int i = 0; i < codec_n_apis; i++) {
         const struct codec_api *api = &codec_apis[i];
