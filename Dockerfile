@@ -15,5 +15,5 @@ EXPOSE 9092 9093 9644
 # Upgrades depend on this: see deploy/image/root/etc/kafka/docker/data-directory.
 VOLUME /var/lib/kafka/data
 HEALTHCHECK --interval=5s --timeout=5s --start-period=30s --retries=6 \
-  CMD ["flotilla", "cluster", "health", "--local"]
+  CMD ["/usr/lib/flotilla/health"]
 CMD ["/etc/kafka/docker/run"]

@@ -11,6 +11,7 @@
 #include "tools/commands/bench/bench.h"
 #include "tools/commands/chaos/chaos.h"
 #include "tools/cli/cli.h"
+#include "tools/client/advertised.h"
 #include "tools/client/client.h"
 #include "tools/client/command_config.h"
 #include "tools/commands/cluster/cluster.h"
@@ -323,7 +324,10 @@ static void hold_standard_streams(void)
 int main(int argc, char **argv)
 {
     hold_standard_streams();
-    int status = cli_main(commands, command_config_read, argc, argv);
+    const struct cli_client client = {
+        .configure = command_config_read,
+        .explain_failure = advertised_explain_failure};
+    int status = cli_main(commands, client, argc, argv);
     if (client_is_given_up()) {
         _exit(status); /* what was printed is written out */
     }

@@ -211,7 +211,7 @@ def configuration(layer: bytes, machine: str, version: str, time: int) -> dict[s
             "Volumes": {"/var/lib/kafka/data": {}},
             "StopSignal": "SIGTERM",
             "Healthcheck": {
-                "Test": ["CMD", "flotilla", "cluster", "health", "--local"],
+                "Test": ["CMD", "/usr/lib/flotilla/health"],
                 "Interval": 5 * SECOND,
                 "Timeout": 5 * SECOND,
                 "StartPeriod": 30 * SECOND,

@@ -26,6 +26,10 @@ def test_a_broker_that_advertises_another_brokers_address_is_unhealthy(start_clu
     )
     status, _ = comes_to(lambda: health(cluster, 2), lambda got: got[1]["reasons"] == [reason])
     assert status == 1
+    assert "advertised.listeners" in health(cluster, 2)[1]["next_steps"][0]
+    cluster.call("topic create orders -p 3 -r 1")
+    done = tool(cluster, "topic trim orders --before end --yes --wait 1")
+    assert "Broker 3 advertises 127.0.0.1:%d, but broker 1" % cluster.ports[1] in done.stderr
 
 
 def test_clock_skew_is_a_warning(start_cluster, monkeypatch):

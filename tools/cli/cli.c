@@ -34,6 +34,7 @@ struct cli_given {
 struct cli {
     const struct command *all;
     const struct command *command;
+    struct cli_client client;
     int n_given;
     struct cli_given given[VALUES_MAX];
     int n_arguments;
@@ -534,6 +535,17 @@ static int n_options(const struct command *c)
     return n;
 }
 
+static const struct cli_option *find_option(const struct command *c,
+                                            const char *name)
+{
+    for (const struct cli_option *o = c->options; o->name != NULL; o++) {
+        if (strcmp(o->name, name) == 0) {
+            return o;
+        }
+    }
+    return NULL;
+}
+
 #define SHORT_MAX 160 /* of getopt's string: ":p:..." */
 
 /* What getopt_long knows the options by: their number plus one; --help's is
@@ -671,16 +683,24 @@ static void parse(struct cli *cli, int argc, char **argv)
 }
 
 static int run(const struct command *all, const struct command *command,
-               void (*read_command_config)(struct cli *), int argc, char **argv)
+               struct cli_client client, int argc, char **argv)
 {
     struct cli *cli = mem_zalloc(sizeof *cli);
     cli->all = all;
     cli->command = command;
     parse(cli, argc, argv);
-    if (cli_has(cli, "command-config")) {
-        read_command_config(cli);
+    if (find_option(command, "bootstrap-server") != NULL) {
+        cli->client = client;
+    }
+    if (cli->client.configure != NULL && cli_has(cli, "command-config")) {
+        cli->client.configure(cli);
     }
     int status = command->run(cli);
+    if (cli->client.explain_failure != NULL &&
+        (status == EXIT_FAILED || status == EXIT_PARTLY ||
+         status == EXIT_TIMED_OUT)) {
+        cli->client.explain_failure(cli);
+    }
     cli_free(cli);
     return output_status(status);
 }
@@ -752,8 +772,8 @@ const char *cli_commit(void)
     return FLOTILLA_COMMIT;
 }
 
-int cli_main(const struct command *commands,
-             void (*read_command_config)(struct cli *), int argc, char **argv)
+int cli_main(const struct command *commands, struct cli_client client, int argc,
+             char **argv)
 {
     keep_standard_streams();
     const char *first = argc > 1 ? argv[1] : "--help";
@@ -774,8 +794,7 @@ int cli_main(const struct command *commands,
         int words = words_match(c->name, argc, argv);
         if (words > 0) {
             argv[words] = argv[0]; /* getopt skips its first word */
-            return run(commands, c, read_command_config, argc - words,
-                       argv + words);
+            return run(commands, c, client, argc - words, argv + words);
         }
     }
     if (first[0] == '-') {

@@ -78,11 +78,15 @@ extern const struct cli_status cli_statuses[];
 
 /* The commit that this binary is of. */
 const char *cli_commit(void);
-/* Parses and runs `commands` (ended by name NULL) on main's arguments.
- * `read_command_config` runs before a command that is given --command-config.
- */
-int cli_main(const struct command *commands,
-             void (*read_command_config)(struct cli *), int argc, char **argv);
+/* What the client layer adds to each command that has CLI_CLIENT_OPTIONS. Any
+ * member may be NULL. */
+struct cli_client {
+    void (*configure)(struct cli *cli);             /* before the command */
+    void (*explain_failure)(const struct cli *cli); /* after it has failed */
+};
+/* Parses and runs `commands` (ended by name NULL) on main's arguments. */
+int cli_main(const struct command *commands, struct cli_client client, int argc,
+             char **argv);
 const char *cli_command_name(const struct cli *cli);
 
 /* ---- for the commands ---------------------------------------------------- */

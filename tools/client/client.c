@@ -7,6 +7,7 @@
 
 #include "link/client/denial.h"
 #include "tools/client/address.h"
+#include "tools/client/advertised.h"
 #include "tools/client/bearer.h"
 #include "base/arena.h"
 #include "base/kafka_error.h"
@@ -351,6 +352,11 @@ int client_no_answer(const struct cli *cli, const char *what)
                         "voters must be up and connected. Check `flotilla "
                         "cluster health`, or increase the timeout with --wait.",
                         what, no_quorum_ms / 1000, client_addresses(cli));
+    }
+    const char *advertised = advertised_diagnose(cli);
+    if (advertised != NULL) {
+        return cli_fail(cli, EXIT_TIMED_OUT, "%s within %d s. %s", what,
+                        client_patience_ms(cli) / 1000, advertised);
     }
     return cli_fail(
         cli, EXIT_TIMED_OUT,

@@ -18,6 +18,7 @@
 #define SILENCE_MS 2000
 
 static struct source_request latest;
+static bool any_responded, any_missed;
 
 static void on_done(struct source_request *request)
 {
@@ -65,6 +66,8 @@ static bool take_response(struct source_request *r, struct arena *arena,
                           void *response)
 {
     bool responded = r->call.response != NULL;
+    any_responded |= responded;
+    any_missed |= !responded;
     if (responded) {
         note_denial(&r->call);
         memcpy(response, r->call.response,
@@ -146,6 +149,11 @@ const char *client_why(void)
 bool client_lost_response(void)
 {
     return latest.n_lost > 0;
+}
+
+bool client_missed_response(void)
+{
+    return any_responded && any_missed;
 }
 
 int16_t client_error(void)

@@ -35,6 +35,9 @@ bool client_request_end(struct client_pending *pending, struct arena *arena,
  * effect. */
 const char *client_why(void);
 bool client_lost_response(void);
+/* Whether a broker has responded to the command, but another request got no
+ * response. */
+bool client_missed_response(void);
 /* The Kafka error for the latest request, if that request got no response. */
 int16_t client_error(void);
 /* The timeout of one attempt: a third of --wait, because a hung broker may use

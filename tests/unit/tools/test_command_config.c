@@ -33,8 +33,8 @@ static void read_file(const char *text)
     FILE *f = fopen(path, "w");
     fputs(text, f);
     fclose(f);
-    ck_assert_int_eq(cli_main(commands, command_config_read, 5, argv),
-                     EXIT_DONE);
+    const struct cli_client client = {.configure = command_config_read};
+    ck_assert_int_eq(cli_main(commands, client, 5, argv), EXIT_DONE);
 }
 
 static void setup(void)

@@ -39,7 +39,8 @@ static const char *printed(int (*f)(struct cli *cli), const char *name)
     int before = dup(STDOUT_FILENO);
     fflush(stdout);
     dup2(fileno(file), STDOUT_FILENO);
-    ck_assert_int_eq(cli_main(commands, NULL, 3, argv), EXIT_DONE);
+    ck_assert_int_eq(cli_main(commands, (struct cli_client){0}, 3, argv),
+                     EXIT_DONE);
     fflush(stdout);
     dup2(before, STDOUT_FILENO);
     close(before);

@@ -8,12 +8,14 @@
 #include "broker/cluster_health.h"
 #include "tools/cli/row.h"
 #include "tools/client/address.h"
+#include "tools/client/advertised.h"
 #include "tools/client/loop.h"
 #include "tools/client/metadata.h"
 #include "tools/commands/cluster/broker_self.h"
 #include "tools/commands/partition/surviving_replicas.h"
 #include "tools/commands/cluster/cluster_level.h"
 #include "tools/commands/cluster/health_packets.h"
+#include "tools/commands/cluster/health_steps.h"
 #include "tools/commands/cluster/health_tolerance.h"
 #include "tools/commands/cluster/health_warnings.h"
 #include "tools/commands/cluster/local_health.h"
@@ -295,6 +297,7 @@ const char cluster_health_more[] =
     "no broker has a disk or network fault that makes it unfit to lead;\n"
     "and every partition has a leader and all replicas in sync. The exit\n"
     "status is 0 if healthy, 1 if not, and 124 if --until-healthy times out.\n"
+    "For each problem, it prints the next step.\n"
     "It also shows whether the cluster would survive the loss of any one\n"
     "broker or rack, which does not affect the exit status.\n"
     "--until-healthy also waits until every broker passes --ready. Use it\n"
@@ -352,6 +355,7 @@ struct findings {
     struct cluster_health health;
     json_t *unreachable; /* reasons that only a client can find */
     json_t *offline;     /* log directories */
+    json_t *steps;
 };
 
 static void add_reason(json_t *reasons, struct findings *f, int node,
@@ -376,18 +380,21 @@ static void add_ailing(struct findings *f, const json_t *brokers,
     if (!probe_broker(cli, address, timeout_ms, &probe)) {
         add_reason(f->unreachable, f, node, "does not respond (", client_why(),
                    ")");
+        health_steps_add_finding(f->steps, FINDING_NO_RESPONSE, node);
         return;
     }
     if (large_packets_are_lost(cli, address, timeout_ms)) {
         add_reason(f->unreachable, f, node,
                    "responds to small requests, but not to large ones",
                    ": check the MTU on the path to ", address);
+        health_steps_add_finding(f->steps, FINDING_LARGE_PACKETS, node);
         return;
     }
     if (broker_self_is_misdirected(cli, brokers, broker, timeout_ms, why,
                                    sizeof why)) {
         add_reason(f->unreachable, f, node, "", why,
                    ": check advertised.listeners");
+        health_steps_add_finding(f->steps, FINDING_MISDIRECTED, node);
         return;
     }
     struct broker_damage damage = broker_self_damage(cli, address, timeout_ms);
@@ -403,6 +410,7 @@ static void add_ailing(struct findings *f, const json_t *brokers,
     if (disk.offline[0] != '\0') {
         add_reason(f->offline, f, node,
                    "has an offline log directory: ", disk.offline, "");
+        health_steps_add_finding(f->steps, FINDING_OFFLINE_DIRECTORY, node);
     }
     if (disk_is_full(cli, address, node, timeout_ms, &disk)) {
         facts->disk_full = arena_printf(
@@ -485,7 +493,9 @@ static json_t *reasons_of(struct findings *f, json_t *all)
     }
     if (json_array_size(reasons) > 0) {
         json_array_extend(reasons, offline);
+        health_steps_add_problems(f->steps, &f->health);
     } else { /* no replica is missed there */
+        json_array_clear(f->steps);
         json_array_foreach(offline, i, row)
         {
             cli_fail(cli, EXIT_DONE, "Warning: %s. No replica is affected.",
@@ -535,6 +545,10 @@ static void print_health(const struct cli *cli, json_t *all)
         cli_print(stdout, "not healthy: %s", json_string_value(reason));
         putchar('\n');
     }
+    json_array_foreach(json_object_get(all, "next_steps"), i, reason)
+    {
+        printf("next step: %s\n", json_string_value(reason));
+    }
 }
 
 /* NULL: nobody answers; *status, and a sentence was printed. */
@@ -550,7 +564,8 @@ static json_t *health(const struct cli *cli, int *status)
                                        .timeout_ms = probe_ms(cli),
                                        .warnings = json_array()};
     struct arena text = {0};
-    struct findings found = {.check = check, .health.arena = &text};
+    struct findings found = {
+        .check = check, .health.arena = &text, .steps = json_array()};
     json_t *all = status_json(cli, m, &found.health, dead);
     json_t *reasons = reasons_of(&found, all);
     mark_dead(all, dead); /* the reasons say how they failed to answer */
@@ -563,10 +578,14 @@ static json_t *health(const struct cli *cli, int *status)
                                    .metadata = m,
                                    .timeout_ms = probe_ms(cli),
                                    .warnings = reasons});
+        if (json_array_size(reasons) > 0) {
+            health_steps_add_finding(found.steps, FINDING_NOT_READY, -1);
+        }
     }
     bool healthy = json_array_size(reasons) == 0;
     json_object_set_new(all, "healthy", json_boolean(healthy));
     json_object_set_new(all, "reasons", reasons);
+    json_object_set_new(all, "next_steps", found.steps);
     if (healthy || !cli_has(cli, "until-healthy")) {
         health_warnings_find(&check);
         tolerance_check_health(&check, all);
@@ -616,6 +635,7 @@ int cluster_health_run(struct cli *cli)
     }
     if (all != NULL) {
         print_health(cli, all);
+        advertised_skip(); /* the reasons name such addresses */
         json_decref(all);
     }
     return status;

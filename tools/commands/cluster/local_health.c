@@ -109,6 +109,9 @@ static int print_result(const struct cli *cli, bool ready, bool well,
         {
             printf("not %s: %s\n", what, json_string_value(reason));
         }
+        printf(
+            "next step: Read this broker's log, and run `flotilla cluster "
+            "health` to check the other brokers.\n");
     }
     json_decref(reasons);
     return well ? EXIT_DONE : EXIT_FAILED;

@@ -220,13 +220,27 @@ static int check(const struct cli *cli, const struct node *n,
 {
     const json_t *first = json_array_get(rows, 0);
     struct probe unused;
-    if (n->up && !probe_broker(cli, n->address, PROBE_MS, &unused)) {
+    bool silent = n->up && !probe_broker(cli, n->address, PROBE_MS, &unused);
+    char why[512];
+    snprintf(why, sizeof why, "%s", client_why());
+    if (silent && !nodes_have_controller(cli)) {
+        return cli_fail(
+            cli, EXIT_REFUSED,
+            "The disk of broker %d cannot be replaced while the cluster has no "
+            "controller. Start the brokers that still have their data. If a "
+            "majority of the metadata voters have permanently lost their "
+            "disks, first run `flotilla cluster force-recover` on the machine "
+            "of a surviving broker.",
+            (int)n->id);
+    }
+    if (silent) {
         return cli_fail(
             cli, EXIT_REFUSED,
             "Broker %d does not respond (%s), but the controller has not "
-            "marked it as down yet. Retry in a few seconds, when `flotilla "
-            "cluster status` shows it as down.",
-            (int)n->id, client_why());
+            "marked it as down yet. Retry when `flotilla cluster status` shows "
+            "it as down. If it stays up, it is running, and its "
+            "advertised.listeners is not reachable from here.",
+            (int)n->id, why);
     }
     if (n->up) {
         return cli_fail(
