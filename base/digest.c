@@ -9,6 +9,8 @@
 #include "base/assert.h"
 #include "base/digest_stream.h"
 
+#define HMAC_KEY_MIN 14 /* 112 bits, as FIPS 140-3 requires */
+
 static const EVP_MD *md_of(enum digest d)
 {
     return d == DIGEST_SHA512 ? EVP_sha512() : EVP_sha256();
@@ -46,9 +48,17 @@ bool digest_stream(const char *algorithm, digest_reader reader, void *arg,
 void digest_hmac(enum digest d, const void *key, size_t key_size,
                  const void *data, size_t size, uint8_t *out)
 {
+    /* HMAC pads a short key with zeros, so this does not change the result. A
+     * FIPS provider may reject the unpadded key, and callers cannot fail. */
+    uint8_t padded[HMAC_KEY_MIN] = {0};
+    if (key_size < sizeof padded) {
+        key = key_size == 0 ? padded : memcpy(padded, key, key_size);
+        key_size = sizeof padded;
+    }
     unsigned n = 0;
     const void *done = HMAC(md_of(d), key, (int)key_size, data, size, out, &n);
     ASSERT(done != NULL && n == digest_size(d));
+    digest_wipe(padded, sizeof padded);
 }
 
 void digest_password(enum digest d, const char *password, size_t size,

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/buffer.h"
+#include "base/tls/tls_fips.h"
 #include "base/tls/tls_impl.h"
 #include "base/tls/tls_jks.h"
 
@@ -151,8 +152,11 @@ static enum err pem_read(const struct tls_store *store, struct tls_found *found,
     if (key == NULL && asked.was) {
         snprintf(why, why_size,
                  "The private key in %.300s is encrypted, and %s.", store->name,
-                 store->password == NULL
-                     ? "ssl.key.password is not set"
+                 store->password == NULL ? "ssl.key.password is not set"
+                 : EVP_default_properties_is_fips_enabled(NULL)
+                     ? "ssl.key.password does not decrypt it. In FIPS mode, "
+                       "the key must also be in PKCS #8 format with AES: "
+                       "convert it on another machine with openssl pkcs8 -topk8"
                      : "ssl.key.password does not decrypt it");
         return ERR_INVALID;
     }
@@ -207,6 +211,11 @@ static bool lacks_algorithm(void)
 static enum err pkcs12_error(const struct tls_store *store, char *why,
                              size_t why_size)
 {
+    if (lacks_algorithm() &&
+        tls_fips_rejects_pkcs12(store->name, why, why_size)) {
+        ERR_clear_error();
+        return ERR_INVALID;
+    }
     if (lacks_algorithm()) {
         snprintf(why, why_size,
                  "%.300s is encrypted with an algorithm that is no longer "

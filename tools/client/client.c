@@ -12,6 +12,7 @@
 #include "base/arena.h"
 #include "base/kafka_error.h"
 #include "base/mem.h"
+#include "base/tls/tls_fips.h"
 #include "schema/metadata.h"
 #include "tools/client/command_config.h"
 #include "tools/client/metadata.h"
@@ -253,6 +254,21 @@ static void check_mechanism(const struct cli *cli)
     }
 }
 
+static void check_fips_password(const struct cli *cli)
+{
+    const char *password = client_property(cli, "sasl.password", NULL);
+    /* librdkafka uses the password as an HMAC key, not through PBKDF2. */
+    if (password != NULL && strncmp(client_mechanism(cli), "SCRAM-", 6) == 0 &&
+        tls_fips_rejects_hmac_key(password)) {
+        exit(cli_fail(
+            cli, EXIT_FAILED,
+            "Cannot authenticate with SCRAM: in FIPS mode, this command needs "
+            "a password of at least 14 bytes. Set a longer one with `flotilla "
+            "user create %s`, or use sasl.mechanism=PLAIN over TLS.",
+            client_property(cli, "sasl.username", "NAME")));
+    }
+}
+
 void client_check_properties(const struct cli *cli)
 {
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
@@ -267,10 +283,12 @@ rd_kafka_t *client_new(const struct cli *cli, rd_kafka_type_t type,
     char why[512];
     set_properties(cli, conf);
     check_mechanism(cli);
+    check_fips_password(cli);
     prepare_login(cli, conf);
     rd_kafka_t *rk = rd_kafka_new(type, conf, why, sizeof why);
     if (rk == NULL) {
         rd_kafka_conf_destroy(conf);
+        client_explain_keystore(cli);
         cli_fail(cli, EXIT_FAILED, "Cannot create the Kafka client: %s.", why);
     }
     if (rk != NULL && takes_tokens(cli)) {

@@ -10,9 +10,11 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "base/tls/tls_export.h"
+#include "base/tls/tls_fips.h"
 
 const char *client_property(const struct cli *cli, const char *key,
                             const char *otherwise)
@@ -160,6 +162,16 @@ static bool load_own_text(const struct cli *cli, SSL_CTX *ctx)
     return used;
 }
 
+void client_explain_keystore(const struct cli *cli)
+{
+    const char *path = client_property(cli, "ssl.keystore.location", NULL);
+    char why[512];
+    if (path != NULL && access(path, R_OK) == 0 &&
+        tls_fips_rejects_pkcs12(path, why, sizeof why)) {
+        exit(cli_fail(cli, EXIT_FAILED, "%s", why));
+    }
+}
+
 /* Loads the key, certificate and chain from a PKCS12 file. */
 static bool load_own_store(const struct cli *cli, SSL_CTX *ctx)
 {
@@ -183,6 +195,9 @@ static bool load_own_store(const struct cli *cli, SSL_CTX *ctx)
     EVP_PKEY_free(key);
     PKCS12_free(store);
     BIO_free(file);
+    if (!used) {
+        client_explain_keystore(cli);
+    }
     return used;
 }
 

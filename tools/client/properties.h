@@ -10,6 +10,9 @@
 const char *client_property(const struct cli *cli, const char *key,
                             const char *otherwise);
 bool client_uses_tls(const struct cli *cli);
+/* Call after a failure to load the TLS settings. Exits with an explanation if
+ * they include a PKCS12 keystore, and FIPS mode cannot open such a store. */
+void client_explain_keystore(const struct cli *cli);
 bool client_uses_sasl(const struct cli *cli);
 /* The SASL mechanism, or "" if none is set or SASL is not used. */
 const char *client_mechanism(const struct cli *cli);
