@@ -2,7 +2,10 @@
 #
 #     docker build -t flotilla .
 FROM debian:12 AS build
-RUN apt-get -qq update && apt-get -qq -y --no-install-recommends install make
+# The image takes libc and bash from this system. To get newer security updates than a
+# cached layer has, build with --pull --no-cache.
+RUN apt-get -qq update && apt-get -qq -y upgrade && \
+  apt-get -qq -y --no-install-recommends install make
 WORKDIR /src
 COPY . .
 RUN make -j"$(nproc)" image-archive && python3 deploy/image/build.py --unpack /image

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Builds libcurl for HTTP and HTTPS only, from Debian's source with its security patches:
-# curl.sh FOLDER. The portable binary links libcurl.a, and the image contains libcurl.so.4.
+# curl.sh SOURCE FOLDER, where SOURCE is a folder of source.sh. The portable binary links
+# libcurl.a, and the image contains libcurl.so.4.
 # Debian's own build needs 25 more libraries, and cannot be linked statically.
 set -eu
-out=$(realpath -m "$1")
+source=$(realpath "$1") out=$(realpath -m "$2")
 here=$(dirname "$(realpath "$0")")
 work=$(mktemp -d)
 trap '[ $? = 0 ] || tail -30 "$work/log" >&2; rm -rf "$work"' EXIT
@@ -12,14 +13,9 @@ cd "$work"
 export CC=${CC:-gcc}
 unset MAKEFLAGS MAKELEVEL MFLAGS # keep our make flags out of this build
 
-"$here/source.sh" curl
-cd curl-*/
-tar -xf ../curl_*.debian.tar.*
+mkdir curl && cd curl
 {
-    # The patches that are left out turn the source into Debian's other TLS flavours.
-    for name in $(grep -Ev '^#|^(9[0-9]_|ZZZ)(gnutls|nss)' debian/patches/series); do
-        patch -p1 <"debian/patches/$name"
-    done
+    "$here/source.sh" unpack "$source"
     ./configure --host="$($CC -dumpmachine)" CFLAGS="-O2 -fstack-protector-strong" \
         --with-pic --with-openssl --with-ca-fallback --without-{ca-bundle,ca-path} \
         --enable-{versioned-symbols,ipv6,threaded-resolver} --disable-dependency-tracking \
@@ -28,8 +24,7 @@ tar -xf ../curl_*.debian.tar.*
         --without-{brotli,libgsasl,libidn2,libpsl,librtmp,nghttp2,zlib,zstd} --disable-static
     make -j"$(nproc)" -C lib
 } >../log 2>&1
-sed -n '1s/^curl (\(.*\)).*/curl \1/p' debian/changelog >"$out/version"
-cp debian/copyright "$out/copyright"
+ln -sfnr "$source" "$out/libcurl.source"
 cp -L lib/.libs/libcurl.so.4 "$out"
 rm -f "$out/libcurl.a"
 find lib -path '*/.libs/libcurl_la-*.o' | LC_ALL=C sort | xargs ar rcsD "$out/libcurl.a"

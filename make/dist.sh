@@ -18,10 +18,11 @@ pack() {
         --numeric-owner --mode=u=rwX,go=rX "$2" | gzip -9n
 }
 
-# The image has a copyright file for each Debian package that it takes files from.
-image_packages() {
-    tar -xzOf "$build/flotilla-image.tar.gz" --wildcards '*/layer.tar' | tar -t |
-        sed -n 's|^usr/share/doc/\(.*\)/copyright$|\1|p'
+# libraries SBOM prints each source package of a bill of materials, with its version.
+libraries() {
+    python3 -c 'import json, sys
+for component in json.load(sys.stdin)["components"]:
+    print(component["properties"][0]["value"])' <"$1" | sort -u
 }
 
 rm -rf "$dist"
@@ -32,15 +33,18 @@ cp "$build/flotilla-image.tar.gz" "$dist/$name-image-$arch.tar.gz"
 pack deploy/helm flotilla >"$dist/$name.tgz"
 
 cp "$build/portable/flotilla" LICENSE NOTICE CHANGELOG.md "$work/$name"
-./make/bundled.sh licenses "$build" >"$work/$name/THIRD-PARTY-LICENSES"
+cp "$build/portable/flotilla.licenses" "$work/$name/THIRD-PARTY-LICENSES"
+cp "$build/portable/flotilla.cdx.json" "$work/$name/sbom.cdx.json"
+cp "$build/portable/flotilla.cdx.json" "$dist/$name-sbom-linux-$arch.cdx.json"
+cp "$build/flotilla-image.cdx.json" "$dist/$name-sbom-image-$arch.cdx.json"
 pack "$work" "$name" >"$dist/$name-linux-$arch.tar.gz"
 
 {
     echo "# Linked into the portable binary and the Debian package"
-    ./make/bundled.sh versions "$build"
+    libraries "$dist/$name-sbom-linux-$arch.cdx.json"
     echo
-    echo "# In the container image, besides curl, libraft, uthash and the console's libraries above"
-    image_packages | xargs dpkg-query -W -f '${source:Package} ${source:Version}\n' | sort -u
+    echo "# In the container image"
+    libraries "$dist/$name-sbom-image-$arch.cdx.json"
 } >"$dist/bundled-libraries.txt"
 
 (cd "$dist" && sha256sum -- *) >"$work/SHA256SUMS"

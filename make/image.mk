@@ -6,6 +6,7 @@
 #
 # `make image ARCH=arm64` builds the same for that, on this machine: with a compiler
 # for it, and libraries that are only unpacked, below build-arm64/.
+# `make compose-test` follows docs/containers.md with the secured cluster of deploy/secure.
 # `make kubernetes-test` checks deploy/kubernetes.yaml and plays its pods as containers.
 # `make helm-test` runs the Helm chart on a Kubernetes node; it needs micromamba.
 # `make testcontainers` has Testcontainers' modules of four languages start the image,
@@ -25,14 +26,14 @@ $(error ARCH=$(ARCH) is not supported: use arm64 or this machine's architecture)
 endif
 IMAGE := $(IMAGE_B)/flotilla-image.tar.gz
 PACKAGES_IMAGE := bash busybox binutils ca-certificates openssl
-.PHONY: engine image image-archive image-test kubernetes-test helm-test testcontainers \
-  image-table
+.PHONY: engine image image-archive image-test compose-test kubernetes-test helm-test \
+  testcontainers image-table
 image-archive: deps
 	@./make/deps.sh $(PACKAGES_IMAGE) patch xz-utils $(if $(IMAGE_ROOT),gcc-aarch64-linux-gnu)
 	@$(if $(IMAGE_ROOT),./make/sysroot.sh $(ARCH) $(IMAGE_ROOT) $(PACKAGES_LIBRARIES) \
 	  $(filter-out binutils,$(PACKAGES_IMAGE)))
 	@$(MAKE) --no-print-directory $(IMAGE_MAKE) WERROR=$(WERROR) $(CONSOLE_REQUIRED) \
-	  $(IMAGE_B)/flotilla $(IMAGE_B)/curl/libcurl.a
+	  RELINK=FORCE $(IMAGE_B)/flotilla $(IMAGE_B)/curl/libcurl.a $(IMAGE_B)/.header-files
 	@python3 deploy/image/build.py --binary $(IMAGE_B)/flotilla --output $(IMAGE) \
 	  $(IMAGE_FROM) --time $$(git log -1 --format=%ct 2>/dev/null || echo 0)
 image: image-archive
@@ -43,6 +44,10 @@ image: image-archive
 	done; echo "Neither Docker nor Podman is running. Load the image with \`docker load -i $(IMAGE)\`."
 engine:
 	@command -v dockerd >/dev/null || ./make/deps.sh docker.io iptables
+compose-test: image-archive engine $(B)/venv/.requirements
+	@docker compose version >/dev/null 2>&1 || command -v docker-compose >/dev/null || \
+	  ./make/deps.sh docker-compose
+	@$(B)/venv/bin/python -m pytest -q --build $(B) tests/packaging/test_secure_compose.py
 image-test: deps-foreign image-archive engine
 	@command -v docker-compose >/dev/null || ./make/deps.sh docker-compose
 	@python3 tests/packaging/container_test.py --build $(B) --image $(IMAGE) \

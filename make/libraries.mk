@@ -9,8 +9,9 @@ PKG_CONFIG := env PKG_CONFIG_SYSROOT_DIR=$(SYSROOT) \
   PKG_CONFIG_LIBDIR=$(firstword $(wildcard $(SYSROOT)/usr/lib/*/pkgconfig)):$(SYSROOT)/usr/share/pkgconfig \
   pkg-config
 endif
-REQUIRED := libuv libisal zlib snappy liblz4 libzstd smartcols jansson rdkafka \
-  yaml-0.1 expat libpcre2-8 liburing:2.1 openssl:3.0
+REQUIRED := libuv:1.44 libisal:2.19 zlib:1.2.11 snappy liblz4 libzstd smartcols:2.29 \
+  jansson:2.14 rdkafka:1.9 yaml-0.1 expat libpcre2-8:10.32 liburing:2.1 openssl:3.0
+HEADER_LIBRARIES := uthash.h utlist.h
 MODULES := $(foreach r,$(REQUIRED),$(firstword $(subst :, ,$(r))))
 
 # $(call once,VARIABLE,pkg-config arguments) runs pkg-config at the first use,
@@ -30,12 +31,27 @@ TEST_LIBS = $(CHECK_LIBS)
 
 REQUIRE = CC="$(CC)" CPPFLAGS="$(CPPFLAGS)" PKG_CONFIG="$(PKG_CONFIG)" ./make/require.sh
 $(B)/.required: make/require.sh make/libraries.mk
-	@$(REQUIRE) $(REQUIRED) libcurl uthash.h
+	@$(REQUIRE) $(REQUIRED) libcurl $(HEADER_LIBRARIES)
 	@mkdir -p $(@D) && touch $@
 $(B)/.required-by-tests: $(B)/.required
 	@$(REQUIRE) check
 	@touch $@
 $(UNIT_OBJ): | $(B)/.required-by-tests
+
+# The system's header-only libraries and its libraft are copied into every build. An
+# updated file has the time of its package, so this stamp compares their contents.
+HEADER_FILES = $(filter $(addprefix %/,$(HEADER_LIBRARIES)),$(shell $(CC) $(CPPFLAGS) -M \
+  $(addprefix -include ,$(HEADER_LIBRARIES)) -x c /dev/null 2>/dev/null))
+EMBEDDED_SUM = $(shell cat /dev/null $(HEADER_FILES) \
+  $(wildcard $(shell $(PKG_CONFIG) --variable=libdir raft 2>/dev/null)/libraft.a) | cksum)
+EMBEDDED := $(B)/.embedded
+$(EMBEDDED): $(if $(wildcard $(EMBEDDED)),$(if $(findstring $(EMBEDDED_SUM),$(file <$(EMBEDDED))),,FORCE)) \
+    | $(B)/.required
+	@[ -e $@ ] || first=yes; echo '$(EMBEDDED_SUM)' >$@; [ -z "$$first" ] || touch -d @1 $@
+$(LIB_OBJ) $(TOOL_OBJ) $(RAFT_A): $(EMBEDDED)
+# For the bill of materials, because a link map does not show them.
+$(B)/.header-files: FORCE | $(B)/.required
+	@echo $(HEADER_FILES) >$@
 
 # This file changes when LIBRAFT_SOURCE names another archive.
 $(B)/libraft/source: $(if $(LIBRAFT_SOURCE),FORCE)

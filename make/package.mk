@@ -2,6 +2,7 @@
 # libc. `make source` writes a source tarball, and `make deb` a Debian package of that
 # binary. All are reproducible for a given commit. `make deb-test` installs, runs,
 # removes and purges the package in a disposable copy of this system.
+# `make portable-test` starts the binary on glibc 2.34, and scans it and the image with Syft.
 # `make dist` collects these, the image and the Helm chart in build/dist, and
 # `make dist-test` checks them. Run `make version` after editing the file VERSION.
 PORTABLE := $(B)/portable/flotilla
@@ -21,25 +22,40 @@ LIBS_PORTABLE = $(LDFLAGS) $(RAFT_A) $(B)/static/libsmartcols.a \
 portable: deps
 	@./make/deps.sh $(PACKAGES_PORTABLE)
 	@$(MAKE) --no-print-directory $(JOBS) WERROR=$(WERROR) $(CONSOLE_REQUIRED) all $(PORTABLE)
-$(B)/static/libisal.a:
-	@echo "  LIBS $(@D)"
-	$(Q)CC="$(CC)" ./make/static.sh $(@D)
-$(B)/curl/libcurl.a: make/curl.sh
-	@echo "  LIBS $(@D)"
-	$(Q)CC="$(CC)" ./make/curl.sh $(@D)
+# The sources of the libraries that are built here, by the Debian package that has the same code.
+SOURCE_PACKAGES := $(patsubst %,$(B)/sources/%/package,libisal-dev libsmartcols-dev \
+  libcurl4-openssl-dev)
+$(SOURCE_PACKAGES): FORCE
+	$(Q)./make/source.sh update $(@D) $(notdir $(@D))
+$(B)/static/%.a: $(B)/sources/%-dev/package make/static.sh make/source.sh
+	@echo "  LIB  $@"
+	$(Q)CC="$(CC)" ./make/static.sh $(<D) $@
+$(B)/curl/libcurl.a: $(B)/sources/libcurl4-openssl-dev/package make/curl.sh make/source.sh
+	@echo "  LIB  $@"
+	$(Q)CC="$(CC)" ./make/curl.sh $(<D) $(@D)
 # Takes the place of the object in libflotilla.a, which loads libcurl at run time.
 $(B)/portable/libcurl.o: base/env/http/libcurl.c $(B)/base/env/http/libcurl.o
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CFLAGS_ALL) -DLIBCURL_LINKED -c -o $@ $<
-# Stripped, because the symbols contain build paths.
-$(PORTABLE): $(TOOL_OBJ) $(PORTABLE_OBJ) $(B)/libflotilla.a \
-    $(B)/static/libisal.a $(B)/curl/libcurl.a $(RAFT_A)
+# Stripped, because the symbols contain build paths. Always linked again, because an
+# updated library has the time of its package, which can be older than the binary.
+$(PORTABLE): $(TOOL_OBJ) $(PORTABLE_OBJ) $(B)/libflotilla.a $(B)/static/libisal.a \
+    $(B)/static/libsmartcols.a $(B)/curl/libcurl.a $(RAFT_A) $(B)/.header-files FORCE
 	@mkdir -p $(@D)
 	@echo "  LINK $@"
-	$(Q)$(CC) $(CFLAGS_ALL) -s -pie -Wl,-z,relro,-z,now -o $@ $(TOOL_OBJ) \
+	$(Q)$(CC) $(CFLAGS_ALL) -s -pie -Wl,-z,relro,-z,now,-Map=$@.map -o $@ $(TOOL_OBJ) \
 	  $(PORTABLE_OBJ) $(B)/libflotilla.a $(LIBS_PORTABLE)
+	$(Q)./make/glibc.sh $@
+	$(Q)python3 make/bundled.py $@ $(B)
 
-.PHONY: version source dist dist-test deb deb-test
+.PHONY: portable-test version source dist dist-test deb deb-test
+$(B)/artifact-tools/bin/syft:
+	@$(REQUIRE_MICROMAMBA)
+	@micromamba create -q -y -p $(abspath $(B))/artifact-tools -c conda-forge syft \
+	  sysroot_linux-64=2.34
+portable-test: portable $(B)/artifact-tools/bin/syft $(B)/venv/.requirements
+	@$(MAKE) --no-print-directory image-archive
+	@$(B)/venv/bin/python -m pytest -q --build $(B) tests/packaging/test_artifacts.py
 DIST = flotilla-$(RELEASE)
 version:
 	@./make/version.sh

@@ -1,29 +1,25 @@
 #!/usr/bin/env bash
-# Builds static versions of the libraries that Debian ships only as shared ones, from
-# the Debian release's sources: static.sh FOLDER. Does nothing if they exist.
+# Builds the static version of a library that Debian ships only as a shared one:
+# static.sh SOURCE ARCHIVE, where SOURCE is a folder of source.sh.
 set -eu
-out=$(realpath -m "$1")
-[ ! -e "$out/libisal.a" ] || [ ! -e "$out/libsmartcols.a" ] || exit 0
+source=$(realpath "$1") archive=$(realpath -m "$2")
 here=$(dirname "$(realpath "$0")")
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-mkdir -p "$out"
-cd "$work"
+trap '[ $? = 0 ] || tail -30 "$work/log" >&2; rm -rf "$work"' EXIT
+mkdir -p "${archive%/*}" "$work/source"
+cd "$work/source"
 CC=${CC:-gcc}
 unset MAKEFLAGS MAKELEVEL MFLAGS # keep our make flags out of these builds
 
-"$here/source.sh" libisal util-linux
-
-isal() {
-    make -C ./*isa*l-*/ -f Makefile.unx CC="$CC" lib
-    cp ./*isa*l-*/bin/isa-l.a "$out/libisal.a"
+libisal() {
+    make -f Makefile.unx CC="$CC" lib
+    mv bin/isa-l.a built.a
 }
 
 # Compiles only the files needed for tables. The results of configure, which are the
 # same on any glibc, are hard-coded to save minutes.
-smartcols() {
-    cd util-linux-*/
-    version=$(basename "$PWD" | sed 's/.*-//')
+libsmartcols() {
+    version=$(<.tarball-version)
     sed "s/@LIBSMARTCOLS_VERSION@/$version/" libsmartcols/src/libsmartcols.h.in \
         >libsmartcols/src/libsmartcols.h
     has="DECL_DIRFD DIRFD ERR ERRX ERR_H EXPLICIT_BZERO FSYNC LANGINFO_ALTMON
@@ -39,19 +35,12 @@ smartcols() {
         -Ilibsmartcols/src -c libsmartcols/src/*.c lib/buffer.c \
         lib/color-names.c lib/jsonwrt.c lib/mbsalign.c lib/strutils.c \
         lib/ttyutils.c
-    ar rcsD "$out/libsmartcols.a" ./*.o
+    ar rcsD built.a ./*.o
 }
 
-for library in isal smartcols; do
-    set +e # testing the subshell with || would disable set -e inside it
-    (
-        set -e
-        "$library"
-    ) >log 2>&1
-    status=$?
-    set -e
-    [ $status = 0 ] || {
-        tail -30 log >&2
-        exit 1
-    }
-done
+{
+    "$here/source.sh" unpack "$source"
+    "$(basename "$archive" .a)"
+} >../log 2>&1
+ln -sfnr "$source" "${archive%.a}.source"
+mv built.a "$archive"

@@ -11,8 +11,7 @@ jobs:
   test:
     uses: ./.github/workflows/ci.yml
 
-  # The portable binary needs the glibc that it was built with, or a later one,
-  # so it is built on the oldest supported Debian.
+  # The portable binary starts on glibc 2.34 only if it is built on Debian 12.
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 30

@@ -20,7 +20,8 @@ install -m 755 "$binary" "$installed/usr/bin/flotilla"
 install -D -m 644 "$here/server.properties" "$installed/usr/share/flotilla/server.properties"
 install -d "$installed/etc/flotilla"
 install -D -m 644 NOTICE "$installed/usr/share/doc/flotilla/NOTICE"
-./make/bundled.sh licenses "$build" >>"$build/deb/flotilla/debian/copyright"
+install -m 644 "$binary.cdx.json" "$installed/usr/share/flotilla/sbom.cdx.json"
+cat "$binary.licenses" >>"$build/deb/flotilla/debian/copyright"
 
 cd "$build/deb/flotilla/debian"
 rm build.sh server.properties

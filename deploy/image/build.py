@@ -14,11 +14,16 @@ import json
 import os
 import re
 import subprocess
+import sys
 import tarfile
 import tempfile
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "make"))
+
+import bundled
 
 HERE = Path(__file__).resolve().parent
 SOURCES = HERE.parents[1]
@@ -36,6 +41,8 @@ FILES = {
 }
 AUTHORITIES = "/usr/share/ca-certificates/mozilla"
 LIBCURL = "libcurl.so.4"
+DOCUMENTS = "/usr/share/doc/flotilla"
+SBOM = f"{DOCUMENTS}/sbom.cdx.json"
 BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 # Directories that the broker can write with any uid in group 0.
 OWN = ["/var/lib/kafka", "/var/lib/kafka/data", "/etc/kafka/secrets", "/mnt/shared/config"]
@@ -118,24 +125,6 @@ class System:
                     todo.append(self.path(need))
         return found
 
-    def licences(self, files: set[str]) -> set[str]:
-        """The copyright files of the packages that these come from."""
-        found = set()
-        for path in files:
-            real = os.path.realpath(self.path(path)).removeprefix(self.root)
-            for name in (path, real, real.removeprefix("/usr"), path.removeprefix("/usr")):
-                said = subprocess.run(
-                    ["dpkg-query", f"--root={self.root or '/'}", "-S", name],
-                    capture_output=True, text=True, check=False,
-                )  # fmt: skip
-                if said.returncode == 0:
-                    package = said.stdout.split(":")[0].split(",")[0]
-                    found.add(f"/usr/share/doc/{package}/copyright")
-                    break
-            else:
-                raise SystemExit(f"No Debian package owns {path}, so its licence is unknown.")
-        return found
-
     def stripped(self, binary: str) -> bytes:
         strip = "strip" if self.root == "" else f"{self.machine}-linux-gnu-strip"
         with tempfile.NamedTemporaryFile() as out:
@@ -143,16 +132,41 @@ class System:
             return Path(out.name).read_bytes()
 
 
-def add_authorities(tree: Tree, system: System) -> None:
+def add_authorities(tree: Tree, system: System) -> Path:
     """Debian's public CAs, for OAuth providers and S3. The build machine's own bundle is not
-    used, because it may have private CAs in it."""
+    used, because it may have private CAs in it. Returns one of the source files."""
     files = sorted(Path(system.path(AUTHORITIES)).glob("*.crt"))
     if not files:
         raise SystemExit(f"{AUTHORITIES} is empty: install ca-certificates.")
     tree.file(BUNDLE, b"".join(path.read_bytes().rstrip() + b"\n" for path in files))
     tree.link("/usr/lib/ssl/cert.pem", BUNDLE)  # where OpenSSL looks
-    licence = "/usr/share/doc/ca-certificates/copyright"
-    tree.file(licence, Path(system.path(licence)).read_bytes())
+    return files[0]
+
+
+def add_records(
+    tree: Tree, inventory: bundled.Inventory, binary: Path, origins: dict[str, Path]
+) -> None:
+    """Describes the image for scanners. `origins` has the source of each third-party file."""
+    owners = inventory.owners(origins.values())
+    packages = {*owners.values(), *inventory.linked(binary)}
+    for package in packages:
+        tree.file(f"/usr/share/doc/{package.name}/copyright", package.licence.read_bytes())
+        if package.manifest is not None:
+            tree.file(f"{DOCUMENTS}/{package.name}/package.json", package.manifest.read_bytes())
+            continue
+        # Scanners know this layout from the distroless images, which have no dpkg either.
+        record = f"/var/lib/dpkg/status.d/{package.name}"
+        tree.file(record, package.dpkg_record().encode())
+        sums = [
+            f"{hashlib.md5(tree.entries[path][1], usedforsecurity=False).hexdigest()}  {path[1:]}\n"
+            for path, origin in sorted(origins.items())
+            if owners[origin] == package
+        ]
+        tree.file(f"{record}.md5sums", "".join(sums).encode())
+    for name in ("/etc/os-release", "/etc/debian_version"):  # select the security advisories
+        tree.file(name, Path(name).read_bytes())
+    tree.file(SBOM, bundled.bill_of_materials(packages, "container").encode())
+    bundled.warn_of_updates(packages, "the image")
 
 
 def contents(system: System, binary: str, time: int) -> Tree:
@@ -163,15 +177,16 @@ def contents(system: System, binary: str, time: int) -> Tree:
     taken.add("/usr/bin/openssl")  # the Helm chart's scripts call the Kubernetes API with it
     taken.add(f"{system.folders[-1]}/ossl-modules/legacy.so")  # opens older PKCS12 stores
     curl = Path(binary).parent / "curl"  # from make/curl.sh
+    origins = {f"{system.folders[-1]}/{LIBCURL}": curl / LIBCURL}
     tree.file(f"{system.folders[-1]}/{LIBCURL}", system.stripped(str(curl / LIBCURL)), 0o755)
-    tree.file("/usr/share/doc/flotilla/curl.copyright", (curl / "copyright").read_bytes())
     taken |= system.libraries(binary, str(curl / LIBCURL), *(system.path(path) for path in taken))
     for path in sorted(taken):
         usr = path if path.startswith("/usr/") else "/usr" + path
-        tree.file(usr, Path(system.path(path)).read_bytes(), 0o755)
-    for path in system.licences(taken):
-        tree.file(path, Path(system.path(path)).read_bytes())
-    add_authorities(tree, system)
+        origins[usr] = Path(system.path(path))
+        tree.file(usr, origins[usr].read_bytes(), 0o755)
+    origins[BUNDLE] = add_authorities(tree, system)
+    inventory = bundled.Inventory(Path(binary).parent, system.root, ARCHITECTURES[system.machine])
+    add_records(tree, inventory, Path(binary), origins)
     tree.file("/usr/bin/flotilla", system.stripped(binary), 0o755)
     for source in sorted((HERE / "root").rglob("*")):
         if source.is_file():
@@ -192,7 +207,7 @@ def contents(system: System, binary: str, time: int) -> Tree:
     for name in ("/tmp", "/var/tmp"):
         tree.add(name, tarfile.DIRTYPE, 0o1777)
     for name in ("LICENSE", "NOTICE"):
-        tree.file(f"/usr/share/doc/flotilla/{name}", (SOURCES / name).read_bytes())
+        tree.file(f"{DOCUMENTS}/{name}", (SOURCES / name).read_bytes())
     return tree
 
 
@@ -252,7 +267,8 @@ def main() -> None:
     parser.add_argument("--unpack", help="only unpack the image into this directory, as root")
     options = parser.parse_args()
     system = System(options.root, options.machine)
-    layer = contents(system, options.binary, options.time).tar()
+    tree = contents(system, options.binary, options.time)
+    layer = tree.tar()
     if options.unpack:
         os.makedirs(options.unpack, exist_ok=True)
         subprocess.run(["tar", "-xp", "-C", options.unpack], input=layer, check=True)
@@ -264,6 +280,7 @@ def main() -> None:
         tags = [f"flotilla:{version}-{config['architecture']}"]
     packed = archive(layer, config, tags, options.time)
     Path(options.output).write_bytes(packed)
+    Path(options.output.removesuffix(".tar.gz") + ".cdx.json").write_bytes(tree.entries[SBOM][1])
     print(f"{options.output}: {len(packed) / 1e6:.1f} MB, unpacked {len(layer) / 1e6:.1f} MB")
 
 

@@ -59,4 +59,5 @@ def test_every_library_of_the_notice_is_listed():
     assert "libraft" in names
     # xxHash is a separate library only on some systems; elsewhere lz4 and zstd include it.
     sources = {"isa-l": "libisal", "libsmartcols": "util-linux", "xxhash": "lz4"}
+    sources["libraft"] = "raft"
     assert [name for name in names if sources.get(name, name) not in linked] == []
