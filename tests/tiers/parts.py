@@ -230,6 +230,8 @@ PARTS = [
     target("deb-test", ALONE, "the Debian package under systemd", root=True),
     target("distro-test", ALONE, "the README in fresh Debian 12 and 13 systems", root=True),
     target("image-test", ALONE, "containers killed and recreated", "PATIENCE=3", root=True),
+    target("compose-test", ALONE, "the manual's steps on the secured Compose file", root=True),
+    target("portable-test", ALONE, "glibc 2.34, and bills of materials with Syft", root=True),
     target("kubernetes-test", ALONE, "the Kubernetes manifest", root=True),
     target("helm-test", ALONE, "the Helm chart on a Kubernetes node", root=True),
     target("testcontainers", ALONE, "Testcontainers' Kafka modules", root=True),
