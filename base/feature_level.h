@@ -48,6 +48,9 @@ enum level {
     /* The transaction log records only the partitions that are added to a large
      * transaction (coordinator/txn/transaction_record.h). */
     LEVEL_TXN_ADDITIONS,
+    /* The audit log has warnings. Older releases would evict other events to
+     * keep them. */
+    LEVEL_AUDIT_WARNINGS = LEVEL_TXN_ADDITIONS,
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

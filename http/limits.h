@@ -86,5 +86,7 @@
 /* The versions that a request to the built-in registry visits in one event loop
  * iteration. */
 #define LIMIT_REGISTRY_SCAN 500
+/* Warning headers about a change. Proxies often limit a head to 4 KiB. */
+#define LIMIT_REST_WARNINGS 8
 
 #endif

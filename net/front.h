@@ -28,6 +28,7 @@ struct shard_clients {
     struct schema_checker *schema_checker;
     /* Copies of REST Proxy consumer instances; empty except on shard 0. */
     struct instance_copies *instances;
+    int n_previews; /* that are querying (net/api/preview/preview_call.h) */
     /* The block of producer ids that InitProducerId hands out. */
     int64_t producer_id_next, producer_id_end;
     struct producer_id_wait *producer_id_waits;

@@ -726,3 +726,19 @@ int codec_response_header(const struct codec_api *api, int version)
      * flexible header; so it never uses one. */
     return api->key == 18 || version < api->flexible ? 0 : 1;
 }
+
+void *codec_copy(const struct codec_message *m, const void *in, int version,
+                 struct arena *a)
+{
+    struct wire_writer writer;
+    struct wire_reader reader;
+    wire_writer_init(&writer, 0);
+    codec_encode(m, &writer, in, version);
+    void *bytes = arena_alloc(a, writer.size);
+    void *copy = arena_alloc(a, m->body->size);
+    wire_writer_copy(&writer, bytes);
+    wire_reader_init(&reader, bytes, writer.size);
+    wire_writer_free(&writer);
+    codec_decode(m, &reader, version, a, copy);
+    return reader.err == ERR_OK ? copy : NULL;
+}

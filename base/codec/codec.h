@@ -81,8 +81,12 @@ size_t codec_size(const struct codec_message *m, const void *in, int version);
  * referenced: they must live until the writer is freed. */
 void codec_encode(const struct codec_message *m, struct wire_writer *w,
                   const void *in, int version);
-/* The same in pieces, for messages that take long: `in` and what it points to
- * stay as they are meanwhile. */
+/* Copies `in` with all that it points to, by way of its encoding. NULL: the
+ * copy exceeds the arena's limit, or `in` is not valid in this version. */
+void *codec_copy(const struct codec_message *m, const void *in, int version,
+                 struct arena *a);
+/* codec_encode in pieces, for messages that take long: `in` and what it points
+ * to stay as they are meanwhile. */
 #define CODEC_DEPTH_MAX 8
 struct codec_encoding {
     const struct codec_message *message;

@@ -2,6 +2,7 @@
 #ifndef HTTP_CALL_CALL_IMPL_H
 #define HTTP_CALL_CALL_IMPL_H
 
+#include "http/limits.h"
 #include "http/call/call.h"
 #include "http/call/settings.h"
 #include "http/server/server.h"
@@ -75,6 +76,8 @@ struct call {
     bool streaming, events, has_policy;
     /* The ignored JSON fields for the Warning header, or NULL. */
     const char *ignored_fields;
+    const char *warnings[LIMIT_REST_WARNINGS]; /* of risks (warnings.h) */
+    int n_warnings;
     bool synced; /* rest_metadata_sync has refreshed this broker's metadata */
     int16_t denied_api; /* of the latest denied Kafka request; -1: none */
     /* The bytes that this call has added to the counters of the same names in

@@ -7,6 +7,7 @@
 #include "broker/shard/shard.h"
 #include "http/call/call_impl.h"
 #include "http/call/controller.h"
+#include "http/call/warnings.h"
 #include "http/limits.h"
 #include "link/client/denial.h"
 #include "net/route/session.h"
@@ -25,7 +26,7 @@ struct kafka_request {
     struct call *call;
     struct rest_kafka_options options;
     struct route_session *session;
-    struct route_call routed, find;
+    struct route_call routed, find, preview;
     struct arena copy; /* holds a copy of the request, for retries */
     uint64_t begun_ms, deadline_ms;
     unsigned attempts;
@@ -316,22 +317,12 @@ static void on_response(struct route_call *routed,
     }
 }
 
-/* Copies the request with all that it points to, by way of its encoding. */
 static bool keep_request(struct kafka_request *r)
 {
-    const struct codec_message *m = codec_api_find(r->options.api_key)->request;
-    struct wire_writer writer;
-    struct wire_reader reader;
-    wire_writer_init(&writer, 0);
-    codec_encode(m, &writer, r->options.request, r->options.version);
-    void *bytes = arena_alloc(&r->copy, writer.size);
-    void *request = arena_alloc(&r->copy, m->body->size);
-    wire_writer_copy(&writer, bytes);
-    wire_reader_init(&reader, bytes, writer.size);
-    wire_writer_free(&writer);
-    codec_decode(m, &reader, r->options.version, &r->copy, request);
-    r->options.request = request;
-    return reader.err == ERR_OK;
+    r->options.request =
+        codec_copy(codec_api_find(r->options.api_key)->request,
+                   r->options.request, r->options.version, &r->copy);
+    return r->options.request != NULL;
 }
 
 struct route_identity rest_identity_of(struct rest_call *call)
@@ -364,6 +355,10 @@ void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)
                                     .arg = r};
     env_timer_init(call->shard->env, &r->timer, on_timer, r);
     DL_APPEND(c->requests, r);
+    if (!o->without_warnings) {
+        rest_submit_preview(call, r->session, &r->preview, o->api_key,
+                            o->request);
+    }
     submit(r);
     if (o->retry_ms == REST_NO_RETRY || !keep_request(r)) {
         return;

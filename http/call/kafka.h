@@ -4,7 +4,8 @@
  *
  * A request is encoded at once, so it may be on the stack. It is sent again
  * while its response has an error that a new leader or coordinator would fix,
- * and `done` gets the last response. If there is none, the call fails. */
+ * and `done` gets the last response. If there is none, the call fails. A risky
+ * change gives the call's response a Warning header for each risk. */
 #ifndef HTTP_CALL_KAFKA_H
 #define HTTP_CALL_KAFKA_H
 
@@ -32,6 +33,7 @@ struct rest_kafka_options {
     /* The caller charges fetched bytes to the quota itself, with
      * throttle_page. */
     bool paged;
+    bool without_warnings; /* the client previews the change itself */
 };
 void rest_kafka_with(struct rest_call *call,
                      const struct rest_kafka_options *options);

@@ -50,6 +50,9 @@ static void respond(struct rest_call *call, enum http_status status)
                          "299 - \"Ignored unknown or repeated fields:%s\"",
                          c->ignored_fields));
     }
+    for (int i = 0; status < HTTP_BAD_REQUEST && i < c->n_warnings; i++) {
+        rest_header(call, "Warning", c->warnings[i]);
+    }
     add_safety_headers(call);
     http_response(c->exchange, status, call->content_type, &call->out.text);
     call_end(c);

@@ -54,6 +54,7 @@ static const struct admin_api {
     {API_LIST_TRANSACTIONS, 2},
     {API_METADATA, 12},
     {API_OFFSET_COMMIT, 9},
+    {API_PREVIEW_CHANGES, 0},
     {API_SHARE_GROUP_DESCRIBE, 1},
     {API_STREAMS_GROUP_DESCRIBE, 0},
     {API_UNDELETE_TOPIC, 0},
@@ -98,6 +99,7 @@ static void send_request(struct rest_call *call)
         .retry_ms = retry ? LIMIT_ADMIN_RETRY_MS : REST_NO_RETRY,
         .to_broker = a->broker >= 0,
         .broker = (node_id)a->broker,
+        .without_warnings = true,
     };
     rest_kafka_with(call, &options);
 }

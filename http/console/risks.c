@@ -1,5 +1,6 @@
-/* POST /v1/risks: what a change would delete or expose. The console sends the
- * facts that it has read, and metadata/risk/risk.h judges them. */
+/* POST /v1/risks and /v1/risks/acl judge facts that the client has collected.
+ * They remain for programs written against release 0.5.0. The console uses
+ * /v1/admin/preview_changes. */
 #include "base/mem.h"
 #include "broker/shard/shard.h"
 #include "http/call/kafka.h"
@@ -75,7 +76,7 @@ static bool read_jobs(struct rest_call *call, struct risk_jobs **jobs,
             !rest_field_int(call, item, "start_offset", REST_REQUIRED, 0,
                             INT64_MAX, &j->start_offset) ||
             !rest_field_int(call, item, "waiting", REST_REQUIRED, 0, INT64_MAX,
-                            &j->waiting) ||
+                            &j->pending) ||
             !rest_field_int(call, item, "cut", REST_OPTIONAL, 0, INT64_MAX,
                             &j->cut)) {
             return false;

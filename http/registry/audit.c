@@ -4,9 +4,11 @@
 
 #include "broker/shard/shard.h"
 #include "http/call/call_impl.h"
+#include "http/call/warnings.h"
 #include "http/registry/request.h"
 #include "metadata/limits.h"
 #include "metadata/metadata.h"
+#include "metadata/risk/risk.h"
 #include "net/front.h"
 #include "net/wire/connection.h"
 
@@ -72,7 +74,9 @@ static void on_sent(struct shard_task *task)
     (void)rest_release(report->call);
 }
 
-void registry_audit(struct rest_call *call, const struct registry_write *write)
+static void report_event(struct rest_call *call,
+                         const struct registry_write *write, const char *action,
+                         const char *detail)
 {
     struct report *report = REST_NEW(call, struct report, 1);
     report->call = call;
@@ -82,11 +86,11 @@ void registry_audit(struct rest_call *call, const struct registry_write *write)
         .at_ms = env_wall_ms(call->shard->env),
         .texts = {.user = call->user,
                   .address = call_of(call)->identity.host,
-                  .action = actions[write->operation],
+                  .action = action,
                   .resource = shortened(
                       call, write->subject.n > 0 ? "subject:" : "subject:*",
                       write->subject),
-                  .detail = detail_of(call, write)}};
+                  .detail = detail}};
     /* In case this broker stops before the metadata has the event. */
     bool closing = call_of(call)->home->closing;
     if (closing ||
@@ -97,5 +101,23 @@ void registry_audit(struct rest_call *call, const struct registry_write *write)
         rest_hold(call);
         shard_task_begin(&report->task, call->shard,
                          broker_shard(call->shard->broker, 0));
+    }
+}
+
+void registry_audit(struct rest_call *call, const struct registry_write *write)
+{
+    struct risks risks = {.arena = &call->arena};
+    report_event(call, write, actions[write->operation],
+                 detail_of(call, write));
+    if (write->operation == REGISTRY_DELETE_VERSION ||
+        write->operation == REGISTRY_DELETE_SUBJECT) {
+        risk_of_schema_deletion(&risks, write->permanent);
+    }
+    for (const struct risk *r = risks.first; r != NULL; r = r->next) {
+        rest_warn(call, wire_str_of(r->message));
+        if (image_level(call->shard->image) >= LEVEL_AUDIT_WARNINGS) {
+            report_event(call, write, audit_action_names[AUDIT_WARNING],
+                         r->message);
+        }
     }
 }

@@ -15,6 +15,15 @@ const char *risk_kind_name(enum risk_kind kind)
     return names[kind];
 }
 
+enum risk_kind risk_kind_find(struct wire_str name)
+{
+    enum risk_kind kind = RISK_ORDER;
+    while (kind != RISK_RECORDS && !wire_str_is(name, risk_kind_name(kind))) {
+        kind--;
+    }
+    return kind;
+}
+
 void risk_add(struct risks *out, enum risk_kind kind, const char *key,
               const char *message)
 {
@@ -26,12 +35,12 @@ void risk_add(struct risks *out, enum risk_kind kind, const char *key,
     *end = arena_copy(out->arena, &risk, sizeof risk);
 }
 
-/* An upper bound: the offsets of the waiting records are not known. */
+/* An upper bound: the offsets of the pending records are not known. */
 static int64_t dropped_jobs(const struct risk_jobs *j)
 {
-    return j->waiting <= 0 || j->start_offset < 0 || j->cut <= j->start_offset
+    return j->pending <= 0 || j->start_offset < 0 || j->cut <= j->start_offset
                ? 0
-               : MIN(j->waiting, j->cut - j->start_offset);
+               : MIN(j->pending, j->cut - j->start_offset);
 }
 
 void risk_of_jobs(struct risks *out, const struct risk_jobs *jobs, size_t n)
@@ -49,6 +58,48 @@ void risk_of_jobs(struct risks *out, const struct risk_jobs *jobs, size_t n)
                                   j->topic));
             sum = 0;
         }
+    }
+}
+
+void risk_of_dead_letter_originals(struct risks *out,
+                                   const struct risk_jobs *jobs, size_t n)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; i < n; i++) {
+        int64_t most = MAX(0, MIN(jobs[i].dead_letters, jobs[i].cut));
+        sum += MIN(most, INT64_MAX - sum);
+    }
+    if (sum > 0) {
+        risk_add(out, RISK_JOBS, out->jobs_key,
+                 arena_printf(out->arena,
+                              "Share group %s can lose the contents of up to "
+                              "%lld dead letter%s: they have no copy of their "
+                              "records in topic %s.",
+                              jobs->group, (long long)sum, sum == 1 ? "" : "s",
+                              jobs->topic));
+    }
+}
+
+void risk_of_dead_letter_topic_deletion(struct risks *out, const char *group)
+{
+    risk_add(out, RISK_RECORDS, NULL,
+             arena_printf(out->arena,
+                          "This is the dead-letter topic of share group %s. "
+                          "Its dead letters will be deleted, and records that "
+                          "fail stay unfinished until the topic exists again.",
+                          group));
+}
+
+void risk_of_schema_deletion(struct risks *out, bool permanent)
+{
+    risk_add(out, RISK_ACCESS, NULL,
+             "Running producers that use a deleted schema will be rejected if "
+             "their topic validates schemas. Producers that do not register "
+             "schemas will fail when they restart.");
+    if (permanent) {
+        risk_add(out, RISK_RECORDS, NULL,
+                 "Stored records that use these schemas become unreadable, "
+                 "unless another subject has the same schema.");
     }
 }
 
@@ -83,37 +134,4 @@ void risk_of_redrive(struct risks *out, const char *group)
                           "redriven record follows the later records of its "
                           "key that were already delivered.",
                           group));
-}
-
-/* Whether a resource that the ACL matches is left without ACLs. A pattern is
- * tested with a name that no narrower ACL is likely to match. */
-static bool uncovers(const struct acl *acl, const struct acls *remaining,
-                     struct arena *arena)
-{
-    bool prefixed = acl->pattern == ACL_PREFIXED;
-    const char *name = prefixed ? arena_printf(arena, "%s\1", acl->name)
-                       : strcmp(acl->name, "*") == 0 ? "\1"
-                                                     : acl->name;
-    const struct acl_question q = {.user = WIRE_STR(""),
-                                   .host = "",
-                                   .operation = ACL_DESCRIBE,
-                                   .resource = acl->resource,
-                                   .name = wire_str_of(name)};
-    return !acls_decide(remaining, &q).about;
-}
-
-void risk_of_acl_removal(struct risks *out, const struct acl *acl,
-                         const struct acls *remaining)
-{
-    if (acl->permission == ACL_DENY) {
-        risk_add(out, RISK_ACCESS, NULL,
-                 "Removing a Deny grants this permission at once, if another "
-                 "ACL allows it.");
-    }
-    if (remaining != NULL && uncovers(acl, remaining, out->arena)) {
-        risk_add(out, RISK_ACCESS, NULL,
-                 "The resource is left without ACLs. With "
-                 "allow.everyone.if.no.acl.found=true, every user gets full "
-                 "access to it.");
-    }
 }

@@ -1,5 +1,5 @@
-/* What a change would delete or expose. The commands and the console collect
- * the facts, and present these results. Pure. */
+/* What a change would delete or expose. net/preview collects the facts. Pure.
+ */
 #ifndef METADATA_RISK_RISK_H
 #define METADATA_RISK_RISK_H
 
@@ -16,6 +16,8 @@ enum risk_kind {
 };
 /* The kind's name in JSON. */
 const char *risk_kind_name(enum risk_kind kind);
+/* A kind that only a newer release knows counts as RISK_RECORDS. */
+enum risk_kind risk_kind_find(struct wire_str name);
 
 struct risk {
     enum risk_kind kind;
@@ -47,7 +49,7 @@ enum risk_source {
 };
 /* Converts Kafka's config_source. A built-in default gives RISK_SOURCES. */
 enum risk_source risk_source_of(int config_source);
-#define RISK_KEYS 11
+#define RISK_KEYS 12
 
 /* The settings that can delete the data of a topic or group. Starts zeroed. */
 struct risk_settings {
@@ -63,6 +65,7 @@ const struct config_key *risk_key(int index);
 /* The index of a topic or group key, or of the broker key that is its default.
  * -1 if a change of the key at run time deletes nothing. */
 int risk_key_index(const char *name);
+int risk_key_find(struct wire_str name);
 /* Copies a value; NULL removes it. Ignores keys without an index, and values
  * that a broker would reject. */
 void risk_settings_set(struct risk_settings *s, enum risk_source source,
@@ -76,16 +79,21 @@ enum risk_declaration { RISK_UNDECLARED, RISK_KEEPS_DATA, RISK_DELETES_DATA };
 enum risk_declaration risk_declaration(const struct config_key *key);
 
 /* ---- pending jobs -------------------------------------------------------- */
-/* A share group's records in one partition that wait for their delivery time or
- * for a retry. */
+/* A share group's records in one partition. */
 struct risk_jobs {
     const char *group, *topic;
     int32_t partition;
-    int64_t start_offset, waiting;
-    int64_t cut; /* the change affects the offsets below this one */
+    int64_t start_offset;
+    int64_t pending;      /* the unfinished records that the change can drop */
+    int64_t dead_letters; /* written so far */
+    int64_t cut;          /* the change affects the offsets below this one */
 };
 /* Entries with the same group and topic must be adjacent. */
 void risk_of_jobs(struct risks *out, const struct risk_jobs *jobs, size_t n);
+/* For one topic of a group that does not copy records into its dead letters. */
+void risk_of_dead_letter_originals(struct risks *out,
+                                   const struct risk_jobs *jobs, size_t n);
+void risk_of_dead_letter_topic_deletion(struct risks *out, const char *group);
 
 /* ---- other changes ------------------------------------------------------- */
 void risk_of_topic_deletion(struct risks *out);
@@ -93,9 +101,14 @@ void risk_of_replication_factor(struct risks *out, int before, int after);
 /* For a share group with share.ordering=key. */
 void risk_of_new_partitions(struct risks *out, const char *group);
 void risk_of_redrive(struct risks *out, const char *group);
+void risk_of_schema_deletion(struct risks *out, bool permanent);
 /* `remaining` are the ACLs after the whole change. It is NULL if the brokers
  * are known to deny access to resources without ACLs. */
 void risk_of_acl_removal(struct risks *out, const struct acl *acl,
                          const struct acls *remaining);
+/* For a topic's records that return under another name. `acls` is NULL if they
+ * are unknown. `open`: every user may read a topic that has no ACL. */
+void risk_of_new_name(struct risks *out, const struct acls *acls, bool open,
+                      const char *from, const char *to);
 
 #endif

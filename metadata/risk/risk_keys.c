@@ -80,7 +80,6 @@ static const char *const keeping_broker_keys[] = {
     "auto.create.topics.enable",
     "bootstrap.users.file",
     "broker.dead.after.ms",
-    "broker.disk.replace",
     "broker.drain",
     "broker.drain.until.ms",
     "broker.id",

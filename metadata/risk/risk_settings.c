@@ -17,6 +17,7 @@ enum key {
     DELIVERY_LIMIT,
     TIER_ADOPT,
     TIER_DISCARD,
+    DISK_REPLACE,
     N_KEYS
 };
 _Static_assert(N_KEYS == RISK_KEYS, "RISK_KEYS is the number of keys");
@@ -227,6 +228,16 @@ static void check_discard(const struct edit *e)
     }
 }
 
+static void check_disk_replacement(const struct edit *e)
+{
+    if (strcmp(e->to, "once") == 0) {
+        report(e, RISK_RECORDS,
+               "A broker can rejoin with an empty disk even if partitions need "
+               "the old one, which loses their records. `flotilla node "
+               "replace-disk` checks that first");
+    }
+}
+
 static const struct {
     enum config_scope scope;
     const char *name;
@@ -249,6 +260,8 @@ static const struct {
                         check_delivery_limit},
     [TIER_ADOPT] = {CONFIG_BROKER, "tier.adopt", check_adoption},
     [TIER_DISCARD] = {CONFIG_BROKER, "tier.adopt.discard", check_discard},
+    [DISK_REPLACE] = {CONFIG_BROKER, "broker.disk.replace",
+                      check_disk_replacement},
 };
 
 const struct config_key *risk_key(int index)
@@ -260,16 +273,21 @@ const struct config_key *risk_key(int index)
     return key;
 }
 
-int risk_key_index(const char *name)
+int risk_key_find(struct wire_str name)
 {
     for (int i = 0; i < N_KEYS; i++) {
         const struct config_key *key = risk_key(i);
-        if (strcmp(name, key->name) == 0 ||
-            (key->synonym != NULL && strcmp(name, key->synonym) == 0)) {
+        if (wire_str_is(name, key->name) ||
+            (key->synonym != NULL && wire_str_is(name, key->synonym))) {
             return i;
         }
     }
     return -1;
+}
+
+int risk_key_index(const char *name)
+{
+    return risk_key_find(wire_str_of(name));
 }
 
 enum risk_source risk_source_of(int config_source)

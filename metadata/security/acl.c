@@ -134,6 +134,14 @@ bool acls_have(const struct acls *acls, const struct acl *acl)
     return found;
 }
 
+int acls_index(const struct acls *acls, const struct acl *acl)
+{
+    bool found;
+    int at = place(acls, acl, &found);
+    ASSERT(found);
+    return at;
+}
+
 bool acls_add(struct acls *acls, const struct acl *acl)
 {
     ASSERT(acl->name != NULL && acl->principal != NULL && acl->host != NULL);

@@ -95,6 +95,8 @@ bool acls_add(struct acls *acls, const struct acl *acl);
 /* Returns false if the set does not have the ACL. */
 bool acls_remove(struct acls *acls, const struct acl *acl);
 bool acls_have(const struct acls *acls, const struct acl *acl);
+/* The position in `list` of an ACL that the set has. */
+int acls_index(const struct acls *acls, const struct acl *acl);
 
 /* An authorization request. */
 struct acl_question {

@@ -22,7 +22,8 @@ const char *const audit_action_names[AUDIT_ACTION_COUNT] = {
     [AUDIT_BACKUP] = "backup",
     [AUDIT_RESTORE] = "restore",
     [AUDIT_HOLD_COMMITS] = "hold-commits",
-    [AUDIT_BACKUP_DONE] = "backup-done"};
+    [AUDIT_BACKUP_DONE] = "backup-done",
+    [AUDIT_WARNING] = "warning"};
 
 /* The reserved shares of both limits, in percent. The classes divide one log,
  * so that every release can load a snapshot without evicting events. */

@@ -24,6 +24,7 @@ enum audit_action {
     AUDIT_RESTORE,
     AUDIT_HOLD_COMMITS,
     AUDIT_BACKUP_DONE,
+    AUDIT_WARNING, /* from LEVEL_AUDIT_WARNINGS on */
     AUDIT_ACTION_COUNT
 };
 extern const char *const audit_action_names[AUDIT_ACTION_COUNT];

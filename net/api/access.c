@@ -16,9 +16,8 @@
 #define GROUP_OPERATIONS 3400
 #define CLUSTER_OPERATIONS 8096
 
-/* Queries the authorizer for this request's client. */
-static bool is_allowed(const struct request *rq, enum access op,
-                       enum acl_resource type, struct wire_str name)
+bool access_allows(const struct request *rq, enum access op,
+                   enum acl_resource type, struct wire_str name)
 {
     /* The image may be read only on the request's shard. */
     ASSERT(request_is_active(rq));
@@ -61,7 +60,7 @@ static enum kafka_error authorize(const struct request *rq, enum access op,
                                   enum acl_resource type, struct wire_str name,
                                   enum kafka_error error)
 {
-    if (is_allowed(rq, op, type, name)) {
+    if (access_allows(rq, op, type, name)) {
         return KAFKA_NONE;
     }
     log_denied(rq, op, type, name);
@@ -131,15 +130,15 @@ enum kafka_error access_create_topic(const struct request *rq,
                                      struct wire_str name)
 {
     struct wire_str cluster = WIRE_STR(ACL_CLUSTER_NAME);
-    return is_allowed(rq, ACCESS_CREATE, ACL_CLUSTER, cluster)
+    return access_allows(rq, ACCESS_CREATE, ACL_CLUSTER, cluster)
                ? KAFKA_NONE
                : access_topic_name(rq, ACCESS_CREATE, name);
 }
 
 bool access_deletes_any_topic(const struct request *rq)
 {
-    return is_allowed(rq, ACCESS_DELETE, ACL_CLUSTER,
-                      WIRE_STR(ACL_CLUSTER_NAME));
+    return access_allows(rq, ACCESS_DELETE, ACL_CLUSTER,
+                         WIRE_STR(ACL_CLUSTER_NAME));
 }
 
 static int keep_allowed(struct request *rq, enum access op,
@@ -225,7 +224,7 @@ const struct image_topic *access_offsets_topic(const struct request *rq)
 enum kafka_error access_transactional_id(const struct request *rq,
                                          enum access op, struct wire_str id)
 {
-    return is_allowed(rq, op, ACL_TRANSACTIONAL_ID, id)
+    return access_allows(rq, op, ACL_TRANSACTIONAL_ID, id)
                ? KAFKA_NONE
                : KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
 }
@@ -277,14 +276,14 @@ enum kafka_error access_tokens_of(struct request *rq, enum access op,
 {
     const char *name = arena_printf(&rq->arena, "User:%.*s", (int)user.n,
                                     user.n > 0 ? user.p : "");
-    return is_allowed(rq, op, ACL_USER, wire_str_of(name))
+    return access_allows(rq, op, ACL_USER, wire_str_of(name))
                ? KAFKA_NONE
                : KAFKA_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
 }
 
 enum kafka_error access_token(const struct request *rq, struct wire_str id)
 {
-    return is_allowed(rq, ACCESS_DESCRIBE, ACL_DELEGATION_TOKEN, id)
+    return access_allows(rq, ACCESS_DESCRIBE, ACL_DELEGATION_TOKEN, id)
                ? KAFKA_NONE
                : KAFKA_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
 }
@@ -392,7 +391,8 @@ static int32_t operations(const struct request *rq, enum acl_resource type,
     int32_t allowed = 0;
     for (int op = ACCESS_READ; op <= ACCESS_IDEMPOTENT_WRITE; op++) {
         int32_t bit = 1 << op;
-        if ((known & bit) != 0 && is_allowed(rq, (enum access)op, type, name)) {
+        if ((known & bit) != 0 &&
+            access_allows(rq, (enum access)op, type, name)) {
             allowed |= bit;
         }
     }

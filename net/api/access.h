@@ -26,6 +26,10 @@ enum access {
     ACCESS_DESCRIBE_TOKENS = 14
 };
 
+/* Whether the client has a permission. It logs no denial. */
+bool access_allows(const struct request *rq, enum access op,
+                   enum acl_resource type, struct wire_str name);
+
 /* ---- topics -------------------------------------------------------------- */
 /* Authorizes `op` and finds the topic, by id if the id is not zero, and
  * otherwise by name. On failure, *topic is NULL and the error is

@@ -118,6 +118,7 @@ void api_describe_delegation_token(struct request *rq);
 const char *api_token_credential(const struct request *rq, const char *id,
                                  const char *kept);
 void api_describe_audit(struct request *rq);
+void api_preview_changes(struct request *rq);
 
 /* A producer id that nobody has; `then` comes at once or later. */
 void api_producer_id(struct request *rq,

@@ -1,5 +1,6 @@
 /* Which handler serves which API. What has no handler is not offered. */
 #include "net/api/api.h"
+#include "net/api/preview/audit_warnings.h"
 #include "net/wire/request.h"
 #include "net/quota/throttle.h"
 #include "schema/apis.h"
@@ -103,6 +104,7 @@ static const struct {
     {API_EXPIRE_DELEGATION_TOKEN, api_expire_delegation_token},
     {API_DESCRIBE_DELEGATION_TOKEN, api_describe_delegation_token},
     {API_DESCRIBE_AUDIT, api_describe_audit},
+    {API_PREVIEW_CHANGES, api_preview_changes},
 };
 
 #define N_HANDLERS (sizeof handlers / sizeof handlers[0])
@@ -122,7 +124,7 @@ void request_dispatch(struct request *rq)
     for (size_t i = 0; i < N_HANDLERS; i++) {
         if (handlers[i].key == rq->api_key) {
             throttle_begin(rq);
-            handlers[i].handle(rq);
+            audit_warnings_handle(rq, handlers[i].handle);
             throttle_end(rq);
             return;
         }

@@ -117,6 +117,12 @@ void request_respond(struct request *rq, const struct codec_message *message,
     const struct codec_api *api = codec_api_find(rq->api_key);
     struct codec_encoding e;
     struct wire_writer w;
+    if (rq->intercept != NULL) {
+        __typeof__(rq->intercept) intercept = rq->intercept;
+        rq->intercept = NULL;
+        intercept(rq, message, in, rq->intercept_arg);
+        return;
+    }
     handler_done(rq);
     if (rq->numbers != NULL) {
         api_stats_errors(rq->numbers, message, in, rq->api_version);

@@ -96,6 +96,11 @@ struct request {
      * response are written or dropped (pins of fetched data). May be NULL. */
     void (*release)(struct request *rq);
     void *handler_data; /* the handler's */
+    /* If set, request_respond clears it and calls it instead. It must respond.
+     */
+    void (*intercept)(struct request *rq, const struct codec_message *message,
+                      const void *response, void *arg);
+    void *intercept_arg;
     /* Its handler is still at the beginning of it, in pieces: requests behind
      * it on its connection wait, and `begun` is called when they need not. */
     bool in_pieces;

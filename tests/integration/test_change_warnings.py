@@ -1,11 +1,15 @@
 """Commands say what a change would delete or expose."""
 
+import contextlib
 import json
+import os
 import time
 
+import pytest
 from command_line import tool
-from harness import comes_to
+from harness import ROOT, comes_to
 from members import TOLERATE_STALLS, Members
+from release import release
 
 DAY_MS = 86_400_000
 AUTHORIZER = [
@@ -46,6 +50,20 @@ def schedule_jobs(cluster, count):
     comes_to(
         lambda: cluster.ask("group explain w")["offsets"][0], lambda row: row["waiting"] == count
     )
+
+
+@pytest.fixture(params=["broker", pytest.param("command", marks=pytest.mark.slow)])
+def start_cluster(request, build, port):
+    """With brokers of release 0.5.0, the command computes the preview."""
+    brokers = build if request.param == "broker" else release(build, "0.5.0")
+    with contextlib.ExitStack() as stack:
+
+        def start(n, *settings):
+            cluster = stack.enter_context(Members(brokers, n, port, settings))
+            cluster.binary = os.path.join(ROOT, build, "flotilla")
+            return cluster
+
+        yield start
 
 
 def test_a_shorter_default_names_the_topics_that_inherit_it(start_cluster):

@@ -22,8 +22,7 @@ struct walk {
 
 static bool selects(struct walk *w, const json_t *names, struct wire_str name)
 {
-    return names == NULL ||
-           json_object_get(names, client_text(w->arena, name)) != NULL;
+    return json_object_get(names, client_text(w->arena, name)) != NULL;
 }
 
 /* Errors that say that the object is gone, or is not the user's concern, do not
@@ -113,9 +112,7 @@ static void visit_broker(struct walk *w,
     }
     (void)succeeded(w, out.error_code);
     for (int i = 0; i < out.n_groups; i++) {
-        if (selects(w, w->survey->groups, out.groups[i].group_id)) {
-            visit_group(w, out.groups[i].group_id);
-        }
+        visit_group(w, out.groups[i].group_id);
     }
 }
 

@@ -9,9 +9,8 @@
 #include "tools/cli/cli.h"
 
 struct share_survey {
-    /* Objects whose keys are the selected names. NULL selects all that the user
-     * may describe. */
-    const json_t *groups, *topics;
+    /* An object whose keys are the selected topics. */
+    const json_t *topics;
     void (*visit)(void *arg, const char *group, const char *topic,
                   const struct describe_share_state_response_partition *p);
     void *arg;

@@ -58,7 +58,8 @@ export async function adminUnchecked<A extends keyof Apis>(
     query: { broker, int64: "string" },
     timeoutMs,
   });
-  explainDenials(api, response);
+  // A preview explains its own denials.
+  if (api !== "preview_changes") explainDenials(api, response);
   return response;
 }
 

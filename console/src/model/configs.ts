@@ -28,7 +28,7 @@ const SOURCES: Record<number, string> = {
 const OWN_SOURCE: Record<number, number> = { [TOPIC]: 1, [BROKER]: 2, [GROUP]: 8 };
 
 export const sourceName = (config: Config) => SOURCES[config.config_source] ?? "Default";
-export const ownSource = ({ type }: Resource) => OWN_SOURCE[type];
+const ownSource = ({ type }: Resource) => OWN_SOURCE[type];
 export const isOverride = (resource: Resource, config: Config) =>
   config.config_source === ownSource(resource);
 

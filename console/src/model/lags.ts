@@ -88,7 +88,7 @@ export async function loadLags(lag_query: LagQuery): Promise<Lags> {
 export const useLags = (query: LagQuery) => useQuery(["lags", query], () => loadLags(query));
 
 /** The groups that read a topic. `complete` says that every listed group was checked. */
-export async function loadReaders(topic: string) {
+async function loadReaders(topic: string) {
   const listed = await loadListing();
   const lags = await loadLags({ topic, max_groups: GROUPS_PER_BROKER });
   const complete = lags.complete && !listed.incomplete && lags.checked >= listed.groups.length;

@@ -1,104 +1,68 @@
-// What a change would delete or expose. The broker has the rule; this file collects its facts.
+// What a change would delete or expose, and what prevents it. The broker decides both.
 
-import { adminUnchecked, check } from "../api/admin";
-import { optional, request } from "../api/http";
-import { mapConcurrently } from "../lib/collections";
+import { adminUnchecked, check, type RequestOf } from "../api/admin";
 import { useQuery } from "../lib/query";
 import type { Acl } from "./acls";
-import { BROKER, type Config, ownSource, type Resource, TOPIC } from "./configs";
-import { loadReaders } from "./lags";
-import { type PartitionId, partitionName } from "./topics";
+import { BROKER, type Config, type Resource, TOPIC } from "./configs";
+
+export type Change = NonNullable<RequestOf<"preview_changes">["changes"]>[number];
 
 export interface Risk {
-  kind: "records" | "history" | "jobs" | "access" | "order";
+  kind: string;
   message: string;
 }
 
-/** Selects the pending jobs of one topic or group. An empty scope selects none. */
-interface Scope {
-  topic?: string;
-  group?: string;
+export interface Preview {
+  risks: Risk[];
+  /** What the broker could not check. */
+  gaps: string[];
+  /** Why the broker would reject the change. */
+  obstacle?: string;
 }
 
-async function stateOf(group: string, topic?: string) {
-  const offsets = await adminUnchecked("describe_share_group_offsets", {
-    groups: [{ group_id: group, topics: null }],
-  });
-  const topics = check(offsets.groups[0])
-    .topics.map((t) => t.topic_name)
-    .filter((name) => topic === undefined || name === topic);
-  const state = check(await adminUnchecked("describe_share_state", { group_id: group, topics }));
-  return state.topics.flatMap((t) => t.partitions.map((p) => ({ ...p, group, topic: t.name })));
-}
+const NAMES_SHOWN = 10;
 
-/** Leaves out the groups that are known not to read the topic, or to have too few jobs in it. */
-async function mayRead(names: string[], topic: string, minJobs: number) {
-  const readers = await optional(loadReaders(topic));
-  if (!readers?.complete || readers.matching > readers.groups.length) return names;
-  const found = readers.groups.filter((g) => g.waiting >= minJobs || g.unknown).map((g) => g.name);
-  return found.filter((name) => names.includes(name));
-}
-
-async function loadStates({ topic, group }: Scope, minJobs: number) {
-  if (topic === undefined && group === undefined) return [];
-  const { groups } = await adminUnchecked("list_groups", { types_filter: ["share"] });
-  let names = groups.map((g) => g.group_id).filter((id) => group === undefined || id === group);
-  if (topic !== undefined && names.length > 1) names = await mayRead(names, topic, minJobs);
-  const found = await mapConcurrently(names, (name) => optional(stateOf(name, topic)));
-  return found.flatMap((states) => states ?? []);
-}
-
-const loadJobs = async (scope: Scope) =>
-  (await loadStates(scope, 1))
-    .filter((p) => Number(p.waiting) > 0 && Number(p.start_offset) >= 0)
-    .map(({ group, topic, partition_index: partition, start_offset, waiting }) => ({
-      id: partitionName({ topic, partition }),
-      facts: { group, topic, start_offset, waiting },
-    }));
-
-const useJobs = (scope: Scope) => useQuery(["jobs", scope], () => loadJobs(scope), 0).data ?? [];
-
-const useAssessment = (path: string[], body: object) =>
-  useQuery(
-    [path, body],
-    async () => (await request<{ risks: Risk[] }>("POST", path, { body })).risks,
-    0,
-  );
-
-/** A null value removes the override. */
-export function useSettingRisks(
-  resource: Resource,
-  configs: Config[],
-  name: string,
-  value: string | null,
-) {
-  const any_topic = resource.type === BROKER;
-  const scope = any_topic ? {} : { [resource.type === TOPIC ? "topic" : "group"]: resource.name };
-  const open = configs.filter((config) => !config.is_sensitive);
-  return useAssessment(["risks"], {
-    any_topic,
-    settings: open.flatMap((c) => c.synonyms.map((synonym) => ({ ...synonym, name: c.name }))),
-    changes: open.some((c) => c.name === name)
-      ? [{ name, value, source: ownSource(resource) }]
-      : [],
-    jobs: useJobs(scope).map((jobs) => jobs.facts),
+/** A broker's default can affect many topics, which then share one warning. */
+function byMessage(risks: (Risk & { resource: string; name: string })[], change: Change): Risk[] {
+  const merged = new Map<string, { kind: string; names: string[] }>();
+  for (const { kind, message, resource, name } of risks) {
+    const entry = merged.get(message) ?? { kind, names: [] };
+    const inherits = change.operation === "alter-broker-config" && resource.endsWith("topic");
+    if (inherits && kind !== "jobs") entry.names.push(name);
+    merged.set(message, entry);
+  }
+  return [...merged].map(([message, { kind, names }]) => {
+    const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : "";
+    const topics = ` Topics: ${names.slice(0, NAMES_SHOWN).join(", ")}${more}.`;
+    return { kind, message: names.length > 0 ? message + topics : message };
   });
 }
 
-/** Without `cuts`, the change drops all jobs in the scope, and otherwise those below an offset. */
-export function useJobRisks(scope: Scope, cuts?: (PartitionId & { to?: bigint })[]) {
-  const offsets = new Map(cuts?.map((cut) => [partitionName(cut), cut.to]));
-  const jobs = useJobs(scope).map(({ id, facts }) =>
-    cuts ? { ...facts, cut: String(offsets.get(id) ?? 0) } : facts,
+async function loadPreview(change?: Change): Promise<Preview> {
+  if (!change) return { risks: [], gaps: [] };
+  const { gaps, results } = check(
+    await adminUnchecked("preview_changes", { changes: [change], check_obstacles: true }),
   );
-  return useAssessment(["risks"], { jobs });
+  return {
+    risks: byMessage(results[0]?.risks ?? [], change),
+    gaps,
+    obstacle: results[0]?.error && (results[0].error_message ?? results[0].error),
+  };
 }
 
-export function useNewPartitionRisks(topic: string) {
-  const states = useQuery(["share states", topic], () => loadStates({ topic }, 0), 0).data ?? [];
-  const ordered = new Set(states.filter((p) => p.ordered).map((p) => p.group));
-  return useAssessment(["risks"], { moved_keys: [...ordered].map((group) => ({ group })) });
+/** Without a change, the preview is empty. */
+export const usePreview = (change?: Change) =>
+  useQuery(["preview", change], () => loadPreview(change), 0);
+
+/** A null value removes the override. A secret is sent only when it is saved. */
+export function settingChange(resource: Resource, config: Config, value: string | null) {
+  const scope = resource.type === BROKER ? "broker" : resource.type === TOPIC ? "topic" : "group";
+  if (config.is_sensitive || value === (config.value ?? "")) return undefined;
+  return {
+    operation: `alter-${scope}-config`,
+    name: resource.name,
+    configs: [{ name: config.name, value }],
+  };
 }
 
-export const useAclRemovalRisks = ({ warning: _, ...acl }: Acl) =>
-  useAssessment(["risks", "acl"], { creations: [acl] });
+export const aclRemoval = ({ warning: _, ...acl }: Acl) => ({ operation: "remove-acl", acl });

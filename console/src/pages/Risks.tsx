@@ -1,19 +1,25 @@
-// Shows in a dialog what its change would delete or expose.
+// Shows in a dialog what its change would delete or expose, and what prevents it.
 
 import type { Query } from "../lib/query";
-import type { Risk } from "../model/risks";
+import type { Preview } from "../model/risks";
 import { Notice } from "../ui/status";
 
-export function Risks({ query: { data, error } }: { query: Query<Risk[]> }) {
+export function Risks({ query: { data, error } }: { query: Query<Preview> }) {
   if (error)
     return (
       <Notice tone="warn" title="The effect of this change could not be checked.">
         {error.message}
       </Notice>
     );
+  if (!data) return null;
   return (
     <>
-      {data?.map(({ message }) => (
+      {data.obstacle && (
+        <Notice tone="info" title="The broker would reject this change.">
+          {data.obstacle}
+        </Notice>
+      )}
+      {[...data.risks.map((risk) => risk.message), ...data.gaps].map((message) => (
         <Notice key={message} tone="warn">
           {message}
         </Notice>

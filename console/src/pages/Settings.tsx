@@ -12,7 +12,7 @@ import {
   setConfig,
   sourceName,
 } from "../model/configs";
-import { useSettingRisks } from "../model/risks";
+import { settingChange, usePreview } from "../model/risks";
 import { ChangeButton } from "../ui/ChangeButton";
 import { Checkbox, Input } from "../ui/controls";
 import { FormDialog } from "../ui/Dialog";
@@ -42,22 +42,21 @@ function Value({ config, value }: { config: Config; value?: string | null }) {
 interface EditProps {
   resource: Resource;
   config: Config;
-  all: Config[];
 }
 
-function EditSetting({ resource, config, all }: EditProps) {
+function EditSetting({ resource, config }: EditProps) {
   const [value, setValue] = useState(config.value ?? "");
   const [inherit, setInherit] = useState(false);
   const inherited = config.synonyms.find(({ source }) => source !== config.config_source);
   const next = inherit ? inherited?.value : value;
-  const risks = useSettingRisks(resource, all, config.name, inherit ? null : value);
+  const risks = usePreview(settingChange(resource, config, inherit ? null : value));
   const run = () =>
     setConfig(resource, config.name, inherit ? null : value).then(() => `Changed ${config.name}.`);
   return (
     <FormDialog
       title={config.name}
       action="Save"
-      destructive={!!risks.data?.length}
+      destructive={!!risks.data?.risks.length}
       disabled={(!inherit && value === (config.value ?? "")) || !(risks.data || risks.error)}
       run={run}
     >
@@ -129,7 +128,7 @@ export function Settings(resource: Resource) {
           <ChangeButton
             label={`Edit ${c.name}`}
             needs={[needToAlter(resource)]}
-            dialog={<EditSetting resource={resource} config={c} all={query.data ?? []} />}
+            dialog={<EditSetting resource={resource} config={c} />}
           >
             Edit
           </ChangeButton>

@@ -157,7 +157,8 @@ def test_files_as_people_save_them(start_cluster, tmp_path, passwords):
 
 
 def test_a_rejected_or_unconfirmed_change_stops_the_whole_file(start_cluster):
-    cluster = start_cluster(3, "log.retention.ms=-1", TOLERATE_STALLS)
+    defaults = "log.retention.ms=-1", "log.retention.bytes=5000000"
+    cluster = start_cluster(3, *defaults, TOLERATE_STALLS)
     apply(cluster, "topics: [{name: a, partitions: 2, config: {retention.bytes: 9000000}}]")
     before = export(cluster)
     for change, options, message in [

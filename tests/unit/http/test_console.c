@@ -51,6 +51,62 @@ START_TEST(test_console__lookups_are_bounded_and_do_not_delay_a_stop)
 }
 END_TEST
 
+#define SHORTER(topic)                                                      \
+    "{\"changes\":[{\"operation\":\"alter-topic-config\",\"name\":\"" topic \
+    "\",\"configs\":[{\"name\":\"retention.ms\",\"value\":\"1000\"}]}]}"
+#define TRIM                                                          \
+    "{\"topics\":[{\"name\":\"t\",\"partitions\":[{\"offset\":0}]}]," \
+    "\"timeout_ms\":1000}"
+
+static void create_offsets_topic(void)
+{
+    (void)status_of(send_to(0, "GET /v1/groups/g/offsets HTTP/1.0\r\n\r\n"));
+}
+
+START_TEST(test_previews__report_a_silent_broker_and_do_not_block_a_change)
+{
+    begin(_i, 2, "");
+    create_offsets_topic();
+    check_response(admin("preview_changes", SHORTER("t")), 200, "\"gaps\":[],");
+    sim_node_pause(brokers[1 + _i % 2].node, sim_now_ns(sim) + 20 * SIM_S);
+    struct client *c = admin("preview_changes", SHORTER("t"));
+    struct client *change = admin(
+        "incremental_alter_configs",
+        "{\"resources\":[{\"resource_type\":2,\"resource_name\":\"t\","
+        "\"configs\":[{\"name\":\"retention.ms\",\"value\":\"5000\"}]}]}");
+    check_response(c, 200, "Records older than 1 second will be deleted");
+    check_response(c, 200, "Not all share groups could be checked");
+    check_response(change, 200, "\"error_code\":0");
+    sim_run_for(sim, 30 * SIM_S);
+    check_response(admin("describe_audit", "{}"), 200,
+                   "Records older than 5 seconds will be deleted");
+    ck_assert_int_eq(broker_shard(brokers[0].broker, 0)->clients->n_previews,
+                     0);
+    end();
+}
+END_TEST
+
+START_TEST(test_previews__end_when_their_broker_stops)
+{
+    begin(_i, 1, "");
+    create_offsets_topic();
+    if (_i % 2 == 0) {
+        sim_node_pause(brokers[2].node, sim_now_ns(sim) + 20 * SIM_S);
+    }
+    for (int i = 0; i < 20; i++) {
+        admin("preview_changes", SHORTER("t"));
+        admin("delete_records", TRIM);
+    }
+    sim_run_for(sim, (uint64_t)below(_i % 2 == 0 ? 500 : 5) * SIM_MS);
+    unit_broker_stop(&brokers[0]);
+    ck_assert(sim_run_while_not(sim, unit_broker_is_stopped, &brokers[0],
+                                60 * SIM_S));
+    unit_broker_free(&brokers[0]);
+    sim_node_crash(brokers[0].node, SIM_KILL);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("console");
@@ -61,6 +117,11 @@ int main(void)
     tcase_add_loop_test(
         routes, test_console__lookups_are_bounded_and_do_not_delay_a_stop, 1,
         3);
+    tcase_add_loop_test(
+        routes, test_previews__report_a_silent_broker_and_do_not_block_a_change,
+        1, 3);
+    tcase_add_loop_test(routes, test_previews__end_when_their_broker_stops, 1,
+                        7);
     suite_add_tcase(s, routes);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_ENV);

@@ -158,11 +158,15 @@ END_TEST
 
 START_TEST(test_jobs__are_summed_up_to_the_cut)
 {
-    const struct risk_jobs jobs[] = {{"a", "t", 0, 10, 5, 12},
-                                     {"a", "t", 1, 10, 5, INT64_MAX},
-                                     {"a", "u", 0, 10, 5, 10},
-                                     {"b", "u", 0, -1, 5, 10},
-                                     {"c", "u", 0, 0, 1, 10}};
+    const struct risk_jobs jobs[] = {{"a", "t", 0, 10, 5, 3, 12},
+                                     {"a", "t", 1, 10, 5, 4, INT64_MAX},
+                                     {"a", "u", 0, 10, 5, 9, 0},
+                                     {"b", "u", 0, -1, 5, 0, 10},
+                                     {"c", "u", 0, 0, 1, 0, 10}};
+    risk_of_dead_letter_originals(fresh(), jobs, 2);
+    ck_assert(reports("up to 7 dead letters"));
+    risk_of_dead_letter_originals(fresh(), jobs + 2, 1);
+    ck_assert_ptr_null(found.first);
     risk_of_jobs(fresh(), jobs, 5);
     ck_assert(reports("group a can lose up to 7 pending jobs in topic t."));
     ck_assert(reports("group c can lose up to 1 pending job in topic u."));
@@ -205,6 +209,50 @@ START_TEST(test_acls__expose_by_a_removed_deny_or_the_last_acl)
 }
 END_TEST
 
+static void add_rule(struct acls *acls, enum acl_permission permission,
+                     const char *principal, const char *host, const char *name)
+{
+    size_t n = strlen(name);
+    bool prefix = n > 1 && name[n - 1] == '*';
+    struct acl acl = on_topic(prefix ? ACL_PREFIXED : ACL_LITERAL, name);
+    acl.name[n - prefix] = '\0';
+    acl.permission = (uint8_t)permission;
+    acl.principal = arena_strdup(&arena, principal);
+    acl.host = arena_strdup(&arena, host);
+    ck_assert(acls_add(acls, &acl));
+}
+
+START_TEST(test_a_new_name__names_the_users_that_gain_access)
+{
+    struct acls acls = {0};
+    add_rule(&acls, ACL_ALLOW, "User:ann", "*", "pay");
+    risk_of_new_name(fresh(), &acls, false, "pay", "old");
+    ck_assert_ptr_null(found.first);
+    risk_of_new_name(fresh(), &acls, true, "pay", "old");
+    ck_assert(reports("All users that no ACL names may not read topic pay"));
+
+    add_rule(&acls, ACL_ALLOW, "User:bob", "*", "o*");
+    add_rule(&acls, ACL_ALLOW, "User:eve", "*", "*");
+    add_rule(&acls, ACL_DENY, "User:*", "10.1.0.0/16", "pay*");
+    risk_of_new_name(fresh(), &acls, false, "pay", "old");
+    ck_assert(reports("User:bob") && reports("User:eve") && !reports("ann"));
+    risk_of_new_name(fresh(), &acls, false, "pay", "pay-old");
+    ck_assert_ptr_null(found.first);
+
+    for (int i = 0; i < 100; i++) {
+        add_rule(&acls, ACL_ALLOW, arena_printf(&arena, "User:%d", i), "*",
+                 "*");
+    }
+    risk_of_new_name(fresh(), &acls, false, "pay", "old");
+    ck_assert(reports("Compare the ACLs"));
+    risk_of_new_name(fresh(), &acls, false, "a", "b");
+    ck_assert_ptr_null(found.first);
+    risk_of_new_name(fresh(), NULL, false, "a", "b");
+    ck_assert(reports("Compare the ACLs"));
+    acls_clear(&acls);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("risk");
@@ -219,6 +267,7 @@ int main(void)
                    test_unknown_defaults_and_topics__count_as_the_worst_case);
     tcase_add_test(tc, test_jobs__are_summed_up_to_the_cut);
     tcase_add_test(tc, test_acls__expose_by_a_removed_deny_or_the_last_acl);
+    tcase_add_test(tc, test_a_new_name__names_the_users_that_gain_access);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

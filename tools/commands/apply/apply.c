@@ -6,9 +6,8 @@
 #include "tools/commands/apply/execute.h"
 #include "tools/commands/apply/load.h"
 #include "tools/commands/apply/lockout.h"
+#include "tools/commands/apply/preview.h"
 #include "tools/commands/apply/schemas.h"
-#include "tools/query/ordered_groups.h"
-#include "tools/query/pending_jobs.h"
 #include "tools/query/risks.h"
 
 #define ATTEMPTS_MAX 5
@@ -228,7 +227,9 @@ static void show_step(struct apply *a, struct arena *arena,
     /* The number of jobs changes all the time, so it makes no step new. */
     for (const struct risk *r = step->risks.first; r != NULL; r = r->next) {
         key = arena_printf(arena, "%s %s", key,
-                           r->kind == RISK_JOBS ? r->key : r->message);
+                           r->kind == RISK_JOBS && r->key != NULL ? r->key
+                           : r->kind == RISK_JOBS                 ? "jobs"
+                                                                  : r->message);
     }
     if (json_object_get(a->seen, key) != NULL) {
         return;
@@ -308,52 +309,6 @@ static int summarize(const struct apply *a, int status)
 }
 
 /* ---- applying ------------------------------------------------------------ */
-/* Adds the pending jobs that the new settings of topics or groups can drop. */
-static void assess_jobs(const struct cli *cli, struct diff *d,
-                        enum diff_action action)
-{
-    bool groups = action == DIFF_CONFIGURE_GROUP;
-    struct pending_jobs jobs = {0};
-    json_t *names = json_object();
-    for (size_t i = 0; i < diff_count(d, action); i++) {
-        const struct diff_step *step = diff_at(d, action, i);
-        if (step->risks.jobs_key != NULL) {
-            json_object_set_new_nocheck(names, step->item->name, json_true());
-        }
-    }
-    if (json_object_size(names) > 0) {
-        pending_jobs_query(cli, groups ? names : NULL, groups ? NULL : names,
-                           &jobs);
-    }
-    for (size_t i = 0; i < diff_count(d, action); i++) {
-        struct diff_step *step = diff_at(d, action, i);
-        if (step->risks.jobs_key != NULL) {
-            pending_jobs_assess(&jobs, groups ? step->item->name : NULL,
-                                groups ? NULL : step->item->name, -1,
-                                &step->risks);
-        }
-    }
-    pending_jobs_free(&jobs);
-    json_decref(names);
-}
-
-/* Adds the ordered share groups of the topics that get more partitions. */
-static void assess_order(const struct cli *cli, struct diff *d)
-{
-    json_t *topics = json_object();
-    size_t n = diff_count(d, DIFF_ADD_PARTITIONS);
-    for (size_t i = 0; i < n; i++) {
-        const struct diff_step *step = diff_at(d, DIFF_ADD_PARTITIONS, i);
-        json_object_set_new_nocheck(topics, step->item->name, json_null());
-    }
-    ordered_groups_find(cli, topics);
-    for (size_t i = 0; i < n; i++) {
-        struct diff_step *step = diff_at(d, DIFF_ADD_PARTITIONS, i);
-        ordered_groups_assess(topics, step->item->name, &step->risks);
-    }
-    json_decref(topics);
-}
-
 static int apply_diff(struct apply *a, struct diff *d)
 {
     int status = lockout_check(a->cli, d);
@@ -415,13 +370,8 @@ static int attempt(struct apply *a)
     client_restart_timeout();
     int status = load_current(a, &current);
     if (status == EXIT_DONE) {
-        d.open_without_acls = a->prune.kinds[SPEC_ACL] &&
-                              spec_count(&current, SPEC_ACL) > 0 &&
-                              risks_open_without_acls(a->cli);
         diff_compute(&d);
-        assess_jobs(a->cli, &d, DIFF_CONFIGURE_TOPIC);
-        assess_jobs(a->cli, &d, DIFF_CONFIGURE_GROUP);
-        assess_order(a->cli, &d);
+        diff_preview(a->cli, &d);
         client_restart_timeout();
         status = apply_diff(a, &d);
     }

@@ -76,24 +76,6 @@ static void add_edit(struct diff_step *step, struct diff_edit e)
     step->edits[step->n_edits++] = e;
 }
 
-/* The catalog lacks the default that replaces a removed setting. */
-static void assess_settings(struct diff *d, struct diff_step *step)
-{
-    struct risk_settings before = {.unknown_defaults = true};
-    for (int i = 0; step->current != NULL && i < step->current->n_settings;
-         i++) {
-        const struct spec_setting *s = &step->current->settings[i];
-        risk_settings_set(&before, s->inherited ? RISK_CLUSTER : RISK_OWN,
-                          s->key, s->value, &d->arena);
-    }
-    struct risk_settings after = before;
-    for (int i = 0; i < step->n_edits; i++) {
-        risk_settings_set(&after, RISK_OWN, step->edits[i].key,
-                          step->edits[i].to, &d->arena);
-    }
-    risk_of_settings(&step->risks, &before, &after);
-}
-
 /* The protocol sends quotas as doubles, which rounds the largest values. */
 static bool same_value(enum spec_kind kind, const char *a, const char *b)
 {
@@ -133,7 +115,6 @@ static void compare_settings(struct diff *d, enum diff_action action,
         }
     }
     if (step.n_edits > 0) {
-        assess_settings(d, &step);
         add_step(d, action, step);
     }
 }
@@ -180,9 +161,7 @@ static void compare_count(struct diff *d, enum diff_action action,
     if (uneven) {
         step.edits->from = arena_printf(&d->arena, "up to %d", from);
     }
-    if (replicas) {
-        risk_of_replication_factor(&step.risks, from, to);
-    } else if (to < from) {
+    if (!replicas && to < from) {
         step.error = arena_printf(
             &d->arena,
             "The topic has %d partitions, and partitions cannot be removed. "
@@ -325,9 +304,7 @@ static void compare_level(struct diff *d, struct diff_step *step)
 static void compare_schema(struct diff *d, struct diff_step step)
 {
     if (step.wanted == NULL) {
-        risk_add(&step.risks, RISK_ACCESS, NULL,
-                 "Producers that do not register schemas can no longer use "
-                 "this subject. Its ids still decode records.");
+        risk_of_schema_deletion(&step.risks, false);
         if (!step.current->referenced) {
             add_step(d, DIFF_DELETE_SCHEMA, step);
         }
@@ -378,27 +355,6 @@ static void compare(struct diff *d, struct diff_step step)
     }
 }
 
-static void assess_acls(struct diff *d)
-{
-    struct acls remaining = {0};
-    size_t n = diff_count(d, DIFF_DELETE_ACL);
-    const struct spec *const specs[] = {d->current, d->wanted};
-    for (int k = 0; d->open_without_acls && n > 0 && k < 2; k++) {
-        for (size_t i = 0; i < spec_count(specs[k], SPEC_ACL); i++) {
-            acls_add(&remaining, &spec_at(specs[k], SPEC_ACL, i)->acl);
-        }
-    }
-    for (size_t i = 0; i < n; i++) {
-        acls_remove(&remaining, &diff_at(d, DIFF_DELETE_ACL, i)->item->acl);
-    }
-    for (size_t i = 0; i < n; i++) {
-        struct diff_step *step = diff_at(d, DIFF_DELETE_ACL, i);
-        risk_of_acl_removal(&step->risks, &step->item->acl,
-                            d->open_without_acls ? &remaining : NULL);
-    }
-    acls_clear(&remaining);
-}
-
 void diff_compute(struct diff *d)
 {
     for (enum spec_kind kind = 0; kind < SPEC_KINDS; kind++) {
@@ -421,5 +377,4 @@ void diff_compute(struct diff *d)
             }
         }
     }
-    assess_acls(d);
 }

@@ -1,5 +1,5 @@
 /* Computes the steps that make a cluster match a file, and finds those that
- * lose data or are impossible. Pure. */
+ * are impossible, or delete something. preview.h adds the other risks. Pure. */
 #ifndef TOOLS_COMMANDS_APPLY_DIFF_H
 #define TOOLS_COMMANDS_APPLY_DIFF_H
 
@@ -47,12 +47,11 @@ struct diff_prune {
 struct diff {
     const struct spec *wanted, *current;
     const struct diff_prune *prune;
-    bool open_without_acls; /* see risks_open_without_acls */
     struct arena arena;
     struct buffer steps[DIFF_ACTIONS];
 };
 
-/* The caller sets the first four fields, and zeroes the others. */
+/* The caller sets the first three fields, and zeroes the others. */
 void diff_compute(struct diff *d);
 void diff_free(struct diff *d);
 size_t diff_count(const struct diff *d, enum diff_action action);

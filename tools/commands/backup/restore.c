@@ -112,7 +112,7 @@ static void add_topic(struct restore *r,
         return;
     }
     t = &r->topics[r->n_topics++];
-    t->source = *source;
+    t->source = t->original = *source;
     t->name = cli_has(cli, "as") ? wire_str_of(cli_value(cli, "as", ""))
                                  : source->name;
     t->source.replication_factor = (int16_t)cli_number(
@@ -379,7 +379,9 @@ static void print_result(const struct restore *r, bool dry_run)
         {0}};
     json_t *rows = json_array();
     for (int32_t i = 0; i < r->n_topics; i++) {
-        json_array_append_new(rows, topic_row(&r->topics[i], dry_run));
+        json_t *row = topic_row(&r->topics[i], dry_run);
+        risks_attach(row, risks_of_change(&r->risks, (size_t)i));
+        json_array_append_new(rows, row);
     }
     json_t *result =
         json_pack("{sIsosIsOsIsI}", "snapshot", (json_int_t)r->manifest.number,
@@ -454,6 +456,7 @@ static int run(struct restore *r, const struct cli *cli)
             r->manifest.number);
     }
     warn_of_retention(r);
+    restore_show_risks(r);
     if (!dry_run && !run_steps(r)) {
         return cli_fail(cli, r->brokers.status,
                         "The restore of snapshot %" PRId64
@@ -493,6 +496,7 @@ int backup_restore_run(struct cli *cli)
     HASH_CLEAR(by_name, r.by_name);
     HASH_CLEAR(by_id, r.by_id);
     json_decref(r.skipped_offsets);
+    risks_free(&r.risks);
     brokers_close(&r.brokers);
     tier_objects_close(&r.tier);
     directory_close(&r.directory);

@@ -12,10 +12,12 @@
 #include "tools/commands/backup/brokers.h"
 #include "tools/commands/backup/directory.h"
 #include "tools/commands/backup/tier_objects.h"
+#include "tools/query/risks.h"
 
 struct target_topic {
     /* As in the snapshot, but with the settings of --config. */
     struct backup_manifest_topic source;
+    struct backup_manifest_topic original; /* without them */
     struct wire_str name;
     struct uuid id;
     int16_t replicas;
@@ -45,7 +47,8 @@ struct restore {
     json_t *skipped_offsets;
     /* The snapshot's groups that have settings, by name. */
     struct name_table group_settings;
-    bool incomplete; /* something was skipped, and reported */
+    struct risk_preview risks; /* a change for each topic, or none */
+    bool incomplete;           /* something was skipped, and reported */
 };
 
 /* restore.c */
@@ -72,6 +75,10 @@ bool restore_acls(struct restore *r);
 /* restore_newer.c */
 /* Sets `newer`, and extends the partitions in `source` with those objects. */
 bool restore_find_newer(struct restore *r);
+
+/* restore_risks.c */
+/* Warns of what --as and --config would expose or delete, and sets `risks`. */
+void restore_show_risks(struct restore *r);
 
 /* restore_resume.c */
 /* Goes back to the snapshot's files in each partition whose earlier run the

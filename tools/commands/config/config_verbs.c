@@ -443,6 +443,30 @@ static void add_unsets(const struct cli *cli, struct changes *c)
     }
 }
 
+static json_t *show_risks(const struct cli *cli, const struct resource *r,
+                          const struct changes *c)
+{
+    struct risk_preview preview = {0};
+    struct preview_changes_request_change *change =
+        risks_add(&preview,
+                  r->type == RESOURCE_TOPIC   ? PREVIEW_ALTER_TOPIC_CONFIG
+                  : r->type == RESOURCE_GROUP ? PREVIEW_ALTER_GROUP_CONFIG
+                                              : PREVIEW_ALTER_BROKER_CONFIG,
+                  "");
+    change->name = name_of(r);
+    change->n_configs = c->n;
+    change->configs =
+        arena_array(&preview.arena, (size_t)c->n, sizeof *change->configs);
+    for (int i = 0; i < c->n; i++) {
+        change->configs[i].name = c->list[i].name;
+        change->configs[i].value = c->list[i].value;
+    }
+    risks_show(cli, &preview);
+    json_t *rows = risks_of_change(&preview, 0);
+    risks_free(&preview);
+    return rows;
+}
+
 static int send_changes(const struct cli *cli, const struct resource *r,
                         struct changes *c)
 {
@@ -457,8 +481,7 @@ static int send_changes(const struct cli *cli, const struct resource *r,
         .validate_only = cli_has(cli, "dry-run")};
     struct incremental_alter_configs_response response;
     int status = EXIT_DONE;
-    c->risks = risks_of_configs(cli, &resource);
-    risks_warn(cli, c->risks);
+    c->risks = show_risks(cli, r, c);
     if (call(cli, r, API_INCREMENTAL_ALTER_CONFIGS, ALTER_VERSION, &request,
              NULL, &response, &status)) {
         if (response.n_responses != 1) {

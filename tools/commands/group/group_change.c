@@ -97,20 +97,25 @@ int group_delete_run(struct cli *cli)
 {
     cli_output(cli);
     cli_distinct(cli);
-    struct pending_jobs jobs;
-    int status = risks_count_jobs(cli, true, &jobs);
+    struct risk_preview preview = {0};
+    int status;
+    if (risks_are_needed(cli, &status)) {
+        for (int i = 0; i < cli_n_arguments(cli); i++) {
+            risks_add(&preview, PREVIEW_DELETE_GROUP, cli_argument(cli, i));
+        }
+        risks_show(cli, &preview);
+    }
     if (status != EXIT_DONE) {
         return status;
     }
-    risks_warn_of_jobs(cli, &jobs);
     status = EXIT_REFUSED;
     if (cli_confirmed(cli, "Delete %d group(s) and their committed offsets?",
                       cli_n_arguments(cli))) {
         status = risks_report_deletions(
-            cli, &jobs, "group",
+            cli, &preview, "group",
             cli_has(cli, "dry-run") ? dry_delete_groups : delete_groups);
     }
-    pending_jobs_free(&jobs);
+    risks_free(&preview);
     return status;
 }
 
@@ -177,7 +182,7 @@ static rd_kafka_topic_partition_list_t *committed_there(const struct cli *cli,
 
 /* What became of each in the list. */
 static int print_offsets_deleted(const struct cli *cli,
-                                 const struct pending_jobs *jobs,
+                                 const struct risk_preview *preview,
                                  const rd_kafka_topic_partition_list_t *list)
 {
     static const struct output_column columns[] = {
@@ -204,8 +209,8 @@ static int print_offsets_deleted(const struct cli *cli,
             json_pack("{s:s, s:i, s:I, s:b}", "topic", p->topic, "partition",
                       (int)p->partition, "committed", (json_int_t)p->offset,
                       "deleted", !cli_has(cli, "dry-run"));
-        risks_attach(row, risks_of_jobs(jobs, cli_argument(cli, 0), p->topic,
-                                        p->partition));
+        risks_attach(row,
+                     risks_of_partition(preview, 0, p->topic, p->partition));
         json_array_append_new(rows, row);
     }
     output_rows_or(cli, rows, columns, "");
@@ -214,7 +219,7 @@ static int print_offsets_deleted(const struct cli *cli,
 }
 
 static int delete_offsets(const struct cli *cli,
-                          const struct pending_jobs *jobs)
+                          const struct risk_preview *preview)
 {
     bool share;
     int status = membership_is_share(cli, cli_argument(cli, 0), &share);
@@ -241,22 +246,26 @@ static int delete_offsets(const struct cli *cli,
         status = group_delete_offsets(cli, cli_argument(cli, 0), list);
     }
     if (status == EXIT_DONE) {
-        status = print_offsets_deleted(cli, jobs, list);
+        status = print_offsets_deleted(cli, preview, list);
     }
     rd_kafka_topic_partition_list_destroy(list);
     return status;
 }
 
-static void spare_other_topics(const struct cli *cli, struct pending_jobs *jobs)
+static void show_risks_of_deletion(const struct cli *cli,
+                                   struct risk_preview *preview)
 {
-    for (size_t i = 0; i < jobs->n; i++) {
-        const char *topic;
-        bool named = false;
-        for (int k = 0; (topic = cli_value_at(cli, "topic", k)) != NULL; k++) {
-            named |= strcmp(topic, jobs->list[i].topic) == 0;
-        }
-        jobs->list[i].cut = named ? INT64_MAX : 0;
+    const char *topic;
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new(0);
+    for (int i = 0; (topic = cli_value_at(cli, "topic", i)) != NULL; i++) {
+        rd_kafka_topic_partition_list_add(list, topic, -1)->offset = -1;
     }
+    risks_limit(
+        preview,
+        risks_add(preview, PREVIEW_DELETE_OFFSETS, cli_argument(cli, 0)), list);
+    rd_kafka_topic_partition_list_destroy(list);
+    risks_show(cli, preview);
 }
 
 int group_delete_offsets_run(struct cli *cli)
@@ -267,20 +276,21 @@ int group_delete_offsets_run(struct cli *cli)
                   "use `flotilla group delete`.");
     }
     cli_output(cli);
-    struct pending_jobs jobs;
-    int status = risks_count_jobs(cli, true, &jobs);
+    struct risk_preview preview = {0};
+    int status;
+    if (risks_are_needed(cli, &status)) {
+        show_risks_of_deletion(cli, &preview);
+    }
     if (status != EXIT_DONE) {
         return status;
     }
-    spare_other_topics(cli, &jobs);
-    risks_warn_of_jobs(cli, &jobs);
     status = EXIT_REFUSED;
     if (cli_confirmed(cli, "Delete the selected committed offsets of group %s?",
                       cli_argument(cli, 0))) {
         quorum_shorten_wait(cli);
-        status = delete_offsets(cli, &jobs);
+        status = delete_offsets(cli, &preview);
     }
-    pending_jobs_free(&jobs);
+    risks_free(&preview);
     return status;
 }
 
@@ -363,7 +373,8 @@ static int shift(const struct cli *cli,
     return status;
 }
 
-static int print_reset(const struct cli *cli, const struct pending_jobs *jobs,
+static int print_reset(const struct cli *cli,
+                       const struct risk_preview *preview,
                        const rd_kafka_topic_partition_list_t *before,
                        const rd_kafka_topic_partition_list_t *after)
 {
@@ -391,8 +402,8 @@ static int print_reset(const struct cli *cli, const struct pending_jobs *jobs,
                                 "partition", (int)p->partition, "before",
                                 was < 0 ? json_null() : json_integer(was),
                                 "after", (json_int_t)p->offset);
-        risks_attach(row, risks_of_jobs(jobs, cli_argument(cli, 0), p->topic,
-                                        p->partition));
+        risks_attach(row,
+                     risks_of_partition(preview, 0, p->topic, p->partition));
         json_array_append_new(rows, row);
     }
     output_rows_or(cli, rows, columns, "");
@@ -401,23 +412,24 @@ static int print_reset(const struct cli *cli, const struct pending_jobs *jobs,
 }
 
 /* Where it would go is shown also while members are in the way. */
-static int dry_reset(const struct cli *cli, const struct pending_jobs *jobs,
+static int dry_reset(const struct cli *cli, const struct risk_preview *preview,
                      const rd_kafka_topic_partition_list_t *before,
                      rd_kafka_topic_partition_list_t *list)
 {
     int refused = group_dry_run_offsets(cli, cli_argument(cli, 0), true, list);
-    int status = print_reset(cli, jobs, before, list);
+    int status = print_reset(cli, preview, before, list);
     return refused != EXIT_DONE ? refused : status;
 }
 
 static int alter_offsets(const struct cli *cli, bool share,
-                         const struct pending_jobs *jobs,
+                         const struct risk_preview *preview,
                          const rd_kafka_topic_partition_list_t *before,
                          rd_kafka_topic_partition_list_t *list)
 {
     int status = (share ? share_offsets_alter : group_commit)(
         cli, cli_argument(cli, 0), list);
-    return status == EXIT_DONE ? print_reset(cli, jobs, before, list) : status;
+    return status == EXIT_DONE ? print_reset(cli, preview, before, list)
+                               : status;
 }
 
 static int reset(const struct cli *cli)
@@ -447,18 +459,20 @@ static int reset(const struct cli *cli)
             cli_has(cli, "shift-by")
                 ? shift(cli, before, list)
                 : where_resolve(cli, NULL, where_option(cli, "to", ""), list);
-        struct pending_jobs jobs = {0};
+        struct risk_preview preview = {0};
         if (status == EXIT_DONE && share) {
-            status = risks_count_jobs(cli, true, &jobs);
+            risks_limit(&preview,
+                        risks_add(&preview, PREVIEW_RESET_OFFSETS,
+                                  cli_argument(cli, 0)),
+                        list);
+            risks_show(cli, &preview);
         }
         if (status == EXIT_DONE) {
-            pending_jobs_cut(&jobs, list);
-            risks_warn_of_jobs(cli, &jobs);
             status = cli_has(cli, "dry-run")
-                         ? dry_reset(cli, &jobs, before, list)
-                         : alter_offsets(cli, share, &jobs, before, list);
+                         ? dry_reset(cli, &preview, before, list)
+                         : alter_offsets(cli, share, &preview, before, list);
         }
-        pending_jobs_free(&jobs);
+        risks_free(&preview);
     }
     rd_kafka_topic_partition_list_destroy(before);
     if (list != NULL) {

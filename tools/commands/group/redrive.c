@@ -77,17 +77,12 @@ static int find_topic(struct run *r)
     return status;
 }
 
-/* Says nothing if the setting cannot be read: with --dead-letter-topic, the
- * command needs no permission for that. */
-static void warn_of_order(struct run *r)
+static void warn_of_order(const struct run *r)
 {
-    if (!configs_key_is(r->cli, RESOURCE_GROUP, r->group, REDRIVE_ORDERING_KEY,
-                        "key")) {
-        return;
-    }
-    struct risks risks = {.arena = &r->names};
-    risk_of_redrive(&risks, r->group);
-    cli_fail(r->cli, EXIT_DONE, "Warning: %s", risks.first->message);
+    struct risk_preview preview = {0};
+    risks_add(&preview, PREVIEW_REDRIVE, r->group);
+    risks_show(r->cli, &preview);
+    risks_free(&preview);
 }
 
 static int find_starts(const struct run *r,

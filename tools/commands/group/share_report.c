@@ -247,7 +247,7 @@ static void add_competitors(const struct cli *cli, const json_t *rows)
         json_object_set(json_object_get(c.topics, topic), number, list);
     }
     struct arena arena = {0};
-    const struct share_survey survey = {NULL, c.topics, add_competitor, &c};
+    const struct share_survey survey = {c.topics, add_competitor, &c};
     const char *problem = json_object_size(c.topics) > 0
                               ? share_survey_run(cli, &survey, &arena)
                               : NULL;

@@ -24,6 +24,7 @@
 #include "tools/commands/node/node_command.h"
 #include "tools/query/permissions.h"
 #include "tools/query/where.h"
+#include "tools/query/risks.h"
 
 #define VERSION 0
 #define REPLICAS_MAX 64
@@ -523,6 +524,28 @@ static int execute_moves(const struct cli *cli, json_t *rows, bool back,
     return status;
 }
 
+/* Warns of the rows that get fewer replicas, and gives them their risks. */
+static void show_risks(const struct cli *cli, json_t *rows)
+{
+    struct risk_preview preview = {0};
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        const struct preview_changes_request_partition partition = {
+            .partition_index = (int32_t)row_integer(row, "partition")};
+        struct preview_changes_request_change *c = risks_add(
+            &preview, PREVIEW_SET_REPLICATION_FACTOR, row_text(row, "topic"));
+        c->count = (int32_t)json_array_size(json_object_get(row, "to"));
+        c->partitions =
+            arena_copy(&preview.arena, &partition, sizeof partition);
+        c->n_partitions = 1;
+    }
+    risks_show(cli, &preview);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        risks_attach(json_array_get(rows, i), risks_of_change(&preview, i));
+    }
+    risks_free(&preview);
+}
+
 int partition_move_run(struct cli *cli)
 {
     int32_t nodes[REPLICAS_MAX];
@@ -556,6 +579,7 @@ int partition_move_run(struct cli *cli)
     }
     if (status == EXIT_DONE && !back) {
         partition_target_warn_of_racks(cli, rows);
+        show_risks(cli, rows);
     }
     if (status == EXIT_DONE) {
         two_replicas_warn_moves(cli, rows);

@@ -2,6 +2,7 @@
 #include "tools/cli/output.h"
 #include "tools/commands/schema/schema_command.h"
 #include "tools/commands/schema/session.h"
+#include "tools/query/risks.h"
 
 const struct cli_option schema_delete_options[] = {
     SCHEMA_CLIENT_OPTIONS,
@@ -70,15 +71,34 @@ static bool is_confirmed(struct schema_session *s)
     int32_t version = version_of(s->cli);
     bool permanent = cli_has(s->cli, "permanent");
     return cli_confirmed(
-        s->cli, "%s %s%s?%s", permanent ? "Permanently delete" : "Delete",
+        s->cli, "%s %s%s?", permanent ? "Permanently delete" : "Delete",
         version == SCHEMA_LATEST
             ? ""
             : arena_printf(&s->arena, "version %d of ", (int)version),
         n == 1 ? arena_printf(&s->arena, "subject %s", cli_argument(s->cli, 0))
-               : arena_printf(&s->arena, "%d subjects", n),
-        permanent ? " Records that use these schemas cannot be decoded "
-                    "afterwards."
-                  : "");
+               : arena_printf(&s->arena, "%d subjects", n));
+}
+
+/* The rule needs no facts, and the registry may have no brokers. */
+static json_t *risks_of_subject(struct schema_session *s, const char *subject)
+{
+    struct risks risks = {.arena = &s->arena};
+    json_t *rows = json_array();
+    risk_of_schema_deletion(&risks, cli_has(s->cli, "permanent"));
+    risks_append(rows, "subject", subject, &risks);
+    return rows;
+}
+
+static void warn_of_risks(struct schema_session *s)
+{
+    json_t *all = json_array();
+    for (int i = 0; i < cli_n_arguments(s->cli); i++) {
+        json_t *rows = risks_of_subject(s, cli_argument(s->cli, i));
+        json_array_extend(all, rows);
+        json_decref(rows);
+    }
+    risks_warn(s->cli, all);
+    json_decref(all);
 }
 
 static int delete_all(struct schema_session *s)
@@ -90,12 +110,17 @@ static int delete_all(struct schema_session *s)
     for (int i = 0; i < cli_n_arguments(cli) && status == EXIT_DONE; i++) {
         status = check_target(s, cli_argument(cli, i));
     }
-    if (status != EXIT_DONE || !is_confirmed(s)) {
-        return status != EXIT_DONE ? status : EXIT_REFUSED;
+    if (status != EXIT_DONE) {
+        return status;
+    }
+    warn_of_risks(s);
+    if (!is_confirmed(s)) {
+        return EXIT_REFUSED;
     }
     json_t *rows = json_array();
     for (int i = 0; i < cli_n_arguments(cli); i++) {
         const char *subject = cli_argument(cli, i);
+        size_t n_rows = json_array_size(rows);
         if (!dry_run &&
             !session_delete(s, subject, version, cli_has(cli, "permanent"))) {
             status = session_fail(
@@ -110,6 +135,10 @@ static int delete_all(struct schema_session *s)
                 rows, "version",
                 arena_printf(&s->arena, "%s@%d", subject, (int)version),
                 !dry_run);
+        }
+        if (json_array_size(rows) > n_rows) {
+            risks_attach(json_array_get(rows, n_rows),
+                         risks_of_subject(s, subject));
         }
     }
     output_deletions(cli, rows,

@@ -248,6 +248,7 @@ struct removal {
     const struct cli *cli;
     struct arena arena;
     json_t *rows;
+    struct risk_preview preview; /* of the current Allow, and of its Deny */
     bool removed_deny;
     int status;
 };
@@ -275,13 +276,32 @@ static void note_removed(struct removal *x,
                 print_rejection(x->cli, m->error_code, m->error_message);
         } else {
             json_t *row = row_of(&acl),
-                   *risks = risks_of_removed_acl(x->cli, &acl);
+                   *risks =
+                       risks_of_change(&x->preview, acl.permission == ACL_DENY);
             risks_warn(x->cli, risks);
             risks_attach(row, risks);
             json_array_append_new(x->rows, row);
             x->removed_deny |= acl.permission == ACL_DENY;
         }
     }
+}
+
+static void preview_removal(struct removal *x,
+                            const struct delete_acls_request_filter *f)
+{
+    for (int deny = 0; deny <= !x->removed_deny; deny++) {
+        const struct preview_changes_request_acl acl = {
+            .resource_type = f->resource_type_filter,
+            .resource_name = f->resource_name_filter,
+            .resource_pattern_type = f->pattern_type_filter,
+            .principal = f->principal_filter,
+            .host = f->host_filter,
+            .operation = f->operation,
+            .permission_type = (int8_t)(deny ? ACL_DENY : ACL_ALLOW)};
+        risks_add(&x->preview, PREVIEW_REMOVE_ACL, "")->acl =
+            arena_copy(&x->preview.arena, &acl, sizeof acl);
+    }
+    risks_preview(x->cli, &x->preview);
 }
 
 /* Removes the matching allow ACL. Also removes the matching deny ACL, unless
@@ -300,6 +320,10 @@ static void remove_acl(struct removal *x, const char *principal,
     struct delete_acls_request request = {.filters = &filter, .n_filters = 1};
     struct delete_acls_response response;
     struct arena arena = {0};
+    if (!client_meet(x->cli, &x->status)) {
+        return;
+    }
+    preview_removal(x, &filter);
     if (call(x->cli, API_DELETE_ACLS, &request, &arena, &response,
              &x->status)) {
         if (response.n_filter_results != 1) {
@@ -311,6 +335,7 @@ static void remove_acl(struct removal *x, const char *principal,
             note_removed(x, &response.filter_results[0]);
         }
     }
+    risks_free(&x->preview);
     arena_free(&arena);
 }
 

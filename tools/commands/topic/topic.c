@@ -630,14 +630,18 @@ int topic_delete_run(struct cli *cli)
     if (!internal_is_meant(cli)) {
         return EXIT_REFUSED;
     }
-    struct pending_jobs jobs;
-    int status = risks_count_jobs(cli, false, &jobs);
+    struct risk_preview preview = {0};
+    int status;
+    /* With --id, another topic may have the name now. */
+    if (risks_are_needed(cli, &status) && !cli_has(cli, "id")) {
+        for (int i = 0; i < cli_n_arguments(cli); i++) {
+            risks_add(&preview, PREVIEW_DELETE_TOPIC, cli_argument(cli, i));
+        }
+        risks_show(cli, &preview);
+    }
     if (status != EXIT_DONE) {
         return status;
     }
-    /* With --id, the jobs are those of another topic that has the name now. */
-    jobs.n = cli_has(cli, "id") ? 0 : jobs.n;
-    risks_warn_of_jobs(cli, &jobs);
     if (!cli_confirmed(cli, "Delete %d topic(s) and all their records?",
                        cli_n_arguments(cli))) {
         status = EXIT_REFUSED;
@@ -648,9 +652,9 @@ int topic_delete_run(struct cli *cli)
         status = topic_purge(cli);
     } else {
         status = risks_report_deletions(
-            cli, &jobs, "topic",
+            cli, &preview, "topic",
             cli_has(cli, "dry-run") ? dry_delete : delete_topics);
     }
-    pending_jobs_free(&jobs);
+    risks_free(&preview);
     return status;
 }

@@ -8,7 +8,6 @@
 #include "tools/client/request.h"
 #include "tools/cli/output.h"
 #include "tools/client/quorum_check.h"
-#include "tools/query/ordered_groups.h"
 #include "tools/query/risks.h"
 #include "tools/query/where.h"
 
@@ -39,16 +38,14 @@ static int partitions_of(const struct cli *cli, int *status)
     return n;
 }
 
-static json_t *risks_of_adding(const struct cli *cli, const char *name)
+static json_t *show_risks_of_adding(const struct cli *cli, const char *name,
+                                    int count)
 {
-    struct arena arena = {0};
-    struct risks risks = {.arena = &arena};
-    json_t *topics = json_pack("{s:n}", name), *rows = json_array();
-    ordered_groups_find(cli, topics);
-    ordered_groups_assess(topics, name, &risks);
-    risks_append(rows, "topic", name, &risks);
-    json_decref(topics);
-    arena_free(&arena);
+    struct risk_preview preview = {0};
+    risks_add(&preview, PREVIEW_ADD_PARTITIONS, name)->count = count;
+    risks_show(cli, &preview);
+    json_t *rows = risks_of_change(&preview, 0);
+    risks_free(&preview);
     return rows;
 }
 
@@ -56,8 +53,7 @@ static int print_added(const struct cli *cli, int before, int after)
 {
     const char *name = cli_argument(cli, 0);
     bool dry = cli_has(cli, "dry-run");
-    json_t *risks = risks_of_adding(cli, name);
-    risks_warn(cli, risks);
+    json_t *risks = show_risks_of_adding(cli, name, after);
     if (cli_output(cli) == OUTPUT_JSON) {
         json_t *result =
             json_pack("{s:s, s:i, s:i, s:b}", "topic", name, "before", before,
@@ -203,7 +199,8 @@ static int tell_failed(const struct cli *cli,
     return EXIT_DONE;
 }
 
-static int print_trimmed(const struct cli *cli, const struct pending_jobs *jobs,
+static int print_trimmed(const struct cli *cli,
+                         const struct risk_preview *preview,
                          const rd_kafka_topic_partition_list_t *starts,
                          const rd_kafka_topic_partition_list_t *list)
 {
@@ -225,7 +222,8 @@ static int print_trimmed(const struct cli *cli, const struct pending_jobs *jobs,
         }
         json_t *row =
             trim_row(p, starts->elems[i].offset, !cli_has(cli, "dry-run"));
-        risks_attach(row, risks_of_jobs(jobs, NULL, p->topic, p->partition));
+        risks_attach(row,
+                     risks_of_partition(preview, 0, p->topic, p->partition));
         json_array_append_new(rows, row);
     }
     output_rows_or(cli, rows, columns, "");
@@ -330,7 +328,7 @@ static bool lacks_leader(const rd_kafka_topic_partition_list_t *list)
 
 /* One partition without a leader keeps no other from being trimmed: it may be
  * the full disk that has it so. It is asked for again until it has one. */
-static int trim_topic(const struct cli *cli, const struct pending_jobs *jobs)
+static int trim_topic(const struct cli *cli, const struct risk_preview *preview)
 {
     int status;
     rd_kafka_topic_partition_list_t *list =
@@ -349,30 +347,36 @@ static int trim_topic(const struct cli *cli, const struct pending_jobs *jobs)
         place(cli, starts, list);
         where_each_leader(cli, list, trim, NULL);
     } while (lacks_leader(list) && client_pause(cli));
-    status = print_trimmed(cli, jobs, starts, list);
+    status = print_trimmed(cli, preview, starts, list);
     rd_kafka_topic_partition_list_destroy(starts);
     rd_kafka_topic_partition_list_destroy(list);
     return status;
 }
 
-/* A partition whose new start cannot be found now may lose all its jobs. */
-static void cut_jobs(const struct cli *cli, struct pending_jobs *jobs)
+/* Finding the new starts can wait for a leader, so it is done only if deleting
+ * all records has a risk. */
+static int show_risks_of_trim(const struct cli *cli,
+                              struct risk_preview *preview)
 {
+    int status = EXIT_DONE;
+    risks_add(preview, PREVIEW_TRIM_TOPIC, cli_argument(cli, 0));
+    risks_preview(cli, preview);
+    if (preview->results->n_risks == 0) {
+        return EXIT_DONE;
+    }
+    risks_free(preview);
     rd_kafka_topic_partition_list_t *list =
-        rd_kafka_topic_partition_list_new(0);
-    for (size_t i = 0; i < jobs->n; i++) {
-        const struct risk_jobs *j = &jobs->list[i];
-        if (where_has_partition(cli, j->partition) &&
-            rd_kafka_topic_partition_list_find(list, j->topic, j->partition) ==
-                NULL) {
-            rd_kafka_topic_partition_list_add(list, j->topic, j->partition);
-        }
+        where_partitions(cli, cli_argument(cli, 0), &status);
+    if (list == NULL) {
+        return status;
     }
-    if (list->cnt > 0) {
-        where_place(cli, NULL, where_option(cli, "before", ""), list, false);
-    }
-    pending_jobs_cut(jobs, list);
+    where_place(cli, NULL, where_option(cli, "before", ""), list, false);
+    risks_limit(preview,
+                risks_add(preview, PREVIEW_TRIM_TOPIC, cli_argument(cli, 0)),
+                list);
     rd_kafka_topic_partition_list_destroy(list);
+    risks_show(cli, preview);
+    return EXIT_DONE;
 }
 
 int topic_trim_run(struct cli *cli)
@@ -389,19 +393,20 @@ int topic_trim_run(struct cli *cli)
                   before);
     }
     cli_output(cli);
-    struct pending_jobs jobs;
-    int status = risks_count_jobs(cli, false, &jobs);
+    struct risk_preview preview = {0};
+    int status;
+    if (risks_are_needed(cli, &status)) {
+        status = show_risks_of_trim(cli, &preview);
+    }
     if (status != EXIT_DONE) {
         return status;
     }
-    cut_jobs(cli, &jobs);
-    risks_warn_of_jobs(cli, &jobs);
     status = EXIT_REFUSED;
     if (cli_confirmed(cli, "Delete the records of %s before %s?",
                       cli_argument(cli, 0), before)) {
         quorum_shorten_wait(cli);
-        status = trim_topic(cli, &jobs);
+        status = trim_topic(cli, &preview);
     }
-    pending_jobs_free(&jobs);
+    risks_free(&preview);
     return status;
 }

@@ -8,6 +8,7 @@
 #include "schema/undelete_topic.h"
 #include "tools/cli/output.h"
 #include "tools/client/request.h"
+#include "tools/query/risks.h"
 
 const struct cli_option topic_undelete_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -136,14 +137,17 @@ int topic_list_deleted(const struct cli *cli)
 }
 
 /* ---- undelete ------------------------------------------------------------ */
-static void print_undeleted(const struct cli *cli, const struct uuid *id)
+static void print_undeleted(const struct cli *cli, const struct uuid *id,
+                            const struct risk_preview *preview)
 {
     const char *name = cli_argument(cli, 0);
     bool dry = cli_has(cli, "dry-run");
     if (cli_output(cli) == OUTPUT_JSON) {
-        output_json_new(json_pack("{s:s, s:s, s:o, s:b}", "topic", name, "as",
-                                  cli_value(cli, "as", name), "id", id_json(id),
-                                  "undeleted", !dry));
+        json_t *result = json_pack("{s:s, s:s, s:o, s:b}", "topic", name, "as",
+                                   cli_value(cli, "as", name), "id",
+                                   id_json(id), "undeleted", !dry);
+        risks_attach(result, risks_of_change(preview, 0));
+        output_json_new(result);
     } else {
         printf("%s %sundeleted%s%s\n", name, dry ? "would be " : "",
                cli_has(cli, "as") ? " as " : "", cli_value(cli, "as", ""));
@@ -177,16 +181,21 @@ static int undelete(const struct cli *cli, const char *failed,
         .validate_only = cli_has(cli, "dry-run"),
         .timeout_ms = client_timeout_ms(cli)};
     struct undelete_topic_response response;
+    struct risk_preview preview = {0};
     int status;
+    risks_add(&preview, PREVIEW_UNDELETE_TOPIC, cli_argument(cli, 0))
+        ->new_name = request.new_name;
+    risks_show(cli, &preview);
     if (admin_call(cli, API_UNDELETE_TOPIC, 0, failed, &request, NULL,
                    &response, &status)) {
         if (response.error_code == KAFKA_NONE) {
-            print_undeleted(cli, id);
+            print_undeleted(cli, id, &preview);
         } else {
             status = admin_rejected(cli, failed, response.error_code,
                                     explain(&response));
         }
     }
+    risks_free(&preview);
     return status;
 }
 

@@ -31,7 +31,7 @@ function Warnings({ preview, topic }: { preview: Redrive; topic: string }) {
   const [gone, mismatched] = [preview.total("gone"), preview.total("mismatched")];
   return (
     <>
-      <Risks query={{ data: preview.risks }} />
+      <Risks query={{ data: { risks: preview.risks, gaps: [] } }} />
       {gone > 0 && (
         <Notice tone="warn" title={`${plural(gone, "dead letter")} cannot be redriven.`}>
           The original records, or the group's offsets in their topic, were deleted. The letters

@@ -8,7 +8,7 @@ import { useQuery } from "../../lib/query";
 import { link, navigate } from "../../lib/router";
 import { type Group, lagText, summarize } from "../../model/groups";
 import { applyReset, planReset, type Step, type Target } from "../../model/reset";
-import { useJobRisks } from "../../model/risks";
+import { usePreview } from "../../model/risks";
 import { partitionName } from "../../model/topics";
 import { Input, Select } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
@@ -79,6 +79,14 @@ function parseValue(target: Target, text: string): bigint | undefined {
   return (target === "shift" ? /^[-+]?\d+$/ : /^\d+$/).test(digits) ? BigInt(digits) : undefined;
 }
 
+function resetChange(group: Group, plan: { topic: string; partition: number; to?: bigint }[]) {
+  const partitions = plan
+    .filter(({ to }) => to !== undefined)
+    .map(({ topic, partition, to }) => ({ topic, partition_index: partition, offset: String(to) }));
+  if (group.type !== "share" || partitions.length === 0) return undefined;
+  return { operation: "reset-offsets", name: group.name, partitions };
+}
+
 export function ResetOffsets({ group }: { group: Group }) {
   const [topic, setTopic] = useState("");
   const [partition, setPartition] = useState("");
@@ -145,7 +153,7 @@ export function ResetOffsets({ group }: { group: Group }) {
           A reset also discards the acknowledgements and delivery counts of these partitions.
         </p>
       )}
-      <Risks query={useJobRisks({ group: group.name }, plan)} />
+      <Risks query={usePreview(resetChange(group, plan))} />
       {value !== undefined && <Loaded query={query}>{() => <Preview plan={plan} />}</Loaded>}
     </FormDialog>
   );
@@ -177,7 +185,7 @@ export function DeleteGroup({ group }: { group: Group }) {
           "Unread records": lagText(summarize(group.progress)),
         }}
       />
-      <Risks query={useJobRisks({ group: group.name })} />
+      <Risks query={usePreview({ operation: "delete-group", name: group.name })} />
     </FormDialog>
   );
 }

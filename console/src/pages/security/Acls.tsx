@@ -18,7 +18,7 @@ import {
   RESOURCES,
   TOPIC,
 } from "../../model/acls";
-import { useAclRemovalRisks } from "../../model/risks";
+import { aclRemoval, usePreview } from "../../model/risks";
 import { ChangeButton } from "../../ui/ChangeButton";
 import { Checkbox, Input, Select } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
@@ -150,7 +150,7 @@ function DeleteAcl({ acl }: { acl: Acl }) {
       {acl.permission_type === ALLOW && (
         <p>Clients that depend on it lose this permission at once.</p>
       )}
-      <Risks query={useAclRemovalRisks(acl)} />
+      <Risks query={usePreview(aclRemoval(acl))} />
     </FormDialog>
   );
 }

@@ -8,12 +8,14 @@ import { isAllowed } from "../../api/session";
 import { count, timestamp } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { link, navigate } from "../../lib/router";
+import { usePreview } from "../../model/risks";
 import { ChangeButton } from "../../ui/ChangeButton";
 import { Input } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
 import { Facts } from "../../ui/layout";
 import { Empty, Loaded } from "../../ui/status";
 import { actions, type Column, FilteredTable, numeric } from "../../ui/Table";
+import { Risks } from "../Risks";
 
 type Deleted = ResponseOf<"list_deleted_topics">["topics"][number];
 
@@ -45,6 +47,9 @@ function Undelete({ topic }: { topic: Deleted }) {
         hint="Choose another name if this one is in use. ACLs stay with the names."
         value={name}
         onChange={setName}
+      />
+      <Risks
+        query={usePreview({ operation: "undelete-topic", name: topic.name, new_name: name })}
       />
     </FormDialog>
   );

@@ -6,7 +6,7 @@ import { count, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { link, navigate } from "../../lib/router";
 import { describeReaders } from "../../model/lags";
-import { useJobRisks, useNewPartitionRisks } from "../../model/risks";
+import { usePreview } from "../../model/risks";
 import {
   byTopic,
   checkNotRecreated,
@@ -127,7 +127,7 @@ export function AddPartitions({ topic: { name, partitions } }: { topic: Topic })
       <Notice tone="warn" title="This cannot be undone.">
         Keys will map to other partitions, so a key's new records may be read before its old ones.
       </Notice>
-      <Risks query={useNewPartitionRisks(name)} />
+      <Risks query={usePreview({ operation: "add-partitions", name, count: Number(total) })} />
     </FormDialog>
   );
 }
@@ -171,7 +171,7 @@ export function DeleteTopic({ topic }: { topic: Topic }) {
       <Loaded query={useSnapshot(topic)}>
         {(ranges) => <Loss topic={topic} ranges={ranges} />}
       </Loaded>
-      <Risks query={useJobRisks({ topic: topic.name })} />
+      <Risks query={usePreview({ operation: "delete-topic", name: topic.name })} />
     </FormDialog>
   );
 }
@@ -202,7 +202,7 @@ export function DeleteRecords({ topic }: { topic: Topic }) {
         now on.
       </p>
       <Loaded query={snapshot}>{(ranges) => <Loss topic={topic} ranges={ranges} />}</Loaded>
-      <Risks query={useJobRisks({ topic: topic.name })} />
+      <Risks query={usePreview({ operation: "trim-topic", name: topic.name })} />
     </FormDialog>
   );
 }

@@ -1,0 +1,150 @@
+#include "net/api/preview/audit_warnings.h"
+
+#include <sys/param.h>
+
+#include "net/api/audit_event.h"
+#include "net/api/preview/preview_call.h"
+#include "net/preview/from_request.h"
+#include "schema/apis.h"
+
+/* The longest delay of a change, such as while a broker hangs. */
+#define TIMEOUT_MS 1000
+/* Larger requests would take too long to decode a second time. */
+#define REQUEST_BYTES_MAX ((size_t)1 << 20)
+/* Warnings share the audit log's space with other events. */
+#define RISKS_PER_CHANGE 20
+#define CHANGES_MAX 200
+
+struct warning_call {
+    struct preview_call preview;
+    void (*handle)(struct request *rq);
+    const struct preview_changes_response *found;
+    struct request_audit audit;
+};
+
+static void add_warning(struct request *rq, struct warning_call *call,
+                        const struct preview_changes_response_risk *r)
+{
+    enum acl_resource type = wire_str_is(r->resource, "group") ? ACL_GROUP
+                             : wire_str_is(r->resource, "acl") || r->name.n == 0
+                                 ? ACL_CLUSTER
+                                 : ACL_TOPIC;
+    bool of_acl = type == ACL_CLUSTER && r->name.n > 0;
+    audit_event_add(rq, &call->audit, AUDIT_WARNING, type,
+                    type == ACL_CLUSTER ? WIRE_STR(ACL_CLUSTER_NAME) : r->name,
+                    "%.*s%s%.*s", of_acl ? (int)r->name.n : 0, r->name.p,
+                    of_acl ? ": " : "", (int)r->message.n, r->message.p);
+}
+
+/* The copy does not count against the limit for decoded requests. */
+static void *copy_of(struct request *rq, const struct codec_message *message,
+                     const void *response)
+{
+    struct arena arena = {0};
+    void *copy = codec_copy(message, response, rq->api_version, &arena);
+    arena_move(&rq->arena, &arena);
+    return copy;
+}
+
+static void report(struct request *rq, const struct codec_message *message,
+                   const void *response, void *arg)
+{
+    struct warning_call *call = arg;
+    for (int i = 0, n = 0; i < call->found->n_results && n < CHANGES_MAX; i++) {
+        const struct preview_changes_response_result *r =
+            &call->found->results[i];
+        n += r->n_risks > 0;
+        if (r->n_risks == 0 ||
+            !preview_took_effect(rq->api_key, response,
+                                 &call->preview.in.changes[i])) {
+            continue;
+        }
+        for (int k = 0; k < MIN(r->n_risks, RISKS_PER_CHANGE); k++) {
+            add_warning(rq, call, &r->risks[k]);
+        }
+        if (r->n_risks > RISKS_PER_CHANGE) {
+            audit_event_add(rq, &call->audit, AUDIT_WARNING, ACL_CLUSTER,
+                            WIRE_STR(ACL_CLUSTER_NAME),
+                            "The change has %d more warnings.",
+                            (int)r->n_risks - RISKS_PER_CHANGE);
+        }
+    }
+    void *copy = call->audit.n > 0 ? copy_of(rq, message, response) : NULL;
+    if (copy == NULL) {
+        request_respond(rq, message, response);
+    } else {
+        audit_event_respond(rq, &call->audit, message, copy);
+    }
+}
+
+static void previewed(struct preview_call *preview,
+                      struct preview_changes_response *response)
+{
+    struct warning_call *call = (struct warning_call *)preview;
+    struct request *rq = preview->walk.rq;
+    if (atomic_load(&rq->client_gone)) {
+        request_no_response(rq);
+        return;
+    }
+    call->found = response;
+    for (int i = 0; i < response->n_results; i++) {
+        if (response->results[i].n_risks > 0) {
+            rq->intercept = report;
+            rq->intercept_arg = call;
+        }
+    }
+    call->handle(rq);
+}
+
+/* Kafka Streams trims its repartition topics all the time. */
+static bool is_routine(const struct preview_changes_request *in)
+{
+    static const char suffix[] = "-repartition";
+    const int32_t n = sizeof suffix - 1;
+    for (int i = 0; i < in->n_changes; i++) {
+        struct wire_str name = in->changes[i].name;
+        if (name.n < n || memcmp(name.p + name.n - n, suffix, (size_t)n) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A malformed request is left to its handler. */
+static bool read_changes(struct request *rq, struct preview_changes_request *in)
+{
+    const struct codec_message *message = codec_api_find(rq->api_key)->request;
+    struct arena arena;
+    struct wire_reader r;
+    arena_init(&arena, rq->arena.limit);
+    void *request = arena_alloc(&arena, message->body->size);
+    wire_reader_init(&r, rq->body, rq->body_size);
+    codec_decode(message, &r, rq->api_version, &arena, request);
+    /* The changes point into the frame, not into the decoded request. */
+    bool changes = r.err == ERR_OK &&
+                   preview_from_request(rq->api_key, request, &rq->arena, in) &&
+                   in->n_changes > 0 && preview_is_bounded(in);
+    arena_free(&arena);
+    return changes && !(rq->api_key == API_DELETE_RECORDS && is_routine(in));
+}
+
+void audit_warnings_handle(struct request *rq,
+                           void (*handle)(struct request *rq))
+{
+    if (rq->body_size > REQUEST_BYTES_MAX || rq->client->internal ||
+        !preview_covers_api(rq->api_key) ||
+        image_level(rq->shard->image) < LEVEL_AUDIT_WARNINGS) {
+        handle(rq);
+        return;
+    }
+    struct warning_call *call = api_alloc(rq, 1, sizeof *call);
+    if (!read_changes(rq, &call->preview.in)) {
+        handle(rq);
+        return;
+    }
+    call->handle = handle;
+    call->preview.in.timeout_ms = TIMEOUT_MS;
+    call->preview.internal = true;
+    call->preview.done = previewed;
+    preview_call_begin(rq, &call->preview);
+}

@@ -1,0 +1,375 @@
+#include "net/preview/from_request.h"
+
+#include "base/assert.h"
+#include "base/buffer.h"
+#include "net/preview/preview_impl.h"
+#include "schema/alter_configs.h"
+#include "schema/alter_partition_reassignments.h"
+#include "schema/alter_share_group_offsets.h"
+#include "schema/create_partitions.h"
+#include "schema/delete_acls.h"
+#include "schema/delete_groups.h"
+#include "schema/delete_records.h"
+#include "schema/delete_share_group_offsets.h"
+#include "schema/delete_topics.h"
+#include "schema/incremental_alter_configs.h"
+#include "schema/purge_topic.h"
+#include "schema/restore_topics.h"
+#include "schema/undelete_topic.h"
+
+enum { CONFIG_OPERATION_DELETE = 1, CONFIG_OPERATION_SUBTRACT = 3 };
+#define RESTORE_ACTION_CREATE 1
+
+/* Builds the list. Each change is complete before the next one begins. */
+struct builder {
+    struct arena *arena;
+    struct buffer changes, configs, partitions;
+    struct preview_changes_request_change last;
+    bool validates;
+};
+
+static void end_change(struct builder *b)
+{
+    struct preview_changes_request_change *c = &b->last;
+    if (b->configs.size > 0) {
+        c->configs = arena_copy(b->arena, b->configs.data, b->configs.size);
+        c->n_configs = (int32_t)(b->configs.size / sizeof *c->configs);
+    }
+    if (b->partitions.size > 0) {
+        c->partitions =
+            arena_copy(b->arena, b->partitions.data, b->partitions.size);
+        c->n_partitions = (int32_t)(b->partitions.size / sizeof *c->partitions);
+    }
+    if (c->operation.n > 0 &&
+        b->changes.size / sizeof *c < PREVIEW_CHANGES_MAX) {
+        buffer_append(&b->changes, c, sizeof *c);
+    }
+    b->configs.size = b->partitions.size = 0;
+    *c = (struct preview_changes_request_change){0};
+}
+
+static struct preview_changes_request_change *begin_change(
+    struct builder *b, enum preview_operation operation, struct wire_str name)
+{
+    end_change(b);
+    b->last.operation = wire_str_of(preview_operation_info(operation)->name);
+    b->last.name = name.n > 0 ? name : WIRE_STR("");
+    return &b->last;
+}
+
+static void add_config(struct builder *b, struct wire_str name,
+                       struct wire_str value)
+{
+    const struct preview_changes_request_setting setting = {name, value};
+    buffer_append(&b->configs, &setting, sizeof setting);
+}
+
+static void add_partition(struct builder *b, struct wire_str topic,
+                          int32_t index, int64_t offset)
+{
+    const struct preview_changes_request_partition p = {topic, index, offset};
+    buffer_append(&b->partitions, &p, sizeof p);
+}
+
+/* ---- one function for each API ------------------------------------------- */
+static bool begin_config_change(struct builder *b, int8_t type,
+                                struct wire_str name)
+{
+    if (type != PREVIEW_TOPIC && type != PREVIEW_GROUP &&
+        type != PREVIEW_BROKER) {
+        return false;
+    }
+    begin_change(b,
+                 type == PREVIEW_TOPIC   ? PREVIEW_ALTER_TOPIC_CONFIG
+                 : type == PREVIEW_GROUP ? PREVIEW_ALTER_GROUP_CONFIG
+                                         : PREVIEW_ALTER_BROKER_CONFIG,
+                 name);
+    return true;
+}
+
+/* Appending to a list has the risks of setting it to the new items. */
+static void of_incremental_configs(struct builder *b, const void *request)
+{
+    const struct incremental_alter_configs_request *in = request;
+    b->validates = in->validate_only;
+    for (int i = 0; i < in->n_resources; i++) {
+        const struct incremental_alter_configs_request_resource *r =
+            &in->resources[i];
+        bool known = begin_config_change(b, r->resource_type, r->resource_name);
+        for (int k = 0; known && k < r->n_configs; k++) {
+            int8_t operation = r->configs[k].config_operation;
+            if (operation != CONFIG_OPERATION_SUBTRACT) {
+                add_config(b, r->configs[k].name,
+                           operation == CONFIG_OPERATION_DELETE
+                               ? WIRE_NULL_STR
+                               : r->configs[k].value);
+            }
+        }
+    }
+}
+
+/* The request removes every setting that it does not name. */
+static void of_configs(struct builder *b, const void *request)
+{
+    const struct alter_configs_request *in = request;
+    struct wire_str keys[RISK_KEYS];
+    for (int i = 0; i < RISK_KEYS; i++) {
+        keys[i] = wire_str_of(risk_key(i)->name);
+    }
+    b->validates = in->validate_only;
+    for (int i = 0; i < in->n_resources; i++) {
+        const struct alter_configs_request_resource *r = &in->resources[i];
+        bool known = begin_config_change(b, r->resource_type, r->resource_name);
+        for (int k = 0; known && k < RISK_KEYS; k++) {
+            add_config(b, keys[k], WIRE_NULL_STR);
+        }
+        for (int k = 0; known && k < r->n_configs; k++) {
+            add_config(b, r->configs[k].name, r->configs[k].value);
+        }
+    }
+}
+
+static void of_partitions(struct builder *b, const void *request)
+{
+    const struct create_partitions_request *in = request;
+    b->validates = in->validate_only;
+    for (int i = 0; i < in->n_topics; i++) {
+        begin_change(b, PREVIEW_ADD_PARTITIONS, in->topics[i].name)->count =
+            in->topics[i].count;
+    }
+}
+
+static void of_reassignments(struct builder *b, const void *request)
+{
+    const struct alter_partition_reassignments_request *in = request;
+    for (int i = 0; i < in->n_topics; i++) {
+        const struct alter_partition_reassignments_request_topic *t =
+            &in->topics[i];
+        int32_t count = 0;
+        for (int k = 0; k < t->n_partitions; k++) {
+            int32_t n = t->partitions[k].n_replicas;
+            if (n > 0 && n != count) {
+                count = n;
+                begin_change(b, PREVIEW_SET_REPLICATION_FACTOR, t->name)
+                    ->count = n;
+            }
+            if (n > 0) {
+                add_partition(b, t->name, t->partitions[k].partition_index, -1);
+            }
+        }
+    }
+}
+
+static void of_records(struct builder *b, const void *request)
+{
+    const struct delete_records_request *in = request;
+    for (int i = 0; i < in->n_topics; i++) {
+        const struct delete_records_request_topic *t = &in->topics[i];
+        bool begun = false;
+        for (int k = 0; k < t->n_partitions; k++) {
+            if (t->partitions[k].offset < -1) {
+                continue; /* out of range, as in a dry run */
+            }
+            if (!begun) {
+                begin_change(b, PREVIEW_TRIM_TOPIC, t->name);
+                begun = true;
+            }
+            add_partition(b, t->name, t->partitions[k].partition_index,
+                          t->partitions[k].offset);
+        }
+    }
+}
+
+static void of_topics(struct builder *b, const void *request)
+{
+    const struct delete_topics_request *in = request;
+    for (int i = 0; i < in->n_topics; i++) {
+        begin_change(b, PREVIEW_DELETE_TOPIC, in->topics[i].name)->topic_id =
+            in->topics[i].topic_id;
+    }
+    for (int i = 0; i < in->n_topic_names; i++) {
+        begin_change(b, PREVIEW_DELETE_TOPIC, in->topic_names[i]);
+    }
+}
+
+static void of_purge(struct builder *b, const void *request)
+{
+    const struct purge_topic_request *in = request;
+    b->validates = in->validate_only;
+    begin_change(b, PREVIEW_DELETE_TOPIC, WIRE_NULL_STR)->topic_id =
+        in->topic_id;
+}
+
+static void of_undelete(struct builder *b, const void *request)
+{
+    const struct undelete_topic_request *in = request;
+    b->validates = in->validate_only;
+    begin_change(b, PREVIEW_UNDELETE_TOPIC, WIRE_NULL_STR)->topic_id =
+        in->topic_id;
+    b->last.new_name = in->new_name;
+}
+
+static void of_restore(struct builder *b, const void *request)
+{
+    const struct restore_topics_request *in = request;
+    for (int i = 0; in->action == RESTORE_ACTION_CREATE && i < in->n_topics;
+         i++) {
+        begin_change(b, PREVIEW_RESTORE_TOPIC, WIRE_NULL_STR)->topic_id =
+            in->topics[i].source_topic_id;
+        b->last.new_name = in->topics[i].name;
+    }
+}
+
+static void of_groups(struct builder *b, const void *request)
+{
+    const struct delete_groups_request *in = request;
+    for (int i = 0; i < in->n_groups_names; i++) {
+        begin_change(b, PREVIEW_DELETE_GROUP, in->groups_names[i]);
+    }
+}
+
+static void of_share_reset(struct builder *b, const void *request)
+{
+    const struct alter_share_group_offsets_request *in = request;
+    for (int i = 0; i < in->n_topics; i++) {
+        const struct alter_share_group_offsets_request_topic *t =
+            &in->topics[i];
+        for (int k = 0; k < t->n_partitions; k++) {
+            if (b->partitions.size == 0) {
+                begin_change(b, PREVIEW_RESET_OFFSETS, in->group_id);
+            }
+            add_partition(b, t->topic_name, t->partitions[k].partition_index,
+                          t->partitions[k].start_offset);
+        }
+    }
+}
+
+static void of_share_deletion(struct builder *b, const void *request)
+{
+    const struct delete_share_group_offsets_request *in = request;
+    for (int i = 0; i < in->n_topics; i++) {
+        if (i == 0) {
+            begin_change(b, PREVIEW_DELETE_OFFSETS, in->group_id);
+        }
+        add_partition(b, in->topics[i].topic_name, -1, -1);
+    }
+}
+
+static void of_acls(struct builder *b, const void *request)
+{
+    const struct delete_acls_request *in = request;
+    for (int i = 0; i < in->n_filters; i++) {
+        const struct delete_acls_request_filter *f = &in->filters[i];
+        const struct preview_changes_request_acl acl = {
+            .resource_type = f->resource_type_filter,
+            .resource_name = f->resource_name_filter,
+            .resource_pattern_type = f->pattern_type_filter,
+            .principal = f->principal_filter,
+            .host = f->host_filter,
+            .operation = f->operation,
+            .permission_type = f->permission_type};
+        begin_change(b, PREVIEW_REMOVE_ACL, WIRE_NULL_STR)->acl =
+            arena_copy(b->arena, &acl, sizeof acl);
+    }
+}
+
+static const struct translation {
+    int16_t api;
+    void (*translate)(struct builder *b, const void *request);
+} translations[] = {
+    {API_ALTER_CONFIGS, of_configs},
+    {API_ALTER_PARTITION_REASSIGNMENTS, of_reassignments},
+    {API_ALTER_SHARE_GROUP_OFFSETS, of_share_reset},
+    {API_CREATE_PARTITIONS, of_partitions},
+    {API_DELETE_ACLS, of_acls},
+    {API_DELETE_GROUPS, of_groups},
+    {API_DELETE_RECORDS, of_records},
+    {API_DELETE_SHARE_GROUP_OFFSETS, of_share_deletion},
+    {API_DELETE_TOPICS, of_topics},
+    {API_INCREMENTAL_ALTER_CONFIGS, of_incremental_configs},
+    {API_PURGE_TOPIC, of_purge},
+    {API_RESTORE_TOPICS, of_restore},
+    {API_UNDELETE_TOPIC, of_undelete},
+};
+
+static const struct translation *translation_of(int16_t api)
+{
+    for (size_t i = 0; i < sizeof translations / sizeof *translations; i++) {
+        if (translations[i].api == api) {
+            return &translations[i];
+        }
+    }
+    return NULL;
+}
+
+bool preview_covers_api(int16_t api)
+{
+    return translation_of(api) != NULL;
+}
+
+bool preview_from_request(int16_t api, const void *request, struct arena *arena,
+                          struct preview_changes_request *out)
+{
+    ASSERT(preview_covers_api(api));
+    struct builder b = {.arena = arena};
+    translation_of(api)->translate(&b, request);
+    end_change(&b);
+    out->n_changes = (int32_t)(b.changes.size / sizeof *out->changes);
+    out->changes = out->n_changes > 0
+                       ? arena_copy(arena, b.changes.data, b.changes.size)
+                       : NULL;
+    buffer_free(&b.changes);
+    buffer_free(&b.configs);
+    buffer_free(&b.partitions);
+    return !b.validates;
+}
+
+/* ---- responses ----------------------------------------------------------- */
+static bool names_resource(const struct codec_field *f)
+{
+    return f->kind == CODEC_STRING && !f->array &&
+           (strcmp(f->name, "name") == 0 ||
+            strcmp(f->name, "resource_name") == 0 ||
+            strcmp(f->name, "group_id") == 0);
+}
+
+/* Looks for a path to an innermost struct on which no error is set, and every
+ * name is `name`. These responses all nest resources and their partitions. */
+static bool has_success(const struct codec_struct *type, const char *in,
+                        struct wire_str name)
+{
+    bool nests = false, found = false;
+    for (int i = 0; i < type->n_fields; i++) {
+        const struct codec_field *f = &type->fields[i];
+        int16_t error = KAFKA_NONE;
+        struct wire_str text = name;
+        if (strcmp(f->name, "error_code") == 0) {
+            memcpy(&error, in + f->offset, sizeof error);
+        } else if (name.n > 0 && names_resource(f)) {
+            memcpy(&text, in + f->offset, sizeof text);
+        }
+        if ((error != KAFKA_NONE && error != KAFKA_REQUEST_TIMED_OUT) ||
+            !wire_str_equal(text, name)) {
+            return false;
+        }
+        if (f->kind == CODEC_STRUCT && f->array) {
+            const char *items;
+            int32_t n;
+            memcpy((void *)&items, in + f->offset, sizeof items);
+            memcpy(&n, in + f->count_offset, sizeof n);
+            nests = true;
+            for (int32_t k = 0; k < n && !found; k++) {
+                found = has_success(f->type, items + (size_t)k * f->type->size,
+                                    name);
+            }
+        }
+    }
+    return found || !nests;
+}
+
+bool preview_took_effect(int16_t api, const void *response,
+                         const struct preview_changes_request_change *change)
+{
+    return has_success(codec_api_find(api)->response->body, response,
+                       change->name);
+}

@@ -1,0 +1,19 @@
+/* Translates Kafka's changing requests into the changes of a preview. Pure. */
+#ifndef NET_PREVIEW_FROM_REQUEST_H
+#define NET_PREVIEW_FROM_REQUEST_H
+
+#include "schema/preview_changes.h"
+
+/* Whether a request of this API can have a risk. */
+bool preview_covers_api(int16_t api);
+/* Sets the changes of `out`, which borrow from `request` and `arena`. It takes
+ * at most PREVIEW_CHANGES_MAX of them. Returns false if the request only
+ * validates. */
+bool preview_from_request(int16_t api, const void *request, struct arena *arena,
+                          struct preview_changes_request *out);
+/* Whether the response to such a request allows that this change took effect,
+ * at least in part. */
+bool preview_took_effect(int16_t api, const void *response,
+                         const struct preview_changes_request_change *change);
+
+#endif

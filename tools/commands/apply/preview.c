@@ -1,0 +1,90 @@
+#include "tools/commands/apply/preview.h"
+
+#include "net/api/security/acl_wire.h"
+#include "tools/client/request.h"
+#include "tools/query/risks.h"
+
+static const struct {
+    enum diff_action action;
+    enum preview_operation operation;
+} previewed[] = {
+    {DIFF_CONFIGURE_TOPIC, PREVIEW_ALTER_TOPIC_CONFIG},
+    {DIFF_SET_REPLICAS, PREVIEW_SET_REPLICATION_FACTOR},
+    {DIFF_ADD_PARTITIONS, PREVIEW_ADD_PARTITIONS},
+    {DIFF_CONFIGURE_GROUP, PREVIEW_ALTER_GROUP_CONFIG},
+    {DIFF_DELETE_TOPIC, PREVIEW_DELETE_TOPIC},
+    {DIFF_CREATE_ACL, PREVIEW_ADD_ACL},
+    {DIFF_DELETE_ACL, PREVIEW_REMOVE_ACL},
+};
+#define N_PREVIEWED (sizeof previewed / sizeof *previewed)
+
+static void add_acl(struct risk_preview *p, enum preview_operation operation,
+                    const struct acl *acl)
+{
+    const struct create_acls_request_creation c = acl_to_wire(acl);
+    const struct preview_changes_request_acl copy = {
+        .resource_type = c.resource_type,
+        .resource_name = c.resource_name,
+        .resource_pattern_type = c.resource_pattern_type,
+        .principal = c.principal,
+        .host = c.host,
+        .operation = c.operation,
+        .permission_type = c.permission_type};
+    risks_add(p, operation, "")->acl =
+        arena_copy(&p->arena, &copy, sizeof copy);
+}
+
+static void add_change(struct risk_preview *p, enum preview_operation operation,
+                       const struct diff_step *step)
+{
+    const struct spec_item *item = step->item;
+    if (item->kind == SPEC_ACL) {
+        add_acl(p, operation, &item->acl);
+        return;
+    }
+    struct preview_changes_request_change *c =
+        risks_add(p, operation, item->name);
+    if (operation == PREVIEW_SET_REPLICATION_FACTOR) {
+        c->count = item->replicas;
+    } else if (operation == PREVIEW_ADD_PARTITIONS) {
+        c->count = item->partitions;
+    } else {
+        c->n_configs = step->n_edits;
+        c->configs =
+            arena_array(&p->arena, (size_t)c->n_configs, sizeof *c->configs);
+        for (int i = 0; i < c->n_configs; i++) {
+            c->configs[i].name = wire_str_of(step->edits[i].key);
+            c->configs[i].value = wire_str_of(step->edits[i].to);
+        }
+    }
+}
+
+static void add_risks(struct diff *d, struct diff_step *step,
+                      const struct preview_changes_response_result *result)
+{
+    for (int i = 0; i < result->n_risks; i++) {
+        const struct preview_changes_response_risk *r = &result->risks[i];
+        risk_add(&step->risks, risk_kind_find(r->kind),
+                 r->key.n >= 0 ? client_text(&d->arena, r->key) : NULL,
+                 client_text(&d->arena, r->message));
+    }
+}
+
+void diff_preview(const struct cli *cli, struct diff *d)
+{
+    struct risk_preview preview = {0};
+    for (size_t k = 0; k < N_PREVIEWED; k++) {
+        for (size_t i = 0; i < diff_count(d, previewed[k].action); i++) {
+            add_change(&preview, previewed[k].operation,
+                       diff_at(d, previewed[k].action, i));
+        }
+    }
+    risks_preview(cli, &preview);
+    const struct preview_changes_response_result *result = preview.results;
+    for (size_t k = 0; k < N_PREVIEWED; k++) {
+        for (size_t i = 0; i < diff_count(d, previewed[k].action); i++) {
+            add_risks(d, diff_at(d, previewed[k].action, i), result++);
+        }
+    }
+    risks_free(&preview);
+}
