@@ -30,7 +30,7 @@ def test_a_reset_applies_exactly_its_preview(console, cluster):
     expect(console.cell(group, "Lag")).to_have_text("9")
     expect(console.cell(group, "Behind by")).to_have_text("12 h")
     console.row(group).get_by_role("link").click()
-    console.shows("Gone in 2 partitions")
+    console.shows("No consumer in 2 partitions")
     console.click("Reset offsets")
     expect(console.dialog).to_contain_text("read 11 records again and skip 0")
     console.field("Reset to").select_option("A time")
@@ -100,6 +100,7 @@ def test_share_group(console, cluster):
     expect(console.stat("Members")).to_have_text("0")
     console.click("Redrive dead letters")
     expect(console.dialog.locator("td")).to_have_text(["jobs/0", "2", "2", "0", "0"])
+    expect(console.dialog).to_contain_text("Original missing")
     console.confirm()
     expect(console.stat("Backlog")).to_have_text("3")
     assert b"no new dead letters" in cluster.call("group redrive workers --dry-run")
@@ -117,6 +118,23 @@ def test_pending_jobs(console, cluster):
         console.open("groups/reminder")
         expect(console.stat("Pending jobs")).to_have_text("1")
         expect(console.cell("reminders/0", "Next due")).to_have_text("in 2 d")
+
+
+@pytest.mark.slow
+def test_the_next_delivery_stands_with_the_delayed_records(console, cluster):
+    cluster.topic("mails", ["a"])
+    with cluster.share_consumer("mailer", "mails", {"share.delivery.delay.ms": "600000"}) as worker:
+
+        def waiting():
+            worker.poll(0.2)
+            return cluster.call("group explain mailer")
+
+        comes_to(waiting, lambda text: b"delayed" in text)
+        console.open("groups/mailer")
+        expect(console.stat("Pending jobs")).to_have_text("0")
+        expect(console.stat("Pending jobs").locator("..")).not_to_contain_text("next delivery")
+        expect(console.stat("Delayed").locator("..")).to_contain_text("next delivery due in")
+        expect(console.stat("Delayed")).to_have_text("1")
 
 
 @pytest.mark.slow

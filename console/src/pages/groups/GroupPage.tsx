@@ -12,7 +12,7 @@ import { Name, Page, Stat, Stats, Tabs } from "../../ui/layout";
 import { Badge, Empty, Loaded, Notice } from "../../ui/status";
 import { Settings } from "../Settings";
 import { DeleteGroup, ResetOffsets } from "./dialogs";
-import { VERDICT_TONES } from "./Groups";
+import { VERDICT_TONES, verdictLabel } from "./Groups";
 import { RedriveDialog } from "./Redrive";
 import { Members, ProgressTable, Topology } from "./tables";
 
@@ -30,12 +30,13 @@ function Totals({ group: { type, progress, members, assignor } }: { group: Group
             value={lagText({ lag, partial })}
             note={`unfinished records${caveat}`}
           />
-          <Stat label="In flight" value={total("inFlight")} note={`${total("waiting")} delayed`} />
+          <Stat label="In flight" value={total("inFlight")} note="locked by a consumer" />
           <Stat
-            label="Pending jobs"
-            value={total("scheduled")}
-            note={nextDueMs ? `next delivery due ${due(nextDueMs)}` : "scheduled for later"}
+            label="Delayed"
+            value={total("waiting")}
+            note={nextDueMs ? `next delivery due ${due(nextDueMs)}` : "waiting for delivery"}
           />
+          <Stat label="Pending jobs" value={total("scheduled")} note="with a delivery time" />
           <Stat
             label="Oldest record"
             value={duration(lagMs)}
@@ -73,8 +74,9 @@ function Diagnosis({ group: { progress } }: { group: Group }) {
   const tone = worst && VERDICT_TONES[worst.verdict];
   if (!worst || !tone || tone === "good") return null;
   const affected = progress.filter((p) => p.verdict === worst.verdict).length;
+  const title = `${verdictLabel(worst.verdict)} in ${plural(affected, "partition")}.`;
   return (
-    <Notice tone={tone} title={`${words(worst.verdict)} in ${plural(affected, "partition")}.`}>
+    <Notice tone={tone} title={title}>
       {partitionName(worst)}: {worst.reason}
     </Notice>
   );

@@ -16,13 +16,22 @@ export const VERDICT_TONES: Partial<Record<string, Tone>> = {
   read: "good",
 };
 
+/** The broker's names for these states are unclear without their reason. */
+const VERDICT_LABELS: Partial<Record<string, string>> = {
+  gone: "No consumer",
+  waits: "Open transaction",
+  archiving: "Writing dead letters",
+};
+export const verdictLabel = (verdict: string) => VERDICT_LABELS[verdict] ?? words(verdict);
+
 export function verdictColumn<T>(verdictOf: (row: T) => string | undefined): Column<T> {
   return {
     title: "Progress",
     value: (row) => VERDICTS.indexOf(verdictOf(row) ?? "unknown"),
     cell: (row) => {
       const verdict = verdictOf(row);
-      return verdict ? <Badge tone={VERDICT_TONES[verdict]}>{words(verdict)}</Badge> : UNKNOWN;
+      if (!verdict) return UNKNOWN;
+      return <Badge tone={VERDICT_TONES[verdict]}>{verdictLabel(verdict)}</Badge>;
     },
   };
 }

@@ -24,7 +24,7 @@ const COLUMNS: Column<Counts>[] = [
   numeric("Letters", (c) => c.letters),
   numeric("To redrive", (c) => c.redriven),
   numeric("Skipped", (c) => c.skipped),
-  numeric("Gone", (c) => c.gone),
+  numeric("Original missing", (c) => c.gone),
 ];
 
 function Warnings({ preview, topic }: { preview: Redrive; topic: string }) {
