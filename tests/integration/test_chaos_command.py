@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -165,13 +166,45 @@ def test_ignores_the_cluster_in_the_environment(chaos, tmp_path, port):
     assert not (tmp_path / "other").exists()
 
 
+def test_a_run_without_faults_does_not_count_as_passed(chaos, tmp_path, port):
+    with socket.create_server(("127.0.0.1", port + 4)):  # one of the registry's ports
+        lenient = chaos("--junit", tmp_path / "lenient", "--port", port, "--", "true")
+        strict = chaos("--junit", tmp_path / "strict", "--min-faults", 1, "--", "true")
+        lenient.finish(0)
+    assert f"port {port + 4} is not available" in lenient.timeline()
+    assert re.search("not tested +after 0 faults", lenient.timeline())
+    assert outcomes(tmp_path / "lenient") == {"cluster": [], "true": ["skipped"]}
+    strict.finish(1)
+    assert outcomes(tmp_path / "strict") == {"cluster": [], "true": ["failure"]}
+    chaos(*CALM, "--min-faults", 1, "--", "true").finish(2)
+    chaos("--repeat-for", "1m").finish(2)
+
+
+def test_repeats_the_command_until_it_fails(chaos):
+    script = 'echo "$CHAOS_RUN $(ulimit -Sn)"; [ "$CHAOS_RUN" -lt 3 ] || exit 7'
+    limit = ("prlimit", "--nofile=900:")
+    run = chaos(*CALM, "--repeat-for", "1h", "--", "sh", "-c", script, wrapper=limit)
+    assert run.finish(7) == "1 900\n2 900\n3 900\n"
+
+
+@pytest.mark.slow
+def test_a_repeated_short_command_meets_faults(chaos, flotilla, tmp_path):
+    options = "--faults", "slow", "--repeat-for", 8, "--min-faults", 1, "--junit", tmp_path / "r"
+    run = chaos(*options, "--", "sh", "-c", 'echo a | "$0" produce t', flotilla)
+    run.finish(0)
+    assert "run 2 passed" in run.timeline()
+    assert outcomes(tmp_path / "r") == {"cluster": [], "sh": []}
+
+
 def test_serves_an_advertised_address_until_stopped(chaos, flotilla, port):
     run = chaos(*CALM, "--advertise", "127.0.0.2", "--port", port)
     nodes = subprocess.check_output([flotilla, "node", "list", "-b", run.address()], text=True)
     assert f"127.0.0.2 {port + 2}" in nodes
+    with urllib.request.urlopen(f"http://127.0.0.2:{port + 5}/subjects", timeout=TIMEOUT) as answer:
+        assert answer.read().strip() == b"[]"
     ready, registry = run.stop().splitlines()
     assert ready == f"ready: {run.address()}"
-    assert re.fullmatch(r"registry: (,?http://127\.0\.0\.2:\d+){3}", registry)
+    assert registry == "registry: " + ",".join(f"http://127.0.0.2:{port + i}" for i in (3, 4, 5))
     assert "stored once and in order" in run.timeline()
 
 

@@ -51,6 +51,26 @@ static bool open_public_ports(struct chaos_cluster *c)
     return true;
 }
 
+/* The registry's ports follow the brokers'. If one is taken, the run uses a
+ * free port, because many applications need no registry. */
+static bool reserve_registry_port(struct chaos_cluster *c, int i)
+{
+    uint32_t host = c->host != NULL ? INADDR_ANY : INADDR_LOOPBACK;
+    int *port = &c->brokers[i].registry_port;
+    if (c->first_port != 0) {
+        int wanted = *port = c->first_port + CHAOS_BROKERS + i;
+        if (wanted <= UINT16_MAX && local_port_bind(host, port) >= 0) {
+            return true;
+        }
+        timeline_add(c->timeline, "warning",
+                     "port %d is not available, so the registry of broker %d "
+                     "uses another port",
+                     wanted, i + 1);
+    }
+    *port = 0;
+    return local_port_bind(host, port) >= 0;
+}
+
 /* These sockets stay bound, without listening, until the process exits. A
  * broker can listen on such a port, but the kernel does not assign it to a
  * parallel run, even while the broker is down. */
@@ -60,8 +80,7 @@ static bool reserve_broker_ports(struct chaos_cluster *c)
         if (local_port_bind(INADDR_LOOPBACK, &c->proxy.broker_ports[i]) < 0 ||
             local_port_bind(INADDR_LOOPBACK, &c->brokers[i].direct_port) < 0 ||
             local_port_bind(INADDR_LOOPBACK, &c->brokers[i].peer_port) < 0 ||
-            local_port_bind(c->host != NULL ? INADDR_ANY : INADDR_LOOPBACK,
-                            &c->brokers[i].registry_port) < 0) {
+            !reserve_registry_port(c, i)) {
             return timeline_fail(c->timeline,
                                  "cannot reserve a port on " LOOPBACK ": %s",
                                  strerror(errno));

@@ -8,6 +8,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "tools/cli/time_text.h"
 #include "tools/commands/chaos/faults.h"
 #include "tools/commands/chaos/topics_file.h"
 #include "tools/commands/dev/local_broker.h"
@@ -21,6 +22,9 @@ const struct cli_option chaos_options[] = {
     {"seed", 0, "N", "seed of the fault schedule (default: random)"},
     {"faults", 0, "NAME[,...]",
      "all (the default), none, or some of: " FAULT_NAMES},
+    {"repeat-for", 0, "TIME",
+     "run COMMAND again until it fails or TIME, such as 90s or 5m, has passed"},
+    {"min-faults", 0, "N", "fail unless at least N faults reached a client"},
     {"partitions", 0, "N",
      "partitions of a topic that is created on first use (default 1)"},
     {"apply", 0, "FILE",
@@ -31,7 +35,8 @@ const struct cli_option chaos_options[] = {
     {"keep-data", 0, NULL,
      "keep the brokers' data and logs, and print their directory"},
     {"port", 0, "PORT",
-     "first of three consecutive ports (default: any free ports)"},
+     "first of six ports: three for the brokers, then three for the registry "
+     "(default: any free ports)"},
     {"advertise", 0, "HOST",
      "listen on all interfaces, and tell clients to connect to HOST"},
     {0}};
@@ -46,8 +51,11 @@ const char chaos_more[] =
     "Without COMMAND, prints \"ready: HOST:PORT,...\" and runs until stopped.\n"
     "The schema registry's URLs are in SCHEMA_REGISTRY_URL, or without\n"
     "COMMAND in the line \"registry: URL,...\".\n"
-    "The exit status is that of COMMAND, or 125 if the cluster failed.\n"
-    "Example:\n"
+    "CHAOS_RUN numbers the runs of COMMAND, which share the cluster.\n"
+    "The exit status is that of COMMAND, 1 if --min-faults is not met, or 125\n"
+    "if the cluster failed.\n"
+    "Examples:\n"
+    "  flotilla chaos --repeat-for 2m --min-faults 10 -- pytest\n"
     "  flotilla chaos --seed 7 --faults kill,lost-response -- pytest\n";
 
 static bool has_command(const struct runner *r)
@@ -89,18 +97,15 @@ static bool start_application(struct runner *r)
 {
     timeline_add(&r->timeline, "cluster", "%s", r->cluster.bootstrap);
     if (has_command(r)) {
-        pid_t pid = processes_start_command(&r->processes, r->cli);
-        if (pid < 0) {
-            return timeline_fail(&r->timeline, "cannot start a process: %s",
-                                 strerror(errno));
+        r->repeat_until_ms = cli_now_ms() + r->repeat_ms;
+        if (!runner_start_command(r)) {
+            return false;
         }
-        r->command = pid;
     } else {
         dprintf(STDOUT_FILENO, "ready: %s\nregistry: %s\n",
                 r->cluster.bootstrap, r->cluster.registry);
     }
-    /* The proxy starts last, so that the command keeps the user's limit of open
-     * files. Early connections wait in the backlog. */
+    /* Early connections wait in the backlog. */
     int error = fault_proxy_start(&r->cluster.proxy);
     return error == 0 ||
            timeline_fail(&r->timeline, "cannot start the proxy: %s",
@@ -182,6 +187,29 @@ static void clean_up(struct runner *r)
 
 /* ---- the result ---------------------------------------------------------- */
 
+static long n_reached(const struct runner *r)
+{
+    long n = 0;
+    for (int kind = 0; kind < FAULT_KINDS; kind++) {
+        n += r->n_reached[kind];
+    }
+    return n;
+}
+
+/* Why a run without a failure proves nothing, or NULL. */
+static const char *shortfall(const struct runner *r)
+{
+    static char text[128];
+    if (n_reached(r) < r->min_faults) {
+        snprintf(text, sizeof text,
+                 "faults that reached a client: %ld, but --min-faults is %ld",
+                 n_reached(r), r->min_faults);
+        return text;
+    }
+    return r->wants_faults && n_reached(r) == 0 ? "no fault reached a client"
+                                                : NULL;
+}
+
 static int report_result(struct runner *r)
 {
     int status = has_command(r) ? r->command_status : EXIT_DONE;
@@ -197,6 +225,14 @@ static int report_result(struct runner *r)
         verdict = "apply failed";
     } else if (status == EXIT_CHAOS_FAILED) {
         status = EXIT_FAILED; /* `docker run` also fails with 125. */
+    } else if (status == EXIT_DONE && shortfall(r) != NULL) {
+        status = r->min_faults > 0 ? EXIT_FAILED : EXIT_DONE;
+        verdict = r->min_faults > 0 ? "too few faults" : "not tested";
+        timeline_add(&r->timeline, "warning", "%s; %s", shortfall(r),
+                     has_command(r)
+                         ? "keep the application running longer with "
+                           "--repeat-for"
+                         : "keep a client connected for longer");
     }
     timeline_add(&r->timeline, verdict,
                  "after %ld fault%s; repeat with --seed %" PRId64
@@ -226,6 +262,11 @@ static bool write_junit(const struct runner *r, FILE *f)
                  r->command_status, r->timeline.seed);
         command.outcome = r->command_status != 0 ? "failure" : NULL;
         command.message = exited;
+    }
+    struct junit_case *tested = has_command(r) ? &command : &cluster;
+    if (tested->outcome == NULL && shortfall(r) != NULL) {
+        tested->outcome = r->min_faults > 0 ? "failure" : "skipped";
+        tested->message = shortfall(r);
     }
     timeline_write_junit(&r->timeline, f,
                          (struct junit_case[]){cluster, command},
@@ -285,6 +326,24 @@ static const char *advertised_host(const struct cli *cli)
     return host;
 }
 
+/* A number without a unit is in seconds, as in other commands. */
+static int64_t repeat_ms(const struct runner *r)
+{
+    const char *text = cli_value(r->cli, "repeat-for", NULL);
+    int64_t ms = 0;
+    if (text != NULL && !has_command(r)) {
+        cli_usage(r->cli, "--repeat-for requires a COMMAND.");
+    }
+    if (text == NULL || text[strspn(text, "0123456789")] == '\0') {
+        return 1000 * cli_number(r->cli, "repeat-for", 0, 0, INT32_MAX);
+    }
+    if (!time_text_span(text, &ms)) {
+        cli_usage(r->cli, "--repeat-for %s: expected a time such as 90s or 5m.",
+                  text);
+    }
+    return ms;
+}
+
 static void read_options(struct runner *r, struct fault_schedule *schedule)
 {
     const struct cli *cli = r->cli;
@@ -303,6 +362,12 @@ static void read_options(struct runner *r, struct fault_schedule *schedule)
                   "--faults %s: expected all, none, or a comma-separated list "
                   "of: " FAULT_NAMES ".",
                   faults);
+    }
+    r->repeat_ms = repeat_ms(r);
+    r->wants_faults = schedule->enabled != 0;
+    r->min_faults = (long)cli_number(cli, "min-faults", 0, 0, INT32_MAX);
+    if (r->min_faults > 0 && !r->wants_faults) {
+        cli_usage(cli, "--min-faults cannot be met with --faults none.");
     }
 }
 

@@ -342,14 +342,12 @@ static bool await_client(struct runner *r, unsigned kinds)
 
 static void report_reach(struct runner *r, const struct client_watch *whole_run)
 {
-    long n_reached = 0;
     for (enum fault_kind kind = 0; kind < FAULT_KINDS; kind++) {
         if (r->n_injected[kind] > 0) {
             timeline_add(&r->timeline, "reached clients", "%ld of %ld %s",
                          r->n_reached[kind], r->n_injected[kind],
                          fault_name(kind));
         }
-        n_reached += r->n_reached[kind];
     }
     if (!saw_client(whole_run)) {
         timeline_add(&r->timeline, "warning",
@@ -359,8 +357,6 @@ static void report_reach(struct runner *r, const struct client_watch *whole_run)
         timeline_add(
             &r->timeline, "warning",
             "the run ended before the first fault that applies to its clients");
-    } else if (n_reached == 0) {
-        timeline_add(&r->timeline, "warning", "no fault reached a client");
     }
 }
 

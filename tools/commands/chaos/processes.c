@@ -18,6 +18,7 @@ void processes_init(struct processes *p)
 {
     struct sigaction hangup;
     p->user_group = getpgrp();
+    getrlimit(RLIMIT_NOFILE, &p->user_files);
     signal(SIGCHLD, SIG_DFL);
     sigemptyset(&p->awaited);
     sigaddset(&p->awaited, SIGCHLD);
@@ -121,8 +122,11 @@ struct stop_signal processes_wait(const struct processes *p, int ms)
     return (struct stop_signal){signo, is_from_terminal(&info)};
 }
 
-pid_t processes_start_command(const struct processes *p, const struct cli *cli)
+pid_t processes_start_command(const struct processes *p, const struct cli *cli,
+                              long run)
 {
+    char number[24];
+    snprintf(number, sizeof number, "%ld", run);
     int n = cli_n_arguments(cli);
     char **argv = mem_zalloc((size_t)(n + 1) * sizeof *argv);
     for (int i = 0; i < n; i++) {
@@ -133,6 +137,8 @@ pid_t processes_start_command(const struct processes *p, const struct cli *cli)
         setpgid(0, p->user_group); /* This group may read the terminal. */
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         sigprocmask(SIG_SETMASK, &p->user_mask, NULL);
+        setrlimit(RLIMIT_NOFILE, &p->user_files);
+        setenv("CHAOS_RUN", number, 1);
         execvp(argv[0], argv);
         int error = errno;
         _exit(cli_fail(cli,

@@ -6,6 +6,7 @@
 #define TOOLS_COMMANDS_CHAOS_PROCESSES_H
 
 #include <signal.h>
+#include <sys/resource.h>
 
 #include "tools/cli/cli.h"
 
@@ -13,9 +14,10 @@
 #define EXIT_CHAOS_FAILED 125
 
 struct processes {
-    pid_t parent;       /* of the guard or the runner */
-    pid_t user_group;   /* the process group in which the command runs */
-    sigset_t user_mask; /* the signal mask that the command inherits */
+    pid_t parent;             /* of the guard or the runner */
+    pid_t user_group;         /* the process group in which the command runs */
+    sigset_t user_mask;       /* the signal mask that the command inherits */
+    struct rlimit user_files; /* and its limit, which the proxy raises */
     sigset_t awaited;
 };
 
@@ -33,8 +35,10 @@ bool processes_fork_runner(struct processes *p, const struct cli *cli,
                            int *status);
 /* Also returns early when a child exits. */
 struct stop_signal processes_wait(const struct processes *p, int ms);
-/* Runs the arguments of `cli`. Returns the process id, or -1 with errno set. */
-pid_t processes_start_command(const struct processes *p, const struct cli *cli);
+/* Runs the arguments of `cli`, with `run` in CHAOS_RUN. Returns the process id,
+ * or -1 with errno set. */
+pid_t processes_start_command(const struct processes *p, const struct cli *cli,
+                              long run);
 /* Kills and reaps all descendants of the runner or the guard, including
  * daemons. */
 void processes_kill_descendants(void);

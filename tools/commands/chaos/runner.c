@@ -1,5 +1,7 @@
 #include "tools/commands/chaos/runner.h"
 
+#include <errno.h>
+#include <string.h>
 #include <sys/param.h>
 #include <sys/wait.h>
 
@@ -29,10 +31,32 @@ static void on_signal(struct runner *r, struct stop_signal received)
     }
 }
 
+static bool can_continue(const struct runner *r)
+{
+    return !r->aborted && !r->cluster.interrupted &&
+           !timeline_has_failure(&r->timeline);
+}
+
+bool runner_start_command(struct runner *r)
+{
+    pid_t pid = processes_start_command(&r->processes, r->cli, ++r->n_runs);
+    if (pid < 0) {
+        return timeline_fail(&r->timeline, "cannot start a process: %s",
+                             strerror(errno));
+    }
+    r->command = pid;
+    return true;
+}
+
 static void on_command_exit(struct runner *r, int status)
 {
     r->command = 0;
-    if (WIFSIGNALED(status)) {
+    if (status == 0 && r->stop_ms == 0 && can_continue(r) &&
+        cli_now_ms() < r->repeat_until_ms) {
+        timeline_add(&r->timeline, "command", "run %ld passed; repeating it",
+                     r->n_runs);
+        runner_start_command(r);
+    } else if (WIFSIGNALED(status)) {
         r->command_status = 128 + WTERMSIG(status);
         timeline_add(&r->timeline, "command", "killed by signal %d",
                      WTERMSIG(status));
@@ -45,7 +69,7 @@ static void on_command_exit(struct runner *r, int status)
 
 static void tick(struct runner *r)
 {
-    int status;
+    int status, command_status = -1;
     pid_t pid;
     struct stop_signal received = processes_wait(&r->processes, TICK_MS);
     if (received.number != 0) {
@@ -53,18 +77,16 @@ static void tick(struct runner *r)
     }
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
         if (pid == r->command) {
-            on_command_exit(r, status);
+            command_status = status;
         } else {
             chaos_cluster_child_exited(&r->cluster, pid, status);
         }
     }
+    if (command_status >=
+        0) { /* after the loop, which a repeat could prolong */
+        on_command_exit(r, command_status);
+    }
     canary_poll(&r->canary);
-}
-
-static bool can_continue(const struct runner *r)
-{
-    return !r->aborted && !r->cluster.interrupted &&
-           !timeline_has_failure(&r->timeline);
 }
 
 bool runner_sleep(struct runner *r, int ms)

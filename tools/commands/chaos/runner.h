@@ -17,6 +17,11 @@ struct runner {
      * reached a client. */
     long n_injected[FAULT_KINDS], n_reached[FAULT_KINDS];
     long n_faults;
+    long min_faults;   /* that must reach a client */
+    bool wants_faults; /* false with --faults none */
+    long n_runs;       /* of the command */
+    /* A command that succeeds is started again during this time. */
+    int64_t repeat_ms, repeat_until_ms;
     pid_t command;      /* 0 unless the command is running */
     int command_status; /* as a shell reports it, or -1 until the command ends
                          */
@@ -35,6 +40,8 @@ bool runner_sleep(struct runner *r, int ms);
 bool runner_await(struct runner *r, bool (*reached)(struct runner *),
                   const char *goal);
 bool runner_await_health(struct runner *r);
+/* Starts the next run of the command. */
+bool runner_start_command(struct runner *r);
 /* Ends the command if it still runs, first with a signal that it can handle. */
 void runner_stop_command(struct runner *r);
 
