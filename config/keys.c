@@ -143,10 +143,10 @@ bool config_key_is_slip(const char *name)
 /* Variables of the image and of the command line, and those that container
  * platforms make for a service named kafka; none is a key. */
 static const char *const not_keys[] = {
-    "BOOTSTRAP_SERVER", "CLUSTER_ID", "DEBUG", "GC_LOG_OPTS",
-    "HEAP_OPTS",        "HOME",       "JMX_",  "JVM_",
-    "LOG4J_",           "OPTS",       "PORT",  "SERVICE_",
-    "TOOLS_",           "VERSION",
+    "BOOTSTRAP_SERVER", "CLUSTER_ID", "DEBUG",   "GC_LOG_OPTS",
+    "HEAP_OPTS",        "HOME",       "JMX_",    "JVM_",
+    "LOG4J_",           "OPTS",       "PORT",    "SERVICE_",
+    "TOOLS_",           "VERSION",    "PROFILE",
 };
 
 bool config_key_from_env(const char *rest, char *key, size_t key_size)

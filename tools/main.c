@@ -13,7 +13,7 @@
 #include "tools/cli/cli.h"
 #include "tools/client/advertised.h"
 #include "tools/client/client.h"
-#include "tools/client/command_config.h"
+#include "tools/client/profile/profile.h"
 #include "tools/commands/cluster/cluster.h"
 #include "tools/commands/cluster/cluster_balance.h"
 #include "tools/commands/cluster/cluster_fork.h"
@@ -37,6 +37,7 @@
 #include "tools/commands/partition/partition_command.h"
 #include "tools/commands/partition/partition_explain.h"
 #include "tools/commands/plan/plan_command.h"
+#include "tools/commands/profile/profile_command.h"
 #include "tools/commands/records/produce.h"
 #include "tools/commands/security/quota_command.h"
 #include "tools/commands/partition/force_recover.h"
@@ -75,11 +76,12 @@ static const struct command commands[] = {
     {"chaos", "[-- COMMAND...]", CLI_ANY,
      "Test an application under injected faults.",
      chaos_more, chaos_options, chaos_run},
-    {"topic create", "NAME", 1, "Create a topic.",
+    {"topic create", "NAME...", CLI_SOME, "Create topics.",
      NULL, topic_create_options, topic_create_run},
     {"topic list", "", 0, "List the topics.",
      NULL, topic_list_options, topic_list_run},
-    {"topic describe", "TOPIC", CLI_ANY, "Show partitions and configuration.",
+    {"topic describe", "TOPIC...", CLI_ANY,
+     "Show partitions and configuration.",
      NULL, topic_describe_options, topic_describe_run},
     {"topic alter", "TOPIC", 1, "Change a topic's configuration.",
      NULL, topic_alter_options, topic_alter_run},
@@ -105,7 +107,7 @@ static const struct command commands[] = {
      consume_more, consume_options, consume_run},
     {"group list", "", 0, "List consumer, share and streams groups.",
      NULL, read_options, group_list_run},
-    {"group describe", "GROUP", CLI_ANY, "Show members, offsets and lag.",
+    {"group describe", "GROUP...", CLI_ANY, "Show members, offsets and lag.",
      NULL, group_describe_options, group_describe_run},
     {"group explain", "GROUP", 1, "Explain why a group is lagging.",
      group_explain_more, group_explain_options, group_explain_run},
@@ -278,6 +280,16 @@ static const struct command commands[] = {
     {"acl test", "USER OPERATION RESOURCE", 3,
      "Explain whether an operation is allowed.",
      acl_test_more, acl_options, acl_test_run},
+    {"profile create", "NAME", 1, "Save a cluster's connection settings.",
+     profile_create_more, profile_create_options, profile_create_run},
+    {"profile use", "NAME", 1, "Choose the current profile.",
+     profile_use_more, profile_use_options, profile_use_run},
+    {"profile list", "", 0, "List the connection profiles.",
+     NULL, profile_read_options, profile_list_run},
+    {"profile show", "[NAME]", CLI_ANY, "Show a profile, without its secrets.",
+     NULL, profile_read_options, profile_show_run},
+    {"profile delete", "NAME", 1, "Delete a profile.",
+     NULL, profile_delete_options, profile_delete_run},
     {"top", "", 0, "Show the busiest clients, topics or brokers.",
      top_more, top_options, top_run},
     {"audit", "", 0, "Show the audit log.",
@@ -325,7 +337,8 @@ int main(int argc, char **argv)
 {
     hold_standard_streams();
     const struct cli_client client = {
-        .configure = command_config_read,
+        .configure = profile_configure,
+        .name_cluster = profile_name_cluster,
         .explain_failure = advertised_explain_failure};
     int status = cli_main(commands, client, argc, argv);
     if (client_is_given_up()) {

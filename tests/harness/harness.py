@@ -24,6 +24,8 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 # The same for SIGHUP under nohup: children start with the default for a handled signal.
 if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
     signal.signal(signal.SIGHUP, lambda number, frame: None)
+# It would override the FLOTILLA_BOOTSTRAP_SERVER of a test.
+os.environ.pop("FLOTILLA_PROFILE", None)
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))

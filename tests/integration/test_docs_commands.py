@@ -94,6 +94,8 @@ class Reader:
     def shell(self, code):
         # No process waits for a background broker, so it records its own exit status.
         code = re.sub(r"(?m)^(flotilla server .*)&$", r"{ \1|| echo $? >>server.exit; } &", code)
+        if "flotilla profile" in code:  # not among the developer's own profiles
+            code = "export XDG_CONFIG_HOME=$PWD\n" + code
         keyboard, terminal = pty.openpty()
         os.write(keyboard, b"y\n" * 10)
         # A file, not a pipe: a broker started in the background keeps it open.

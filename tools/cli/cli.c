@@ -14,13 +14,17 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/arena.h"
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "config/keys.h"
+#include "tools/cli/aliases.h"
 #include "tools/cli/interrupt.h"
 #include "tools/version.h"
 #include "tools/commit.h"
+#include "tools/cli/units.h"
 
 /* Options of one call: more than that many values is a slip. */
 #define VALUES_MAX 256
@@ -87,13 +91,42 @@ void cli_free(struct cli *cli)
     mem_free(cli);
 }
 
-void cli_one_argument_or(const struct cli *cli, const char *option)
+int cli_each_argument(struct cli *cli, int (*run)(struct cli *cli))
 {
-    if (cli->n_arguments != (cli_has(cli, option) ? 0 : 1)) {
-        cli_usage(
-            cli, "Expected %s, but got %d argument(s).",
-            cli_has(cli, option) ? "no arguments" : cli->command->arguments,
-            cli->n_arguments);
+    char **all = cli->arguments;
+    int n = cli->n_arguments, failure = EXIT_DONE;
+    bool any_done = false;
+    if (n <= 1) {
+        return run(cli);
+    }
+    cli_distinct(cli);
+    cli->n_arguments = 1;
+    for (int i = 0; i < n; i++) {
+        cli->arguments = all + i;
+        int status = run(cli);
+        any_done |= status == EXIT_DONE;
+        failure = status != EXIT_DONE ? status : failure;
+        if (status == EXIT_TIMED_OUT && i + 1 < n) {
+            cli_fail(cli, status, "Stopped before %s.", all[i + 1]);
+            break;
+        }
+    }
+    cli->arguments = all;
+    cli->n_arguments = n;
+    return failure != EXIT_DONE && failure != EXIT_TIMED_OUT && any_done
+               ? EXIT_PARTLY
+               : failure;
+}
+
+void cli_arguments_or(const struct cli *cli, const char *option)
+{
+    if (cli_has(cli, option) && cli->n_arguments > 0) {
+        cli_usage(cli, "Expected no arguments, but got %d argument(s).",
+                  cli->n_arguments);
+    }
+    if (!cli_has(cli, option) && cli->n_arguments == 0) {
+        cli_usage(cli, "Expected %s or --%s, but got 0 argument(s).",
+                  cli->command->arguments, option);
     }
 }
 
@@ -375,7 +408,14 @@ bool cli_confirmed(const struct cli *cli, const char *format, ...)
     va_start(args, format);
     char *question = sentence(format, args, "");
     va_end(args);
-    fprintf(stderr, "%s [y/N] ", question);
+    char cluster[1024] = "";
+    if (cli->client.name_cluster != NULL) {
+        cli->client.name_cluster(cli, cluster, sizeof cluster);
+    }
+    char *name = escaped(cluster, "");
+    fprintf(stderr, "%s%s%s [y/N] ", name, name[0] != '\0' ? "\n" : "",
+            question);
+    mem_free(name);
     mem_free(question);
     int64_t asked_ms = cli_now_ms();
     bool yes = fgets(answer, sizeof answer, stdin) != NULL &&
@@ -535,8 +575,8 @@ static int n_options(const struct command *c)
     return n;
 }
 
-static const struct cli_option *find_option(const struct command *c,
-                                            const char *name)
+const struct cli_option *cli_find_option(const struct command *c,
+                                         const char *name)
 {
     for (const struct cli_option *o = c->options; o->name != NULL; o++) {
         if (strcmp(o->name, name) == 0) {
@@ -615,7 +655,8 @@ static void check_length(const struct cli *cli, const char *word)
 static void refuse_bare_setting(const struct cli *cli)
 {
     int wanted = cli->command->n_arguments;
-    const char *extra = wanted >= 0 ? cli_argument(cli, wanted) : NULL;
+    bool has_extra = cli->n_arguments > (wanted >= 0 ? wanted : 1);
+    const char *extra = has_extra ? cli->arguments[cli->n_arguments - 1] : NULL;
     for (int i = 0; extra != NULL && i < n_options(cli->command); i++) {
         const struct cli_option *o = &cli->command->options[i];
         if (o->letter == 'c' && strcmp(o->name, "config") == 0 &&
@@ -627,9 +668,23 @@ static void refuse_bare_setting(const struct cli *cli)
     }
 }
 
+/* Kafka's `--topic t:0,1` */
+static void refuse_topic_with_partitions(const struct cli *cli)
+{
+    const char *topic = cli_value(cli, "topic", "");
+    const char *colon = strchr(topic, ':');
+    if (colon != NULL && cli_find_option(cli->command, "partition") != NULL) {
+        cli_usage(cli,
+                  "--topic %.300s: write --topic %.*s, and --partition for "
+                  "each partition.",
+                  topic, (int)(colon - topic), topic);
+    }
+}
+
 static void check_arguments(const struct cli *cli)
 {
     int wanted = cli->command->n_arguments;
+    refuse_topic_with_partitions(cli);
     refuse_bare_setting(cli);
     if (wanted == CLI_SOME ? cli->n_arguments == 0
                            : wanted >= 0 && cli->n_arguments != wanted) {
@@ -648,35 +703,218 @@ static void check_arguments(const struct cli *cli)
     check_length(cli, cli_value(cli, "topic", ""));
 }
 
+/* The words that parsing adds or rewrites, until the process ends. */
+static struct arena parsed_words;
+
+static void add_given(struct cli *cli, const char *option, const char *value)
+{
+    if (cli->n_given == VALUES_MAX) {
+        cli_usage(cli, "Too many options: the limit is %d.", VALUES_MAX);
+    }
+    cli->given[cli->n_given++] = (struct cli_given){option, value, NULL};
+}
+
+/* Adds a value for an option, or an argument if `option` is NULL. */
+static void add_aliased(struct cli *cli, const char *option, const char *value)
+{
+    if (option != NULL) {
+        add_given(cli, option, value);
+    } else if (cli->n_arguments == VALUES_MAX) {
+        cli_usage(cli, "Too many options: the limit is %d.", VALUES_MAX);
+    } else {
+        cli->arguments[cli->n_arguments++] = arena_strdup(&parsed_words, value);
+    }
+}
+
+/* As in kafka-configs.sh, brackets keep the commas of a value: a=[x,y],b=z. */
+static void add_items(struct cli *cli, const char *option, const char *list)
+{
+    char *item = arena_strdup(&parsed_words, list), *end = item;
+    bool bracketed = false;
+    for (const char *at = list; *at != '\0'; at++) {
+        if (bracketed ? *at == ']' : *at == '[' && at > list && at[-1] == '=') {
+            bracketed = !bracketed;
+        } else if (*at == ',' && !bracketed) {
+            *end++ = '\0';
+            add_aliased(cli, option, item);
+            item = end;
+        } else {
+            *end++ = *at;
+        }
+    }
+    *end = '\0';
+    add_aliased(cli, option, item);
+}
+
+/* Consumes the value of an alias, which getopt does not know to have one. */
+static const char *alias_value(const struct cli *cli, const char *word,
+                               bool wanted, int argc, char **argv)
+{
+    const char *equals = strchr(word, '=');
+    if (!wanted && equals != NULL) {
+        cli_usage(cli, "%s: this option takes no value.", word);
+    }
+    if (wanted && equals == NULL && optind >= argc) {
+        cli_usage(cli, "%s: missing argument.", word);
+    }
+    return !wanted ? NULL : equals != NULL ? equals + 1 : argv[optind++];
+}
+
+static void take_alias(struct cli *cli, const struct option_alias *a,
+                       const char *word, int argc, char **argv)
+{
+    bool is_flag = a->kind == ALIAS_FIXED || a->kind == ALIAS_IGNORED;
+    if (a->kind == ALIAS_ADVICE) {
+        cli_usage(cli, "%.*s: unknown option. %s.", (int)strcspn(word, "="),
+                  word, a->text);
+    }
+    if (a->kind == ALIAS_RENAME) {
+        const struct cli_option *o = cli_find_option(cli->command, a->text);
+        ASSERT(o != NULL);
+        is_flag = o->arg == NULL;
+    }
+    const char *value = alias_value(cli, word, !is_flag, argc, argv);
+    if (a->kind == ALIAS_LIST) {
+        add_items(cli, a->text, value);
+    } else if (a->kind == ALIAS_TIME) {
+        add_given(cli, a->text, arena_printf(&parsed_words, "@%s", value));
+    } else if (a->kind != ALIAS_IGNORED) {
+        add_aliased(cli, a->text, a->kind == ALIAS_FIXED ? a->value : value);
+    }
+}
+
+/* Takes an option that getopt has rejected as an alias, or ends the process.
+ * `before` is the optind at which getopt began. */
+static void take_unknown(struct cli *cli, int code, int before, int argc,
+                         char **argv)
+{
+    const char *word = argv[optind - 1];
+    bool is_long = optopt == 0;
+    bool is_lone_letter = optind > before && word[0] == '-' &&
+                          word[1] == optopt && optopt != 0 && word[2] == '\0';
+    if (code == ':' || (!is_long && !is_lone_letter)) {
+        refuse_option(cli, argv, code);
+    }
+    const char *name =
+        arena_printf(&parsed_words, "%.*s", (int)strcspn(word, "="), word);
+    const struct option_alias *a = option_aliases_find(cli->command, name);
+    if (a != NULL) {
+        take_alias(cli, a, word, argc, argv);
+        return;
+    }
+    const char *nearest = option_aliases_nearest(cli->command, name);
+    if (is_long && nearest != NULL) {
+        cli_usage(cli, "%s: unknown option. Did you mean --%s?", word, nearest);
+    }
+    refuse_option(cli, argv, code);
+}
+
+/* Turns --entity-type and --entity-name into --topic, --group or --node. */
+static void resolve_entity(struct cli *cli)
+{
+    const char *type = cli_value(cli, "entity-type", NULL);
+    const char *name = cli_value(cli, "entity-name", NULL);
+    if (type == NULL && name == NULL) {
+        return;
+    }
+    type = type != NULL ? type : "";
+    if (aliases_list_has("users|clients|ips", type)) {
+        cli_usage(cli, "--entity-type %s: " ALIASES_QUOTA_ADVICE ".", type);
+    }
+    cli_once(cli, "entity-type");
+    cli_once(cli, "entity-name");
+    const char *option = strcmp(type, "topics") == 0    ? "topic"
+                         : strcmp(type, "groups") == 0  ? "group"
+                         : strcmp(type, "brokers") == 0 ? "node"
+                                                        : NULL;
+    if (option == NULL || name == NULL ||
+        (name[0] == '\0' && strcmp(option, "node") != 0)) {
+        cli_usage(cli,
+                  "Select one entity with --topic TOPIC, --group GROUP or "
+                  "--node ID, or none for the cluster-wide configuration.");
+    }
+    if (name[0] != '\0') {
+        add_given(cli, option, name);
+    }
+}
+
+/* Rewrites a setting such as retention.ms=7d with a plain number. Returns NULL
+ * if it stays as it is. */
+static char *without_unit(const struct cli *cli, const char *setting)
+{
+    char key[CONFIG_NAME_MAX];
+    int64_t number;
+    size_t n = strcspn(setting, "=");
+    if (setting[n] == '\0' || n >= sizeof key) {
+        return NULL;
+    }
+    const char *value = setting + n + 1;
+    snprintf(key, sizeof key, "%.*s", (int)n, setting);
+    if (units_convert(key, value, &number)) {
+        return arena_printf(&parsed_words, "%s=%" PRId64, key, number);
+    }
+    if (units_of_key(key) != NULL && isdigit((unsigned char)value[0]) &&
+        isalpha((unsigned char)value[strlen(value) - 1])) {
+        cli_fail(cli, EXIT_DONE,
+                 "Cannot convert %s to a whole number. The units are %s.",
+                 setting, units_of_key(key));
+    }
+    return NULL;
+}
+
+/* Client properties are librdkafka's, and are passed on as they are. */
+static void convert_units(struct cli *cli)
+{
+    for (int i = 0; i < cli->n_given; i++) {
+        struct cli_given *g = &cli->given[i];
+        const struct cli_option *o = cli_find_option(cli->command, g->option);
+        if (o != NULL && o->arg != NULL && strcmp(o->arg, "KEY=VALUE") == 0 &&
+            strcmp(o->name, "property") != 0) {
+            const char *plain = without_unit(cli, g->value);
+            g->value = plain != NULL ? plain : g->value;
+        }
+    }
+    bool takes_settings = strncmp(cli->command->arguments, "[KEY=", 5) == 0;
+    for (int i = 0; takes_settings && i < cli->n_arguments; i++) {
+        char *plain = without_unit(cli, cli->arguments[i]);
+        cli->arguments[i] = plain != NULL ? plain : cli->arguments[i];
+    }
+}
+
 static void parse(struct cli *cli, int argc, char **argv)
 {
     const struct cli_option *options = cli->command->options;
     int n = n_options(cli->command);
-    struct option *longs = mem_zalloc((size_t)(n + 2) * sizeof *longs);
+    struct option *longs =
+        arena_array(&parsed_words, (size_t)n + 2, sizeof *longs);
     char shorts[1 + SHORT_MAX] = "+"; /* stops at the first argument */
     int code;
     ASSERT(2 * n + 3 <= SHORT_MAX);
+    memset(longs, 0, ((size_t)n + 2) * sizeof *longs);
     tell_getopt(options, n, longs, shorts + runs_program(cli->command));
+    cli->arguments = arena_array(&parsed_words, VALUES_MAX + (size_t)argc,
+                                 sizeof *cli->arguments);
     optind = 0; /* begins anew */
-    while ((code = getopt_long(argc, argv, shorts, longs, NULL)) != -1) {
+    for (int before = 1;
+         (code = getopt_long(argc, argv, shorts, longs, NULL)) != -1;
+         before = optind) {
         if (code == '?' || code == ':') {
-            refuse_option(cli, argv, code);
+            take_unknown(cli, code, before, argc, argv);
+            continue;
         }
         int i = option_number(options, n, code);
         if (i == n) {
             print_command_help(cli->command);
             exit(EXIT_DONE);
         }
-        if (cli->n_given == VALUES_MAX) {
-            cli_usage(cli, "Too many options: the limit is %d.", VALUES_MAX);
-        }
-        cli->given[cli->n_given++] = (struct cli_given){
-            options[i].name, options[i].arg != NULL ? value_of(argv) : NULL,
-            NULL};
+        add_given(cli, options[i].name,
+                  options[i].arg != NULL ? value_of(argv) : NULL);
     }
-    mem_free(longs);
-    cli->arguments = argv + optind;
-    cli->n_arguments = argc - optind;
+    while (optind < argc) {
+        cli->arguments[cli->n_arguments++] = argv[optind++];
+    }
+    resolve_entity(cli);
+    convert_units(cli);
     if (!runs_program(cli->command)) {
         check_arguments(cli);
     }
@@ -688,11 +926,14 @@ static int run(const struct command *all, const struct command *command,
     struct cli *cli = mem_zalloc(sizeof *cli);
     cli->all = all;
     cli->command = command;
+    if (acl_aliases_suggest(command, argc, argv)) {
+        exit(EXIT_USAGE);
+    }
     parse(cli, argc, argv);
-    if (find_option(command, "bootstrap-server") != NULL) {
+    if (cli_find_option(command, "profile") != NULL) {
         cli->client = client;
     }
-    if (cli->client.configure != NULL && cli_has(cli, "command-config")) {
+    if (cli->client.configure != NULL) {
         cli->client.configure(cli);
     }
     int status = command->run(cli);
@@ -703,22 +944,6 @@ static int run(const struct command *all, const struct command *command,
     }
     cli_free(cli);
     return output_status(status);
-}
-
-/* How many words of argv name the command; 0: another command. */
-static int words_match(const char *name, int argc, char **argv)
-{
-    int words = 0;
-    while (*name != '\0') {
-        size_t n = strcspn(name, " ");
-        if (1 + words >= argc || strlen(argv[1 + words]) != n ||
-            memcmp(argv[1 + words], name, n) != 0) {
-            return 0;
-        }
-        words++;
-        name += n + (name[n] == ' ');
-    }
-    return words;
 }
 
 /* Prints the commands that begin with the word; false: there is none. */
@@ -740,19 +965,56 @@ static bool print_verbs(const struct command *commands, const char *noun,
 
 static int help_about(const struct command *commands, int argc, char **argv)
 {
-    for (const struct command *c = commands; c->name != NULL; c++) {
-        if (words_match(c->name, argc, argv) > 0) {
-            print_command_help(c);
-            return EXIT_DONE;
-        }
+    struct command_match m = command_aliases_find(commands, argc, argv);
+    if (m.command != NULL) {
+        print_command_help(m.command);
+        return EXIT_DONE;
     }
-    if (print_verbs(commands, argv[1], stdout)) {
+    if (print_verbs(commands, m.noun, stdout)) {
         return EXIT_DONE;
     }
     fprintf(stderr,
             "flotilla: unknown command \"%s\".\nRun `flotilla --help` to list "
             "the commands.\n",
             argv[1]);
+    return EXIT_USAGE;
+}
+
+static int unknown_command(const struct command *commands,
+                           const struct command_match *m, int argc, char **argv)
+{
+    const char *first = argv[1];
+    if (first[0] == '-') {
+        fprintf(stderr,
+                "flotilla: the option %s must follow the command: flotilla "
+                "COMMAND %s ...\nRun `flotilla --help` to list the commands.\n",
+                first, first);
+        return EXIT_USAGE;
+    }
+    bool help = argc > 2 &&
+                (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0);
+    const struct command *nearest =
+        command_aliases_nearest(commands, argc, argv);
+    if (m->advice != NULL || nearest != NULL) {
+        bool two = argc > 2 && argv[2][0] != '-';
+        fprintf(stderr,
+                "flotilla: unknown command \"%s%s%s\". Did you mean `flotilla "
+                "%s`?\n",
+                first, two ? " " : "", two ? argv[2] : "",
+                m->advice != NULL ? m->advice : nearest->name);
+        return EXIT_USAGE;
+    }
+    if (argc > 2 && !help) {
+        fprintf(stderr, "flotilla: unknown command \"%s %s\".\n", first,
+                argv[2]);
+    }
+    if (print_verbs(commands, m->noun, help ? stdout : stderr)) {
+        return help ? EXIT_DONE : EXIT_USAGE;
+    }
+    if (argc <= 2 || help) {
+        fprintf(stderr, "flotilla: unknown command \"%s\".\n", first);
+    }
+    fputs("Run `flotilla --help` to list the commands.\n", stderr);
     return EXIT_USAGE;
 }
 
@@ -790,32 +1052,15 @@ int cli_main(const struct command *commands, struct cli_client client, int argc,
         printf("flotilla %s, commit %s\n", FLOTILLA_VERSION, cli_commit());
         return EXIT_DONE;
     }
-    for (const struct command *c = commands; c->name != NULL; c++) {
-        int words = words_match(c->name, argc, argv);
-        if (words > 0) {
-            argv[words] = argv[0]; /* getopt skips its first word */
-            return run(commands, c, client, argc - words, argv + words);
-        }
+    struct command_match m = command_aliases_find(commands, argc, argv);
+    if (m.command == NULL) {
+        return unknown_command(commands, &m, argc, argv);
     }
-    if (first[0] == '-') {
-        fprintf(stderr,
-                "flotilla: the option %s must follow the command: flotilla "
-                "COMMAND %s ...\nRun `flotilla --help` to list the commands.\n",
-                first, first);
-        return EXIT_USAGE;
+    if (m.action != 0) {
+        memmove(&argv[m.action], &argv[m.action + 1],
+                (size_t)(argc - m.action - 1) * sizeof *argv);
+        argc--;
     }
-    bool help = argc > 2 &&
-                (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0);
-    if (argc > 2 && !help) {
-        fprintf(stderr, "flotilla: unknown command \"%s %s\".\n", first,
-                argv[2]);
-    }
-    if (print_verbs(commands, first, help ? stdout : stderr)) {
-        return help ? EXIT_DONE : EXIT_USAGE;
-    }
-    if (argc <= 2 || help) {
-        fprintf(stderr, "flotilla: unknown command \"%s\".\n", first);
-    }
-    fputs("Run `flotilla --help` to list the commands.\n", stderr);
-    return EXIT_USAGE;
+    argv[m.n_words] = argv[0]; /* getopt skips its first word */
+    return run(commands, m.command, client, argc - m.n_words, argv + m.n_words);
 }

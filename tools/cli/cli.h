@@ -27,14 +27,16 @@ struct cli_option {
 };
 
 /* Options that several commands share. */
-#define CLI_CLIENT_OPTIONS                                              \
-    {"bootstrap-server", 'b', "HOST:PORT[,...]",                        \
-     "bootstrap brokers (default: FLOTILLA_BOOTSTRAP_SERVER, or "       \
-     "localhost:9092)"},                                                \
-        {"property", 'X', "KEY=VALUE", "set a librdkafka property"},    \
-    {                                                                   \
-        "command-config", 0, "FILE",                                    \
-            "client properties file, with Java's or librdkafka's names" \
+#define CLI_CLIENT_OPTIONS                                                 \
+    {"bootstrap-server", 'b', "HOST:PORT[,...]",                           \
+     "bootstrap brokers (default: FLOTILLA_BOOTSTRAP_SERVER, the current " \
+     "profile's, or localhost:9092)"},                                     \
+        {"profile", 0, "NAME",                                             \
+         "connection profile (default: FLOTILLA_PROFILE)"},                \
+        {"property", 'X', "KEY=VALUE", "set a librdkafka property"},       \
+    {                                                                      \
+        "command-config", 0, "FILE",                                       \
+            "client properties file, with Java's or librdkafka's names"    \
     }
 #define CLI_OUTPUT_OPTION                                 \
     {                                                     \
@@ -76,6 +78,9 @@ struct cli_status {
 };
 extern const struct cli_status cli_statuses[];
 
+/* NULL if the command has no such option. */
+const struct cli_option *cli_find_option(const struct command *command,
+                                         const char *name);
 /* The commit that this binary is of. */
 const char *cli_commit(void);
 /* What the client layer adds to each command that has CLI_CLIENT_OPTIONS. Any
@@ -83,6 +88,7 @@ const char *cli_commit(void);
 struct cli_client {
     void (*configure)(struct cli *cli);             /* before the command */
     void (*explain_failure)(const struct cli *cli); /* after it has failed */
+    void (*name_cluster)(const struct cli *cli, char *text, size_t size);
 };
 /* Parses and runs `commands` (ended by name NULL) on main's arguments. */
 int cli_main(const struct command *commands, struct cli_client client, int argc,
@@ -98,9 +104,12 @@ struct cli *cli_with_argument(const struct cli *cli, char **argument);
 /* A copy without any other option, to be freed with cli_free. */
 struct cli *cli_with_only(const struct cli *cli, const char *option);
 void cli_free(struct cli *cli);
-/* For a CLI_ANY command that takes one argument, or the option in its place;
+/* Calls `run` with each argument as the only one, or once if there is none.
+ * Stops at a timeout. Returns EXIT_PARTLY if only some calls succeed. */
+int cli_each_argument(struct cli *cli, int (*run)(struct cli *cli));
+/* For a CLI_ANY command that takes arguments, or the option in their place;
  * ends the process with EXIT_USAGE otherwise. */
-void cli_one_argument_or(const struct cli *cli, const char *option);
+void cli_arguments_or(const struct cli *cli, const char *option);
 bool cli_has(const struct cli *cli, const char *option);
 /* The last value given, or `otherwise`. */
 const char *cli_value(const struct cli *cli, const char *option,
@@ -134,8 +143,8 @@ enum cli_output { OUTPUT_TABLE, OUTPUT_WIDE, OUTPUT_JSON };
 enum cli_output cli_output(const struct cli *cli);
 
 /* Whether to go on with what cannot be undone: --yes or --dry-run say so, else
- * the question ("Delete 2 topics?") is asked on a terminal. False: exit with
- * EXIT_REFUSED, a sentence was printed. */
+ * the question ("Delete 2 topics?") is asked on a terminal, below the cluster's
+ * name. False: exit with EXIT_REFUSED, a sentence was printed. */
 bool cli_confirmed(const struct cli *cli, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Like cli_now_ms, but stands still while cli_confirmed waits for the user. */

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "link/client/denial.h"
+#include "tools/cli/aliases.h"
 #include "tools/client/address.h"
 #include "tools/client/advertised.h"
 #include "tools/client/bearer.h"
@@ -123,6 +124,10 @@ void client_set(const struct cli *cli, rd_kafka_conf_t *conf,
     char why[512];
     if (rd_kafka_conf_set(conf, property, value, why, sizeof why) !=
         RD_KAFKA_CONF_OK) {
+        const char *advice = option_aliases_property_advice(property);
+        if (advice != NULL) {
+            cli_usage(cli, "Invalid client property %s. %s.", property, advice);
+        }
         cli_usage(cli, "Invalid client property %s: %s", property, why);
     }
 }

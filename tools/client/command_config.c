@@ -305,8 +305,8 @@ static bool take_line(void *arg, const struct properties_line *line)
     return true;
 }
 
-static void read_file(const struct cli *cli, const char *path,
-                      struct buffer *out)
+void command_config_read_file(const struct cli *cli, const char *path,
+                              struct buffer *out)
 {
     char piece[4096];
     size_t n;
@@ -388,7 +388,9 @@ static void convert_truststores(struct reading *r)
 
 const char *command_config_option(const struct cli *cli)
 {
-    return cli_has(cli, "command-config") ? "command-config" : "source-config";
+    return cli_has(cli, "source-config") && !cli_has(cli, "command-config")
+               ? "source-config"
+               : "command-config";
 }
 
 bool command_config_is_source(const struct cli *cli)
@@ -402,7 +404,7 @@ void command_config_read(struct cli *cli)
     const char *option = command_config_option(cli), *path;
     for (int i = 0; (path = cli_value_at(cli, option, i)) != NULL; i++) {
         struct buffer text = {0};
-        read_file(cli, path, &text);
+        command_config_read_file(cli, path, &text);
         r.keystore = NULL;
         r.pem = false;
         r.providers = providers_new();
@@ -426,6 +428,11 @@ void command_config_read(struct cli *cli)
 int command_config_properties(void)
 {
     return n_properties;
+}
+
+const struct buffer *command_config_text(int i)
+{
+    return i < n_texts ? &texts[i] : NULL;
 }
 
 int command_config_copy(int i)

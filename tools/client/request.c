@@ -9,6 +9,7 @@
 #include "schema/metadata.h"
 #include "tools/client/connect.h"
 #include "tools/client/loop.h"
+#include "tools/client/profile/profile.h"
 #include "tools/client/quorum_check.h"
 
 #define PAUSE_MS 100
@@ -274,6 +275,7 @@ bool client_meet(const struct cli *cli, int *status)
             latest.connected ? "" : "Check that the broker is running. ");
     }
     if (!met) {
+        profile_explain(cli);
         client_give_up();
     }
     return met;

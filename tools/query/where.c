@@ -77,10 +77,11 @@ struct where where_option(const struct cli *cli, const char *option,
     const char *text = cli_value(cli, option, otherwise);
     int64_t n = 0;
     if (strcmp(text, "beginning") == 0 || strcmp(text, "start") == 0 ||
-        strcmp(text, "earliest") == 0) {
+        strcmp(text, "earliest") == 0 || strcmp(text, "oldest") == 0) {
         return (struct where){.kind = WHERE_BEGINNING};
     }
-    if (strcmp(text, "end") == 0 || strcmp(text, "latest") == 0) {
+    if (strcmp(text, "end") == 0 || strcmp(text, "latest") == 0 ||
+        strcmp(text, "newest") == 0) {
         return (struct where){.kind = WHERE_END};
     }
     if (text[0] == '@' && parse_time(text + 1, &n)) {

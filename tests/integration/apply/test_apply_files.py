@@ -13,7 +13,7 @@ INVALID = [
     (TOPIC + "  replicationFactor: 3", 3, "Did you mean replication-factor?"),
     (TOPIC + "  config:\n    retension.ms: 1", 4, "Did you mean retention.ms?"),
     (TOPIC + "  config:\n  retention.ms: 1", 4, "Indent settings"),
-    (TOPIC + "  config:\n    retention.ms: 7d", 4, "a whole number"),
+    (TOPIC + "  config:\n    retention.ms: 7x", 4, "a whole number"),
     (TOPIC + "  config:\n    cleanup.policy:", 4, "has no value"),
     (TOPIC + "  partitions: 1.5", 3, "from 1 to 10000"),
     (TOPIC + "  name: b", 3, 'Duplicate key "name": it is already on line 2'),

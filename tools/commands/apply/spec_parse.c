@@ -13,6 +13,7 @@
 #include "metadata/security/acl_input.h"
 #include "registry/store/settings.h"
 #include "tools/commands/apply/spec.h"
+#include "tools/cli/units.h"
 
 #define SECTION_ITEMS_MAX 200000
 #define NAME_BYTES_MAX INT16_MAX
@@ -232,6 +233,10 @@ static bool read_setting(struct document *d, const struct element *e,
         return false;
     }
     const char *text = is_list ? join(d, e) : e->text;
+    int64_t number;
+    if (units_convert(key->name, text, &number)) {
+        text = arena_printf(d->arena, "%lld", (long long)number);
+    }
     if (config_value_check(key, text, why, sizeof why) != ERR_OK) {
         return document_fail(d, e->line, "%s", why);
     }

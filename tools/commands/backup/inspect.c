@@ -349,8 +349,9 @@ static int prune(const struct directory *d)
     size_t keep = (size_t)cli_number(cli, "keep", 1, 1, INT32_MAX);
     size_t n = d->n_snapshots > keep ? d->n_snapshots - keep : 0;
     bool dry_run = cli_has(cli, "dry-run");
-    if (n > 0 && !cli_confirmed(cli, "Delete the oldest %zu of %zu snapshots?",
-                                n, d->n_snapshots)) {
+    if (n > 0 &&
+        !cli_confirmed(cli, "Delete the oldest %zu of %zu snapshots in %s?", n,
+                       d->n_snapshots, d->path)) {
         return EXIT_REFUSED;
     }
     int status = n > 0 ? check_kept(d, n) : EXIT_DONE;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "tools/cli/time_text.h"
+#include "tools/client/profile/profile.h"
 #include "tools/commands/chaos/faults.h"
 #include "tools/commands/chaos/topics_file.h"
 #include "tools/commands/dev/local_broker.h"
@@ -78,6 +79,7 @@ static bool start_cluster(struct runner *r)
         return false;
     }
     /* The environment must be changed before the first thread starts. */
+    unsetenv(PROFILE_VARIABLE); /* it would override the address */
     setenv("FLOTILLA_BOOTSTRAP_SERVER", r->cluster.bootstrap, 1);
     setenv("KAFKA_BOOTSTRAP_SERVERS", r->cluster.bootstrap, 1);
     setenv("SCHEMA_REGISTRY_URL", r->cluster.registry, 1);

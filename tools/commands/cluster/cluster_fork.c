@@ -67,14 +67,16 @@ static int fork_directory(struct cli *cli, struct env *env, const char *data)
         return cli_fail(cli, EXIT_FAILED, "Cannot lock %s: %s.", data,
                         err_text(e));
     }
+    char original[UUID_TEXT_SIZE];
+    uuid_format(&identity.cluster, original);
     identity.cluster =
         identity_cluster_of_fork(&identity, cli_argument(cli, 0));
     if (cli_has(cli, "dry-run")) {
         print_result(cli, data, &identity, false);
         return EXIT_DONE;
     }
-    if (!cli_confirmed(cli, "Permanently separate %s from its cluster?",
-                       data)) {
+    if (!cli_confirmed(cli, "Permanently separate %s from cluster %s?", data,
+                       original)) {
         return EXIT_REFUSED;
     }
     e = identity_save(env, data, &identity);

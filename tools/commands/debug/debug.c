@@ -280,7 +280,7 @@ static bool run_subcommand(struct bundle *b, const char *name,
                            const char *const words[], struct buffer *out)
 {
     char wait[16];
-    char *argv[ARGUMENTS_MAX + 16];
+    char *argv[ARGUMENTS_MAX + 17];
     int n = 0;
     const char *value;
     argv[n++] = "flotilla";
@@ -289,8 +289,13 @@ static bool run_subcommand(struct bundle *b, const char *name,
     }
     int ms = client_timeout_ms(b->cli);
     snprintf(wait, sizeof wait, "%d", ms < 1000 ? 1 : ms / 1000);
-    char *more[] = {"-o", "json", "--wait",
-                    wait, "-b",   (char *)(uintptr_t)client_addresses(b->cli)};
+    char *more[] = {"--profile=none",
+                    "-o",
+                    "json",
+                    "--wait",
+                    wait,
+                    "-b",
+                    (char *)(uintptr_t)client_addresses(b->cli)};
     for (size_t i = 0; i < sizeof more / sizeof *more; i++) {
         argv[n++] = more[i];
     }

@@ -22,6 +22,7 @@
 #include "tools/commands/dev/dev_secure.h"
 #include "tools/commands/dev/local_broker.h"
 #include "tools/client/probe.h"
+#include "tools/client/profile/profile.h"
 
 #define TELL_WAITING_S 10
 #define BROKERS_MAX LIMIT_SEEDS /* all of them form the cluster */
@@ -753,6 +754,13 @@ static void catch_signals(struct dev *dev)
 
 int dev_run(struct cli *cli)
 {
+    const char *profile = profile_default();
+    if (profile != NULL) {
+        cli_fail(cli, EXIT_DONE,
+                 "Warning: Other commands connect to the cluster of profile "
+                 "%s. To reach this cluster, give them -b.",
+                 profile);
+    }
     unsetenv("FLOTILLA_BOOTSTRAP_SERVER"); /* it probes only its own brokers */
     struct dev *dev = mem_zalloc(sizeof *dev);
     dev->cli = cli;

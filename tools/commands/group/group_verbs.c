@@ -177,10 +177,9 @@ static int describe_all(const struct cli *cli)
                                 n - done, n);
 }
 
-int group_describe_run(struct cli *cli)
+static int describe_given(struct cli *cli)
 {
     int status;
-    cli_one_argument_or(cli, "every-group");
     (void)cli_output(cli);
     if (cli_has(cli, "every-group")) {
         return describe_all(cli);
@@ -191,4 +190,10 @@ int group_describe_run(struct cli *cli)
         json_decref(group);
     }
     return status;
+}
+
+int group_describe_run(struct cli *cli)
+{
+    cli_arguments_or(cli, "every-group");
+    return cli_each_argument(cli, describe_given);
 }

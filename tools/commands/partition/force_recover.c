@@ -5,6 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "metadata/member/identity.h"
+#include "tools/client/loop.h"
 #include "base/arena.h"
 #include "base/kafka_error.h"
 #include "base/limits.h"
@@ -257,6 +259,19 @@ static void print_metadata_recovery(struct cli *cli, const char *data,
     }
 }
 
+static const char *cluster_of(const char *data)
+{
+    static char id[UUID_TEXT_SIZE];
+    struct identity identity;
+    char why[256];
+    if (identity_look(loop_env(), data, IDENTITY_ANY_NODE, &identity, why,
+                      sizeof why) != ERR_OK) {
+        return "(unknown id)";
+    }
+    uuid_format(&identity.cluster, id);
+    return id;
+}
+
 int cluster_recover_run(struct cli *cli)
 {
     char running[LIMIT_PATH], path[LIMIT_PATH];
@@ -281,11 +296,12 @@ int cluster_recover_run(struct cli *cli)
                           data, strerror(errno));
     } else if (cli_has(cli, "dry-run")) {
         print_metadata_recovery(cli, data, false);
-    } else if (!cli_confirmed(cli,
-                              "Recover the metadata from %s alone? Confirm "
-                              "only if a majority of the metadata voters have "
-                              "permanently lost their disks.",
-                              data)) {
+    } else if (!cli_confirmed(
+                   cli,
+                   "Recover the metadata of cluster %s from %s alone? Confirm "
+                   "only if a majority of the metadata voters have "
+                   "permanently lost their disks.",
+                   cluster_of(data), data)) {
         status = EXIT_REFUSED;
     } else {
         snprintf(path, sizeof path, "%s/" QUORUM_RECOVERY_FILE, data);

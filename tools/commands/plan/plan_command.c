@@ -16,6 +16,7 @@
 #include "tools/commands/partition/partition_command.h"
 #include "tools/commands/plan/plans.h"
 #include "tools/query/permissions.h"
+#include "tools/cli/units.h"
 
 const char plan_list_more[] =
     "A plan is a set of pending replica moves:\n"
@@ -152,30 +153,15 @@ int plan_resume_run(struct cli *cli)
 /* Parses the rate limit, in bytes per second. Returns 0 for "auto". */
 static uint64_t read_limit(const struct cli *cli)
 {
-    static const struct {
-        const char *name;
-        uint64_t bytes;
-    } units[] = {{"", 1},
-                 {"B", 1},
-                 {"KB", 1000},
-                 {"MB", 1000000},
-                 {"GB", 1000000000},
-                 {"KiB", UINT64_C(1) << 10},
-                 {"MiB", UINT64_C(1) << 20},
-                 {"GiB", UINT64_C(1) << 30}};
     const char *text = cli_argument(cli, 0);
     char *end;
     if (strcmp(text, "auto") == 0) {
         return 0;
     }
     errno = 0;
-    uint64_t n = strtoull(text, &end, 10);
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        if (strcmp(end, units[i].name) == 0 && end != text && errno == 0 &&
-            text[0] != '-' && n > 0 &&
-            n <= (uint64_t)INT64_MAX / units[i].bytes) {
-            return n * units[i].bytes;
-        }
+    int64_t n = strtoll(text, &end, 10);
+    if (errno == 0 && (*end == '\0' || units_bytes(text, &n)) && n > 0) {
+        return (uint64_t)n;
     }
     cli_usage(cli,
               "Invalid rate \"%s\": expected bytes per second, such as 200MB "

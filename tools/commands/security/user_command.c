@@ -17,7 +17,7 @@
 #include "tools/query/permissions.h"
 
 #define MECHANISMS 2 /* numbered consecutively from SCRAM_SHA_256 */
-#define PASSWORD_MAX 1024
+#define PASSWORD_MAX USER_PASSWORD_MAX
 #define NOT_CHANGED "The user was not changed"
 
 const char user_create_more[] =
@@ -97,6 +97,12 @@ static bool read_from_stdin(char out[PASSWORD_MAX])
     }
     input_close(&in);
     return given;
+}
+
+bool user_read_login(const char *user, char out[USER_PASSWORD_MAX])
+{
+    return isatty(STDIN_FILENO) ? prompt_password("Password", user, out)
+                                : read_from_stdin(out);
 }
 
 static bool read_password(const struct cli *cli, const char *user,

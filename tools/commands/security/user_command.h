@@ -12,6 +12,10 @@ int user_create_run(struct cli *cli);
 int user_list_run(struct cli *cli);
 int user_delete_run(struct cli *cli);
 
+#define USER_PASSWORD_MAX 1024
+/* Prompts once for an existing password, or reads it from standard input. */
+bool user_read_login(const char *user, char out[USER_PASSWORD_MAX]);
+
 /* Hashes the password with a new salt. The result points into the arena. */
 struct alter_user_scram_credentials_request_upsertion user_upsertion(
     const char *user, enum scram_mechanism m, const char *password,

@@ -127,7 +127,7 @@ static int create(const struct cli *cli,
         out.topics->error_message);
 }
 
-int topic_create_run(struct cli *cli)
+static int create_one(struct cli *cli)
 {
     int status;
     struct arena arena = {0};
@@ -138,6 +138,20 @@ int topic_create_run(struct cli *cli)
     }
     arena_free(&arena);
     return status;
+}
+
+int topic_create_run(struct cli *cli)
+{
+    for (int i = 1; i < cli_n_arguments(cli); i++) {
+        const char *name = cli_argument(cli, i);
+        if (name[strspn(name, "0123456789")] == '\0') {
+            cli_usage(cli,
+                      "For %s partitions, write -p %s. Create a topic with "
+                      "that name in a command of its own.",
+                      name, name);
+        }
+    }
+    return cli_each_argument(cli, create_one);
 }
 
 /* ---- list ---------------------------------------------------------------- */
@@ -451,10 +465,9 @@ static int describe(const struct cli *cli, const struct rd_kafka_metadata *m)
     return status;
 }
 
-int topic_describe_run(struct cli *cli)
+static int describe_given(struct cli *cli)
 {
     int status = EXIT_FAILED;
-    cli_one_argument_or(cli, "every-topic");
     cli_output(cli);
     const struct rd_kafka_metadata *m = client_metadata(cli, &status);
     if (m != NULL) {
@@ -462,6 +475,12 @@ int topic_describe_run(struct cli *cli)
         client_metadata_free(m);
     }
     return status;
+}
+
+int topic_describe_run(struct cli *cli)
+{
+    cli_arguments_or(cli, "every-topic");
+    return cli_each_argument(cli, describe_given);
 }
 
 /* ---- delete -------------------------------------------------------------- */
