@@ -333,10 +333,11 @@ static bool names_resource(const struct codec_field *f)
             strcmp(f->name, "group_id") == 0);
 }
 
-/* Looks for a path to an innermost struct on which no error is set, and every
- * name is `name`. These responses all nest resources and their partitions. */
+/* Looks for a path to an innermost struct on which every error is NONE or
+ * `allowed`, and every name is `name`. These responses all nest resources and
+ * their partitions. */
 static bool has_success(const struct codec_struct *type, const char *in,
-                        struct wire_str name)
+                        struct wire_str name, enum kafka_error allowed)
 {
     bool nests = false, found = false;
     for (int i = 0; i < type->n_fields; i++) {
@@ -348,7 +349,7 @@ static bool has_success(const struct codec_struct *type, const char *in,
         } else if (name.n > 0 && names_resource(f)) {
             memcpy(&text, in + f->offset, sizeof text);
         }
-        if ((error != KAFKA_NONE && error != KAFKA_REQUEST_TIMED_OUT) ||
+        if ((error != KAFKA_NONE && error != (int16_t)allowed) ||
             !wire_str_equal(text, name)) {
             return false;
         }
@@ -360,16 +361,22 @@ static bool has_success(const struct codec_struct *type, const char *in,
             nests = true;
             for (int32_t k = 0; k < n && !found; k++) {
                 found = has_success(f->type, items + (size_t)k * f->type->size,
-                                    name);
+                                    name, allowed);
             }
         }
     }
     return found || !nests;
 }
 
-bool preview_took_effect(int16_t api, const void *response,
-                         const struct preview_changes_request_change *change)
+enum preview_effect preview_effect_of(
+    int16_t api, const void *response,
+    const struct preview_changes_request_change *change)
 {
-    return has_success(codec_api_find(api)->response->body, response,
-                       change->name);
+    const struct codec_struct *type = codec_api_find(api)->response->body;
+    if (has_success(type, response, change->name, KAFKA_NONE)) {
+        return EFFECT_SOME;
+    }
+    return has_success(type, response, change->name, KAFKA_REQUEST_TIMED_OUT)
+               ? EFFECT_UNKNOWN
+               : EFFECT_NONE;
 }

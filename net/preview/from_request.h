@@ -11,9 +11,10 @@ bool preview_covers_api(int16_t api);
  * validates. */
 bool preview_from_request(int16_t api, const void *request, struct arena *arena,
                           struct preview_changes_request *out);
-/* Whether the response to such a request allows that this change took effect,
- * at least in part. */
-bool preview_took_effect(int16_t api, const void *response,
-                         const struct preview_changes_request_change *change);
+/* What the response to such a request says of one of its changes. */
+enum preview_effect { EFFECT_NONE, EFFECT_UNKNOWN, EFFECT_SOME };
+enum preview_effect preview_effect_of(
+    int16_t api, const void *response,
+    const struct preview_changes_request_change *change);
 
 #endif

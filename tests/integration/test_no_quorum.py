@@ -62,7 +62,8 @@ def regain_quorum(cluster, killed):
 
 
 def retention_changes(cluster):
-    return [e["detail"] for e in cluster.ask("audit") if "retention.ms" in e["detail"]]
+    changes = [event["detail"] for event in cluster.ask("audit") if event["action"] == "set"]
+    return [detail for detail in changes if "retention.ms" in detail]
 
 
 def rejected_change(cluster):
@@ -114,6 +115,8 @@ def test_change_of_a_disconnected_client_is_dropped(start_cluster):
     regain_quorum(cluster, killed)
     cluster.call("topic alter orders -c retention.ms=86400000")
     assert retention_changes(cluster) == ["retention.ms=86400000"]
+    for event in cluster.ask("audit"):
+        assert "2 seconds" not in event["detail"] or "timed out" in event["detail"]
 
 
 def test_quorum_is_checked_for_a_user_who_may_not_describe_the_cluster(start_cluster):

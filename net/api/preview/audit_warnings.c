@@ -23,17 +23,25 @@ struct warning_call {
 };
 
 static void add_warning(struct request *rq, struct warning_call *call,
-                        const struct preview_changes_response_risk *r)
+                        const struct preview_changes_response_risk *r,
+                        bool timed_out)
 {
-    enum acl_resource type = wire_str_is(r->resource, "group") ? ACL_GROUP
-                             : wire_str_is(r->resource, "acl") || r->name.n == 0
-                                 ? ACL_CLUSTER
-                                 : ACL_TOPIC;
-    bool of_acl = type == ACL_CLUSTER && r->name.n > 0;
-    audit_event_add(rq, &call->audit, AUDIT_WARNING, type,
-                    type == ACL_CLUSTER ? WIRE_STR(ACL_CLUSTER_NAME) : r->name,
-                    "%.*s%s%.*s", of_acl ? (int)r->name.n : 0, r->name.p,
-                    of_acl ? ": " : "", (int)r->message.n, r->message.p);
+    bool of_topic = wire_str_is(r->resource, "topic") ||
+                    wire_str_is(r->resource, "deleted topic");
+    enum acl_resource type = of_topic                            ? ACL_TOPIC
+                             : wire_str_is(r->resource, "group") ? ACL_GROUP
+                                                                 : ACL_CLUSTER;
+    /* The detail names an ACL or a broker. */
+    const char *subject =
+        type != ACL_CLUSTER || r->name.n == 0
+            ? ""
+            : arena_printf(&rq->arena, "%s %s: ", api_cstr(rq, r->resource),
+                           api_cstr(rq, r->name));
+    audit_event_add(
+        rq, &call->audit, AUDIT_WARNING, type,
+        type == ACL_CLUSTER ? WIRE_STR(ACL_CLUSTER_NAME) : r->name, "%s%s%.*s",
+        timed_out ? "If the change that timed out takes effect: " : "", subject,
+        (int)r->message.n, r->message.p);
 }
 
 /* The copy does not count against the limit for decoded requests. */
@@ -53,14 +61,16 @@ static void report(struct request *rq, const struct codec_message *message,
     for (int i = 0, n = 0; i < call->found->n_results && n < CHANGES_MAX; i++) {
         const struct preview_changes_response_result *r =
             &call->found->results[i];
+        enum preview_effect effect =
+            r->n_risks == 0 ? EFFECT_NONE
+                            : preview_effect_of(rq->api_key, response,
+                                                &call->preview.in.changes[i]);
         n += r->n_risks > 0;
-        if (r->n_risks == 0 ||
-            !preview_took_effect(rq->api_key, response,
-                                 &call->preview.in.changes[i])) {
+        if (effect == EFFECT_NONE) {
             continue;
         }
         for (int k = 0; k < MIN(r->n_risks, RISKS_PER_CHANGE); k++) {
-            add_warning(rq, call, &r->risks[k]);
+            add_warning(rq, call, &r->risks[k], effect == EFFECT_UNKNOWN);
         }
         if (r->n_risks > RISKS_PER_CHANGE) {
             audit_event_add(rq, &call->audit, AUDIT_WARNING, ACL_CLUSTER,

@@ -201,7 +201,7 @@ def test_writes_are_audited(cluster, registry):
 
     def events():
         own = [e for e in cluster.ask("audit") if e["resource"] == "subject:audited-value"]
-        return sorted((e["action"], e["detail"]) for e in own)
+        return sorted((e["action"], e["detail"]) for e in own if e["action"] != "warning")
 
     expected = [("delete-subject", "soft [1]"), ("register-schema", f"version=1 id={schema_id}")]
     comes_to(events, lambda found: found == expected)
