@@ -67,6 +67,12 @@ def test_other_spellings_get_a_suggestion(flotilla: str, port: int) -> None:
         assert (done.returncode, suggestion in done.stderr) == (2, True), (line, done.stderr)
 
 
+def test_a_newer_option_leaves_released_abbreviations_working(flotilla: str) -> None:
+    for line in "topic list --pro", "topic list --pr", "topic list --prof":
+        done = capture([flotilla, *line.split(), "client.id=x", "--help"], text=True)
+        assert done.returncode == 0, (line, done.stderr)
+
+
 def test_a_session_in_the_words_of_other_tools(start_cluster: Start, tmp_path: Path) -> None:
     cluster = start_cluster(
         1,

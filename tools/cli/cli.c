@@ -607,6 +607,47 @@ static void tell_getopt(const struct cli_option *options, int n,
     strcpy(shorts, "h");
 }
 
+/* An abbreviation that release 0.5.0 accepted, such as --pro, must not become
+ * ambiguous through one of these. */
+static const char *const newer_options[] = {"min-faults", "profile",
+                                            "repeat-for", "unused", NULL};
+#define ABBREVIATIONS_MAX 32
+
+static bool is_newer_option(const char *name)
+{
+    const char *const *newer = newer_options;
+    while (*newer != NULL && strcmp(*newer, name) != 0) {
+        newer++;
+    }
+    return *newer != NULL;
+}
+
+/* Adds those abbreviations to the `n` options in `longs` as exact names. */
+static void keep_abbreviations(struct option *longs, int n, struct arena *arena)
+{
+    int end = n;
+    for (int i = 0; i < n; i++) {
+        const char *name = longs[i].name;
+        for (size_t length = 1; is_newer_option(name) && length < strlen(name);
+             length++) {
+            int n_older = 0, older = 0;
+            for (int k = 0; k < n; k++) {
+                if (!is_newer_option(longs[k].name) &&
+                    strncmp(longs[k].name, name, length) == 0) {
+                    n_older++;
+                    older = k;
+                }
+            }
+            if (n_older == 1) {
+                ASSERT(end < n + ABBREVIATIONS_MAX);
+                longs[end] = longs[older];
+                longs[end++].name =
+                    arena_printf(arena, "%.*s", (int)length, name);
+            }
+        }
+    }
+}
+
 /* getopt gives a letter for a short option. */
 static int option_number(const struct cli_option *options, int n, int code)
 {
@@ -885,13 +926,13 @@ static void parse(struct cli *cli, int argc, char **argv)
 {
     const struct cli_option *options = cli->command->options;
     int n = n_options(cli->command);
-    struct option *longs =
-        arena_array(&parsed_words, (size_t)n + 2, sizeof *longs);
+    struct option *longs = arena_array(
+        &parsed_words, (size_t)n + 2 + ABBREVIATIONS_MAX, sizeof *longs);
     char shorts[1 + SHORT_MAX] = "+"; /* stops at the first argument */
     int code;
     ASSERT(2 * n + 3 <= SHORT_MAX);
-    memset(longs, 0, ((size_t)n + 2) * sizeof *longs);
     tell_getopt(options, n, longs, shorts + runs_program(cli->command));
+    keep_abbreviations(longs, n + 1, &parsed_words);
     cli->arguments = arena_array(&parsed_words, VALUES_MAX + (size_t)argc,
                                  sizeof *cli->arguments);
     optind = 0; /* begins anew */
