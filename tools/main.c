@@ -31,7 +31,7 @@
 #include "tools/commands/debug/log.h"
 #include "tools/commands/debug/log_kept.h"
 #include "tools/commands/link/link_command.h"
-#include "tools/commands/node/node_replace.h"
+#include "tools/commands/node/node_replace_disk.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/commands/partition/partition_describe.h"
 #include "tools/commands/partition/partition_command.h"
@@ -226,10 +226,10 @@ static const struct command commands[] = {
     {"node remove", "ID", 1, "Remove a broker from the cluster.",
      node_remove_more, node_remove_options, node_remove_run},
     {"node replace", "ID", 1, "Replace a broker with another one.",
-     node_succeed_more, node_succeed_options, node_succeed_run},
+     node_replace_more, node_replace_options, node_replace_run},
     {"node replace-disk", "ID", 1,
      "Let a broker rejoin with an empty disk.",
-     node_replace_more, node_replace_options, node_replace_run},
+     node_replace_disk_more, node_replace_disk_options, node_replace_disk_run},
     {"link create", "NAME", 1, "Mirror topics from another cluster.",
      link_create_more, link_create_options, link_create_run},
     {"link update", "LINK", 1, "Change a link's settings or credentials.",

@@ -65,11 +65,11 @@ const char node_remove_more[] =
     "Example:\n"
     "  flotilla node remove 2 --yes --wait 600\n";
 
-const struct cli_option node_succeed_options[] = {
+const struct cli_option node_replace_options[] = {
     CLI_CLIENT_OPTIONS,  {"with", 0, "ID", "the broker that gets its replicas"},
     CLI_CONFIRM_OPTIONS, CLI_OUTPUT_OPTION,
     WATCH_OPTIONS,       {0}};
-const char node_succeed_more[] =
+const char node_replace_more[] =
     "Like `flotilla node remove`, but all replicas go to one broker,\n"
     "regardless of its rack. Where that broker already has a replica, the\n"
     "cluster picks another.\n"
@@ -539,7 +539,7 @@ int node_remove_run(struct cli *cli)
     return remove_broker(cli, node_given_id(cli), -1);
 }
 
-int node_succeed_run(struct cli *cli)
+int node_replace_run(struct cli *cli)
 {
     int32_t id = node_given_id(cli);
     int32_t with = (int32_t)cli_number(cli, "with", -1, 0, INT32_MAX);

@@ -13,10 +13,9 @@ int node_undrain_run(struct cli *cli);
 extern const struct cli_option node_remove_options[];
 extern const char node_remove_more[];
 int node_remove_run(struct cli *cli);
-/* `node replace` */
-extern const struct cli_option node_succeed_options[];
-extern const char node_succeed_more[];
-int node_succeed_run(struct cli *cli);
+extern const struct cli_option node_replace_options[];
+extern const char node_replace_more[];
+int node_replace_run(struct cli *cli);
 
 /* The broker id in the first argument. Exits if it is invalid. */
 int32_t node_given_id(const struct cli *cli);

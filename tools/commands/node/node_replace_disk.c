@@ -1,7 +1,7 @@
 /* Lets a broker that lost its disk rejoin with an empty disk, by setting
  * REPLACE_KEY in its dynamic configuration. The cluster deletes the key when
  * the broker has rejoined, and gives the broker new replicas. */
-#include "tools/commands/node/node_replace.h"
+#include "tools/commands/node/node_replace_disk.h"
 
 #include <stdio.h>
 
@@ -24,7 +24,7 @@
 #define PROBE_MS 2000
 #define CALL_MS 10000
 
-const struct cli_option node_replace_options[] = {
+const struct cli_option node_replace_disk_options[] = {
     CLI_CLIENT_OPTIONS,
     CLI_CONFIRM_OPTIONS,
     {"lose-data", 0, NULL,
@@ -34,7 +34,7 @@ const struct cli_option node_replace_options[] = {
     {"wait", 0, "SECONDS",
      "stop waiting after this time; the operation continues"},
     {0}};
-const char node_replace_more[] =
+const char node_replace_disk_more[] =
     "Use this when a broker has permanently lost its disk. Started with the\n"
     "same node.id and an empty directory, the broker waits for this command,\n"
     "and then copies its replicas from the others. Its old directory is\n"
@@ -281,7 +281,7 @@ static int replace(struct cli *cli, const struct node *n, size_t n_lost)
                : status;
 }
 
-int node_replace_run(struct cli *cli)
+int node_replace_disk_run(struct cli *cli)
 {
     int32_t id = node_given_id(cli);
     struct nodes nodes;
